@@ -223,8 +223,9 @@ export class KvorumServer {
     this.#replica.start();
     this.#publisher.start();
     this.revisionTimes.start();
-    // By then, this member has applied the writes that it had missed. They must not count as new ones.
+    // By then, this member has applied the entries that it had missed. They must not count as new ones.
     void this.ready.then(() => {
+      this.#space.caughtUp();
       if (this.#stopping === undefined) this.prefixQuotas.start();
     });
   }

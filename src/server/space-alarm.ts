@@ -41,7 +41,10 @@ export interface SpaceAlarmDependencies {
 
 /**
  * Raises this member's NOSPACE alarm, and clears it when there is enough space again; with etcd, an operator
- * has to run `defrag` and `alarm disarm`. Alarms that a client has raised are not cleared automatically.
+ * has to run `defrag` and `alarm disarm`.
+ *
+ * A client can raise the alarm too, for example to stop all writes. The log does not tell who raised one, so it is left
+ * to the client unless this member has been full since its start, or has found the alarm at its start.
  */
 export class SpaceAlarm {
   readonly #memberId: bigint;
@@ -49,6 +52,8 @@ export class SpaceAlarm {
   readonly #checks: BusyInterval;
   #isChecking = false;
   #isStopped = false;
+  /** Whether an alarm with this member's id may be one that it has raised itself, in this run or an earlier one. */
+  #mayBeOwn = true;
   /** Until this time, an alarm that this member has requested may still be applied. */
   #expectedUntilMs = 0;
   /** Other members with an alarm that cannot be reached, and how many checks have found that in a row. */
@@ -76,6 +81,12 @@ export class SpaceAlarm {
     if (this.#hasWork) this.#wake();
   }
 
+  /** Call it when the entries from before the start are applied. */
+  caughtUp(): void {
+    const hasRequested = this.#expectedUntilMs > 0;
+    this.#mayBeOwn = this.#isRaised || hasRequested;
+  }
+
   stop(): void {
     this.#isStopped = true;
     this.#checks.stop();
@@ -89,6 +100,7 @@ export class SpaceAlarm {
   /** The store is full. Resolves when the alarm was applied or refused. */
   async raise(): Promise<void> {
     const { alarms, requests, clock } = this.#dependencies;
+    this.#mayBeOwn = true;
     if (alarms.isRaised(AlarmType.noSpace)) return;
     this.#expectedUntilMs = clock.nowMs() + RAISED_WITHIN_MS;
     this.#wake();
@@ -190,7 +202,7 @@ export class SpaceAlarm {
     if (backend.sizeInUseBytes() >= enoughBytes) return;
     if (backend.sizeBytes() >= enoughBytes) await this.#rewriteTables(enoughBytes);
     if (!this.#isRaised || backend.sizeBytes() >= enoughBytes) return;
-    if (this.#mustKeepAlarms) return;
+    if (this.#mustKeepAlarms || !this.#mayBeOwn) return;
     logger.info('there is enough space again, clearing the NOSPACE alarm', {
       'size-bytes': backend.sizeBytes(),
       'quota-size-bytes': quota.limitBytes,

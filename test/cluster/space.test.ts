@@ -1,7 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setTimeout } from 'node:timers/promises';
-import { Auth, KV, Maintenance } from '../../src/proto/generated/etcdserverpb.js';
+import {
+  Auth,
+  KV,
+  Maintenance,
+  Cluster as Members,
+} from '../../src/proto/generated/etcdserverpb.js';
 import type { EtcdClient } from '../support/etcd-client.js';
 import { Cluster } from './support/cluster.js';
 
@@ -92,6 +97,27 @@ test('the alarm of a full member ends with its removal, also if it comes only th
   await first.client.call(Maintenance.methods.alarm, late);
   assert.equal(await canPut(first.client), false);
   await waitForRoom(first.client);
+});
+
+test('an alarm that a client has raised stays while the member checks its space', async (context) => {
+  const cluster = await Cluster.start(context, { size: 1 });
+  const [member] = cluster.members;
+  assert.ok(member !== undefined);
+  const { client } = member;
+  const learner = { peerUrls: ['http://127.0.0.1:1'], isLearner: true };
+  const removedId = (await client.call(Members.methods.memberAdd, learner)).member?.id ?? 0n;
+  await client.call(Members.methods.memberRemove, { id: removedId });
+  const alarmIds = async (): Promise<bigint[]> => {
+    const { alarms } = await client.call(Maintenance.methods.alarm, { action: 0 });
+    return alarms.map(({ memberId }) => memberId);
+  };
+  await client.call(Maintenance.methods.alarm, { action: 1, memberId: member.id, alarm: 1 });
+  // Each check ends the alarm of a removed member, so the first one is over when that has happened twice.
+  for (let checks = 0; checks < 2; checks++) {
+    await client.call(Maintenance.methods.alarm, { action: 1, memberId: removedId, alarm: 1 });
+    while ((await alarmIds()).includes(removedId)) await setTimeout(100);
+  }
+  assert.deepEqual(await alarmIds(), [member.id]);
 });
 
 test('the alarm is not raised by a write that would be refused anyway', async (context) => {

@@ -57,7 +57,7 @@ function createFullMember(raisedBy = 1n) {
       await turns(5);
     }
   };
-  return { state, clock, deleteDownTo };
+  return { state, clock, alarm, deleteDownTo };
 }
 
 describe('The NOSPACE alarm', () => {
@@ -67,6 +67,32 @@ describe('The NOSPACE alarm', () => {
     assert.deepEqual([state.isRaised, state.rewrites], [true, 1]);
     await deleteDownTo(0.88);
     assert.deepEqual([state.isRaised, state.rewrites], [false, 2]);
+  });
+
+  it('stays if a client has raised it for a member that was never full', async () => {
+    const { state, alarm, deleteDownTo } = createFullMember();
+    state.isRaised = false;
+    await deleteDownTo(0.1);
+    alarm.caughtUp();
+    state.isRaised = true;
+    alarm.update();
+    await deleteDownTo(0.1);
+    assert.equal(state.isRaised, true);
+  });
+
+  it('ends if the member has raised it before its start, or after it', async () => {
+    const restarted = createFullMember();
+    restarted.alarm.caughtUp();
+    await restarted.deleteDownTo(0.1);
+    assert.equal(restarted.state.isRaised, false);
+
+    const { state, alarm, deleteDownTo } = createFullMember();
+    state.isRaised = false;
+    alarm.caughtUp();
+    await alarm.raise();
+    state.isRaised = true;
+    await deleteDownTo(0.1);
+    assert.equal(state.isRaised, false);
   });
 
   it('makes the other members free their space too, before they raise it themselves', async () => {
