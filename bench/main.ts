@@ -99,6 +99,8 @@ async function compare(options: BenchOptions, argv: readonly string[]): Promise<
 
 async function main(argv: readonly string[]): Promise<void> {
   watchChildren();
+  // Node reads all certificates in that file at its start, which takes longer than the rest of the start.
+  delete process.env.NODE_EXTRA_CA_CERTS;
   let options: BenchOptions;
   try {
     options = readCommandLine(argv);

@@ -10,6 +10,7 @@ export const MEASURES = {
   maxUs: { title: 'longest latency, µs', better: 'lower' },
   cpuSecondsPer1000: { title: 'server CPU s per 1,000', better: 'lower' },
   cpuSeconds: { title: 'server CPU s', better: 'lower' },
+  wakeUpsPerSecond: { title: 'wake-ups a second', better: 'lower' },
   peakMegabytes: { title: 'peak memory, MB', better: 'lower' },
   residentMegabytes: { title: 'memory held, MB', better: 'lower' },
   peerPortMs: { title: 'until the peer port listens, ms', better: 'lower' },

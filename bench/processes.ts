@@ -45,6 +45,16 @@ export function threadCpuSecondsOf(pid: number): Map<string, number> {
   return seconds;
 }
 
+/** How often the threads of a process have gone to sleep so far. Threads that ended are missing. */
+export function wakeUpsOf(pid: number): number {
+  let count = 0;
+  for (const thread of readdirSync(`/proc/${pid}/task`)) {
+    const status = readFileSync(`/proc/${pid}/task/${thread}/status`, 'utf8');
+    count += Number(/^voluntary_ctxt_switches:\s+(\d+)/m.exec(status)?.[1]);
+  }
+  return count;
+}
+
 /** Memory of a process in megabytes (10^6 bytes). */
 export interface ProcessMemory {
   residentMegabytes: number;

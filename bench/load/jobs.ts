@@ -30,6 +30,8 @@ export interface GeneratorManners {
 export type Workload =
   /** Puts over `keys` keys in a scrambled order that meets each once, then again. */
   | { kind: 'put'; prefix: string; keys: number; valueBytes: number }
+  /** The same puts, so many in each transaction. */
+  | { kind: 'bulk'; prefix: string; keys: number; valueBytes: number; putsPerCall: number }
   /** An API server's create, four updates and delete, as transactions; every stream its own object. */
   | { kind: 'transactions'; prefix: string; valueBytes: number }
   /** The same requests (base64) again and again; each stream begins elsewhere in the list. */

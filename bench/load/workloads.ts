@@ -33,6 +33,10 @@ export function callSources(workload: Workload, count: number): CallSource[] {
       const numbers = { next: 0 };
       return sources(() => new Puts(workload.prefix, workload.keys, workload.valueBytes, numbers));
     }
+    case 'bulk': {
+      const puts = new Puts(workload.prefix, workload.keys, workload.valueBytes, { next: 0 });
+      return sources(() => new BulkPuts(puts, workload.putsPerCall));
+    }
     case 'transactions':
       return sources((index) => new Transactions(workload.prefix, index, workload.valueBytes));
     case 'fixed': {
@@ -125,7 +129,33 @@ class Puts implements CallSource {
   }
 }
 
-/** The steps of an object's life; grpc calls 9 to 11 of an API server. */
+/** Transactions without a condition that consist of puts. */
+class BulkPuts implements CallSource {
+  readonly path = TXN_PATH;
+  readonly minResponseBytes = ANY_RESPONSE;
+  readonly maxSizeBytes: number;
+  private readonly puts: Puts;
+  private readonly putsPerCall: number;
+
+  constructor(puts: Puts, putsPerCall: number) {
+    this.puts = puts;
+    this.putsPerCall = putsPerCall;
+    this.maxSizeBytes = putsPerCall * fieldBytes(fieldBytes(puts.maxSizeBytes));
+  }
+
+  write(out: Buffer, offset: number): number {
+    // All puts have the same size.
+    const putBytes = this.puts.maxSizeBytes;
+    let position = offset;
+    for (let count = 0; count < this.putsPerCall; count++) {
+      position = writeFieldHead(out, position, 2, fieldBytes(putBytes));
+      position = this.puts.write(out, writeFieldHead(out, position, 2, putBytes));
+    }
+    return position;
+  }
+}
+
+/** The steps of an object's life. */
 const STEPS = ['create', 'update', 'update', 'update', 'update', 'delete'] as const;
 
 class Transactions implements CallSource {

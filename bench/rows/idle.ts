@@ -1,4 +1,5 @@
 import { setTimeout } from 'node:timers/promises';
+import { wakeUpsOf } from '../processes.js';
 import { MeasuringWindow } from '../window.js';
 import type { Row } from './row.js';
 
@@ -9,16 +10,19 @@ const SETTLE_MS = 3000;
 export const IDLE_ROWS: Row[] = [
   {
     name: 'idle',
-    title: 'a fresh server without requests, 10 s',
-    description: 'CPU time in ten seconds without any request, and the memory held then.',
+    title: 'a fresh server without requests, one minute',
+    description: 'CPU time and wake-ups in a minute without any request, and the memory held then.',
     async run(bench) {
       const server = await bench.startServer();
       await setTimeout(bench.size(SETTLE_MS, 500));
       const window = new MeasuringWindow(server.pid, bench.profile);
-      await setTimeout(bench.size(10_000, 2000));
+      const seconds = bench.size(60, 2);
+      const wakeUpsBefore = wakeUpsOf(server.pid);
+      await setTimeout(seconds * 1000);
+      const wakeUpsPerSecond = (wakeUpsOf(server.pid) - wakeUpsBefore) / seconds;
       const { cpuSeconds } = window.close();
       const { residentMegabytes, peakMegabytes } = server.memory;
-      return { cpuSeconds, residentMegabytes, peakMegabytes };
+      return { cpuSeconds, wakeUpsPerSecond, residentMegabytes, peakMegabytes };
     },
   },
 ];

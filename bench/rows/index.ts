@@ -1,3 +1,4 @@
+import { API_SERVER_ROWS } from './api-server.js';
 import { CLUSTER_ROWS } from './cluster.js';
 import { COMPACTION_ROWS } from './compaction.js';
 import { CONNECTION_ROWS } from './connections.js';
@@ -36,6 +37,7 @@ export const ROWS: readonly Row[] = [
   ...USAGE_ROWS,
   ...PODS_ROWS,
   ...REPLAY_ROWS,
+  ...API_SERVER_ROWS,
   ...EVENT_LOOP_ROWS,
   ...START_ROWS,
   ...IDLE_ROWS,

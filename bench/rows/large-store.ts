@@ -8,6 +8,9 @@ import { measuresOf, type Row, type RowBench } from './row.js';
 const PREFIX = '/large/';
 const PREFIX_END = Buffer.from('/large0');
 const VALUE_BYTES = 256;
+const BULK_VALUE_BYTES = 100;
+/** As many as --max-txn-ops allows by default. */
+const BULK_PUTS = 128;
 const PAGE = 500;
 const CLIENTS = 20;
 /** Pages are taken from the first tenth, so that counting the rest of the range is what it costs. */
@@ -17,8 +20,7 @@ const SETTLE_MS = 3000;
 
 const keysOf = (bench: RowBench): number => bench.size(1_000_000, 50_000);
 
-async function checkCount(bench: RowBench): Promise<void> {
-  const wanted = keysOf(bench);
+async function checkCount(bench: RowBench, wanted: number): Promise<void> {
   const { count } = await callOnce(bench.server.clientPort, KV.methods.range, {
     key: Buffer.from(PREFIX),
     rangeEnd: PREFIX_END,
@@ -35,6 +37,35 @@ async function fillStore(bench: RowBench): Promise<Measures> {
   return { ...measuresOf(result), residentMegabytes, peakMegabytes };
 }
 
+async function fillInBulk(bench: RowBench, keys: number): Promise<Measures> {
+  const server = await bench.startServer();
+  const values = { valueBytes: BULK_VALUE_BYTES, putsPerCall: BULK_PUTS };
+  const result = await bench.load({
+    kind: 'unary',
+    connections: 4,
+    streams: 4,
+    workload: { kind: 'bulk', prefix: PREFIX, keys, ...values },
+    limit: { requests: keys / BULK_PUTS },
+  });
+  const { peakMegabytes } = server.memory;
+  return { wallSeconds: result.seconds, cpuSeconds: result.server.cpuSeconds, peakMegabytes };
+}
+
+/** Kills the server, starts it again, and checks that it has so many keys. */
+async function restart(bench: RowBench, keys: number): Promise<Measures> {
+  const { server } = bench;
+  await server.kill();
+  const restartSeconds = await server.start();
+  await checkCount(bench, keys);
+  await setTimeout(SETTLE_MS);
+  const { residentMegabytes, peakMegabytes } = server.memory;
+  return {
+    restartSeconds,
+    restartResidentMegabytes: residentMegabytes,
+    restartPeakMegabytes: peakMegabytes,
+  };
+}
+
 /** A store of 1,000,000 small keys: what it holds, how it starts again, how it answers a page. */
 export const LARGE_STORE_ROWS: Row[] = [
   {
@@ -44,18 +75,17 @@ export const LARGE_STORE_ROWS: Row[] = [
       '1,000,000 keys of 256 B are put on 16×16; memory then and at its peak; kill -9, and the time from the start to the first answer, with the memory of that process.',
     async run(bench) {
       const filled = await fillStore(bench);
-      const { server } = bench;
-      await server.kill();
-      const restartSeconds = await server.start();
-      await checkCount(bench);
-      await setTimeout(SETTLE_MS);
-      const { residentMegabytes, peakMegabytes } = server.memory;
-      return {
-        ...filled,
-        restartSeconds,
-        restartResidentMegabytes: residentMegabytes,
-        restartPeakMegabytes: peakMegabytes,
-      };
+      return { ...filled, ...(await restart(bench, keysOf(bench))) };
+    },
+  },
+  {
+    name: 'bulk',
+    title: '4,000,000 keys × 100 B by transactions: put, held, started again',
+    description: `4,000,000 keys of ${BULK_VALUE_BYTES} B are put by transactions of ${BULK_PUTS} puts on 4×4; then as in large-store.`,
+    async run(bench) {
+      const keys = bench.size(4_000_000, 128_000);
+      const filled = await fillInBulk(bench, keys);
+      return { ...filled, ...(await restart(bench, keys)) };
     },
   },
   {
