@@ -2,6 +2,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { SourceMap, type SourceMapPayload } from 'node:module';
 import { dirname, relative, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { BundledFiles } from '../../src/profiling/bundled-files.js';
 import { repositoryRoot } from '../../test/support/repository.js';
 
 interface CallFrame {
@@ -141,19 +142,34 @@ function findPlace(frame: CallFrame): Place {
     const name = `${functionName} (${frame.url}:${frame.lineNumber + 1})`;
     return { name, room: undefined, isSource: false };
   }
-  const path = fileURLToPath(frame.url);
-  const entry = sourceMapOf(path)?.findEntry(frame.lineNumber, frame.columnNumber);
-  const isMapped = entry !== undefined && 'originalSource' in entry;
-  const source = isMapped ? resolve(dirname(path), entry.originalSource) : path;
-  const line = (isMapped ? entry.originalLine : frame.lineNumber) + 1;
+  const { source, lineSuffix } = sourceOf(frame);
   const inPackage = /node_modules\/((?:@[^/]+\/)?[^/]+)\/(.*)$/.exec(source);
   if (inPackage !== null) {
     const [, room, file] = inPackage;
-    return { name: `${functionName} (${room}/${file}:${line})`, room, isSource: false };
+    return { name: `${functionName} (${room}/${file}${lineSuffix})`, room, isSource: false };
   }
   const file = relative(repositoryRoot, source);
   const room = file.split('/').slice(0, 2).join('/');
-  return { name: `${functionName} (${file}:${line})`, room, isSource: room.startsWith('src/') };
+  return {
+    name: `${functionName} (${file}${lineSuffix})`,
+    room,
+    isSource: room.startsWith('src/'),
+  };
+}
+
+const bundledFiles = new BundledFiles();
+
+/** The file of a frame, and its line as `:12`. Of a bundled program only the file is known. */
+function sourceOf(frame: CallFrame): { source: string; lineSuffix: string } {
+  const url = bundledFiles.urlOf(frame.url, frame.lineNumber);
+  const path = fileURLToPath(url);
+  if (url !== frame.url) {
+    return { source: path.replace(/\/dist\/(src\/.*)\.js$/, '/$1.ts'), lineSuffix: '' };
+  }
+  const entry = sourceMapOf(path)?.findEntry(frame.lineNumber, frame.columnNumber);
+  const isMapped = entry !== undefined && 'originalSource' in entry;
+  const source = isMapped ? resolve(dirname(path), entry.originalSource) : path;
+  return { source, lineSuffix: `:${(isMapped ? entry.originalLine : frame.lineNumber) + 1}` };
 }
 
 const sourceMaps = new Map<string, SourceMap | undefined>();
