@@ -39,7 +39,7 @@ export function createRpcService(server: KvorumServer, { clock }: RpcDependencie
   const methods = [
     ...kvMethods(server, headers, clock),
     ...watchMethods(server, headers, clock),
-    ...leaseMethods(server, headers, server.leases.requests),
+    ...leaseMethods(server, headers, server.leases.requests, clock),
     ...clusterMethods(server, headers),
     ...maintenanceMethods(server, headers, { clock, serving }),
     ...concurrencyMethods(server, headers),

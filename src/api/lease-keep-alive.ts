@@ -1,6 +1,7 @@
 import { EtcdError } from '../base/errors.js';
 import type { LeaseRequests } from '../server/leases/index.js';
 import type { StreamCall, StreamReceiver } from '../transport/index.js';
+import type { KeepAliveFlood } from './keep-alive-flood.js';
 import { KeepAliveMessage, leaseOfKeepAlive } from './keep-alive-message.js';
 import type { ResponseHeaders } from './response-header.js';
 import { toStreamError } from './rpc.js';
@@ -19,6 +20,7 @@ export interface KeepAliveDependencies {
   readonly renewals: Renewals;
   readonly store: { readonly revision: number };
   readonly headers: ResponseHeaders;
+  readonly flood: Pick<KeepAliveFlood, 'count' | 'afterDelay'>;
   /** Checks for each message whether the caller may renew the lease. Throws EtcdError if not. */
   readonly check: (id: bigint) => void;
 }
@@ -52,6 +54,8 @@ export class KeepAliveCall implements StreamReceiver {
   /** The client sends requests faster than it reads responses. */
   #isFull = false;
   #isHalfClosed = false;
+  /** A timer will continue with the queue. */
+  #isDelayed = false;
 
   constructor(dependencies: KeepAliveDependencies, call: StreamCall) {
     this.#dependencies = dependencies;
@@ -63,6 +67,10 @@ export class KeepAliveCall implements StreamReceiver {
     try {
       const id = leaseOfKeepAlive(bytes);
       if (this.#isIdle && !this.#isFull) {
+        if (this.#dependencies.flood.count(id)) {
+          this.#delay(id);
+          return;
+        }
         this.#dependencies.check(id);
         if (this.#answerNow(id)) return;
       }
@@ -76,7 +84,7 @@ export class KeepAliveCall implements StreamReceiver {
 
   halfClosed(): void {
     this.#isHalfClosed = true;
-    this.#advance();
+    if (!this.#isDelayed) this.#advance();
   }
 
   drained(): void {
@@ -88,6 +96,24 @@ export class KeepAliveCall implements StreamReceiver {
     this.#caller.isGone = true;
     this.#queue = [];
     this.#queueStart = 0;
+  }
+
+  /**
+   * Slows down a client that waits for each answer. The next message of the stream ends the delay, so a stream with the
+   * keep-alives of very many leases never falls behind.
+   */
+  #delay(id: bigint): void {
+    this.#queue.push(id);
+    if (this.#isDelayed) return;
+    this.#isDelayed = true;
+    this.#dependencies.flood.afterDelay(() => {
+      this.#isDelayed = false;
+      try {
+        this.#advance();
+      } catch (error) {
+        this.#end(error);
+      }
+    });
   }
 
   /** No renewal is waiting or in progress. */

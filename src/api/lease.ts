@@ -1,4 +1,5 @@
 import { RenewalAccess } from '../auth/index.js';
+import type { Clock } from '../base/clock.js';
 import { EtcdError } from '../base/errors.js';
 import type { Steps } from '../mvcc/index.js';
 import {
@@ -16,6 +17,7 @@ import { RequestKind } from '../proto/internal-request.js';
 import { type KvorumServer, leaseGrantCost } from '../server/index.js';
 import type { LeaseRequests, LeaseTime } from '../server/leases/index.js';
 import type { CallContext, RpcMethod } from '../transport/index.js';
+import { KeepAliveFlood } from './keep-alive-flood.js';
 import { KeepAliveCall, type Renewals } from './lease-keep-alive.js';
 import type { ResponseHeaders } from './response-header.js';
 import { type Reply, unary } from './rpc.js';
@@ -45,9 +47,11 @@ export function leaseMethods(
   server: KvorumServer,
   headers: ResponseHeaders,
   leases: LeaseService,
+  clock: Clock,
 ): RpcMethod[] {
   const { auth, access, callers, lessor, store } = server;
   const renewalAccess = new RenewalAccess({ auth, access, leases: lessor, store });
+  const flood = new KeepAliveFlood({ clock, store });
   const { leaseGrant, leaseRevoke, leaseKeepAlive, leaseTimeToLive, leaseLeases } = Lease.methods;
   return [
     unary(leaseGrant.path, 'authenticated', (bytes, reply, context) =>
@@ -66,6 +70,7 @@ export function leaseMethods(
             renewals: leases,
             store,
             headers,
+            flood,
             check: (id) => renewalAccess.check(callers.of(call), id),
           },
           call,

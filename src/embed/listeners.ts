@@ -4,6 +4,7 @@ import type { Socket } from 'node:net';
 import { createRpcService } from '../api/index.js';
 import { AuditLog } from '../audit/index.js';
 import type { Clock } from '../base/clock.js';
+import { FairShare } from '../base/fair-share.js';
 import type { Logger } from '../base/logger.js';
 import { type Config, type ListenUrl, startFailed } from '../config/index.js';
 import { Gateway, type MemberHttp } from '../http/index.js';
@@ -209,9 +210,10 @@ export class Listeners {
     const openGateway: OpenGateway = (choose) =>
       new Gateway(gatewayOptions, choose(counted), { clock, memory });
     if (config.enableGrpcGateway) http.openGateway(openGateway((methods) => methods));
+    const fairShare = new FairShare({ clock, store: server.store });
     const carrier =
       config.grpcTransport === 'native'
-        ? createHttp2Carrier(options, counted, { logger, clock, memory })
+        ? createHttp2Carrier(options, counted, { logger, clock, memory, fairShare })
         : (await loadGrpcJsCarrier())(options, counted);
     const isShared = config.listenClientHttpUrls.length === 0;
     const http1 = isShared ? createHttp1Server(http.clients) : undefined;

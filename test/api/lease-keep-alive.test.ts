@@ -24,9 +24,11 @@ function createStream(isLeader: boolean) {
   const waiting = new Map<bigint, { answer(ttl: number): void; fail(error: Error): void }>();
   const begun: bigint[] = [];
   const callers: { isGone: boolean }[] = [];
+  const flood = { isOn: false, delayed: [] as (() => void)[] };
   const call = new KeepAliveCall(
     {
       store,
+      flood: { count: () => flood.isOn, afterDelay: (action) => void flood.delayed.push(action) },
       check: (id) => {
         if (id === FORBIDDEN) throw new EtcdError('PermissionDenied');
       },
@@ -58,10 +60,30 @@ function createStream(isLeader: boolean) {
   const ask = (...ids: bigint[]): void => {
     for (const id of ids) call.message(Buffer.from(LeaseKeepAliveRequest.encode({ id })));
   };
-  return { call, store, written, state, waiting, begun, callers, ask };
+  return { call, store, flood, written, state, waiting, begun, callers, ask };
 }
 
 describe('A stream of keep-alives', () => {
+  it('during a flood, answers a single one after a delay, also if the client has ended its side', () => {
+    const { call, flood, written, state, ask } = createStream(true);
+    flood.isOn = true;
+    ask(5n);
+    call.halfClosed();
+    assert.deepEqual([written, state.ended], [[], undefined]);
+    flood.delayed.shift()?.();
+    assert.deepEqual([written, state.ended], [[[5n, 5, 1]], 'OK']);
+  });
+
+  it('during a flood, delays only the last of many, and needs one timer for that', () => {
+    const { flood, written, ask } = createStream(true);
+    flood.isOn = true;
+    ask(1n, 2n, 3n, 4n, 5n);
+    const answered = (): bigint[] => written.map(([id]) => id);
+    assert.deepEqual([answered(), flood.delayed.length], [[1n, 2n, 3n, 4n], 1]);
+    flood.delayed.shift()?.();
+    assert.deepEqual(answered(), [1n, 2n, 3n, 4n, 5n]);
+  });
+
   it('is answered within the call where this member decides', () => {
     const { call, written, state, ask } = createStream(true);
     ask(5n, 6n);

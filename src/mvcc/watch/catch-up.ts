@@ -1,4 +1,4 @@
-import { type Clock, nextTurn, sleep } from '../../base/clock.js';
+import { type Clock, sleep } from '../../base/clock.js';
 import { errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
 import { Bucket } from '../../storage/backend/index.js';
@@ -7,6 +7,7 @@ import { readRecordKey } from '../record.js';
 import { codeOfRevisionKey, encodeMainRevision, mainOfRevisionKey } from '../revision-key.js';
 import { FETCH_COST } from '../slice.js';
 import type { RecordScanRange, RecordStore } from '../types.js';
+import { CatchUpPace } from './catch-up-pace.js';
 import { ChangeEvent } from './change-events.js';
 import type { Watcher } from './watcher.js';
 import { WatcherGroup } from './watcher-group.js';
@@ -82,6 +83,7 @@ export class CatchUp {
   private readonly options: CatchUpOptions;
   private readonly dependencies: CatchUpDependencies;
   private readonly watchersPerTurn: number;
+  private readonly pace: CatchUpPace;
   /** Watchers of the pass. */
   private readonly group = new WatcherGroup();
   /** New watchers. They will join this pass or the next one. */
@@ -113,6 +115,7 @@ export class CatchUp {
     this.options = options;
     this.watchersPerTurn = Math.max(1, options.sliceWork / WORK_PER_WATCHER);
     this.dependencies = dependencies;
+    this.pace = new CatchUpPace({ clock: dependencies.clock, store: dependencies.space });
   }
 
   /**
@@ -243,9 +246,10 @@ export class CatchUp {
   }
 
   private async runPasses(epoch: number): Promise<void> {
-    const { clock, space } = this.dependencies;
+    const { space } = this.dependencies;
+    this.pace.begin();
     for (;;) {
-      await nextTurn(clock);
+      await this.nextTurn();
       if (this.epoch !== epoch) return;
       if (this.middle !== undefined) {
         this.continueRevision(this.middle);
@@ -400,10 +404,10 @@ export class CatchUp {
 
   /** Lets other work run in the middle of a revision. Returns whether the scan can continue. */
   private async pause(epoch: number): Promise<boolean> {
-    const { clock, space } = this.dependencies;
+    const { space } = this.dependencies;
     const { compactedRevision } = space;
     this.renewTurn();
-    await nextTurn(clock);
+    await this.nextTurn();
     if (this.epoch !== epoch) return false;
     if (!this.isOvertaken(compactedRevision)) return true;
     this.startAgain();
@@ -412,12 +416,11 @@ export class CatchUp {
 
   /** Sends all events below `next`, in one or more turns. Returns whether the scan can continue. */
   private async sendAll(next: number, epoch: number): Promise<boolean> {
-    const { clock } = this.dependencies;
     this.finishTurn(next);
-    await nextTurn(clock);
+    await this.nextTurn();
     while (this.epoch === epoch && this.pending.length > 0) {
       this.sendCollected();
-      await nextTurn(clock);
+      await this.nextTurn();
     }
     return this.epoch === epoch && this.canContinue();
   }
@@ -432,7 +435,13 @@ export class CatchUp {
   }
 
   private isTurnOver(): boolean {
-    return this.work >= this.options.sliceWork || this.turnBytes >= MAX_TURN_BYTES;
+    const { part } = this.pace;
+    return this.work >= this.options.sliceWork * part || this.turnBytes >= MAX_TURN_BYTES * part;
+  }
+
+  private nextTurn(): Promise<void> {
+    const watchers = this.group.size + this.arriving.size + this.later.size;
+    return this.pace.nextTurn({ cursor: this.cursor, watchers });
   }
 
   private renewTurn(): void {

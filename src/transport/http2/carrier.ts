@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net';
 import { type Clock, systemClock } from '../../base/clock.js';
+import type { FairShare } from '../../base/fair-share.js';
 import { type Logger, silentLogger } from '../../base/logger.js';
 import { TurnQueue } from '../../base/turn-queue.js';
 import type { Carrier, CarrierOptions } from '../carrier.js';
@@ -22,6 +23,8 @@ export interface Http2CarrierDependencies {
   readonly logger?: Logger;
   /** The memory limit for the data of clients, which may be shared with other transports. */
   readonly memory?: MemoryBudget;
+  /** Decides when long answers are sent more slowly; without it, they never are. */
+  readonly fairShare?: FairShare;
 }
 
 /** Maximum delay before a deadline is noticed. */
@@ -47,6 +50,7 @@ class SocketCarrier implements Carrier {
   readonly #timers: TimerWheel;
   readonly #flushQueue = new FlushQueue();
   readonly #largeOutput: TurnQueue;
+  readonly #longAnswers: TurnQueue;
   readonly #memory: MemoryBudget;
   readonly #connections = new Set<Connection>();
   #isClosed = false;
@@ -66,6 +70,7 @@ class SocketCarrier implements Carrier {
     this.#logger = dependencies.logger ?? silentLogger;
     const clock = this.#clock;
     this.#largeOutput = new TurnQueue({ clock });
+    this.#longAnswers = new TurnQueue({ clock, fairShare: dependencies.fairShare });
     this.#deadlines = new TimerWheel({ tickMs: DEADLINE_TICK_MS }, { clock });
     const tickMs = timerTickMs(this.#options);
     this.#timers = new TimerWheel({ tickMs, skipsPauses: true }, { clock });
@@ -86,6 +91,7 @@ class SocketCarrier implements Carrier {
       timers: this.#timers,
       flushQueue: this.#flushQueue,
       largeOutput: this.#largeOutput,
+      longAnswers: this.#longAnswers,
       memory: this.#memory,
       onClosed: (closed) => this.#closed(closed),
     });

@@ -41,6 +41,11 @@ export interface ConnectionDependencies {
   readonly flushQueue: FlushQueue;
   /** Connections that send much wait here, so that all of them together send only one part per turn. */
   readonly largeOutput: TurnQueue;
+  /**
+   * The same for those that have nothing but answers to send, such as lists. These may have to give way. Those with events
+   * do not, or watchers would fall behind; a large event that comes while its connection waits here leaves with the next part.
+   */
+  readonly longAnswers: TurnQueue;
   /** The memory limit for the data of all clients. */
   readonly memory: MemoryBudget;
   readonly onClosed: (connection: Connection) => void;
@@ -249,14 +254,15 @@ export class Connection implements Flushable {
   #yieldTurn(): void {
     if (this.#isYielding) return;
     this.#isYielding = true;
-    const { clock, largeOutput } = this.#dependencies;
+    const { clock, largeOutput, longAnswers } = this.#dependencies;
     const resume = (): void => {
       this.#isYielding = false;
       this.#yieldAtBytes = this.#output.sentBytes + TURN_BYTES;
       this.#sendNext();
     };
-    if (this.#output.lastWriteBytes >= LARGE_WRITE_BYTES) largeOutput.add(resume);
-    else clock.setImmediate(resume);
+    if (this.#output.lastWriteBytes < LARGE_WRITE_BYTES) clock.setImmediate(resume);
+    else if (this.#sender.hasOnlyAnswersQueued) longAnswers.add(resume);
+    else largeOutput.add(resume);
   }
 
   #sendNext(): void {

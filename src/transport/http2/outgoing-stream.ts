@@ -33,6 +33,8 @@ export abstract class OutgoingStream {
     this.sendWindow = sendWindow;
   }
 
+  /** Whether the output answers a single request. */
+  abstract get isAnswer(): boolean;
   /** More output can be written. */
   abstract onDrained(): void;
   /** The stream's last frame was written. */

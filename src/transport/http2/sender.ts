@@ -24,6 +24,9 @@ const HIGH_WATER_BYTES = 512 * 1024;
 /** Larger frames bring no advantage. */
 const MAX_USEFUL_FRAME_BYTES = 128 * 1024;
 
+/** Limit of the streams that are examined after a write. */
+const MAX_EXAMINED_STREAMS = 1024;
+
 const NOTHING = Buffer.alloc(0);
 
 /**
@@ -164,6 +167,13 @@ export class Sender {
       this.longQueues.add(stream);
     }
     return false;
+  }
+
+  /** Whether no stream that waits for its turn is a conversation, such as a stream of watches. */
+  get hasOnlyAnswersQueued(): boolean {
+    const count = this.#ready.length - this.#readyAt;
+    if (count === 0 || count > MAX_EXAMINED_STREAMS) return false;
+    return this.#ready.slice(this.#readyAt).every((stream) => stream.isAnswer);
   }
 
   /** All streams together have too much queued, so each may add only one message at a time. */

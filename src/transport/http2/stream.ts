@@ -89,6 +89,10 @@ export class Stream extends OutgoingStream implements Responder, StreamCall, Tim
     return this.#isHandling;
   }
 
+  get isAnswer(): boolean {
+    return this.head.method?.kind !== 'bidi';
+  }
+
   get isOver(): boolean {
     return this.#isOver;
   }

@@ -112,6 +112,7 @@ describe('responses within the client’s windows (RFC 9113 §5.2, §6.9)', () =
     const streams: WeakRef<OutgoingStream>[] = [];
     for (let id = 1; id <= 100_000; id += 2) {
       const stream = new (class extends OutgoingStream {
+        readonly isAnswer = true;
         onDrained(): void {}
         onSent(): void {}
         giveUp(): void {}

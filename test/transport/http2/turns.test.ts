@@ -2,6 +2,8 @@
 import assert from 'node:assert/strict';
 import { Socket } from 'node:net';
 import { type TestContext, test } from 'node:test';
+import { systemClock } from '../../../src/base/clock.js';
+import { FairShare } from '../../../src/base/fair-share.js';
 import { CLIENT_PREFACE, Flag, FrameType, Setting } from '../../../src/transport/http2/protocol.js';
 import { type Carrier, createHttp2Carrier, type RpcMethod } from '../../../src/transport/index.js';
 import { block, frame, message, REQUEST, setting, uint32 } from './raw-client.js';
@@ -50,13 +52,44 @@ class GreedySocket extends Socket {
   }
 }
 
-/** A carrier whose only method answers with `ANSWER_BYTES`. */
-function startCarrier(context: TestContext): Carrier {
-  const method: RpcMethod = {
-    kind: 'unary',
-    path: '/test.Echo/Echo',
-    handle: (_request, _context, responder) => responder.respond(null, Buffer.alloc(ANSWER_BYTES)),
-  };
+const LARGE_ANSWER: RpcMethod = {
+  kind: 'unary',
+  path: '/test.Echo/Echo',
+  handle: (_request, _context, responder) => responder.respond(null, Buffer.alloc(ANSWER_BYTES)),
+};
+
+/** As much on a stream that stays open, like the events of a watch. */
+const LARGE_EVENT: RpcMethod = {
+  kind: 'bidi',
+  path: LARGE_ANSWER.path,
+  open: (call) => ({
+    message: () => void call.write(Buffer.alloc(ANSWER_BYTES)),
+    halfClosed() {},
+    drained() {},
+    closed() {},
+  }),
+};
+
+/** Wants a pause after every step, and counts them. */
+class UsedUpShare extends FairShare {
+  pauses = 0;
+
+  override get mustGiveWay(): boolean {
+    return true;
+  }
+
+  override afterPause(step: () => void): void {
+    this.pauses++;
+    super.afterPause(step);
+  }
+}
+
+/** A carrier with a single method. */
+function startCarrier(
+  context: TestContext,
+  method: RpcMethod = LARGE_ANSWER,
+  fairShare?: FairShare,
+): Carrier {
   const carrier = createHttp2Carrier(
     {
       maxReceiveBytes: 1 << 20,
@@ -66,6 +99,7 @@ function startCarrier(context: TestContext): Carrier {
       keepaliveTimeoutMs: 0,
     },
     [method],
+    fairShare === undefined ? {} : { fairShare },
   );
   context.after(() => carrier.close());
   return carrier;
@@ -109,4 +143,17 @@ test('many clients with large answers get no more in a turn than one, also while
   // In the first turns, each client gets its first part.
   const most = Math.max(...[...bytesOfTurn].filter(([turn]) => turn > 4).map(([, bytes]) => bytes));
   assert.ok(most <= 2 << 20, `${most} bytes in one turn`);
+});
+
+test('long answers pause between their parts when they have to give way, but events do not', async (context) => {
+  const pausesOf = async (method: RpcMethod): Promise<number> => {
+    const fairShare = new UsedUpShare({ clock: systemClock, store: { revision: 1 } });
+    const socket = new GreedySocket();
+    startCarrier(context, method, fairShare).accept(socket);
+    socket.push(REQUEST_BYTES);
+    while (socket.takenBytes < ANSWER_BYTES) await new Promise(setImmediate);
+    return fairShare.pauses;
+  };
+  assert.ok((await pausesOf(LARGE_ANSWER)) >= 16);
+  assert.equal(await pausesOf(LARGE_EVENT), 0);
 });

@@ -1,0 +1,63 @@
+import type { Clock } from './clock.js';
+
+/** Work of this length never has to give way: an API server that starts lists everything, and should not wait. */
+const BURST_MS = 500;
+/** The share of the time that one kind of work may take in the long run without being greedy. */
+const SHARE = 0.1;
+/** Work stays greedy through short breaks, such as those of a client that connects anew. This is made up in a second. */
+const MAX_DEBT_MS = 100;
+/** For so long after a write, the next one is expected. */
+const WRITERS_EXPECTED_MS = 1000;
+/**
+ * The shortest time that a timer can wait. Shorter steps without a pause are not enough: they keep a core busy, for which
+ * the threads that write the log then wait.
+ */
+const PAUSE_MS = 1;
+
+export interface FairShareDependencies {
+  readonly clock: Clock;
+  /** Its revision tells whether somebody writes. */
+  readonly store: { readonly revision: number };
+}
+
+/**
+ * Decides when work that clients can ask for without end, such as sending long lists, has to give way to writers: when it
+ * has taken more than its share of the time lately, and somebody writes. Otherwise it runs at full speed.
+ */
+export class FairShare {
+  readonly #clock: Clock;
+  readonly #store: FairShareDependencies['store'];
+  #allowanceMs = BURST_MS;
+  #countedAtMs: number;
+  #revision: number;
+  #writeSeenAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor({ clock, store }: FairShareDependencies) {
+    this.#clock = clock;
+    this.#store = store;
+    this.#countedAtMs = clock.nowMs();
+    this.#revision = store.revision;
+  }
+
+  /** Whether the work has to pause, as of the last {@link count}. */
+  get mustGiveWay(): boolean {
+    return this.#allowanceMs < 0 && this.#countedAtMs - this.#writeSeenAtMs < WRITERS_EXPECTED_MS;
+  }
+
+  /** Counts a step of the work that has just ended. */
+  count(tookMs: number): void {
+    const nowMs = this.#clock.nowMs();
+    const earnedMs = (nowMs - this.#countedAtMs) * SHARE;
+    const allowanceMs = Math.min(BURST_MS, this.#allowanceMs + earnedMs) - tookMs;
+    this.#allowanceMs = Math.max(-MAX_DEBT_MS, allowanceMs);
+    // The write may have been at any time since the last step, so take the earliest.
+    if (this.#store.revision !== this.#revision) this.#writeSeenAtMs = this.#countedAtMs;
+    this.#revision = this.#store.revision;
+    this.#countedAtMs = nowMs;
+  }
+
+  /** Calls `step` after a pause in which the event loop can sleep. */
+  afterPause(step: () => void): void {
+    this.#clock.setTimeout(step, PAUSE_MS);
+  }
+}
