@@ -201,14 +201,20 @@ export class RpcCalls {
     calls.handling?.observe(tookMs / 1000);
   }
 
-  /** All calls of a connection have the same context, so its version counter is looked up only once. */
+  /**
+   * All calls of a connection have the same context, and most clients have the same version. So the counter is seldom
+   * looked up, which took 3 % of the time of a Range with 16 connections.
+   */
   #versionCounter(kind: 'unary' | 'stream'): (context: CallContext) => void {
     let lastContext: CallContext | undefined;
+    let lastVersion: string | undefined;
     let counter = { count: 0 };
     return (context) => {
-      if (context !== lastContext) {
-        lastContext = context;
-        const version = context.metadata(VERSION_HEADER) ?? '';
+      const version =
+        context === lastContext ? lastVersion : (context.metadata(VERSION_HEADER) ?? '');
+      lastContext = context;
+      if (version !== undefined && version !== lastVersion) {
+        lastVersion = version;
         counter = this.#counterOf(kind, VERSION_FORMAT.test(version) ? version : 'unknown');
       }
       counter.count++;
