@@ -47,7 +47,12 @@ export async function compareRow(
   };
 }
 
-async function runOnce(row: Row, contender: Contender, options: BenchOptions): Promise<Measures> {
+/** Runs one round of a row on one server. */
+export async function runOnce(
+  row: Row,
+  contender: Contender,
+  options: BenchOptions,
+): Promise<Measures> {
   const flags = contender.name === 'kvorum' ? options.kvorumFlags : [];
   const bench = new RowBench(contender, options.settings, { flags }, false);
   try {
