@@ -82,9 +82,10 @@ function describe(rounds: readonly Measures[][]): string {
 }
 
 async function compare(other: string, args: readonly string[]): Promise<void> {
-  const { rows, rounds: count, settings } = readCommandLine(args);
+  const { rows, rounds: count, settings, kvorumFlags } = readCommandLine(args);
+  const flagArgs = kvorumFlags.map((flag) => `--kvorum-flag=${flag}`);
   for (const { name } of rows) {
-    const rowArgs = [`--seconds=${settings.durationMs / 1000}`, name];
+    const rowArgs = [`--seconds=${settings.durationMs / 1000}`, ...flagArgs, name];
     if (settings.quick) rowArgs.push('--quick');
     const rounds: Measures[][] = [];
     while (rounds.length < count) rounds.push(await runInTurns([other, THIS_BUILD], rowArgs));
@@ -106,5 +107,6 @@ async function runRound(build: string, args: readonly string[]): Promise<void> {
 
 watchChildren();
 const [build, ...args] = process.argv.slice(2);
-if (build === undefined) throw new Error("name the other build's bin/etcd, and some rows");
+if (build === undefined || build.startsWith('-'))
+  throw new Error("name the other build's bin/etcd, and some rows");
 await (process.send === undefined ? compare(build, args) : runRound(build, args));

@@ -14,6 +14,7 @@ import { benchFolder } from './folders.js';
 
 const TOKEN = 'bench';
 const START_TIMEOUT_MS = 120_000;
+const CALL_TIMEOUT_MS = 60_000;
 const RETRY_MS = 200;
 
 /** A real kube-apiserver (the one on PATH) that keeps its objects in the server under test. */
@@ -59,7 +60,10 @@ export class ApiServer {
     const outgoing = request({
       ...{ host: '127.0.0.1', port: this.#port, method, path, agent: this.#agent },
       headers: { authorization: `Bearer ${TOKEN}`, 'content-type': type },
+      signal: AbortSignal.timeout(CALL_TIMEOUT_MS),
     });
+    // An error during the answer is reported by its body too.
+    outgoing.on('error', () => {});
     outgoing.end(JSON.stringify(body));
     const [response] = (await once(outgoing, 'response')) as [IncomingMessage];
     const answer = await text(response);
