@@ -9,6 +9,8 @@ const COUNTED_TOGETHER = 64;
 const DELAY_MS = 10;
 /** A lease lasts for seconds, so one that was renewed within this time can wait. */
 const RECENT_MS = 250;
+/** So many keep-alives of a lease in that time are not delayed: some clients send one for each of its keys. */
+const FREE_KEEP_ALIVES = 16;
 /** Limit of the leases that are remembered; the others are never delayed. */
 const MAX_RECENT_LEASES = 10_000;
 
@@ -20,8 +22,8 @@ export class KeepAliveFlood {
   readonly #clock: Clock;
   readonly #fairShare: FairShare;
   #uncounted = 0;
-  /** The leases that were renewed during a flood since `#recentSinceMs`. */
-  readonly #recent = new Set<bigint>();
+  /** During a flood, the number of keep-alives of each lease since `#recentSinceMs`. */
+  readonly #recent = new Map<bigint, number>();
   #recentSinceMs = Number.NEGATIVE_INFINITY;
 
   constructor(dependencies: FairShareDependencies) {
@@ -36,22 +38,22 @@ export class KeepAliveFlood {
     if (this.#uncounted < COUNTED_TOGETHER && !this.#fairShare.mustGiveWay) return false;
     this.#fairShare.count(this.#uncounted * KEEP_ALIVE_MS);
     this.#uncounted = 0;
-    return this.#fairShare.mustGiveWay && this.#noteRenewal(id);
+    return this.#fairShare.mustGiveWay && this.#countRecent(id) > FREE_KEEP_ALIVES;
   }
 
   afterDelay(action: () => void): void {
     this.#clock.setTimeout(action, DELAY_MS);
   }
 
-  /** Returns whether the lease had another renewal a moment ago. */
-  #noteRenewal(id: bigint): boolean {
+  /** Returns how many keep-alives the lease has had lately, including this one. */
+  #countRecent(id: bigint): number {
     const nowMs = this.#clock.nowMs();
     if (nowMs - this.#recentSinceMs > RECENT_MS) {
       this.#recent.clear();
       this.#recentSinceMs = nowMs;
     }
-    if (this.#recent.has(id)) return true;
-    if (this.#recent.size < MAX_RECENT_LEASES) this.#recent.add(id);
-    return false;
+    const count = (this.#recent.get(id) ?? 0) + 1;
+    if (count > 1 || this.#recent.size < MAX_RECENT_LEASES) this.#recent.set(id, count);
+    return count;
   }
 }

@@ -67,11 +67,12 @@ export class KeepAliveCall implements StreamReceiver {
     try {
       const id = leaseOfKeepAlive(bytes);
       if (this.#isIdle && !this.#isFull) {
+        // First the permission: whoever may not renew a lease must not make it look often renewed.
+        this.#dependencies.check(id);
         if (this.#dependencies.flood.count(id)) {
           this.#delay(id);
           return;
         }
-        this.#dependencies.check(id);
         if (this.#answerNow(id)) return;
       }
       if (this.#waitingCount >= MAX_QUEUED) throw new EtcdError('RequestTooManyRequests');

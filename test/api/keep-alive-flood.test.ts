@@ -18,6 +18,11 @@ function startFlood() {
   return { clock, flood };
 }
 
+/** How many of so many keep-alives of a lease are delayed. */
+function delayedOf(flood: KeepAliveFlood, id: bigint, keepAlives: number): number {
+  return Array.from({ length: keepAlives }, () => flood.count(id)).filter(Boolean).length;
+}
+
 describe('A flood of keep-alives', () => {
   it('is delayed, but not those who renew their leases in time', () => {
     const { flood } = startFlood();
@@ -29,15 +34,20 @@ describe('A flood of keep-alives', () => {
     );
   });
 
+  it('does not delay a client that renews a lease once for each of its few keys', () => {
+    const { flood } = startFlood();
+    assert.equal(delayedOf(flood, 100n, 10), 0);
+  });
+
   it('does not delay a lease whose last renewal was a while ago', () => {
     const { clock, flood } = startFlood();
     clock.advance(300);
-    assert.deepEqual([flood.count(FLOODED), flood.count(FLOODED)], [false, true]);
+    assert.deepEqual([delayedOf(flood, FLOODED, 16), delayedOf(flood, FLOODED, 4)], [0, 4]);
   });
 
   it('is forgotten when it has ended', () => {
     const { clock, flood } = startFlood();
     clock.advance(2000);
-    assert.deepEqual([flood.count(FLOODED), flood.count(FLOODED)], [false, false]);
+    assert.equal(delayedOf(flood, FLOODED, 100), 0);
   });
 });

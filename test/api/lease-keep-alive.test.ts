@@ -74,6 +74,13 @@ describe('A stream of keep-alives', () => {
     assert.deepEqual([written, state.ended], [[[5n, 5, 1]], 'OK']);
   });
 
+  it('during a flood, refuses a forbidden one before it is counted', () => {
+    const { flood, state, ask } = createStream(true);
+    flood.isOn = true;
+    ask(FORBIDDEN);
+    assert.deepEqual([state.ended, flood.delayed], ['etcdserver: permission denied', []]);
+  });
+
   it('during a flood, delays only the last of many, and needs one timer for that', () => {
     const { flood, written, ask } = createStream(true);
     flood.isOn = true;

@@ -202,8 +202,8 @@ export class RpcCalls {
   }
 
   /**
-   * All calls of a connection have the same context, and most clients have the same version. So the counter is seldom
-   * looked up, which took 3 % of the time of a Range with 16 connections.
+   * The unary calls of a connection have the same context, and most clients have the same version. Looking the counter up
+   * at each change of the connection took 3 % of the time of a Range.
    */
   #versionCounter(kind: 'unary' | 'stream'): (context: CallContext) => void {
     let lastContext: CallContext | undefined;

@@ -15,7 +15,7 @@ export interface PassProgress {
 }
 
 /**
- * The pace at which watchers catch up. One that reads the past again and again gives way to writers ({@link FairShare}),
+ * The pace at which watchers catch up. One that takes long, or starts again and again, gives way to writers ({@link FairShare}),
  * but only while it is alone: all lagging watchers wait for the same pass.
  */
 export class CatchUpPace {

@@ -33,7 +33,7 @@ export abstract class OutgoingStream {
     this.sendWindow = sendWindow;
   }
 
-  /** Whether the output answers a single request. */
+  /** Whether the client has sent a single request, unlike on a stream of watches. */
   abstract get isAnswer(): boolean;
   /** More output can be written. */
   abstract onDrained(): void;
