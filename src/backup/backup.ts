@@ -17,10 +17,7 @@ const TURN_INTERVAL_MS = 250;
 const LOG_AGE_MS = 2000;
 /** … and if it is missing, the next member writes it this much later. */
 const TURN_MS = 1000;
-/**
- * Maximum size of a log file, unless a single entry is larger. Assembling it takes 2 ms, and it is in memory twice
- * while it is being written.
- */
+/** Maximum size of a log file, unless a single entry is larger. It is in memory while it is being written. */
 const LOG_BYTES = 4 << 20;
 /** A member whose clock is behind the last saved time waits this much longer, so that another one writes. */
 const BEHIND_MS = 10_000;
@@ -452,12 +449,13 @@ export class Backup {
     const { timedFrom } = this.#timeline;
     const part = { entries, marks, lostFrom: this.#lostFrom, timedFrom };
     const file = await encodeLogPart(part, { cluster, history });
+    const sizeBytes = file.reduce((sum, block) => sum + block.length, 0);
     const piece = namedPiece({
       ...{ kind: 'log', cluster, history, folder },
-      ...{ first, index, revision, unixMs, sizeBytes: file.length },
+      ...{ first, index, revision, unixMs, sizeBytes },
     });
-    await place.write(piece.name, [file], file.length);
-    this.#logBytes += file.length;
+    await place.write(piece.name, file, sizeBytes);
+    this.#logBytes += sizeBytes;
     this.#lostFrom = undefined;
     this.#known.add(piece);
     this.#savedUpTo(piece);

@@ -1,5 +1,6 @@
+import { pipeline } from 'node:stream/promises';
 import { promisify } from 'node:util';
-import { constants, gunzip, gzip } from 'node:zlib';
+import { constants, createGzip, gunzip } from 'node:zlib';
 import { errorText } from '../base/errors.js';
 import { type Entry, EntryType } from '../raft/index.js';
 import { DamageError } from './errors.js';
@@ -26,43 +27,72 @@ const MARK = 0xff;
 const ORIGIN = 0xfe;
 /** The size of a record's header: its kind and three numbers. */
 const HEAD_BYTES = 1 + 3 * 8;
+/**
+ * A file is assembled and compressed in blocks, each in its own turn. Copying megabytes at once would hold up all writes, and with
+ * much smaller blocks the backup of a busy member would fall behind.
+ */
+const BLOCK_BYTES = 256 << 10;
 
-const compress = promisify<Buffer, { level: number }, Buffer>(gzip);
 const decompress = promisify<Buffer, Buffer>(gunzip);
 
 const originOf = ({ cluster, history }: Pick<Piece, 'cluster' | 'history'>): Buffer =>
   Buffer.from(`${cluster}/${history}`);
 
 /**
- * Encodes a part of the log as a file: records with a fixed header, some followed by data. gzip's checksum covers
- * everything. Compression runs outside the main thread: a megabyte of a Kubernetes cluster's writes takes about 10 ms
+ * Encodes a part of the log as the blocks of a file: records with a fixed header, some followed by data. gzip's checksum
+ * covers everything. Compression runs outside the main thread: a megabyte of a Kubernetes cluster's writes takes about 10 ms
  * and shrinks to a fifth.
  */
-export function encodeLogPart(
-  { entries, marks, lostFrom = 0, timedFrom }: LogPart,
+export async function encodeLogPart(
+  part: LogPart,
   of: Pick<Piece, 'cluster' | 'history'>,
-): Promise<Buffer> {
-  const origin = originOf(of);
-  const dataBytes = entries.reduce((sum, { data }) => sum + data.length, origin.length);
-  const bytes = Buffer.allocUnsafe((1 + entries.length + marks.length) * HEAD_BYTES + dataBytes);
-  let end = 0;
-  const putHead = (kind: number, ...numbers: [number, number, number]): void => {
-    end = bytes.writeUInt8(kind, end);
-    for (const number of numbers) end = bytes.writeDoubleBE(number, end);
-  };
-  const putData = (data: Uint8Array): void => {
-    bytes.set(data, end);
-    end += data.length;
-  };
+): Promise<Buffer[]> {
+  const file: Buffer[] = [];
+  const gzip = createGzip({ level: constants.Z_BEST_SPEED, chunkSize: BLOCK_BYTES });
+  await pipeline(inBlocks(recordsOf(part, originOf(of))), gzip, async (compressed) => {
+    for await (const block of compressed) file.push(block);
+  });
+  return file;
+}
+
+/** The headers and the data of all records, in order. */
+function* recordsOf(
+  { entries, marks, lostFrom = 0, timedFrom }: LogPart,
+  origin: Buffer,
+): Generator<Uint8Array> {
   // 0 means that it is unknown.
-  putHead(ORIGIN, lostFrom, timedFrom === undefined ? 0 : Math.max(1, timedFrom), origin.length);
-  putData(origin);
+  yield headOf(
+    ORIGIN,
+    lostFrom,
+    timedFrom === undefined ? 0 : Math.max(1, timedFrom),
+    origin.length,
+  );
+  yield origin;
   for (const { type, index, term, data } of entries) {
-    putHead(type, index, term, data.length);
-    putData(data);
+    yield headOf(type, index, term, data.length);
+    yield data;
   }
-  for (const { index, revision, unixMs } of marks) putHead(MARK, index, revision, unixMs);
-  return compress(bytes, { level: constants.Z_BEST_SPEED });
+  for (const { index, revision, unixMs } of marks) yield headOf(MARK, index, revision, unixMs);
+}
+
+function headOf(kind: number, ...numbers: [number, number, number]): Buffer {
+  const head = Buffer.allocUnsafe(HEAD_BYTES);
+  let end = head.writeUInt8(kind);
+  for (const number of numbers) end = head.writeDoubleBE(number, end);
+  return head;
+}
+
+function* inBlocks(parts: Iterable<Uint8Array>): Generator<Buffer> {
+  const gathered: Uint8Array[] = [];
+  let sizeBytes = 0;
+  for (const part of parts) {
+    gathered.push(part);
+    sizeBytes += part.length;
+    if (sizeBytes < BLOCK_BYTES) continue;
+    yield Buffer.concat(gathered.splice(0));
+    sizeBytes = 0;
+  }
+  yield Buffer.concat(gathered);
 }
 
 /** @throws DamageError if the file is damaged, or not what its name says */

@@ -48,7 +48,9 @@ export async function saveLog(
     return { type: EntryType.normal, term: 1, index, data: Buffer.from(`${index}`) };
   });
   const marks = indexes.map((index) => ({ ...positionAt(index), unixMs: timeOf(index) }));
-  const part = await encodeLogPart({ entries, marks, lostFrom }, { cluster: 'c1', history });
+  const part = Buffer.concat(
+    await encodeLogPart({ entries, marks, lostFrom }, { cluster: 'c1', history }),
+  );
   const piece = { kind: 'log', cluster: 'c1', history, folder: 0, first } as const;
   const position = { ...positionAt(last), unixMs: timeOf(last) };
   const named = namedPiece({ ...piece, ...position, sizeBytes: part.length });
