@@ -41,7 +41,8 @@ const TIMEOUT_MS = 3_600_000;
 const PREFIX = '/huge/';
 const PREFIX_END = Buffer.from('/huge0');
 const PAGE = 500;
-const PAGES = 2000;
+/** etcd counts all following keys for each page, which takes a third of a second with 8 GB. */
+const PAGES = 200;
 const BESIDE_MS = 10_000;
 const FLAGS = ['--quota-backend-bytes=100000000000'];
 const WORKLOAD: Workload = { kind: 'put', prefix: PREFIX, keys, valueBytes };
