@@ -84,6 +84,7 @@ export async function convertDatabase(
       { clock, logger, disk },
     );
     try {
+      await backend.beginFilling();
       const meta = new MetaPosition();
       const target = { backend, meta, fileBytes: bolt.sizeBytes, copiedBytes: 0 };
       for (const bucket of await bolt.buckets()) {

@@ -420,6 +420,18 @@ export class Backend {
     this.#onDefragmented?.((this.#clock.nowMs() - startMs) / 1000);
   }
 
+  /**
+   * Prepares a new store for records in ascending order. It is of no use until {@link closeEntry} has ended them.
+   *
+   * The store's own records sort behind all others. A table that contains one overlaps all later tables, which LevelDB
+   * then merges instead of moving them. So the format gets its own table, and the statistics come last. Measured with 600 MB:
+   * each byte is written twice instead of 3.5 times, in half the CPU time.
+   */
+  async beginFilling(): Promise<void> {
+    await this.#defragment();
+    this.#queue.deferStatistics();
+  }
+
   /** Call it when a full export starts, and call the returned function when it ends. */
   timeExport(): () => void {
     const startMs = this.#clock.nowMs();

@@ -72,6 +72,8 @@ export class WriteQueue {
   #flushed: StorePosition;
   /** The statistics are still stored under the key of an earlier version. */
   #hasOldLive = false;
+  /** See {@link deferStatistics}. */
+  #areStatisticsDeferred = false;
   /** An entry is being applied. Its records may only be written together with its position. */
   #isEntryOpen = false;
   /** Callbacks that wait until an entry is applied that takes several turns. */
@@ -157,6 +159,11 @@ export class WriteQueue {
     this.#liveBytes = this.#liveRecords === 0 ? 0 : Math.max(0, this.#liveBytes + sizeBytes);
   }
 
+  /** Batches do not contain the statistics until the next {@link closeEntry}. */
+  deferStatistics(): void {
+    this.#areStatisticsDeferred = true;
+  }
+
   /** Average size of a live record in the key bucket. */
   get meanLiveBytes(): number {
     return this.#liveRecords === 0 ? 0 : Math.round(this.#liveBytes / this.#liveRecords);
@@ -175,6 +182,7 @@ export class WriteQueue {
   /** Ends the group of an entry with the position after it. Such a group can only be ended this way. */
   closeEntry(index: number, term: number): void {
     this.#isEntryOpen = false;
+    this.#areStatisticsDeferred = false;
     this.#index = index;
     this.#term = term;
     this.#endGroup();
@@ -216,8 +224,8 @@ export class WriteQueue {
     this.#sealedSlices += this.#gathering.closeGroup(
       this.#index,
       this.#term,
-      this.#liveRecords,
-      this.#liveBytes,
+      this.#areStatisticsDeferred ? this.#flushed.liveRecords : this.#liveRecords,
+      this.#areStatisticsDeferred ? this.#flushed.liveBytes : this.#liveBytes,
     );
   }
 

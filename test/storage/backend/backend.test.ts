@@ -1,6 +1,6 @@
 /** The store: visibility, atomic groups, scans, sizes, the lock, failures. */
 import assert from 'node:assert/strict';
-import { closeSync, openSync, readdirSync, writeSync } from 'node:fs';
+import { closeSync, openSync, readdirSync, readFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import fc from 'fast-check';
@@ -281,6 +281,26 @@ describe('sizes', () => {
     assert.ok(again.sizeBytes() < full / 3);
     again.delete('key', revisionKey(4500, 0));
     assert.equal(again.sizeInUseBytes(), 999 * 2017, 'the mean stands in for an unknown size');
+    await again.close();
+  });
+
+  it('are written last into a store that is filled in order, so that no table is merged', async (test) => {
+    const { path, backend } = await openStore(test, { maxUnflushedBytes: 1 << 20 });
+    const merges = (): number => readFileSync(join(path, 'LOG'), 'utf8').split('Compacting').length;
+    await backend.beginFilling();
+    const mergesBefore = merges();
+    for (let main = 1; main <= 800; main++) {
+      backend.put('key', revisionKey(main, 0), Buffer.alloc(100_000, main));
+      backend.closeGroup();
+      if (backend.isFull) await backend.whenNotFull();
+    }
+    await backend.flush();
+    backend.closeEntry(800, 1);
+    await backend.close();
+    assert.equal(merges(), mergesBefore);
+
+    const again = await openAt(path);
+    assert.equal(again.sizeInUseBytes(), 800 * 100_017);
     await again.close();
   });
 
