@@ -8,6 +8,8 @@ export interface BenchOptions {
   settings: RowSettings;
   /** Flags for kvorum alone, beside those of both. */
   kvorumFlags: readonly string[];
+  /** Executables of Node.js that are compared; none: only the one that runs the bench. */
+  nodes: readonly string[];
   /** Only list the rows. */
   list: boolean;
   /** Only say how to use it. */
@@ -33,6 +35,7 @@ A row is chosen by its name, several by the beginning of theirs; without any, al
   --rounds <n>        rounds per row and server (5; quick: 1)
   --seconds <n>       measured seconds of a timed row (4; quick: 1)
   --kvorum-flag=<f>   a flag for kvorum alone, e.g. --kvorum-flag=--experimental-grpc-transport=grpc-js
+  --node <path>       kvorum on this Node.js; several times for a table with a column for each
   --quick             small sizes, short times: shows that everything runs
   --cpu-prof          profile kvorum on the named row instead, and print self time by function
   --core              profile kvorum's handlers without the transport, in this process
@@ -54,6 +57,7 @@ export function readCommandLine(argv: readonly string[]): BenchOptions {
       rounds: { type: 'string' },
       seconds: { type: 'string' },
       'kvorum-flag': { type: 'string', multiple: true, default: [] },
+      node: { type: 'string', multiple: true, default: [] },
       quick: { type: 'boolean', default: false },
       'cpu-prof': { type: 'boolean', default: false },
       core: { type: 'boolean', default: false },
@@ -75,6 +79,7 @@ export function readCommandLine(argv: readonly string[]): BenchOptions {
     rounds: Math.ceil(positive(values.rounds ?? (quick ? '1' : '5'), '--rounds')),
     settings: { quick, durationMs: seconds * 1000, warmupMs: quick ? 300 : 1500 },
     kvorumFlags: values['kvorum-flag'],
+    nodes: values.node,
     list: values.list,
     help: values.help,
     render: render ? positionals : [],

@@ -12,6 +12,7 @@ import { profileCore } from './profile/core.js';
 import { profileRows } from './profile/profile-rows.js';
 import { writeIntoReadme } from './readme.js';
 import { type BenchReport, CHART_FOLDER, renderReport } from './report.js';
+import { compareRuntimes } from './runtimes.js';
 import { SERVER_FLAGS } from './server.js';
 
 /** Enough to see what a generator reaches, however long the rows take. */
@@ -114,6 +115,7 @@ async function main(argv: readonly string[]): Promise<void> {
   else if (options.render.length > 0) show(options.render.map(readReport), options.readme);
   else if (options.core) await profileCore(options);
   else if (options.cpuProfile) await profileRows(options);
+  else if (options.nodes.length > 0) await compareRuntimes(options);
   else if (!(await compare(options, argv))) process.exitCode = 1;
 }
 
