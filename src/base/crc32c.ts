@@ -26,14 +26,28 @@ function buildTables(): Int32Array {
   return tables;
 }
 
-/** The checksum of the bytes already included in `crc` followed by `bytes[start, end)`; unsigned 32 bits. */
-export function crc32c(bytes: Uint8Array, crc = 0, start = 0, end = bytes.length): number {
+/** The view that {@link crc32c} reads through. */
+export function viewOf(bytes: Uint8Array): DataView {
+  return new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+}
+
+/**
+ * The checksum of the bytes already included in `crc` followed by `bytes[start, end)`; unsigned 32 bits. A caller with many
+ * short parts of one buffer saves time by passing its {@link viewOf}.
+ */
+export function crc32c(
+  bytes: Uint8Array,
+  crc = 0,
+  start = 0,
+  end = bytes.length,
+  knownView?: DataView,
+): number {
   const table = TABLES;
   let state = ~crc;
   let offset = start;
   // The loop bounds guarantee that these values exist; the casts only tell the compiler.
   if (end - start >= MIN_WORDWISE_BYTES) {
-    const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+    const view = knownView ?? viewOf(bytes);
     for (const last = end - 16; offset <= last; offset += 16) {
       const first = state ^ view.getInt32(offset, true);
       const second = view.getInt32(offset + 4, true);

@@ -235,6 +235,9 @@ export class ProtoReader {
   }
 }
 
+/** `Buffer.copy` creates a view first, which takes longer than copying this much in a loop, such as the answer to a put. */
+const MAX_BYTEWISE_COPY_BYTES = 64;
+
 /**
  * Writes a message from its last byte to its first. So the length of a nested message is already known when
  * its prefix is written, and no data has to be moved. Callers write fields in descending order.
@@ -255,8 +258,10 @@ export class ProtoWriter {
 
   /** Returns a copy of the written bytes and empties the writer. */
   finish(): Buffer {
-    const result = Buffer.allocUnsafe(this.buffer.length - this.position);
-    this.buffer.copy(result, 0, this.position);
+    const { buffer, position, sizeBytes } = this;
+    const result = Buffer.allocUnsafe(sizeBytes);
+    if (sizeBytes > MAX_BYTEWISE_COPY_BYTES) buffer.copy(result, 0, position);
+    else for (let at = 0; at < sizeBytes; at++) result[at] = buffer[position + at] as number;
     // Release the memory after a very large message.
     if (this.buffer.length > 4_194_304) this.buffer = Buffer.allocUnsafeSlow(4096);
     this.position = this.buffer.length;

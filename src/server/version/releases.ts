@@ -39,6 +39,9 @@ const KNOWN_SINCE = {
   snapshotsWithoutMembers: release(8),
 } as const satisfies Record<string, SemanticVersion>;
 
+/** Every write asks about the same version; parsing it each time took 1 % of a put. */
+let lastAsked: { readonly version?: string; readonly parsed?: SemanticVersion | undefined } = {};
+
 /**
  * Whether a release, or all members of a cluster with that version, support something; undefined if the
  * version is invalid.
@@ -47,7 +50,9 @@ export function isKnownAt(
   version: string | undefined,
   what: keyof typeof KNOWN_SINCE,
 ): boolean | undefined {
-  const parsed = version === undefined ? undefined : parseVersion(version);
+  if (version === undefined) return undefined;
+  if (version !== lastAsked.version) lastAsked = { version, parsed: parseVersion(version) };
+  const { parsed } = lastAsked;
   return parsed === undefined ? undefined : compareMinor(parsed, KNOWN_SINCE[what]) >= 0;
 }
 

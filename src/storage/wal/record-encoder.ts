@@ -2,7 +2,7 @@
  * Encodes records with their frames directly into a growing buffer. This code runs for every entry: its data
  * is copied once and read once for the checksum, and no objects are created.
  */
-import { crc32c } from '../../base/crc32c.js';
+import { crc32c, viewOf } from '../../base/crc32c.js';
 import { varintSize, writeVarint } from '../../base/varint.js';
 import { MAX_NUMBER_VARINT_BYTES } from '../proto-wire.js';
 import type { HardState, LogEntry } from '../raft-codec.js';
@@ -29,6 +29,7 @@ const TAG_DATA = 0x1a;
 /** The encoder of one log, with its output buffer and the running checksum of all record data. */
 export class RecordEncoder {
   #buffer: Uint8Array;
+  #view: DataView;
   #length = 0;
   #crc: number;
 
@@ -36,6 +37,7 @@ export class RecordEncoder {
   constructor(crc: number, buffer: Uint8Array) {
     this.#crc = crc;
     this.#buffer = buffer;
+    this.#view = viewOf(buffer);
   }
 
   /** Number of bytes encoded since the buffer was last taken. */
@@ -52,6 +54,7 @@ export class RecordEncoder {
   takeBuffer(next: Uint8Array): Uint8Array {
     const taken = this.#buffer;
     this.#buffer = next;
+    this.#view = viewOf(next);
     this.#length = 0;
     return taken;
   }
@@ -88,23 +91,19 @@ export class RecordEncoder {
     const buffer = this.#buffer;
     const start = this.#length + FRAME_BYTES;
 
-    // The crc of a record comes before the entry but depends on its content. So the entry's first fields are
-    // written to the position after a crc of five bytes, which is correct for 15 of 16 records. Otherwise
-    // they are moved.
+    // The crc of a record comes before the entry but depends on its content. So the entry is written to the
+    // position after a crc of five bytes, which is correct for 15 of 16 records. Otherwise it is moved.
     const entryBytes = entrySize(entry);
-    const assumedEnd = start + 2 + 1 + MAX_CRC_VARINT_BYTES + 1 + varintSize(entryBytes);
-    const assumedDataStart = writeEntryHead(buffer, assumedEnd, entry);
-    let crc = crc32c(buffer, this.#crc, assumedEnd, assumedDataStart);
-    crc = crc32c(data, crc);
-    this.#crc = crc;
+    const assumedStart = start + 2 + 1 + MAX_CRC_VARINT_BYTES + 1 + varintSize(entryBytes);
+    const assumedEnd = assumedStart + entryBytes;
+    buffer.set(data, writeEntryHead(buffer, assumedStart, entry));
+    this.#crc = crc32c(buffer, this.#crc, assumedStart, assumedEnd, this.#view);
 
-    let end = this.#recordHead(start, RECORD_ENTRY);
-    buffer[end] = TAG_DATA;
-    end = writeVarint(buffer, end + 1, entryBytes);
-    if (end !== assumedEnd) buffer.copyWithin(end, assumedEnd, assumedDataStart);
-    end += assumedDataStart - assumedEnd;
-    buffer.set(data, end);
-    this.#finishRecord(start, end + size);
+    const tagOffset = this.#recordHead(start, RECORD_ENTRY);
+    buffer[tagOffset] = TAG_DATA;
+    const entryStart = writeVarint(buffer, tagOffset + 1, entryBytes);
+    if (entryStart !== assumedStart) buffer.copyWithin(entryStart, assumedStart, assumedEnd);
+    this.#finishRecord(start, entryStart + entryBytes);
   }
 
   /** Writes type and crc; returns the offset after them. */
@@ -142,6 +141,7 @@ export class RecordEncoder {
     const grown = Buffer.allocUnsafeSlow(Math.max(needed, this.#buffer.length * 2));
     grown.set(this.#buffer.subarray(0, this.#length));
     this.#buffer = grown;
+    this.#view = viewOf(grown);
   }
 }
 
