@@ -20,7 +20,7 @@ const MAX_CATCHUP_BYTES = memoryLimitBytes(32 * 1024 * 1024, 1 / 32);
 /**
  * Limits of the entries kept in memory while a snapshot is being sent: an eighth of the memory available to this process, or a
  * quarter of it in a small container, and less than half a gigabyte of V8's heap. What is written meanwhile must fit, otherwise
- * the member needs another snapshot, and another one after that; a store of 30 GB takes a quarter of an hour.
+ * the member needs another snapshot, and another one after that; a store of 30 GB takes about ten minutes.
  */
 const MAX_HELD_BYTES = Math.max(
   memoryLimitBytes(256 * 1024 * 1024, 1 / 4),

@@ -428,7 +428,8 @@ export class Backend {
    * each byte is written twice instead of 3.5 times, in half the CPU time.
    */
   async beginFilling(): Promise<void> {
-    await this.#defragment();
+    // It is only slower without, and a disk that reports no free space may still take writes, for example from root.
+    if (await this.#database.hasRoomToRewrite()) await this.#defragment();
     this.#queue.deferStatistics();
   }
 

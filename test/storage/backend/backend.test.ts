@@ -304,6 +304,18 @@ describe('sizes', () => {
     await again.close();
   });
 
+  it('a store can be filled on a disk that reports no free space', async (test) => {
+    const path = join(temporaryFolder(test), 'backend');
+    const disk = { ...nodeDisk, freeBytes: async () => 0 };
+    const backend = await Backend.open({ path }, { ...dependencies, disk });
+    test.after(() => backend.close());
+    await backend.beginFilling();
+    backend.put('key', revisionKey(1, 0), bytes('1'));
+    backend.closeEntry(1, 1);
+    await backend.sync();
+    assert.equal(backend.sizeInUseBytes(), 18);
+  });
+
   it('are taken over from where an earlier version kept them, below all keys', async (test) => {
     const { path, backend } = await openStore(test);
     for (let index = 1; index <= 10; index++) applyEntry(backend, index);
