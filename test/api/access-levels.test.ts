@@ -41,6 +41,24 @@ it('every method of the API says who may call it', async (test) => {
   );
 });
 
+it('when memory is short, leases and watches come first, and lists last', async (test) => {
+  const dataDir = join(temporaryFolder(test), 'data');
+  const server = await KvorumServer.open(memberOptions(dataDir), memberDependencies());
+  test.after(() => server.stop());
+  const { methods, stop } = createRpcService(server, { clock: systemClock });
+  test.after(stop);
+  const asked = [
+    Lease.methods.leaseKeepAlive,
+    Watch.methods.watch,
+    KV.methods.put,
+    KV.methods.range,
+  ];
+  assert.deepEqual(
+    asked.map(({ path }) => methods.find((method) => method.path === path)?.precedence),
+    ['first', 'first', undefined, 'last'],
+  );
+});
+
 /** A member on which users count, and which learns more of them when it catches up. */
 class Member {
   leaderId = 1n;

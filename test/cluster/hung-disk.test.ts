@@ -57,6 +57,8 @@ test('the log of a single member hangs: it says so, reads, ends no lease, and go
   const write = client.put('key', 'after', { timeoutMs: 30_000 });
   await waitUntil('a word of the disk', async () => (await readiness()).includes('disk hangs'));
   await delay(TTL_SECONDS * 1000);
+  const metrics = await (await fetch(`http://127.0.0.1:${clientPort}/metrics`)).text();
+  assert.ok(Number(/^kvorum_disk_wal_hung_seconds (\S+)/m.exec(metrics)?.[1]) >= TTL_SECONDS - 1);
   assert.equal((await client.get('key'))?.value.toString(), 'before');
   assert.ok((await client.call(Lease.methods.leaseTimeToLive, { id: 7n })).ttl > 0);
   member.recoverDisk();

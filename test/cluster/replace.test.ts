@@ -52,6 +52,38 @@ test('a machine that is lost is replaced by one command', async (context) => {
   assert.ok(replacement.isRunning);
 });
 
+for (const way of ['add --auto-promote', 'promote --wait']) {
+  test(`member ${way} makes a learner a voter when it has started`, async (context) => {
+    const cluster = await Cluster.start(context, { size: 1 });
+    const [first = assert.fail()] = cluster.members;
+    const [peerPort = 0] = await freePorts(1);
+    const peerUrl = `http://127.0.0.1:${peerPort}`;
+    const member = [`--endpoints=${first.clientAddress}`, '--command-timeout=60s', 'member'];
+    const add = [...member, 'add', 'new', '--learner', `--peer-urls=${peerUrl}`];
+    let command = new RunningCommand(
+      ETCDCTL,
+      way.startsWith('add') ? [...add, '--auto-promote'] : add,
+    );
+    await command.waitForOutput('ETCD_INITIAL_CLUSTER_STATE="existing"', 60_000);
+    if (way.startsWith('promote')) {
+      const { stdout } = await command.end();
+      const [, id = ''] = /Member +(\w+) added/.exec(stdout) ?? [];
+      command = new RunningCommand(ETCDCTL, [...member, 'promote', id, '--wait']);
+    }
+    const members = `${first.name}=${first.peerUrl},new=${peerUrl}`;
+    const flags = [`--initial-cluster=${members}`, '--initial-cluster-state=existing'];
+    await startMember(context, { name: 'new', peerPort, flags });
+    const { stdout, stderr, exitCode } = await command.end();
+    assert.equal(exitCode, 0, stderr);
+    assert.match(stdout, /promoted in cluster/);
+    const list = await first.client.call(ClusterService.methods.memberList, { linearizable: true });
+    assert.deepEqual(
+      list.members.map(({ isLearner }) => isLearner),
+      [false, false],
+    );
+  });
+}
+
 test('nothing is removed for a new member that could not be added', async (context) => {
   const cluster = await Cluster.start(context, { size: 3 });
   const [first, second, third] = cluster.members;

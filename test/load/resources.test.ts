@@ -188,6 +188,21 @@ test('a watcher that does not read costs a bounded memory, and misses nothing', 
   await requireServes(client, 'at the end');
 });
 
+test('a watcher that asks for progress without end and reads nothing is no longer heard', {
+  skip: NEEDS_PROC,
+}, async (context) => {
+  const { member, client } = await start(context);
+  await requireServes(client, 'before');
+  const before = privateMemoryBytes(member);
+  const slow = await SlowWatch.open(member.clientUrl, { key: Buffer.from('watched') });
+  context.after(() => slow.close());
+  for (let asked = 0; await slow.askForProgress(10_000); asked += 10_000) {
+    assert.ok(asked < 2_000_000, 'the requests are still taken');
+  }
+  await requireMemoryBelow(member, before + 48 * MIB);
+  await requireServes(client, 'meanwhile');
+});
+
 /** Puts of 100 kB onto few keys, four at a time. Returns the revision of the first. */
 async function writeMuch(client: EtcdClient, prefix: string, count: number): Promise<number> {
   const revisions: number[] = [];

@@ -50,16 +50,30 @@ export class FaultPoints {
     return this.lastPoint;
   }
 
+  /** The same for work that goes on in later turns; nothing else may pass the point `only` meanwhile. */
+  async throwDuring(point: number, work: Promise<unknown>, only: string): Promise<void> {
+    this.begin(point, only);
+    try {
+      await work;
+    } finally {
+      this.isArmed = false;
+    }
+  }
+
   private arm(point: number, action: () => void, only: string): void {
-    this.only = only;
-    this.passed = 0;
-    this.failing = point;
-    this.isArmed = true;
+    this.begin(point, only);
     try {
       action();
     } finally {
       this.isArmed = false;
     }
+  }
+
+  private begin(point: number, only: string): void {
+    this.only = only;
+    this.passed = 0;
+    this.failing = point;
+    this.isArmed = true;
   }
 
   private cover(prototype: object, className: string): void {

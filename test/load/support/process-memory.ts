@@ -8,7 +8,7 @@ const KIB = 1024;
  * The memory a process has for itself, in bytes. Tables that LevelDB has mapped are not counted: they
  * are the system's cache, which takes them back when it likes.
  */
-export function privateMemoryBytes(member: Member): number {
+export function privateMemoryBytes(member: Pick<Member, 'pid'>): number {
   const status = readFileSync(`/proc/${member.pid}/status`, 'utf8');
   const kibibytes = /^RssAnon:\s+([0-9]+) kB/m.exec(status)?.[1];
   if (kibibytes === undefined) throw new Error('the system does not tell RssAnon');

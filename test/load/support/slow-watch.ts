@@ -6,6 +6,13 @@ import { groupByRevision, type Revision } from '../../durability/support/history
 
 const PREFIX_BYTES = 5;
 
+function framed(request: Init<WatchRequest>): Buffer {
+  const message = WatchRequest.encode(request);
+  const prefix = Buffer.alloc(PREFIX_BYTES);
+  prefix.writeUInt32BE(message.length, 1);
+  return Buffer.concat([prefix, message]);
+}
+
 /** A watch over plain HTTP/2 whose responses stay unread, so that flow control stops the server. */
 export class SlowWatch {
   readonly revisions: Revision[] = [];
@@ -33,12 +40,21 @@ export class SlowWatch {
       'content-type': 'application/grpc',
       te: 'trailers',
     });
-    const message = WatchRequest.encode({ createRequest: create });
-    const prefix = Buffer.alloc(PREFIX_BYTES);
-    prefix.writeUInt32BE(message.length, 1);
-    stream.write(Buffer.concat([prefix, message]));
+    stream.write(framed({ createRequest: create }));
     await once(stream, 'response');
     return new SlowWatch(session, stream);
+  }
+
+  /** Asks for progress so many times; resolves to whether the server has taken all that within a second. */
+  askForProgress(count: number): Promise<boolean> {
+    const requests = Buffer.concat(new Array(count).fill(framed({ progressRequest: {} })));
+    return new Promise((resolve) => {
+      const timer = setTimeout(resolve, 1000, false);
+      this.stream.write(requests, () => {
+        clearTimeout(timer);
+        resolve(true);
+      });
+    });
   }
 
   /** Reads on from now; resolves when there are events up to `revision`. Throws if they do not come. */

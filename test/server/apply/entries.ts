@@ -1,11 +1,20 @@
+import type { MembershipChange } from '../../../src/membership/index.js';
 import {
   AlarmRequest,
   AuthRoleAddRequest,
   AuthRoleDeleteRequest,
+  AuthRoleGetRequest,
+  AuthRoleGrantPermissionRequest,
+  AuthRoleRevokePermissionRequest,
   AuthUserAddRequest,
+  AuthUserChangePasswordRequest,
+  AuthUserDeleteRequest,
+  AuthUserGetRequest,
   AuthUserGrantRoleRequest,
+  AuthUserRevokeRoleRequest,
   CompactionRequest,
   DeleteRangeRequest,
+  InternalAuthenticateRequest,
   LeaseCheckpointRequest,
   LeaseGrantRequest,
   LeaseRevokeRequest,
@@ -18,7 +27,11 @@ import {
   ClusterVersionSetRequest,
   DowngradeInfoSetRequest,
 } from '../../../src/proto/generated/membershippb.js';
-import { encodeInternalRequest, RequestKind } from '../../../src/proto/internal-request.js';
+import {
+  encodeInternalRequest,
+  type Requester,
+  RequestKind,
+} from '../../../src/proto/internal-request.js';
 import { EMPTY_BYTES, type Entry, EntryType, encodeConfChange } from '../../../src/raft/index.js';
 import { toConfChange } from '../../../src/server/membership/conf-changes.js';
 import { OWN_PREFIX } from './applied-member.js';
@@ -28,9 +41,19 @@ export type Command = Pick<Entry, 'type' | 'data'>;
 
 const bytes = (text: string): Buffer => Buffer.from(text);
 
-function request(kind: RequestKind, body: Uint8Array): Command {
-  return { type: EntryType.normal, data: encodeInternalRequest(kind, body, OWN_PREFIX, 1) };
+function request(kind: RequestKind, body: Uint8Array, user?: Requester): Command {
+  return { type: EntryType.normal, data: encodeInternalRequest(kind, body, OWN_PREFIX, 1, user) };
 }
+
+const changeOf = (change: MembershipChange): Command => ({
+  type: EntryType.confChange,
+  data: encodeConfChange(toConfChange(1n, change)),
+});
+
+const newLearner = changeOf({
+  kind: 'add',
+  member: { id: 2n, peerUrls: ['http://127.0.0.1:1'], isLearner: true, name: '', clientUrls: [] },
+});
 
 export const putOf = (key: string, value: string, more: Partial<PutRequest> = {}): Command =>
   request(RequestKind.put, PutRequest.encode({ key: bytes(key), value: bytes(value), ...more }));
@@ -88,6 +111,13 @@ export const PRELUDE: readonly Command[] = [
   ),
 ];
 
+const enableAuth = request(RequestKind.authEnable, EMPTY_BYTES);
+const newRole = request(RequestKind.authRoleAdd, AuthRoleAddRequest.encode({ name: 'role' }));
+const newPermission = request(
+  RequestKind.authRoleGrantPermission,
+  AuthRoleGrantPermissionRequest.encode({ name: 'root', perm: { key: bytes('a') } }),
+);
+
 /** One entry of every kind that changes something, or is refused. */
 export const COMMANDS: Readonly<Record<string, Command>> = {
   'an empty entry': { type: EntryType.normal, data: EMPTY_BYTES },
@@ -127,17 +157,60 @@ export const COMMANDS: Readonly<Record<string, Command>> = {
     RequestKind.authRoleDelete,
     AuthRoleDeleteRequest.encode({ role: 'root' }),
   ),
-  'authentication from now on': request(RequestKind.authEnable, EMPTY_BYTES),
-  'a new member': {
-    type: EntryType.confChange,
-    data: encodeConfChange(
-      toConfChange(1n, {
-        kind: 'add',
-        member: {
-          ...{ id: 2n, peerUrls: ['http://127.0.0.1:1'], isLearner: true },
-          ...{ name: '', clientUrls: [] },
-        },
-      }),
+  'authentication from now on': enableAuth,
+  'a new member': newLearner,
+  'a new role': newRole,
+  'a new password': request(
+    RequestKind.authUserChangePassword,
+    AuthUserChangePasswordRequest.encode({ name: 'root', hashedPassword: 'aGFzaA==' }),
+  ),
+  'the end of a user': request(
+    RequestKind.authUserDelete,
+    AuthUserDeleteRequest.encode({ name: 'root' }),
+  ),
+  'a role taken from a user': request(
+    RequestKind.authUserRevokeRole,
+    AuthUserRevokeRoleRequest.encode({ name: 'root', role: 'root' }),
+  ),
+  'a permission': newPermission,
+  'the state of authentication': request(RequestKind.authStatus, EMPTY_BYTES),
+  'a look at a user': request(RequestKind.authUserGet, AuthUserGetRequest.encode({ name: 'root' })),
+  'a look at a role': request(RequestKind.authRoleGet, AuthRoleGetRequest.encode({ role: 'root' })),
+  'a list of users': request(RequestKind.authUserList, EMPTY_BYTES),
+  'a list of roles': request(RequestKind.authRoleList, EMPTY_BYTES),
+};
+
+/** The same for entries that need another one before them. */
+export const PAIRS: Readonly<Record<string, readonly [Command, Command]>> = {
+  'a role given to a user': [
+    newRole,
+    request(
+      RequestKind.authUserGrantRole,
+      AuthUserGrantRoleRequest.encode({ user: 'root', role: 'role' }),
     ),
-  },
+  ],
+  'a permission taken from a role': [
+    newPermission,
+    request(
+      RequestKind.authRoleRevokePermission,
+      AuthRoleRevokePermissionRequest.encode({ role: 'root', key: bytes('a') }),
+    ),
+  ],
+  'a login': [
+    enableAuth,
+    request(
+      RequestKind.authenticate,
+      InternalAuthenticateRequest.encode({ name: 'root', simpleToken: 'token' }),
+    ),
+  ],
+  'no more authentication': [
+    enableAuth,
+    request(RequestKind.authDisable, EMPTY_BYTES, { userName: 'root', authRevision: 4 }),
+  ],
+  'a promotion': [newLearner, changeOf({ kind: 'promote', id: 2n })],
+  'a new address': [
+    newLearner,
+    changeOf({ kind: 'update', id: 2n, peerUrls: ['http://127.0.0.1:2'] }),
+  ],
+  'a removal': [newLearner, changeOf({ kind: 'remove', id: 2n })],
 };

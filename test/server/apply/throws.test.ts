@@ -6,10 +6,12 @@ import assert from 'node:assert/strict';
 import { cpSync } from 'node:fs';
 import { join } from 'node:path';
 import { before, describe, it, type TestContext } from 'node:test';
+import { decodeInternalRequest, RequestKind } from '../../../src/proto/internal-request.js';
+import { EntryType } from '../../../src/raft/index.js';
 import { FaultPoints, InjectedFault } from '../../support/fault-points.js';
 import { temporaryFolderInMemory } from '../../support/folders.js';
 import { AppliedMember, type AppliedMemberOptions, type Digest } from './applied-member.js';
-import { COMMANDS, type Command, PRELUDE } from './entries.js';
+import { COMMANDS, type Command, deleteOf, PAIRS, PRELUDE, putOf, revokeOf } from './entries.js';
 
 /** The modules that take part in applying an entry. */
 const MODULES = [
@@ -63,17 +65,26 @@ interface Trouble extends AppliedMemberOptions {
   readonly only?: string;
 }
 
-/** Applies the last command with an exception at each point, in a member of its own each time. */
-async function failEverywhere(test: TestContext, command: Command, trouble: Trouble = {}) {
+/** Applies all commands but the last. Returns copies of that state, and the state after the last one. */
+async function prepare(test: TestContext, commands: readonly Command[]) {
   const folder = temporaryFolderInMemory(test);
   const template = join(folder, 'template');
-  const log = [...PRELUDE, command];
-  await (await openAndReplay(template, PRELUDE)).close();
+  const log = [...PRELUDE, ...commands];
+  await (await openAndReplay(template, log.slice(0, -1))).close();
   const copy = (to: string): string => {
     cpSync(template, join(folder, to), { recursive: true });
     return join(folder, to);
   };
-  const expected = await digestOf(copy('good'), log);
+  return { log, copy, expected: await digestOf(copy('good'), log) };
+}
+
+/** Applies the last command with an exception at each point, in a member of its own each time. */
+async function failEverywhere(
+  test: TestContext,
+  commands: readonly Command[],
+  trouble: Trouble = {},
+) {
+  const { log, copy, expected } = await prepare(test, commands);
   const count = await countPoints(copy('counted'), log, trouble);
   await forEachPoint(count, async (point) => {
     const torn = copy(`torn-${point}`);
@@ -85,7 +96,37 @@ async function failEverywhere(test: TestContext, command: Command, trouble: Trou
 
 describe('an exception while an entry is applied leaves nothing behind', () => {
   for (const [name, command] of Object.entries(COMMANDS)) {
-    it(name, async (test) => assert.ok((await failEverywhere(test, command)) > 3));
+    it(name, async (test) => assert.ok((await failEverywhere(test, [command])) > 3));
+  }
+  for (const [name, pair] of Object.entries(PAIRS)) {
+    it(name, async (test) => assert.ok((await failEverywhere(test, pair)) > 3));
+  }
+
+  it('these are all kinds of requests', () => {
+    const kinds = [...Object.values(COMMANDS), ...Object.values(PAIRS).map(([, last]) => last)]
+      .filter(({ type, data }) => type === EntryType.normal && data.length > 0)
+      .map(({ data }) => decodeInternalRequest(Buffer.from(data)).kind);
+    assert.deepEqual(new Set(kinds), new Set(Object.values(RequestKind)));
+  });
+});
+
+describe('an exception in a later turn of a long entry leaves nothing behind', () => {
+  const KEYS = 10_000;
+  const puts = Array.from({ length: KEYS }, (_, key) => putOf(`k${key}`, '', { lease: 9n }));
+  const commands = { 'a delete of all keys': deleteOf('\0', '\0'), 'a revoke': revokeOf(9n) };
+  for (const [name, command] of Object.entries(commands)) {
+    it(name, async (test) => {
+      const { log, copy, expected } = await prepare(test, [...puts, command]);
+      for (const point of [1, KEYS / 4]) {
+        const torn = copy(`torn-${point}`);
+        const member = await AppliedMember.open(torn);
+        // The first turn runs at once, without the exception.
+        const applying = member.apply(lastOf(log));
+        await assert.rejects(points.throwDuring(point, applying, 'Backend.put'), InjectedFault);
+        await member.close();
+        assert.deepEqual(await digestOf(torn, log), expected);
+      }
+    });
   }
 });
 
@@ -100,7 +141,7 @@ describe('a read that fails while an entry is applied leaves nothing behind', ()
     it(name, async (test) => {
       const command = COMMANDS[name];
       assert.ok(command !== undefined);
-      assert.ok((await failEverywhere(test, command, onDisk)) > 0);
+      assert.ok((await failEverywhere(test, [command], onDisk)) > 0);
     });
   }
 });
