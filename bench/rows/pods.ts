@@ -12,8 +12,8 @@ const PREFIX = '/registry/pods/';
 const PREFIX_END = Buffer.from('/registry/pods0');
 const PODS = 5000;
 const POD_BYTES = 3000;
-/** Compactions within the measured time: one every 150 s of ten minutes. */
-const COMPACTIONS = 4;
+/** The measured time has so many periods, two minutes each of ten. A compaction removes what is older than one of them. */
+const PERIODS = 5;
 
 /** What is at work beside the writers; it goes on until `isOver`. */
 type Company = (bench: RowBench, isOver: () => boolean) => Promise<void>;
@@ -125,10 +125,10 @@ const SHAPES: readonly PodsShape[] = [
 /** Compacts what is older than a part of the measured time, as an API server does. */
 async function compactRegularly(bench: RowBench, isOver: () => boolean): Promise<void> {
   const { warmupMs, durationMs } = bench.settings;
-  const periodMs = (warmupMs + durationMs) / (COMPACTIONS + 1);
+  const periodMs = (warmupMs + durationMs) / PERIODS;
   let revision = 0;
   let compacted = 0;
-  for (let elapsed = 0; elapsed < COMPACTIONS && !isOver(); elapsed++) {
+  for (let elapsed = 1; elapsed < PERIODS && !isOver(); elapsed++) {
     await new Promise((resolve) => setTimeout(resolve, periodMs));
     // An API server keeps the last period's history; the past is what one of the rows watches. In a short run,
     // nothing may have been written since the last time.
@@ -144,7 +144,7 @@ function podsRow({ name, beside, flags, company }: PodsShape): Row {
   return {
     name,
     title: `pods written 600 times a second, ${beside}`,
-    description: `${WRITERS} clients put pods of ${POD_BYTES} B, ${PAUSE_MS} ms after each answer, over ${PODS} keys, with ${COMPACTIONS} compactions meanwhile; ${beside}.`,
+    description: `${WRITERS} clients put pods of ${POD_BYTES} B, ${PAUSE_MS} ms after each answer, over ${PODS} keys, with ${company === watchesThePast ? 'no' : PERIODS - 2} compactions meanwhile; ${beside}.`,
     ...(flags !== undefined && { only: 'kvorum' as const }),
     async run(bench) {
       const server = await bench.startServer({ flags: flags?.() ?? [] });
