@@ -32,7 +32,7 @@ const MODULES = {
     ...['peer', 'backup', 'server', 'transport', 'tracing', 'audit', 'api', 'http', 'ui', 'config'],
   ],
   proxy: ['base', 'proto', 'transport', 'api', 'http', 'config', 'embed'],
-  cli: ['base', 'proto', 'kubernetes', 'config', 'embed', 'storage', 'transport', 'proxy'],
+  cli: ['base', 'proto', 'kubernetes', 'config', 'embed', 'storage', 'transport', 'audit', 'proxy'],
   library: ['base', 'config', 'embed', 'cli'],
 };
 

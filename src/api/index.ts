@@ -21,6 +21,8 @@ export { refusalOfAdmin } from './access-levels.js';
 
 export interface RpcDependencies {
   readonly clock: Clock;
+  /** The absolute path of the audit log, if that is a file. */
+  readonly auditLogPath?: string | undefined;
 }
 
 /** All gRPC methods of a member, and the function that stops them. */
@@ -29,7 +31,10 @@ export interface RpcService {
   stop(): void;
 }
 
-export function createRpcService(server: KvorumServer, { clock }: RpcDependencies): RpcService {
+export function createRpcService(
+  server: KvorumServer,
+  { clock, auditLogPath = '' }: RpcDependencies,
+): RpcService {
   const headers = new ResponseHeaders(server);
   const { electionTicks, tickMs } = server.options;
   const hasLeader = (): boolean => server.leaderId !== 0n;
@@ -44,7 +49,7 @@ export function createRpcService(server: KvorumServer, { clock }: RpcDependencie
     ...maintenanceMethods(server, headers, { clock, serving }),
     ...concurrencyMethods(server, headers),
     ...authMethods(server, headers),
-    ...inspectMethods(server, headers),
+    ...inspectMethods(server, headers, auditLogPath),
   ];
   const all = [
     ...requireLeader(enforceAccessLevels(methods, server), hasLeader, watch),

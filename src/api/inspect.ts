@@ -40,8 +40,12 @@ const delimiterOf = (bytes: Buffer): string => latin1(bytes) || DEFAULT_DELIMITE
 const limitOf = (limit: number): number => (limit > 0 ? Math.min(limit, MAX_LIMIT) : DEFAULT_LIMIT);
 
 /** The Inspect service, which etcd does not have: see `proto/kvorumpb/inspect.proto`. */
-export function inspectMethods(server: KvorumServer, headers: ResponseHeaders): RpcMethod[] {
-  const inspection = new Inspection(server, headers);
+export function inspectMethods(
+  server: KvorumServer,
+  headers: ResponseHeaders,
+  auditLogPath: string,
+): RpcMethod[] {
+  const inspection = new Inspection(server, headers, auditLogPath);
   const { usage, history, browse, search } = Inspect.methods;
   return [
     cancellableUnary(usage.path, (bytes, caller) =>
@@ -63,8 +67,10 @@ export function inspectMethods(server: KvorumServer, headers: ResponseHeaders): 
 class Inspection {
   readonly #server: KvorumServer;
   readonly #headers: ResponseHeaders;
+  readonly #auditLogPath: string;
 
-  constructor(server: KvorumServer, headers: ResponseHeaders) {
+  constructor(server: KvorumServer, headers: ResponseHeaders, auditLogPath: string) {
+    this.#auditLogPath = auditLogPath;
     this.#server = server;
     this.#headers = headers;
   }
@@ -105,11 +111,13 @@ class Inspection {
   }
 
   async history(request: HistoryRequest, caller: Caller): Promise<Buffer> {
-    const { store, access, revisionTimes } = this.#server;
+    const { store, auth, access, revisionTimes } = this.#server;
     const { key, keysOnly, beforeRevision } = request;
     if (key.length === 0) throw new EtcdError('EmptyKey');
+    let isAdmin = false;
     const result = await this.#answer(request, caller, (requester) => {
       access.checkRange(requester, { key, rangeEnd: Buffer.alloc(0) });
+      isAdmin = auth.isAdmin(requester);
       const options = {
         ...{ key: latin1(key), keysOnly, before: beforeRevision },
         limit: limitOf(request.limit),
@@ -126,6 +134,7 @@ class Inspection {
       compactRevision: Math.max(result.compactedRevision, 0),
       complete: result.isComplete,
       missingVersions: result.missingVersions,
+      auditLog: isAdmin ? this.#auditLogPath : '',
     });
   }
 

@@ -104,12 +104,12 @@ class KvHandlers {
     const checkAll = (): void => {
       checkPutRequest(request);
       server.access.checkPut(server.callers.of(context), request);
-      server.prefixQuotas.checkPut(request);
+      server.tenantQuotas.checkPut(server.callers.of(context), request);
     };
     if (!this.#hasRoom(putCost(request), responder, checkAll)) return;
     checkPutRequest(request);
     this.#checkQuotas(context, {
-      limits: (quotas) => quotas.checkPut(request),
+      limits: (quotas, caller) => quotas.checkPut(caller, request),
       permissions: (access, caller) => access.checkPut(caller, request),
     });
     server.propose(RequestKind.put, bytes, server.callers.of(context), (error, result) => {
@@ -123,7 +123,7 @@ class KvHandlers {
     const request = DeleteRangeRequest.decode(bytes);
     checkDeleteRangeRequest(request);
     this.#checkQuotas(context, {
-      limits: (quotas) => quotas.checkDelete(request.key),
+      limits: (quotas, caller) => quotas.checkDelete(caller, request.key),
       permissions: (access, caller) => access.checkDeleteRange(caller, request),
     });
     server.propose(RequestKind.deleteRange, bytes, server.callers.of(context), (error, result) => {
@@ -138,7 +138,7 @@ class KvHandlers {
     const checkAll = (): void => {
       checkTxnRequest(request, server.options.maxTxnOps);
       server.access.checkTxn(server.callers.of(context), request);
-      server.prefixQuotas.checkTxn(request);
+      server.tenantQuotas.checkTxn(server.callers.of(context), request);
     };
     if (!this.#hasRoom(txnCost(request), responder, checkAll)) return;
     checkTxnRequest(request, server.options.maxTxnOps);
@@ -147,7 +147,7 @@ class KvHandlers {
       return;
     }
     this.#checkQuotas(context, {
-      limits: (quotas) => quotas.checkTxn(request),
+      limits: (quotas, caller) => quotas.checkTxn(caller, request),
       permissions: (access, caller) => access.checkTxn(caller, request),
     });
     // These limits depend on what is stored, which only those may learn who may read and write it.
@@ -233,23 +233,24 @@ class KvHandlers {
   }
 
   /**
-   * Refuses a write that exceeds the quota of a prefix. A caller without permission for the write gets that error
+   * Refuses a write that exceeds the quota of a tenant. A caller without permission for the write gets that error
    * instead, so that the quotas and sizes of others stay hidden.
    */
   #checkQuotas(
     context: CallContext,
     checks: {
-      readonly limits: (quotas: KvorumServer['prefixQuotas']) => void;
+      readonly limits: (quotas: KvorumServer['tenantQuotas'], caller: Requester) => void;
       readonly permissions: (access: KvorumServer['access'], caller: Requester) => void;
     },
   ): void {
-    const { prefixQuotas, auth, access, callers } = this.#server;
+    const { tenantQuotas, auth, access, callers } = this.#server;
+    const caller = callers.of(context);
     // Strangers must not cost the time that many quotas take.
-    if (auth.isEnabled) access.checkKnown(callers.of(context));
+    if (auth.isEnabled) access.checkKnown(caller);
     try {
-      checks.limits(prefixQuotas);
+      checks.limits(tenantQuotas, caller);
     } catch (error) {
-      if (auth.isEnabled) checks.permissions(access, callers.of(context));
+      if (auth.isEnabled) checks.permissions(access, caller);
       throw error;
     }
   }

@@ -16,10 +16,12 @@ import { Inspect } from '../proto/generated/kvorumpb.js';
 import { isReadOnlyTxn } from '../server/index.js';
 import type { RpcMethod, StreamReceiver, UnaryMethod } from '../transport/index.js';
 
-/** The methods that an etcd learner serves, in addition to serializable Range. */
+/** The methods that every learner serves, in addition to serializable Range. */
 const SERVED: ReadonlySet<string> = new Set([
   Maintenance.methods.status.path,
   Maintenance.methods.snapshot.path,
+  // etcd's learners refuse this one, so `defrag --cluster` fails there.
+  Maintenance.methods.defragment.path,
 ]);
 /** Further methods that a learner serves with `--learner-reads`. */
 const READS: ReadonlySet<string> = new Set([

@@ -4,7 +4,6 @@ import {
   AlarmRequest_AlarmAction as AlarmAction,
   AlarmRequest,
   AlarmResponse,
-  DefragmentResponse,
   HashKVRequest,
   HashKVResponse,
   HashResponse,
@@ -16,6 +15,7 @@ import {
 import { RequestKind } from '../proto/internal-request.js';
 import { type Alarm, AlarmType, announcedVersion, type KvorumServer } from '../server/index.js';
 import type { CallContext, RpcMethod } from '../transport/index.js';
+import { defragmentMethod } from './defragment.js';
 import { downgradeMethod } from './downgrade.js';
 import type { ServingState } from './health.js';
 import type { ResponseHeaders } from './response-header.js';
@@ -40,7 +40,7 @@ export function maintenanceMethods(
   headers: ResponseHeaders,
   { clock, serving }: { readonly clock: Clock; readonly serving: ServingState },
 ): RpcMethod[] {
-  const { alarm, status, defragment, hash, hashKv, moveLeader } = Maintenance.methods;
+  const { alarm, status, hash, hashKv, moveLeader } = Maintenance.methods;
   return [
     unary(alarm.path, 'authenticated', (bytes, reply, context) =>
       handleAlarm(server, headers, bytes, reply, context),
@@ -48,9 +48,7 @@ export function maintenanceMethods(
     unary(status.path, 'authenticated', (_bytes, reply) =>
       reply(null, statusResponse(server, headers)),
     ),
-    unary(defragment.path, 'admin', (_bytes, reply) => {
-      settle(defragmentBackend(server, serving), reply, () => DefragmentResponse.encode({}));
-    }),
+    defragmentMethod(server, { clock, serving }),
     unary(hash.path, 'admin', (_bytes, reply) => {
       const header = headers.message(server.store.revision);
       settle(server.hashBackend(), reply, (value) => HashResponse.encode({ header, hash: value }));
@@ -77,23 +75,6 @@ export function maintenanceMethods(
       headers,
     ),
   ];
-}
-
-/**
- * Clients are served during defragmentation. With `StopGRPCServiceOnDefrag`, the gRPC health check reports
- * "not serving" meanwhile, so that clients switch to another member.
- */
-async function defragmentBackend(
-  { backend, options }: KvorumServer,
-  serving: ServingState,
-): Promise<void> {
-  if (options.pausesOnDefragment) serving.set(false);
-  try {
-    await backend.defragment();
-  } finally {
-    // Several defragmentations may overlap; only the last one resets the status.
-    if (backend.defragmentsUnderWay === 0) serving.set(true);
-  }
 }
 
 /** Converts a 64-bit revision to a JS number; values outside the safe range are clamped. */

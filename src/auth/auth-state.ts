@@ -25,6 +25,7 @@ export interface AuthObserver {
 /** The permissions of one user. */
 interface Rights {
   readonly isAdmin: boolean;
+  readonly roles: readonly string[];
   readonly read: KeyRanges;
   readonly write: KeyRanges;
 }
@@ -226,6 +227,16 @@ export class AuthState {
     return rights.isAdmin ? undefined : rights.read.intervals;
   }
 
+  /** The roles of the requester; none without authentication. */
+  rolesOf({ userName }: Requester): readonly string[] {
+    return (this.#isEnabled ? this.#rightsOf(userName)?.roles : undefined) ?? [];
+  }
+
+  /** The keys that a role's permissions allow to write; none if there is no such role. */
+  writableBy(role: string): KeyRanges {
+    return keysAllowed(this.role(role)?.keyPermission ?? [], PermissionType.WRITE);
+  }
+
   #currentRights({ userName, authRevision }: Requester): Rights {
     if (authRevision === 0) throw new EtcdError('UserEmpty');
     // The user's permissions may have changed since login. Clients react to this error by logging in again
@@ -242,19 +253,24 @@ export class AuthState {
     const user = this.user(userName);
     if (user === undefined) return undefined;
     const permissions = user.roles.flatMap((role) => this.role(role)?.keyPermission ?? []);
-    const allowing = (type: PermissionType) =>
-      permissions.filter(
-        ({ permType }) => permType === type || permType === PermissionType.READWRITE,
-      );
     const rights = {
       isAdmin: user.roles.includes(ROOT),
-      read: new KeyRanges(allowing(PermissionType.READ)),
-      write: new KeyRanges(allowing(PermissionType.WRITE)),
+      roles: user.roles,
+      read: keysAllowed(permissions, PermissionType.READ),
+      write: keysAllowed(permissions, PermissionType.WRITE),
     };
     // Needs no limit: there is at most one entry per user.
     this.#rights.set(userName, rights);
     return rights;
   }
+}
+
+function keysAllowed(permissions: Role['keyPermission'], type: PermissionType): KeyRanges {
+  return new KeyRanges(
+    permissions.filter(
+      ({ permType }) => permType === type || permType === PermissionType.READWRITE,
+    ),
+  );
 }
 
 const emptyBuckets = () => ({ auth: new Map(), authRoles: new Map(), authUsers: new Map() });

@@ -22,6 +22,7 @@ export {
 } from './auth-request.js';
 export { AuthState } from './auth-state.js';
 export { Callers, type Claims, type TokenOwners, tokenOf } from './callers.js';
+export type { KeyRanges } from './key-ranges.js';
 export { LoginThrottle } from './login-throttle.js';
 export { PasswordWork } from './password-work.js';
 export { RenewalAccess } from './renewal-access.js';

@@ -1,3 +1,4 @@
+import { type Clock, systemClock } from '../base/clock.js';
 import type { Logger } from '../base/logger.js';
 import { type Config, invalidConfig, type LogRotation } from '../config/index.js';
 import { type Destination, openOutput, reasonOfOpenFailure } from './log.js';
@@ -13,6 +14,33 @@ const ROTATION: LogRotation = {
 
 /** On a full disk every line fails, so warn only this often. */
 const WARN_AGAIN_MS = 60_000;
+
+/** Lines wait for others for so long, or until they have this length together. */
+const BATCH_MS = 10;
+const BATCH_LENGTH = 16_000;
+
+/** Passes lines on together: the output measures all that waits for each line, and wakes a thread for each write. */
+export function inBatches(output: Destination, clock: Pick<Clock, 'setTimeout'>): Destination {
+  let batch = '';
+  let cancelTimer: (() => void) | undefined;
+  const flush = (): void => {
+    cancelTimer?.();
+    cancelTimer = undefined;
+    if (batch !== '') output.write(batch);
+    batch = '';
+  };
+  return {
+    write(line) {
+      batch += line;
+      if (batch.length >= BATCH_LENGTH) flush();
+      else cancelTimer ??= clock.setTimeout(flush, BATCH_MS);
+    },
+    close() {
+      flush();
+      return output.close();
+    },
+  };
+}
 
 /**
  * Opens the file of `--audit-log`; returns undefined if the flag is not set.
@@ -31,7 +59,7 @@ export function openAuditLog(
   };
   try {
     // It contains keys and users, which not everybody may know.
-    return openOutput(auditLog, ROTATION, warn, 0o600);
+    return inBatches(openOutput(auditLog, ROTATION, warn, 0o600), systemClock);
   } catch (error) {
     throw invalidConfig(`--audit-log: open ${auditLog}: ${reasonOfOpenFailure(error)}`);
   }

@@ -101,7 +101,9 @@ function openLog(config: Config, reporter: UserReporter): DaemonLogger {
 /** The process ends only when both logs are completely written. */
 function closingBoth(logger: DaemonLogger, audit: Destination): DaemonLogger {
   const close = async (): Promise<void> => {
-    await Promise.all([logger.close(), audit.close()]);
+    // In this order, so that a failure of its last lines is still told.
+    await audit.close();
+    await logger.close();
   };
   return { ...logger, close };
 }

@@ -6,7 +6,8 @@ import { createGzip } from 'node:zlib';
 import type { LogRotation } from '../config/index.js';
 
 const DAY_MS = 24 * 60 * 60 * 1000;
-const PACKED = '.gz';
+/** The ending of compressed files. */
+export const PACKED = '.gz';
 
 /** A buffered stream of lines that can switch to a new file of the same name. */
 export interface LineStream {
@@ -90,7 +91,7 @@ export class RotatingFile {
   #backupName(): string {
     const { path, maxBackups } = this.#options;
     // The names decide which files are kept, so this one must be the latest even if the clock was set back.
-    const [newest] = maxBackups > 0 ? this.#backups() : [];
+    const [newest] = maxBackups > 0 ? backupsOf(path) : [];
     const atMs = Math.max(this.#nowMs, (newest?.atMs ?? 0) + 1);
     const time = new Date(atMs).toISOString().slice(0, -1).replaceAll(':', '-');
     const extension = extname(path);
@@ -101,7 +102,7 @@ export class RotatingFile {
   async #clean(): Promise<void> {
     const { path, maxBackups, maxAgeDays, compress } = this.#options;
     const folder = dirname(path);
-    let kept = this.#backups();
+    let kept = backupsOf(path);
     const isTooOld = ({ atMs }: Backup) => atMs < this.#nowMs - maxAgeDays * DAY_MS;
     const surplus = new Set(maxBackups > 0 ? kept.slice(maxBackups) : []);
     if (maxAgeDays > 0) for (const backup of kept.filter(isTooOld)) surplus.add(backup);
@@ -110,22 +111,21 @@ export class RotatingFile {
     if (!compress) return;
     for (const { name } of kept) if (!name.endsWith(PACKED)) await pack(join(folder, name));
   }
+}
 
-  /** Newest first. */
-  #backups(): Backup[] {
-    const { path } = this.#options;
-    const extension = extname(path);
-    const prefix = `${basename(path, extension)}-`;
-    const backups: Backup[] = [];
-    for (const name of readdirSync(dirname(path))) {
-      const plain = name.endsWith(PACKED) ? name.slice(0, -PACKED.length) : name;
-      if (!plain.startsWith(prefix) || !plain.endsWith(extension)) continue;
-      const time = plain.slice(prefix.length, plain.length - extension.length);
-      const atMs = parseTime(time);
-      if (atMs !== undefined) backups.push({ name, atMs });
-    }
-    return backups.sort((a, b) => b.atMs - a.atMs);
+/** The old files of the log at `path`, newest first. */
+export function backupsOf(path: string): Backup[] {
+  const extension = extname(path);
+  const prefix = `${basename(path, extension)}-`;
+  const backups: Backup[] = [];
+  for (const name of readdirSync(dirname(path))) {
+    const plain = name.endsWith(PACKED) ? name.slice(0, -PACKED.length) : name;
+    if (!plain.startsWith(prefix) || !plain.endsWith(extension)) continue;
+    const time = plain.slice(prefix.length, plain.length - extension.length);
+    const atMs = parseTime(time);
+    if (atMs !== undefined) backups.push({ name, atMs });
   }
+  return backups.sort((a, b) => b.atMs - a.atMs);
 }
 
 /** Parses the time in the name of an old log file; undefined if there is none. */

@@ -1,6 +1,7 @@
 import type { Server as HttpServer } from 'node:http';
 import type { Http2Server } from 'node:http2';
 import type { Socket } from 'node:net';
+import { resolve } from 'node:path';
 import { createRpcService } from '../api/index.js';
 import { AuditLog } from '../audit/index.js';
 import type { Clock } from '../base/clock.js';
@@ -194,7 +195,9 @@ export class Listeners {
       keepaliveIntervalMs: config.grpcKeepaliveIntervalMs,
       keepaliveTimeoutMs: config.grpcKeepaliveTimeoutMs,
     };
-    const { methods, stop } = createRpcService(server, { clock });
+    const isFile = !['', 'stdout', 'stderr', 'systemd/journal'].includes(config.auditLog);
+    const auditLogPath = isFile ? resolve(config.auditLog) : undefined;
+    const { methods, stop } = createRpcService(server, { clock, auditLogPath });
     const { callers } = server;
     const recorded =
       writeAudit === undefined

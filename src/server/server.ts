@@ -2,7 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { type AuthState, Callers, RequestAccess } from '../auth/index.js';
 import type { BackupSource } from '../backup/index.js';
 import type { Clock } from '../base/clock.js';
-import { EtcdError } from '../base/errors.js';
+import { EtcdError, errorText } from '../base/errors.js';
 import type { Logger } from '../base/logger.js';
 import { SharedWork } from '../base/shared-work.js';
 import type { Lessor } from '../lease/index.js';
@@ -27,7 +27,6 @@ import { Publisher } from './membership/publisher.js';
 import type { MemberMetrics } from './metrics.js';
 import { requestTimeoutMs, type ServerDependencies, type ServerOptions } from './options.js';
 import { OwnRequests } from './own-requests.js';
-import { PrefixQuotas } from './prefix-quotas/index.js';
 import { canonicalRequest } from './replication/canonical-request.js';
 import type { ReadCallback } from './replication/linearizable-reads.js';
 import { unlessDiskHangs } from './replication/log-watch.js';
@@ -37,6 +36,7 @@ import { RevisionTimes } from './revision-times.js';
 import type { SnapshotTraffic } from './snapshots/index.js';
 import { SpaceAlarm } from './space-alarm.js';
 import type { MemberState } from './state.js';
+import { TenantQuotas } from './tenant-quotas/index.js';
 import {
   announcedVersion,
   type DowngradeInfo,
@@ -71,7 +71,7 @@ export class KvorumServer {
   /** The times at which revisions were created. */
   readonly revisionTimes: RevisionTimes;
   /** Limits of the data below some prefixes. */
-  readonly prefixQuotas: PrefixQuotas;
+  readonly tenantQuotas: TenantQuotas;
   /** The data of this member for continuous backups. */
   readonly backupSource: BackupSource;
   readonly #dependencies: ServerDependencies;
@@ -86,6 +86,7 @@ export class KvorumServer {
   readonly #space: SpaceAlarm;
   readonly #publisher: Publisher;
   readonly #requests: OwnRequests;
+  readonly #defragmentation = new SharedWork<void>();
   readonly #backendHash = new SharedWork<number>();
   #resolveStopped: (error: Error | undefined) => void = () => {};
   #stopping: Promise<void> | undefined;
@@ -158,7 +159,7 @@ export class KvorumServer {
     );
     this.logins = new Logins(options, core);
     this.revisionTimes = new RevisionTimes(core);
-    this.prefixQuotas = new PrefixQuotas(core);
+    this.tenantQuotas = new TenantQuotas(core);
     const holds = this.#replica.logHolds;
     this.backupSource = new MemberBackupSource(data, { holds, driver, reads, clock });
     this.ready = this.#publisher.published;
@@ -226,7 +227,7 @@ export class KvorumServer {
     // By then, this member has applied the entries that it had missed. They must not count as new ones.
     void this.ready.then(() => {
       this.#space.caughtUp();
-      if (this.#stopping === undefined) this.prefixQuotas.start();
+      if (this.#stopping === undefined) this.tenantQuotas.start();
     });
   }
 
@@ -360,6 +361,20 @@ export class KvorumServer {
     }
   }
 
+  /** Frees the disk space of deleted records. The outcome is also logged, because clients need not wait for it. */
+  defragment(): Promise<void> {
+    return this.#defragmentation.run(0, async () => {
+      const { backend } = this.#state;
+      try {
+        await backend.defragment();
+      } catch (error) {
+        this.#logger.warn('failed to defragment', { error: errorText(error) });
+        throw error;
+      }
+      this.#logger.info('finished defragment', { 'current-db-size-bytes': backend.sizeBytes() });
+    });
+  }
+
   /** The checksum of all buckets (Maintenance.Hash). */
   hashBackend(): Promise<number> {
     return this.#backendHash.run(0, async () => {
@@ -446,7 +461,7 @@ export class KvorumServer {
     this.#queries.close();
     this.logins.stop();
     this.revisionTimes.stop();
-    this.prefixQuotas.stop();
+    this.tenantQuotas.stop();
     let failure = cause;
     const steps = [
       () => this.#replica.stop(),

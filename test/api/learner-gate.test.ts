@@ -77,7 +77,6 @@ describe('a learner', () => {
     Maintenance.methods.alarm.path,
     Maintenance.methods.hash.path,
     Maintenance.methods.hashKv.path,
-    Maintenance.methods.defragment.path,
     Maintenance.methods.moveLeader.path,
     Health.methods.check.path,
     Health.methods.watch.path,
@@ -89,7 +88,8 @@ describe('a learner', () => {
     });
   }
 
-  it('serves Status, Snapshot and serializable Range', () => {
+  it('serves Status, Snapshot, Defragment and serializable Range', () => {
+    assert.equal(answer(Maintenance.methods.defragment.path, true), 'served');
     assert.equal(answer(Maintenance.methods.status.path, true), 'served');
     assert.equal(answer(Maintenance.methods.snapshot.path, true), 'served');
     const key = Buffer.from('k');

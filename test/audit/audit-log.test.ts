@@ -3,10 +3,12 @@ import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { AuditLog } from '../../src/audit/index.js';
+import { inBatches } from '../../src/cli/audit-file.js';
 import { Auth, KV, Lease, Maintenance } from '../../src/proto/generated/etcdserverpb.js';
 import { Lock } from '../../src/proto/generated/v3lockpb.js';
 import { EtcdClient } from '../support/etcd-client.js';
 import { makeTemporaryFolder, removeFolder } from '../support/folders.js';
+import { ManualClock } from '../support/manual-clock.js';
 import { startMember } from '../support/member.js';
 
 const bytes = (text: string): Buffer => Buffer.from(text);
@@ -24,7 +26,7 @@ const put = (key: string, value = 'secret') => ({
   requestPut: { key: bytes(key), value: bytes(value) },
 });
 
-test('a user whose token reaches the member only after the request is named, too', () => {
+test('a user whose token reaches the member only after the request is named, too, and so is a certificate', () => {
   const lines: string[] = [];
   let isKnown = false;
   const callers = {
@@ -48,8 +50,9 @@ test('a user whose token reaches the member only after the request is named, too
   ]);
   assert.ok(method?.kind === 'unary');
   const request = KV.methods.put.request.encode({ key: bytes('a') });
-  method.handle(request, { metadata: () => undefined }, { respond() {} });
-  assert.match(lines.join(), /"user":"jim"/);
+  const client = { address: '10.0.0.7', commonName: 'apiserver' };
+  method.handle(request, { metadata: () => undefined, client }, { respond() {} });
+  assert.match(lines.join(), /"client":"10.0.0.7","certificate":"apiserver","user":"jim"/);
 });
 
 test('the audit log tells who changed what, and no values', async (context) => {
@@ -183,4 +186,22 @@ test('the log says that a full disk takes no audit log', async (context) => {
   await client.put('b', '2');
   assert.deepEqual(await member.stop(), { code: null, signal: 'SIGTERM' });
   assert.match(member.output, /the audit log cannot be written.*ENOSPC/);
+});
+
+test('lines are written together: after 10 ms, when they are many, and at the end', async () => {
+  const clock = new ManualClock();
+  const writes: string[] = [];
+  const output = inBatches(
+    { write: (text) => void writes.push(text), close: async () => {} },
+    clock,
+  );
+  output.write('a\n');
+  clock.advance(9);
+  output.write('b\n');
+  clock.advance(1);
+  const long = `${'c'.repeat(20_000)}\n`;
+  output.write(long);
+  output.write('d\n');
+  await output.close();
+  assert.deepEqual(writes, ['a\nb\n', long, 'd\n']);
 });

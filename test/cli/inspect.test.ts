@@ -1,6 +1,10 @@
 /** `usage` and `history`, against a member and against an etcd, which lacks the methods behind them. */
 import assert from 'node:assert/strict';
+import { readFileSync, renameSync } from 'node:fs';
+import { join } from 'node:path';
 import { test } from 'node:test';
+import { waitUntil } from '../cluster/support/cluster.js';
+import { temporaryFolder } from '../support/folders.js';
 import { startMember } from '../support/member.js';
 import { missingProgramNotice, oracleServer, type Program } from '../support/programs.js';
 import { etcdctl } from './golden-replay.js';
@@ -110,4 +114,40 @@ test('of an etcd they tell what can be read', async (t) => {
   const history = await run('history', '/registry/config', '--diff');
   assert.match(history.text, /\n +7 +2 +20 B +- +-\n[\s\S]*\n +6 +1 /);
   assert.match(history.stderr, /^This server is not kvorum: times, deletions .*\n$/);
+});
+
+test("history tells who wrote, from the member's audit log or from copies", async (t) => {
+  const folder = temporaryFolder(t);
+  const [log, copy] = [join(folder, 'audit.log'), join(folder, 'copy.log')];
+  const member = await startMember(t, { flags: [`--audit-log=${log}`, '--bcrypt-cost=4'] });
+  const run = async (line: string): Promise<string> => {
+    const options = [
+      `--endpoints=${member.clientAddress}`,
+      '--command-timeout=60s',
+      '--dial-timeout=60s',
+    ];
+    const { stdout, stderr } = await etcdctl([...line.split(' '), ...options]);
+    return stdout.toString() + stderr;
+  };
+  await run('put /a 1');
+  for (const user of ['root', 'ann']) await run(`user add ${user}:word`);
+  await run('role add writer');
+  await run('role grant-permission writer readwrite / --prefix');
+  await run('user grant-role ann writer');
+  await run('auth enable');
+  await run('put /a 2 --user=ann:word');
+  await run('del / --prefix --user=root:word');
+  await waitUntil('the last line', () => readFileSync(log, 'utf8').includes('DeleteRange'));
+
+  const authors =
+    / BY\n +4 +deleted .* root@127.0.0.1\n +3 .* ann@127.0.0.1\n +2 .* {2}127.0.0.1\n$/;
+  assert.match(await run('history /a --user=root:word'), authors);
+  const { versions } = JSON.parse(await run('history /a --user=root:word -w json'));
+  assert.deepEqual(versions[1].author, { client: '127.0.0.1', user: 'ann' });
+  // Only root is told where the log is.
+  assert.doesNotMatch(await run('history /a --user=ann:word'), /BY|audit/);
+  renameSync(log, copy);
+  assert.match(await run('history /a --user=root:word'), /audit.log cannot be read here/);
+  assert.match(await run(`history /a --user=ann:word --audit-log=${copy}`), authors);
+  assert.match(await run(`history /a --user=root:word --audit-log=${log}`), /no such file/);
 });

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setTimeout as pause } from 'node:timers/promises';
-import { MAX_RULES } from '../../src/base/prefix-rule.js';
+import { MAX_RULES } from '../../src/base/quota-rule.js';
 import { parseBytes } from '../../src/cli/etcdctl/quota.js';
 import { Maintenance } from '../../src/proto/generated/etcdserverpb.js';
 import { EtcdClient } from '../support/etcd-client.js';
@@ -82,4 +82,41 @@ test('an invalid quota is shown as such, and so many fit that members apply all'
   await Promise.all(others);
   assert.match(await run('quota', 'set', '/c/', '--bytes=1M'), /already 1000 quotas/);
   assert.match(await run('quota', 'set', '/b/', '--bytes=1M'), /Quota for \/b\/ set/);
+});
+
+test('a role is given a quota, listed with what its prefixes hold, and freed again', async (t) => {
+  const member = await startMember(t, { flags: ['--bcrypt-cost=4'] });
+  const run = async (line: string): Promise<string> => {
+    const { stdout, stderr } = await etcdctl([
+      ...line.split(' '),
+      `--endpoints=${member.clientAddress}`,
+    ]);
+    return stdout.toString() + stderr;
+  };
+  assert.match(await run('quota set --role=shop --bytes=1M'), /role name not found/);
+  assert.match(await run('quota set --role=root --bytes=1M'), /root cannot have a quota/);
+  assert.match(
+    await run('quota set /a/ --role=shop --bytes=1M'),
+    /a prefix as its argument, or --role/,
+  );
+  await run('role add shop');
+  assert.match(
+    await run('quota set --role=shop --bytes=1M'),
+    /^Quota for role shop set\n.*no effect until/,
+  );
+  for (const prefix of ['/a/', '/a/inner/', '/b/']) {
+    await run(`role grant-permission shop write ${prefix} --prefix`);
+    await run(`put ${prefix}1 ${'x'.repeat(10_000)}`);
+  }
+  assert.match(await run('quota list'), /\n *30 kB +1.0 MB .* \(role shop\)\n$/);
+  await run('role grant-permission shop write /c /e');
+  assert.match(await run('quota list'), /\n +\? +1.0 MB .* \(role shop\)\n$/);
+  assert.equal(await run('quota remove --role=shop'), 'Quota for role shop removed\n');
+
+  for (const user of ['root', 'ann']) await run(`user add ${user}:word`);
+  await run('role grant-permission shop read kvorum/quotas/ --prefix');
+  await run('user grant-role ann shop');
+  await run('auth enable');
+  const asAnn = '--user=ann:word --command-timeout=60s --dial-timeout=60s';
+  assert.match(await run(`quota list ${asAnn}`), /^SIZE .* PREFIX\n$/);
 });

@@ -12,8 +12,8 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, type TestContext, test } from 'node:test';
-import { Maintenance } from '../../src/proto/generated/etcdserverpb.js';
 import { CleanupList } from '../support/cleanup.js';
+import { defragmentFully } from '../support/defragment.js';
 import { EtcdClient } from '../support/etcd-client.js';
 import { makeTemporaryFolder, removeFolder, temporaryFolder } from '../support/folders.js';
 import { type Member, startMember } from '../support/member.js';
@@ -51,7 +51,7 @@ async function makeContent(
 /** Moves what is in LevelDB's log into its tables. */
 async function defragment(member: Member): Promise<void> {
   const client = new EtcdClient(member.clientAddress);
-  await client.call(Maintenance.methods.defragment, {});
+  await defragmentFully(client, member.clientUrl);
   client.close();
 }
 

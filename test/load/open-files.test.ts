@@ -8,6 +8,7 @@ import type { ServiceError } from '@grpc/grpc-js';
 import { Maintenance, SnapshotRequest } from '../../src/proto/generated/etcdserverpb.js';
 import { Cluster } from '../cluster/support/cluster.js';
 import { runCommand } from '../support/command.js';
+import { defragmentFully } from '../support/defragment.js';
 import { EtcdClient } from '../support/etcd-client.js';
 import { temporaryFolder } from '../support/folders.js';
 import { type Member, startMember } from '../support/member.js';
@@ -79,7 +80,7 @@ test('connections leave files for the data, for probes and for other members', a
   assert.equal((await fetch(`http://127.0.0.1:${metricsPort}/readyz`)).status, 200);
   await client.put('a', 'meanwhile');
   // Writes the tables of the database anew.
-  await client.call(Maintenance.methods.defragment, {});
+  await defragmentFully(client, `http://127.0.0.1:${metricsPort}`);
   await closeAll(member, sockets, filesBefore);
   assert.equal((await client.get('a'))?.value.toString(), 'meanwhile');
 });

@@ -137,9 +137,9 @@ export class CallerRequests {
 
   /** A caller without permission for the write gets that error, so that the quotas of others stay hidden. */
   #checkQuotas(request: TxnRequest, requester: Requester): void {
-    const { prefixQuotas, access } = this.#server;
+    const { tenantQuotas, access } = this.#server;
     try {
-      prefixQuotas.checkTxn(request);
+      tenantQuotas.checkTxn(requester, request);
     } catch (error) {
       access.checkTxn(requester, request);
       throw error;

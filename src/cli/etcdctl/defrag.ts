@@ -6,7 +6,7 @@ import { DEFRAGMENT } from './methods.js';
 
 export const defrag: Command = {
   usage: 'defrag [options]',
-  summary: 'frees disk space, one endpoint after another',
+  summary: 'frees disk space; a large member goes on with it after its answer',
   options: [CLUSTER_OPTION],
   async run(session) {
     let failures = 0;

@@ -1,3 +1,4 @@
+import type { Author } from '../../audit/index.js';
 import type { HistoryResponse, KeyVersion } from '../../proto/generated/kvorumpb.js';
 import { bytesOfText } from './byte-text.js';
 import type { Command, Invocation } from './command.js';
@@ -6,7 +7,7 @@ import { CommandError, EXIT } from './exit.js';
 import { isSerializable } from './get.js';
 import { HISTORY, type HistoryQuery, isUnknownMethod } from './inspect-methods.js';
 import { booleanOption, type OptionSpec, textOption } from './options.js';
-import { alignColumns } from './output/columns.js';
+import { alignColumns, showKey } from './output/columns.js';
 import type { GoJson } from './output/go-json.js';
 import { plainResult } from './output/plain.js';
 import type { Rows } from './output/result.js';
@@ -76,6 +77,44 @@ function versionRow(version: KeyVersion): string[] {
   ];
 }
 
+/** Who made each version, by revision; undefined if there is no audit log to tell it. */
+type Authors = ReadonlyMap<number, Author> | undefined;
+
+/** The user or else the name in the certificate, and the address: `root@10.0.0.7`. */
+function authorText(author: Author | undefined): string {
+  if (author === undefined) return '-';
+  const parts = [author.user ?? author.certificate, author.client].filter(Boolean);
+  return showKey(bytesOfText(parts.join('@'))) || '-';
+}
+
+function rowsOf(versions: readonly KeyVersion[], authors: Authors): Rows {
+  if (authors === undefined) return { header: HEADER, rows: versions.map(versionRow) };
+  return {
+    header: [...HEADER, 'by'],
+    rows: versions.map((one) => [...versionRow(one), authorText(authors.get(one.revision))]),
+  };
+}
+
+/** Searches the logs that the command line names, or else the member's own, if it is on this machine. */
+async function findAuthors(
+  { terminal }: Session,
+  { options }: Invocation,
+  key: Buffer,
+  shown: Shown,
+): Promise<Authors> {
+  const { auditLog } = shown.response;
+  const versions = withPredecessor(shown);
+  const given = options.text('audit-log');
+  if (versions.length === 0 || (given === '' && auditLog === '')) return undefined;
+  const { searchAuditLogs } = await import('./audit-logs.js');
+  if (given !== '') return searchAuditLogs(given.split(','), key, versions);
+  return searchAuditLogs([auditLog], key, versions).catch(() => {
+    const path = showKey(bytesOfText(auditLog));
+    terminal.writeError(`The member's audit log ${path} cannot be read here: see --audit-log.\n`);
+    return undefined;
+  });
+}
+
 /** A remark below the versions, for example about missing ones; empty if all are shown. */
 function remarkFor(response: HistoryResponse, isFromKvorum: boolean): string {
   const { versions, missingVersions, compactRevision } = response;
@@ -94,7 +133,7 @@ function remarkFor(response: HistoryResponse, isFromKvorum: boolean): string {
   return `${missing}. The store is compacted${until}.\n`;
 }
 
-function versionJson(version: KeyVersion): GoJson {
+function versionJson(version: KeyVersion, author: Author | undefined): GoJson {
   return {
     revision: version.revision,
     deleted: version.deleted,
@@ -105,11 +144,12 @@ function versionJson(version: KeyVersion): GoJson {
     value_bytes: version.valueBytes,
     written_after_unix_ms: version.writtenAfterUnixMs,
     written_by_unix_ms: version.writtenByUnixMs,
+    ...(author !== undefined && { author: { ...author } }),
   };
 }
 
-const toJson = (response: HistoryResponse): Readonly<Record<string, GoJson>> => ({
-  versions: response.versions.map(versionJson),
+const toJson = (response: HistoryResponse, authors: Authors): Readonly<Record<string, GoJson>> => ({
+  versions: response.versions.map((one) => versionJson(one, authors?.get(one.revision))),
   more: response.more,
   compact_revision: response.compactRevision,
   complete: response.complete,
@@ -134,6 +174,9 @@ interface Shown {
   readonly response: HistoryResponse;
   readonly before: KeyVersion | undefined;
 }
+
+const withPredecessor = ({ response, before }: Shown): KeyVersion[] =>
+  before === undefined ? response.versions : [...response.versions, before];
 
 /** Requests one version more than is shown, because the oldest one is compared with it. */
 async function askForPairs(
@@ -174,12 +217,13 @@ async function runHistory(session: Session, invocation: Invocation): Promise<voi
       return readHistory(session, connection, wanted);
     }
   });
-  const rows: Rows = { header: HEADER, rows: response.versions.map(versionRow) };
-  const json = toJson(response);
-  let text = alignColumns({ ...rows, header: HEADER.map((title) => title.toUpperCase()) });
+  const authors = await findAuthors(session, invocation, query.key, { response, before });
+  const rows = rowsOf(response.versions, authors);
+  const json = toJson(response, authors);
+  let text = alignColumns({ ...rows, header: rows.header.map((title) => title.toUpperCase()) });
   if (!query.keysOnly) {
     const { differenceOf, showValue } = await import('./value-text.js');
-    const versions = [...response.versions, ...(before === undefined ? [] : [before])];
+    const versions = withPredecessor({ response, before });
     text = withDetails(text, (index) =>
       invocation.options.boolean('diff')
         ? differenceOf(versions[index + 1], versions[index] as KeyVersion)
@@ -201,6 +245,11 @@ export const history: Command = {
     LIMIT,
     booleanOption('values', 'show the value of each version'),
     booleanOption('diff', 'show how each version differs from the previous one'),
+    textOption(
+      'audit-log',
+      '',
+      "audit logs that tell who wrote, comma-separated; default: the member's",
+    ),
     textOption('consistency', 'l', 'l for linearizable, s for serializable'),
   ],
   examples: [

@@ -55,7 +55,7 @@ const CLUSTER_MAINTENANCE: Entries = {
     load: async () => (await import('./alarm.js')).alarm,
   },
   quota: {
-    summary: 'Limits the data and writes below prefixes',
+    summary: 'Limits the data and writes of prefixes and roles',
     isAddition: true,
     load: async () => (await import('./quota.js')).quota,
   },

@@ -34,7 +34,7 @@ export function memberFamilies(
   ];
 }
 
-function users({ auth, metrics, prefixQuotas }: KvorumServer): Family[] {
+function users({ auth, metrics, tenantQuotas }: KvorumServer): Family[] {
   return [
     gauge(
       'etcd_debugging_auth_revision',
@@ -49,8 +49,8 @@ function users({ auth, metrics, prefixQuotas }: KvorumServer): Family[] {
     ),
     counter(
       'kvorum_quota_refusals_total',
-      'Requests refused because of a quota for a prefix.',
-      () => prefixQuotas.refusals,
+      'Requests refused because of the quota of a prefix or a role.',
+      () => tenantQuotas.refusals,
     ),
   ];
 }

@@ -523,6 +523,7 @@ export const MESSAGES: Readonly<Record<string, readonly FieldDescriptor[]>> = {
     { name: 'compact_revision', id: 4, type: 'int64' },
     { name: 'complete', id: 5, type: 'bool' },
     { name: 'missing_versions', id: 6, type: 'int64' },
+    { name: 'audit_log', id: 7, type: 'string' },
   ],
   'kvorumpb.KeyVersion': [
     { name: 'revision', id: 1, type: 'int64' },

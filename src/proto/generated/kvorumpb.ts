@@ -408,10 +408,11 @@ export interface HistoryResponse {
   compactRevision: number;
   complete: boolean;
   missingVersions: number;
+  auditLog: string;
 }
 
 export function newHistoryResponse(): HistoryResponse {
-  return { header: undefined, versions: [], more: false, compactRevision: 0, complete: false, missingVersions: 0 };
+  return { header: undefined, versions: [], more: false, compactRevision: 0, complete: false, missingVersions: 0, auditLog: '' };
 }
 
 export function readHistoryResponseInto(reader: ProtoReader, message: HistoryResponse): void {
@@ -449,6 +450,10 @@ export function readHistoryResponseInto(reader: ProtoReader, message: HistoryRes
         message.missingVersions = reader.int64Number();
         break;
       }
+      case 58: {
+        message.auditLog = reader.string();
+        break;
+      }
       default:
         reader.skip(tag);
     }
@@ -456,6 +461,10 @@ export function readHistoryResponseInto(reader: ProtoReader, message: HistoryRes
 }
 
 export function writeHistoryResponse(writer: ProtoWriter, message: Init<HistoryResponse>): void {
+  if (message.auditLog !== undefined && message.auditLog !== '') {
+    writer.string(message.auditLog);
+    writer.uint32(58);
+  }
   if (message.missingVersions !== undefined && message.missingVersions !== 0) {
     writer.int64Number(message.missingVersions);
     writer.uint32(48);

@@ -1,15 +1,21 @@
 import type { Clock } from '../../base/clock.js';
-import type { PrefixRule } from '../../base/prefix-rule.js';
+import { prefixEnd } from '../../base/prefix-end.js';
+import type { QuotaRule } from '../../base/quota-rule.js';
 import type { RequestSlots } from '../../base/request-slots.js';
-import { ALL_KEYS, type Inspector, type MvccStore, type WatchSink } from '../../mvcc/index.js';
+import {
+  ALL_KEYS,
+  type Inspector,
+  type KeyInterval,
+  type MvccStore,
+  type WatchSink,
+} from '../../mvcc/index.js';
 import { Event } from '../../proto/generated/mvccpb.js';
-import { keysBelow } from './keys-below.js';
 import { WriteAllowance } from './write-allowance.js';
 
 /** Delay before the keys are counted again, for example because the store was being replaced. */
 const RETRY_MS = 1000;
 
-export interface PrefixQuotaDependencies {
+export interface TenantQuotaDependencies {
   readonly store: Pick<MvccStore, 'openWatchStream' | 'sizeAt'> & {
     readonly inspector: Pick<Inspector, 'usage'>;
   };
@@ -18,29 +24,29 @@ export interface PrefixQuotaDependencies {
   readonly turns: RequestSlots;
 }
 
-/**
- * Measures the data below one prefix. The keys are counted once, and then watched. So writes to other
- * prefixes cost nothing.
- */
-export class PrefixQuota implements WatchSink {
-  readonly rule: PrefixRule;
-  readonly #prefix: string;
-  readonly #dependencies: PrefixQuotaDependencies;
+/** The keys of a tenant: those below a prefix, or those in ascending ranges without overlaps. */
+export type TenantKeys = string | readonly KeyInterval[];
+
+/** Measures the data of one tenant. Its keys are counted once, and then watched. So other writes cost nothing. */
+export class TenantQuota implements WatchSink {
+  readonly rule: QuotaRule;
+  readonly #keys: TenantKeys;
+  readonly #dependencies: TenantQuotaDependencies;
   readonly #writes: WriteAllowance;
   #stream: ReturnType<MvccStore['openWatchStream']> | undefined;
   #cancelRetry: (() => void) | undefined;
   #isStopped = false;
   #usedBytes: number | undefined;
 
-  constructor(prefix: string, rule: PrefixRule, dependencies: PrefixQuotaDependencies) {
+  constructor(keys: TenantKeys, rule: QuotaRule, dependencies: TenantQuotaDependencies) {
     this.rule = rule;
-    this.#prefix = prefix;
+    this.#keys = keys;
     this.#dependencies = dependencies;
     this.#writes = new WriteAllowance(rule.writesPerSecond, dependencies.clock);
     void this.#count();
   }
 
-  /** The size of all keys and values below the prefix; undefined until they are counted. */
+  /** The size of all its keys and values; undefined until they are counted. */
   get usedBytes(): number | undefined {
     return this.#usedBytes;
   }
@@ -65,10 +71,12 @@ export class PrefixQuota implements WatchSink {
     await turns.take();
     try {
       if (this.#isStopped) return;
+      const keys = this.#keys;
+      const [prefix, allowed] = typeof keys === 'string' ? [keys, ALL_KEYS] : ['', keys];
       const { total, revision } = await store.inspector.usage(
         {
-          ...{ prefix: this.#prefix, delimiter: '/', limit: 1, order: 'bytes', descend: false },
-          ...{ allowed: ALL_KEYS, writesSince: () => 0 },
+          ...{ prefix, delimiter: '/', limit: 1, order: 'bytes', descend: false },
+          ...{ allowed, writesSince: () => 0 },
         },
         { isGone: false },
       );
@@ -84,10 +92,12 @@ export class PrefixQuota implements WatchSink {
 
   #watchFrom(startRevision: number): void {
     this.#stream = this.#dependencies.store.openWatchStream(this);
-    this.#stream.create({
-      ...{ id: 0n, ...keysBelow(this.#prefix), startRevision },
-      ...{ noPut: false, noDelete: false, prevKv: false, progressNotify: false, fragment: false },
-    });
+    for (const range of watchedRanges(this.#keys)) {
+      this.#stream.create({
+        ...{ id: 0n, ...range, startRevision },
+        ...{ noPut: false, noDelete: false, prevKv: false, progressNotify: false, fragment: false },
+      });
+    }
   }
 
   #scheduleCount(): void {
@@ -137,4 +147,17 @@ export class PrefixQuota implements WatchSink {
   failed(): void {
     this.#scheduleCount();
   }
+}
+
+/** The ranges in the form that watches use: no key is empty, and a zero byte is the end of all keys. */
+function watchedRanges(keys: TenantKeys): KeyInterval[] {
+  if (typeof keys === 'string') {
+    return [
+      { start: keys || '\0', end: prefixEnd(Buffer.from(keys, 'latin1')).toString('latin1') },
+    ];
+  }
+  return keys.map(({ start, end }) => ({
+    start: start || '\0',
+    end: end >= '\u0100' ? '\0' : end,
+  }));
 }

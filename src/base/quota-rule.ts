@@ -2,15 +2,18 @@
  * The prefix of the keys that contain the limits of prefixes. Each limit is an ordinary key, so it is
  * replicated, saved and restored like all others. Everybody who may write such a key can change the limit.
  */
-export const RULES_PREFIX = 'kvorum/quotas/';
+export const PREFIX_RULES = 'kvorum/quotas/';
 
-/** Members ignore further rules, because each one needs a watch. */
+/** The same for the limits of roles. */
+export const ROLE_RULES = 'kvorum/role-quotas/';
+
+/** Members ignore further rules of either kind, because each one needs a watch. */
 export const MAX_RULES = 1000;
 
 /** Members ignore larger records of rules, so that reading all of them never takes long. */
 export const MAX_RULE_BYTES = 2048;
 
-export interface PrefixRule {
+export interface QuotaRule {
   /** Limit of the size of keys and values, without old versions; `Infinity`: no limit. */
   readonly maxBytes: number;
   /** Limit of keys that are put or deleted per second; `Infinity`: no limit. */
@@ -18,7 +21,7 @@ export interface PrefixRule {
 }
 
 /** The value of a rule's key. */
-export function formatRule({ maxBytes, writesPerSecond }: PrefixRule): string {
+export function formatRule({ maxBytes, writesPerSecond }: QuotaRule): string {
   // JSON has no Infinity, so omit missing limits.
   return JSON.stringify({
     ...(Number.isFinite(maxBytes) && { bytes: maxBytes }),
@@ -27,7 +30,7 @@ export function formatRule({ maxBytes, writesPerSecond }: PrefixRule): string {
 }
 
 /** @throws Error with the reason if the text is not a valid rule */
-export function parseRule(text: string): PrefixRule {
+export function parseRule(text: string): QuotaRule {
   const value: unknown = JSON.parse(text);
   if (typeof value !== 'object' || value === null) throw new Error('it is no JSON object');
   const limitOf = (name: string): number => {

@@ -1,10 +1,12 @@
 /** What quotas know of the store: the used bytes of a prefix, and the rules. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { AuthState } from '../../src/auth/index.js';
 import { silentLogger } from '../../src/base/logger.js';
 import type { MvccStore } from '../../src/mvcc/index.js';
 import { PutRequest, TxnRequest } from '../../src/proto/generated/etcdserverpb.js';
-import { PrefixQuotas } from '../../src/server/prefix-quotas/index.js';
+import { NOBODY } from '../../src/proto/internal-request.js';
+import { TenantQuotas } from '../../src/server/tenant-quotas/index.js';
 import { MemoryStore } from '../mvcc/memory-store.js';
 import { openStore, put, remove } from '../mvcc/support.js';
 import { ManualClock } from '../support/manual-clock.js';
@@ -18,7 +20,7 @@ function openQuotas(store: MvccStore, counted = (): void => {}) {
   const clock = new ManualClock();
   const disk = { isBroken: false };
   let isFirst = true;
-  const quotas = new PrefixQuotas({
+  const quotas = new TenantQuotas({
     store: {
       inspector: {
         async usage(...request) {
@@ -43,6 +45,7 @@ function openQuotas(store: MvccStore, counted = (): void => {}) {
         return store.isReadable;
       },
     },
+    auth: new AuthState({ clusterId: 1n }, { records: { put() {}, delete() {} } }),
     clock,
     logger: silentLogger,
   });
@@ -139,9 +142,9 @@ test('no quota applies to the quotas themselves, so each can be changed and remo
   put(store, 'kvorum/quotas/k', '{"bytes":0}');
   const { quotas } = openQuotas(store);
   quotas.start();
-  assert.throws(() => quotas.checkPut(clientPut('other')), /too many requests/);
-  quotas.checkPut(clientPut('kvorum/quotas/', 20));
-  quotas.checkDelete(Buffer.from('kvorum/quotas/k'));
+  assert.throws(() => quotas.checkPut(NOBODY, clientPut('other')), /too many requests/);
+  quotas.checkPut(NOBODY, clientPut('kvorum/quotas/', 20));
+  quotas.checkDelete(NOBODY, Buffer.from('kvorum/quotas/k'));
   quotas.stop();
 });
 
@@ -180,7 +183,7 @@ test('a put of a transaction is looked at as often with many quotas as with one'
       };
       return { ...noOther, requestPut: counted };
     });
-    quotas.checkTxn({ compare: [], success, failure: [] });
+    quotas.checkTxn(NOBODY, { compare: [], success, failure: [] });
     quotas.stop();
     return reads / tenants;
   };
@@ -200,7 +203,7 @@ test('without space, a transaction may replace large values, and none of them is
   const check = (bytes: number, ...more: PutRequest[]): void => {
     const puts = [...keys.map((key) => clientPut(key, bytes)), ...more];
     const success = puts.map((requestPut) => ({ requestPut }));
-    quotas.checkTxn(TxnRequest.decode(TxnRequest.encode({ success })));
+    quotas.checkTxn(NOBODY, TxnRequest.decode(TxnRequest.encode({ success })));
   };
   check(1000);
   const isFull = /database space exceeded/;
@@ -216,7 +219,7 @@ test('a transaction needs space for the larger of its branches, also within anot
     sizes.map((bytes, index) => ({ requestPut: clientPut(`${key}${index}`, bytes) }));
   const nested = { requestTxn: { success: puts('/0/a', 300), failure: puts('/0/b', 400) } };
   const check = (success: object[], failure: object[]): void =>
-    quotas.checkTxn(TxnRequest.decode(TxnRequest.encode({ success, failure })));
+    quotas.checkTxn(NOBODY, TxnRequest.decode(TxnRequest.encode({ success, failure })));
   check([nested, ...puts('/0/c', 300), ...puts('/1/c', 800)], puts('/0/d', 800));
   const isFull = /database space exceeded/;
   assert.throws(() => check([nested, ...puts('/0/c', 500)], []), isFull);

@@ -1,9 +1,9 @@
 import type { PutRequest, RequestOp, TxnRequest } from '../../proto/generated/etcdserverpb.js';
-import type { PrefixQuota } from './prefix-quota.js';
+import type { TenantQuota } from './tenant-quota.js';
 
 export interface PutCosts {
   /** The quotas that apply to a key. */
-  readonly quotasOf: (key: Buffer) => readonly PrefixQuota[];
+  readonly quotasOf: (key: Buffer) => readonly TenantQuota[];
   readonly sizeOf: (put: PutRequest) => number;
 }
 
@@ -11,7 +11,7 @@ export interface PutCosts {
  * The bytes that a transaction needs from each quota: those of the more expensive branch. All quotas are added up
  * in one pass, because there may be a thousand of them, and as many puts.
  */
-export function costByQuota(request: TxnRequest, costs: PutCosts): Map<PrefixQuota, number> {
+export function costByQuota(request: TxnRequest, costs: PutCosts): Map<TenantQuota, number> {
   const larger = sumOf(request.success, costs);
   for (const [quota, bytes] of sumOf(request.failure, costs)) {
     larger.set(quota, Math.max(larger.get(quota) ?? 0, bytes));
@@ -19,9 +19,9 @@ export function costByQuota(request: TxnRequest, costs: PutCosts): Map<PrefixQuo
   return larger;
 }
 
-function sumOf(ops: readonly RequestOp[], costs: PutCosts): Map<PrefixQuota, number> {
-  const sum = new Map<PrefixQuota, number>();
-  const add = (quota: PrefixQuota, bytes: number): void => {
+function sumOf(ops: readonly RequestOp[], costs: PutCosts): Map<TenantQuota, number> {
+  const sum = new Map<TenantQuota, number>();
+  const add = (quota: TenantQuota, bytes: number): void => {
     sum.set(quota, (sum.get(quota) ?? 0) + bytes);
   };
   for (const { requestPut, requestTxn } of ops) {

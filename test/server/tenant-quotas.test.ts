@@ -1,9 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setTimeout as pause } from 'node:timers/promises';
+import { Permission_Type } from '../../src/proto/generated/authpb.js';
 import { Auth, KV, Maintenance } from '../../src/proto/generated/etcdserverpb.js';
 import { Lock } from '../../src/proto/generated/v3lockpb.js';
-import { WriteAllowance } from '../../src/server/prefix-quotas/write-allowance.js';
+import { WriteAllowance } from '../../src/server/tenant-quotas/write-allowance.js';
+import { waitUntil } from '../cluster/support/cluster.js';
 import { EtcdClient } from '../support/etcd-client.js';
 import { ManualClock } from '../support/manual-clock.js';
 import { startMember } from '../support/member.js';
@@ -141,4 +143,56 @@ test('what a member catches up with after a start does not count as new writes',
   }
   await restart(() => member.kill());
   await client.put('/a/1', '');
+});
+
+test('the quota of a role covers all that it may write, follows its permissions, and binds only its users', async (t) => {
+  const member = await startMember(t, { flags: ['--bcrypt-cost=4'] });
+  const client = new EtcdClient(member.clientAddress);
+  t.after(() => client.close());
+  const login = await enableUsers(client);
+  const root = await login('root');
+  const role = 'bücher';
+  const grant = (key: string, rangeEnd: string) => {
+    const perm = {
+      permType: Permission_Type.WRITE,
+      key: Buffer.from(key),
+      rangeEnd: Buffer.from(rangeEnd),
+    };
+    return client.call(Auth.methods.roleGrantPermission, { name: role, perm }, root);
+  };
+  await client.call(Auth.methods.roleAdd, { name: role }, root);
+  await client.call(Auth.methods.userGrantRole, { user: 'guest', role }, root);
+  await grant('/a/', '/a0');
+  await grant('/z', '\0');
+  await client.put('/a/old', 'x'.repeat(4000), root);
+  await client.put('/m', 'x'.repeat(4000), root);
+  await client.put(`kvorum/role-quotas/${role}`, '{"bytes":10000}', root);
+  /** Asks in a transaction that writes nothing: both of its branches must fit. */
+  const fits = async (bytes: number): Promise<boolean> => {
+    const failure = [{ requestPut: { key: Buffer.from('/a/new'), value: Buffer.alloc(bytes) } }];
+    try {
+      await client.call(KV.methods.txn, { failure }, await login('guest'));
+      return true;
+    } catch (error) {
+      assert.match(String(error), /database space exceeded/);
+      return false;
+    }
+  };
+
+  await waitUntil('the first count', async () => !(await fits(7000)));
+  await client.put('/zz', 'x'.repeat(3000), await login('guest'));
+  await waitUntil('the second range', async () => !(await fits(4000)));
+  assert.equal(await fits(2000), true);
+  await grant('/m', '');
+  await waitUntil('the new permission', async () => !(await fits(500)));
+  await client.put('/a/more', 'x'.repeat(20_000), root);
+
+  await client.put(`kvorum/role-quotas/${role}`, '{"writesPerSecond":0}', root);
+  const guest = await login('guest');
+  const isTooOften = (error: unknown): boolean => /too many requests/.test(String(error));
+  await waitUntil('the new rule', () => client.put('/m', '', guest).then(() => false, isTooOften));
+  await assert.rejects(
+    client.call(KV.methods.deleteRange, { key: Buffer.from('/m') }, guest),
+    isTooOften,
+  );
 });
