@@ -124,14 +124,15 @@ export class AuditLog {
     return answer;
   }
 
-  /** The current time as text; formatted once per millisecond. */
+  /** The current time as text. Formatting a date is slow, so that is done once per second. */
   #now(): string {
-    const unixMs = this.#dependencies.clock.unixMs();
-    if (unixMs !== this.#shownMs) {
-      this.#shownMs = unixMs;
-      this.#shownTime = new Date(unixMs).toISOString();
+    const unixMs = Math.floor(this.#dependencies.clock.unixMs());
+    const milliseconds = unixMs % 1000;
+    if (unixMs - milliseconds !== this.#shownMs) {
+      this.#shownMs = unixMs - milliseconds;
+      this.#shownTime = new Date(unixMs).toISOString().slice(0, -'000Z'.length);
     }
-    return this.#shownTime;
+    return `${this.#shownTime}${String(milliseconds).padStart(3, '0')}Z`;
   }
 
   /**

@@ -4,6 +4,7 @@ import { errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
 import type { TurnQueue } from '../../base/turn-queue.js';
 import type { ClientIdentity } from '../handler.js';
+import type { Crowd } from './crowd.js';
 import { FloodGuard } from './flood-guard.js';
 import type { Flushable, FlushQueue } from './flush-queue.js';
 import { FrameReader } from './frame-reader.js';
@@ -39,6 +40,8 @@ export interface ConnectionDependencies {
   /** For the timeouts of connections, which need less precision. */
   readonly timers: TimerWheel;
   readonly flushQueue: FlushQueue;
+  /** For the first input of connections, and their ends. */
+  readonly crowd: Crowd;
   /** Connections that send much wait here, so that all of them together send only one part per turn. */
   readonly largeOutput: TurnQueue;
   /**
@@ -61,6 +64,8 @@ const PAUSE_BYTES = 1024 * 1024;
 const TURN_BYTES = 512 * 1024;
 /** A connection whose writes are at least this large shares its turns with all others of that kind. */
 const LARGE_WRITE_BYTES = 64 * 1024;
+/** For so many reads a connection counts as new: its preface, its acknowledgements and its first calls. */
+const FIRST_READS = 8;
 /** How long a client may take to close the connection after our last frame. */
 const LINGER_MS = 1000;
 /** How long a client may take to answer the ping after the first GOAWAY. */
@@ -97,6 +102,7 @@ export class Connection implements Flushable {
    */
   #isYielding = false;
   #yieldAtBytes = TURN_BYTES;
+  #firstReadsLeft = FIRST_READS;
   #hasReadSince = false;
   #awaitsPing = false;
   #isDrainPingSent = false;
@@ -149,7 +155,7 @@ export class Connection implements Flushable {
   /** Starts to serve the client. */
   start(): void {
     const socket = this.#socket;
-    const { timers } = this.#dependencies;
+    const { timers, crowd } = this.#dependencies;
     const { limits, keepaliveIntervalMs } = this.#options;
     socket.on('error', () => socket.destroy());
     socket.on('close', () => this.#onClosed());
@@ -162,9 +168,13 @@ export class Connection implements Flushable {
     if (limits.idleTimeoutMs > 0) timers.schedule(this.#idleTimer, limits.idleTimeoutMs);
     this.#session.begin();
     this.flush();
-    socket.on('data', (bytes: Buffer) => this.#onData(bytes));
-    // When gRPC clients close their side, they no longer read either.
-    socket.on('end', () => this.#onClosed());
+    socket.on('data', (bytes: Buffer) => {
+      if (this.#firstReadsLeft === 0) this.#onData(bytes);
+      else this.#onFirstData(bytes);
+    });
+    // When gRPC clients close their side, they no longer read either. Node must not close ours before its turn.
+    socket.allowHalfOpen = true;
+    socket.on('end', () => crowd.add(() => this.#onClosed()));
     socket.resume();
   }
 
@@ -217,6 +227,18 @@ export class Connection implements Flushable {
     if (this.#willFlush || this.#isClosed) return;
     this.#willFlush = true;
     this.#dependencies.flushQueue.add(this);
+  }
+
+  /** New connections take turns, so that those which are already at work need not wait for all of them. */
+  #onFirstData(bytes: Buffer): void {
+    const { crowd } = this.#dependencies;
+    const mustWait = crowd.isDense;
+    this.#firstReadsLeft--;
+    if (mustWait) this.#socket.pause();
+    crowd.add(() => {
+      this.#onData(bytes);
+      if (mustWait && !this.#isPaused) this.#socket.resume();
+    });
   }
 
   #onData(bytes: Buffer): void {

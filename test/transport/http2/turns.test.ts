@@ -157,3 +157,49 @@ test('long answers pause between their parts when they have to give way, but eve
   assert.ok((await pausesOf(LARGE_ANSWER)) >= 16);
   assert.equal(await pausesOf(LARGE_EVENT), 0);
 });
+
+test('clients that come and go together take turns, and one that was there does not wait for them', async (context) => {
+  const nextTurn = () => new Promise(setImmediate);
+  const heard: string[] = [];
+  const carrier = startCarrier(context, {
+    ...LARGE_EVENT,
+    open: () => ({
+      message: (bytes) => void heard.push(bytes.toString()),
+      halfClosed() {},
+      drained() {},
+      closed: () => void heard.push('gone'),
+    }),
+  });
+  const say = (socket: Socket, text: string) =>
+    socket.push(frame(FrameType.data, 0, 1, message(text)));
+  const connect = (): Socket => {
+    const socket = new GreedySocket();
+    carrier.accept(socket);
+    const opening = [CLIENT_PREFACE, frame(FrameType.settings, 0, 0, Buffer.alloc(0))];
+    socket.push(
+      Buffer.concat([...opening, frame(FrameType.headers, Flag.endHeaders, 1, block(REQUEST))]),
+    );
+    return socket;
+  };
+  const regular = connect();
+  for (let count = 0; count < 10; count++) await nextTurn().then(() => say(regular, 'earlier'));
+  await nextTurn();
+  heard.length = 0;
+
+  const crowd = Array.from({ length: 200 }, connect);
+  await nextTurn();
+  for (const [number, socket] of crowd.entries()) {
+    say(socket, `${number} first`);
+    say(socket, `${number} second`);
+    socket.push(null);
+  }
+  say(regular, 'regular');
+  for (let known = 0; heard.length <= 3 * crowd.length; known = heard.length) {
+    await nextTurn();
+    assert.ok(heard.length - known <= 40, `${heard.length - known} steps in one turn`);
+  }
+  assert.ok(heard.indexOf('regular') < 40);
+  for (const number of crowd.keys()) {
+    assert.ok(heard.indexOf(`${number} first`) < heard.indexOf(`${number} second`));
+  }
+});
