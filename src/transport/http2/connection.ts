@@ -103,6 +103,8 @@ export class Connection implements Flushable {
   #isYielding = false;
   #yieldAtBytes = TURN_BYTES;
   #firstReadsLeft = FIRST_READS;
+  /** Reads that wait in the crowd. */
+  #waitingReads = 0;
   #hasReadSince = false;
   #awaitsPing = false;
   #isDrainPingSent = false;
@@ -169,7 +171,7 @@ export class Connection implements Flushable {
     this.#session.begin();
     this.flush();
     socket.on('data', (bytes: Buffer) => {
-      if (this.#firstReadsLeft === 0) this.#onData(bytes);
+      if (this.#firstReadsLeft <= 0 && this.#waitingReads === 0) this.#onData(bytes);
       else this.#onFirstData(bytes);
     });
     // When gRPC clients close their side, they no longer read either. Node must not close ours before its turn.
@@ -229,15 +231,20 @@ export class Connection implements Flushable {
     this.#dependencies.flushQueue.add(this);
   }
 
-  /** New connections take turns, so that those which are already at work need not wait for all of them. */
+  /**
+   * New connections take turns, so that those which are already at work need not wait for all of them. The pause only
+   * limits what waits; the order does not depend on it, because Node may resume a socket by itself.
+   */
   #onFirstData(bytes: Buffer): void {
     const { crowd } = this.#dependencies;
     const mustWait = crowd.isDense;
     this.#firstReadsLeft--;
+    this.#waitingReads++;
     if (mustWait) this.#socket.pause();
     crowd.add(() => {
+      this.#waitingReads--;
       this.#onData(bytes);
-      if (mustWait && !this.#isPaused) this.#socket.resume();
+      if (mustWait && this.#waitingReads === 0 && !this.#isPaused) this.#socket.resume();
     });
   }
 

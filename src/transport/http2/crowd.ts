@@ -8,7 +8,7 @@ const STEPS_PER_TURN = 16;
  * ready in one turn, so a thousand clients that begin or end together would otherwise delay everybody else by tens of
  * milliseconds.
  *
- * A connection has at most two steps waiting: input, after which it is not read from, and its end.
+ * The number of connections limits what waits, because one whose input waits is not read from.
  */
 export class Crowd {
   readonly #clock: Pick<Clock, 'setImmediate'>;

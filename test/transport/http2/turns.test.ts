@@ -6,6 +6,7 @@ import { systemClock } from '../../../src/base/clock.js';
 import { FairShare } from '../../../src/base/fair-share.js';
 import { CLIENT_PREFACE, Flag, FrameType, Setting } from '../../../src/transport/http2/protocol.js';
 import { type Carrier, createHttp2Carrier, type RpcMethod } from '../../../src/transport/index.js';
+import { sortConnection } from '../../../src/transport/listener.js';
 import { block, frame, message, REQUEST, setting, uint32 } from './raw-client.js';
 
 const ANSWER_BYTES = 32 << 20;
@@ -158,11 +159,16 @@ test('long answers pause between their parts when they have to give way, but eve
   assert.equal(await pausesOf(LARGE_EVENT), 0);
 });
 
-test('clients that come and go together take turns, and one that was there does not wait for them', async (context) => {
-  const nextTurn = () => new Promise(setImmediate);
+const nextTurn = () => new Promise(setImmediate);
+const say = (socket: Socket, text: string) =>
+  socket.push(frame(FrameType.data, 0, 1, message(text)));
+
+/** A carrier that notes what it hears on the streams of its clients, who arrive as they do through a listener. */
+function startHearing(context: TestContext) {
   const heard: string[] = [];
   const carrier = startCarrier(context, {
-    ...LARGE_EVENT,
+    kind: 'bidi',
+    path: LARGE_ANSWER.path,
     open: () => ({
       message: (bytes) => void heard.push(bytes.toString()),
       halfClosed() {},
@@ -170,17 +176,25 @@ test('clients that come and go together take turns, and one that was there does 
       closed: () => void heard.push('gone'),
     }),
   });
-  const say = (socket: Socket, text: string) =>
-    socket.push(frame(FrameType.data, 0, 1, message(text)));
+  const opening = Buffer.concat([
+    CLIENT_PREFACE,
+    frame(FrameType.settings, 0, 0, Buffer.alloc(0)),
+    frame(FrameType.headers, Flag.endHeaders, 1, block(REQUEST)),
+  ]);
   const connect = (): Socket => {
     const socket = new GreedySocket();
-    carrier.accept(socket);
-    const opening = [CLIENT_PREFACE, frame(FrameType.settings, 0, 0, Buffer.alloc(0))];
-    socket.push(
-      Buffer.concat([...opening, frame(FrameType.headers, Flag.endHeaders, 1, block(REQUEST))]),
-    );
+    sortConnection(socket, {
+      http2: (sorted) => carrier.accept(sorted),
+      http1: () => assert.fail(),
+    });
+    socket.push(opening);
     return socket;
   };
+  return { heard, connect };
+}
+
+test('clients that come and go together take turns, and one that was there does not wait for them', async (context) => {
+  const { heard, connect } = startHearing(context);
   const regular = connect();
   for (let count = 0; count < 10; count++) await nextTurn().then(() => say(regular, 'earlier'));
   await nextTurn();
@@ -188,18 +202,31 @@ test('clients that come and go together take turns, and one that was there does 
 
   const crowd = Array.from({ length: 200 }, connect);
   await nextTurn();
-  for (const [number, socket] of crowd.entries()) {
-    say(socket, `${number} first`);
-    say(socket, `${number} second`);
+  for (const socket of crowd) {
+    say(socket, 'new');
     socket.push(null);
   }
   say(regular, 'regular');
-  for (let known = 0; heard.length <= 3 * crowd.length; known = heard.length) {
+  for (let known = 0; heard.length <= 2 * crowd.length; known = heard.length) {
     await nextTurn();
     assert.ok(heard.length - known <= 40, `${heard.length - known} steps in one turn`);
   }
   assert.ok(heard.indexOf('regular') < 40);
+});
+
+test('the input of each client in a crowd stays in order, also where it ceases to be new', async (context) => {
+  const { heard, connect } = startHearing(context);
+  const crowd = Array.from({ length: 100 }, connect);
+  const words = Array.from({ length: 20 }, (_, word) => word);
+  for (const word of words) {
+    await nextTurn();
+    for (const [number, socket] of crowd.entries()) say(socket, `${number}: ${word}`);
+  }
+  while (heard.length < crowd.length * words.length) await nextTurn();
   for (const number of crowd.keys()) {
-    assert.ok(heard.indexOf(`${number} first`) < heard.indexOf(`${number} second`));
+    assert.deepEqual(
+      heard.filter((text) => text.startsWith(`${number}:`)),
+      words.map((word) => `${number}: ${word}`),
+    );
   }
 });
