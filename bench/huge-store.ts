@@ -115,6 +115,15 @@ async function compactBesidePuts(member: Member, client: EtcdClient): Promise<vo
   );
 }
 
+async function restart(member: Member, client: EtcdClient, state: string): Promise<void> {
+  await member.kill();
+  const startMs = performance.now();
+  await member.start();
+  await client.call(KV.methods.range, { key: Buffer.from('first') }, { timeoutMs: TIMEOUT_MS });
+  console.log(`started again after a kill, ${state}, in ${secondsSince(startMs)}`);
+  tellState('after that', member);
+}
+
 /** Adds a learner and promotes it, which is refused until it has nearly everything. */
 async function addMember(cleanup: CleanupList, first: Member, client: EtcdClient): Promise<void> {
   const startMs = performance.now();
@@ -140,7 +149,7 @@ async function measure(cleanup: CleanupList): Promise<void> {
   await member.start();
   const client = new EtcdClient(member.clientAddress);
   cleanup.after(async () => client.close());
-  let startMs = performance.now();
+  const startMs = performance.now();
   const fill = { kind: 'unary' as const, connections: 16, streams: 4, workload: WORKLOAD };
   await runJob({ ...target(member), ...fill, limit: { requests: puts } }, TIMEOUT_MS);
   const what = `${keys} keys in ${puts} versions of ${valueBytes} bytes`;
@@ -150,14 +159,9 @@ async function measure(cleanup: CleanupList): Promise<void> {
 
   const pages = await readPages(member);
   console.log(`page of ${PAGE}: ${milliseconds(pages.meanUs)}, p99 ${milliseconds(pages.p99Us)}`);
+  await restart(member, client, 'with all versions');
   await compactBesidePuts(member, client);
-
-  await member.kill();
-  startMs = performance.now();
-  await member.start();
-  await client.call(KV.methods.range, { key: Buffer.from('first') }, { timeoutMs: TIMEOUT_MS });
-  console.log(`started again after a kill in ${secondsSince(startMs)}`);
-  tellState('after that', member);
+  await restart(member, client, 'compacted');
   await addMember(cleanup, member, client);
 }
 
