@@ -12,8 +12,11 @@ const PREFIX = '/registry/pods/';
 const PREFIX_END = Buffer.from('/registry/pods0');
 const PODS = 5000;
 const POD_BYTES = 3000;
-/** The measured time has so many periods, two minutes each of ten. A compaction removes what is older than one of them. */
-const PERIODS = 5;
+/**
+ * A run has so many periods: 150 s each in ten minutes, as in that test. Between two of them, a compaction removes
+ * what is older than one.
+ */
+const PERIODS = 4;
 
 /** What is at work beside the writers; it goes on until `isOver`. */
 type Company = (bench: RowBench, isOver: () => boolean) => Promise<void>;
@@ -126,7 +129,7 @@ const SHAPES: readonly PodsShape[] = [
 async function compactRegularly(bench: RowBench, isOver: () => boolean): Promise<void> {
   const { warmupMs, durationMs } = bench.settings;
   const periodMs = (warmupMs + durationMs) / PERIODS;
-  let revision = 0;
+  let revision = await revisionOf(bench);
   let compacted = 0;
   for (let elapsed = 1; elapsed < PERIODS && !isOver(); elapsed++) {
     await new Promise((resolve) => setTimeout(resolve, periodMs));
@@ -144,7 +147,7 @@ function podsRow({ name, beside, flags, company }: PodsShape): Row {
   return {
     name,
     title: `pods written 600 times a second, ${beside}`,
-    description: `${WRITERS} clients put pods of ${POD_BYTES} B, ${PAUSE_MS} ms after each answer, over ${PODS} keys, with ${company === watchesThePast ? 'no' : PERIODS - 2} compactions meanwhile; ${beside}.`,
+    description: `${WRITERS} clients put pods of ${POD_BYTES} B, ${PAUSE_MS} ms after each answer, over ${PODS} keys, with ${company === watchesThePast ? 'no' : PERIODS - 1} compactions meanwhile; ${beside}.`,
     ...(flags !== undefined && { only: 'kvorum' as const }),
     async run(bench) {
       const server = await bench.startServer({ flags: flags?.() ?? [] });
