@@ -1,4 +1,5 @@
 import type { ServerUse } from '../window.js';
+import type { Pacing } from './pace.js';
 import type { ClientTls } from './socket.js';
 
 /** What every job of the load generator is told. */
@@ -37,13 +38,11 @@ export type Workload =
   /** The same requests (base64) again and again; each stream begins elsewhere in the list. */
   | { kind: 'fixed'; path: string; bodies: string[]; minResponseBytes: number };
 
-/** Closed loop: connections × streams calls are always under way. */
-export interface UnaryJob extends JobBase, GeneratorManners {
+/** Closed loop: connections × streams calls are always under way, unless they are paced. */
+export interface UnaryJob extends JobBase, GeneratorManners, Pacing {
   kind: 'unary';
   connections: number;
   streams: number;
-  /** Each stream waits so long after an answer; none if it is left out. */
-  pauseMs?: number;
   workload: Workload;
   /** A time after a warm-up, or so many requests from the first on. */
   limit: { warmupMs: number; durationMs: number } | { requests: number };
@@ -97,12 +96,10 @@ export interface FanOutJob extends JobBase, WatchShape {
 }
 
 /** Puts before, during and after a single other call. */
-export interface AroundCallJob extends JobBase {
+export interface AroundCallJob extends JobBase, Pacing {
   kind: 'around-call';
   connections: number;
   streams: number;
-  /** Each stream waits so long after an answer; none if it is left out. */
-  pauseMs?: number;
   workload: Workload;
   /** The other call; its message is base64. */
   call: { path: string; body: string };

@@ -4,6 +4,7 @@ import { Connections } from './connections.js';
 import type { JobBase, JobResult, UnaryJob, Workload } from './jobs.js';
 import { MessageReader } from './messages.js';
 import { Meter } from './meter.js';
+import { isPaced, Pace, type Pacing } from './pace.js';
 import { type CallSource, callSources } from './workloads.js';
 
 /** Makes calls as `job` says and measures them. Rejects if a connection breaks. */
@@ -23,8 +24,6 @@ export async function runUnaryJob(job: UnaryJob): Promise<JobResult> {
 
 /** What all streams of a load share. */
 interface Shared {
-  /** Between an answer and the next call of a stream. */
-  readonly pauseMs: number;
   /** Whether another call may begin. */
   mayStart(): boolean;
   onAnswer(latencyMs: number): void;
@@ -32,11 +31,10 @@ interface Shared {
   onIdle(): void;
 }
 
-/** Connections × streams calls that are always under way, unless there is a pause after each. */
-export interface UnaryShape extends JobBase {
+/** Connections × streams calls that are always under way, unless they are paced. */
+export interface UnaryShape extends JobBase, Pacing {
   connections: number;
   streams: number;
-  pauseMs?: number;
   workload: Workload;
 }
 
@@ -46,7 +44,6 @@ export class UnaryLoad implements Shared {
   failures = 0;
   /** Resolves when no stream has anything left to do. */
   readonly idle: Promise<void>;
-  readonly pauseMs: number;
   private readonly job: UnaryShape;
   private readonly connections: Connections;
   private meter: Meter;
@@ -56,7 +53,6 @@ export class UnaryLoad implements Shared {
 
   constructor(job: UnaryShape, connections: Connections, requests = Number.POSITIVE_INFINITY) {
     this.job = job;
-    this.pauseMs = job.pauseMs ?? 0;
     this.connections = connections;
     this.meter = new Meter(job);
     this.remaining = requests;
@@ -73,7 +69,8 @@ export class UnaryLoad implements Shared {
     this.busyStreams = sources.length;
     for (const [index, source] of sources.entries()) {
       const connection = opened[index % opened.length];
-      if (connection !== undefined) new CallStream(this, connection, source).start();
+      const pace = isPaced(job) ? new Pace(job, index / sources.length) : undefined;
+      if (connection !== undefined) new CallStream(this, connection, source, pace).startWhenDue();
     }
     for (const connection of opened) connection.flush();
   }
@@ -110,23 +107,31 @@ export class UnaryLoad implements Shared {
   }
 }
 
-/** One call after the other, the next one as soon as the last one is answered. */
+/** One call after the other, the next one as soon as the last one is answered and its pace allows. */
 class CallStream implements StreamReceiver {
   private readonly shared: Shared;
   private readonly connection: LoadConnection;
   private readonly source: CallSource;
+  private readonly pace: Pace | undefined;
   private reader: MessageReader | undefined;
   private startedMs = 0;
   private receivedBytes = 0;
   private isWanted = true;
 
-  constructor(shared: Shared, connection: LoadConnection, source: CallSource) {
+  constructor(shared: Shared, connection: LoadConnection, source: CallSource, pace?: Pace) {
     this.shared = shared;
     this.connection = connection;
     this.source = source;
+    this.pace = pace;
   }
 
-  start(): void {
+  startWhenDue(): void {
+    const waitMs = this.pace?.nextWaitMs(Date.now()) ?? 0;
+    if (waitMs === 0) this.start();
+    else void setTimeout(waitMs).then(() => this.startAfterPause());
+  }
+
+  private start(): void {
     if (!this.shared.mayStart()) {
       this.shared.onIdle();
       return;
@@ -153,8 +158,7 @@ class CallStream implements StreamReceiver {
     } else {
       this.shared.onFailure();
     }
-    if (this.shared.pauseMs === 0) this.start();
-    else void setTimeout(this.shared.pauseMs).then(() => this.startAfterPause());
+    this.startWhenDue();
   }
 
   private startAfterPause(): void {

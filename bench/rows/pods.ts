@@ -1,13 +1,15 @@
 import { join } from 'node:path';
+import { setTimeout } from 'node:timers/promises';
 import { KV, Lease } from '../../src/proto/generated/etcdserverpb.js';
 import { callOnce } from '../call.js';
 import { benchFolder, remoteFolder } from '../folders.js';
+import { beginningOfTurnMs, REST_MS, TURN_MS } from '../load/rota.js';
 import { revisionOf } from './history.js';
 import { measuresOf, type Row, type RowBench } from './row.js';
 
 /** What Kubernetes' own load test of etcd writes: three writers, 200 pods a second each. */
 const WRITERS = 3;
-const PAUSE_MS = 4;
+const INTERVAL_MS = 5;
 const PREFIX = '/registry/pods/';
 const PREFIX_END = Buffer.from('/registry/pods0');
 const PODS = 5000;
@@ -44,6 +46,7 @@ async function repeat(
       {
         kind: 'unary',
         givesWay: true,
+        rota: bench.settings.rota,
         ...{ connections, streams: 1, limit: { requests } },
         workload: { kind: 'fixed', path, bodies, minResponseBytes: 1 },
       },
@@ -125,14 +128,34 @@ const SHAPES: readonly PodsShape[] = [
   },
 ];
 
+/** A server that was stopped first does what its timers ask for. */
+const WAKING_MS = 20;
+
+const until = (momentMs: number): Promise<void> => setTimeout(Math.max(0, momentMs - Date.now()));
+
+/** Stops the server while it is the turn of others, so that its merges and backups cost its own time. */
+async function stopBetweenTurns(bench: RowBench, isOver: () => boolean): Promise<void> {
+  const { rota } = bench.settings;
+  while (rota !== undefined) {
+    await until(beginningOfTurnMs(rota, Date.now()) + TURN_MS + REST_MS - WAKING_MS);
+    if (isOver()) return;
+    process.kill(bench.server.pid, 'SIGSTOP');
+    await until(beginningOfTurnMs(rota, Date.now()) - WAKING_MS);
+    process.kill(bench.server.pid, 'SIGCONT');
+  }
+}
+
 /** Compacts what is older than a part of the measured time, as an API server does. */
 async function compactRegularly(bench: RowBench, isOver: () => boolean): Promise<void> {
-  const { warmupMs, durationMs } = bench.settings;
+  const { warmupMs, durationMs, rota } = bench.settings;
+  const beganMs = Date.now();
   const periodMs = (warmupMs + durationMs) / PERIODS;
   let revision = await revisionOf(bench);
   let compacted = 0;
   for (let elapsed = 1; elapsed < PERIODS && !isOver(); elapsed++) {
-    await new Promise((resolve) => setTimeout(resolve, periodMs));
+    await until(beganMs + elapsed * periodMs);
+    // Early in a turn, so that the calls are answered in it.
+    if (rota !== undefined) await until(beginningOfTurnMs(rota, Date.now() + TURN_MS));
     // An API server keeps the last period's history; the past is what one of the rows watches. In a short run,
     // nothing may have been written since the last time.
     if (revision > compacted) {
@@ -147,7 +170,7 @@ function podsRow({ name, beside, flags, company }: PodsShape): Row {
   return {
     name,
     title: `pods written 600 times a second, ${beside}`,
-    description: `${WRITERS} clients put pods of ${POD_BYTES} B, ${PAUSE_MS} ms after each answer, over ${PODS} keys, with ${company === watchesThePast ? 'no' : PERIODS - 1} compactions meanwhile; ${beside}.`,
+    description: `${WRITERS} clients put pods of ${POD_BYTES} B, one every ${INTERVAL_MS} ms each, over ${PODS} keys, with ${company === watchesThePast ? 'no' : PERIODS - 1} compactions meanwhile; ${beside}.`,
     ...(flags !== undefined && { only: 'kvorum' as const }),
     async run(bench) {
       const server = await bench.startServer({ flags: flags?.() ?? [] });
@@ -160,15 +183,19 @@ function podsRow({ name, beside, flags, company }: PodsShape): Row {
         company === watchesThePast ? undefined : compactRegularly(bench, isOver),
         company?.(bench, isOver),
       ]);
-      const { warmupMs, durationMs } = bench.settings;
+      let isAlone = false;
+      const stops = stopBetweenTurns(bench, () => isAlone);
+      const { warmupMs, durationMs, rota } = bench.settings;
       const result = await bench.load({
         kind: 'unary',
-        ...{ connections: WRITERS, streams: 1, pauseMs: PAUSE_MS },
+        ...{ connections: WRITERS, streams: 1, intervalMs: INTERVAL_MS, rota },
         workload: { kind: 'put', prefix: PREFIX, keys: PODS, valueBytes: POD_BYTES },
         limit: { warmupMs, durationMs },
       });
       isDone = true;
       await others;
+      isAlone = true;
+      await stops;
       return {
         ...measuresOf(result),
         maxUs: result.maxUs,

@@ -11,6 +11,7 @@ import type {
   JobBase,
   JobResult,
 } from '../load/jobs.js';
+import type { Rota } from '../load/rota.js';
 import { type BackgroundJob, runJob, startBackgroundJob } from '../load/run-job.js';
 import type { Measures } from '../measures.js';
 import { BenchServer, type ServerOptions } from '../server.js';
@@ -46,6 +47,8 @@ export interface RowSettings {
   readonly quick: boolean;
   readonly durationMs: number;
   readonly warmupMs: number;
+  /** The row shares the machine with others; only those of `pods` can. */
+  readonly rota?: Rota;
 }
 
 const JOB_TIMEOUT_MARGIN_MS = 120_000;
