@@ -8,6 +8,7 @@ export const MEASURES = {
   p50Us: { title: 'p50 latency, µs', better: 'lower' },
   p99Us: { title: 'p99 latency, µs', better: 'lower' },
   maxUs: { title: 'longest latency, µs', better: 'lower' },
+  greedyServed: { title: 'answers or events for the greedy clients', better: 'higher' },
   cpuSecondsPer1000: { title: 'server CPU s per 1,000', better: 'lower' },
   cpuSeconds: { title: 'server CPU s', better: 'lower' },
   wakeUpsPerSecond: { title: 'wake-ups a second', better: 'lower' },

@@ -11,7 +11,7 @@ import { watchChildren } from './children.js';
 import { type BenchOptions, readCommandLine } from './command-line.js';
 import { runOnce } from './compare.js';
 import { type Contender, etcdContender, kvorumContender } from './contenders.js';
-import { formatRatio } from './format.js';
+import { formatNumber, formatRatio } from './format.js';
 import { shareOfTime, timeForAllMs } from './load/rota.js';
 import type { Measures } from './measures.js';
 import { PODS_ROWS } from './rows/pods.js';
@@ -50,8 +50,10 @@ function runInTurns(parties: readonly Party[], options: BenchOptions): Promise<O
 
 function printTable(outcomes: readonly Outcome[]): void {
   const inMs = (microseconds = Number.NaN): string => (microseconds / 1000).toFixed(2);
-  console.log('| server | row | puts/s | p50, ms | p99, ms | against the first | longest, ms |');
-  console.log('|---|---|---:|---:|---:|---:|---:|');
+  console.log(
+    '| server | row | puts/s | p50, ms | p99, ms | against the first | longest, ms | greedy served |',
+  );
+  console.log('|---|---|---:|---:|---:|---:|---:|---:|');
   for (const { row, contender, measures } of outcomes) {
     const first = outcomes.find((other) => other.contender === contender)?.measures;
     const cells = [
@@ -62,6 +64,7 @@ function printTable(outcomes: readonly Outcome[]): void {
       inMs(measures.p99Us),
       formatRatio(Number(measures.p99Us) / Number(first?.p99Us)),
       inMs(measures.maxUs),
+      formatNumber(measures.greedyServed),
     ];
     console.log(`| ${cells.join(' | ')} |`);
   }

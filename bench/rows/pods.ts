@@ -20,8 +20,8 @@ const POD_BYTES = 3000;
  */
 const PERIODS = 4;
 
-/** What is at work beside the writers; it goes on until `isOver`. */
-type Company = (bench: RowBench, isOver: () => boolean) => Promise<void>;
+/** What is at work beside the writers; it goes on until `isOver`, and resolves to the answers or events it got. */
+type Company = (bench: RowBench, isOver: () => boolean) => Promise<number>;
 
 interface PodsShape {
   readonly name: string;
@@ -38,11 +38,12 @@ async function repeat(
   bench: RowBench,
   isOver: () => boolean,
   job: { connections: number; path: string; bodies: Buffer[]; requests: number },
-): Promise<void> {
+): Promise<number> {
   const { connections, path, requests } = job;
   const bodies = job.bodies.map((body) => body.toString('base64'));
+  let served = 0;
   while (!isOver()) {
-    await bench.load(
+    const { count } = await bench.load(
       {
         kind: 'unary',
         givesWay: true,
@@ -52,7 +53,9 @@ async function repeat(
       },
       false,
     );
+    served += count;
   }
+  return served;
 }
 
 const range = (request: Parameters<typeof KV.methods.range.request.encode>[0]) => ({
@@ -76,7 +79,7 @@ const keepsAlive: Company = async (bench, isOver) => {
   const { leaseGrant, leaseKeepAlive } = Lease.methods;
   const id = 7n;
   await callOnce(bench.server.clientPort, leaseGrant, { id, ttl: 3600 });
-  await repeat(bench, isOver, {
+  return repeat(bench, isOver, {
     ...{ path: leaseKeepAlive.path, bodies: [leaseKeepAlive.request.encode({ id })] },
     ...{ connections: 50, requests: 20_000 },
   });
@@ -84,8 +87,9 @@ const keepsAlive: Company = async (bench, isOver) => {
 
 const watchesThePast: Company = async (bench, isOver) => {
   const events = bench.size(500_000, 5000);
+  let served = 0;
   while (!isOver()) {
-    await bench.load(
+    const { count } = await bench.load(
       {
         kind: 'resume',
         givesWay: true,
@@ -95,7 +99,9 @@ const watchesThePast: Company = async (bench, isOver) => {
       },
       false,
     );
+    served += count;
   }
+  return served;
 };
 
 const SHAPES: readonly PodsShape[] = [
@@ -128,19 +134,19 @@ const SHAPES: readonly PodsShape[] = [
   },
 ];
 
-/** A server that was stopped first does what its timers ask for. */
-const WAKING_MS = 20;
-
 const until = (momentMs: number): Promise<void> => setTimeout(Math.max(0, momentMs - Date.now()));
 
-/** Stops the server while it is the turn of others, so that its merges and backups cost its own time. */
+/**
+ * Stops the server while it is the turn of others, so that its merges and backups cost its own time. It wakes with
+ * its writers, not before them: they are to meet what has become due meanwhile.
+ */
 async function stopBetweenTurns(bench: RowBench, isOver: () => boolean): Promise<void> {
   const { rota } = bench.settings;
   while (rota !== undefined) {
-    await until(beginningOfTurnMs(rota, Date.now()) + TURN_MS + REST_MS - WAKING_MS);
+    await until(beginningOfTurnMs(rota, Date.now()) + TURN_MS + REST_MS);
     if (isOver()) return;
     process.kill(bench.server.pid, 'SIGSTOP');
-    await until(beginningOfTurnMs(rota, Date.now()) - WAKING_MS);
+    await until(beginningOfTurnMs(rota, Date.now()));
     process.kill(bench.server.pid, 'SIGCONT');
   }
 }
@@ -193,12 +199,13 @@ function podsRow({ name, beside, flags, company }: PodsShape): Row {
         limit: { warmupMs, durationMs },
       });
       isDone = true;
-      await others;
+      const [, greedyServed] = await others;
       isAlone = true;
       await stops;
       return {
         ...measuresOf(result),
         maxUs: result.maxUs,
+        ...(greedyServed !== undefined && { greedyServed }),
         peakMegabytes: server.memory.peakMegabytes,
       };
     },

@@ -55,6 +55,9 @@ const JOB_TIMEOUT_MARGIN_MS = 120_000;
 /** Filling a store takes its time, in proportion to what is put. */
 const JOB_TIMEOUT_PER_REQUEST_MS = 1;
 
+/** A call that is under way when its server is stopped for the turns of others may time out. */
+const MAX_STOPPED_CALLS = 10;
+
 /** Those with one result that run to their end. */
 type PlainJob = Exclude<Job, AroundCallJob | FanOutJob>;
 type WithoutServer<T> = T extends JobBase ? Omit<T, keyof JobBase> : never;
@@ -185,7 +188,10 @@ export class RowBench {
   /** A number that was reached with failures would mean nothing. */
   private checked(result: JobResult): JobResult {
     if (result.failures > 0) {
-      throw new Error(`${result.failures} calls failed beside ${result.count} good ones`);
+      const failed = `${result.failures} calls failed beside ${result.count} good ones`;
+      const isExcused = this.settings.rota !== undefined && result.failures <= MAX_STOPPED_CALLS;
+      if (!isExcused) throw new Error(failed);
+      console.error(`${this.contender.title}: ${failed}`);
     }
     this.lastResult = result;
     return result;
