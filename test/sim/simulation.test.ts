@@ -6,7 +6,7 @@ import { simulate } from './run.js';
 import { searchBug } from './search.js';
 
 /** Lives that have ended badly once. */
-const FAILED_ONCE: readonly number[] = [856569017, 95816897, 55665806];
+const FAILED_ONCE: readonly number[] = [856569017, 95816897, 55665806, 543140271];
 /**
  * A planted bug shows in one of 25 such clusters or more. That none of these shows it then happens less than once in
  * 10^17 runs.

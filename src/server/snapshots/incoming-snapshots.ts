@@ -50,6 +50,8 @@ export class IncomingSnapshots {
   #nextRemoval: Promise<void> | undefined;
   /** The index of the newest staged backend of which Raft does not know yet; 0 if there is none. */
   #lastStaged = 0;
+  /** The index of the last snapshot that this process has installed. */
+  #lastInstalled = 0;
 
   constructor(options: IncomingSnapshotOptions, dependencies: IncomingSnapshotDependencies) {
     this.#options = options;
@@ -81,6 +83,19 @@ export class IncomingSnapshots {
    */
   delivered(index: number): Promise<void> {
     if (index === this.#lastStaged) this.#lastStaged = 0;
+    return this.#removeSoon(index);
+  }
+
+  /**
+   * The snapshot at `index` is installed. If another leader has sent the same one while its state was loaded, that
+   * copy was taken for the one that Raft awaits, and is removed now. Never rejects.
+   */
+  installed(index: number): Promise<void> {
+    this.#lastInstalled = index;
+    return this.#removeSoon(index);
+  }
+
+  #removeSoon(index: number): Promise<void> {
     this.#nextRemoval ??= Promise.all([this.#removing, this.#saving])
       .then(() => {
         this.#nextRemoval = undefined;
@@ -97,7 +112,9 @@ export class IncomingSnapshots {
   async #removeUnneeded(): Promise<void> {
     const { staging, driver } = this.#dependencies;
     if (this.#stopping.signal.aborted) return;
-    const awaited = (await staging.indexes()).filter((staged) => driver.awaitsSnapshot(staged));
+    const awaited = (await staging.indexes()).filter(
+      (staged) => staged > this.#lastInstalled && driver.awaitsSnapshot(staged),
+    );
     await staging.clean([...awaited, this.#lastStaged]);
   }
 

@@ -92,8 +92,9 @@ export class MemberSnapshots {
   }
 
   /** Replaces this member's state with a leader's; see SnapshotInstaller. */
-  install(snapshot: Snapshot, persist: () => Promise<void>): Promise<void> {
-    return this.#installer.install(snapshot, persist);
+  async install(snapshot: Snapshot, persist: () => Promise<void>): Promise<void> {
+    await this.#installer.install(snapshot, persist);
+    void this.incoming.installed(snapshot.metadata.index);
   }
 
   /**

@@ -235,6 +235,20 @@ describe('databases on their way in', () => {
     assert.deepEqual(await staging.indexes(), []);
   });
 
+  it('are removed if they came a second time while the first was installed', async (test) => {
+    const { incoming, staging } = createReceiver(test, { isAwaited: () => true });
+    const { bytes, index } = database;
+    await incoming.save(stateAt(index), streamOf(bytes));
+    await incoming.delivered(index);
+    await nodeDisk.removeTree(staging.finishedPath(index)); // The installation takes it.
+    await incoming.save(stateAt(index), streamOf(bytes));
+    await incoming.delivered(index);
+
+    await incoming.installed(index);
+
+    assert.deepEqual(await staging.indexes(), []);
+  });
+
   it('are looked for once, however many messages come meanwhile', async (test) => {
     const { incoming, staging } = createReceiver(test);
     const { mock } = test.mock.method(staging, 'clean');
