@@ -17,12 +17,12 @@ import { Downgrades, VersionMonitor } from './version/index.js';
 export class ClusterServices {
   readonly membership: MembershipChanges;
   readonly leadership: Leadership;
+  readonly versions: VersionMonitor;
   readonly downgrades: Downgrades;
   readonly corruption: CorruptionChecker;
   readonly #corruptionMonitor: CorruptionMonitor;
   readonly #forwarder: PromotionForwarder;
   readonly #preferredLeader: PreferredLeader;
-  readonly #versions: VersionMonitor;
   readonly #autoCompactor: AutoCompactor | undefined;
 
   constructor(options: ServerOptions, localId: bigint, core: MemberCore) {
@@ -39,7 +39,7 @@ export class ClusterServices {
       { localId, strictReconfigCheck, timeoutMs },
       { ...core, forwarder: this.#forwarder, leadership: this.leadership },
     );
-    this.#versions = new VersionMonitor({ localId, downgradeCheckTimeMs }, core);
+    this.versions = new VersionMonitor({ localId, downgradeCheckTimeMs }, core);
     this.downgrades = new Downgrades(core);
     this.#autoCompactor = createAutoCompactor(options.autoCompaction, core);
     this.corruption = new CorruptionChecker(
@@ -51,19 +51,14 @@ export class ClusterServices {
 
   start(): void {
     this.#preferredLeader.start();
-    this.#versions.start();
+    this.versions.start();
     this.#autoCompactor?.start();
     this.#corruptionMonitor.start();
   }
 
-  /** This member has taken over as leader, and now decides the cluster version. */
-  becameLeader(): void {
-    this.#versions.check();
-  }
-
   stop(): void {
     this.#preferredLeader.stop();
-    this.#versions.stop();
+    this.versions.stop();
     this.#autoCompactor?.stop();
     this.#corruptionMonitor.stop();
     this.membership.stop();

@@ -57,7 +57,10 @@ const REMOVED_STOP_DELAY_MS = 1000;
 export class KvorumServer {
   readonly options: ServerOptions;
   readonly memberId: bigint;
-  /** Resolves when there is a leader and this member has published its name and URLs. */
+  /**
+   * Resolves when there is a leader and this member has published its name and URLs; if it is alone, it has also
+   * decided the cluster version. Never resolves if the member stops before that.
+   */
   readonly ready: Promise<void>;
   /**
    * Resolves when the member has stopped: to the error that caused this, or to undefined after {@link stop}.
@@ -162,7 +165,14 @@ export class KvorumServer {
     this.tenantQuotas = new TenantQuotas(core);
     const holds = this.#replica.logHolds;
     this.backupSource = new MemberBackupSource(data, { holds, driver, reads, clock });
-    this.ready = this.#publisher.published;
+    this.ready = new Promise((resolve) => void this.#tellWhenReady(resolve));
+  }
+
+  async #tellWhenReady(tell: () => void): Promise<void> {
+    await this.#publisher.published;
+    await this.#services.versions.decidedIfAlone();
+    // A stop ends the check, too.
+    if (this.#stopping === undefined) tell();
   }
 
   #ownerOfReplica(): ReplicaOwner {
@@ -177,7 +187,7 @@ export class KvorumServer {
         this.#publisher.found(this.cluster.member(this.memberId));
         this.#services.membership.installed();
       },
-      becameLeader: () => this.#services.becameLeader(),
+      becameLeader: () => this.#services.versions.check(),
       spaceExceeded: () => void this.#space.raise(),
       removed: () => this.#stopAsRemoved(0),
       failed: (error) => this.#fail(error),

@@ -97,6 +97,18 @@ test('what is constant in a fresh member is as in etcd', async (context) => {
   }
 });
 
+test('a member that is alone has a cluster version before it serves, however slow its disk', async (context) => {
+  // The standard streams stay fast: the test learns from them that the member serves.
+  const environment = preloading(`
+    import fs from "node:fs";
+    import { syncBuiltinESMExports } from "node:module";
+    const { write } = fs;
+    fs.write = (file, ...rest) => void setTimeout(write, file > 2 ? 500 : 0, file, ...rest);
+    syncBuiltinESMExports();`);
+  const { samples } = await scrape(await startMember(context, { environment }));
+  assert.equal(samples.get('etcd_cluster_version{cluster_version="3.7"}'), 1);
+});
+
 test('without a quota, its size is -1, and 0 stands for the default, as in etcd', async (context) => {
   for (const [flag, quotaBytes] of [
     [-1, -1],

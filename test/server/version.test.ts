@@ -102,6 +102,18 @@ describe('The version monitor', () => {
     });
   }
 
+  it('lets a member wait for the decision if it is alone, and never for other members', async () => {
+    for (const [versions, known] of [
+      [[], '3.7.0'],
+      [['3.7.1'], undefined],
+    ] as const) {
+      const { monitor, state } = createMonitor(versions);
+      monitor.check();
+      await monitor.decidedIfAlone();
+      assert.equal(state.clusterVersion, known);
+    }
+  });
+
   it('looks every four seconds, on the leader only', async () => {
     const { state, pass } = createMonitor(['3.7.1', undefined]);
     state.isLeader = false;

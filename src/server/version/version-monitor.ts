@@ -43,7 +43,8 @@ export class VersionMonitor {
   readonly #dependencies: VersionMonitorDependencies;
   readonly #logger: Logger;
   readonly #cancels: (() => void)[] = [];
-  #isBusy = false;
+  /** The checks in progress; never rejects. */
+  #running: Promise<void> | undefined;
   /** Another check was requested while one was in progress. */
   #isWanted = false;
   #isStopped = false;
@@ -71,11 +72,19 @@ export class VersionMonitor {
   /** Checks now. Called when this member has applied the first entry of its own term. */
   check(): void {
     this.#isWanted = true;
-    if (!this.#isBusy) void this.#run();
+    if (!this.#isStopped) this.#running ??= this.#run();
+  }
+
+  /**
+   * Resolves when a member that is alone has finished the check in progress, so that its first client already sees a
+   * cluster version. With other members it resolves at once: those that are down would delay the start.
+   */
+  async decidedIfAlone(): Promise<void> {
+    const others = this.#dependencies.cluster.membersExcept(this.#options.localId);
+    if (others.length === 0) await this.#running;
   }
 
   async #run(): Promise<void> {
-    this.#isBusy = true;
     while (this.#isWanted && !this.#isStopped) {
       this.#isWanted = false;
       try {
@@ -84,7 +93,7 @@ export class VersionMonitor {
         this.#logger.warn('failed to update cluster version', { error: errorText(error) });
       }
     }
-    this.#isBusy = false;
+    this.#running = undefined;
   }
 
   async #update(): Promise<void> {
