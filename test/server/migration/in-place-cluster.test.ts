@@ -200,13 +200,14 @@ async function goDown(client: EtcdClient, target: string): Promise<void> {
   const { version } = await client.call(Maintenance.methods.status, {});
   if (Number(target.split('.')[1]) >= Number(version.split('.')[1])) return;
   const action = DowngradeRequest_DowngradeAction.ENABLE;
-  // Refused until the cluster has its version.
-  await client.call(Maintenance.methods.downgrade, { action, version: target });
-  const isDown = async (): Promise<boolean> => {
+  const isAt = async (wanted: string): Promise<boolean> => {
     const { storageVersion } = await client.call(Maintenance.methods.status, {});
-    return storageVersion.startsWith(target);
+    return storageVersion.startsWith(wanted);
   };
-  while (!(await isDown()));
+  // Refused until the cluster has its version.
+  while (!(await isAt(version.split('.', 2).join('.'))));
+  await client.call(Maintenance.methods.downgrade, { action, version: target });
+  while (!(await isAt(target)));
 }
 
 for (const { name, program, skip } of etcdReleases()) {
