@@ -244,10 +244,13 @@ const MAX_BYTEWISE_COPY_BYTES = 64;
  */
 export class ProtoWriter {
   private buffer: Buffer;
+  /** All of `buffer`. Asking that for its memory at each message makes a copy of 330 bytes a third slower. */
+  private memory: ArrayBufferLike;
   private position: number;
 
   constructor(sizeBytes = 4096) {
     this.buffer = Buffer.allocUnsafeSlow(sizeBytes);
+    this.memory = this.buffer.buffer;
     this.position = sizeBytes;
   }
 
@@ -258,14 +261,20 @@ export class ProtoWriter {
 
   /** Returns a copy of the written bytes and empties the writer. */
   finish(): Buffer {
-    const { buffer, position, sizeBytes } = this;
+    const { buffer, memory, position, sizeBytes } = this;
     const result = Buffer.allocUnsafe(sizeBytes);
-    if (sizeBytes > MAX_BYTEWISE_COPY_BYTES) buffer.copy(result, 0, position);
+    if (sizeBytes > MAX_BYTEWISE_COPY_BYTES)
+      result.set(new Uint8Array(memory, position, sizeBytes));
     else for (let at = 0; at < sizeBytes; at++) result[at] = buffer[position + at] as number;
     // Release the memory after a very large message.
-    if (this.buffer.length > 4_194_304) this.buffer = Buffer.allocUnsafeSlow(4096);
+    if (this.buffer.length > 4_194_304) this.use(Buffer.allocUnsafeSlow(4096));
     this.position = this.buffer.length;
     return result;
+  }
+
+  private use(buffer: Buffer): void {
+    this.buffer = buffer;
+    this.memory = buffer.buffer;
   }
 
   private reserve(sizeBytes: number): void {
@@ -278,7 +287,7 @@ export class ProtoWriter {
     this.position = this.buffer.length;
     const larger = Buffer.allocUnsafeSlow(capacity);
     larger.set(written, capacity - used);
-    this.buffer = larger;
+    this.use(larger);
     this.position = capacity - used;
   }
 

@@ -1,5 +1,7 @@
 /** The effects of single requests of the KV service. */
+
 import { EtcdError } from '../../../base/errors.js';
+import { latin1Of } from '../../../base/latin1.js';
 import { readRecordMeta } from '../../../mvcc/index.js';
 import type {
   CompactionRequest,
@@ -50,7 +52,7 @@ export function checkLease({ lessor }: Pick<ApplyContext, 'lessor'>, { lease }: 
 /** @throws EtcdError LeaseNotFound, KeyNotFound */
 export function decidePut(context: ApplyContext, request: PutRequest): Change {
   const exceedsQuota = !context.quota.hasRoomFor(putCost(request));
-  const key = request.key.toString('latin1');
+  const key = latin1Of(request.key);
   return new PutChange(context, request, key, putContent(context, request, key), exceedsQuota);
 }
 
@@ -90,7 +92,7 @@ class PutChange implements Change {
 export function decideDeleteRange(context: ApplyContext, request: DeleteRangeRequest): Change {
   const { store } = context;
   const before = store.revision;
-  const write = deletion(request.key.toString('latin1'), request.rangeEnd.toString('latin1'));
+  const write = deletion(latin1Of(request.key), latin1Of(request.rangeEnd));
   return {
     exceedsQuota: false,
     commit: () => commitWrites(context, [write]),

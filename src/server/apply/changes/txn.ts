@@ -1,5 +1,6 @@
 import { EtcdError } from '../../../base/errors.js';
 import { IntervalSet } from '../../../base/interval-set.js';
+import { latin1Of } from '../../../base/latin1.js';
 import type {
   DeleteRangeRequest,
   PutRequest,
@@ -74,7 +75,7 @@ class TxnPlan {
   }
 
   #put(request: PutRequest, trace: Write['trace']): Write {
-    const key = request.key.toString('latin1');
+    const key = latin1Of(request.key);
     const { value, lease } = this.#contentOf(request, key);
     // (etcd 3.7.1 detects this only in the middle of the transaction, and panics.)
     if ((request.ignoreValue || request.ignoreLease) && this.#deleted.has(key)) {
@@ -100,8 +101,8 @@ class TxnPlan {
   }
 
   #delete(request: DeleteRangeRequest, trace: Write['trace']): Write {
-    const key = request.key.toString('latin1');
-    const end = request.rangeEnd.toString('latin1');
+    const key = latin1Of(request.key);
+    const end = latin1Of(request.rangeEnd);
     this.#deleted.add(key, end);
     return deletion(key, end, trace);
   }

@@ -1,3 +1,4 @@
+import { latin1Of } from '../../../base/latin1.js';
 import {
   compareRecordValue,
   type KeyCursor,
@@ -71,7 +72,7 @@ function comparesFewKeys({ compare, success, failure }: TxnRequest): boolean {
 
 function holdsForKey(store: MvccStore, comparison: Compare): boolean {
   const { target, result } = comparison;
-  const key = comparison.key.toString('latin1');
+  const key = latin1Of(comparison.key);
   const operand = operandOf(comparison);
   if (target === CompareTarget.VALUE) {
     const record = store.recordOf(key, store);
@@ -109,7 +110,7 @@ function keysWalked(store: MvccStore, request: TxnRequest, before: number): numb
   let keys = before;
   for (const { key, rangeEnd } of request.compare) {
     if (rangeEnd.length === 0) continue;
-    keys += store.countKeys(key.toString('latin1'), rangeEnd.toString('latin1'));
+    keys += store.countKeys(latin1Of(key), latin1Of(rangeEnd));
     if (keys > MAX_WALKED_KEYS) return keys;
   }
   for (const branch of [request.success, request.failure]) {

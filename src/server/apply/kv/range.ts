@@ -1,4 +1,5 @@
 import { EtcdError } from '../../../base/errors.js';
+import { latin1Of } from '../../../base/latin1.js';
 import {
   type KeyCursor,
   type KeyState,
@@ -50,8 +51,8 @@ export function rangeOptionsOf(
 ): RangeOptions {
   const limited = request.limit > 0 && isDefaultOrdering(request) && !hasRevisionFilters(request);
   return {
-    start: request.key.toString('latin1'),
-    end: request.rangeEnd.toString('latin1'),
+    start: latin1Of(request.key),
+    end: latin1Of(request.rangeEnd),
     revision: state === undefined ? request.revision : state.revision,
     changes: state?.changes,
     limit: limited ? request.limit + 1 : 0,
