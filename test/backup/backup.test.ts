@@ -51,8 +51,8 @@ test('every write is saved within seconds, behind one whole store', async () => 
   const member = new SavedMember(place, log);
   await live([member], 10_000, () => log.write());
   await live([member], 3000);
-  // The log goes on while the first base is stored, which takes as many turns as the machine needs.
-  assert.match((await savedRanges(place)).join(), /^\d\d?-103$/);
+  // The log goes on until the first base is stored.
+  assert.match((await savedRanges(place)).join(), /^\d-103$/);
   assert.equal(member.bases, 1);
   assert.equal(member.backup.behindMs, 0);
   const [history] = await readCatalog(place, systemClock);
@@ -77,7 +77,7 @@ test('of several members one writes, and the next goes on when it dies', async (
   assert.notEqual(second.backup.writtenBytes, 0);
   await live([second], 6000);
   const ranges = await savedRanges(place);
-  assert.match(ranges.join(), /^\d\d?-401$/);
+  assert.match(ranges.join(), /^\d-401$/);
   assert.equal(first.bases + second.bases, 1);
 });
 

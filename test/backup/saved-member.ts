@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import {
   Backup,
   type BackupSource,
@@ -12,6 +12,7 @@ import { systemClock } from '../../src/base/clock.js';
 import { silentLogger } from '../../src/base/logger.js';
 import { type Entry, EntryType } from '../../src/raft/index.js';
 import { ManualClock } from '../support/manual-clock.js';
+import { compressionEnded } from './compression.js';
 
 /** A place in memory, which can be away. */
 export class MemoryPlace implements Place {
@@ -36,7 +37,7 @@ export class MemoryPlace implements Place {
     content: Iterable<Buffer> | AsyncIterable<Buffer>,
     sizeBytes: number,
   ): Promise<void> {
-    while (this.isHanging && name.endsWith('.db')) await sleep(5);
+    while (this.isHanging && name.endsWith('.db')) await nextTurn();
     const blocks: Buffer[] = [];
     for await (const block of content) blocks.push(block);
     // S3 has to be told before.
@@ -178,7 +179,7 @@ export class SavedMember implements BackupSource {
   }
 }
 
-/** Lets members live for a while, which takes a fiftieth of that time. */
+/** Lets members live for a while by their clocks, which stand still while the members work. */
 export async function live(
   members: readonly SavedMember[],
   durationMs: number,
@@ -187,8 +188,7 @@ export async function live(
   for (let passedMs = 0; passedMs < durationMs; passedMs += 100) {
     each();
     for (const { clock } of members) clock.advance(100);
-    // Compressing takes real time.
-    await sleep(2);
+    await compressionEnded();
   }
 }
 
