@@ -49,9 +49,9 @@ test('a store is restored as it was at a revision and at a time, with the key of
   await client.call(Auth.methods.userAdd, { name: 'somebody', password: 'secret' });
   const revision = await client.put('last', 'word');
   const content = await contentOf(client, revision);
-  // Moments are told apart by tenths of a second.
-  await new Promise((resolve) => setTimeout(resolve, 500));
+  await untilSaved(url, revision, key);
   const at = new Date().toISOString();
+  // Moments are told apart by tenths of a second.
   await new Promise((resolve) => setTimeout(resolve, 500));
   await client.delete('last');
   await client.call(Lease.methods.leaseRevoke, { id: 7n });

@@ -405,11 +405,11 @@ describe('against a member', () => {
   });
 
   test('lease keep-alive goes on until the lease is revoked', async (t) => {
-    const grant = await run('lease', 'grant', '3');
+    const grant = await run('lease', 'grant', '10');
     const id = /lease (\w+)/.exec(grant.stdout.toString())?.[1] ?? '';
     const keepAlive = start('lease', 'keep-alive', id);
     t.after(() => keepAlive.child.kill('SIGKILL'));
-    await keepAlive.until(`lease ${id} keepalived with TTL(3)\n`);
+    await keepAlive.until(`lease ${id} keepalived with TTL(10)\n`);
     await run('lease', 'revoke', id);
     assert.deepEqual(await once(keepAlive.child, 'close'), [0, null]);
     assert.match(keepAlive.output.stdout, /expired or revoked\.\n$/);

@@ -116,7 +116,8 @@ test('members whose data agrees are left alone by all checks', async (context) =
     return leader.output.includes('successfully checked hash on whole cluster');
   });
   for (const member of cluster.members) {
-    assert.deepEqual((await cluster.status(member))?.errors, [], member.name);
+    const { errors } = await member.client.call(Maintenance.methods.status, {});
+    assert.deepEqual(errors, [], member.name);
   }
 });
 

@@ -279,7 +279,7 @@ test('three members find together through DNS', async (t) => {
   });
   const client = new EtcdClient(`127.0.0.1:${ports[3]}`);
   t.after(() => client.close());
-  const { members } = await client.call(ClusterService.methods.memberList, {});
+  const { members } = await client.call(ClusterService.methods.memberList, { linearizable: true });
   assert.deepEqual(
     members.map(({ name, peerUrls }) => `${name} ${peerUrls}`).sort(),
     peerPorts.map((port, index) => `m${index} http://localhost:${port}`),

@@ -50,7 +50,7 @@ test('leases: any member renews them and tells of them; only the leader lets the
   const cluster = await Cluster.start(context, { size: 3 });
   const follower = await cluster.follower();
   await grant(follower, 7n, 60);
-  await grant(follower, 8n, 2);
+  await grant(follower, 8n, 5);
   for (const member of cluster.members) {
     assert.ok((await secondsLeft(member, 7n)) >= 50, member.name);
     assert.equal(await secondsLeft(member, 99n), -1, member.name);
@@ -87,16 +87,16 @@ test('leases: a new leader gives them their time again, and they are renewed thr
   const cluster = await Cluster.start(context, { size: 3 });
   const leader = await cluster.waitForLeader();
   const follower = await cluster.follower();
-  await grant(follower, 7n, 5);
-  await grant(follower, 8n, 5);
-  await delay(3000);
+  await grant(follower, 7n, 10);
+  await grant(follower, 8n, 10);
+  await delay(5000);
   const renewals = keepAlive(follower);
   await leader.kill();
   // Asked while nobody leads, it is answered as soon as somebody does.
   renewals.send(7n);
   assert.ok(await renewals.stream.until(() => renewals.answers().length === 1, 10_000));
-  assert.deepEqual(renewals.answers(), [[7n, 5]]);
-  assert.ok((await secondsLeft(follower, 8n)) >= 3, 'never early');
+  assert.deepEqual(renewals.answers(), [[7n, 10]]);
+  assert.ok((await secondsLeft(follower, 8n)) >= 8, 'never early');
   await waitUntil('the end of both', async () => {
     const left = [await secondsLeft(follower, 7n), await secondsLeft(follower, 8n)];
     return left.every((seconds) => seconds < 0);

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Cluster as ClusterService } from '../../src/proto/generated/etcdserverpb.js';
+import { Cluster as ClusterService, Maintenance } from '../../src/proto/generated/etcdserverpb.js';
 import { ClusterRun, isLong } from './support/run.js';
 
 /** With the check, a change waits until all members were connected for five seconds. */
@@ -28,7 +28,7 @@ test('a learner is added under load, follows, serves no linearizable reads, and 
   const run = await ClusterRun.start(context, { size: 3, flags: FLAGS });
   const { cluster } = run;
   const learner = await cluster.add('learner', { isLearner: true });
-  assert.equal((await cluster.status(learner))?.isLearner, true);
+  assert.equal((await learner.client.call(Maintenance.methods.status, {})).isLearner, true);
   await assert.rejects(learner.client.get('register/0'), /rpc not supported for learner/);
   await run.progress();
   await cluster.promote(learner);

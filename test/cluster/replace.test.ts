@@ -43,7 +43,9 @@ test('a machine that is lost is replaced by one command', async (context) => {
   const { stdout, stderr, exitCode } = await command.end();
   assert.equal(exitCode, 0, stderr);
   assert.match(stdout, /promoted in cluster/);
-  const { members } = await first.client.call(ClusterService.methods.memberList, {});
+  const { members } = await first.client.call(ClusterService.methods.memberList, {
+    linearizable: true,
+  });
   assert.deepEqual(members.map(({ name, isLearner }) => `${name} ${isLearner}`).sort(), [
     'm1 false',
     'm2 false',

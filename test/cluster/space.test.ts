@@ -94,8 +94,12 @@ test('the alarm of a full member ends with its removal, also if it comes only th
   await cluster.remove(full);
   await waitForRoom(first.client);
   const late = { action: 1, memberId: full.id, alarm: 1 } as const;
-  await first.client.call(Maintenance.methods.alarm, late);
-  assert.equal(await canPut(first.client), false);
+  // The members check every two seconds, so one of them may end the alarm before the put arrives.
+  for (let attempt = 1; ; attempt++) {
+    await first.client.call(Maintenance.methods.alarm, late);
+    if (!(await canPut(first.client))) break;
+    assert.ok(attempt < 10, 'the late alarm does not stop writes');
+  }
   await waitForRoom(first.client);
 });
 

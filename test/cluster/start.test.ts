@@ -22,9 +22,9 @@ for (const size of [3, 5]) {
       const { header, members } = await member.client.call(ClusterService.methods.memberList, {});
       assert.deepEqual(members.map(({ name }) => name).sort(), namesOf(cluster.members));
       assert.equal(header?.memberId, member.id);
-      const status = await cluster.status(member);
-      assert.equal(status?.leader, leader.id);
-      assert.equal(status?.isLearner, false);
+      const status = await member.client.call(Maintenance.methods.status, {});
+      assert.equal(status.leader, leader.id);
+      assert.equal(status.isLearner, false);
     }
     await run.finish();
   });

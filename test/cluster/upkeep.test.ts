@@ -45,7 +45,7 @@ test('a follower writes the backup, and all members tell how far behind it is', 
   };
   // If the member that writes becomes the leader, it leaves the work to another.
   const writer = await writerNow();
-  const targetId = (await cluster.status(writer))?.header?.memberId ?? 0n;
+  const targetId = writer.id;
   await (await cluster.waitForLeader()).client.call(Maintenance.methods.moveLeader, { targetId });
   await waitUntil(
     'a follower to write',

@@ -4,6 +4,7 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { untilSaved } from '../backup/saved.js';
 import type { Cleanup } from '../support/cleanup.js';
 import { temporaryFolder } from '../support/folders.js';
 import { startMember } from '../support/member.js';
@@ -112,9 +113,9 @@ test('yesterday’s state comes back, in part and as a whole', async (context) =
   shell.save({ name: 'etc/default/etcd', text: SETTINGS });
   await type(shell, 'systemctl start etcd');
   await type(shell, 'kvorum put /shop/apples 3', 'OK');
-  // Times in a backup are exact to 0.1 s.
-  await sleep(300);
+  await untilSaved(translate('file:///mnt/backups/etcd'), 2);
   const moment = new Date().toISOString();
+  // Times in a backup are exact to 0.1 s.
   await sleep(300);
   await type(shell, 'kvorum put /shop/apples 0', 'OK');
   await type(shell, 'kvorum put /other 0', 'OK');

@@ -11,7 +11,7 @@ import { proxyFor } from './support/start-proxy.js';
 const { methods } = Auth;
 const key = Buffer.from('secret');
 const READ = 0;
-const TOKEN_SECONDS = 1;
+const TOKEN_SECONDS = 3;
 
 suite('the gRPC proxy and the rights of its clients', { timeout: 120_000 }, () => {
   const cleanup = new CleanupList();

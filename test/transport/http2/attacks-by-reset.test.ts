@@ -10,6 +10,9 @@ const LATE = requestWith({ ':path': '/test.Echo/Late' });
 const LARGE = requestWith({ ':path': '/test.Echo/Large' });
 const OPEN = requestWith({ ':path': '/test.Echo/Open' });
 
+const isSettingsAck = ({ type, flags }: Frame): boolean =>
+  type === FrameType.settings && flags === Flag.ack;
+
 describe('rapid reset', () => {
   const limits = { resetBurst: 50, resetsPerSecond: 1 };
 
@@ -94,6 +97,9 @@ describe('rapid reset', () => {
     for (let round = 0; round < 4; round++) {
       const ids = Array.from({ length: 10 }, (_, call) => 1 + 2 * (10 * round + call));
       for (const id of ids) client.call(id, 'x', late);
+      // Their time begins when the server reads them. A ping in each round would be too many pings.
+      client.send(FrameType.settings, 0, 0, Buffer.alloc(0));
+      await client.until((frames) => frames.filter(isSettingsAck).length > round + 1, 'an ack');
       await new Promise((resolve) => setTimeout(resolve, 90));
       for (const id of ids) client.send(FrameType.rstStream, 0, id, uint32(8));
     }
