@@ -4,8 +4,6 @@ import { Cluster, waitUntil } from './support/cluster.js';
 
 /** How often members look who leads, and some time for a busy machine. */
 const CHECK_PERIOD_MS = 7000;
-/** A member that believes that it failed to stay the leader pauses for a minute. */
-const WAIT_MS = 120_000;
 
 test('the member with the highest priority leads whenever it can', async (context) => {
   const cluster = await Cluster.start(context, {
@@ -15,11 +13,11 @@ test('the member with the highest priority leads whenever it can', async (contex
   const [first, preferred] = cluster.members;
   const leads = async (member = preferred): Promise<boolean> =>
     (await cluster.waitForLeader()) === member;
-  await waitUntil('the preferred member to lead', () => leads(), WAIT_MS);
+  await waitUntil('the preferred member to lead', () => leads());
   // If the next one led at first, it has to see who took over: otherwise it believes that it failed.
   await delay(CHECK_PERIOD_MS);
   await preferred?.stop();
-  await waitUntil('the next one to lead', () => leads(first), WAIT_MS);
+  await waitUntil('the next one to lead', () => leads(first));
   await preferred?.start();
-  await waitUntil('the preferred member to lead again', () => leads(), WAIT_MS);
+  await waitUntil('the preferred member to lead again', () => leads());
 });
