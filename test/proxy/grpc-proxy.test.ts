@@ -6,6 +6,7 @@ import {
   connect as connectHttp2,
   constants,
 } from 'node:http2';
+import { buffer } from 'node:stream/consumers';
 import { after, before, suite, type TestContext, test } from 'node:test';
 import { Cluster, KV, Lease, Watch, WatchRequest } from '../../src/proto/generated/etcdserverpb.js';
 import { Election } from '../../src/proto/generated/v3electionpb.js';
@@ -208,7 +209,9 @@ suite('the gRPC proxy', { timeout: 120_000 }, () => {
     // The others are ready for the client to read.
     assert.ok(codes.filter((code) => code === '8').length > 25, codes.join());
     const renewal = Lease.methods.leaseKeepAlive.request.encode({ id });
-    const [answer] = await once(post(session, Lease.methods.leaseKeepAlive.path, renewal), 'data');
+    // Behind large answers, even a small one can come in pieces.
+    const answer = await buffer(post(session, Lease.methods.leaseKeepAlive.path, renewal).end());
+    assert.equal(answer.length, 5 + answer.readUInt32BE(1));
     assert.equal(Lease.methods.leaseKeepAlive.response.decode(answer.subarray(5)).ttl, 60);
   });
 
