@@ -115,7 +115,7 @@ tests:
               summary: The cluster refuses writes.
               description: >-
                 Member 8e9e05c52164694d of etcd has raised the alarm CORRUPT. The guide tells what to do:
-                docs/guide.md, "Alarms".
+                docs/operations.md, "Alarms".
 
   - name: a disk that hangs
     interval: 1m

@@ -215,7 +215,7 @@ groups:
           summary: The cluster refuses writes.
           description: >-
             Member {{ $labels.server_id }} of {{ $labels.job }} has raised the alarm {{ $labels.alarm_type }}. The
-            guide tells what to do: docs/guide.md, "Alarms".
+            guide tells what to do: docs/operations.md, "Alarms".
 
       # A quota of -1 means that there is none.
       - alert: etcdExcessiveDatabaseGrowth

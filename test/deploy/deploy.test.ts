@@ -55,7 +55,7 @@ test('the example of three masters is a configuration that starts', async () => 
 });
 
 test('the audit log of the guide is where the unit lets the service write', () => {
-  const guide = readFileSync(join(repositoryRoot, 'docs', 'guide.md'), 'utf8');
+  const guide = readFileSync(join(repositoryRoot, 'docs', 'security.md'), 'utf8');
   const [, folder] = /--audit-log=\/var\/log\/(\w+)\//.exec(guide) ?? [];
   assert.match(deployed('etcd.service'), new RegExp(`^LogsDirectory=${folder}$`, 'm'));
 });

@@ -39,11 +39,21 @@ function obstacleTo({ obstacle, steps }: Example): string | false {
   return needsEtcd && !existsSync(ETCD) ? missingProgramNotice('etcd') : false;
 }
 
+/** The pages of one row share a shell: the later ones use the member that the first has started. */
+const READINGS = [
+  ['README.md'],
+  ['docs/security.md', 'docs/operations.md', 'docs/inspecting.md'],
+  ['docs/library.md'],
+  ['docs/coming-from-etcd.md'],
+  ['docs/install.md', 'docs/cluster.md', 'docs/kubernetes.md'],
+];
+
 describe('the commands do what they say, line by line, in', { concurrency: true }, () => {
-  for (const document of ['README.md', 'docs/guide.md', 'docs/coming-from-etcd.md']) {
-    test(document, async (t) => {
+  for (const pages of READINGS) {
+    test(pages.join(', '), async (t) => {
       const shell = await shellInClone(t);
-      for (const example of examplesOf(readFileSync(join(repositoryRoot, document), 'utf8'))) {
+      const texts = pages.map((page) => readFileSync(join(repositoryRoot, page), 'utf8'));
+      for (const example of texts.flatMap((text) => examplesOf(text))) {
         await t.test(example.heading, { skip: obstacleTo(example) }, async () => {
           if (example.file !== undefined) shell.save(example.file);
           for (const step of example.steps) await shell.run(step);

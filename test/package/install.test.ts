@@ -129,7 +129,7 @@ test('the package installs offline and without a warning', async (t) => {
   });
 
   await t.test('its types fit programs in TypeScript, that of the guide among them', async () => {
-    const guide = readFileSync(join(repositoryRoot, 'docs/guide.md'), 'utf8');
+    const guide = readFileSync(join(repositoryRoot, 'docs/library.md'), 'utf8');
     const examples = examplesOf(guide).flatMap(({ file }) => file ?? []);
     const typed = examples.filter(({ name }) => name.endsWith('.ts'));
     assert.equal(typed.length, 1);
