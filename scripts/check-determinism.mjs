@@ -30,7 +30,7 @@ const ALLOWED = {
   // The limits that the operating system sets to this process.
   'base/process-limits.ts': ['disk'],
   // Where keys lie in a table of hashes, which nobody sees.
-  'mvcc/key-table.ts': ['randomness'],
+  'mvcc/key-index/key-table.ts': ['randomness'],
   // Threads of their own, beside the member: sweeps of large compactions, and hashes of passwords.
   'mvcc/compaction/sweep-thread.ts': ['timers', 'disk', 'threads'],
   'mvcc/compaction/thread-sweep.ts': ['threads'],

@@ -27,14 +27,28 @@ const MODULES = {
   http: ['base', 'proto', 'profiling', 'membership', 'backup', 'server', 'api', 'transport'],
   ui: ['base', 'proto', 'transport', 'http'],
   config: ['base'],
+  discovery: ['base', 'proto', 'storage', 'membership', 'transport', 'config'],
   embed: [
+    'discovery',
     ...['base', 'proto', 'profiling', 'raft', 'storage', 'mvcc', 'lease', 'auth', 'membership'],
     ...['peer', 'backup', 'server', 'transport', 'tracing', 'audit', 'api', 'http', 'ui', 'config'],
   ],
-  proxy: ['base', 'proto', 'transport', 'api', 'http', 'config', 'embed'],
-  cli: ['base', 'proto', 'kubernetes', 'config', 'embed', 'storage', 'transport', 'audit', 'proxy'],
+  proxy: ['base', 'proto', 'transport', 'api', 'http', 'config', 'discovery', 'embed'],
+  cli: [
+    ...['base', 'proto', 'kubernetes', 'storage', 'backup', 'server', 'transport', 'audit'],
+    ...['config', 'discovery', 'embed', 'proxy'],
+  ],
   library: ['base', 'config', 'embed', 'cli'],
 };
+
+/** The folders and files of src/server, from the bottom up: each imports only those before it. */
+const SERVER_ORDER = [
+  ...['options', 'metrics', 'kv', 'state', 'bootstrap', 'replication', 'own-requests'],
+  ...['snapshots', 'restore', 'migration', 'member-data', 'member-snapshots', 'peer-link'],
+  ...['version', 'membership', 'apply', 'backup', 'replica', 'member-core', 'leases', 'logins'],
+  ...['corruption', 'auto-compaction', 'tenant-quotas', 'space-alarm', 'revision-times'],
+  ...['cluster-services', 'server', 'index'],
+];
 
 const root = resolve(import.meta.dirname ?? dirname(new URL(import.meta.url).pathname), '..');
 const source = join(root, 'src');
@@ -50,6 +64,8 @@ function* typescriptFiles(folder) {
 }
 
 const moduleOf = (file) => relative(source, file).split('/')[0];
+const partOf = (file) => relative(source, file).split('/')[1].replace(/\.ts$/, '');
+const rankOf = (file) => SERVER_ORDER.indexOf(partOf(file));
 const IMPORT =
   /^\s*(?:import|export)\b[^;'"]*?from\s+['"](\.[^'"]+)['"]|\bimport\(\s*['"](\.[^'"]+)['"]\s*\)/gm;
 
@@ -60,6 +76,10 @@ for (const file of typescriptFiles(source)) {
     problems.push(`${relative(root, file)}: the module ${module} is not listed`);
     continue;
   }
+  if (module === 'server' && rankOf(file) < 0) {
+    problems.push(`${relative(root, file)}: server/${partOf(file)} is not in SERVER_ORDER`);
+    continue;
+  }
   const targets = new Set();
   for (const match of readFileSync(file, 'utf8').matchAll(IMPORT)) {
     const target = resolve(dirname(file), match[1] ?? match[2]).replace(/\.js$/, '.ts');
@@ -68,6 +88,8 @@ for (const file of typescriptFiles(source)) {
     const targetModule = moduleOf(target);
     if (targetModule !== module && !allowed.includes(targetModule)) {
       problems.push(`${relative(root, file)}: ${module} may not import from ${targetModule}`);
+    } else if (module === 'server' && targetModule === module && rankOf(target) > rankOf(file)) {
+      problems.push(`${relative(root, file)}: ${partOf(file)} lies below server/${partOf(target)}`);
     }
   }
   graph.set(file, targets);

@@ -7,15 +7,15 @@ import { clusterMethods } from './cluster.js';
 import { concurrencyMethods } from './concurrency/index.js';
 import { healthMethods, ServingState } from './health.js';
 import { inspectMethods } from './inspect.js';
-import { kvMethods } from './kv.js';
+import { kvMethods } from './kv/kv.js';
 import { LeaderWatch } from './leader-watch.js';
 import { gateLearner } from './learner-gate.js';
-import { leaseMethods } from './lease.js';
+import { leaseMethods } from './lease/lease.js';
 import { maintenanceMethods } from './maintenance.js';
 import { withPrecedence } from './precedence.js';
 import { ResponseHeaders } from './response-header.js';
 import { requireLeader } from './rpc.js';
-import { watchMethods } from './watch.js';
+import { watchMethods } from './watch/watch.js';
 
 export { refusalOfAdmin } from './access-levels.js';
 

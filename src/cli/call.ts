@@ -6,8 +6,8 @@ import { JsonPrinter } from '../proto/json/proto-to-json.js';
 import { bytesOfText } from './etcdctl/byte-text.js';
 import type { Command, Program } from './etcdctl/command.js';
 import type { Method } from './etcdctl/connection.js';
-import { CommandError, EXIT } from './etcdctl/exit.js';
 import { KVORUM } from './etcdctl/registry.js';
+import { CommandError, EXIT } from './framework/exit.js';
 
 interface CallableMethod extends MethodTypes {
   readonly path: string;

@@ -1,12 +1,12 @@
 import { bytesOfText, originalArguments } from './etcdctl/byte-text.js';
 import type { Program } from './etcdctl/command.js';
 import { checkEnvironment, optionsFromEnvironment } from './etcdctl/environment.js';
-import { EXIT } from './etcdctl/exit.js';
 import { RPC_CODE, RpcError } from './etcdctl/grpc/status.js';
-import { ProgramRun, type Selection } from './etcdctl/program.js';
 import { ETCDCTL } from './etcdctl/registry.js';
 import { Session } from './etcdctl/session.js';
-import type { Terminal } from './etcdctl/terminal.js';
+import { EXIT } from './framework/exit.js';
+import { ProgramRun, type Selection } from './framework/program.js';
+import type { Terminal } from './framework/terminal.js';
 import { writeFully, writeOrDrop } from './standard-output.js';
 
 export { KVORUM } from './etcdctl/registry.js';
@@ -23,7 +23,7 @@ export async function runEtcdctl(
   const argv = originalArguments(given);
   const { environment } = terminal;
   if (environment.ETCDCTL_API === '2') {
-    const { isOldCommand, runOldCommand } = await import('./etcdctl/v2.js');
+    const { isOldCommand, runOldCommand } = await import('./etcdctl/commands/v2.js');
     if (isOldCommand(argv)) return runOldCommand(argv, terminal);
   }
   const run = new ProgramRun(program, terminal);

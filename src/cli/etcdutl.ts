@@ -1,8 +1,8 @@
-import { renamed } from './etcdctl/command.js';
-import { EXIT } from './etcdctl/exit.js';
-import { ProgramRun, type Selection } from './etcdctl/program.js';
 import { consoleLogger, type UtlContext } from './etcdutl/context.js';
 import { ETCDUTL } from './etcdutl/registry.js';
+import { renamed } from './framework/command.js';
+import { EXIT } from './framework/exit.js';
+import { ProgramRun, type Selection } from './framework/program.js';
 
 /**
  * Runs the `etcdutl` program. `name` is the program name in its help.

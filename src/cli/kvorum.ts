@@ -1,6 +1,6 @@
 import type { Environment } from '../config/index.js';
 import type { Program } from './etcdctl/command.js';
-import type { Terminal } from './etcdctl/terminal.js';
+import type { Terminal } from './framework/terminal.js';
 import { writeOutput } from './standard-output.js';
 
 /** The exports of the `etcdctl` bundle, which is loaded only when a command needs it. */

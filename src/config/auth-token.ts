@@ -1,5 +1,5 @@
+import { parseDurationNanoseconds } from '../base/go/duration.js';
 import type { AuthTokenConfig } from './config.js';
-import { parseDurationNanoseconds } from './duration.js';
 import { startFailed } from './errors.js';
 
 /** Signing methods, by their names in tokens (RFC 7518 §3.1, RFC 8037 §3.1). */

@@ -1,7 +1,7 @@
-import { parseDurationNanoseconds } from './duration.js';
+import { parseDurationNanoseconds } from '../base/go/duration.js';
+import { goQuote } from '../base/go/text.js';
 import { invalidConfig } from './errors.js';
 import type { FlagValues } from './flags.js';
-import { goQuote } from './go-text.js';
 
 /** Settings of continuous backups. */
 export interface BackupConfig {

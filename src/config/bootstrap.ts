@@ -1,6 +1,6 @@
+import { FlagValueError, goQuote } from '../base/go/text.js';
 import type { Config } from './config.js';
-import { FlagValueError, startFailed } from './errors.js';
-import { goQuote } from './go-text.js';
+import { startFailed } from './errors.js';
 import { compareText, parseUrls } from './urls.js';
 
 /** The members of a new cluster: name to its peer URLs, sorted. */

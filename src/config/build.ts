@@ -1,3 +1,5 @@
+import { parseDurationNanoseconds } from '../base/go/duration.js';
+import { goQuote } from '../base/go/text.js';
 import { parseAuthToken } from './auth-token.js';
 import { backupConfig } from './backup.js';
 import { CIPHER_SUITES } from './cipher-suites.js';
@@ -8,11 +10,9 @@ import type {
   LoggingConfig,
   TlsConfig,
 } from './config.js';
-import { parseDurationNanoseconds } from './duration.js';
 import { startFailed } from './errors.js';
 import { resolveGates } from './feature-gates.js';
 import type { FlagValues } from './flags.js';
-import { goQuote } from './go-text.js';
 import { parseLogRotation } from './log-rotation.js';
 import { type ListenUrl, parseUrls, toListenUrl } from './urls.js';
 import { LOG_LEVELS } from './validate.js';

@@ -1,6 +1,6 @@
-import { FlagValueError, usageError } from './errors.js';
+import { FlagValueError, goQuote } from '../base/go/text.js';
+import { usageError } from './errors.js';
 import type { FlagSet } from './flag-set.js';
-import { goQuote } from './go-text.js';
 import { USAGE } from './help.js';
 
 /** The command line's content other than flag values. */

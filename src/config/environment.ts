@@ -1,7 +1,7 @@
-import { FlagValueError, invalidConfig, type Notice, StartError } from './errors.js';
+import { FlagValueError, goQuote } from '../base/go/text.js';
+import { invalidConfig, type Notice, StartError } from './errors.js';
 import type { FlagSet } from './flag-set.js';
 import { FLAG_NAMES } from './flags.js';
-import { goQuote } from './go-text.js';
 import { LEGACY_NAMES } from './legacy-flags.js';
 
 export type Environment = Readonly<Record<string, string | undefined>>;

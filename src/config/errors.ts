@@ -56,11 +56,3 @@ function failedWith(message: string, reason: string): StartError {
     line: { level: 'fatal', message, fields: { error: reason } },
   });
 }
-
-/** An invalid flag value. The reason is printed after `invalid value "v" for flag -x: `. */
-export class FlagValueError extends Error {
-  constructor(reason: string) {
-    super(reason);
-    this.name = 'FlagValueError';
-  }
-}

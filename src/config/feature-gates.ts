@@ -1,5 +1,4 @@
-import { FlagValueError } from './errors.js';
-import { goQuote, parseGoBoolean } from './go-text.js';
+import { FlagValueError, goQuote, parseGoBoolean } from '../base/go/text.js';
 
 /** The server's feature gates, with the maturity and default of etcd 3.7. */
 const GATES = {

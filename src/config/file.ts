@@ -1,4 +1,5 @@
-import { FlagValueError, invalidConfig, StartError } from './errors.js';
+import { FlagValueError } from '../base/go/text.js';
+import { invalidConfig, StartError } from './errors.js';
 import type { FlagSet } from './flag-set.js';
 import { FLAG_TABLE, type FlagName, isFlagName } from './flags.js';
 

@@ -1,7 +1,6 @@
-import { parseDurationNanoseconds } from './duration.js';
-import { FlagValueError } from './errors.js';
-import { type GateSettings, parseGates } from './feature-gates.js';
+import { parseDurationNanoseconds } from '../base/go/duration.js';
 import {
+  FlagValueError,
   goQuote,
   INT64,
   type IntegerRange,
@@ -9,7 +8,8 @@ import {
   parseGoInteger,
   UINT32,
   UINT64,
-} from './go-text.js';
+} from '../base/go/text.js';
+import { type GateSettings, parseGates } from './feature-gates.js';
 import { type EtcdUrl, parseUrls } from './urls.js';
 
 /**

@@ -1,7 +1,7 @@
+import { FlagValueError, parseGoBoolean } from '../base/go/text.js';
 import type { Notice } from './errors.js';
-import { FlagValueError, invalidConfig } from './errors.js';
+import { invalidConfig } from './errors.js';
 import { FLAG_NAMES, FLAG_TABLE, type FlagName, type FlagValues, isFlagName } from './flags.js';
-import { parseGoBoolean } from './go-text.js';
 import { findLegacyFlag, type LegacyFlag } from './legacy-flags.js';
 
 function defaults(): FlagValues {

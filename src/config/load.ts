@@ -1,4 +1,5 @@
 import { readFile } from 'node:fs/promises';
+import { goQuote } from '../base/go/text.js';
 import { buildConfig } from './build.js';
 import { parseCommandLine } from './command-line.js';
 import type { Config } from './config.js';
@@ -9,7 +10,6 @@ import { gatesNotNeeded } from './feature-gates.js';
 import { applyFile } from './file.js';
 import { FlagSet } from './flag-set.js';
 import { FLAG_NAMES, FLAG_TABLE, type FlagValues } from './flags.js';
-import { goQuote } from './go-text.js';
 import { parseUrls } from './urls.js';
 import { DEFAULT_NAME, validate } from './validate.js';
 

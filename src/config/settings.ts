@@ -1,5 +1,5 @@
+import { formatDuration } from '../base/go/duration.js';
 import type { AutoCompaction, Config } from './config.js';
-import { formatDuration } from './duration.js';
 import { FEATURE_GATES } from './feature-gates.js';
 
 /**

@@ -1,7 +1,6 @@
 import { isIP } from 'node:net';
 import { hasControlCharacter } from '../base/control-characters.js';
-import { FlagValueError } from './errors.js';
-import { goQuote } from './go-text.js';
+import { FlagValueError, goQuote } from '../base/go/text.js';
 
 /** A parsed URL with one of etcd's four schemes; `text` is its canonical spelling. */
 export interface EtcdUrl {

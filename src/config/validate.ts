@@ -1,8 +1,8 @@
-import { formatDuration } from './duration.js';
-import { FlagValueError, invalidConfig, type Notice, StartError } from './errors.js';
+import { formatDuration } from '../base/go/duration.js';
+import { FlagValueError, goQuote } from '../base/go/text.js';
+import { invalidConfig, type Notice, StartError } from './errors.js';
 import { resolveGates } from './feature-gates.js';
 import type { FlagName, FlagValues } from './flags.js';
-import { goQuote } from './go-text.js';
 import { parseLogRotation } from './log-rotation.js';
 import { type EtcdUrl, hasHost, toListenUrl } from './urls.js';
 

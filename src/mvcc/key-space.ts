@@ -1,5 +1,5 @@
-import type { KeyEntry } from './key-entry.js';
-import { KeyTree } from './key-tree.js';
+import type { KeyEntry } from './key-index/key-entry.js';
+import { KeyTree } from './key-index/key-tree.js';
 import type { Records } from './records.js';
 import { revisionCode } from './revision-key.js';
 import type { LeaseAttachments } from './types.js';

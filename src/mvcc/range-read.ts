@@ -1,8 +1,8 @@
 import { CompactedError, FutureRevisionError } from './errors.js';
-import { ALL_CHANGES, type KeyEntry, type LocatedRevision } from './key-entry.js';
+import { ALL_CHANGES, type KeyEntry, type LocatedRevision } from './key-index/key-entry.js';
+import type { LeafNode } from './key-index/key-tree-nodes.js';
 import { type KeyRange, keyRange } from './key-range.js';
 import type { KeySpace } from './key-space.js';
-import type { LeafNode } from './key-tree-nodes.js';
 import { encodeRecord, keepOnlyMeta } from './record.js';
 import { isTombstoneCode } from './revision-key.js';
 import type { RangeOptions, RangeResult } from './types.js';

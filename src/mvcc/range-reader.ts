@@ -1,7 +1,7 @@
 import { CompactedError, StoreClosedError } from './errors.js';
-import type { KeyEntry } from './key-entry.js';
+import type { KeyEntry } from './key-index/key-entry.js';
+import type { LeafNode } from './key-index/key-tree-nodes.js';
 import type { KeySpace } from './key-space.js';
-import type { LeafNode } from './key-tree-nodes.js';
 import { addRecord, countLive, isNewestState, type ResolvedRead } from './range-read.js';
 import type { RangeChunk, RangeReader } from './types.js';
 

@@ -1,6 +1,6 @@
 import { Bucket } from '../storage/backend/index.js';
 import { CorruptStoreError } from './errors.js';
-import type { KeyEntry } from './key-entry.js';
+import type { KeyEntry } from './key-index/key-entry.js';
 import {
   compareRecordValue,
   hashRecordValue,

@@ -1,8 +1,8 @@
 import { type Clock, nextTurn } from '../base/clock.js';
 import { Bucket } from '../storage/backend/index.js';
 import { CorruptStoreError } from './errors.js';
+import type { LeafNode } from './key-index/key-tree-nodes.js';
 import type { KeySpace } from './key-space.js';
-import type { LeafNode } from './key-tree-nodes.js';
 import { emptyMeta, readMetaInto } from './record.js';
 import {
   codeOfRevisionKey,

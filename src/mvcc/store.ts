@@ -9,7 +9,7 @@ import {
 } from './errors.js';
 import { Hashes } from './hashes.js';
 import { Inspector } from './inspect/inspector.js';
-import { TreeCursor } from './key-cursor.js';
+import { TreeCursor } from './key-index/key-cursor.js';
 import { keyRange } from './key-range.js';
 import { KeySpace } from './key-space.js';
 import { LongReads } from './long-reads.js';

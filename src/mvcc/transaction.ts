@@ -1,8 +1,8 @@
-import type { KeyEntry } from './key-entry.js';
+import type { KeyEntry } from './key-index/key-entry.js';
+import type { TreePosition } from './key-index/key-tree.js';
+import type { LeafNode } from './key-index/key-tree-nodes.js';
 import { type KeySpan, keyRange } from './key-range.js';
 import type { KeyChange, KeySpace } from './key-space.js';
-import type { TreePosition } from './key-tree.js';
-import type { LeafNode } from './key-tree-nodes.js';
 import { readRange } from './range-read.js';
 import type { RangeOptions, RangeResult, WriteTransaction } from './types.js';
 

@@ -3,7 +3,7 @@ import { EtcdError } from '../base/errors.js';
 import { LimitedLog } from '../base/limited-log.js';
 import { InternalAuthenticateRequest } from '../proto/generated/etcdserverpb.js';
 import { NOBODY, RequestKind } from '../proto/internal-request.js';
-import type { LoginResult } from './apply/results.js';
+import type { LoginResult } from './kv/results.js';
 import type { MemberCore } from './member-core.js';
 
 export type LoginDependencies = Pick<MemberCore, 'auth' | 'tokens' | 'clock' | 'logger'> & {

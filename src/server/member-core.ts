@@ -5,13 +5,13 @@ import type { Wal } from '../storage/wal/index.js';
 import type { MemberMetrics } from './metrics.js';
 import type { EtcdRollback } from './migration/etcd-rollback.js';
 import type { OwnRequests } from './own-requests.js';
+import type { PeerLink } from './peer-link.js';
 import type { LinearizableReads } from './replication/linearizable-reads.js';
-import type { PeerLink } from './replication/peer-link.js';
 import type { Proposals } from './replication/proposals.js';
 import type { RaftDriver } from './replication/raft-driver.js';
 import type { RequestIds } from './replication/request-id.js';
 import type { RequestTimeouts } from './replication/request-timeouts.js';
-import type { MemberState } from './state.js';
+import type { MemberState } from './state/state.js';
 
 /**
  * The parts of a member that its services (membership, leases, versions, checks) use. Each service declares

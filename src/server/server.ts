@@ -11,38 +11,35 @@ import type { MvccStore } from '../mvcc/index.js';
 import { ClusterQueries, type PeerStatistics } from '../peer/index.js';
 import { NOBODY, type Requester, type RequestKind } from '../proto/internal-request.js';
 import type { Backend } from '../storage/backend/index.js';
-import type { Alarms } from './apply/alarms.js';
-import type { Quota } from './apply/quota.js';
 import { MemberBackupSource } from './backup/member-source.js';
 import { BootstrapError } from './bootstrap/errors.js';
 import { FounderGate } from './bootstrap/founders.js';
-import { type MemberData, openMemberData } from './bootstrap/member-data.js';
 import { ClusterServices } from './cluster-services.js';
 import { hashBuckets } from './corruption/backend-hash.js';
 import { MemberLeases } from './leases/index.js';
 import { Logins } from './logins.js';
 import type { MemberCore } from './member-core.js';
+import { type MemberData, openMemberData } from './member-data.js';
 import type { ConfChangeOutcome, Leadership, MembershipChanges } from './membership/index.js';
 import { Publisher } from './membership/publisher.js';
 import type { MemberMetrics } from './metrics.js';
 import { requestTimeoutMs, type ServerDependencies, type ServerOptions } from './options.js';
 import { OwnRequests } from './own-requests.js';
+import { Replica, type ReplicaOwner } from './replica.js';
 import { canonicalRequest } from './replication/canonical-request.js';
 import type { ReadCallback } from './replication/linearizable-reads.js';
 import { unlessDiskHangs } from './replication/log-watch.js';
 import type { ProposalCallback } from './replication/proposals.js';
-import { Replica, type ReplicaOwner } from './replication/replica.js';
 import { RevisionTimes } from './revision-times.js';
 import type { SnapshotTraffic } from './snapshots/index.js';
 import { SpaceAlarm } from './space-alarm.js';
-import type { MemberState } from './state.js';
+import type { Alarms } from './state/alarms.js';
+import type { DowngradeInfo } from './state/downgrade-state.js';
+import type { Quota } from './state/quota.js';
+import { announcedVersion, isKnownAt } from './state/releases.js';
+import type { MemberState } from './state/state.js';
 import { TenantQuotas } from './tenant-quotas/index.js';
-import {
-  announcedVersion,
-  type DowngradeInfo,
-  type Downgrades,
-  isKnownAt,
-} from './version/index.js';
+import type { Downgrades } from './version/index.js';
 
 /** Timeout of requests to other members. */
 const QUERY_TIMEOUT_MS = 5000;

@@ -4,11 +4,11 @@ import { errorText } from '../base/errors.js';
 import type { Logger } from '../base/logger.js';
 import type { Cluster } from '../membership/index.js';
 import type { Backend } from '../storage/backend/index.js';
-import { type Alarms, AlarmType } from './apply/alarms.js';
-import type { Quota } from './apply/quota.js';
 import type { OwnRequests } from './own-requests.js';
-import type { PeerLink } from './replication/peer-link.js';
+import type { PeerLink } from './peer-link.js';
 import type { RaftDriver } from './replication/raft-driver.js';
+import { type Alarms, AlarmType } from './state/alarms.js';
+import type { Quota } from './state/quota.js';
 
 /** How often to check whether there is enough space again. */
 const CHECK_PERIOD_MS = 2000;

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { KeepAliveFlood } from '../../src/api/keep-alive-flood.js';
+import { KeepAliveFlood } from '../../src/api/lease/keep-alive-flood.js';
 import { ManualClock } from '../support/manual-clock.js';
 
 const FLOODED = 7n;

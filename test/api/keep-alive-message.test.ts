@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
-import { KeepAliveMessage, leaseOfKeepAlive } from '../../src/api/keep-alive-message.js';
+import { KeepAliveMessage, leaseOfKeepAlive } from '../../src/api/lease/keep-alive-message.js';
 import { ResponseHeaders } from '../../src/api/response-header.js';
 import {
   LeaseKeepAliveRequest,

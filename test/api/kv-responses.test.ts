@@ -7,9 +7,9 @@ import {
   rangeChunk,
   rangeResponse,
   txnResponse,
-} from '../../src/api/kv-responses.js';
+} from '../../src/api/kv/kv-responses.js';
 import { ResponseHeaders } from '../../src/api/response-header.js';
-import { encodeWatchResponse, fragmentsOf } from '../../src/api/watch-responses.js';
+import { encodeWatchResponse, fragmentsOf } from '../../src/api/watch/watch-responses.js';
 import { RecordList } from '../../src/mvcc/index.js';
 import {
   DeleteRangeResponse,

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { KeepAliveCall } from '../../src/api/lease-keep-alive.js';
+import { KeepAliveCall } from '../../src/api/lease/lease-keep-alive.js';
 import { ResponseHeaders } from '../../src/api/response-header.js';
 import { EtcdError } from '../../src/base/errors.js';
 import {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { checkRangeRead, refuseIfRightsChange } from '../../src/api/permitted-read.js';
+import { checkRangeRead, refuseIfRightsChange } from '../../src/api/kv/permitted-read.js';
 import { Callers, RequestAccess } from '../../src/auth/index.js';
 import { RangeRequest } from '../../src/proto/generated/etcdserverpb.js';
 import { AuthBench } from '../auth/support.js';

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
-import { EventRun } from '../../src/api/event-run.js';
 import { ResponseHeaders } from '../../src/api/response-header.js';
-import { WatchMessage } from '../../src/api/watch-message.js';
-import { WatchOutbox, WatchTurn } from '../../src/api/watch-outbox.js';
-import { encodeWatchResponse } from '../../src/api/watch-responses.js';
+import { EventRun } from '../../src/api/watch/event-run.js';
+import { WatchMessage } from '../../src/api/watch/watch-message.js';
+import { WatchOutbox, WatchTurn } from '../../src/api/watch/watch-outbox.js';
+import { encodeWatchResponse } from '../../src/api/watch/watch-responses.js';
 import { systemClock } from '../../src/base/clock.js';
 import { WatchResponse } from '../../src/proto/generated/etcdserverpb.js';
 import { Event } from '../../src/proto/generated/mvccpb.js';

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import { AuthorSearch } from '../../src/audit/index.js';
-import { searchAuditLogs } from '../../src/cli/etcdctl/audit-logs.js';
+import { searchAuditLogs } from '../../src/cli/etcdctl/commands/audit-logs.js';
 import { temporaryFolder } from '../support/folders.js';
 
 const KEY = Buffer.from('/b');

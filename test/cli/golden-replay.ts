@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { bytesOfText } from '../../src/cli/etcdctl/byte-text.js';
 import type { Program } from '../../src/cli/etcdctl/command.js';
-import type { Terminal } from '../../src/cli/etcdctl/terminal.js';
 import { runEtcdctl } from '../../src/cli/etcdctl.js';
+import type { Terminal } from '../../src/cli/framework/terminal.js';
 import { ownProgram } from './member.js';
 
 interface GoldenEntry {

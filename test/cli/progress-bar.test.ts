@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { ProgressBar } from '../../src/cli/etcdctl/progress-bar.js';
+import { ProgressBar } from '../../src/cli/framework/progress-bar.js';
 
 function drawn(showsProgress: boolean): string {
   let text = '';

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setTimeout as pause } from 'node:timers/promises';
 import { MAX_RULES } from '../../src/base/quota-rule.js';
-import { parseBytes } from '../../src/cli/etcdctl/quota.js';
+import { parseBytes } from '../../src/cli/etcdctl/commands/quota.js';
 import { Maintenance } from '../../src/proto/generated/etcdserverpb.js';
 import { EtcdClient } from '../support/etcd-client.js';
 import { startMember } from '../support/member.js';

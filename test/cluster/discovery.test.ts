@@ -5,7 +5,7 @@ import { type TestContext, test } from 'node:test';
 import { systemClock } from '../../src/base/clock.js';
 import { type LogFields, silentLogger } from '../../src/base/logger.js';
 import { type Config, loadConfig } from '../../src/config/index.js';
-import { discoverCluster, type Resolver, systemResolver } from '../../src/embed/discovery/index.js';
+import { discoverCluster, type Resolver, systemResolver } from '../../src/discovery/index.js';
 import { startServer } from '../../src/embed/index.js';
 import { Cluster as ClusterService } from '../../src/proto/generated/etcdserverpb.js';
 import { CertificateAuthority, requireOpenssl } from '../support/certificates.js';

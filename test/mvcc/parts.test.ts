@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
 import { stripRecordValue } from '../../src/mvcc/index.js';
-import { Kept, KeyEntry } from '../../src/mvcc/key-entry.js';
-import { KeyRows } from '../../src/mvcc/key-rows.js';
+import { Kept, KeyEntry } from '../../src/mvcc/key-index/key-entry.js';
+import { KeyRows } from '../../src/mvcc/key-index/key-rows.js';
 import {
   encodeRecord,
   keepOnlyMeta,

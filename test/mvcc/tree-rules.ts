@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
-import type { KeyTree } from '../../src/mvcc/key-tree.js';
+import type { KeyTree } from '../../src/mvcc/key-index/key-tree.js';
 import {
   InnerNode,
   LeafNode,
   NODE_CAPACITY,
   type TreeNode,
-} from '../../src/mvcc/key-tree-nodes.js';
+} from '../../src/mvcc/key-index/key-tree-nodes.js';
 
 /** Fails unless the tree is in order, balanced, linked and counted right. */
 export function assertTreeRules(tree: KeyTree): void {

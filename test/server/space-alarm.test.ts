@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { silentLogger } from '../../src/base/logger.js';
-import { AlarmType } from '../../src/server/apply/alarms.js';
-import { Quota } from '../../src/server/apply/quota.js';
 import { SpaceAlarm } from '../../src/server/space-alarm.js';
+import { AlarmType } from '../../src/server/state/alarms.js';
+import { Quota } from '../../src/server/state/quota.js';
 import { ManualClock } from '../support/manual-clock.js';
 import { turns } from '../support/wait.js';
 

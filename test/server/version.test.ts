@@ -3,14 +3,13 @@ import { describe, it } from 'node:test';
 import { EtcdError, errorText } from '../../src/base/errors.js';
 import { silentLogger } from '../../src/base/logger.js';
 import {
-  announcedVersion,
   ClusterVersionError,
-  DowngradeState,
-  Downgrades,
   refuseNewerCluster,
   storageVersionFor,
-  VersionMonitor,
-} from '../../src/server/version/index.js';
+} from '../../src/server/state/cluster-version.js';
+import { DowngradeState } from '../../src/server/state/downgrade-state.js';
+import { announcedVersion } from '../../src/server/state/releases.js';
+import { Downgrades, VersionMonitor } from '../../src/server/version/index.js';
 import { decideClusterVersion } from '../../src/server/version/version-decision.js';
 import { ManualClock } from '../support/manual-clock.js';
 

@@ -4,7 +4,7 @@ import type { Logger } from '../../src/base/logger.js';
 import { seededRandom } from '../../src/base/random.js';
 import { peerHandlerOf } from '../../src/embed/peer-handler.js';
 import { KvorumServer, type ServerOptions } from '../../src/server/index.js';
-import { backendFolder } from '../../src/server/state.js';
+import { backendFolder } from '../../src/server/state/state.js';
 import type { Dice } from '../durability/support/dice.js';
 import { ProcessDisk, SimDisk } from './disk.js';
 import { Life, type MachineClock } from './life.js';

@@ -17,7 +17,7 @@ import {
   txnCost,
 } from '../../server/index.js';
 import type { CallContext } from '../../transport/index.js';
-import { checkDeleteRangeRequest, checkTxnRequest } from '../kv-validation.js';
+import { checkDeleteRangeRequest, checkTxnRequest } from '../kv/kv-validation.js';
 import type { Line } from './line.js';
 
 /** Time to live of the lease that is created for a lock or candidate whose client did not supply one. */

@@ -13,9 +13,9 @@ import {
 } from '../../proto/generated/etcdserverpb.js';
 import { Event_EventType } from '../../proto/generated/mvccpb.js';
 import type { Init } from '../../proto/wire.js';
+import { CommandError, EXIT } from '../framework/exit.js';
 import { bytesOfText, textOfBytes } from './byte-text.js';
 import type { Connection } from './connection.js';
-import { CommandError, EXIT } from './exit.js';
 import { renew } from './lease-renewal.js';
 import { DELETE_RANGE, LEASE_GRANT, PUT, RANGE, TXN } from './methods.js';
 import { prefixEnd } from './ranges.js';

@@ -1,6 +1,6 @@
 import { resolveSrv } from 'node:dns/promises';
-import { goQuote } from '../../config/go-text.js';
-import { CommandError, EXIT } from './exit.js';
+import { goQuote } from '../../base/go/text.js';
+import { CommandError, EXIT } from '../framework/exit.js';
 
 export interface DiscoveryOptions {
   readonly domain: string;

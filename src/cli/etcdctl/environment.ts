@@ -1,7 +1,7 @@
-import { acceptVariable } from './arguments.js';
-import { CommandError, EXIT } from './exit.js';
+import { acceptVariable } from '../framework/arguments.js';
+import { CommandError, EXIT } from '../framework/exit.js';
+import type { OptionSpec } from '../framework/options.js';
 import { variableName } from './global-options.js';
-import type { OptionSpec } from './options.js';
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 

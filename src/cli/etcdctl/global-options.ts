@@ -1,4 +1,4 @@
-import { booleanOption, type OptionSpec, textOption } from './options.js';
+import { booleanOption, type OptionSpec, textOption } from '../framework/options.js';
 
 const durationOption = (name: string, defaultText: string, help: string): OptionSpec => ({
   name,

@@ -1,7 +1,7 @@
 import { isUtf8 } from 'node:buffer';
-import { goQuote } from '../../config/go-text.js';
+import { goQuote } from '../../base/go/text.js';
+import { CommandError, EXIT } from '../framework/exit.js';
 import { bytesOfText, runeLength, textOfBytes } from './byte-text.js';
-import { CommandError, EXIT } from './exit.js';
 import { findWords, scanWord } from './go-spaces.js';
 
 /** Formats bytes like Go's %q: text in quotes, and invalid UTF-8 as \\xNN. */

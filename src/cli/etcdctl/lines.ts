@@ -1,5 +1,5 @@
+import type { Terminal } from '../framework/terminal.js';
 import { textOfBytes } from './byte-text.js';
-import type { Terminal } from './terminal.js';
 
 const LINE_BREAK = 10;
 

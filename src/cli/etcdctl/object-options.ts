@@ -1,5 +1,5 @@
 import type { DocumentOptions } from '../../kubernetes/index.js';
-import { booleanOption, type OptionSpec, type OptionValues } from './options.js';
+import { booleanOption, type OptionSpec, type OptionValues } from '../framework/options.js';
 
 /** How `--write-out=yaml` shows Kubernetes objects. */
 export type ObjectChoices = Omit<DocumentOptions, 'modRevision'>;

@@ -1,8 +1,8 @@
 import { ReadStream } from 'node:tty';
-import { CommandError, EXIT } from './exit.js';
+import { CommandError, EXIT } from '../framework/exit.js';
+import type { Terminal } from '../framework/terminal.js';
 import { scanWord, trimSpaces } from './go-spaces.js';
 import { inputLines } from './lines.js';
-import type { Terminal } from './terminal.js';
 
 /**
  * Asks for a password. On a terminal, the typed text is not shown; otherwise a line of the input is read. As with

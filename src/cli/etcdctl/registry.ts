@@ -1,4 +1,5 @@
-import { type CommandEntry, type Program, renamed } from './command.js';
+import { renamed } from '../framework/command.js';
+import type { CommandEntry, Program } from './command.js';
 import { GLOBAL_OPTIONS } from './global-options.js';
 
 type Entries = Readonly<Record<string, CommandEntry>>;
@@ -6,127 +7,128 @@ type Entries = Readonly<Record<string, CommandEntry>>;
 const KEY_VALUE: Entries = {
   get: {
     summary: 'Reads a key or a range of keys',
-    load: async () => (await import('./get.js')).get,
+    load: async () => (await import('./commands/get.js')).get,
   },
-  put: { summary: 'Writes a key', load: async () => (await import('./put.js')).put },
+  put: { summary: 'Writes a key', load: async () => (await import('./commands/put.js')).put },
   del: {
     summary: 'Deletes a key or a range of keys',
-    load: async () => (await import('./del.js')).del,
+    load: async () => (await import('./commands/del.js')).del,
   },
   txn: {
     summary: 'Runs conditions and operations as one transaction',
-    load: async () => (await import('./txn.js')).txn,
+    load: async () => (await import('./commands/txn.js')).txn,
   },
   watch: {
     summary: 'Shows changes as they happen',
-    load: async () => (await import('./watch.js')).watch,
+    load: async () => (await import('./commands/watch.js')).watch,
   },
   lease: {
     summary: 'Grants, renews, lists and revokes leases',
-    load: async () => (await import('./lease.js')).lease,
+    load: async () => (await import('./commands/lease.js')).lease,
   },
   compaction: {
     summary: 'Deletes the history before a revision',
-    load: async () => (await import('./compaction.js')).compaction,
+    load: async () => (await import('./commands/compaction.js')).compaction,
   },
   history: {
     summary: 'Shows the versions of a key',
     isAddition: true,
-    load: async () => (await import('./history.js')).history,
+    load: async () => (await import('./commands/history.js')).history,
   },
   usage: {
     summary: 'Shows which keys use the most space',
     isAddition: true,
-    load: async () => (await import('./usage.js')).usage,
+    load: async () => (await import('./commands/usage.js')).usage,
   },
 };
 
 const CLUSTER_MAINTENANCE: Entries = {
   member: {
     summary: 'Lists, adds, removes, updates and promotes members',
-    load: async () => (await import('./member.js')).member,
+    load: async () => (await import('./commands/member.js')).member,
   },
   endpoint: {
     summary: 'Shows health, status and hash of servers',
-    load: async () => (await import('./endpoint.js')).endpoint,
+    load: async () => (await import('./commands/endpoint.js')).endpoint,
   },
   alarm: {
     summary: 'Lists and clears alarms',
-    load: async () => (await import('./alarm.js')).alarm,
+    load: async () => (await import('./commands/alarm.js')).alarm,
   },
   quota: {
     summary: 'Limits the data and writes of prefixes and roles',
     isAddition: true,
-    load: async () => (await import('./quota.js')).quota,
+    load: async () => (await import('./commands/quota.js')).quota,
   },
   defrag: {
     summary: 'Frees disk space',
-    load: async () => (await import('./defrag.js')).defrag,
+    load: async () => (await import('./commands/defrag.js')).defrag,
   },
   snapshot: {
     summary: 'Saves backups',
-    load: async () => (await import('./snapshot.js')).snapshot,
+    load: async () => (await import('./commands/snapshot.js')).snapshot,
   },
   'move-leader': {
     summary: 'Transfers the leadership to another member',
-    load: async () => (await import('./move-leader.js')).moveLeader,
+    load: async () => (await import('./commands/move-leader.js')).moveLeader,
   },
   downgrade: {
     summary: 'Prepares the cluster for a downgrade',
-    load: async () => (await import('./downgrade.js')).downgrade,
+    load: async () => (await import('./commands/downgrade.js')).downgrade,
   },
 };
 
 const CONCURRENCY: Entries = {
   lock: {
     summary: 'Holds a named lock',
-    load: async () => (await import('./lock.js')).lock,
+    load: async () => (await import('./commands/lock.js')).lock,
   },
   elect: {
     summary: 'Takes part in an election, or watches it',
-    load: async () => (await import('./elect.js')).elect,
+    load: async () => (await import('./commands/elect.js')).elect,
   },
 };
 
 const AUTHENTICATION: Entries = {
   auth: {
     summary: 'Enables and disables authentication',
-    load: async () => (await import('./auth.js')).auth,
+    load: async () => (await import('./commands/auth.js')).auth,
   },
   user: {
     summary: 'Adds, changes, shows and removes users',
-    load: async () => (await import('./user.js')).user,
+    load: async () => (await import('./commands/user.js')).user,
   },
   role: {
     summary: 'Adds, changes, shows and removes roles',
-    load: async () => (await import('./role.js')).role,
+    load: async () => (await import('./commands/role.js')).role,
   },
 };
 
 const UTILITY: Entries = {
   check: {
     summary: 'Measures how a cluster performs',
-    load: async () => (await import('./check.js')).check,
+    load: async () => (await import('./commands/check.js')).check,
   },
   completion: {
     summary: 'Writes a completion script for a shell',
-    load: async () => (await import('./completion-scripts.js')).completionCommand(ETCDCTL),
+    load: async () =>
+      (await import('../framework/completion-scripts.js')).completionCommand(ETCDCTL),
   },
   help: {
     summary: 'Help about any command',
-    load: async () => (await import('./options-command.js')).optionsCommand(ETCDCTL),
+    load: async () => (await import('./commands/options-command.js')).optionsCommand(ETCDCTL),
   },
   'make-mirror': {
     summary: 'Copies keys to another cluster as they change',
-    load: async () => (await import('./make-mirror.js')).makeMirror,
+    load: async () => (await import('./commands/make-mirror.js')).makeMirror,
   },
   options: {
     summary: 'Shows the options that all commands have',
-    load: async () => (await import('./options-command.js')).optionsCommand(ETCDCTL),
+    load: async () => (await import('./commands/options-command.js')).optionsCommand(ETCDCTL),
   },
   version: {
     summary: 'Shows the version of etcdctl',
-    load: async () => (await import('./version.js')).version,
+    load: async () => (await import('./commands/version.js')).version,
   },
 };
 
@@ -151,11 +153,12 @@ const OVERVIEW: Entries = {
   status: {
     summary: 'Shows the leader, versions and sizes',
     isAddition: true,
-    load: async () => (await import('./status.js')).status,
+    load: async () => (await import('./commands/status.js')).status,
   },
   completion: {
     summary: 'Writes a completion script for a shell',
-    load: async () => (await import('./completion-scripts.js')).completionCommand(KVORUM),
+    load: async () =>
+      (await import('../framework/completion-scripts.js')).completionCommand(KVORUM),
   },
 };
 

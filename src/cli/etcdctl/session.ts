@@ -1,11 +1,11 @@
+import { CommandError, EXIT } from '../framework/exit.js';
+import type { OptionValues } from '../framework/options.js';
+import type { Terminal } from '../framework/terminal.js';
 import type { Connection } from './connection.js';
-import { CommandError, EXIT } from './exit.js';
 import { GLOBAL_OPTIONS, variableName } from './global-options.js';
 import type { TlsSettings } from './grpc/tls-socket.js';
-import type { OptionValues } from './options.js';
 import { createPrinter, type Printer } from './output/printer.js';
 import type { Result } from './output/result.js';
-import type { Terminal } from './terminal.js';
 
 /** The server to connect to, and the user's credentials. */
 export interface Destination {

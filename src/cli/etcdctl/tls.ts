@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { createSecureContext, type SecureContextOptions } from 'node:tls';
 import { systemAuthorities } from '../../transport/tls/system-authorities.js';
-import { CommandError, EXIT } from './exit.js';
+import { CommandError, EXIT } from '../framework/exit.js';
 import { openErrorText } from './file-errors.js';
 import type { TlsSettings } from './grpc/tls-socket.js';
 

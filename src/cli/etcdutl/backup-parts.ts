@@ -1,4 +1,3 @@
-import { systemClock } from '../../base/clock.js';
 import {
   BackupError,
   type History,
@@ -11,8 +10,9 @@ import {
   piecesOf,
   readCatalog,
   readKey,
-} from '../../embed/backup-files.js';
-import { textOption } from '../etcdctl/options.js';
+} from '../../backup/index.js';
+import { systemClock } from '../../base/clock.js';
+import { textOption } from '../framework/options.js';
 
 export const KEY_OPTION = textOption(
   'backup-encryption-key-file',

@@ -1,21 +1,20 @@
-import { systemClock } from '../../base/clock.js';
 import {
   BackupError,
   chainsOf,
   findDamage,
   type History,
   type Moment,
-  type Restored,
-  restoreBackup,
-} from '../../embed/backup-files.js';
-import { UsageError } from '../etcdctl/arguments.js';
-import type { Command, CommandGroup, Invocation } from '../etcdctl/command.js';
-import { CommandError, EXIT } from '../etcdctl/exit.js';
-import { type OptionSpec, textOption } from '../etcdctl/options.js';
+} from '../../backup/index.js';
+import { systemClock } from '../../base/clock.js';
+import { type Restored, restoreBackup } from '../../server/backup/index.js';
 import { alignColumns } from '../etcdctl/output/columns.js';
 import { encodeGoJson } from '../etcdctl/output/go-json.js';
 import { formatBytes } from '../etcdctl/output/rows.js';
 import { draw } from '../etcdctl/output/table.js';
+import { UsageError } from '../framework/arguments.js';
+import type { Command, CommandGroup, Invocation } from '../framework/command.js';
+import { CommandError, EXIT } from '../framework/exit.js';
+import { type OptionSpec, textOption } from '../framework/options.js';
 import {
   chooseCluster,
   isNewestHidden,

@@ -1,6 +1,6 @@
 import type { LogFields, Logger } from '../../base/logger.js';
-import type { OptionValues } from '../etcdctl/options.js';
-import type { Terminal } from '../etcdctl/terminal.js';
+import type { OptionValues } from '../framework/options.js';
+import type { Terminal } from '../framework/terminal.js';
 
 /** The environment of `etcdutl` commands. */
 export interface UtlContext {

@@ -1,9 +1,9 @@
 import { systemClock } from '../../base/clock.js';
-import { defragmentOffline } from '../../embed/snapshot-files.js';
-import { UsageError } from '../etcdctl/arguments.js';
-import type { Command } from '../etcdctl/command.js';
-import { CommandError, EXIT } from '../etcdctl/exit.js';
-import { textOption } from '../etcdctl/options.js';
+import { defragmentOffline } from '../../server/restore/index.js';
+import { UsageError } from '../framework/arguments.js';
+import type { Command } from '../framework/command.js';
+import { CommandError, EXIT } from '../framework/exit.js';
+import { textOption } from '../framework/options.js';
 import type { UtlContext } from './context.js';
 import { forOwnerOf } from './owner.js';
 

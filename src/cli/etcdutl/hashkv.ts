@@ -1,7 +1,7 @@
-import { hashKvOfFile } from '../../embed/snapshot-files.js';
-import { UsageError } from '../etcdctl/arguments.js';
-import type { Command } from '../etcdctl/command.js';
-import { integerOption } from '../etcdctl/options.js';
+import { hashKvOfFile } from '../../server/restore/index.js';
+import { UsageError } from '../framework/arguments.js';
+import type { Command } from '../framework/command.js';
+import { integerOption } from '../framework/options.js';
 import type { UtlContext } from './context.js';
 import { hashRow, rowPrinter } from './output.js';
 import { mustExist } from './snapshot.js';

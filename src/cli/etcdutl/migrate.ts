@@ -5,14 +5,14 @@ import {
   forgetEtcd,
   MigrationRefusedError,
   returnToEtcd,
-} from '../../embed/migration.js';
+} from '../../server/migration/index.js';
 import { nodeDisk } from '../../storage/disk.js';
-import { UsageError } from '../etcdctl/arguments.js';
-import type { Command, Invocation } from '../etcdctl/command.js';
-import { CommandError, EXIT } from '../etcdctl/exit.js';
-import { booleanOption, textOption } from '../etcdctl/options.js';
 import { formatBytes } from '../etcdctl/output/rows.js';
-import { ProgressBar } from '../etcdctl/progress-bar.js';
+import { UsageError } from '../framework/arguments.js';
+import type { Command, Invocation } from '../framework/command.js';
+import { CommandError, EXIT } from '../framework/exit.js';
+import { booleanOption, textOption } from '../framework/options.js';
+import { ProgressBar } from '../framework/progress-bar.js';
 import type { UtlContext } from './context.js';
 import { linesOf, migrationCheckRow, rowPrinter } from './output.js';
 import { forOwnerOf, giveToOwnerOf } from './owner.js';

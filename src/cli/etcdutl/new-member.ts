@@ -1,9 +1,9 @@
 import { verifyBootstrap } from '../../config/bootstrap.js';
 import { StartError } from '../../config/errors.js';
 import { defaultConfig } from '../../config/index.js';
-import type { Invocation } from '../etcdctl/command.js';
-import { CommandError, EXIT } from '../etcdctl/exit.js';
-import { type OptionSpec, textOption } from '../etcdctl/options.js';
+import type { Invocation } from '../framework/command.js';
+import { CommandError, EXIT } from '../framework/exit.js';
+import { type OptionSpec, textOption } from '../framework/options.js';
 
 const PEER_URL = 'http://localhost:2380';
 

@@ -1,8 +1,8 @@
-import type { MigrationCheck } from '../../embed/migration.js';
-import { CommandError, EXIT } from '../etcdctl/exit.js';
+import type { MigrationCheck } from '../../server/migration/index.js';
 import { encodeGoJson } from '../etcdctl/output/go-json.js';
 import { formatBytes } from '../etcdctl/output/rows.js';
 import { draw } from '../etcdctl/output/table.js';
+import { CommandError, EXIT } from '../framework/exit.js';
 
 /** One value of the output, with its name in each format. */
 interface Cell {

@@ -1,5 +1,5 @@
-import type { Program } from '../etcdctl/command.js';
-import { type OptionSpec, textOption } from '../etcdctl/options.js';
+import type { Program } from '../framework/command.js';
+import { type OptionSpec, textOption } from '../framework/options.js';
 import type { UtlContext } from './context.js';
 
 const GLOBAL_OPTIONS: readonly OptionSpec[] = [
@@ -29,7 +29,7 @@ export const ETCDUTL: Program<UtlContext> = {
         completion: {
           summary: 'Writes a completion script for a shell',
           load: async () =>
-            (await import('../etcdctl/completion-scripts.js')).completionCommand(ETCDUTL),
+            (await import('../framework/completion-scripts.js')).completionCommand(ETCDUTL),
         },
         defrag: {
           summary: 'Frees disk space of a member that is not running',

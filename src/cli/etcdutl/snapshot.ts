@@ -1,10 +1,10 @@
 import { existsSync } from 'node:fs';
 import { systemClock } from '../../base/clock.js';
-import { restoreSnapshot, snapshotStatus } from '../../embed/snapshot-files.js';
-import type { Command, CommandGroup, Invocation } from '../etcdctl/command.js';
-import { CommandError, EXIT } from '../etcdctl/exit.js';
-import { booleanOption, integerOption, type OptionSpec } from '../etcdctl/options.js';
-import { ProgressBar } from '../etcdctl/progress-bar.js';
+import { restoreSnapshot, snapshotStatus } from '../../server/restore/index.js';
+import type { Command, CommandGroup, Invocation } from '../framework/command.js';
+import { CommandError, EXIT } from '../framework/exit.js';
+import { booleanOption, integerOption, type OptionSpec } from '../framework/options.js';
+import { ProgressBar } from '../framework/progress-bar.js';
 import type { UtlContext } from './context.js';
 import { initialMembers, MEMBER_OPTIONS } from './new-member.js';
 import { rowPrinter, statusRow } from './output.js';

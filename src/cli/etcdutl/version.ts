@@ -1,5 +1,5 @@
 import { API_VERSION, SERVER_VERSION } from '../../base/version.js';
-import type { Command } from '../etcdctl/command.js';
+import type { Command } from '../framework/command.js';
 import type { UtlContext } from './context.js';
 
 export const version: Command<UtlContext> = {

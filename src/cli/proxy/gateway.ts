@@ -2,16 +2,16 @@ import { systemClock } from '../../base/clock.js';
 import type { Logger } from '../../base/logger.js';
 import { maxOpenFiles } from '../../base/process-limits.js';
 import { systemRandom } from '../../base/random.js';
-import { systemResolver } from '../../embed/discovery/index.js';
+import { systemResolver } from '../../discovery/index.js';
 import { joinHostPort, parseHostPort, type ServiceRecord } from '../../proxy/endpoints.js';
 import { TcpGateway } from '../../proxy/tcp/gateway.js';
-import type { Command, CommandGroup } from '../etcdctl/command.js';
+import type { Command, CommandGroup } from '../framework/command.js';
 import {
   booleanOption,
   type OptionSpec,
   type OptionValues,
   textOption,
-} from '../etcdctl/options.js';
+} from '../framework/options.js';
 import { discoveredEndpoints, failure, type ProxyContext, runService } from './process.js';
 
 const OPTIONS: readonly OptionSpec[] = [

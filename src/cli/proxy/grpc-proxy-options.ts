@@ -1,4 +1,4 @@
-import { booleanOption, integerOption, type OptionSpec, textOption } from '../etcdctl/options.js';
+import { booleanOption, integerOption, type OptionSpec, textOption } from '../framework/options.js';
 
 const listOption = (name: string, defaultText: string, help: string): OptionSpec => ({
   ...textOption(name, defaultText, help),

@@ -4,8 +4,8 @@ import { maxOpenFiles } from '../../base/process-limits.js';
 import { joinHostPort, parseHostPort } from '../../proxy/endpoints.js';
 import { GrpcProxy, type ListeningAddress } from '../../proxy/grpc/grpc-proxy.js';
 import { memberTls, type ServingTls, servingTls } from '../../proxy/grpc/tls.js';
-import type { Command, CommandGroup } from '../etcdctl/command.js';
-import type { OptionValues } from '../etcdctl/options.js';
+import type { Command, CommandGroup } from '../framework/command.js';
+import type { OptionValues } from '../framework/options.js';
 import { GRPC_PROXY_OPTIONS } from './grpc-proxy-options.js';
 import { discoveredEndpoints, failure, type ProxyContext, runService } from './process.js';
 

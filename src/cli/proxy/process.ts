@@ -1,10 +1,10 @@
 import { writeSync } from 'node:fs';
 import type { Logger } from '../../base/logger.js';
-import { systemResolver } from '../../embed/discovery/index.js';
+import { systemResolver } from '../../discovery/index.js';
 import { type DiscoveredEndpoint, discoverEndpoints } from '../../proxy/endpoints.js';
 import { describeFailure, stopOnSignals, watchProcess } from '../daemon.js';
-import { CommandError, EXIT } from '../etcdctl/exit.js';
-import type { OptionValues } from '../etcdctl/options.js';
+import { CommandError, EXIT } from '../framework/exit.js';
+import type { OptionValues } from '../framework/options.js';
 import { createLogger, INITIAL_LOGGING } from '../log.js';
 import { notifyReady } from '../service-notify.js';
 

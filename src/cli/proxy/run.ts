@@ -1,8 +1,8 @@
 import { writeSync } from 'node:fs';
-import { UsageError } from '../etcdctl/arguments.js';
-import type { Program } from '../etcdctl/command.js';
-import { EXIT } from '../etcdctl/exit.js';
-import { ProgramRun, type Selection } from '../etcdctl/program.js';
+import { UsageError } from '../framework/arguments.js';
+import type { Program } from '../framework/command.js';
+import { EXIT } from '../framework/exit.js';
+import { ProgramRun, type Selection } from '../framework/program.js';
 import { writeOutput } from '../standard-output.js';
 import type { ProxyContext } from './process.js';
 

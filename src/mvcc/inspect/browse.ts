@@ -1,5 +1,5 @@
 import { folderOf } from '../../base/folder-of.js';
-import type { KeyEntry } from '../key-entry.js';
+import type { KeyEntry } from '../key-index/key-entry.js';
 import type { KeySpace } from '../key-space.js';
 import type { Slice, Steps } from '../slice.js';
 import {

@@ -1,4 +1,4 @@
-import type { KeyTree } from '../key-tree.js';
+import type { KeyTree } from '../key-index/key-tree.js';
 
 /** Keys from `start` (inclusive) to `end` (exclusive). */
 export interface KeyInterval {

@@ -1,4 +1,4 @@
-import type { KeyEntry } from '../key-entry.js';
+import type { KeyEntry } from '../key-index/key-entry.js';
 import type { KeySpace } from '../key-space.js';
 import { readRecordMeta } from '../record.js';
 import { isTombstoneCode } from '../revision-key.js';

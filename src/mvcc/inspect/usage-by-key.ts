@@ -1,7 +1,7 @@
 import { folderOf } from '../../base/folder-of.js';
-import { NUMBERS_PER_ROW, ROWS_PER_CHUNK } from '../key-rows.js';
-import type { KeyTree } from '../key-tree.js';
-import type { LeafNode } from '../key-tree-nodes.js';
+import { NUMBERS_PER_ROW, ROWS_PER_CHUNK } from '../key-index/key-rows.js';
+import type { KeyTree } from '../key-index/key-tree.js';
+import type { LeafNode } from '../key-index/key-tree-nodes.js';
 import type { Slice, Steps } from '../slice.js';
 import { endOfPrefix, type KeyInterval } from './folders.js';
 import type { FolderUsage, UsageResult } from './usage-result.js';

@@ -1,5 +1,5 @@
 import { folderOf } from '../../base/folder-of.js';
-import type { KeyRows } from '../key-rows.js';
+import type { KeyRows } from '../key-index/key-rows.js';
 import type { Slice, Steps } from '../slice.js';
 import type { FolderUsage, UsageResult } from './usage-result.js';
 import type { VersionCount } from './version-count.js';

@@ -5,7 +5,7 @@ import {
   NUMBERS_PER_ROW,
   ROWS_PER_CHUNK,
   SIZED_CODE,
-} from '../key-rows.js';
+} from '../key-index/key-rows.js';
 import type { KeySpace } from '../key-space.js';
 import { isTombstoneCode } from '../revision-key.js';
 import { codeOf, sizeOf } from '../sized-code.js';

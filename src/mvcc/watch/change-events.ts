@@ -1,4 +1,4 @@
-import type { KeyEntry } from '../key-entry.js';
+import type { KeyEntry } from '../key-index/key-entry.js';
 import type { KeySpace } from '../key-space.js';
 import { recordOf } from '../range-read.js';
 import { readRecordMeta } from '../record.js';

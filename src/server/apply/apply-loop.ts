@@ -10,16 +10,16 @@ import {
 } from '../../proto/internal-request.js';
 import { decodeLegacyRequest, mayBeLegacyRequest } from '../../proto/legacy-request.js';
 import { type ConfState, type Entry, EntryType, type SnapshotMetadata } from '../../raft/index.js';
+import type { ApplyResult } from '../kv/results.js';
 import type { ConfChangeApplier, ConfChangeOutcome } from '../membership/index.js';
 import type { MemberMetrics } from '../metrics.js';
+import { translateLegacyRequest } from '../replication/legacy-entries.js';
 import type { PendingRequest, Proposals } from '../replication/proposals.js';
 import type { EntryApplier } from '../replication/raft-driver.js';
-import type { MemberState } from '../state.js';
+import type { MemberState } from '../state/state.js';
 import type { ApplyContext, Change } from './change.js';
 import { decide } from './decide.js';
-import { translateLegacyRequest } from './legacy-entries.js';
 import { requestName } from './request-name.js';
-import type { ApplyResult } from './results.js';
 
 export interface ApplyLoopOptions {
   /** The upper 16 bits of this member's request ids. */

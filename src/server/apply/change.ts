@@ -1,7 +1,7 @@
 import type { RequestAccess } from '../../auth/index.js';
 import type { Logger } from '../../base/logger.js';
-import type { MemberState } from '../state.js';
-import type { ApplyResult } from './results.js';
+import type { ApplyResult } from '../kv/results.js';
+import type { MemberState } from '../state/state.js';
 
 /**
  * The changes for one committed entry, after the decision. The request was checked against the current state,

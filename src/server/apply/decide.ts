@@ -17,7 +17,8 @@ import {
   DowngradeInfoSetRequest,
 } from '../../proto/generated/membershippb.js';
 import { type InternalRequest, RequestKind } from '../../proto/internal-request.js';
-import { AlarmType } from './alarms.js';
+import { AlarmType } from '../state/alarms.js';
+import { leaseGrantCost, txnCost } from '../state/quota.js';
 import type { ApplyContext, Change } from './change.js';
 import { decideAuth } from './changes/auth.js';
 import {
@@ -30,7 +31,6 @@ import {
 import { decideCompaction, decideDeleteRange, decidePut, decideRange } from './changes/kv.js';
 import { decideLeaseCheckpoint, decideLeaseGrant, decideLeaseRevoke } from './changes/lease.js';
 import { decideTxn } from './changes/txn.js';
-import { leaseGrantCost, txnCost } from './quota.js';
 
 /**
  * The log contains a request of an unknown type. Skipping it would make this member's state differ from the

@@ -9,7 +9,7 @@ import { ApplyLoop } from '../apply/apply-loop.js';
 import { ConfChangeApplier } from '../membership/index.js';
 import { MemberMetrics } from '../metrics.js';
 import { DatabaseSnapshot } from '../snapshots/database-snapshot.js';
-import { type MemberState, restoreState, type StateOptions } from '../state.js';
+import { type MemberState, restoreState, type StateOptions } from '../state/state.js';
 
 /** During a replay nobody reads the state, and leases end only by log entries. */
 const OPTIONS: StateOptions = {

@@ -11,10 +11,10 @@ import {
   NO_NODE,
   type NodeId,
 } from '../../raft/index.js';
-import { membersAfter } from '../membership/log-membership.js';
-import type { AppliedPosition } from '../replication/raft-node.js';
+import { membersAfter } from '../state/log-membership.js';
 import { BootstrapError } from './errors.js';
 import type { RaftLog } from './raft-log.js';
+import type { AppliedPosition } from './raft-node.js';
 
 /** Time limit for asking another member. */
 const ASK_TIMEOUT_MS = 5000;

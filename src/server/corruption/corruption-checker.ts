@@ -1,8 +1,8 @@
 import type { Logger } from '../../base/logger.js';
 import type { KeyValueHash, MvccStore } from '../../mvcc/index.js';
-import { AlarmType } from '../apply/alarms.js';
 import type { OwnRequests } from '../own-requests.js';
 import type { LinearizableReads } from '../replication/linearizable-reads.js';
+import { AlarmType } from '../state/alarms.js';
 import { checkCompactionHash } from './compaction-hash-check.js';
 import { hashRefusal, type PeerHash, type PeerHashes } from './peer-hashes.js';
 

@@ -2,7 +2,7 @@ import { type Clock, sleep } from '../../base/clock.js';
 import { EtcdError, errorText, GrpcCode, RpcError } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
 import { type Cluster, formatId } from '../../membership/index.js';
-import type { PeerLink } from '../replication/peer-link.js';
+import type { PeerLink } from '../peer-link.js';
 import type { RaftDriver } from '../replication/raft-driver.js';
 
 export interface LeadershipOptions {

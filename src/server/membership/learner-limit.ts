@@ -1,5 +1,6 @@
 import type { Cluster } from '../../membership/index.js';
-import { isKnownAt, MIN_CLUSTER_VERSION } from '../version/index.js';
+import { MIN_CLUSTER_VERSION } from '../state/cluster-version.js';
+import { isKnownAt } from '../state/releases.js';
 
 /** How many learners all members of the cluster allow, so that they decide alike: older etcds know no other limit than 1. */
 export function learnerLimit({

@@ -13,7 +13,7 @@ import {
 import { isLocalTarget } from '../../raft/index.js';
 import type { Backend } from '../../storage/backend/index.js';
 import type { MemberMetrics } from '../metrics.js';
-import type { PeerLink } from '../replication/peer-link.js';
+import type { PeerLink } from '../peer-link.js';
 import type { RaftDriver } from '../replication/raft-driver.js';
 import type { ConfChangeOutcome } from './conf-change-applier.js';
 import {

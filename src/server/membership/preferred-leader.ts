@@ -4,8 +4,8 @@ import type { Logger } from '../../base/logger.js';
 import type { Cluster } from '../../membership/index.js';
 import type { ClusterQueries } from '../../peer/index.js';
 import type { MemberMetrics } from '../metrics.js';
+import type { PeerLink } from '../peer-link.js';
 import type { LinearizableReads } from '../replication/linearizable-reads.js';
-import type { PeerLink } from '../replication/peer-link.js';
 import type { RaftDriver } from '../replication/raft-driver.js';
 import type { Leadership } from './leadership.js';
 

@@ -4,7 +4,8 @@ import { type Cluster, formatId, type Member } from '../../membership/index.js';
 import { ClusterMemberAttrSetRequest } from '../../proto/generated/membershippb.js';
 import { NOBODY, RequestKind } from '../../proto/internal-request.js';
 import type { ProposalCallback, Proposals } from '../replication/proposals.js';
-import { isKnownAt, MIN_CLUSTER_VERSION } from '../version/index.js';
+import { MIN_CLUSTER_VERSION } from '../state/cluster-version.js';
+import { isKnownAt } from '../state/releases.js';
 
 /** Delay before the member tries again to publish its name. */
 const RETRY_MS = 500;

@@ -1,6 +1,6 @@
 import { EtcdError } from '../../base/errors.js';
 import { type Member, quorumOf } from '../../membership/index.js';
-import type { PeerLink } from '../replication/peer-link.js';
+import type { PeerLink } from '../peer-link.js';
 
 /** How long a member must have been reachable to count as connected. */
 export const HEALTH_INTERVAL_MS = 5000;

@@ -3,7 +3,7 @@ import { Bucket, CONSISTENT_INDEX_KEY, TERM_KEY } from '../../storage/backend/in
 import { type BoltBucket, BoltCorruptError, BoltFile } from '../../storage/bolt/index.js';
 import type { Disk } from '../../storage/disk.js';
 import { readPosition } from '../snapshots/convert.js';
-import { isKnownAt } from '../version/releases.js';
+import { isKnownAt } from '../state/releases.js';
 
 /** The data in an etcd database except the keys. */
 export interface DatabaseFacts {

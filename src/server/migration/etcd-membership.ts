@@ -2,7 +2,7 @@ import type { Logger } from '../../base/logger.js';
 import { encodeMember, formatId, type Member } from '../../membership/index.js';
 import { type ConfState, EMPTY_CONF_STATE, type Entry, type NodeId } from '../../raft/index.js';
 import { type Backend, Bucket } from '../../storage/backend/index.js';
-import { membersAfter } from '../membership/log-membership.js';
+import { membersAfter } from '../state/log-membership.js';
 import type { DatabaseFacts } from './etcd-database.js';
 
 /** The members according to the log, around the entry that a database has reached. */

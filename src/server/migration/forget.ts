@@ -4,7 +4,7 @@ import type { Logger } from '../../base/logger.js';
 import { Backend, BackendLockedError } from '../../storage/backend/index.js';
 import type { Disk } from '../../storage/disk.js';
 import { newestSnapshotEntry } from '../../storage/wal/index.js';
-import { backendFolder } from '../state.js';
+import { backendFolder } from '../state/state.js';
 import { MigrationRefusedError } from './errors.js';
 import { readDatabaseFacts } from './etcd-database.js';
 import { readOwnLog, refuseWithoutLog } from './own-log.js';

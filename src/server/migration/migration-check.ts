@@ -8,7 +8,7 @@ import { isLocked } from '../../storage/file-locks.js';
 import { Snapshotter } from '../../storage/snap/index.js';
 import { listSegments } from '../../storage/wal/index.js';
 import { withStoreOfFile } from '../restore/file-hash.js';
-import { backendFolder } from '../state.js';
+import { backendFolder } from '../state/state.js';
 import { checkRecord } from './convert-source.js';
 import { MigrationRefusedError, notEnoughSpace, refuseRemoved } from './errors.js';
 import { type DatabaseFacts, readDatabaseFacts } from './etcd-database.js';

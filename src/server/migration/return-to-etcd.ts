@@ -13,7 +13,7 @@ import { decodeMetadata } from '../bootstrap/log-metadata.js';
 import { DatabaseSnapshot } from '../snapshots/database-snapshot.js';
 import { membershipOf } from '../snapshots/frozen-membership.js';
 import { recoverStagedBackend, StagingFolder } from '../snapshots/index.js';
-import { backendFolder } from '../state.js';
+import { backendFolder } from '../state/state.js';
 import { MigrationRefusedError, refuseRemoved } from './errors.js';
 import { readOwnLog } from './own-log.js';
 import { hasOwnData } from './take-over.js';

@@ -6,8 +6,8 @@ import {
   type RecordVisitor,
   recordsOf,
 } from '../../storage/backend/index.js';
-import { clusterVersionText, minorText, storageVersionFor } from '../version/cluster-version.js';
-import { NEWEST_RELEASE, OLDEST_RELEASE } from '../version/releases.js';
+import { clusterVersionText, minorText, storageVersionFor } from '../state/cluster-version.js';
+import { NEWEST_RELEASE, OLDEST_RELEASE } from '../state/releases.js';
 import { MigrationRefusedError } from './errors.js';
 
 /**

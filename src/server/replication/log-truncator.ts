@@ -10,8 +10,7 @@ import {
 } from '../../raft/index.js';
 import type { Snapshotter, V2Membership } from '../../storage/snap/index.js';
 import type { Wal } from '../../storage/wal/index.js';
-import type { EtcdRollback } from '../migration/etcd-rollback.js';
-import { listedMembers } from '../snapshots/listed-members.js';
+import { listedMembers } from '../state/listed-members.js';
 
 /** The log is truncated early if the entries since the last time exceed this size. */
 const MAX_BYTES_BETWEEN_TRUNCATIONS = memoryLimitBytes(128 * 1024 * 1024, 1 / 16);
@@ -64,7 +63,7 @@ export interface LogTruncatorDependencies {
   /** Entries after this index must be kept, for members that are receiving a snapshot. */
   readonly lowestHeldIndex?: () => number | undefined;
   /** The way back to etcd ends when the log is truncated. */
-  readonly etcdRollback?: Pick<EtcdRollback, 'close'>;
+  readonly etcdRollback?: { close(): void };
 }
 
 /**

@@ -10,9 +10,9 @@ import {
 } from '../../proto/internal-request.js';
 import { ProposalDroppedError, RaftInvariantError } from '../../raft/index.js';
 import type { Backend } from '../../storage/backend/index.js';
-import { encodeLegacyAttributes } from '../apply/legacy-entries.js';
-import type { ApplyResult } from '../apply/results.js';
+import type { ApplyResult } from '../kv/results.js';
 import type { MemberMetrics } from '../metrics.js';
+import { encodeLegacyAttributes } from './legacy-entries.js';
 import type { RaftDriver } from './raft-driver.js';
 import type { RequestIds } from './request-id.js';
 import type { RequestTimeouts } from './request-timeouts.js';

@@ -1,8 +1,8 @@
 import type { Clock } from '../../base/clock.js';
 import { EtcdError } from '../../base/errors.js';
 import type { Cluster } from '../../membership/index.js';
+import type { PeerTransport } from '../../peer/index.js';
 import { NO_NODE, type NodeId } from '../../raft/index.js';
-import type { PeerLink } from './peer-link.js';
 
 export interface RequestTimeoutOptions {
   readonly memberId: NodeId;
@@ -12,7 +12,7 @@ export interface RequestTimeoutOptions {
 export interface RequestTimeoutDependencies {
   readonly clock: Clock;
   readonly cluster: Cluster;
-  readonly peers: Pick<PeerLink, 'activeSinceMs'>;
+  readonly peers: Pick<PeerTransport, 'activeSinceMs'>;
 }
 
 /** Determines why a request has timed out, as far as this member can tell. */

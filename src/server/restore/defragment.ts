@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { type Clock, sleep } from '../../base/clock.js';
 import type { Logger } from '../../base/logger.js';
 import { Backend, BackendLockedError } from '../../storage/backend/index.js';
-import { backendFolder } from '../state.js';
+import { backendFolder } from '../state/state.js';
 import { RestoreError } from './errors.js';
 
 const RETRY_INTERVAL_MS = 100;

@@ -12,7 +12,7 @@ import {
 } from '../../storage/backend/index.js';
 import { type BoltBucket, BoltFile } from '../../storage/bolt/index.js';
 import type { Disk } from '../../storage/disk.js';
-import { CONF_STATE_KEY, confStateJson } from '../membership/conf-state.js';
+import { CONF_STATE_KEY, confStateJson } from '../state/conf-state.js';
 import { SnapshotRefusedError } from './errors.js';
 
 /** The expected position of a database's state. */

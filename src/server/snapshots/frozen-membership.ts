@@ -1,8 +1,8 @@
 import { decodeMember, type Member } from '../../membership/index.js';
 import { type ConfState, EMPTY_CONF_STATE, type NodeId } from '../../raft/index.js';
 import { Bucket, type FrozenState, recordsOf } from '../../storage/backend/index.js';
-import { CONF_STATE_KEY, parseConfState } from '../membership/conf-state.js';
-import { listedMembers } from './listed-members.js';
+import { CONF_STATE_KEY, parseConfState } from '../state/conf-state.js';
+import { listedMembers } from '../state/listed-members.js';
 
 const CLUSTER_VERSION_KEY = Buffer.from('clusterVersion');
 

@@ -4,7 +4,7 @@ import type { Snapshot } from '../../raft/index.js';
 import type { ReplaceStep } from '../../storage/backend/index.js';
 import type { Snapshotter } from '../../storage/snap/index.js';
 import type { LogTruncator } from '../replication/log-truncator.js';
-import { type MemberState, reloadState } from '../state.js';
+import { type MemberState, reloadState } from '../state/state.js';
 import { SnapshotRefusedError } from './errors.js';
 import type { StagingFolder } from './staging.js';
 

@@ -7,7 +7,7 @@ import { RequestSlots } from '../../base/request-slots.js';
 import type { MvccStore } from '../../mvcc/index.js';
 import type { PutRequest, TxnRequest } from '../../proto/generated/etcdserverpb.js';
 import type { Requester } from '../../proto/internal-request.js';
-import { writtenKeys } from '../apply/quota.js';
+import { writtenKeys } from '../state/quota.js';
 import { costByQuota } from './cost-by-quota.js';
 import { StoredRules, type StoredRulesDependencies } from './stored-rules.js';
 import { TenantQuota, type TenantQuotaDependencies } from './tenant-quota.js';

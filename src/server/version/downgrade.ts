@@ -3,9 +3,9 @@ import type { Cluster } from '../../membership/index.js';
 import { compareMinor, parseVersion, type SemanticVersion } from '../../peer/index.js';
 import type { OwnRequests } from '../own-requests.js';
 import type { LinearizableReads } from '../replication/linearizable-reads.js';
-import { clusterVersionText, downgradeTarget, majorMinorText } from './cluster-version.js';
-import type { DowngradeState } from './downgrade-state.js';
-import { isKnownAt } from './releases.js';
+import { clusterVersionText, downgradeTarget, majorMinorText } from '../state/cluster-version.js';
+import type { DowngradeState } from '../state/downgrade-state.js';
+import { isKnownAt } from '../state/releases.js';
 
 export interface DowngradesDependencies {
   readonly cluster: Pick<Cluster, 'version'>;

@@ -1,7 +1,11 @@
 import { compareMinor, parseVersion, type SemanticVersion } from '../../peer/index.js';
-import { clusterVersionText, downgradeTarget, MIN_CLUSTER_VERSION } from './cluster-version.js';
-import type { DowngradeInfo } from './downgrade-state.js';
-import { isKnownAt } from './releases.js';
+import {
+  clusterVersionText,
+  downgradeTarget,
+  MIN_CLUSTER_VERSION,
+} from '../state/cluster-version.js';
+import type { DowngradeInfo } from '../state/downgrade-state.js';
+import { isKnownAt } from '../state/releases.js';
 
 /** The facts on which a leader bases its decision. */
 export interface VersionFacts {

@@ -5,8 +5,8 @@ import type { Cluster, Member } from '../../membership/index.js';
 import type { EtcdRollback } from '../migration/etcd-rollback.js';
 import type { OwnRequests } from '../own-requests.js';
 import type { RaftDriver } from '../replication/raft-driver.js';
-import type { DowngradeState } from './downgrade-state.js';
-import { announcedVersion } from './releases.js';
+import type { DowngradeState } from '../state/downgrade-state.js';
+import { announcedVersion } from '../state/releases.js';
 import { decideClusterVersion, isDowngradeDone } from './version-decision.js';
 
 /** How often the leader asks the members for their versions. */

@@ -1,6 +1,6 @@
 /**
  * Raft snapshots on disk: `.snap` files, and the list of members that they contain for older releases
- * (`snapshotsWithoutMembers` in `server/version/releases.ts`).
+ * (`snapshotsWithoutMembers` in `server/state/releases.ts`).
  *
  * ```ts
  * const snapshotter = new Snapshotter({ directory }, { disk: nodeDisk, logger });

@@ -1,22 +1,18 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { recordFieldsSize } from '../../../src/api/records-message.js';
+import { recordFieldsSize } from '../../../src/api/kv/records-message.js';
 import { GrpcCode } from '../../../src/base/errors.js';
 import { seededRandom } from '../../../src/base/random.js';
 import type { MvccStore } from '../../../src/mvcc/index.js';
 import { type RequestOp, TxnRequest } from '../../../src/proto/generated/etcdserverpb.js';
 import type { Init } from '../../../src/proto/wire.js';
-import { answerTxn } from '../../../src/server/apply/kv/answer.js';
-import {
-  chooseTxnPath,
-  comparesTooMuch,
-  type TxnPath,
-} from '../../../src/server/apply/kv/compare.js';
-import { HeldRecords } from '../../../src/server/apply/kv/held-records.js';
-import { readTxn } from '../../../src/server/apply/kv/read-txn.js';
-import type { TxnTrace } from '../../../src/server/apply/kv/trace.js';
 import type { OpResult } from '../../../src/server/index.js';
+import { answerTxn } from '../../../src/server/kv/answer.js';
+import { chooseTxnPath, comparesTooMuch, type TxnPath } from '../../../src/server/kv/compare.js';
+import { HeldRecords } from '../../../src/server/kv/held-records.js';
+import { readTxn } from '../../../src/server/kv/read-txn.js';
+import type { TxnTrace } from '../../../src/server/kv/trace.js';
 import { MemoryStore } from '../../mvcc/memory-store.js';
 import { Model } from '../../mvcc/model.js';
 import { openStore } from '../../mvcc/support.js';

@@ -6,12 +6,12 @@ import { HttpPeerNetwork, NodePeerConnector } from '../../../src/peer/index.js';
 import { decodeInternalRequest } from '../../../src/proto/internal-request.js';
 import { EMPTY_CONF_STATE, type Entry } from '../../../src/raft/index.js';
 import { ApplyLoop } from '../../../src/server/apply/apply-loop.js';
-import type { ApplyResult } from '../../../src/server/apply/results.js';
+import { saveConfState } from '../../../src/server/bootstrap/raft-node.js';
 import { hashBuckets } from '../../../src/server/corruption/backend-hash.js';
+import type { ApplyResult } from '../../../src/server/kv/results.js';
 import { ConfChangeApplier } from '../../../src/server/membership/index.js';
 import { MemberMetrics } from '../../../src/server/metrics.js';
-import { saveConfState } from '../../../src/server/replication/raft-node.js';
-import { type MemberState, openBackend, restoreState } from '../../../src/server/state.js';
+import { type MemberState, openBackend, restoreState } from '../../../src/server/state/state.js';
 import { LoneNode } from '../../raft/support/lone-node.js';
 import { memberOptions } from '../snapshots/support.js';
 

@@ -9,7 +9,7 @@ import { decodeLegacyRequest } from '../../../src/proto/legacy-request.js';
 import {
   encodeLegacyAttributes,
   translateLegacyRequest,
-} from '../../../src/server/apply/legacy-entries.js';
+} from '../../../src/server/replication/legacy-entries.js';
 
 const ID = { idPrefix: 7, idSuffix: 9 };
 const put = (path: string, value: string) =>

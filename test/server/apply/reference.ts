@@ -15,8 +15,8 @@ import {
   type TxnRequest,
 } from '../../../src/proto/generated/etcdserverpb.js';
 import { KeyValue } from '../../../src/proto/generated/mvccpb.js';
-import type { OpTrace, TxnTrace } from '../../../src/server/apply/kv/trace.js';
 import type { OpResult, RangeResult, TxnResult } from '../../../src/server/index.js';
+import type { OpTrace, TxnTrace } from '../../../src/server/kv/trace.js';
 import type { Model, ModelOperation } from '../../mvcc/model.js';
 
 const text = (bytes: Buffer): string => bytes.toString('latin1');

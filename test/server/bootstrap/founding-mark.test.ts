@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { openMemberData } from '../../../src/server/bootstrap/member-data.js';
+import { openMemberData } from '../../../src/server/member-data.js';
 import type { InitialMember, ServerOptions } from '../../../src/server/options.js';
 import { temporaryFolder } from '../../support/folders.js';
 import { closeMember, memberDependencies, memberOptions } from '../snapshots/support.js';

@@ -9,9 +9,9 @@ import {
   MessageType,
   type Snapshot,
 } from '../../../src/raft/index.js';
-import { type MemberData, openMemberData } from '../../../src/server/bootstrap/member-data.js';
+import { type MemberData, openMemberData } from '../../../src/server/member-data.js';
 import type { ServerOptions } from '../../../src/server/options.js';
-import { Replica } from '../../../src/server/replication/replica.js';
+import { Replica } from '../../../src/server/replica.js';
 import type { Disk } from '../../../src/storage/disk.js';
 import { until } from '../../support/wait.js';
 import { closeMember, memberDependencies, memberOptions, streamOf } from '../snapshots/support.js';

@@ -8,7 +8,7 @@ import { after, before, describe, it } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { systemClock } from '../../../src/base/clock.js';
 import { silentLogger } from '../../../src/base/logger.js';
-import { type MemberData, openMemberData } from '../../../src/server/bootstrap/member-data.js';
+import { type MemberData, openMemberData } from '../../../src/server/member-data.js';
 import { Backend, BackendLockedError } from '../../../src/storage/backend/index.js';
 import { type Disk, nodeDisk } from '../../../src/storage/disk.js';
 import { makeTemporaryFolder, removeFolder, temporaryFolder } from '../../support/folders.js';

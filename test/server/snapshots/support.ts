@@ -7,12 +7,12 @@ import { type Logger, silentLogger } from '../../../src/base/logger.js';
 import { systemRandom } from '../../../src/base/random.js';
 import { HttpPeerNetwork, NodePeerConnector } from '../../../src/peer/index.js';
 import { type ConfState, EMPTY_CONF_STATE, type Snapshot } from '../../../src/raft/index.js';
+import type { ServerOptions } from '../../../src/server/index.js';
 import {
   type MemberData,
   type MemberDataDependencies,
   openMemberData,
-} from '../../../src/server/bootstrap/member-data.js';
-import type { ServerOptions } from '../../../src/server/index.js';
+} from '../../../src/server/member-data.js';
 import {
   IncomingSnapshots,
   type IncomingStep,

@@ -1,6 +1,6 @@
 /** Bugs of who hears of which change, also after compactions. */
 import type { WatchSink } from '../../../src/mvcc/index.js';
-import { Kept, KeyEntry } from '../../../src/mvcc/key-entry.js';
+import { Kept, KeyEntry } from '../../../src/mvcc/key-index/key-entry.js';
 import { Announcer } from '../../../src/mvcc/watch/announcer.js';
 import { CatchUp } from '../../../src/mvcc/watch/catch-up.js';
 import { WatchHub } from '../../../src/mvcc/watch/hub.js';

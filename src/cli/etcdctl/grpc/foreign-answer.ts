@@ -1,4 +1,4 @@
-import { goQuote } from '../../../config/go-text.js';
+import { goQuote } from '../../../base/go/text.js';
 import { RPC_CODE, RpcError } from './status.js';
 
 /** The HTTP status of all answers to gRPC. */

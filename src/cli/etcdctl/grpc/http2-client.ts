@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net';
-import { goQuote } from '../../../config/go-text.js';
+import { goQuote } from '../../../base/go/text.js';
 import { FrameReader, type FrameSink } from '../../../transport/http2/frame-reader.js';
 import { HpackDecoder, HpackError } from '../../../transport/http2/hpack/decoder.js';
 import { EMPTY_TABLE_UPDATE, encodeLiteral } from '../../../transport/http2/hpack/encoder.js';

@@ -1,4 +1,4 @@
-import { CommandError, EXIT } from '../exit.js';
+import { CommandError, EXIT } from '../../framework/exit.js';
 import type { Result } from './result.js';
 
 /** Converts a result to the output on stdout. */

@@ -9,7 +9,7 @@ import {
   TxnResponse,
   WatchResponse,
 } from '../../../proto/generated/etcdserverpb.js';
-import { CommandError, EXIT } from '../exit.js';
+import { CommandError, EXIT } from '../../framework/exit.js';
 import type { Result } from './result.js';
 
 /** `--write-out=protobuf`: the encoded response. Responses about leases show only their header. */

@@ -1,5 +1,5 @@
 import stringWidth from 'string-width';
-import { CommandError, EXIT } from '../exit.js';
+import { CommandError, EXIT } from '../../framework/exit.js';
 import { trimSpaces } from '../go-spaces.js';
 import type { Result, Rows } from './result.js';
 import { hashRows, healthRows, memberRows, statusRows } from './rows.js';

@@ -1,4 +1,4 @@
-import { WatchMessage } from '../../../api/watch-message.js';
+import { WatchMessage } from '../../../api/watch/watch-message.js';
 import { type ResponseHeader, WatchResponse } from '../../../proto/generated/etcdserverpb.js';
 import type { Init } from '../../../proto/wire.js';
 import type { Message } from '../../../transport/index.js';

@@ -2,7 +2,7 @@
 import type { AuthChangeRequest, AuthRequest, Login, LoginRequest } from '../../../auth/index.js';
 import { EtcdError } from '../../../base/errors.js';
 import { type Requester, RequestKind } from '../../../proto/internal-request.js';
-import { tokenIndex } from '../../version/index.js';
+import { tokenIndex } from '../../state/cluster-version.js';
 import type { ApplyContext, Change } from '../change.js';
 import { plainChange } from './cluster.js';
 

@@ -4,10 +4,10 @@ import type {
   ClusterMemberAttrSetRequest,
   DowngradeInfoSetRequest,
 } from '../../../proto/generated/membershippb.js';
-import { refuseNewerCluster, storageVersionFor } from '../../version/index.js';
-import { AlarmType } from '../alarms.js';
+import type { Alarm } from '../../kv/results.js';
+import { AlarmType } from '../../state/alarms.js';
+import { refuseNewerCluster, storageVersionFor } from '../../state/cluster-version.js';
 import type { ApplyContext, Change } from '../change.js';
-import type { Alarm } from '../results.js';
 
 /** A change whose response is only a header. */
 export function plainChange({ store }: ApplyContext, commit: () => void): Change {

@@ -9,11 +9,11 @@ import type {
   PutRequest,
   RangeRequest,
 } from '../../../proto/generated/etcdserverpb.js';
+import { answerDeleteRange, answerPut } from '../../kv/answer.js';
+import { readRange } from '../../kv/range.js';
+import type { ApplyResult } from '../../kv/results.js';
+import { putCost } from '../../state/quota.js';
 import type { ApplyContext, Change } from '../change.js';
-import { answerDeleteRange, answerPut } from '../kv/answer.js';
-import { readRange } from '../kv/range.js';
-import { putCost } from '../quota.js';
-import type { ApplyResult } from '../results.js';
 import { commitWrites, deletion } from './writes.js';
 
 /** The value and lease that a put writes: the requested ones, or the key's existing ones. */

@@ -5,9 +5,9 @@ import type {
   LeaseCheckpointRequest,
   LeaseGrantRequest,
 } from '../../../proto/generated/etcdserverpb.js';
+import { sortInSteps } from '../../kv/merge-sort.js';
+import { leaseGrantCost } from '../../state/quota.js';
 import { type ApplyContext, type Change, KEYS_PER_TURN } from '../change.js';
-import { sortInSteps } from '../kv/merge-sort.js';
-import { leaseGrantCost } from '../quota.js';
 import { commitWrites, deletion, type Write } from './writes.js';
 
 /** @throws EtcdError LeaseNotFound (id 0), LeaseTTLTooLarge, LeaseExist */

@@ -6,12 +6,12 @@ import type {
   PutRequest,
   TxnRequest,
 } from '../../../proto/generated/etcdserverpb.js';
+import { answerTxn } from '../../kv/answer.js';
+import { chooseTxnPath, type TxnPath } from '../../kv/compare.js';
+import { checkRevision } from '../../kv/range.js';
+import type { TxnTrace } from '../../kv/trace.js';
+import { txnCost } from '../../state/quota.js';
 import type { ApplyContext, Change } from '../change.js';
-import { answerTxn } from '../kv/answer.js';
-import { chooseTxnPath, type TxnPath } from '../kv/compare.js';
-import { checkRevision } from '../kv/range.js';
-import type { TxnTrace } from '../kv/trace.js';
-import { txnCost } from '../quota.js';
 import { checkLease } from './kv.js';
 import { commitWrites, deletion, newTrace, reading, type Write } from './writes.js';
 

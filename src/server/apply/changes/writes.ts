@@ -1,8 +1,8 @@
 /** Writes all keys of one entry in one transaction, at once or over several turns. */
 import type { MvccStore, WriteTransaction } from '../../../mvcc/index.js';
+import { valueIn } from '../../kv/operands.js';
+import type { OpTrace, TxnTrace } from '../../kv/trace.js';
 import { type ApplyContext, KEYS_PER_TURN } from '../change.js';
-import { valueIn } from '../kv/operands.js';
-import type { OpTrace, TxnTrace } from '../kv/trace.js';
 
 /** One step of a transaction. Its result is stored in `trace`. */
 export interface Write {

@@ -1,0 +1,177 @@
+import type { Clock } from '../../base/clock.js';
+import { EtcdError } from '../../base/errors.js';
+import type { RangeChunk, RangeReader } from '../../mvcc/index.js';
+import {
+  KV,
+  RangeRequest,
+  RangeRequest_SortTarget as SortTarget,
+} from '../../proto/generated/etcdserverpb.js';
+import {
+  type KvorumServer,
+  type RangeResult,
+  rangeOptionsOf,
+  readRange,
+} from '../../server/index.js';
+import type { RpcMethod, StreamCall, StreamReceiver } from '../../transport/index.js';
+import type { ResponseHeaders } from '../response-header.js';
+import { toStreamError } from '../rpc.js';
+import { rangeChunk } from './kv-responses.js';
+import { checkRangeStreamRequest } from './kv-validation.js';
+import { rightsRevision } from './permitted-read.js';
+
+/**
+ * Bytes of records in one chunk; etcd uses the maximum request size, 1.5 MB. A stream holds one or two chunks
+ * in memory. Small ones are released before V8 moves them to the old generation.
+ */
+const CHUNK_BYTES = 128 * 1024;
+
+/** KV.RangeStream: sends a range in chunks, as fast as the client reads them. */
+export function rangeStreamMethod(
+  server: KvorumServer,
+  headers: ResponseHeaders,
+  clock: Clock,
+): RpcMethod {
+  return {
+    kind: 'server',
+    path: KV.methods.rangeStream.path,
+    accessLevel: 'byKey',
+    open: (call) => new RangeStreamCall(server, headers, clock, call),
+  };
+}
+
+class RangeStreamCall implements StreamReceiver {
+  readonly #server: KvorumServer;
+  readonly #headers: ResponseHeaders;
+  readonly #clock: Clock;
+  readonly #call: StreamCall;
+  #reader: RangeReader | undefined;
+  /**
+   * The revision of users and roles when the read was permitted; undefined if authentication was disabled.
+   */
+  #authRevision: number | undefined;
+  #isClosed = false;
+  #isWaitingForRoom = false;
+
+  constructor(server: KvorumServer, headers: ResponseHeaders, clock: Clock, call: StreamCall) {
+    this.#server = server;
+    this.#headers = headers;
+    this.#clock = clock;
+    this.#call = call;
+  }
+
+  message(bytes: Buffer): void {
+    this.#guarded(() => {
+      const request = RangeRequest.decode(bytes);
+      checkRangeStreamRequest(request);
+      if (request.serializable) {
+        this.#start(request);
+        return;
+      }
+      this.#server.linearizableRead((error) => {
+        if (this.#isClosed) return;
+        if (error !== null) this.#call.end(toStreamError(error));
+        else this.#guarded(() => this.#start(request));
+      });
+    });
+  }
+
+  halfClosed(): void {}
+
+  drained(): void {
+    if (!this.#isWaitingForRoom) return;
+    this.#isWaitingForRoom = false;
+    this.#next();
+  }
+
+  closed(): void {
+    this.#isClosed = true;
+    this.#reader?.close();
+  }
+
+  #start(request: RangeRequest): void {
+    const { store, auth, access, callers } = this.#server;
+    if (auth.isEnabled) {
+      const caller = callers.of(this.#call);
+      access.checkRange(caller, request);
+      this.#authRevision = caller.authRevision;
+    }
+    if (request.countOnly || request.sortTarget !== SortTarget.KEY) {
+      void this.#startWhole(request);
+      return;
+    }
+    this.#reader = store.openRangeReader({
+      ...rangeOptionsOf(request),
+      limit: Math.max(request.limit, 0),
+    });
+    this.#next();
+  }
+
+  /**
+   * With a sort target but no sort order, etcd accepts the request and sorts. Here the whole result is read
+   * before the first chunk is sent, so that the chunks together equal the response of Range. (etcd sorts each
+   * chunk separately and continues after its last key; with more than ten keys that skips some and repeats
+   * others.)
+   */
+  async #startWhole(request: RangeRequest): Promise<void> {
+    try {
+      this.#reader = new ResultReader(await readRange(this.#server.store, request));
+    } catch (error) {
+      if (!this.#isClosed) this.#call.end(toStreamError(error));
+      return;
+    }
+    this.#next();
+  }
+
+  /** Sends one chunk per turn of the event loop, as long as the client keeps up. */
+  #next(): void {
+    if (this.#isClosed) return;
+    this.#guarded(() => {
+      // The client's permissions may have changed, so refuse the call; the client logs in again and retries.
+      if (rightsRevision(this.#server) !== this.#authRevision) {
+        throw new EtcdError('AuthOldRevision');
+      }
+      const chunk = this.#reader?.next(CHUNK_BYTES);
+      if (chunk === undefined) return;
+      let hasRoom = true;
+      if (chunk.records.length > 0 || chunk.end !== undefined) {
+        const message = rangeChunk(this.#headers, chunk.records, chunk.end);
+        hasRoom = this.#call.write(message);
+      }
+      if (chunk.end !== undefined) this.#call.end(null);
+      else if (hasRoom) this.#clock.setImmediate(() => this.#next());
+      else this.#isWaitingForRoom = true;
+    });
+  }
+
+  #guarded(action: () => void): void {
+    try {
+      action();
+    } catch (error) {
+      if (!this.#isClosed) this.#call.end(toStreamError(error));
+    }
+  }
+}
+
+/** Returns a range that is already in memory in chunks. */
+class ResultReader implements RangeReader {
+  readonly #result: RangeResult;
+  #position = 0;
+
+  constructor(result: RangeResult) {
+    this.#result = result;
+  }
+
+  next(maxBytes: number): RangeChunk {
+    const { records, count, more, revision } = this.#result;
+    const chunk: RangeChunk = { records: [], sizeBytes: 0, end: undefined };
+    while (this.#position < records.length && chunk.sizeBytes < maxBytes) {
+      const record = records.at(this.#position++) as Buffer;
+      chunk.records.push(record);
+      chunk.sizeBytes += record.length;
+    }
+    if (this.#position === records.length) chunk.end = { count, more, revision };
+    return chunk;
+  }
+
+  close(): void {}
+}

@@ -1,0 +1,219 @@
+import { EtcdError } from '../../base/errors.js';
+import type { LeaseRequests } from '../../server/leases/index.js';
+import type { StreamCall, StreamReceiver } from '../../transport/index.js';
+import type { ResponseHeaders } from '../response-header.js';
+import { toStreamError } from '../rpc.js';
+import type { KeepAliveFlood } from './keep-alive-flood.js';
+import { KeepAliveMessage, leaseOfKeepAlive } from './keep-alive-message.js';
+
+/** Limit of concurrent renewals on one stream. */
+const MAX_UNDER_WAY = 16;
+/** Limit of renewals that wait. A client that sends more is not reading the responses. */
+const MAX_QUEUED = 100_000;
+
+const NO_HEADER = Buffer.alloc(0);
+
+/** Renews leases. */
+export type Renewals = Pick<LeaseRequests, 'renewNow' | 'renew'>;
+
+export interface KeepAliveDependencies {
+  readonly renewals: Renewals;
+  readonly store: { readonly revision: number };
+  readonly headers: ResponseHeaders;
+  readonly flood: Pick<KeepAliveFlood, 'count' | 'afterDelay'>;
+  /** Checks for each message whether the caller may renew the lease. Throws EtcdError if not. */
+  readonly check: (id: bigint) => void;
+}
+
+/** A renewal in progress. */
+interface Pending {
+  readonly id: bigint;
+  /**
+   * Created before the renewal, as in etcd: after a revoke, a client must not see a successful renewal with a
+   * later revision.
+   */
+  readonly header: Buffer;
+  /** Undefined until the renewal has finished. */
+  ttlSeconds: number | undefined;
+  /** Why the renewal failed. The error is sent in order, like a response. */
+  failure: unknown;
+}
+
+/**
+ * A stream of keep-alives, answered in the order in which they arrive. If this member is the leader, it
+ * renews each lease at once; otherwise it forwards the requests, several at a time.
+ */
+export class KeepAliveCall implements StreamReceiver {
+  readonly #dependencies: KeepAliveDependencies;
+  readonly #call: StreamCall;
+  readonly #caller = { isGone: false };
+  /** Waiting lease ids; the first one is at `#queueStart`. */
+  #queue: bigint[] = [];
+  #queueStart = 0;
+  readonly #underWay: Pending[] = [];
+  /** The client sends requests faster than it reads responses. */
+  #isFull = false;
+  #isHalfClosed = false;
+  /** A timer will continue with the queue. */
+  #isDelayed = false;
+
+  constructor(dependencies: KeepAliveDependencies, call: StreamCall) {
+    this.#dependencies = dependencies;
+    this.#call = call;
+  }
+
+  message(bytes: Buffer): void {
+    if (this.#caller.isGone) return;
+    try {
+      const id = leaseOfKeepAlive(bytes);
+      if (this.#isIdle && !this.#isFull) {
+        // First the permission: whoever may not renew a lease must not make it look often renewed.
+        this.#dependencies.check(id);
+        if (this.#dependencies.flood.count(id)) {
+          this.#delay(id);
+          return;
+        }
+        if (this.#answerNow(id)) return;
+      }
+      if (this.#waitingCount >= MAX_QUEUED) throw new EtcdError('RequestTooManyRequests');
+      this.#queue.push(id);
+      this.#advance();
+    } catch (error) {
+      this.#end(error);
+    }
+  }
+
+  halfClosed(): void {
+    this.#isHalfClosed = true;
+    if (!this.#isDelayed) this.#advance();
+  }
+
+  drained(): void {
+    this.#isFull = false;
+    this.#advance();
+  }
+
+  closed(): void {
+    this.#caller.isGone = true;
+    this.#queue = [];
+    this.#queueStart = 0;
+  }
+
+  /**
+   * Slows down a client that waits for each answer. The next message of the stream ends the delay, so a stream with the
+   * keep-alives of very many leases never falls behind.
+   */
+  #delay(id: bigint): void {
+    this.#queue.push(id);
+    if (this.#isDelayed) return;
+    this.#isDelayed = true;
+    this.#dependencies.flood.afterDelay(() => {
+      this.#isDelayed = false;
+      try {
+        this.#advance();
+      } catch (error) {
+        this.#end(error);
+      }
+    });
+  }
+
+  /** No renewal is waiting or in progress. */
+  get #isIdle(): boolean {
+    return this.#queue.length === 0 && this.#underWay.length === 0;
+  }
+
+  get #waitingCount(): number {
+    return this.#queue.length - this.#queueStart;
+  }
+
+  /** Sends finished responses and starts waiting renewals, as far as possible. */
+  #advance(): void {
+    while (!this.#isFull && !this.#caller.isGone) {
+      const [first] = this.#underWay;
+      if (first?.failure !== undefined) {
+        this.#end(first.failure);
+        return;
+      }
+      if (first?.ttlSeconds !== undefined) {
+        this.#underWay.shift();
+        this.#answer(first.id, first.header, first.ttlSeconds);
+      } else if (!this.#beginNext()) break;
+    }
+    if (this.#isHalfClosed && this.#isIdle && !this.#caller.isGone) this.#end(null);
+  }
+
+  /**
+   * Renews and responds at once, if this member can do that. Call it only while no earlier response is
+   * pending.
+   */
+  #answerNow(id: bigint): boolean {
+    const { renewals, store, headers } = this.#dependencies;
+    const ttlSeconds = renewals.renewNow(id);
+    if (ttlSeconds === undefined) return false;
+    this.#answer(id, headers.field(store.revision), ttlSeconds);
+    return true;
+  }
+
+  /** Starts the next waiting renewal. Returns false if none is waiting or too many are in progress. */
+  #beginNext(): boolean {
+    if (this.#underWay.length >= MAX_UNDER_WAY) return false;
+    // The last renewal has failed and will end the stream, so start no more.
+    if (this.#underWay.at(-1)?.failure !== undefined) return false;
+    const id = this.#takeQueued();
+    if (id === undefined) return false;
+    const refusal = this.#refusalOf(id);
+    if (refusal !== undefined) {
+      this.#underWay.push({ id, header: NO_HEADER, ttlSeconds: undefined, failure: refusal });
+      return true;
+    }
+    if (this.#underWay.length === 0 && this.#answerNow(id)) return true;
+    const { renewals, store, headers } = this.#dependencies;
+    const header = headers.field(store.revision);
+    const pending: Pending = { id, header, ttlSeconds: undefined, failure: undefined };
+    this.#underWay.push(pending);
+    renewals.renew(id, this.#caller).then(
+      (renewed) => {
+        pending.ttlSeconds = renewed;
+        this.#advance();
+      },
+      (error: unknown) => {
+        pending.failure = error ?? new Error('a renewal failed');
+        this.#advance();
+      },
+    );
+    return true;
+  }
+
+  #refusalOf(id: bigint): unknown {
+    try {
+      this.#dependencies.check(id);
+      return undefined;
+    } catch (error) {
+      return error;
+    }
+  }
+
+  #takeQueued(): bigint | undefined {
+    const id = this.#queue[this.#queueStart];
+    if (id === undefined) return undefined;
+    this.#queueStart++;
+    if (this.#queueStart === this.#queue.length) {
+      this.#queue.length = 0;
+      this.#queueStart = 0;
+    } else if (this.#queueStart >= 1024) {
+      this.#queue = this.#queue.slice(this.#queueStart);
+      this.#queueStart = 0;
+    }
+    return id;
+  }
+
+  #answer(id: bigint, header: Buffer, ttlSeconds: number): void {
+    if (!this.#call.write(new KeepAliveMessage(header, id, ttlSeconds))) this.#isFull = true;
+  }
+
+  #end(error: unknown): void {
+    if (this.#caller.isGone) return;
+    this.#caller.isGone = true;
+    this.#call.end(error === null ? null : toStreamError(error));
+  }
+}

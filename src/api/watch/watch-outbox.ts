@@ -1,0 +1,241 @@
+import type { Clock } from '../../base/clock.js';
+import { varint64Size, writeVarint64 } from '../../base/varint.js';
+import type { Message } from '../../transport/index.js';
+import type { ResponseHeaders } from '../response-header.js';
+import { EventRun } from './event-run.js';
+import { WatchMessage } from './watch-message.js';
+import { encodeWatchResponse, fragmentsOf, longWatchResponse } from './watch-responses.js';
+
+/** Events of one stream that may wait for the end of the turn. With more, they are sent at once. */
+const MAX_WAITING_BYTES = 256 * 1024;
+/**
+ * More events at a time are copied only while they are sent. As one block they would take twice the memory, and
+ * nothing else could run while it is assembled.
+ */
+const MAX_BLOCK_BYTES = 8 * 1024 * 1024;
+const NO_ID = Buffer.alloc(0);
+
+/** Limit of responses per turn, some milliseconds of work. */
+const RESPONSES_PER_TURN = 4096;
+
+/** An object that has work to do at the end of the turn. */
+export interface TurnMember {
+  /** Returns how many responses it has sent. */
+  turnEnds(): number;
+}
+
+/**
+ * Collects the events of one turn of the event loop for all streams. The log commits writes in groups, and a
+ * watcher receives the events of a group in one response. With 1,000 watchers and 16 puts per turn, this
+ * sends a sixteenth of the responses and encodes each block of events once.
+ *
+ * With very many watchers, the streams are spread over several turns, so that writes can continue. Events of
+ * these writes are added to the responses that are not sent yet.
+ */
+export class WatchTurn {
+  #root = EventRun.empty();
+  /** The streams being processed, from `#at` on, and those that were added since. */
+  #members: TurnMember[] = [];
+  #at = 0;
+  #arriving: TurnMember[] = [];
+  #isPlanned = false;
+  readonly #clock: Pick<Clock, 'setImmediate'>;
+  readonly #work = (): void => this.#processMembers();
+
+  constructor(clock: Pick<Clock, 'setImmediate'>) {
+    this.#clock = clock;
+  }
+
+  /** The empty run from which all runs of this turn are made. */
+  get root(): EventRun {
+    return this.#root;
+  }
+
+  /** Registers a stream that uses {@link root}. `turnEnds` is called on it once, at the end of the turn. */
+  add(member: TurnMember): void {
+    this.#arriving.push(member);
+    if (this.#isPlanned) return;
+    this.#isPlanned = true;
+    queueMicrotask(this.#work);
+  }
+
+  #processMembers(): void {
+    let left = RESPONSES_PER_TURN;
+    while (left > 0) {
+      const member = this.#members[this.#at++];
+      if (member !== undefined) left -= member.turnEnds();
+      else if (!this.#takeArriving()) return;
+    }
+    this.#clock.setImmediate(this.#work);
+  }
+
+  /**
+   * Takes over the streams that were added meanwhile. Returns false if there are none, so all work is done.
+   */
+  #takeArriving(): boolean {
+    this.#root = EventRun.empty();
+    this.#members = this.#arriving;
+    this.#at = 0;
+    this.#arriving = [];
+    this.#isPlanned = this.#members.length > 0;
+    return this.#isPlanned;
+  }
+}
+
+export interface OutboxDependencies {
+  readonly headers: ResponseHeaders;
+  readonly turn: WatchTurn;
+  /** Sends a message to the stream's client; returns false if the client reads too slowly. */
+  readonly write: (message: Message) => boolean;
+  /** Called with a watcher whose events could not be sent. */
+  readonly failed: (watchId: bigint) => void;
+}
+
+/** The pending events of one watcher. */
+class Waiting {
+  /** Field 2 of a WatchResponse, watch_id. */
+  readonly idField: Buffer;
+  readonly id: bigint;
+  run: EventRun | undefined = undefined;
+  revision = 0;
+  fragment = false;
+  /** Bytes of the events alone. */
+  sizeBytes = 0;
+
+  constructor(id: bigint) {
+    this.id = id;
+    this.idField = id === 0n ? NO_ID : encodeIdField(id);
+  }
+}
+
+function encodeIdField(id: bigint): Buffer {
+  const field = Buffer.allocUnsafe(1 + varint64Size(id));
+  field[0] = 0x10;
+  writeVarint64(field, 1, id);
+  return field;
+}
+
+/** The events of one stream that are waiting to be sent. */
+export class WatchOutbox implements TurnMember {
+  readonly #fragmentLimitBytes: number;
+  readonly #dependencies: OutboxDependencies;
+  readonly #watchers = new Map<bigint, Waiting>();
+  /** Watchers with pending events, in the order of their first event. */
+  #filled: Waiting[] = [];
+  #waitingBytes = 0;
+  #isInTurn = false;
+  #isFull = false;
+
+  constructor(options: { readonly fragmentLimitBytes: number }, dependencies: OutboxDependencies) {
+    this.#fragmentLimitBytes = options.fragmentLimitBytes;
+    this.#dependencies = dependencies;
+  }
+
+  /** Adds events for a watcher. The result has the same meaning as in WatchSink. */
+  add(
+    id: bigint,
+    revision: number,
+    events: readonly Buffer[],
+    sizeBytes: number,
+    fragment: boolean,
+  ): boolean {
+    if (this.#waitingBytes > 0 && this.#waitingBytes + sizeBytes > MAX_WAITING_BYTES) {
+      this.deliver();
+    }
+    if (sizeBytes > MAX_BLOCK_BYTES) {
+      this.#sendLong(id, revision, events, fragment);
+      return !this.#isFull;
+    }
+    const waiting = this.#watchers.get(id) ?? this.#newWatcher(id);
+    let { run } = waiting;
+    if (run === undefined) {
+      run = this.#dependencies.turn.root;
+      this.#filled.push(waiting);
+    }
+    for (const event of events) run = run.append(event);
+    waiting.run = run;
+    waiting.revision = revision;
+    waiting.fragment = fragment;
+    waiting.sizeBytes += sizeBytes;
+    this.#waitingBytes += sizeBytes;
+    if (!this.#isInTurn) {
+      this.#isInTurn = true;
+      this.#dependencies.turn.add(this);
+    }
+    if (this.#waitingBytes > MAX_WAITING_BYTES) this.deliver();
+    return !this.#isFull;
+  }
+
+  /** Removes a watcher that has ended, with its pending events. */
+  forget(id: bigint): void {
+    const waiting = this.#watchers.get(id);
+    if (waiting === undefined) return;
+    this.#watchers.delete(id);
+    waiting.run = undefined;
+  }
+
+  /** Call it when the client has read and there is room again. */
+  drained(): void {
+    this.#isFull = false;
+  }
+
+  turnEnds(): number {
+    this.#isInTurn = false;
+    return this.deliver();
+  }
+
+  /**
+   * Sends the pending events; afterwards other responses may be sent. Returns the number of watchers that
+   * received events.
+   */
+  deliver(): number {
+    const filled = this.#filled;
+    if (filled.length === 0) return 0;
+    this.#filled = [];
+    this.#waitingBytes = 0;
+    const failed: bigint[] = [];
+    for (const waiting of filled) {
+      const { run } = waiting;
+      if (run === undefined) continue;
+      try {
+        this.#send(waiting, run);
+      } catch {
+        // The others must still get their events.
+        failed.push(waiting.id);
+      }
+      waiting.run = undefined;
+      waiting.sizeBytes = 0;
+    }
+    for (const id of failed) this.#dependencies.failed(id);
+    return filled.length;
+  }
+
+  #newWatcher(id: bigint): Waiting {
+    const waiting = new Waiting(id);
+    this.#watchers.set(id, waiting);
+    return waiting;
+  }
+
+  #sendLong(watchId: bigint, revision: number, all: readonly Buffer[], fragment: boolean): void {
+    const { headers, write } = this.#dependencies;
+    const limitBytes = fragment ? this.#fragmentLimitBytes : Number.POSITIVE_INFINITY;
+    for (const { events, isLast } of fragmentsOf(all, limitBytes)) {
+      const piece = { watchId, revision, events, fragment: !isLast };
+      if (!write(longWatchResponse(headers, piece))) this.#isFull = true;
+    }
+  }
+
+  #send(waiting: Waiting, run: EventRun): void {
+    const { headers, write } = this.#dependencies;
+    const { revision } = waiting;
+    if (!waiting.fragment || waiting.sizeBytes < this.#fragmentLimitBytes) {
+      const message = new WatchMessage(headers.field(revision), waiting.idField, run.block);
+      if (!write(message)) this.#isFull = true;
+      return;
+    }
+    for (const { events, isLast } of fragmentsOf(run.events, this.#fragmentLimitBytes)) {
+      const piece = { watchId: waiting.id, revision, events, fragment: !isLast };
+      if (!write(encodeWatchResponse(headers, piece))) this.#isFull = true;
+    }
+  }
+}

@@ -1,0 +1,195 @@
+import type { Clock } from '../../base/clock.js';
+import { EtcdError } from '../../base/errors.js';
+import type { WatchSink, WatchStream } from '../../mvcc/index.js';
+import {
+  WatchCreateRequest_FilterType as FilterType,
+  Watch,
+  type WatchCreateRequest,
+  WatchRequest,
+} from '../../proto/generated/etcdserverpb.js';
+import type { KvorumServer } from '../../server/index.js';
+import type { Message, RpcMethod, StreamCall, StreamReceiver } from '../../transport/index.js';
+import type { ResponseHeaders } from '../response-header.js';
+import { toStreamError } from '../rpc.js';
+import { WatchOutbox, WatchTurn } from './watch-outbox.js';
+import { encodeWatchResponse, type WatchResponseFields } from './watch-responses.js';
+import { WatchRights } from './watch-rights.js';
+
+/** Fragments may exceed the maximum request size by this much. */
+const FRAGMENT_MARGIN_BYTES = 512 * 1024;
+
+/** The Watch service. */
+export function watchMethods(
+  server: KvorumServer,
+  headers: ResponseHeaders,
+  clock: Clock,
+): RpcMethod[] {
+  const turn = new WatchTurn(clock);
+  const open = new Set<WatchCall>();
+  const closed = (call: WatchCall): void => void open.delete(call);
+  server.auth.observe({
+    changed() {
+      for (const call of open) call.recheckRights();
+    },
+  });
+  return [
+    {
+      kind: 'bidi',
+      path: Watch.methods.watch.path,
+      accessLevel: 'byKey',
+      open(call) {
+        const receiver = new WatchCall(server, headers, turn, call, closed);
+        open.add(receiver);
+        return receiver;
+      },
+    },
+  ];
+}
+
+/** One Watch stream of a client. Passes its requests to the watch hub, and the hub's events to the client. */
+class WatchCall implements StreamReceiver, WatchSink {
+  readonly #server: KvorumServer;
+  readonly #headers: ResponseHeaders;
+  readonly #call: StreamCall;
+  readonly #stream: WatchStream;
+  readonly #outbox: WatchOutbox;
+  readonly #rights: WatchRights;
+  readonly #onClosed: (call: WatchCall) => void;
+  #isClosed = false;
+
+  constructor(
+    server: KvorumServer,
+    headers: ResponseHeaders,
+    turn: WatchTurn,
+    call: StreamCall,
+    onClosed: (call: WatchCall) => void,
+  ) {
+    this.#server = server;
+    this.#rights = new WatchRights(server, call);
+    this.#onClosed = onClosed;
+    this.#headers = headers;
+    this.#call = call;
+    const fragmentLimitBytes = server.options.maxRequestBytes + FRAGMENT_MARGIN_BYTES;
+    const write = (message: Message): boolean => this.#isClosed || call.write(message);
+    const failed = (watchId: bigint): void => this.#sendingFailed(watchId);
+    this.#outbox = new WatchOutbox({ fragmentLimitBytes }, { headers, turn, write, failed });
+    this.#stream = server.store.openWatchStream(this);
+  }
+
+  message(bytes: Buffer): void {
+    if (this.#isClosed) return;
+    try {
+      const request = WatchRequest.decode(bytes);
+      if (request.createRequest !== undefined) this.#create(request.createRequest);
+      else if (request.cancelRequest !== undefined) this.#cancel(request.cancelRequest.watchId);
+      else if (request.progressRequest !== undefined) this.#stream.requestProgress();
+    } catch (error) {
+      this.#call.end(toStreamError(error));
+    }
+  }
+
+  /** The watches continue: a client may close its sending side and still read. */
+  halfClosed(): void {}
+
+  drained(): void {
+    this.#outbox.drained();
+    this.#stream.resume();
+  }
+
+  closed(): void {
+    this.#isClosed = true;
+    this.#onClosed(this);
+    this.#stream.close();
+  }
+
+  #create(request: WatchCreateRequest): void {
+    if (request.startRevision < 0) {
+      this.#respond({
+        watchId: -1n,
+        revision: this.#server.store.revision,
+        created: true,
+        canceled: true,
+        cancelReason: new EtcdError('Compacted').message,
+      });
+      return;
+    }
+    // An empty key stands for the first possible key.
+    const start = request.key.length === 0 ? '\0' : request.key.toString('latin1');
+    const end = request.rangeEnd.toString('latin1');
+    const refusal = this.#rights.refusalOf(start, end);
+    if (refusal !== undefined) {
+      const { revision } = this.#server.store;
+      const answer = { watchId: -1n, revision, created: true, canceled: true };
+      this.#respond({ ...answer, cancelReason: refusal });
+      return;
+    }
+    const { watchId, revision, cancelReason } = this.#stream.create({
+      id: request.watchId,
+      start,
+      end,
+      startRevision: request.startRevision,
+      noPut: request.filters.includes(FilterType.NOPUT),
+      noDelete: request.filters.includes(FilterType.NODELETE),
+      prevKv: request.prevKv,
+      progressNotify: request.progressNotify,
+      fragment: request.fragment,
+    });
+    const canceled = cancelReason !== '';
+    this.#respond({ watchId, revision, created: true, canceled, cancelReason });
+  }
+
+  /** Ends the watches on keys that the client may no longer read. */
+  recheckRights(): void {
+    if (this.#isClosed || this.#rights.coversAllKeys) return;
+    for (const { id, start, end } of [...this.#stream.watched()]) {
+      const cancelReason = this.#rights.refusalToContinue(start, end);
+      if (cancelReason === undefined || !this.#stream.cancel(id)) continue;
+      this.#outbox.forget(id);
+      const { revision } = this.#server.store;
+      this.#respond({ watchId: id, revision, canceled: true, cancelReason });
+    }
+  }
+
+  #cancel(watchId: bigint): void {
+    if (!this.#stream.cancel(watchId)) return;
+    this.#outbox.forget(watchId);
+    this.#respond({ watchId, revision: this.#server.store.revision, canceled: true });
+  }
+
+  events(
+    watchId: bigint,
+    revision: number,
+    events: readonly Buffer[],
+    totalSizeBytes: number,
+    fragment: boolean,
+  ): boolean {
+    if (this.#isClosed) return true;
+    return this.#outbox.add(watchId, revision, events, totalSizeBytes, fragment);
+  }
+
+  progress(watchId: bigint, revision: number): void {
+    this.#respond({ watchId, revision });
+  }
+
+  compacted(watchId: bigint, compactRevision: number): void {
+    this.#respond({ watchId, revision: 0, canceled: true, compactRevision });
+  }
+
+  /** The watch ends: it would go on without these events. */
+  #sendingFailed(watchId: bigint): void {
+    if (this.#stream.cancel(watchId)) this.failed(watchId);
+  }
+
+  failed(watchId: bigint): void {
+    this.#outbox.forget(watchId);
+    const cancelReason = 'etcdserver: this member cannot deliver the events';
+    this.#respond({ watchId, revision: 0, canceled: true, cancelReason });
+  }
+
+  /** Sends a response without events, after all earlier events. */
+  #respond(response: WatchResponseFields): void {
+    if (this.#isClosed) return;
+    this.#outbox.deliver();
+    if (!this.#isClosed) this.#call.write(encodeWatchResponse(this.#headers, response));
+  }
+}

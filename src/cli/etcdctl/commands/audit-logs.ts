@@ -1,0 +1,67 @@
+/** Reads the files of `--audit-log` for `history`. */
+import { createReadStream } from 'node:fs';
+import { stat } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { pipeline } from 'node:stream/promises';
+import { createGunzip } from 'node:zlib';
+import { type Author, AuthorSearch, type SoughtVersion } from '../../../audit/index.js';
+import { CommandError, EXIT } from '../../framework/exit.js';
+import { backupsOf, PACKED } from '../../rotating-file.js';
+import { openErrorText } from '../file-errors.js';
+
+/** More than the line of the largest transaction. A file without line breaks must not fill the memory. */
+const MAX_LINE_BYTES = 16 * 1024 * 1024;
+
+/**
+ * The authors of a key's versions (newest first) by revision, from the logs at `paths` and their old files.
+ * @throws CommandError if a file cannot be read
+ */
+export async function searchAuditLogs(
+  paths: readonly string[],
+  key: Buffer,
+  versions: readonly SoughtVersion[],
+): Promise<Map<number, Author>> {
+  const search = new AuthorSearch(key, versions);
+  const oldestSought = versions.at(-1)?.revision ?? 0;
+  for (const path of paths) {
+    try {
+      await searchLog(path, search, oldestSought);
+    } catch (error) {
+      throw new CommandError(EXIT.error, openErrorText(path, error));
+    }
+  }
+  return search.authors;
+}
+
+/** Goes from the newest file back to the first one that is older than all that is sought. */
+async function searchLog(path: string, search: AuthorSearch, oldestSought: number): Promise<void> {
+  // Reading a pipe would take its lines away from their real reader.
+  if (!(await stat(path)).isFile()) throw new Error('not a regular file');
+  const oldFiles = backupsOf(path).map(({ name }) => join(dirname(path), name));
+  for (const file of [path, ...oldFiles]) {
+    let oldestSeen = Number.POSITIVE_INFINITY;
+    await readLines(file, (line) => {
+      oldestSeen = Math.min(oldestSeen, search.take(line) ?? oldestSeen);
+    }).catch((error: NodeJS.ErrnoException) => {
+      // The member has just compressed or removed it.
+      if (error.code !== 'ENOENT') throw error;
+    });
+    if (oldestSeen < oldestSought) return;
+  }
+}
+
+function readLines(path: string, take: (line: string) => void): Promise<void> {
+  const split = async (chunks: AsyncIterable<Buffer>): Promise<void> => {
+    let rest: Buffer = Buffer.alloc(0);
+    for await (const chunk of chunks) {
+      const bytes = Buffer.concat([rest, chunk]);
+      const end = bytes.lastIndexOf('\n') + 1;
+      for (const line of bytes.toString('utf8', 0, end).split('\n')) take(line);
+      rest = bytes.subarray(end);
+      if (rest.length > MAX_LINE_BYTES) throw new Error('not an audit log');
+    }
+    take(rest.toString());
+  };
+  const file = createReadStream(path);
+  return path.endsWith(PACKED) ? pipeline(file, createGunzip(), split) : pipeline(file, split);
+}

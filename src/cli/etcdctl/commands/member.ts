@@ -1,0 +1,134 @@
+import type { MemberListResponse } from '../../../proto/generated/etcdserverpb.js';
+import { booleanOption, textOption } from '../../framework/options.js';
+import type { Command, CommandGroup, Invocation } from '../command.js';
+import type { Connection } from '../connection.js';
+import { MEMBER_LIST, MEMBER_PROMOTE, MEMBER_REMOVE, MEMBER_UPDATE } from '../methods.js';
+import type { Session } from '../session.js';
+import { isSerializable } from './get.js';
+import { promoteWhenInSync } from './learner.js';
+import {
+  announce,
+  badArguments,
+  checkUrls,
+  PEER_URLS,
+  peerUrls,
+  promoteAndReport,
+} from './new-member.js';
+import { parseHex } from './put.js';
+import { replace } from './replace.js';
+
+const list: Command = {
+  usage: 'member list [options]',
+  summary: 'lists the members',
+  options: [textOption('consistency', 'l', 'l for linearizable, s for serializable')],
+  async run(session, invocation) {
+    const linearizable = !isSerializable(invocation.options.text('consistency'));
+    const connection = await session.connect();
+    const timeoutMs = session.commandTimeoutMs;
+    const response = await connection.unary(MEMBER_LIST, { linearizable }, timeoutMs);
+    session.print({ kind: 'memberList', response });
+  },
+};
+
+function newMemberName(invocation: Invocation): string {
+  const [name, ...others] = invocation.arguments;
+  if (name === undefined) throw badArguments('member name not provided');
+  if (others.length === 0) return name;
+  const hints = invocation.arguments
+    .filter((word) => word.toLowerCase().startsWith('http'))
+    .map((word) => `, did you mean --peer-urls=${word}`);
+  throw badArguments(`too many arguments${hints.join('')}`);
+}
+
+const add: Command = {
+  usage: 'member add <name> --peer-urls=<urls> [options]',
+  summary: 'adds a member',
+  options: [
+    PEER_URLS,
+    booleanOption('learner', 'add it as a learner, which has no vote'),
+    booleanOption('auto-promote', 'wait until the learner is in sync, then promote it'),
+  ],
+  async run(session, invocation) {
+    const name = newMemberName(invocation);
+    const urls = peerUrls(invocation);
+    const isPromoted = invocation.options.boolean('auto-promote');
+    const isLearner = invocation.options.boolean('learner') || isPromoted;
+    const connection = await session.connect();
+    checkUrls(urls);
+    const id = await announce(session, connection, { name, urls, isLearner });
+    if (isPromoted) await promoteAndReport(session, connection, id);
+  },
+};
+
+/** A command that changes one member, given by its id. */
+function changeOf(
+  name: 'remove' | 'update' | 'promote',
+  details: Pick<Command, 'usage' | 'summary' | 'options'>,
+  change: 'removed from' | 'updated in' | 'promoted in',
+  call: (
+    connection: Connection,
+    id: bigint,
+    invocation: Invocation,
+    session: Session,
+  ) => Promise<MemberListResponse>,
+): Command {
+  return {
+    ...details,
+    async run(session: Session, invocation: Invocation): Promise<void> {
+      const [text] = invocation.arguments;
+      if (text === undefined || invocation.arguments.length > 1) {
+        throw badArguments('member ID is not provided');
+      }
+      const describe = (reason: string): string =>
+        `bad member ID arg (${reason}), expecting ID in Hex`;
+      const id = parseHex(text, false, describe);
+      if (name === 'update') peerUrls(invocation);
+      const connection = await session.connect();
+      const response = await call(connection, id, invocation, session);
+      session.print({ kind: 'memberChange', change, id, response });
+    },
+  };
+}
+
+const remove = changeOf(
+  'remove',
+  { usage: 'member remove <memberID>', summary: 'removes a member', options: [] },
+  'removed from',
+  (connection, id, _, { commandTimeoutMs }) =>
+    connection.unary(MEMBER_REMOVE, { id }, commandTimeoutMs),
+);
+
+const update = changeOf(
+  'update',
+  {
+    usage: 'member update <memberID> --peer-urls=<urls>',
+    summary: 'changes the peer URLs of a member',
+    options: [PEER_URLS],
+  },
+  'updated in',
+  (connection, id, invocation, { commandTimeoutMs }) => {
+    const urls = peerUrls(invocation);
+    checkUrls(urls);
+    return connection.unary(MEMBER_UPDATE, { id, peerUrls: urls }, commandTimeoutMs);
+  },
+);
+
+const promote = changeOf(
+  'promote',
+  {
+    usage: 'member promote <memberID> [options]',
+    summary: 'promotes a learner to a voting member',
+    options: [booleanOption('wait', 'wait until the learner is in sync')],
+  },
+  'promoted in',
+  (connection, id, { options }, session) =>
+    options.boolean('wait')
+      ? promoteWhenInSync(session, connection, id)
+      : connection.unary(MEMBER_PROMOTE, { id }, session.commandTimeoutMs),
+);
+
+export const member: CommandGroup = {
+  summary: 'commands about the members of the cluster',
+  options: [],
+  commands: { list, add, remove, update, promote, replace },
+};

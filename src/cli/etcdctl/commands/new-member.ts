@@ -1,0 +1,71 @@
+import { FlagValueError, goQuote } from '../../../base/go/text.js';
+import { parseUrls } from '../../../config/urls.js';
+import type { Member } from '../../../proto/generated/etcdserverpb.js';
+import { CommandError, EXIT } from '../../framework/exit.js';
+import { textOption } from '../../framework/options.js';
+import type { Invocation } from '../command.js';
+import type { Connection } from '../connection.js';
+import { MEMBER_ADD } from '../methods.js';
+import type { Session } from '../session.js';
+import { promoteWhenInSync } from './learner.js';
+
+export const badArguments = (message: string): CommandError =>
+  new CommandError(EXIT.badArguments, message);
+
+export const PEER_URLS = textOption('peer-urls', '', 'peer URLs of the member, comma-separated');
+
+export function peerUrls(invocation: Invocation): string[] {
+  const list = invocation.options.text('peer-urls');
+  if (list === '') throw badArguments('member peer urls not provided');
+  return list.split(',');
+}
+
+/** etcd's client checks the URLs before it asks the server. */
+export function checkUrls(urls: readonly string[]): void {
+  try {
+    parseUrls(urls.join(','));
+  } catch (error) {
+    if (error instanceof FlagValueError) throw new CommandError(EXIT.error, error.message);
+    throw error;
+  }
+}
+
+/** The settings with which the new member must be started. */
+function startSettings(name: string, urls: string, id: bigint, members: readonly Member[]): string {
+  const pairs = members.flatMap((item) =>
+    item.peerUrls.map((url) => `${item.id === id ? name : item.name}=${url}`),
+  );
+  return [
+    '',
+    `ETCD_NAME=${goQuote(name)}`,
+    `ETCD_INITIAL_CLUSTER=${goQuote(pairs.join(','))}`,
+    `ETCD_INITIAL_ADVERTISE_PEER_URLS=${goQuote(urls)}`,
+    'ETCD_INITIAL_CLUSTER_STATE="existing"',
+    '',
+  ].join('\n');
+}
+
+/** Adds a member and shows the settings with which it must be started; returns its id. */
+export async function announce(
+  session: Session,
+  connection: Connection,
+  { name, urls, isLearner }: { name: string; urls: readonly string[]; isLearner: boolean },
+): Promise<bigint> {
+  const request = { peerUrls: [...urls], isLearner };
+  const response = await connection.unary(MEMBER_ADD, request, session.commandTimeoutMs);
+  session.print({ kind: 'memberAdd', response });
+  const id = response.member?.id ?? 0n;
+  if (session.isSimple) {
+    session.terminal.write(startSettings(name, urls.join(','), id, response.members));
+  }
+  return id;
+}
+
+export async function promoteAndReport(
+  session: Session,
+  connection: Connection,
+  id: bigint,
+): Promise<void> {
+  const response = await promoteWhenInSync(session, connection, id, true);
+  session.print({ kind: 'memberChange', change: 'promoted in', id, response });
+}

@@ -1,0 +1,109 @@
+import { errorText } from '../../../base/errors.js';
+import type { Member } from '../../../proto/generated/etcdserverpb.js';
+import { CommandError, EXIT } from '../../framework/exit.js';
+import type { Command } from '../command.js';
+import type { Connection } from '../connection.js';
+import { MEMBER_LIST, MEMBER_REMOVE } from '../methods.js';
+import type { Session } from '../session.js';
+import { whenHealthy } from './learner.js';
+import {
+  announce,
+  badArguments,
+  checkUrls,
+  PEER_URLS,
+  peerUrls,
+  promoteAndReport,
+} from './new-member.js';
+
+const hexId = ({ id }: Pick<Member, 'id'>): string => id.toString(16);
+
+/**
+ * Determines the member to be replaced. A removal cannot be undone, so this first checks everything that
+ * would prevent the new member from joining.
+ * @throws CommandError
+ */
+function lostMember(text: string, urls: readonly string[], members: readonly Member[]): Member {
+  const begun = members.find(
+    ({ isLearner, peerUrls: known }) => isLearner && known.some((url) => urls.includes(url)),
+  );
+  if (begun !== undefined) {
+    throw badArguments(
+      `the new member is already added: continue with "member promote ${hexId(begun)} --wait"`,
+    );
+  }
+  const called = members.filter((member) => member.name === text || hexId(member) === text);
+  const [lost] = called;
+  if (lost === undefined || called.length > 1) {
+    throw badArguments(
+      `${called.length} members have the name ${text}: use an ID from "member list"`,
+    );
+  }
+  const others = members.filter((member) => member !== lost);
+  const owner = others.find(({ peerUrls: known }) => known.some((url) => urls.includes(url)));
+  if (owner !== undefined) {
+    throw badArguments(`these peer URLs belong to member ${hexId(owner)}`);
+  }
+  const learner = others.find(({ isLearner }) => isLearner);
+  if (learner !== undefined) {
+    throw badArguments(
+      `member ${hexId(learner)} is a learner, and there can only be one: promote or remove it first`,
+    );
+  }
+  return lost;
+}
+
+/** A removed member stops and answers no further calls, so connect to another one. */
+async function connectToAnother(session: Session, lost: Member): Promise<Connection> {
+  for (const endpoint of await session.endpoints()) {
+    try {
+      const connection = await session.connect([endpoint]);
+      const { header } = await connection.unary(MEMBER_LIST, {}, session.commandTimeoutMs);
+      if (header !== undefined && header.memberId !== lost.id) return connection;
+      connection.close();
+    } catch {
+      // Try the next one.
+    }
+  }
+  throw badArguments('only the member to be replaced responds: set --endpoints to the others');
+}
+
+export const replace: Command = {
+  usage: 'member replace <name or memberID> --peer-urls=<urls>',
+  summary: 'replaces a lost member',
+  isAddition: true,
+  options: [PEER_URLS],
+  async run(session, invocation) {
+    const [text, ...others] = invocation.arguments;
+    if (text === undefined || others.length > 0)
+      throw badArguments('the name or ID of the lost member is missing');
+    const urls = peerUrls(invocation);
+    const first = await session.connect();
+    checkUrls(urls);
+    const timeoutMs = session.commandTimeoutMs;
+    const { members, header } = await first.unary(MEMBER_LIST, { linearizable: true }, timeoutMs);
+    const lost = lostMember(text, urls, members);
+    const isLostOne = header?.memberId === lost.id;
+    const connection = isLostOne ? await connectToAnother(session, lost) : first;
+    const { id, name } = lost;
+    const response = await connection.unary(MEMBER_REMOVE, { id }, timeoutMs);
+    session.print({ kind: 'memberChange', change: 'removed from', id, response });
+    const newId = await addReplacement(session, connection, { name, urls });
+    await promoteAndReport(session, connection, newId);
+  },
+};
+
+async function addReplacement(
+  session: Session,
+  connection: Connection,
+  { name, urls }: { readonly name: string; readonly urls: readonly string[] },
+): Promise<bigint> {
+  try {
+    return await whenHealthy(() => announce(session, connection, { name, urls, isLearner: true }));
+  } catch (error) {
+    const command = `member add ${name} --auto-promote --peer-urls=${urls.join(',')}`;
+    throw new CommandError(
+      EXIT.error,
+      `${errorText(error)}: the old member is removed, but the new one is not added yet: use "${command}"`,
+    );
+  }
+}

@@ -1,2 +1,0 @@
-/** Conversion between the data directories of etcd and kvorum, for `etcdutl`. */
-export * from '../server/migration/index.js';

@@ -1,0 +1,216 @@
+import { type KeyRange, keyRange } from '../key-range.js';
+import type { KeySpace } from '../key-space.js';
+import { countLive, isNewestState, recordAt } from '../range-read.js';
+import { compareRecordValue, emptyMeta, hashRecordValue, readMetaInto } from '../record.js';
+import type { RecordList } from '../record-list.js';
+import { isTombstoneCode } from '../revision-key.js';
+import { codeOf } from '../sized-code.js';
+import type { Slice } from '../slice.js';
+import type { KeyCursor, RecordMeta, StateOptions } from '../types.js';
+import { ALL_CHANGES, KeyEntry, type LocatedRevision } from './key-entry.js';
+import {
+  CREATE_REVISION,
+  MOD_REVISION,
+  NUMBERS_PER_ROW,
+  ROWS_PER_CHUNK,
+  SIZED_CODE,
+  VERSION,
+} from './key-rows.js';
+import type { LeafNode } from './key-tree-nodes.js';
+
+/** The cost of reading a record in memory, in key look-ups. */
+const LOOKUPS_PER_VALUE = 2;
+
+const located: LocatedRevision = { main: 0, code: 0 };
+
+/**
+ * See {@link KeyCursor}. The tree may change between two turns, so the position is then found again by its
+ * key. Reads the rows directly: with an object for each key, a walk took three times as long.
+ */
+export class TreeCursor implements KeyCursor {
+  readonly liveCount: number | undefined;
+  isAtEnd = false;
+  private readonly space: KeySpace;
+  private readonly slice: Slice;
+  private readonly range: KeyRange;
+  private readonly revision: number;
+  private readonly changes: number;
+  private leaf: LeafNode | undefined;
+  /** The next entry of the leaf, and the entry at which the range ends. */
+  private index = 0;
+  private stop = 0;
+  private turn = -1;
+  private lastKey: string | undefined;
+  /** The row of the current key. */
+  private row = 0;
+  private numbers: Float64Array | undefined;
+  private at = 0;
+  /**
+   * The key has changed since the state that is read. The index then only knows where the record was at that
+   * time.
+   */
+  private isOlder = false;
+  private readonly older = emptyMeta();
+  private hasOlder = false;
+
+  constructor(space: KeySpace, start: string, end: string, state: StateOptions, slice: Slice) {
+    const { revision, changes = ALL_CHANGES } = state;
+    this.space = space;
+    this.slice = slice;
+    // The smallest key after a given one is the same key with a zero byte appended.
+    this.range = keyRange(start, end === '' ? `${start}\0` : end);
+    this.revision = revision;
+    this.changes = changes;
+    slice.read(1);
+    const isCounted = isNewestState(space, { revision, changes });
+    this.liveCount = isCounted ? countLive(space, this.range) : undefined;
+  }
+
+  next(): boolean {
+    const { slice } = this;
+    if (this.turn !== slice.turn) this.find();
+    while (!slice.isUsedUp) {
+      const leaf = this.leaf as LeafNode;
+      const { index: from, stop } = this;
+      for (let index = from; index < stop; index++) {
+        if (!this.select(leaf, index)) continue;
+        this.index = index + 1;
+        this.lastKey = leaf.keys[index];
+        slice.countLookups(index + 1 - from);
+        return true;
+      }
+      if (stop > from) this.lastKey = leaf.keys[stop - 1];
+      slice.countLookups(stop - from);
+      if (!this.enterNextLeaf()) return false;
+    }
+    return false;
+  }
+
+  /** Makes an entry the current one, if its key exists in the state that is read. */
+  private select(leaf: LeafNode, index: number): boolean {
+    const row = leaf.rows[index] as number;
+    const { numbers } = leaf.all.chunkOf(row);
+    const at = (row & (ROWS_PER_CHUNK - 1)) * NUMBERS_PER_ROW;
+    const modRevision = numbers[at + MOD_REVISION] as number;
+    const isNewest =
+      modRevision < this.revision ||
+      (modRevision === this.revision &&
+        codeOf(numbers[at + SIZED_CODE] as number) < this.changes * 2);
+    if (isNewest ? (numbers[at + VERSION] as number) === 0 : !this.existed(row)) return false;
+    this.row = row;
+    this.numbers = numbers;
+    this.at = at;
+    this.isOlder = !isNewest;
+    this.hasOlder = false;
+    return true;
+  }
+
+  private existed(row: number): boolean {
+    const entry = new KeyEntry(this.space.tree.rows, row);
+    return entry.locate(this.revision, located, this.changes) && !isTombstoneCode(located.code);
+  }
+
+  get key(): string {
+    return this.lastKey as string;
+  }
+
+  get createRevision(): number {
+    return this.isOlder ? this.olderMeta.createRevision : this.number(CREATE_REVISION);
+  }
+
+  get modRevision(): number {
+    return this.isOlder ? this.olderMeta.modRevision : this.number(MOD_REVISION);
+  }
+
+  get version(): number {
+    return this.isOlder ? this.olderMeta.version : this.number(VERSION);
+  }
+
+  get lease(): bigint {
+    return this.isOlder ? this.olderMeta.lease : this.entry.lease;
+  }
+
+  private number(column: number): number {
+    return (this.numbers as Float64Array)[this.at + column] as number;
+  }
+
+  private get entry(): KeyEntry {
+    return new KeyEntry(this.space.tree.rows, this.row);
+  }
+
+  private get olderMeta(): RecordMeta {
+    if (this.hasOlder) return this.older;
+    const record = this.record(false);
+    readMetaInto(this.older, record, 0, record.length);
+    this.hasOlder = true;
+    return this.older;
+  }
+
+  record(keysOnly: boolean): Buffer {
+    const { records } = this.space;
+    const fetched = records.fetches;
+    const { revision, changes } = this;
+    const record = recordAt(this.space, this.entry, { revision, changes, keysOnly });
+    this.slice.read(1, records.fetches - fetched);
+    return record;
+  }
+
+  addTo(list: RecordList, keysOnly: boolean): void {
+    if (keysOnly) {
+      list.add(this.record(true));
+      return;
+    }
+    const { records } = this.space;
+    const fetched = records.fetches;
+    const { entry } = this;
+    if (!this.isOlder) records.addNewestTo(list, entry);
+    else if (entry.locate(this.revision, located, this.changes)) {
+      records.addTo(list, located.main, located.code);
+    }
+    this.slice.read(1, records.fetches - fetched);
+  }
+
+  compareValue(value: Buffer): number {
+    if (this.isOlder) return compareRecordValue(this.record(false), value);
+    const { records } = this.space;
+    const fetched = records.fetches;
+    const order = records.compareNewest(this.entry, value);
+    this.slice.countLookups(LOOKUPS_PER_VALUE);
+    if (records.fetches !== fetched) this.slice.read(0, records.fetches - fetched);
+    return order;
+  }
+
+  valueHash(): number {
+    if (this.isOlder) return hashRecordValue(this.record(false));
+    const { records } = this.space;
+    const fetched = records.fetches;
+    const hash = records.hashNewest(this.entry);
+    this.slice.countLookups(LOOKUPS_PER_VALUE);
+    if (records.fetches !== fetched) this.slice.read(0, records.fetches - fetched);
+    return hash;
+  }
+
+  private find(): void {
+    const { lastKey } = this;
+    const { leaf, index } = this.space.tree.seek(lastKey ?? this.range.start);
+    this.turn = this.slice.turn;
+    this.enter(leaf, leaf.keys[index] === lastKey ? index + 1 : index);
+  }
+
+  private enter(leaf: LeafNode, index: number): void {
+    const { end } = this.range;
+    this.leaf = leaf;
+    this.index = index;
+    this.stop = end === undefined ? leaf.length : leaf.lowerBound(end);
+  }
+
+  private enterNextLeaf(): boolean {
+    const leaf = this.leaf as LeafNode;
+    if (this.stop < leaf.length || leaf.next === undefined) {
+      this.isAtEnd = true;
+      return false;
+    }
+    this.enter(leaf.next, 0);
+    return true;
+  }
+}

@@ -1,0 +1,254 @@
+import { join } from 'node:path';
+import { errorText } from '../base/errors.js';
+import type { Logger } from '../base/logger.js';
+import type { Cluster } from '../membership/index.js';
+import { CorruptStoreError } from '../mvcc/index.js';
+import { type Backend, BackendCorruptError } from '../storage/backend/index.js';
+import type { Disk } from '../storage/disk.js';
+import { Snapshotter } from '../storage/snap/index.js';
+import { nodeDisk, WalError, WalFailedError, walExists } from '../storage/wal/index.js';
+import {
+  DataDirectoryError,
+  prepareDataDirectory,
+  REPLACE_MEMBER,
+} from './bootstrap/data-directory.js';
+import { forceNewCluster, refuseIfQuorumLives } from './bootstrap/force-new-cluster.js';
+import { logMismatch } from './bootstrap/log-mismatch.js';
+import { openRaftLog, type RaftLog } from './bootstrap/raft-log.js';
+import { appliedPosition } from './bootstrap/raft-node.js';
+import { MemberMetrics } from './metrics.js';
+import { type EtcdRollback, findEtcdRollback } from './migration/etcd-rollback.js';
+import {
+  hasOwnData,
+  isBehindLog,
+  type TakeOverDependencies,
+  takeOverEtcdData,
+} from './migration/take-over.js';
+import type { ServerDependencies, ServerOptions } from './options.js';
+import {
+  type RecoveryDependencies,
+  recoverStagedBackend,
+  StagingFolder,
+} from './snapshots/index.js';
+import { backendFolder, type MemberState, openBackend, restoreState } from './state/state.js';
+
+/** All opened files of a member. */
+export interface MemberData {
+  readonly log: RaftLog;
+  readonly state: MemberState;
+  readonly snapshotter: Snapshotter;
+  readonly metrics: MemberMetrics;
+  /** The folder for incoming snapshots. */
+  readonly staging: StagingFolder;
+  readonly snapFolder: string;
+  readonly walFolder: string;
+  readonly disk: Disk;
+  /** Keeps the way back to the etcd that ran here before. */
+  readonly etcdRollback: EtcdRollback;
+}
+
+export type MemberDataDependencies = ServerDependencies & {
+  /** Called when a later write fails. */
+  readonly failed: (error: Error) => void;
+};
+
+/**
+ * Opens the data directory: the backend, the log, and the state stored in the backend. If the data cannot be
+ * used, it closes everything and throws; DataDirectoryError means that the data is damaged or incomplete.
+ */
+export async function openMemberData(
+  options: ServerOptions,
+  dependencies: MemberDataDependencies,
+): Promise<MemberData> {
+  try {
+    return await openAll(options, dependencies);
+  } catch (error) {
+    const isDataDamaged =
+      (error instanceof WalError && !(error instanceof WalFailedError)) ||
+      error instanceof BackendCorruptError ||
+      error instanceof CorruptStoreError;
+    if (!isDataDamaged) throw error;
+    throw new DataDirectoryError(`${error.message}; ${REPLACE_MEMBER}`, { cause: error });
+  }
+}
+
+async function openAll(
+  options: ServerOptions,
+  dependencies: MemberDataDependencies,
+): Promise<MemberData> {
+  const { clock, logger, random, disk = nodeDisk } = dependencies;
+  const { dataDir, walDir } = options;
+  const folders = await prepareDataDirectory(dataDir, walDir, { disk, logger });
+  const { walFolder, snapFolder, etcdDatabase } = folders;
+  const metrics = new MemberMetrics();
+  const snapshotter = new Snapshotter(
+    { directory: snapFolder, maxSnapshots: options.maxSnapshots },
+    {
+      disk,
+      clock,
+      logger: logger.child('storage/snap'),
+      onSaved: ({ encode, sync, total }) => {
+        metrics.snapEncodes.observe(encode);
+        metrics.snapSyncs.observe(sync);
+        metrics.snapSaves.observe(total);
+      },
+    },
+  );
+  const staging = new StagingFolder(join(dataDir, 'member'), disk);
+  const places = { walFolder, etcdDatabase, backendPath: backendFolder(dataDir) };
+  const tools = { staging, snapshotter, disk, clock, logger, random };
+  const backend = await completeBackend(places, tools, () =>
+    openBackend(options, {
+      ...dependencies,
+      onBatchWritten: (seconds) => metrics.backendCommits.observe(seconds),
+      onDefragmented: (seconds) => metrics.defragments.observe(seconds),
+      onExported: (seconds) => metrics.databaseSnapshots.observe(seconds),
+    }),
+  );
+  let log: RaftLog | undefined;
+  try {
+    await defragmentIfWorthwhile(backend, options.bootstrapDefragThresholdBytes, logger);
+    const { consistentIndex: appliedIndex } = backend;
+    await refuseWithoutLog(backend, dataDir, walFolder, disk);
+    const logOptions = { ...options, walFolder, appliedIndex };
+    log = await openRaftLog(logOptions, { ...dependencies, disk, metrics });
+    checkConsistency(log, backend, dataDir, walFolder);
+    await snapshotter.prepare();
+    const state = await restoreState(options, dependencies, backend, log.clusterId);
+    warnIfFoundedAlone(options, log, state.cluster, logger);
+    // Without entries there is no cluster that could be created anew; this start founds or joins one.
+    if (options.forceNewCluster && log.storage.lastIndex() > 0) {
+      await refuseIfQuorumLives(log, state.cluster, dependencies);
+      await forceNewCluster(log, appliedPosition(backend), logger);
+    }
+    const etcdRollback = await findEtcdRollback(etcdDatabase, log, {
+      disk,
+      logger: logger.child('server/migration'),
+    });
+    return { log, state, snapshotter, metrics, staging, snapFolder, walFolder, disk, etcdRollback };
+  } catch (error) {
+    // Ignore errors while closing: they are not the cause of the failure.
+    await log?.wal.close().catch(() => {});
+    await backend.close().catch(() => {});
+    throw error;
+  }
+}
+
+interface BackendPlaces {
+  readonly walFolder: string;
+  readonly backendPath: string;
+  readonly etcdDatabase: string | undefined;
+}
+
+/**
+ * Opens the backend. Before that, it converts etcd's data or completes an interrupted snapshot installation,
+ * if necessary.
+ */
+async function completeBackend(
+  { etcdDatabase, ...places }: BackendPlaces,
+  tools: RecoveryDependencies & TakeOverDependencies,
+  open: () => Promise<Backend>,
+): Promise<Backend> {
+  const { walFolder, backendPath } = places;
+  if (etcdDatabase !== undefined && !(await hasOwnData(backendPath, tools.disk))) {
+    await takeOverEtcdData({ ...places, etcdDatabase }, tools);
+  }
+  await recoverStagedBackend(places, tools);
+  const backend = await open();
+  if (etcdDatabase === undefined) return backend;
+  try {
+    if (!(await isBehindLog(backend.consistentIndex, walFolder, tools.disk))) return backend;
+  } catch (error) {
+    await backend.close();
+    throw error;
+  }
+  await backend.close();
+  await takeOverEtcdData({ ...places, etcdDatabase }, tools);
+  return open();
+}
+
+/** `--bootstrap-defrag-threshold-megabytes`: frees the space of deleted records if there is enough of it. */
+async function defragmentIfWorthwhile(
+  backend: Backend,
+  thresholdBytes: number,
+  logger: Logger,
+): Promise<void> {
+  if (thresholdBytes === 0) return;
+  const sizeBytes = backend.sizeBytes();
+  const inUseBytes = backend.sizeInUseBytes();
+  const fields = {
+    'current-db-size-bytes': sizeBytes,
+    'current-db-size-in-use-bytes': inUseBytes,
+    'bootstrap-defrag-threshold-bytes': thresholdBytes,
+  };
+  if (sizeBytes - inUseBytes < thresholdBytes) {
+    logger.info('Skipping defragmentation', fields);
+    return;
+  }
+  logger.info('defragmenting at startup', fields);
+  try {
+    await backend.defragment();
+  } catch (error) {
+    if (backend.failure !== undefined) throw error;
+    logger.warn('the store is not defragmented', { error: errorText(error) });
+    return;
+  }
+  logger.info('defragmented', { 'current-db-size-bytes': backend.sizeBytes() });
+}
+
+/** Throws DataDirectoryError if the backend does not belong to the log; see {@link logMismatch}. */
+function checkConsistency(
+  { storage, snapshotIndex }: RaftLog,
+  backend: Backend,
+  dataDir: string,
+  walFolder: string,
+): void {
+  const mismatch = logMismatch(backend, {
+    snapshotIndex,
+    lastIndex: storage.lastIndex(),
+    termOf: (index) => storage.term(index),
+  });
+  if (mismatch === undefined) return;
+  throw new DataDirectoryError(
+    `${positionText(backend, dataDir)}, but the log ${walFolder} ${mismatch}; ${FIND_LOG}`,
+  );
+}
+
+/**
+ * `--initial-cluster` counts only at the first start. Members that were started before it was set have founded a cluster of
+ * one each, and every one of them looks healthy.
+ */
+function warnIfFoundedAlone(
+  { initialMembers, dataDir }: Pick<ServerOptions, 'initialMembers' | 'dataDir'>,
+  { memberId }: Pick<RaftLog, 'memberId'>,
+  cluster: Pick<Cluster, 'members' | 'removedIds'>,
+  logger: Logger,
+): void {
+  const [first, ...others] = cluster.members();
+  const hadOthers = others.length > 0 || cluster.removedIds().length > 0;
+  if (initialMembers.length < 2 || first?.id !== memberId || hadOthers) return;
+  logger.warn(
+    'this member is a cluster of its own and does not join the others in --initial-cluster, which counts only at the first ' +
+      'start. After a restore, add the others with "etcdctl member add". If it was only started too early, stop it, empty ' +
+      'its data directory and start it again',
+    { 'data-dir': dataDir, 'initial-cluster': initialMembers.map(({ name }) => name) },
+  );
+}
+
+/** Without this check, the member would get a new log there, although its own may be in another folder. */
+async function refuseWithoutLog(
+  backend: Backend,
+  dataDir: string,
+  walFolder: string,
+  disk: Disk,
+): Promise<void> {
+  if (backend.consistentIndex === 0 || (await walExists(disk, walFolder))) return;
+  throw new DataDirectoryError(
+    `${positionText(backend, dataDir)}, but its log is missing: there is none in ${walFolder}; ${FIND_LOG}`,
+  );
+}
+
+const FIND_LOG = `if the log is in another folder, set --wal-dir; otherwise ${REPLACE_MEMBER}`;
+
+const positionText = ({ consistentIndex }: Backend, dataDir: string): string =>
+  `the backend ${backendFolder(dataDir)} has applied entry ${consistentIndex}`;

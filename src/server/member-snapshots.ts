@@ -1,0 +1,131 @@
+import type { Clock } from '../base/clock.js';
+import type { Logger } from '../base/logger.js';
+import type { ConfState, Snapshot } from '../raft/index.js';
+import type { MemberData } from './member-data.js';
+import type { ServerOptions } from './options.js';
+import { LogTruncator } from './replication/log-truncator.js';
+import type { RaftDriver } from './replication/raft-driver.js';
+import { IncomingSnapshots, LogHolds, SnapshotInstaller } from './snapshots/index.js';
+import { MIN_CLUSTER_VERSION } from './state/cluster-version.js';
+
+export interface MemberSnapshotsDependencies {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly driver: Pick<RaftDriver, 'awaitsSnapshot' | 'reportedIndex'>;
+  readonly owner: SnapshotsOwner;
+}
+
+export interface SnapshotsOwner {
+  /** Called in the step in which an installed state appears. */
+  installed(snapshot: Snapshot): void;
+  /** The member must stop. */
+  failed(error: Error): void;
+}
+
+/** Manages a member's snapshots: truncates its own log, and installs a leader's snapshots. */
+export class MemberSnapshots {
+  readonly incoming: IncomingSnapshots;
+  readonly holds: LogHolds;
+  readonly #data: MemberData;
+  readonly #truncator: LogTruncator;
+  readonly #installer: SnapshotInstaller;
+  /** The cluster version after the last applied entry. */
+  #clusterVersion: string | undefined;
+
+  constructor(options: ServerOptions, data: MemberData, dependencies: MemberSnapshotsDependencies) {
+    const { clock, driver, owner } = dependencies;
+    const logger = dependencies.logger.child('server/snapshots');
+    const { log, state, snapshotter, staging, snapFolder, disk, etcdRollback } = data;
+    const { backend, cluster } = state;
+    this.#data = data;
+    this.#clusterVersion = cluster.version;
+    this.holds = new LogHolds(clock);
+    this.incoming = new IncomingSnapshots({ snapFolder }, { staging, disk, clock, logger, driver });
+    this.#truncator = new LogTruncator(
+      {
+        snapshotCount: options.snapshotCount,
+        catchupEntries: options.snapshotCatchupEntries,
+        maxWals: options.maxWals,
+      },
+      {
+        wal: log.wal,
+        storage: log.storage,
+        clock,
+        logger,
+        syncBackend: () => backend.sync(),
+        snapshotter,
+        membership: () => ({
+          members: cluster.members(),
+          removedIds: cluster.removedIds(),
+          clusterVersion: cluster.version,
+        }),
+        failed: (error) => owner.failed(error),
+        reportedIndex: () => driver.reportedIndex,
+        lowestHeldIndex: () => this.holds.lowest,
+        etcdRollback,
+      },
+      {
+        // After a migration from etcd, the first truncation is not earlier than usual.
+        truncatedIndex: Math.max(log.snapshotIndex, etcdRollback.etcdIndex),
+        appliedIndex: backend.consistentIndex,
+      },
+    );
+    this.#installer = new SnapshotInstaller({
+      ...{ staging, snapshotter, state, clock, logger },
+      truncator: this.#truncator,
+      switched: (snapshot) => {
+        this.#truncator.noteInstalled(snapshot.metadata.index);
+        owner.installed(snapshot);
+      },
+    });
+  }
+
+  start(): void {
+    const { log, state } = this.#data;
+    // Configuration changes before the start are not applied again. Members that they have added may still
+    // lag behind.
+    this.configurationChanged(state.backend.consistentIndex, log.storage.initialState().confState);
+    // A crash may have prevented the truncation after a downgrade; see entryApplied.
+    const { enabled, targetVersion } = state.downgrade.info;
+    if (enabled && state.cluster.version === targetVersion) this.#truncator.truncateSoon();
+    this.#truncator.start();
+  }
+
+  /** Replaces this member's state with a leader's; see SnapshotInstaller. */
+  async install(snapshot: Snapshot, persist: () => Promise<void>): Promise<void> {
+    await this.#installer.install(snapshot, persist);
+    void this.incoming.installed(snapshot.metadata.index);
+  }
+
+  /**
+   * Counts an applied entry. After a downgrade, the log is truncated at once, like in etcd: an etcd of the lower
+   * version that joins would crash on the earlier entry with the higher version. The same happens after an upgrade: an etcd
+   * 3.7 crashes on requests of 3.4.
+   */
+  entryApplied(index: number, sizeBytes: number): void {
+    this.#truncator.entryApplied(index, sizeBytes);
+    const { version } = this.#data.state.cluster;
+    if (version === this.#clusterVersion) return;
+    const previous = this.#clusterVersion;
+    // Every cluster begins with the lowest version, for a moment.
+    const isFirst = previous === undefined || previous === MIN_CLUSTER_VERSION;
+    if (!isFirst) this.#truncator.truncateSoon();
+    this.#clusterVersion = version;
+  }
+
+  /** The entry at `index` has changed the configuration. */
+  configurationChanged(index: number, confState: ConfState): void {
+    this.#truncator.configurationChanged(index, confState);
+  }
+
+  /** Truncates the log at `index`, the last applied entry, if it is time. */
+  truncateIfDue(index: number, confState: ConfState): void {
+    this.#truncator.truncateIfDue(index, confState);
+  }
+
+  /** Resolves when a truncation in progress has finished. */
+  async stop(): Promise<void> {
+    this.holds.stop();
+    await this.#truncator.stop();
+  }
+}

@@ -1,0 +1,242 @@
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { Clock } from '../base/clock.js';
+import { errorText } from '../base/errors.js';
+import type { Logger } from '../base/logger.js';
+import { type Cluster, formatId, type Member } from '../membership/index.js';
+import type { ListedMember, PeerNetwork, PeerStatistics, RaftTransport } from '../peer/index.js';
+import { type Message, MessageType, type NodeId } from '../raft/index.js';
+import type { Backend } from '../storage/backend/index.js';
+import { DataDirectoryError, REPLACE_MEMBER } from './bootstrap/data-directory.js';
+import { CommitHold } from './replication/commit-hold.js';
+import type { LeaderLoss } from './replication/leader-loss.js';
+import type { RaftDriver } from './replication/raft-driver.js';
+import {
+  type IncomingSnapshots,
+  type LogHolds,
+  OutgoingSnapshots,
+  SnapshotTraffic,
+} from './snapshots/index.js';
+
+export interface PeerLinkOptions {
+  readonly memberId: NodeId;
+  readonly clusterId: bigint;
+  /** The URLs at which other members reach this one. */
+  readonly peerUrls: readonly string[];
+  readonly electionTimeoutMs: number;
+  /** Idle connections are closed after this time. */
+  readonly ioTimeoutMs: number;
+}
+
+export interface PeerLinkDependencies {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly network: Pick<PeerNetwork, 'createTransport'>;
+  readonly cluster: Cluster;
+  readonly backend: Backend;
+  readonly incoming: IncomingSnapshots;
+  readonly holds: LogHolds;
+  readonly driver: RaftDriver;
+  readonly leaderLoss: Pick<LeaderLoss, 'refused'>;
+  /** Another member reports that this one was removed from the cluster, so it has to stop. */
+  readonly removed: () => void;
+  /** The member must stop. */
+  readonly failed: (error: Error) => void;
+}
+
+/**
+ * Connects Raft with the other members. It passes Raft's messages to the transport, sends snapshots
+ * separately, and passes received messages to Raft.
+ */
+export class PeerLink {
+  readonly #dependencies: PeerLinkDependencies;
+  readonly #transport: RaftTransport;
+  readonly #localId: NodeId;
+  readonly #outgoing: OutgoingSnapshots;
+  readonly #commitHold: CommitHold;
+  readonly sentSnapshots: SnapshotTraffic;
+  readonly receivedSnapshots: SnapshotTraffic;
+  #takesPart = false;
+
+  constructor(options: PeerLinkOptions, dependencies: PeerLinkDependencies) {
+    const { clock, logger, network, cluster, driver, leaderLoss } = dependencies;
+    this.sentSnapshots = new SnapshotTraffic(clock);
+    this.receivedSnapshots = new SnapshotTraffic(clock);
+    this.#dependencies = dependencies;
+    this.#localId = options.memberId;
+    this.#transport = network.createTransport(options, {
+      clock,
+      logger,
+      handlers: {
+        receive: (messages) => this.#receive(messages),
+        saveSnapshot: (message, database) => this.#save(message, database),
+        isRemoved: (id) => cluster.isRemoved(id),
+        reportUnreachable: (id) => {
+          if (this.#takesPart) driver.reportUnreachable(id);
+        },
+        // Ignore this report: the code that opens and sends the snapshot reports the result to Raft, once.
+        reportSnapshot() {},
+        connectionRefused: (id) => leaderLoss.refused(id),
+        removedFromCluster: dependencies.removed,
+      },
+    });
+    this.#commitHold = new CommitHold({ clock, transport: this.#transport });
+    this.#outgoing = new OutgoingSnapshots({
+      ...{ clock, driver, transport: this.#transport },
+      backend: dependencies.backend,
+      holds: dependencies.holds,
+      logger: logger.child('server/snapshots'),
+      reportSnapshot: (id, succeeded) => {
+        this.sentSnapshots.ended(id, succeeded);
+        if (this.#takesPart) driver.reportSnapshot(id, succeeded);
+      },
+    });
+  }
+
+  /** Starts sending and receiving. Messages that arrive earlier are dropped, as if they were lost. */
+  start(): void {
+    this.#takesPart = true;
+  }
+
+  /** Sends Raft's messages to other members. */
+  send(messages: readonly Message[]): void {
+    let others: Message[] | undefined;
+    for (const message of messages) {
+      if (message.type !== MessageType.snapshot) continue;
+      others ??= messages.filter(({ type }) => type !== MessageType.snapshot);
+      this.sentSnapshots.began(message.to);
+      this.#outgoing.send(message);
+    }
+    this.#transport.send(this.#commitHold.pass(others ?? messages));
+  }
+
+  #receive(messages: readonly Message[]): void {
+    const { driver, incoming } = this.#dependencies;
+    this.#commitHold.received(messages);
+    if (!this.#takesPart || this.#isOfOtherHistory(messages)) return;
+    driver.receive(messages);
+    for (const { type, snapshot } of messages) {
+      // Up to etcd 3.5, all messages contain a snapshot, which is empty in the others.
+      if (type !== MessageType.snapshot || snapshot === undefined) continue;
+      void incoming.delivered(snapshot.metadata.index);
+    }
+  }
+
+  /**
+   * Whether the sender is unknown, although this member's data says that it is the whole cluster. Their histories
+   * differ, which Raft would not notice. Stop only as leader: before that, the entry that adds the sender may not be
+   * applied yet.
+   */
+  #isOfOtherHistory(messages: readonly Message[]): boolean {
+    const { cluster, driver, failed } = this.#dependencies;
+    if (cluster.memberCount > 1 || !driver.isAlone) return false;
+    // The last messages of a member may arrive after its removal.
+    const isUnknown = ({ from }: Message): boolean =>
+      cluster.member(from) === undefined && !cluster.isRemoved(from);
+    const other = messages.find(isUnknown);
+    if (other === undefined) return false;
+    if (driver.leader !== this.#localId) return true;
+    failed(
+      new DataDirectoryError(
+        `this member is the only one in its data, but member ${formatId(other.from)} takes it for one of its cluster: ` +
+          'this data directory was emptied or restored while others had data. To continue with the data of the others, ' +
+          `${REPLACE_MEMBER}. To continue with the data of this one, stop the others for good`,
+      ),
+    );
+    return true;
+  }
+
+  async #save(message: Message, database: AsyncIterable<Buffer>): Promise<void> {
+    const { from } = message;
+    this.receivedSnapshots.began(from);
+    let isSaved = false;
+    try {
+      await saveDatabase(this.#dependencies.incoming, message, database);
+      isSaved = true;
+    } finally {
+      this.receivedSnapshots.ended(from, isSaved);
+    }
+  }
+
+  /** Handles a request of another member; returns false if its path does not belong to the Raft protocol. */
+  handle(request: IncomingMessage, response: ServerResponse): boolean {
+    return this.#transport.handle(request, response);
+  }
+
+  addPeer(id: NodeId, urls: readonly string[]): void {
+    if (id === this.#localId) return;
+    this.#ignoringErrors(id, () => this.#transport.addPeer(id, urls));
+  }
+
+  updatePeer(id: NodeId, urls: readonly string[]): void {
+    this.#ignoringErrors(id, () => this.#transport.updatePeer(id, urls));
+  }
+
+  removePeer(id: NodeId): void {
+    this.#commitHold.forget(id);
+    this.#transport.removePeer(id);
+  }
+
+  /** Adds the members of a cluster that this one is about to join. */
+  addRemotes(members: readonly ListedMember[]): void {
+    for (const { id, peerUrls } of members) this.#transport.addRemote(id, peerUrls);
+  }
+
+  /** Connects with exactly these members. Used when the whole membership was replaced. */
+  setPeers(members: readonly Member[]): void {
+    const wanted = new Set(members.map((member) => member.id));
+    for (const id of this.#transport.peerIds) if (!wanted.has(id)) this.removePeer(id);
+    const known = new Set(this.#transport.peerIds);
+    for (const { id, peerUrls } of members) {
+      if (known.has(id)) this.updatePeer(id, peerUrls);
+      else this.addPeer(id, peerUrls);
+    }
+  }
+
+  /** Number of reachable members. */
+  get activePeerCount(): number {
+    return this.#transport.activePeerCount;
+  }
+
+  /** Statistics about the connections to the other members. */
+  get statistics(): Map<NodeId, PeerStatistics> {
+    const found = new Map<NodeId, PeerStatistics>();
+    for (const id of this.#transport.peerIds) {
+      const statistics = this.#transport.statistics(id);
+      if (statistics !== undefined) found.set(id, statistics);
+    }
+    return found;
+  }
+
+  /** Since when a member has been reachable, on the monotonic clock; undefined if it is not. */
+  activeSinceMs(id: NodeId): number | undefined {
+    return this.#transport.activeSinceMs(id);
+  }
+
+  /** Resolves when nothing is being sent or received. */
+  async stop(): Promise<void> {
+    this.#takesPart = false;
+    this.#commitHold.stop();
+    await this.#transport.stop();
+    await this.#outgoing.stop();
+    await this.#dependencies.incoming.stop();
+  }
+
+  /** Other members accept this URL, but this member cannot use it. Continue without the connection. */
+  #ignoringErrors(id: NodeId, action: () => void): void {
+    try {
+      action();
+    } catch (error) {
+      const fields = { 'remote-peer-id': id.toString(16), error: errorText(error) };
+      this.#dependencies.logger.error('a member cannot be reached', fields);
+    }
+  }
+}
+
+async function saveDatabase(
+  incoming: IncomingSnapshots,
+  { snapshot }: Message,
+  database: AsyncIterable<Buffer>,
+): Promise<void> {
+  if (snapshot === undefined) throw new Error('a snapshot message without a snapshot');
+  await incoming.save(snapshot.metadata, database);
+}

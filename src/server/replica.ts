@@ -1,0 +1,336 @@
+import type { Logger } from '../base/logger.js';
+import { memoryLimitBytes } from '../base/process-limits.js';
+import { formatId } from '../membership/index.js';
+import {
+  type ConfState,
+  NO_NODE,
+  RaftInvariantError,
+  type RawNode,
+  type Snapshot,
+  type SoftState,
+} from '../raft/index.js';
+import { ApplyLoop, type ApplyObserver } from './apply/apply-loop.js';
+import { DataDirectoryError, REPLACE_MEMBER } from './bootstrap/data-directory.js';
+import { appliedPosition, createRaftNode, saveConfState } from './bootstrap/raft-node.js';
+import type { MemberData } from './member-data.js';
+import { MemberSnapshots } from './member-snapshots.js';
+import { ConfChangeApplier, type ConfChangeOutcome } from './membership/index.js';
+import { requestTimeoutMs, type ServerDependencies, type ServerOptions } from './options.js';
+import { PeerLink } from './peer-link.js';
+import { HeartbeatWatch } from './replication/heartbeat-watch.js';
+import { LeaderLoss } from './replication/leader-loss.js';
+import { LinearizableReads } from './replication/linearizable-reads.js';
+import { LogWatch } from './replication/log-watch.js';
+import { Proposals } from './replication/proposals.js';
+import { type DriverOwner, RaftDriver } from './replication/raft-driver.js';
+import { RequestIds } from './replication/request-id.js';
+import { RequestTimeouts } from './replication/request-timeouts.js';
+import type { LogHolds } from './snapshots/index.js';
+
+/**
+ * Limits of the requests that are in progress at the same time: their number and total size. On a slow disk, each byte takes up
+ * to four: the log and the store have copies.
+ */
+const MAX_WAITING_REQUESTS = 100_000;
+const MAX_WAITING_BYTES = memoryLimitBytes(256 * 1024 * 1024, 1 / 16);
+const MAX_WAITING_READS = 1_000_000;
+/** After a start, check every 50 ms, for up to 5 s, whether other members are reachable. */
+const TICK_ADVANCE_ATTEMPTS = 100;
+const TICK_ADVANCE_INTERVAL_MS = 50;
+
+/** Events that a replica reports to its owner. */
+export interface ReplicaOwner {
+  /** An entry was applied. */
+  applied(): void;
+  /** A change of the membership in the entry at `index` was applied or refused. */
+  confChangeDecided(index: number, outcome: ConfChangeOutcome): void;
+  /** The state of a snapshot replaces this member's state in this step. */
+  installed(): void;
+  /** This member is the leader and has applied all earlier entries. Called once per term. */
+  becameLeader(): void;
+  /** An applied request has filled the backend. */
+  spaceExceeded(): void;
+  /** Another member reports that this one was removed from the cluster. */
+  removed(): void;
+  /** The member must stop. */
+  failed(error: Error): void;
+}
+
+/**
+ * The replicated state machine of one member. An entry passes these parts in order: {@link Proposals}
+ * collects the requests of one turn; {@link RaftDriver} writes them to the log and sends them to the other
+ * members until they are committed; {@link ApplyLoop} changes the state and returns the result to the client.
+ */
+export class Replica implements DriverOwner, ApplyObserver {
+  readonly ids: RequestIds;
+  readonly driver: RaftDriver;
+  readonly peers: PeerLink;
+  readonly timeouts: RequestTimeouts;
+  readonly proposals: Proposals;
+  readonly reads: LinearizableReads;
+  readonly logWatch: LogWatch;
+  readonly #options: ServerOptions;
+  readonly #dependencies: ServerDependencies;
+  readonly #data: MemberData;
+  readonly #owner: ReplicaOwner;
+  readonly #logger: Logger;
+  readonly #electionTimeoutMs: number;
+  readonly #snapshots: MemberSnapshots;
+  readonly #leaderLoss: LeaderLoss;
+  readonly #heartbeatWatch: HeartbeatWatch;
+  readonly #applyLoop: ApplyLoop;
+  /** The last term in which this member became leader and took over. */
+  #ledTerm = 0;
+  #isStopped = false;
+
+  constructor(
+    options: ServerOptions,
+    dependencies: ServerDependencies,
+    data: MemberData,
+    owner: ReplicaOwner,
+  ) {
+    const { clock, logger, random } = dependencies;
+    const { log, state, metrics } = data;
+    const { backend, cluster, lessor, store } = state;
+    const { memberId, wal, storage } = log;
+    const { tickMs, electionTicks } = options;
+    const electionTimeoutMs = electionTicks * tickMs;
+    this.#options = options;
+    this.#dependencies = dependencies;
+    this.#data = data;
+    this.#owner = owner;
+    this.#logger = logger.child('server/replica');
+    this.#electionTimeoutMs = electionTimeoutMs;
+
+    const applied = appliedPosition(backend);
+    const node = createRaftNode(options, log, applied, dependencies);
+    const ids = new RequestIds(memberId, clock.unixMs());
+    const driver = new RaftDriver({ tickMs }, { node, storage, wal, backend, clock, logger });
+    this.ids = ids;
+    this.driver = driver;
+    this.#snapshots = new MemberSnapshots(options, data, { clock, logger, driver, owner: this });
+    this.#leaderLoss = new LeaderLoss(
+      { heartbeatIntervalMs: tickMs },
+      { clock, random, logger: this.#logger, driver },
+    );
+    this.peers = this.#createPeerLink();
+    this.timeouts = new RequestTimeouts(
+      { memberId, electionTimeoutMs },
+      { clock, cluster, peers: this.peers },
+    );
+    this.proposals = this.#createProposals();
+    this.reads = new LinearizableReads(
+      { timeoutMs: requestTimeoutMs(options), maxWaiting: MAX_WAITING_READS },
+      { clock, ids, driver, backend, store, metrics },
+    );
+    this.logWatch = new LogWatch(
+      { memberId, tickMs, electionTicks },
+      { clock, logger: this.#logger, wal, lessor, cluster, metrics, driver },
+    );
+    this.#heartbeatWatch = new HeartbeatWatch(
+      { tickMs },
+      { clock, logger: this.#logger, driver, cluster, metrics },
+    );
+    this.#applyLoop = this.#createApplyLoop(node, applied.confState ?? log.confState);
+    driver.attach({ applier: this.#applyLoop, peers: this.peers, reads: this.reads, owner: this });
+  }
+
+  #createPeerLink(): PeerLink {
+    const { clock, logger, network } = this.#dependencies;
+    const { log, state } = this.#data;
+    const { incoming, holds } = this.#snapshots;
+    return new PeerLink(
+      {
+        memberId: log.memberId,
+        clusterId: log.clusterId,
+        peerUrls: this.#options.advertisePeerUrls,
+        electionTimeoutMs: this.#electionTimeoutMs,
+        ioTimeoutMs: this.#options.peerTimeoutMs,
+      },
+      {
+        ...{ clock, logger, network, cluster: state.cluster, backend: state.backend },
+        ...{ driver: this.driver, incoming, holds, leaderLoss: this.#leaderLoss },
+        removed: () => this.#owner.removed(),
+        failed: (error) => this.#owner.failed(error),
+      },
+    );
+  }
+
+  #createProposals(): Proposals {
+    const { ids, driver, timeouts } = this;
+    const { state, metrics } = this.#data;
+    const { maxRequestBytes, prefersLeaseEnds } = this.#options;
+    const limits = { maxWaiting: MAX_WAITING_REQUESTS, maxWaitingBytes: MAX_WAITING_BYTES };
+    return new Proposals(
+      { maxRequestBytes, timeoutMs: requestTimeoutMs(this.#options), ...limits, prefersLeaseEnds },
+      { ids, clock: this.#dependencies.clock, driver, backend: state.backend, timeouts, metrics },
+    );
+  }
+
+  /** `start` is the configuration with which Raft was started. */
+  #createApplyLoop(node: RawNode, start: ConfState): ApplyLoop {
+    const { clock, logger } = this.#dependencies;
+    const { log, state, metrics } = this.#data;
+    const { backend, cluster } = state;
+    const confChanges = new ConfChangeApplier(
+      { localId: log.memberId },
+      {
+        ...{ node, cluster, connections: this.peers, logger: logger.child('server/membership') },
+        saveConfState: (confState) => saveConfState(backend, confState),
+      },
+      start,
+    );
+    return new ApplyLoop(
+      {
+        idPrefix: this.ids.prefix,
+        warningApplyDurationMs: this.#options.warningApplyDurationMs,
+      },
+      { state, proposals: this.proposals, confChanges, clock, logger, metrics, observer: this },
+    );
+  }
+
+  /** Keep entries in the log for members that still need them. */
+  get logHolds(): LogHolds {
+    return this.#snapshots.holds;
+  }
+
+  /** Starts to participate in the cluster. */
+  start(): void {
+    const { log, state } = this.#data;
+    this.peers.start();
+    this.peers.addRemotes(log.remotes);
+    this.peers.setPeers(state.cluster.members());
+    // A joining member connects to them, too: if it was removed meanwhile, nobody else would tell it.
+    for (const { id, peerUrls } of log.remotes) this.peers.addPeer(id, peerUrls);
+    this.#snapshots.start();
+    this.driver.start();
+    this.logWatch.start();
+    this.#heartbeatWatch.start();
+    this.#campaignIfAlone();
+    if (this.#options.initialElectionTickAdvance) this.#advanceTicks();
+  }
+
+  /** Ends all waiting requests and reads; resolves when log and state are no longer in use. */
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    this.#leaderLoss.stop();
+    this.logWatch.stop();
+    this.#heartbeatWatch.stop();
+    this.proposals.stop();
+    this.reads.stop();
+    const steps = [this.peers, this.driver, this.#snapshots];
+    const failures: unknown[] = [];
+    for (const part of steps) await part.stop().catch((error: unknown) => failures.push(error));
+    if (failures.length > 0) throw failures[0];
+  }
+
+  // Events of the driver.
+
+  applied(index: number): void {
+    this.#applyLoop.endRun();
+    this.proposals.flush();
+    this.reads.applied();
+    this.#owner.applied();
+    this.#snapshots.truncateIfDue(index, this.#applyLoop.confState);
+    this.#campaignIfAlone();
+  }
+
+  roleChanged({ leader }: SoftState): void {
+    const { log, state, metrics } = this.#data;
+    if (leader !== log.memberId) state.lessor.demote();
+    this.timeouts.leaderIs(leader);
+    metrics.leaderIs(leader);
+    if (leader === NO_NODE) return;
+    this.reads.leaderChanged();
+    // Pass waiting requests to the new leader, but later, because Raft is still processing its current step.
+    this.#dependencies.clock.setImmediate(() => this.proposals.flush());
+  }
+
+  async install(snapshot: Snapshot, persist: () => Promise<void>): Promise<void> {
+    const { metrics } = this.#data;
+    metrics.snapshotsBeingApplied++;
+    await this.#snapshots.install(snapshot, persist).finally(() => metrics.snapshotsBeingApplied--);
+  }
+
+  failed(error: Error): void {
+    // What this member has in its log contradicts what the others rely on.
+    const isInconsistent = error instanceof RaftInvariantError;
+    const advice =
+      `${error.message}; if another member has lost its data, remove that one and add it again, because this one may have the ` +
+      `only copy of the newest writes; otherwise ${REPLACE_MEMBER}`;
+    this.#owner.failed(isInconsistent ? new DataDirectoryError(advice, { cause: error }) : error);
+  }
+
+  /** The state of a snapshot has replaced this member's state. */
+  installed({ metadata }: Snapshot): void {
+    this.#applyLoop.restored(metadata);
+    this.peers.setPeers(this.#data.state.cluster.members());
+    this.#owner.installed();
+    // Reads that are waiting check again when the new state can be read.
+    this.#dependencies.clock.setImmediate(() => {
+      this.reads.applied();
+      this.#owner.applied();
+    });
+  }
+
+  // Events of the apply loop.
+
+  entryApplied(index: number, sizeBytes: number): void {
+    this.#snapshots.entryApplied(index, sizeBytes);
+  }
+
+  confChangeDecided(index: number, outcome: ConfChangeOutcome): void {
+    if (outcome.error === null) this.#snapshots.configurationChanged(index, outcome.confState);
+    // Make the commit index durable at once. Otherwise, if this member restarts, it may need the vote of one that was
+    // removed and deleted meanwhile.
+    this.#data.log.wal.sync(() => {});
+    this.#owner.confChangeDecided(index, outcome);
+  }
+
+  spaceExceeded(): void {
+    this.#owner.spaceExceeded();
+  }
+
+  /** The first entry of a term is applied. If this member is the leader, it has now taken over. */
+  leaderReady(term: number): void {
+    if (!this.driver.isLeader || term !== this.driver.term || term === this.#ledTerm) return;
+    // Do this only once per term: otherwise, every later empty entry would restart the time of all leases.
+    this.#ledTerm = term;
+    const { log, state } = this.#data;
+    // The previous leader may not know about this one. It can renew leases for an election timeout after its
+    // last contact with a quorum.
+    state.lessor.promote(this.#electionTimeoutMs);
+    this.#logger.info('became leader', { term, 'local-member-id': formatId(log.memberId) });
+    this.#owner.becameLeader();
+  }
+
+  /** A single voter can start an election at once, because there cannot be another leader. */
+  #campaignIfAlone(): void {
+    const { log, state } = this.#data;
+    const { voters } = this.#applyLoop.confState;
+    const isAlone = voters.length === 1 && voters[0] === log.memberId;
+    const isApplied = state.backend.consistentIndex >= this.driver.committedIndex;
+    if (isAlone && isApplied && this.driver.leader === NO_NODE) {
+      this.#dependencies.clock.setImmediate(() => {
+        if (this.driver.leader === NO_NODE && !this.#isStopped) this.driver.campaign();
+      });
+    }
+  }
+
+  /**
+   * Once other members are reachable, an existing leader would be heard within one or two heartbeats. So most
+   * of the first election timeout can be skipped. A new cluster has no leader yet, so one of its founders starts the first
+   * election at once.
+   */
+  #advanceTicks(attemptsLeft = TICK_ADVANCE_ATTEMPTS): void {
+    if (attemptsLeft === 0 || this.#isStopped || this.driver.leader !== NO_NODE) return;
+    const { memberId, bootstrapPeers } = this.#data.log;
+    if (this.peers.activePeerCount > 1) {
+      if (bootstrapPeers[0]?.id === memberId) this.driver.campaign();
+      else this.driver.advanceTicks(this.#options.electionTicks - 2);
+    } else {
+      const again = (): void => this.#advanceTicks(attemptsLeft - 1);
+      this.#dependencies.clock.setTimeout(again, TICK_ADVANCE_INTERVAL_MS);
+    }
+  }
+}
