@@ -44,7 +44,7 @@ const COMPAT_TESTS = [
   'lock-and-election',
   'shutdown',
   'web-socket',
-].map((name) => join('dist', 'test', 'compat', `${name}.test.js`));
+].map((name) => join('dist', 'test', 'compat', `${name}.slow.test.js`));
 
 /** More than there are processors: many tests wait, for an election or the end of a lease. */
 const FILES_AT_ONCE = Number(

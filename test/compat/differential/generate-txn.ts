@@ -61,7 +61,7 @@ function drawOperation(draw: Draw, depth: number): Plain {
 /**
  * A transaction whose from-key delete takes away a key that it then puts with ignore_value or
  * ignore_lease makes etcd panic, and panic again at every start. Such options are dropped here; what
- * a server must answer instead is tested in `server-crashes.test.ts`.
+ * a server must answer instead is tested in `server-crashes.slow.test.ts`.
  */
 export function withoutServerCrash(txn: Plain): Plain {
   return hasFromKeyDelete(txn) ? (withoutIgnore(txn) as Plain) : txn;

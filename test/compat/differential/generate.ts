@@ -102,7 +102,7 @@ function withoutOldSorts<Value>(value: Value): Value {
 /**
  * When a transaction deletes from a key on and puts a key that this took away, and the store is then
  * compacted at that very revision, etcd loses the key and panics at every later read of it. Programs
- * with such transactions do not compact; `server-crashes.test.ts` does.
+ * with such transactions do not compact; `server-crashes.slow.test.ts` does.
  */
 function withoutLosingCompaction(steps: Step[]): Step[] {
   const isRisky = steps.some(

@@ -1,5 +1,5 @@
 /**
- * Records the data directory of an etcd for `recorded.test.ts`, with what that etcd said of it:
+ * Records the data directory of an etcd for `recorded.slow.test.ts`, with what that etcd said of it:
  *
  *     node dist/test/server/migration/record.js <path of an etcd>
  *
