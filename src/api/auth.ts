@@ -26,7 +26,7 @@ import {
   AuthUserRevokeRoleRequest,
 } from '../proto/generated/etcdserverpb.js';
 import { type Requester, RequestKind } from '../proto/internal-request.js';
-import { hasToLogPasswords, type KvorumServer } from '../server/index.js';
+import type { KvorumServer } from '../server/index.js';
 import type { AccessLevel, RpcMethod } from '../transport/index.js';
 import type { ResponseHeaders } from './response-header.js';
 import { type Reply, unary } from './rpc.js';
@@ -95,15 +95,8 @@ function change(
   });
 }
 
-/**
- * This member hashes passwords before it proposes them, so the log and other members never see one. Members
- * before 3.5 need the password itself; newer ones prefer the hash if both are present.
- */
+/** This member hashes passwords before it proposes them, so the log and other members never see one. */
 function passwordMethods(server: KvorumServer, headers: ResponseHeaders): RpcMethod[] {
-  const hashed = async (password: string): Promise<string> =>
-    Buffer.from(await server.logins.hashPassword(password)).toString('base64');
-  const logged = (password: string): string =>
-    hasToLogPasswords(server.cluster.version) ? password : '';
   return [
     unary(methods.authenticate.path, 'open', (bytes, reply, { client }) => {
       const { name, password } = AuthenticateRequest.decode(bytes);
@@ -117,21 +110,24 @@ function passwordMethods(server: KvorumServer, headers: ResponseHeaders): RpcMet
       const request = AuthUserAddRequest.decode(bytes);
       checkLength(request.name);
       const caller = server.callers.of(context);
-      const hashing = request.options?.noPassword === true ? '' : hashed(request.password);
-      Promise.resolve(hashing).then((hashedPassword) => {
-        const password = hashedPassword === '' ? '' : logged(request.password);
-        const body = AuthUserAddRequest.encode({ ...request, password, hashedPassword });
+      const fields =
+        request.options?.noPassword === true
+          ? Promise.resolve({ password: '', hashedPassword: '' })
+          : server.logins.passwordFields(request.password);
+      fields.then((secret) => {
+        const body = AuthUserAddRequest.encode({ ...request, ...secret });
         change(server, headers, RequestKind.authUserAdd, body, caller, reply);
       }, reply);
     }),
     unary(methods.userChangePassword.path, 'admin', (bytes, reply, context) => {
       const request = AuthUserChangePasswordRequest.decode(bytes);
       const caller = server.callers.of(context);
-      const { password } = request;
-      const hashing = password === '' ? request.hashedPassword : hashed(password);
-      Promise.resolve(hashing).then((hashedPassword) => {
-        const changed = { name: request.name, password: logged(password), hashedPassword };
-        const body = AuthUserChangePasswordRequest.encode(changed);
+      const fields =
+        request.password === ''
+          ? Promise.resolve({ password: '', hashedPassword: request.hashedPassword })
+          : server.logins.passwordFields(request.password);
+      fields.then((secret) => {
+        const body = AuthUserChangePasswordRequest.encode({ name: request.name, ...secret });
         change(server, headers, RequestKind.authUserChangePassword, body, caller, reply);
       }, reply);
     }),

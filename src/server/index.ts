@@ -15,6 +15,5 @@ export type { InitialMember, ServerDependencies, ServerOptions } from './options
 export { KvorumServer } from './server.js';
 export { DatabaseSnapshot } from './snapshots/database-snapshot.js';
 export { type Alarms, AlarmType } from './state/alarms.js';
-export { hasToLogPasswords } from './state/cluster-version.js';
 export { leaseGrantCost, putCost, txnCost } from './state/quota.js';
 export { announcedVersion } from './state/releases.js';

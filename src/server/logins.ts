@@ -5,12 +5,15 @@ import { InternalAuthenticateRequest } from '../proto/generated/etcdserverpb.js'
 import { NOBODY, RequestKind } from '../proto/internal-request.js';
 import type { LoginResult } from './kv/results.js';
 import type { MemberCore } from './member-core.js';
+import { type LoggedPasswordDependencies, loggedPassword } from './version/logged-password.js';
 
-export type LoginDependencies = Pick<MemberCore, 'auth' | 'tokens' | 'clock' | 'logger'> & {
+export interface LoginDependencies
+  extends Pick<MemberCore, 'auth' | 'tokens' | 'clock' | 'logger'>,
+    LoggedPasswordDependencies {
   readonly metrics: Pick<MemberCore['metrics'], 'failedLogins'>;
   readonly proposals: Pick<MemberCore['proposals'], 'submit'>;
   readonly reads: Pick<MemberCore['reads'], 'wait'>;
-};
+}
 
 /** Limit of retries if the password changes between its check and the creation of the token. */
 const MAX_ATTEMPTS = 10;
@@ -36,9 +39,16 @@ export class Logins {
     this.#log = new LimitedLog({ clock, logger: logger.child('server/logins') });
   }
 
-  /** Hashes a password outside the event loop. Rejects with RpcError if it is too long. */
-  hashPassword(password: string): Promise<string> {
-    return this.#passwords.hash(password, this.#bcryptCost);
+  /**
+   * The fields of a log entry that sets a password. It is hashed outside the event loop.
+   * @throws RpcError if it is too long
+   */
+  async passwordFields(password: string): Promise<{ password: string; hashedPassword: string }> {
+    const hash = await this.#passwords.hash(password, this.#bcryptCost);
+    return {
+      password: await loggedPassword(password, this.#dependencies),
+      hashedPassword: Buffer.from(hash).toString('base64'),
+    };
   }
 
   /**

@@ -1,5 +1,6 @@
 import type { Clock } from '../base/clock.js';
 import type { Logger } from '../base/logger.js';
+import type { Random } from '../base/random.js';
 import type { ClusterQueries } from '../peer/index.js';
 import type { Wal } from '../storage/wal/index.js';
 import type { MemberMetrics } from './metrics.js';
@@ -29,6 +30,7 @@ export interface MemberCore extends MemberState {
   /** Sends requests to other members' peer ports. */
   readonly queries: ClusterQueries;
   readonly clock: Clock;
+  readonly random: Random;
   readonly logger: Logger;
   readonly metrics: MemberMetrics;
   readonly etcdRollback: EtcdRollback;

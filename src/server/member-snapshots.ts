@@ -6,7 +6,7 @@ import type { ServerOptions } from './options.js';
 import { LogTruncator } from './replication/log-truncator.js';
 import type { RaftDriver } from './replication/raft-driver.js';
 import { IncomingSnapshots, LogHolds, SnapshotInstaller } from './snapshots/index.js';
-import { MIN_CLUSTER_VERSION } from './state/cluster-version.js';
+import { MIN_CLUSTER_VERSION } from './state/releases.js';
 
 export interface MemberSnapshotsDependencies {
   readonly clock: Clock;

@@ -114,7 +114,7 @@ export class KvorumServer {
   }
 
   private constructor(options: ServerOptions, dependencies: ServerDependencies, data: MemberData) {
-    const { clock, logger, network } = dependencies;
+    const { clock, logger, network, random } = dependencies;
     const { log, state } = data;
     this.options = options;
     this.memberId = log.memberId;
@@ -136,6 +136,7 @@ export class KvorumServer {
       ...state,
       ...{ driver, peers, ids, proposals, reads, timeouts },
       ...{ queries: this.#queries, requests: this.#requests },
+      random,
       ...{ clock, logger, metrics: data.metrics, etcdRollback: data.etcdRollback, wal: log.wal },
     };
     this.#leases = new MemberLeases(

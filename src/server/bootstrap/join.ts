@@ -10,8 +10,7 @@ import {
   parseVersion,
 } from '../../peer/index.js';
 import type { InitialMember } from '../options.js';
-import { MIN_CLUSTER_VERSION } from '../state/cluster-version.js';
-import { NEWEST_RELEASE } from '../state/releases.js';
+import { MIN_CLUSTER_VERSION, NEWEST_RELEASE } from '../state/releases.js';
 import { BootstrapError } from './errors.js';
 import type { Identity } from './founding.js';
 

@@ -1,5 +1,4 @@
 import type { Cluster } from '../../membership/index.js';
-import { MIN_CLUSTER_VERSION } from '../state/cluster-version.js';
 import { isKnownAt } from '../state/releases.js';
 
 /** How many learners all members of the cluster allow, so that they decide alike: older etcds know no other limit than 1. */
@@ -7,6 +6,6 @@ export function learnerLimit({
   version,
   maxLearners,
 }: Pick<Cluster, 'version' | 'maxLearners'>): number {
-  const isOld = version !== MIN_CLUSTER_VERSION && isKnownAt(version, 'maxLearners') === false;
+  const isOld = isKnownAt(version, 'maxLearners') === false;
   return isOld ? Math.min(1, maxLearners) : maxLearners;
 }

@@ -4,7 +4,6 @@ import { type Cluster, formatId, type Member } from '../../membership/index.js';
 import { ClusterMemberAttrSetRequest } from '../../proto/generated/membershippb.js';
 import { NOBODY, RequestKind } from '../../proto/internal-request.js';
 import type { ProposalCallback, Proposals } from '../replication/proposals.js';
-import { MIN_CLUSTER_VERSION } from '../state/cluster-version.js';
 import { isKnownAt } from '../state/releases.js';
 
 /** Delay before the member tries again to publish its name. */
@@ -114,9 +113,8 @@ export class Publisher {
   async #hasOldMembers(): Promise<boolean | undefined> {
     const { cluster, queries } = this.#dependencies;
     const isOldCluster = isOld(cluster.version ?? '');
-    if (isOldCluster === false) return false;
     // An old member may be down, and an etcd that ran here before may be started again.
-    if (isOldCluster === true && cluster.version !== MIN_CLUSTER_VERSION) return true;
+    if (isOldCluster !== undefined) return isOldCluster;
     const { memberId } = this.#options;
     if (cluster.member(memberId) === undefined) return undefined;
     const others = cluster.members().filter(({ id }) => id !== memberId);
@@ -130,7 +128,7 @@ export class Publisher {
   }
 }
 
-/** Undefined if the text is not a valid version. */
+/** Undefined if the text is not a valid version, or the placeholder. */
 function isOld(version: string): boolean | undefined {
   const knows = isKnownAt(version, 'clusterRequests');
   return knows === undefined ? undefined : !knows;

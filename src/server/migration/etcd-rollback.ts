@@ -1,7 +1,7 @@
 import { errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
 import type { Disk } from '../../storage/disk.js';
-import { MIN_CLUSTER_VERSION } from '../state/cluster-version.js';
+import { MIN_CLUSTER_VERSION } from '../state/releases.js';
 import { readDatabaseFacts } from './etcd-database.js';
 
 /**

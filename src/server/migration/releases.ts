@@ -1,6 +1,6 @@
 import { compareMinor, parseVersion } from '../../peer/index.js';
-import { MIN_CLUSTER_VERSION, minorText } from '../state/cluster-version.js';
-import { NEWEST_RELEASE, OLDEST_RELEASE } from '../state/releases.js';
+import { minorText } from '../state/cluster-version.js';
+import { MIN_CLUSTER_VERSION, NEWEST_RELEASE, OLDEST_RELEASE } from '../state/releases.js';
 import type { DatabaseFacts } from './etcd-database.js';
 
 /**

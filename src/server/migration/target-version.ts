@@ -7,7 +7,7 @@ import {
   recordsOf,
 } from '../../storage/backend/index.js';
 import { clusterVersionText, minorText, storageVersionFor } from '../state/cluster-version.js';
-import { NEWEST_RELEASE, OLDEST_RELEASE } from '../state/releases.js';
+import { MIN_CLUSTER_VERSION, NEWEST_RELEASE, OLDEST_RELEASE } from '../state/releases.js';
 import { MigrationRefusedError } from './errors.js';
 
 /**
@@ -34,7 +34,8 @@ export function parseTargetVersion(text: string, clusterVersion: string | undefi
     const range = `${minorText(OLDEST_RELEASE)} to ${minorText(NEWEST_RELEASE)}`;
     throw new MigrationRefusedError(`version ${text} is not one of ${range}`);
   }
-  const current = clusterVersion === undefined ? undefined : parseVersion(clusterVersion);
+  const isDecided = clusterVersion !== undefined && clusterVersion !== MIN_CLUSTER_VERSION;
+  const current = isDecided ? parseVersion(clusterVersion) : undefined;
   if (current !== undefined && compareMinor(target, current) > 0) {
     throw new MigrationRefusedError(
       `the cluster is at version ${minorText(current)}, and will upgrade to ${minorText(target)} automatically when all ` +

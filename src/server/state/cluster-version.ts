@@ -1,9 +1,6 @@
 import { compareMinor, parseVersion, type SemanticVersion } from '../../peer/index.js';
 import { isKnownAt, NEWEST_RELEASE } from './releases.js';
 
-/** The version of a new cluster until all members have reported their versions. */
-export const MIN_CLUSTER_VERSION = '3.0.0';
-
 /**
  * The cluster version is higher than this member's version, so other members may write data that it does not
  * understand.
@@ -39,11 +36,6 @@ export function downgradeTarget({ major, minor }: SemanticVersion): SemanticVers
  */
 export function tokenIndex(appliedIndex: number, clusterVersion: string | undefined): number {
   return isKnownAt(clusterVersion, 'lateIndex') === false ? appliedIndex + 1 : appliedIndex;
-}
-
-/** Whether the cluster may have members that hash passwords only when they apply a request. */
-export function hasToLogPasswords(clusterVersion: string | undefined): boolean {
-  return isKnownAt(clusterVersion, 'passwordHashes') === false;
 }
 
 /**

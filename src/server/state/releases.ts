@@ -3,6 +3,12 @@ import { compareMinor, parseVersion, type SemanticVersion } from '../../peer/ind
 
 const release = (minor: number): SemanticVersion => ({ major: 3, minor });
 
+/**
+ * The version of a new cluster until all members have reported theirs. It is a placeholder, and
+ * says nothing about what they support.
+ */
+export const MIN_CLUSTER_VERSION = '3.0.0';
+
 /** The etcd releases whose data and clusters this member supports. */
 export const OLDEST_RELEASE = release(4);
 export const NEWEST_RELEASE = release(8);
@@ -44,13 +50,13 @@ let lastAsked: { readonly version?: string; readonly parsed?: SemanticVersion | 
 
 /**
  * Whether a release, or all members of a cluster with that version, support something; undefined if the
- * version is invalid.
+ * version is invalid or not decided yet.
  */
 export function isKnownAt(
   version: string | undefined,
   what: keyof typeof KNOWN_SINCE,
 ): boolean | undefined {
-  if (version === undefined) return undefined;
+  if (version === undefined || version === MIN_CLUSTER_VERSION) return undefined;
   if (version !== lastAsked.version) lastAsked = { version, parsed: parseVersion(version) };
   const { parsed } = lastAsked;
   return parsed === undefined ? undefined : compareMinor(parsed, KNOWN_SINCE[what]) >= 0;

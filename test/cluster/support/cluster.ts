@@ -19,6 +19,8 @@ import { type AcceptedConnection, processBehind } from './sockets.js';
 
 export interface ClusterOptions {
   size: number;
+  /** So many of the last founders are not started; default 0. */
+  lateCount?: number;
   program?: Program;
   /** One for each founding member, in turn, instead of `program`. */
   programs?: readonly Program[];
@@ -77,7 +79,8 @@ export class Cluster {
     }
     const initial = cluster.current.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join();
     for (const member of cluster.current) member.create(initial, 'new');
-    await Promise.all(cluster.current.map((member) => member.start()));
+    const punctual = cluster.current.slice(0, options.size - (options.lateCount ?? 0));
+    await Promise.all(punctual.map((member) => member.start()));
     await cluster.waitForLeader();
     return cluster;
   }
