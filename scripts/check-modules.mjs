@@ -8,7 +8,7 @@ const MODULES = {
   proto: ['base'],
   kubernetes: [],
   profiling: ['base'],
-  raft: ['base'],
+  raft: ['base', 'proto'],
   storage: ['base', 'proto'],
   mvcc: ['base', 'proto', 'storage'],
   lease: ['base', 'proto', 'storage'],

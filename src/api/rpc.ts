@@ -59,22 +59,13 @@ export function unary(
   accessLevel: AccessLevel,
   handle: (request: Buffer, reply: Reply, context: CallContext) => void,
 ): UnaryMethod {
-  return {
-    kind: 'unary',
-    path,
-    accessLevel,
-    handle(request, context, responder) {
-      const reply: Reply = (error, response) => {
-        if (error === null) responder.respond(null, response ?? Buffer.alloc(0));
-        else refuse(responder, error);
-      };
-      try {
-        handle(request, reply, context);
-      } catch (error) {
-        reply(error);
-      }
-    },
-  };
+  return directUnary(path, accessLevel, (request, responder, context) => {
+    const reply: Reply = (error, response) => {
+      if (error === null) responder.respond(null, response ?? Buffer.alloc(0));
+      else refuse(responder, error);
+    };
+    handle(request, reply, context);
+  });
 }
 
 /**

@@ -1,5 +1,10 @@
 /** Varints of non-negative numbers up to 2^53 - 1, written and read in place. */
 
+/** Maximum length of the varint of a number up to 2^53. */
+export const MAX_NUMBER_VARINT_BYTES = 8;
+/** Maximum length of a 64-bit varint. */
+export const MAX_VARINT_BYTES = 10;
+
 /** Size of `value` as a varint. */
 export function varintSize(value: number): number {
   if (value < 0x80) return 1;
@@ -65,4 +70,11 @@ export function int64Of(low: number, high: number): bigint {
   halves[LOW] = low;
   halves[HIGH] = high;
   return whole[0] as bigint;
+}
+
+/** The 64 bits of `value` as an unsigned varint. */
+export function encodeVarint64(value: bigint): Uint8Array {
+  const bytes = new Uint8Array(varint64Size(value));
+  writeVarint64(bytes, 0, value);
+  return bytes;
 }

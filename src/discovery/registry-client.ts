@@ -9,6 +9,7 @@ import {
   type ServiceError,
   status,
 } from '@grpc/grpc-js';
+import { prefixEnd } from '../base/prefix-end.js';
 import type { DiscoveryConfig } from '../config/index.js';
 import { Auth, KV, Watch } from '../proto/generated/etcdserverpb.js';
 import type { Event } from '../proto/generated/mvccpb.js';
@@ -64,7 +65,7 @@ export class RegistryClient implements Registry {
   }
 
   async list(prefix: string): Promise<RegistryListing> {
-    const request = { key: Buffer.from(prefix), rangeEnd: endOf(prefix) };
+    const request = { key: Buffer.from(prefix), rangeEnd: prefixEnd(Buffer.from(prefix)) };
     const { kvs, header } = await this.#call(KV.methods.range, request);
     const entries = kvs.map(({ key, value, createRevision }) => ({
       key: key.toString(),
@@ -94,7 +95,11 @@ export class RegistryClient implements Registry {
       identity,
       this.#metadata.clone(),
     );
-    const createRequest = { key: Buffer.from(prefix), rangeEnd: endOf(prefix), startRevision };
+    const createRequest = {
+      key: Buffer.from(prefix),
+      rangeEnd: prefixEnd(Buffer.from(prefix)),
+      startRevision,
+    };
     return new Promise((resolve) => {
       stream.on('error', () => resolve());
       stream.on('end', () => resolve());
@@ -240,12 +245,4 @@ function userOf({ user, password }: DiscoveryConfig): { name: string; password: 
   const colon = user.indexOf(':');
   if (password !== '' || colon < 0) return { name: user, password };
   return { name: user.slice(0, colon), password: user.slice(colon + 1) };
-}
-
-/** The end of the range with all keys of a prefix. The prefix must end in a letter. */
-function endOf(prefix: string): Buffer {
-  const end = Buffer.from(prefix);
-  const last = end.length - 1;
-  end[last] = (end[last] ?? 0) + 1;
-  return end;
 }

@@ -1,11 +1,9 @@
-import type { SrvRecord } from 'node:dns';
 import { errorText } from '../base/errors.js';
 import type { Logger } from '../base/logger.js';
+import { lookUpService, type SrvResolver, serviceName } from './srv-lookup.js';
 
 /** The DNS queries that are needed. */
-export interface Resolver {
-  /** @throws if there is no such record */
-  resolveSrv(name: string): Promise<SrvRecord[]>;
+export interface Resolver extends SrvResolver {
   /** The address of a host; an address is returned unchanged. */
   lookup(host: string): Promise<string>;
 }
@@ -44,19 +42,19 @@ export async function membersFromSrv(
     ['https', 'etcd-server-ssl'],
     ['http', 'etcd-server'],
   ] as const) {
-    const suffix = options.serviceSuffix === '' ? '' : `-${options.serviceSuffix}`;
+    const fullName = serviceName(service, options.serviceSuffix);
     const found: string[] = [];
     let problem: string | undefined;
     try {
-      found.push(...(await membersOfService(scheme, service + suffix, options, resolver)));
+      found.push(...(await membersOfService(scheme, fullName, options, resolver)));
     } catch (error) {
-      problem = `error querying DNS SRV records for _${service}${suffix} ${errorText(error)}`;
+      problem = `error querying DNS SRV records for _${fullName} ${errorText(error)}`;
       problems.push(problem);
     }
     members.push(...found);
     logger.info(`get cluster for ${service} SRV`, {
       'service-scheme': scheme,
-      'service-name': service + suffix,
+      'service-name': fullName,
       'server-name': options.name,
       'discovery-srv': options.domain,
       'advertise-peer-urls': options.advertisePeerUrls,
@@ -85,14 +83,11 @@ async function membersOfService(
     const url = new URL(text);
     own.set(await addressOf(url.hostname, portOf(url), resolver), url);
   }
-  const records = await resolver.resolveSrv(`_${service}._tcp.${domain}`);
-  records.sort((a, b) => a.priority - b.priority);
+  const servers = await lookUpService(resolver, { service, domain, scheme });
   const members: string[] = [];
   let unnamed = 0;
   let problem: unknown;
-  for (const { name: target, port } of records) {
-    const host = target.replace(/\.$/, '');
-    const url = `${scheme}://${host.includes(':') ? `[${host}]` : host}:${port}`;
+  for (const { url, host, port } of servers) {
     try {
       const ownUrl = own.get(await addressOf(host, String(port), resolver));
       const memberName = ownUrl === undefined ? String(unnamed++) : name;

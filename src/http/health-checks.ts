@@ -1,5 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Backup } from '../backup/index.js';
+import { errorText } from '../base/errors.js';
 import type { Logger } from '../base/logger.js';
 import { AlarmType, type KvorumServer } from '../server/index.js';
 import { refuseOtherMethods, sendText } from './answers.js';
@@ -170,7 +171,7 @@ export class HealthChecks {
       const message = await this.#checks[name]?.();
       return note(true, `[+]${name} ok${typeof message === 'string' ? `: ${message}` : ''}\n`);
     } catch (error) {
-      const cause = error instanceof Error ? error.message : String(error);
+      const cause = errorText(error);
       return note(false, `[-]${name} failed: ${cause}\n`);
     }
   }

@@ -5,9 +5,10 @@
  * Hand-written, because every replicated entry passes here once per peer: it first computes the sizes, then
  * writes all bytes into one buffer, without intermediate objects. Tests compare it with the generated codec.
  */
+
+import { encodeVarint64, varintSize, writeVarint } from '../base/varint.js';
 import { Snapshot as SnapshotCodec } from '../proto/generated/raftpb.js';
 import { type Entry, type Message, MessageType, NO_NODE, type Snapshot } from '../raft/index.js';
-import { IdVarints, varintSizeBytes, writeVarint } from './varint.js';
 
 const TERM = 1;
 const LOG_TERM = 2;
@@ -33,6 +34,24 @@ const Tag = {
   vote: 0x68,
 } as const;
 const EntryTag = { type: 0x08, term: 0x10, index: 0x18, data: 0x22 } as const;
+
+/**
+ * A cache of encoded ids. Every message contains two of them, and there are few members. The limit keeps
+ * messages with invented ids from filling the memory.
+ */
+class IdVarints {
+  static readonly #LIMIT = 256;
+  readonly #encoded = new Map<bigint, Uint8Array>();
+
+  of(id: bigint): Uint8Array {
+    const known = this.#encoded.get(id);
+    if (known !== undefined) return known;
+    const bytes = encodeVarint64(id);
+    if (this.#encoded.size >= IdVarints.#LIMIT) this.#encoded.clear();
+    this.#encoded.set(id, bytes);
+    return bytes;
+  }
+}
 
 const ids = new IdVarints();
 
@@ -70,14 +89,14 @@ function writtenFields(message: Message): number {
 }
 
 function bytesFieldSize(length: number): number {
-  return 1 + varintSizeBytes(length) + length;
+  return 1 + varintSize(length) + length;
 }
 
 /** The encoded size of `entry`. Proposals that are sent to the leader have neither term nor index. */
 export function entryWireSizeBytes(entry: Entry): number {
   let sizeBytes = entry.type === 0 ? 0 : 2;
-  if (entry.term !== 0) sizeBytes += 1 + varintSizeBytes(entry.term);
-  if (entry.index !== 0) sizeBytes += 1 + varintSizeBytes(entry.index);
+  if (entry.term !== 0) sizeBytes += 1 + varintSize(entry.term);
+  if (entry.index !== 0) sizeBytes += 1 + varintSize(entry.index);
   if (entry.data.length > 0) sizeBytes += bytesFieldSize(entry.data.length);
   return sizeBytes;
 }
@@ -138,14 +157,14 @@ export function prepareMessage(message: Message): PreparedMessage {
   const fields = writtenFields(message);
   const snapshot = message.snapshot === undefined ? undefined : encodeSnapshot(message.snapshot);
   let sizeBytes = 2 + idFieldSize(message.to) + idFieldSize(message.from);
-  if (fields & TERM) sizeBytes += 1 + varintSizeBytes(message.term);
-  if (fields & LOG_TERM) sizeBytes += 1 + varintSizeBytes(message.logTerm);
-  if (fields & INDEX) sizeBytes += 1 + varintSizeBytes(message.index);
+  if (fields & TERM) sizeBytes += 1 + varintSize(message.term);
+  if (fields & LOG_TERM) sizeBytes += 1 + varintSize(message.logTerm);
+  if (fields & INDEX) sizeBytes += 1 + varintSize(message.index);
   for (const entry of message.entries) sizeBytes += bytesFieldSize(entryWireSizeBytes(entry));
-  if (fields & COMMIT) sizeBytes += 1 + varintSizeBytes(message.commit);
+  if (fields & COMMIT) sizeBytes += 1 + varintSize(message.commit);
   if (snapshot !== undefined) sizeBytes += bytesFieldSize(snapshot.length);
   if (fields & REJECT) sizeBytes += 2;
-  if (fields & REJECT_HINT) sizeBytes += 1 + varintSizeBytes(message.rejectHint);
+  if (fields & REJECT_HINT) sizeBytes += 1 + varintSize(message.rejectHint);
   if (message.context.length > 0) sizeBytes += bytesFieldSize(message.context.length);
   return { message, sizeBytes: sizeBytes + idFieldSize(message.vote), fields, snapshot };
 }

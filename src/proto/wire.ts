@@ -46,9 +46,15 @@ export type Init<T> = T extends Buffer
         ? { readonly [K in keyof T]?: Init<T[K]> | undefined }
         : T;
 
+function bufferOf(bytes: Uint8Array): Buffer {
+  return Buffer.isBuffer(bytes)
+    ? bytes
+    : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+}
+
 /** Reads the fields of one message from `buffer[position, end)`. Byte fields are views, not copies. */
 export class ProtoReader {
-  readonly buffer: Buffer;
+  buffer: Buffer;
   position: number;
   end: number;
   /**
@@ -59,12 +65,21 @@ export class ProtoReader {
   high = 0;
   private depth = 0;
 
-  constructor(bytes: Uint8Array) {
-    this.buffer = Buffer.isBuffer(bytes)
-      ? bytes
-      : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-    this.position = 0;
-    this.end = this.buffer.length;
+  constructor(bytes: Uint8Array, start = 0, end = bytes.length) {
+    this.buffer = bufferOf(bytes);
+    this.position = start;
+    this.end = end;
+  }
+
+  /** Sets the bytes to read, so that frequent code can reuse the reader. */
+  reset(bytes: Uint8Array, start: number, end: number): void {
+    this.buffer = bufferOf(bytes);
+    this.position = start;
+    this.end = end;
+  }
+
+  get isAtEnd(): boolean {
+    return this.position >= this.end;
   }
 
   /** The next tag, `field number * 8 + wire type`; 0 at the end of the message. */
@@ -144,6 +159,14 @@ export class ProtoReader {
     return Math.min(value, Number.MAX_SAFE_INTEGER);
   }
 
+  /** Reads a uint64 from a file, where a value beyond 2^53 - 1 means damage and is refused. */
+  exactNumber(): number {
+    this.varint64();
+    const value = (this.high >>> 0) * TWO_32 + (this.low >>> 0);
+    if (value > Number.MAX_SAFE_INTEGER) throw new WireError(`number too large: ${value}`);
+    return value;
+  }
+
   uint64(): bigint {
     this.varint64();
     if (this.high === 0) return BigInt(this.low >>> 0);
@@ -160,6 +183,12 @@ export class ProtoReader {
     const length = this.low >>> 0;
     if (this.high !== 0 || length > this.end - this.position) throw new WireError();
     return length;
+  }
+
+  /** Reads the length of a bytes field and returns its end; `position` is then its start. */
+  fieldEnd(): number {
+    const length = this.length();
+    return this.position + length;
   }
 
   /** Reads a bytes field as a view. */

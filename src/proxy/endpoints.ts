@@ -1,22 +1,11 @@
-import type { SrvRecord } from 'node:dns';
 import { connect } from 'node:net';
-import { errorText } from '../base/errors.js';
 import type { Logger } from '../base/logger.js';
 import { splitHostPort } from '../config/urls.js';
-
-/** The address of a server, with its priority and weight (RFC 2782). */
-export interface ServiceRecord {
-  readonly host: string;
-  readonly port: number;
-  readonly priority: number;
-  readonly weight: number;
-}
-
-/** A server of the cluster from its SRV record. */
-export interface DiscoveredEndpoint extends ServiceRecord {
-  /** `https://host:port`, or `http:` for servers without TLS. */
-  readonly url: string;
-}
+import {
+  type DiscoveredEndpoint,
+  lookUpClientEndpoints,
+  type SrvResolver,
+} from '../discovery/srv-lookup.js';
 
 export interface DiscoveryOptions {
   /** `--discovery-srv`; empty: no discovery. */
@@ -29,7 +18,7 @@ export interface DiscoveryOptions {
 
 export interface DiscoveryDependencies {
   readonly logger: Logger;
-  readonly resolver: { resolveSrv(name: string): Promise<SrvRecord[]> };
+  readonly resolver: SrvResolver;
 }
 
 /** Time limit for the test connection to a discovered server. */
@@ -44,15 +33,7 @@ export async function discoverEndpoints(
   { logger, resolver }: DiscoveryDependencies,
 ): Promise<DiscoveredEndpoint[]> {
   if (domain === '') return [];
-  const suffix = serviceSuffix === '' ? '' : `-${serviceSuffix}`;
-  const [secured, plain] = await Promise.all([
-    lookUp(resolver, `_etcd-client-ssl${suffix}._tcp.${domain}`, 'https'),
-    lookUp(resolver, `_etcd-client${suffix}._tcp.${domain}`, 'http'),
-  ]);
-  if (!Array.isArray(secured) && !Array.isArray(plain)) {
-    throw new Error(`dns lookup errors: ${errorText(secured)} and ${errorText(plain)}`);
-  }
-  const found = [secured, plain].flatMap((list) => (Array.isArray(list) ? list : []));
+  const found = await lookUpClientEndpoints(resolver, domain, serviceSuffix);
   const urls = found.map(({ url }) => url);
   logger.info('discovered cluster from SRV', { 'srv-server': domain, endpoints: urls });
   if (insecure) return found;
@@ -63,24 +44,6 @@ export async function discoverEndpoints(
     logger.warn('ignoring discovered endpoints that are insecure or unreachable', fields);
   }
   return found.filter((_, index) => checked[index] === undefined);
-}
-
-async function lookUp(
-  resolver: DiscoveryDependencies['resolver'],
-  name: string,
-  scheme: string,
-): Promise<DiscoveredEndpoint[] | Error> {
-  try {
-    const records = await resolver.resolveSrv(name);
-    return records
-      .sort((a, b) => a.priority - b.priority)
-      .map(({ name: target, port, priority, weight }) => {
-        const host = target.replace(/\.$/, '');
-        return { url: `${scheme}://${joinHostPort(host, port)}`, host, port, priority, weight };
-      });
-  } catch (error) {
-    return error instanceof Error ? error : new Error(errorText(error));
-  }
 }
 
 /** Returns why a server is not accepted; undefined if it is. */
@@ -96,11 +59,6 @@ function problemOf({ url, host, port }: DiscoveredEndpoint): Promise<string | un
     socket.once('timeout', () => finish(`${url}: i/o timeout`));
     socket.once('error', (error) => finish(`${url}: ${error.message}`));
   });
-}
-
-/** Formats `host:port`, with brackets around an IPv6 address. */
-export function joinHostPort(host: string, port: number): string {
-  return `${host.includes(':') ? `[${host}]` : host}:${port}`;
 }
 
 /** Parses `host:port`; undefined if it is invalid. */

@@ -2,7 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { type AuthState, Callers, RequestAccess } from '../auth/index.js';
 import type { BackupSource } from '../backup/index.js';
 import type { Clock } from '../base/clock.js';
-import { EtcdError, errorText } from '../base/errors.js';
+import { asError, EtcdError, errorText } from '../base/errors.js';
 import type { Logger } from '../base/logger.js';
 import { SharedWork } from '../base/shared-work.js';
 import type { Lessor } from '../lease/index.js';
@@ -221,7 +221,7 @@ export class KvorumServer {
       await this.#founderGate.opened();
       if (this.#stopping === undefined) this.#participate();
     } catch (error) {
-      this.#fail(error instanceof Error ? error : new Error(String(error)));
+      this.#fail(asError(error));
     }
   }
 
@@ -481,7 +481,7 @@ export class KvorumServer {
       try {
         await unlessDiskHangs(step(), this.#data.log.wal, this.#clock);
       } catch (error) {
-        failure ??= error instanceof Error ? error : new Error(String(error));
+        failure ??= asError(error);
       }
     }
     this.#resolveStopped(failure);

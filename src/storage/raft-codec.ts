@@ -2,8 +2,8 @@
  * Encodes and decodes Raft's persistent messages in the log and the snapshot files. They are written like in
  * etcd 3.7.1, with only the fields that are set. Any valid encoding can be read.
  */
-import { writeVarint, writeVarint64 } from '../base/varint.js';
-import { MAX_VARINT_BYTES, WIRE_BYTES, WIRE_VARINT, WireError, WireReader } from './proto-wire.js';
+import { MAX_VARINT_BYTES, writeVarint, writeVarint64 } from '../base/varint.js';
+import { ProtoReader, WIRE_BYTES, WIRE_VARINT, WireError } from '../proto/wire.js';
 
 /** raftpb.EntryType; 0 is a normal entry. */
 export const ENTRY_CONF_CHANGE = 1;
@@ -58,17 +58,17 @@ const NO_DATA = new Uint8Array(0);
  * does not include its type, so messages are also distinguished by their fields: unknown fields are refused,
  * and the fields that every version writes must be present.
  */
-export function decodeEntry(reader: WireReader): LogEntry {
+export function decodeEntry(reader: ProtoReader): LogEntry {
   let type = 0;
   let term = 0;
   let index = 0;
   let data: Uint8Array = NO_DATA;
-  while (!reader.atEnd) {
+  while (!reader.isAtEnd) {
     const tag = reader.tag();
-    if (tag === TAG_1_VARINT) type = reader.varint();
-    else if (tag === TAG_2_VARINT) term = reader.varint();
-    else if (tag === TAG_3_VARINT) index = reader.varint();
-    else if (tag === TAG_4_BYTES) data = reader.lengthDelimited();
+    if (tag === TAG_1_VARINT) type = reader.exactNumber();
+    else if (tag === TAG_2_VARINT) term = reader.exactNumber();
+    else if (tag === TAG_3_VARINT) index = reader.exactNumber();
+    else if (tag === TAG_4_BYTES) data = reader.bytes();
     else throw new WireError(`an entry has no field tag ${tag}`);
   }
   if (term === 0 || index === 0) throw new WireError('an entry needs a term and an index');
@@ -78,18 +78,18 @@ export function decodeEntry(reader: WireReader): LogEntry {
 }
 
 /** Throws WireError if the bytes are not a hard state; see {@link decodeEntry}. */
-export function decodeHardState(reader: WireReader): HardState {
+export function decodeHardState(reader: ProtoReader): HardState {
   let term = -1;
   let vote = 0n;
   let commit = -1;
   let hasVote = false;
-  while (!reader.atEnd) {
+  while (!reader.isAtEnd) {
     const tag = reader.tag();
-    if (tag === TAG_1_VARINT) term = reader.varint();
+    if (tag === TAG_1_VARINT) term = reader.exactNumber();
     else if (tag === TAG_2_VARINT) {
-      vote = reader.varint64();
+      vote = reader.uint64();
       hasVote = true;
-    } else if (tag === TAG_3_VARINT) commit = reader.varint();
+    } else if (tag === TAG_3_VARINT) commit = reader.exactNumber();
     else throw new WireError(`a hard state has no field tag ${tag}`);
   }
   if (term < 0 || commit < 0 || !hasVote) throw new WireError('incomplete hard state');
@@ -130,17 +130,17 @@ export function encodeConfState(state: ConfState): Uint8Array {
 export function decodeConfState(bytes: Uint8Array): ConfState {
   const lists: [bigint[], bigint[], bigint[], bigint[]] = [[], [], [], []];
   let autoLeave = false;
-  const reader = new WireReader(bytes);
-  while (!reader.atEnd) {
+  const reader = new ProtoReader(bytes);
+  while (!reader.isAtEnd) {
     const tag = reader.tag();
     const list = lists[(tag >>> 3) - 1];
     if (list !== undefined && (tag & 7) === WIRE_VARINT) {
-      list.push(reader.varint64());
+      list.push(reader.uint64());
     } else if (list !== undefined && (tag & 7) === WIRE_BYTES) {
-      const packed = new WireReader(reader.lengthDelimited());
-      while (!packed.atEnd) list.push(packed.varint64());
+      const packed = new ProtoReader(reader.bytes());
+      while (!packed.isAtEnd) list.push(packed.uint64());
     } else if (tag === TAG_5_VARINT) {
-      autoLeave = reader.varint64() !== 0n;
+      autoLeave = reader.uint64() !== 0n;
     } else {
       reader.skip(tag);
     }

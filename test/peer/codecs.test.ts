@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
+import { encodeVarint64, varintSize, writeVarint } from '../../src/base/varint.js';
 import { AppendStreamDecoder, AppendStreamEncoder } from '../../src/peer/append-stream.js';
 import { FrameTooLargeError, PeerProtocolError } from '../../src/peer/errors.js';
 import { decodeMessage } from '../../src/peer/message-decoder.js';
 import { encodeMessage } from '../../src/peer/message-encoder.js';
 import { MessageStreamDecoder, MessageStreamEncoder } from '../../src/peer/message-stream.js';
 import type { StreamDecoder } from '../../src/peer/stream-codec.js';
-import { encodeVarint64, varintSizeBytes, writeVarint } from '../../src/peer/varint.js';
 import { Message as PlainCodec } from '../../src/proto/generated/raftpb.js';
 import { createMessage, type Entry, type Message, MessageType } from '../../src/raft/index.js';
 import { recordedStreams } from './recorded.js';
@@ -95,13 +95,13 @@ describe('varints', () => {
       fc.property(number, (value) => {
         const target = Buffer.alloc(10);
         const end = writeVarint(target, 0, value);
-        assert.equal(end, varintSizeBytes(value));
+        assert.equal(end, varintSize(value));
         assert.deepEqual(new Uint8Array(target.subarray(0, end)), encodeVarint64(BigInt(value)));
       }),
     );
     for (const power of [7, 14, 28, 31, 32, 35, 49, 52]) {
       for (const value of [2 ** power - 1, 2 ** power]) {
-        assert.equal(varintSizeBytes(value), encodeVarint64(BigInt(value)).length);
+        assert.equal(varintSize(value), encodeVarint64(BigInt(value)).length);
       }
     }
   });

@@ -4,7 +4,7 @@ import { connect, createServer, type Server, type Socket } from 'node:net';
 import { type TestContext, test } from 'node:test';
 import { silentLogger } from '../../src/base/logger.js';
 import { seededRandom } from '../../src/base/random.js';
-import type { ServiceRecord } from '../../src/proxy/endpoints.js';
+import type { ServiceRecord } from '../../src/discovery/srv-lookup.js';
 import { Backends } from '../../src/proxy/tcp/backends.js';
 import { TcpGateway } from '../../src/proxy/tcp/gateway.js';
 import { ManualClock } from '../support/manual-clock.js';

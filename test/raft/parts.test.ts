@@ -36,7 +36,7 @@ test('configuration changes in protobuf, as recorded', () => {
     id: 7460953863365052933n,
     type: ConfChangeType.addLearnerNode,
     nodeId: 3436166032597103870n,
-    context: json,
+    context: Buffer.from(json),
   };
   const encoded = encodeConfChange(added);
   assert.equal(hex(encoded), `088594cfbba4c0a8c567100318fee9da91d1d9edd72f2251${hex(json)}`);

@@ -1,3 +1,5 @@
+import { isUtf8 } from 'node:buffer';
+
 /** An invalid flag value. The reason is printed after `invalid value "v" for flag -x: `. */
 export class FlagValueError extends Error {
   constructor(reason: string) {
@@ -21,6 +23,32 @@ const ESCAPES: Readonly<Record<string, string>> = {
 /** Formats `text` like Go's %q: in double quotes, with unprintable characters escaped. */
 export function goQuote(text: string): string {
   return `"${text.replace(/["\\]|[^\p{L}\p{M}\p{N}\p{P}\p{S} ]/gu, escapeCharacter)}"`;
+}
+
+/** Formats bytes like Go's %q: text in quotes, and invalid UTF-8 as \\xNN. */
+export function quoteBytes(bytes: Buffer): string {
+  if (isUtf8(bytes)) return goQuote(bytes.toString());
+  let quoted = '';
+  for (let offset = 0; offset < bytes.length; ) {
+    const sizeBytes = runeLength(bytes, offset);
+    if (sizeBytes === 0) quoted += `\\x${bytes.toString('hex', offset, offset + 1)}`;
+    else quoted += goQuote(bytes.toString('utf8', offset, offset + sizeBytes)).slice(1, -1);
+    offset += sizeBytes || 1;
+  }
+  return `"${quoted}"`;
+}
+
+/** {@link quoteBytes} for a string with one character per byte, such as the value of a header. */
+export function quoteLatin1(text: string): string {
+  return quoteBytes(Buffer.from(text, 'latin1'));
+}
+
+/** The length of the UTF-8 character at `offset`; 0 if there is none. */
+export function runeLength(bytes: Buffer, offset: number): number {
+  for (let sizeBytes = 1; sizeBytes <= 4 && offset + sizeBytes <= bytes.length; sizeBytes++) {
+    if (isUtf8(bytes.subarray(offset, offset + sizeBytes))) return sizeBytes;
+  }
+  return 0;
 }
 
 function escapeCharacter(character: string): string {

@@ -3,21 +3,15 @@
  * another value without a word. So each such byte is kept as half a surrogate pair (U+DC80 to U+DCFF), which no text has,
  * as Python does for names of files.
  */
+
 import { isUtf8 } from 'node:buffer';
 import { readFileSync } from 'node:fs';
+import { runeLength } from '../../base/go/text.js';
 
 const KEPT_BYTE = /[\udc80-\udcff]/u;
 const KEPT_BYTES = /([\udc80-\udcff])/u;
 const FIRST_KEPT = 0xdc00;
 const REPLACEMENT = '\ufffd';
-
-/** The length of the UTF-8 character at `offset`; 0 if there is none. */
-export function runeLength(bytes: Buffer, offset: number): number {
-  for (let sizeBytes = 1; sizeBytes <= 4 && offset + sizeBytes <= bytes.length; sizeBytes++) {
-    if (isUtf8(bytes.subarray(offset, offset + sizeBytes))) return sizeBytes;
-  }
-  return 0;
-}
 
 /** Text that {@link bytesOfText} turns into the same bytes again. */
 export function textOfBytes(bytes: Buffer): string {

@@ -3,6 +3,7 @@
  * lease; the key that was created first wins.
  */
 
+import { prefixEnd } from '../../base/prefix-end.js';
 import type { WatchResponse } from '../../proto/generated/etcdserverpb.js';
 import {
   Compare_CompareResult,
@@ -18,7 +19,6 @@ import { bytesOfText, textOfBytes } from './byte-text.js';
 import type { Connection } from './connection.js';
 import { renew } from './lease-renewal.js';
 import { DELETE_RANGE, LEASE_GRANT, PUT, RANGE, TXN } from './methods.js';
-import { prefixEnd } from './ranges.js';
 import type { Session } from './session.js';
 import { WatchStream } from './watch-stream.js';
 

@@ -1,21 +1,6 @@
-import { isUtf8 } from 'node:buffer';
-import { goQuote } from '../../base/go/text.js';
 import { CommandError, EXIT } from '../framework/exit.js';
-import { bytesOfText, runeLength, textOfBytes } from './byte-text.js';
+import { bytesOfText, textOfBytes } from './byte-text.js';
 import { findWords, scanWord } from './go-spaces.js';
-
-/** Formats bytes like Go's %q: text in quotes, and invalid UTF-8 as \\xNN. */
-export function quoteBytes(bytes: Buffer): string {
-  if (isUtf8(bytes)) return goQuote(bytes.toString());
-  let quoted = '';
-  for (let offset = 0; offset < bytes.length; ) {
-    const sizeBytes = runeLength(bytes, offset);
-    if (sizeBytes === 0) quoted += `\\x${bytes.toString('hex', offset, offset + 1)}`;
-    else quoted += goQuote(bytes.toString('utf8', offset, offset + sizeBytes)).slice(1, -1);
-    offset += sizeBytes || 1;
-  }
-  return `"${quoted}"`;
-}
 
 const SIMPLE_ESCAPES: Readonly<Record<string, string>> = {
   a: '\x07',

@@ -1,8 +1,6 @@
 import { prefixEnd } from '../../base/prefix-end.js';
 import { bytesOfText } from './byte-text.js';
 
-export { prefixEnd };
-
 const ZERO = Buffer.from([0]);
 
 /** The range that a key argument with its options selects. */

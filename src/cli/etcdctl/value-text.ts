@@ -1,8 +1,8 @@
 import { isUtf8 } from 'node:buffer';
 import { diffLines } from 'diff';
+import { quoteBytes } from '../../base/go/text.js';
 import { toDocument } from '../../kubernetes/index.js';
 import type { KeyVersion } from '../../proto/generated/kvorumpb.js';
-import { quoteBytes } from './go-syntax.js';
 import { formatBytes } from './output/rows.js';
 
 /** Number of unchanged lines that are shown before and after a change. */

@@ -3,7 +3,8 @@ import type { Logger } from '../../base/logger.js';
 import { maxOpenFiles } from '../../base/process-limits.js';
 import { systemRandom } from '../../base/random.js';
 import { systemResolver } from '../../discovery/index.js';
-import { joinHostPort, parseHostPort, type ServiceRecord } from '../../proxy/endpoints.js';
+import { joinHostPort, type ServiceRecord } from '../../discovery/srv-lookup.js';
+import { parseHostPort } from '../../proxy/endpoints.js';
 import { TcpGateway } from '../../proxy/tcp/gateway.js';
 import type { Command, CommandGroup } from '../framework/command.js';
 import {

@@ -1,7 +1,8 @@
 import { systemClock } from '../../base/clock.js';
 import type { Logger } from '../../base/logger.js';
 import { maxOpenFiles } from '../../base/process-limits.js';
-import { joinHostPort, parseHostPort } from '../../proxy/endpoints.js';
+import { joinHostPort } from '../../discovery/srv-lookup.js';
+import { parseHostPort } from '../../proxy/endpoints.js';
 import { GrpcProxy, type ListeningAddress } from '../../proxy/grpc/grpc-proxy.js';
 import { memberTls, type ServingTls, servingTls } from '../../proxy/grpc/tls.js';
 import type { Command, CommandGroup } from '../framework/command.js';

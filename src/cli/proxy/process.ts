@@ -1,7 +1,8 @@
 import { writeSync } from 'node:fs';
 import type { Logger } from '../../base/logger.js';
 import { systemResolver } from '../../discovery/index.js';
-import { type DiscoveredEndpoint, discoverEndpoints } from '../../proxy/endpoints.js';
+import type { DiscoveredEndpoint } from '../../discovery/srv-lookup.js';
+import { discoverEndpoints } from '../../proxy/endpoints.js';
 import { describeFailure, stopOnSignals, watchProcess } from '../daemon.js';
 import { CommandError, EXIT } from '../framework/exit.js';
 import type { OptionValues } from '../framework/options.js';

@@ -1,3 +1,4 @@
+import { prefixEnd } from '../../base/prefix-end.js';
 import {
   DeleteRangeRequest,
   DeleteRangeResponse,
@@ -56,7 +57,7 @@ export class Namespace {
 
   constructor(prefix: string) {
     this.#prefix = Buffer.from(prefix);
-    this.#end = endOfPrefix(this.#prefix);
+    this.#end = prefixEnd(this.#prefix);
   }
 
   /** Converts a client's key to the real key. */
@@ -313,13 +314,4 @@ function rewrite<Message>(
     change(message);
     return codec.encode(message);
   };
-}
-
-/** The first key after all keys with the prefix. */
-function endOfPrefix(prefix: Buffer): Buffer {
-  const last = prefix.findLastIndex((byte) => byte < 0xff);
-  if (last < 0) return OPEN_END;
-  const end = Buffer.from(prefix.subarray(0, last + 1));
-  end[last] = (end[last] ?? 0) + 1;
-  return end;
 }

@@ -1,5 +1,5 @@
 import type { Random } from '../../base/random.js';
-import type { ServiceRecord } from '../endpoints.js';
+import type { ServiceRecord } from '../../discovery/srv-lookup.js';
 
 /** A server that receives connections. */
 export interface Backend extends ServiceRecord {

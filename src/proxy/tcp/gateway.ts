@@ -6,8 +6,8 @@ import { errorText } from '../../base/errors.js';
 import { LimitedLog } from '../../base/limited-log.js';
 import type { Logger } from '../../base/logger.js';
 import type { Random } from '../../base/random.js';
+import { joinHostPort, type ServiceRecord } from '../../discovery/srv-lookup.js';
 import { TCP_KEEPALIVE } from '../../transport/listener.js';
-import { joinHostPort, type ServiceRecord } from '../endpoints.js';
 import { type Backend, Backends } from './backends.js';
 
 export interface GatewayOptions {

@@ -1,6 +1,6 @@
 import { RequestAccess } from '../../auth/index.js';
 import type { Clock } from '../../base/clock.js';
-import { EtcdError, errorText, RpcError } from '../../base/errors.js';
+import { asError, EtcdError, errorText, RpcError } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
 import { CompactedError, FutureRevisionError } from '../../mvcc/index.js';
 import {
@@ -324,6 +324,3 @@ function refusalOf(error: unknown): Error {
   if (error instanceof FutureRevisionError) return new EtcdError('FutureRev');
   throw asError(error);
 }
-
-const asError = (error: unknown): Error =>
-  error instanceof Error ? error : new Error(errorText(error));

@@ -1,5 +1,5 @@
 import type { Clock } from '../../base/clock.js';
-import { errorText } from '../../base/errors.js';
+import { asError, errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
 import { availableMemoryBytes, memoryLimitBytes } from '../../base/process-limits.js';
 import {
@@ -175,7 +175,7 @@ export class LogTruncator {
       .catch((error: unknown) => {
         // Try again at the next start.
         if (this.#isStopped) return;
-        this.#dependencies.failed(error instanceof Error ? error : new Error(errorText(error)));
+        this.#dependencies.failed(asError(error));
       })
       .finally(() => {
         this.#truncation = undefined;

@@ -1,6 +1,6 @@
 import { BusyInterval } from '../../base/busy-interval.js';
 import type { Clock } from '../../base/clock.js';
-import { EtcdError } from '../../base/errors.js';
+import { asError, EtcdError } from '../../base/errors.js';
 import { ClusterMemberAttrSetRequest } from '../../proto/generated/membershippb.js';
 import {
   encodeInternalRequest,
@@ -303,5 +303,5 @@ function nextBatch(requests: readonly PendingRequest[]): Uint8Array[] {
 /** The error for the client if Raft has dropped a proposal; the client may retry. */
 function dropReason(error: unknown): Error {
   if (error instanceof ProposalDroppedError) return new EtcdError('NoLeader');
-  return error instanceof Error ? error : new Error(String(error));
+  return asError(error);
 }

@@ -1,5 +1,5 @@
 import type { Clock } from '../../base/clock.js';
-import { errorText } from '../../base/errors.js';
+import { asError, errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
 import { memoryLimitBytes } from '../../base/process-limits.js';
 import {
@@ -582,7 +582,7 @@ export class RaftDriver {
     this.#isStopped = true;
     this.#cancelTicks?.();
     this.#logger.error('the member stops', { error: errorText(error) });
-    this.#out.owner.failed(error instanceof Error ? error : new Error(errorText(error)));
+    this.#out.owner.failed(asError(error));
   }
 }
 

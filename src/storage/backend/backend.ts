@@ -2,7 +2,9 @@
  * The store on LevelDB. It has a single writer and writes batches without fsync. Reads see complete groups of
  * writes at once. If a crash loses the latest writes, they are replayed from the write-ahead log.
  */
+
 import type { Clock } from '../../base/clock.js';
+import { errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
 import { memoryLimitBytes } from '../../base/process-limits.js';
 import type { Disk } from '../disk.js';
@@ -522,7 +524,7 @@ export class Backend {
   /** After a failed batch the state on disk is unknown, so no further write is attempted. */
   #fail(cause: unknown): BackendFailedError {
     if (this.#failure !== undefined) return this.#failure;
-    const reason = cause instanceof Error ? cause.message : String(cause);
+    const reason = errorText(cause);
     const failure = new BackendFailedError(`backend: the store failed: ${reason}`, { cause });
     this.#failure = failure;
     this.#logger.error('backend write failed', { path: this.#path, error: reason });

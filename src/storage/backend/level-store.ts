@@ -1,5 +1,7 @@
 /** Opens LevelDB, and describes its methods that abstract-level does not have. */
+
 import { Level } from 'level';
+import { errorText } from '../../base/errors.js';
 import { reserveFolder } from '../file-locks.js';
 import type { DatabaseOptions } from './database.js';
 import { BackendCorruptError, BackendError, BackendLockedError } from './errors.js';
@@ -121,7 +123,7 @@ function hasRangeMethods(store: Level<Buffer, Buffer>): store is LevelStore {
 function openError(path: string, error: unknown): BackendError {
   const code = causeCode(error);
   const cause = error instanceof Error && error.cause instanceof Error ? error.cause : error;
-  const reason = cause instanceof Error ? cause.message : String(cause);
+  const reason = errorText(cause);
   if (code === 'LEVEL_LOCKED') {
     // ENOLCK tells nothing about other processes.
     const problem = reason.includes('No locks available')

@@ -1,7 +1,7 @@
 /** Encodes and decodes the content of a `.snap` file: a raftpb.Snapshot with a checksum. */
 import { crc32c } from '../../base/crc32c.js';
-import { writeVarint } from '../../base/varint.js';
-import { MAX_VARINT_BYTES, WireError, WireReader } from '../proto-wire.js';
+import { MAX_VARINT_BYTES, writeVarint } from '../../base/varint.js';
+import { ProtoReader, WireError } from '../../proto/wire.js';
 import type { ConfState } from '../raft-codec.js';
 import { decodeConfState, encodeConfState, simpleConfState } from '../raft-codec.js';
 import { SnapFileError } from './errors.js';
@@ -38,11 +38,11 @@ export function decodeSnapFile(bytes: Uint8Array): RaftSnapshot {
   let crc = 0;
   let body: Uint8Array = new Uint8Array(0);
   try {
-    const reader = new WireReader(bytes);
-    while (!reader.atEnd) {
+    const reader = new ProtoReader(bytes);
+    while (!reader.isAtEnd) {
       const tag = reader.tag();
-      if (tag === TAG_1_VARINT) crc = reader.varint();
-      else if (tag === TAG_2_BYTES) body = reader.lengthDelimited();
+      if (tag === TAG_1_VARINT) crc = reader.exactNumber();
+      else if (tag === TAG_2_BYTES) body = reader.bytes();
       else reader.skip(tag);
     }
     if (crc === 0 || body.length === 0) throw new SnapFileError('snap: empty snapshot');
@@ -86,11 +86,11 @@ export function encodeRaftSnapshot(snapshot: RaftSnapshot): Uint8Array {
 export function decodeRaftSnapshot(bytes: Uint8Array): RaftSnapshot {
   let data: Uint8Array = new Uint8Array(0);
   let metadata: Omit<RaftSnapshot, 'data'> = { index: 0, term: 0, confState: simpleConfState([]) };
-  const reader = new WireReader(bytes);
-  while (!reader.atEnd) {
+  const reader = new ProtoReader(bytes);
+  while (!reader.isAtEnd) {
     const tag = reader.tag();
-    if (tag === TAG_1_BYTES) data = reader.lengthDelimited();
-    else if (tag === TAG_2_BYTES) metadata = decodeMetadata(reader.lengthDelimited());
+    if (tag === TAG_1_BYTES) data = reader.bytes();
+    else if (tag === TAG_2_BYTES) metadata = decodeMetadata(reader.bytes());
     else reader.skip(tag);
   }
   return { ...metadata, data };
@@ -100,12 +100,12 @@ function decodeMetadata(bytes: Uint8Array): Omit<RaftSnapshot, 'data'> {
   let index = 0;
   let term = 0;
   let confState = simpleConfState([]);
-  const reader = new WireReader(bytes);
-  while (!reader.atEnd) {
+  const reader = new ProtoReader(bytes);
+  while (!reader.isAtEnd) {
     const tag = reader.tag();
-    if (tag === TAG_1_BYTES) confState = decodeConfState(reader.lengthDelimited());
-    else if (tag === TAG_2_VARINT) index = reader.varint();
-    else if (tag === TAG_3_VARINT) term = reader.varint();
+    if (tag === TAG_1_BYTES) confState = decodeConfState(reader.bytes());
+    else if (tag === TAG_2_VARINT) index = reader.exactNumber();
+    else if (tag === TAG_3_VARINT) term = reader.exactNumber();
     else reader.skip(tag);
   }
   return { index, term, confState };

@@ -1,6 +1,7 @@
 /** Reads entries of a log while it is in use. */
+
+import { ProtoReader } from '../../proto/wire.js';
 import { type Disk, hasCode } from '../disk.js';
-import { WireReader } from '../proto-wire.js';
 import { decodeEntry, type LogEntry } from '../raft-codec.js';
 import { WalError, WalTornError } from './errors.js';
 import { RECORD_ENTRY, RECORD_SNAPSHOT } from './record-encoder.js';
@@ -26,7 +27,7 @@ export async function readEntries(
   range: EntryRange,
 ): Promise<LogEntry[] | undefined> {
   const collected = new EntryCollector(range);
-  const fields = new WireReader(new Uint8Array(0));
+  const fields = new ProtoReader(new Uint8Array(0));
   try {
     const segments = selectSegments(await listSegments(disk, directory), range.first);
     await readRecords(disk, segments, (type, data, start, end) => {

@@ -1,6 +1,7 @@
 /** Reads a whole log without changing it. */
+
+import { ProtoReader } from '../../proto/wire.js';
 import type { Disk } from '../disk.js';
-import { WireReader } from '../proto-wire.js';
 import type { HardState, LogEntry } from '../raft-codec.js';
 import { decodeEntry, decodeHardState, EMPTY_HARD_STATE } from '../raft-codec.js';
 import { WalDirectoryError, WalError, WalSnapshotError, WalTornError } from './errors.js';
@@ -72,7 +73,7 @@ async function readSnapshotRecords(
 ): Promise<SnapshotRecords> {
   const snapshots: WalSnapshot[] = [];
   let commit = 0;
-  const fields = new WireReader(new Uint8Array(0));
+  const fields = new ProtoReader(new Uint8Array(0));
   try {
     await readRecords(disk, segments, (type, data, start, end) => {
       fields.reset(data, start, end);
@@ -155,7 +156,7 @@ export async function startingSnapshot(
 export class LogCollector {
   readonly #start: WalSnapshot;
   readonly #entries: LogEntry[] = [];
-  readonly #fields = new WireReader(new Uint8Array(0));
+  readonly #fields = new ProtoReader(new Uint8Array(0));
   #metadata: Uint8Array | undefined;
   #hardState: HardState = EMPTY_HARD_STATE;
   #foundStart = false;

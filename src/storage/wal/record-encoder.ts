@@ -3,8 +3,7 @@
  * is copied once and read once for the checksum, and no objects are created.
  */
 import { crc32c, viewOf } from '../../base/crc32c.js';
-import { varintSize, writeVarint } from '../../base/varint.js';
-import { MAX_NUMBER_VARINT_BYTES } from '../proto-wire.js';
+import { MAX_NUMBER_VARINT_BYTES, varintSize, writeVarint } from '../../base/varint.js';
 import type { HardState, LogEntry } from '../raft-codec.js';
 import { encodeHardState } from '../raft-codec.js';
 

@@ -1,7 +1,7 @@
 /** Reads records from segment files in large chunks, with a turn of the event loop in between. */
 import { crc32c } from '../../base/crc32c.js';
+import { ProtoReader, WireError } from '../../proto/wire.js';
 import type { Disk, DiskFile } from '../disk.js';
-import { WireError, WireReader } from '../proto-wire.js';
 import { WalCorruptError, WalTornError } from './errors.js';
 import { RECORD_CRC } from './record-encoder.js';
 import type { Segment } from './segments.js';
@@ -67,7 +67,7 @@ class SegmentReader {
   readonly #fileBytes: number;
   readonly #path: string;
   readonly #isLast: boolean;
-  readonly #fields = new WireReader(new Uint8Array(0));
+  readonly #fields = new ProtoReader(new Uint8Array(0));
   /** Data that was read ahead: `#chunk[#start, #end)` starts at the file offset `offset`. */
   #chunk: Uint8Array = new Uint8Array(0);
   #start = 0;
@@ -131,12 +131,12 @@ class SegmentReader {
     let dataStart = start;
     let dataEnd = start;
     try {
-      while (!fields.atEnd) {
+      while (!fields.isAtEnd) {
         const tag = fields.tag();
-        if (tag === 0x08) type = fields.varint();
-        else if (tag === 0x10) recordCrc = fields.varint();
+        if (tag === 0x08) type = fields.exactNumber();
+        else if (tag === 0x10) recordCrc = fields.exactNumber();
         else if (tag === 0x1a) {
-          dataEnd = fields.lengthDelimitedEnd();
+          dataEnd = fields.fieldEnd();
           dataStart = fields.position;
           fields.position = dataEnd;
         } else fields.skip(tag);
@@ -260,15 +260,15 @@ interface RecordHead {
  * The fields of a record before its data, and the position of the data; undefined if this is not a record.
  */
 function readHead(bytes: Uint8Array, start: number, end: number): RecordHead | undefined {
-  const fields = new WireReader(bytes, start, end);
+  const fields = new ProtoReader(bytes, start, end);
   try {
     if (fields.tag() !== 0x08) return undefined;
-    const type = fields.varint();
+    const type = fields.exactNumber();
     if (fields.tag() !== 0x10) return undefined;
-    const crc = fields.varint();
+    const crc = fields.exactNumber();
     const isEmpty = type === RECORD_CRC;
     if (!isEmpty && fields.tag() !== 0x1a) return undefined;
-    const sizeBytes = isEmpty ? 0 : fields.varint();
+    const sizeBytes = isEmpty ? 0 : fields.exactNumber();
     const dataStart = fields.position;
     return { type, crc, dataStart, dataEnd: dataStart + sizeBytes };
   } catch (error) {

@@ -1,6 +1,6 @@
 /** Encodes and decodes the snapshot records of the log (walpb.Snapshot). */
-import { writeVarint } from '../../base/varint.js';
-import { MAX_VARINT_BYTES, WireError, type WireReader } from '../proto-wire.js';
+import { MAX_VARINT_BYTES, writeVarint } from '../../base/varint.js';
+import { type ProtoReader, WireError } from '../../proto/wire.js';
 import type { ConfState } from '../raft-codec.js';
 import { decodeConfState, encodeConfState } from '../raft-codec.js';
 
@@ -35,15 +35,15 @@ export function encodeWalSnapshot(snapshot: WalSnapshot): Uint8Array {
 }
 
 /** Throws WireError if the bytes are not a snapshot record. */
-export function decodeWalSnapshot(reader: WireReader): WalSnapshot {
+export function decodeWalSnapshot(reader: ProtoReader): WalSnapshot {
   let index = -1;
   let term = -1;
   let confState: ConfState | undefined;
-  while (!reader.atEnd) {
+  while (!reader.isAtEnd) {
     const tag = reader.tag();
-    if (tag === TAG_1_VARINT) index = reader.varint();
-    else if (tag === TAG_2_VARINT) term = reader.varint();
-    else if (tag === TAG_3_BYTES) confState = decodeConfState(reader.lengthDelimited());
+    if (tag === TAG_1_VARINT) index = reader.exactNumber();
+    else if (tag === TAG_2_VARINT) term = reader.exactNumber();
+    else if (tag === TAG_3_BYTES) confState = decodeConfState(reader.bytes());
     else reader.skip(tag);
   }
   if (index < 0 || term < 0) throw new WireError('a snapshot record needs index and term');

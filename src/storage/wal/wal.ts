@@ -2,8 +2,10 @@
  * The write-ahead log, with methods for appending: group commit over segment files in etcd's format. One
  * synced write makes everything durable that was appended meanwhile.
  */
+
 import { join } from 'node:path';
 import type { Clock } from '../../base/clock.js';
+import { errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
 import type { Disk, DiskFile } from '../disk.js';
 import { promised } from '../disk.js';
@@ -390,7 +392,7 @@ export class Wal {
    * is removed: the system may still show it to the next process although it is not on the disk.
    */
   #fail(cause: unknown): void {
-    const reason = cause instanceof Error ? cause.message : String(cause);
+    const reason = errorText(cause);
     const path = this.#inFlight?.segment?.path ?? this.#filePath;
     const failure = new WalFailedError(`wal: the log failed: ${reason}: in file '${path}'`, {
       cause,

@@ -10,7 +10,7 @@ import { after, before, describe, it } from 'node:test';
 import { gunzipSync } from 'node:zlib';
 import { systemClock } from '../../../src/base/clock.js';
 import { silentLogger } from '../../../src/base/logger.js';
-import { WireReader } from '../../../src/storage/proto-wire.js';
+import { ProtoReader } from '../../../src/proto/wire.js';
 import { decodeEntry, decodeHardState } from '../../../src/storage/raft-codec.js';
 import type { HardState, LogContent, LogEntry } from '../../../src/storage/wal/index.js';
 import {
@@ -78,11 +78,11 @@ for (const log of LOGS) {
     });
 
     it('names the member and the cluster in its metadata', () => {
-      const fields = new WireReader(content.metadata);
+      const fields = new ProtoReader(content.metadata);
       assert.equal(fields.tag(), 0x08);
-      assert.equal(fields.varint64(), BigInt(expected.memberId));
+      assert.equal(fields.uint64(), BigInt(expected.memberId));
       assert.equal(fields.tag(), 0x10);
-      assert.equal(fields.varint64(), BigInt(expected.clusterId));
+      assert.equal(fields.uint64(), BigInt(expected.clusterId));
     });
 
     it('holds the snapshot records', async () => {
@@ -134,7 +134,7 @@ it('a log appended save by save is cut where etcd 3.7.1 cut it, into the same tw
   };
   let headRecords = 0;
   await readRecords(nodeDisk, await listSegments(nodeDisk, source), (type, data, start, end) => {
-    const fields = new WireReader(data, start, end);
+    const fields = new ProtoReader(data, start, end);
     if (type === RECORD_CRC) {
       save();
       // The head of a segment is the log's own business: crc, metadata, snapshot or state.
@@ -197,7 +197,7 @@ function takeAll(encoder: RecordEncoder): Uint8Array {
 
 /** Decodes the data of a record and encodes it as the log itself does. */
 function writeMessage(encoder: RecordEncoder, type: number, data: Uint8Array): void {
-  const fields = new WireReader(data);
+  const fields = new ProtoReader(data);
   if (type === RECORD_ENTRY) encoder.writeEntry(decodeEntry(fields));
   else if (type === RECORD_STATE) encoder.writeHardState(decodeHardState(fields));
   else if (type === RECORD_SNAPSHOT) {

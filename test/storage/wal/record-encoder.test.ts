@@ -4,7 +4,7 @@ import { describe, it } from 'node:test';
 import fc from 'fast-check';
 import { crc32c } from '../../../src/base/crc32c.js';
 import { varintSize, writeVarint, writeVarint64 } from '../../../src/base/varint.js';
-import { WireError, WireReader } from '../../../src/storage/proto-wire.js';
+import { ProtoReader, WireError } from '../../../src/proto/wire.js';
 import {
   decodeConfState,
   decodeEntry,
@@ -123,8 +123,8 @@ describe('messages', () => {
     fc.assert(
       fc.property(entries, states, fc.array(ids, { maxLength: 4 }), (entry, state, members) => {
         const encoded = Uint8Array.from(plainEntry(entry));
-        assert.deepEqual(plain(decodeEntry(new WireReader(encoded))), plain(entry));
-        assert.deepEqual(decodeHardState(new WireReader(encodeHardState(state))), state);
+        assert.deepEqual(plain(decodeEntry(new ProtoReader(encoded))), plain(entry));
+        assert.deepEqual(decodeHardState(new ProtoReader(encodeHardState(state))), state);
         const confState = {
           voters: members,
           learners: members.slice(1),
@@ -134,7 +134,7 @@ describe('messages', () => {
         };
         assert.deepEqual(decodeConfState(encodeConfState(confState)), confState);
         const snapshot = { index: entry.index, term: entry.term, confState };
-        assert.deepEqual(decodeWalSnapshot(new WireReader(encodeWalSnapshot(snapshot))), snapshot);
+        assert.deepEqual(decodeWalSnapshot(new ProtoReader(encodeWalSnapshot(snapshot))), snapshot);
       }),
     );
   });
@@ -145,7 +145,7 @@ describe('messages', () => {
       fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => {
         for (const decode of decoders) {
           try {
-            decode(new WireReader(bytes));
+            decode(new ProtoReader(bytes));
           } catch (error) {
             assert.ok(error instanceof WireError, String(error));
           }
@@ -164,7 +164,7 @@ describe('varints', () => {
         const end = writeVarint(bytes, 0, value);
         assert.deepEqual([...bytes.subarray(0, end)], plainVarint(BigInt(value)));
         assert.equal(varintSize(value), end);
-        assert.equal(new WireReader(bytes, 0, end).varint(), value);
+        assert.equal(new ProtoReader(bytes, 0, end).exactNumber(), value);
       }),
     );
     fc.assert(
@@ -172,19 +172,19 @@ describe('varints', () => {
         const bytes = new Uint8Array(10);
         const end = writeVarint64(bytes, 0, value);
         assert.deepEqual([...bytes.subarray(0, end)], plainVarint(value));
-        assert.equal(new WireReader(bytes, 0, end).varint64(), value);
+        assert.equal(new ProtoReader(bytes, 0, end).uint64(), value);
       }),
     );
   });
 
   it('too long, too large or cut off are refused', () => {
-    assert.throws(() => new WireReader(Buffer.alloc(11, 0x80)).varint(), WireError);
-    assert.throws(() => new WireReader(Buffer.alloc(11, 0x80)).varint64(), WireError);
+    assert.throws(() => new ProtoReader(Buffer.alloc(11, 0x80)).exactNumber(), WireError);
+    assert.throws(() => new ProtoReader(Buffer.alloc(11, 0x80)).uint64(), WireError);
     assert.throws(
-      () => new WireReader(Buffer.from('ffffffffffffffff7f', 'hex')).varint(),
+      () => new ProtoReader(Buffer.from('ffffffffffffffff7f', 'hex')).exactNumber(),
       WireError,
     );
-    assert.throws(() => new WireReader(Buffer.from('80', 'hex')).varint(), WireError);
+    assert.throws(() => new ProtoReader(Buffer.from('80', 'hex')).exactNumber(), WireError);
   });
 });
 

@@ -5,7 +5,7 @@ import { describe, it } from 'node:test';
 import fc from 'fast-check';
 import { systemClock } from '../../../src/base/clock.js';
 import { silentLogger } from '../../../src/base/logger.js';
-import { WireReader } from '../../../src/storage/proto-wire.js';
+import { ProtoReader } from '../../../src/proto/wire.js';
 import { decodeEntry } from '../../../src/storage/raft-codec.js';
 import type { HardState, LogEntry, WalOptions } from '../../../src/storage/wal/index.js';
 import {
@@ -269,7 +269,7 @@ describe('segments', () => {
       let firstEntry: LogEntry | undefined;
       await readRecords(disk, [segment], (type, data, start, end) => {
         types.push(type);
-        if (type === RECORD_ENTRY) firstEntry ??= decodeEntry(new WireReader(data, start, end));
+        if (type === RECORD_ENTRY) firstEntry ??= decodeEntry(new ProtoReader(data, start, end));
       });
       assert.deepEqual(types.slice(0, 3), [RECORD_CRC, RECORD_METADATA, RECORD_STATE]);
       assert.equal(firstEntry?.index ?? segment.firstIndex, segment.firstIndex);

@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto';
+import { prefixEnd } from '../../../base/prefix-end.js';
 import type { ResponseHeader } from '../../../proto/generated/etcdserverpb.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
 import { booleanOption, type OptionSpec, textOption } from '../../framework/options.js';
@@ -7,7 +8,6 @@ import { bytesOfText } from '../byte-text.js';
 import type { Command, CommandGroup, Invocation } from '../command.js';
 import type { Connection } from '../connection.js';
 import { COMPACT, DEFRAGMENT, DELETE_RANGE, RANGE } from '../methods.js';
-import { prefixEnd } from '../ranges.js';
 import type { Session } from '../session.js';
 import { type LoadReport, runLoad } from './load.js';
 import { residentBytes } from './resident-memory.js';

@@ -1,3 +1,4 @@
+import { prefixEnd } from '../../../base/prefix-end.js';
 import type { RangeResponse, ResponseHeader } from '../../../proto/generated/etcdserverpb.js';
 import { Event_EventType, type KeyValue } from '../../../proto/generated/mvccpb.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
@@ -13,7 +14,6 @@ import {
 } from '../concurrency.js';
 import type { Connection } from '../connection.js';
 import { RANGE } from '../methods.js';
-import { prefixEnd } from '../ranges.js';
 import type { Session } from '../session.js';
 import { WatchStream } from '../watch-stream.js';
 

@@ -1,3 +1,4 @@
+import { prefixEnd } from '../../../base/prefix-end.js';
 import type { RequestOp, WatchResponse } from '../../../proto/generated/etcdserverpb.js';
 import { RangeRequest_SortOrder } from '../../../proto/generated/etcdserverpb.js';
 import { Event_EventType } from '../../../proto/generated/mvccpb.js';
@@ -9,7 +10,6 @@ import { bytesOfText } from '../byte-text.js';
 import type { Command, Invocation } from '../command.js';
 import type { Connection } from '../connection.js';
 import { PUT, RANGE, TXN } from '../methods.js';
-import { prefixEnd } from '../ranges.js';
 import type { Session } from '../session.js';
 import { tlsSettings } from '../tls.js';
 import { WatchStream } from '../watch-stream.js';

@@ -1,4 +1,5 @@
-import { goQuote } from '../../../base/go/text.js';
+import { goQuote, quoteBytes } from '../../../base/go/text.js';
+import { prefixEnd } from '../../../base/prefix-end.js';
 import { type Permission, Permission_Type } from '../../../proto/generated/authpb.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
 import { booleanOption, type OptionSpec } from '../../framework/options.js';
@@ -12,12 +13,10 @@ import {
 } from '../auth-methods.js';
 import { bytesOfText, textOfBytes } from '../byte-text.js';
 import type { Command, CommandGroup, Invocation } from '../command.js';
-import { quoteBytes } from '../go-syntax.js';
 import { omitEmpty } from '../output/go-json.js';
 import { plainResult } from '../output/plain.js';
 import type { Result } from '../output/result.js';
 import { roleText } from '../output/role-text.js';
-import { prefixEnd } from '../ranges.js';
 
 const badArguments = (message: string): CommandError =>
   new CommandError(EXIT.badArguments, message);

@@ -1,5 +1,6 @@
 import { folderOf } from '../../../base/folder-of.js';
 import { Largest } from '../../../base/largest.js';
+import { prefixEnd } from '../../../base/prefix-end.js';
 import type { RangeRequest, RangeResponse } from '../../../proto/generated/etcdserverpb.js';
 import {
   type FolderUsage,
@@ -12,7 +13,6 @@ import { ProgressBar } from '../../framework/progress-bar.js';
 import type { Connection } from '../connection.js';
 import type { UsageQuery } from '../inspect-methods.js';
 import { RANGE } from '../methods.js';
-import { prefixEnd } from '../ranges.js';
 import type { Session } from '../session.js';
 
 /** The desired size of a response, and the limit of keys in it. */

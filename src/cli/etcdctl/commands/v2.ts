@@ -3,6 +3,7 @@
  * use the same keys as all other commands. Every path with keys below it is a directory.
  */
 import { posix } from 'node:path';
+import { prefixEnd } from '../../../base/prefix-end.js';
 import {
   Compare_CompareResult,
   Compare_CompareTarget,
@@ -18,7 +19,6 @@ import type { Connection } from '../connection.js';
 import { optionsFromEnvironment } from '../environment.js';
 import { GLOBAL_OPTIONS } from '../global-options.js';
 import { DELETE_RANGE, LEASE_GRANT, RANGE, TXN } from '../methods.js';
-import { prefixEnd } from '../ranges.js';
 import { Session } from '../session.js';
 
 /** Error numbers of the old API. The exit code is 4 for all of them. */

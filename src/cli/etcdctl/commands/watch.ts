@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { goQuote } from '../../../base/go/text.js';
+import { goQuote, quoteBytes } from '../../../base/go/text.js';
 import {
   newResponseHeader,
   type WatchCreateRequest,
@@ -12,7 +12,7 @@ import { CommandError, EXIT } from '../../framework/exit.js';
 import { booleanOption, integerOption, type OptionSpec } from '../../framework/options.js';
 import { describeExit } from '../child-exit.js';
 import type { Command, Invocation } from '../command.js';
-import { quoteBytes, splitWords } from '../go-syntax.js';
+import { splitWords } from '../go-syntax.js';
 import { inputLines } from '../lines.js';
 import { OBJECT_OPTIONS, objectChoices } from '../object-options.js';
 import { keyRange } from '../ranges.js';

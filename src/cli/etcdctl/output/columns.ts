@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer';
 import { hasControlCharacter } from '../../../base/control-characters.js';
-import { quoteBytes } from '../go-syntax.js';
+import { quoteBytes } from '../../../base/go/text.js';
 import type { Rows } from './result.js';
 
 /** Formats rows for people: numbers are aligned to the right, and the last column has no fixed width. */

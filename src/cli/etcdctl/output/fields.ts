@@ -1,4 +1,4 @@
-import { goQuote } from '../../../base/go/text.js';
+import { goQuote, quoteBytes } from '../../../base/go/text.js';
 import type {
   MemberListResponse,
   ResponseHeader,
@@ -8,7 +8,6 @@ import type {
 import { AlarmType } from '../../../proto/generated/etcdserverpb.js';
 import { Event_EventType, type KeyValue } from '../../../proto/generated/mvccpb.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
-import { quoteBytes } from '../go-syntax.js';
 import type { Result } from './result.js';
 import { formatLeaseId } from './rows.js';
 

@@ -1,7 +1,7 @@
+import { quoteBytes } from '../../../base/go/text.js';
 import { toDocument } from '../../../kubernetes/index.js';
 import { Event_EventType, type KeyValue } from '../../../proto/generated/mvccpb.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
-import { quoteBytes } from '../go-syntax.js';
 import type { ObjectChoices } from '../object-options.js';
 import type { Result } from './result.js';
 

@@ -11,9 +11,9 @@
  * the logs again.
  */
 import { join } from 'node:path';
+import { ProtoReader, WireError } from '../../../proto/wire.js';
 import type { Disk } from '../../disk.js';
 import { hasCode, readWholeFile } from '../../disk.js';
-import { WireError, WireReader } from '../../proto-wire.js';
 import type { StoreBatch } from '../key-value-store.js';
 import { logRecords } from './log-records.js';
 import { type LogFile, listLogs, syncLogs } from './logs.js';
@@ -137,11 +137,11 @@ async function writeAgain(log: Uint8Array, store: { batch(): StoreBatch }): Prom
 
 /** Copies the records of a logged batch (write_batch.cc of LevelDB). Throws WireError. */
 function copyRecords(logged: Uint8Array, batch: StoreBatch): void {
-  const reader = new WireReader(logged, BATCH_HEADER_BYTES);
-  while (!reader.atEnd) {
-    const type = reader.varint();
-    const key = viewOf(reader.lengthDelimited());
-    if (type === PUT) batch.put(key, viewOf(reader.lengthDelimited()));
+  const reader = new ProtoReader(logged, BATCH_HEADER_BYTES);
+  while (!reader.isAtEnd) {
+    const type = reader.exactNumber();
+    const key = viewOf(reader.bytes());
+    if (type === PUT) batch.put(key, viewOf(reader.bytes()));
     else if (type === DELETION) batch.del(key);
     else throw new WireError(`unknown type ${type} of a record`);
   }

@@ -1,8 +1,8 @@
 /** Reads LevelDB's manifest, which lists the files of a database (doc/impl.md of LevelDB). */
 import { join } from 'node:path';
+import { ProtoReader, WireError } from '../../../proto/wire.js';
 import type { Disk } from '../../disk.js';
 import { hasCode, readFully, readWholeFile } from '../../disk.js';
-import { WireError, WireReader } from '../../proto-wire.js';
 import { BackendCorruptError } from '../errors.js';
 import { BLOCK_BYTES, logRecords } from './log-records.js';
 
@@ -164,41 +164,41 @@ class Version {
 
   /** Throws WireError if the bytes are not a valid edit. */
   apply(edit: Uint8Array): void {
-    const reader = new WireReader(edit);
-    while (!reader.atEnd) this.#applyField(reader.varint(), reader);
+    const reader = new ProtoReader(edit);
+    while (!reader.isAtEnd) this.#applyField(reader.exactNumber(), reader);
   }
 
-  #applyField(tag: number, reader: WireReader): void {
+  #applyField(tag: number, reader: ProtoReader): void {
     switch (tag) {
       case EDIT_LOG_NUMBER:
-        this.#logNumber = reader.varint();
+        this.#logNumber = reader.exactNumber();
         return;
       case EDIT_NEW_FILE: {
-        const level = reader.varint();
-        const [number, sizeBytes] = [reader.varint(), reader.varint()];
+        const level = reader.exactNumber();
+        const [number, sizeBytes] = [reader.exactNumber(), reader.exactNumber()];
         // Copy the keys: they are kept as long as the table exists, and views would keep the whole chunk in
         // memory.
-        const firstKey = Uint8Array.from(reader.lengthDelimited());
-        const lastKey = Uint8Array.from(reader.lengthDelimited());
+        const firstKey = Uint8Array.from(reader.bytes());
+        const lastKey = Uint8Array.from(reader.bytes());
         this.#level(level).set(number, { number, sizeBytes, firstKey, lastKey });
         return;
       }
       case EDIT_DELETED_FILE:
-        this.#level(reader.varint()).delete(reader.varint());
+        this.#level(reader.exactNumber()).delete(reader.exactNumber());
         return;
       case EDIT_COMPACT_POINTER:
-        reader.varint();
-        reader.lengthDelimited();
+        reader.exactNumber();
+        reader.bytes();
         return;
       case EDIT_COMPARATOR: {
-        const name = Buffer.from(reader.lengthDelimited()).toString('latin1');
+        const name = Buffer.from(reader.bytes()).toString('latin1');
         if (name !== COMPARATOR) throw new WireError(`keys in the order of ${name}`);
         return;
       }
       case EDIT_NEXT_FILE:
       case EDIT_LAST_SEQUENCE:
       case EDIT_PREVIOUS_LOG_NUMBER:
-        reader.varint();
+        reader.exactNumber();
         return;
       default:
         throw new WireError(`unknown tag ${tag} of a version edit`);

@@ -1,5 +1,5 @@
 /** Reads the entries in one block of a table file (doc/table_format.md of LevelDB, "Block"). */
-import { WireError } from '../../proto-wire.js';
+import { WireError } from '../../../proto/wire.js';
 
 const INITIAL_KEY_BYTES = 64;
 /** A block ends with its restart points and their number, 4 bytes each. */

@@ -1,9 +1,10 @@
 /**
  * Reads one table file and determines which of its bytes contain which keys (doc/table_format.md of LevelDB).
  */
+
+import { ProtoReader, WireError } from '../../../proto/wire.js';
 import type { Disk, DiskFile } from '../../disk.js';
 import { readFully } from '../../disk.js';
-import { WireError, WireReader } from '../../proto-wire.js';
 import { compareKeys, userKeyLength } from './internal-key.js';
 import { maskedChecksum } from './log-records.js';
 import { BlockEntries } from './table-block.js';
@@ -49,7 +50,7 @@ export class OpenTable {
       if (footerOffset < 0) throw new WireError('shorter than a footer');
       const footer = await readBytes(file, footerOffset, FOOTER_BYTES);
       if (footer.readBigUInt64LE(MAGIC_OFFSET) !== MAGIC) throw new WireError('no table footer');
-      const handles = new WireReader(footer, 0, MAGIC_OFFSET);
+      const handles = new ProtoReader(footer, 0, MAGIC_OFFSET);
       readHandle(handles);
       const { offset, sizeBytes } = readHandle(handles);
       const index = await readBytes(file, offset, sizeBytes + BLOCK_TRAILER_BYTES);
@@ -94,7 +95,7 @@ function piecesOf(index: Buffer, sizeBytes: number, bounds: KeyBounds): Piece[] 
     const keyLength = userKeyLength(entries.keyLength);
     if (compareKeys(entries.key, keyLength, bounds.from, bounds.from.length) < 0) continue;
     isOutOfBounds = compareKeys(entries.key, keyLength, bounds.below, bounds.below.length) >= 0;
-    const block = readHandle(new WireReader(index, entries.valueStart, entries.valueEnd));
+    const block = readHandle(new ProtoReader(index, entries.valueStart, entries.valueEnd));
     let piece = pieces.at(-1);
     const end = block.sizeBytes + BLOCK_TRAILER_BYTES;
     const start = piece === undefined ? -1 : block.offset - piece.offset;
@@ -108,9 +109,9 @@ function piecesOf(index: Buffer, sizeBytes: number, bounds: KeyBounds): Piece[] 
   return pieces;
 }
 
-function readHandle(reader: WireReader): { offset: number; sizeBytes: number } {
-  const offset = reader.varint();
-  return { offset, sizeBytes: reader.varint() };
+function readHandle(reader: ProtoReader): { offset: number; sizeBytes: number } {
+  const offset = reader.exactNumber();
+  return { offset, sizeBytes: reader.exactNumber() };
 }
 
 async function readBytes(file: DiskFile, offset: number, sizeBytes: number): Promise<Buffer> {

@@ -1,6 +1,7 @@
 /** Merges LevelDB's table files into a single iteration over all entries. */
+
+import { WireError } from '../../../proto/wire.js';
 import { hasCode } from '../../disk.js';
-import { WireError } from '../../proto-wire.js';
 import { BackendCorruptError } from '../errors.js';
 import { compareInternalKeys, compareKeys, userKeyLength } from './internal-key.js';
 import type { TableFile, TableSource } from './manifest.js';

@@ -1,13 +1,13 @@
 import { gunzipSync } from 'node:zlib';
 import { errorText, GrpcCode, RpcError } from '../../../base/errors.js';
-import { goQuote } from './go-quote.js';
+import { quoteLatin1 } from '../../../base/go/text.js';
 
 /** The error for an unsupported `grpc-encoding`; '' means no encoding. */
 export function encodingError(encoding: string): RpcError | undefined {
   if (encoding === '' || encoding === 'identity' || encoding === 'gzip') return undefined;
   return new RpcError(
     GrpcCode.unimplemented,
-    `grpc: Decompressor is not installed for grpc-encoding ${goQuote(encoding)}`,
+    `grpc: Decompressor is not installed for grpc-encoding ${quoteLatin1(encoding)}`,
   );
 }
 

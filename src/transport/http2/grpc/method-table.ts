@@ -1,6 +1,6 @@
 import { GrpcCode, RpcError } from '../../../base/errors.js';
+import { quoteLatin1 } from '../../../base/go/text.js';
 import type { RpcMethod } from '../../handler.js';
-import { goQuote } from './go-quote.js';
 
 /** The methods of a server by path. */
 export class MethodTable {
@@ -22,7 +22,7 @@ export class MethodTable {
   unknown(path: string): RpcError {
     const slash = path.lastIndexOf('/');
     if (!path.startsWith('/') || slash === 0) {
-      return new RpcError(GrpcCode.unimplemented, `malformed method name: ${goQuote(path)}`);
+      return new RpcError(GrpcCode.unimplemented, `malformed method name: ${quoteLatin1(path)}`);
     }
     const service = path.slice(1, slash);
     const text = this.#services.has(service)

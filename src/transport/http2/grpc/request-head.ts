@@ -1,8 +1,8 @@
 import { GrpcCode, type RpcError } from '../../../base/errors.js';
+import { quoteLatin1 } from '../../../base/go/text.js';
 import type { CallContext, ClientIdentity, RpcMethod } from '../../handler.js';
 import { type HeaderField, HeaderKind, LAST_PSEUDO_KIND } from '../hpack/header-field.js';
 import { encodingError } from './compression.js';
-import { goQuote } from './go-quote.js';
 import type { MethodTable } from './method-table.js';
 import { parseTimeout } from './timeout.js';
 
@@ -110,7 +110,7 @@ export function parseRequestHead(
         break;
       }
       case HeaderKind.grpcTimeout: {
-        const timeout = parseTimeout(value, goQuote);
+        const timeout = parseTimeout(value, quoteLatin1);
         if (typeof timeout === 'string') headerError = `malformed grpc-timeout: ${timeout}`;
         else head.timeoutMs = timeout;
         break;
@@ -134,7 +134,7 @@ export function parseRequestHead(
       default: {
         const at = badBase64At(value);
         if (at !== undefined) {
-          headerError = `malformed binary metadata ${goQuote(value)} in header ${goQuote(field.name)}: illegal base64 data at input byte ${at}`;
+          headerError = `malformed binary metadata ${quoteLatin1(value)} in header ${quoteLatin1(field.name)}: illegal base64 data at input byte ${at}`;
         }
       }
     }
@@ -167,14 +167,14 @@ function refusalOf(
     return { httpStatus: 400, code: GrpcCode.internal, message };
   }
   if (!isGrpc) {
-    const message = `invalid gRPC request content-type ${goQuote(contentType ?? '')}`;
+    const message = `invalid gRPC request content-type ${quoteLatin1(contentType ?? '')}`;
     return { httpStatus: 415, code: GrpcCode.invalidArgument, message };
   }
   if (headerError !== undefined) {
     return { httpStatus: 400, code: GrpcCode.internal, message: headerError };
   }
   if (method !== 'POST') {
-    const message = `Received a HEADERS frame with :method ${goQuote(method)} which should be POST`;
+    const message = `Received a HEADERS frame with :method ${quoteLatin1(method)} which should be POST`;
     return { httpStatus: 405, code: GrpcCode.internal, message };
   }
   return undefined;
