@@ -23,14 +23,14 @@ export interface KeyChange {
 export class KeySpace {
   tree = new KeyTree();
   readonly records: Records;
-  /** The newest revision. An empty store has revision 1. */
+  /** The newest revision. An empty store has revision 1; each transaction that writes adds one. */
   revision = 1;
   /**
    * A large transaction is being applied over several turns. The tree may contain changes of the revision
    * after {@link revision}, so readers must not use its counts.
    */
   isChanging = false;
-  /** Reads below this revision are refused; -1: never compacted. */
+  /** Reads below this revision are refused; -1: never compacted. At most {@link revision}. */
   compactedRevision = -1;
   /**
    * Changes when the content is cleared or closed. Reads of several steps that started in an earlier epoch

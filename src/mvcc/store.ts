@@ -1,3 +1,4 @@
+import { checks, invariant } from '../base/invariant.js';
 import { exponentialBounds, Histogram } from '../base/metrics.js';
 import { Compactor } from './compaction/compactor.js';
 import { withDefaults } from './defaults.js';
@@ -174,7 +175,7 @@ export class MvccStore {
   begin(): WriteTransaction {
     if (this.isClosed) throw new StoreClosedError();
     this.assertLoaded();
-    if (this.transaction !== undefined) throw new Error('mvcc: a transaction is open already');
+    invariant(this.transaction === undefined, 'one transaction is open at a time');
     this.transaction = new Transaction(this.space, this.committed);
     this.space.isChanging = true;
     return this.transaction;
@@ -182,13 +183,20 @@ export class MvccStore {
 
   /** Created once instead of for each transaction. */
   private readonly committed = (transaction: Transaction): void => {
-    if (this.transaction !== transaction)
-      throw new Error('mvcc: the transaction is committed already');
+    invariant(this.transaction === transaction, 'a transaction is committed once');
     this.transaction = undefined;
     this.space.isChanging = false;
     this.count(transaction);
     if (transaction.changes === 0) return;
-    this.space.revision = transaction.revision;
+    const { revision } = transaction;
+    invariant(
+      revision === this.space.revision + 1,
+      'revisions rise by one',
+      revision,
+      this.space.revision,
+    );
+    if (checks.areCostlyOn) transaction.checkAgainstIndex();
+    this.space.revision = revision;
     this.unannounced = transaction;
   };
 

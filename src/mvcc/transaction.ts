@@ -1,9 +1,11 @@
+import { invariant } from '../base/invariant.js';
 import type { KeyEntry } from './key-index/key-entry.js';
 import type { TreePosition } from './key-index/key-tree.js';
 import type { LeafNode } from './key-index/key-tree-nodes.js';
 import { type KeySpan, keyRange } from './key-range.js';
 import type { KeyChange, KeySpace } from './key-space.js';
 import { readRange } from './range-read.js';
+import { readRecordMeta } from './record.js';
 import type { RangeOptions, RangeResult, WriteTransaction } from './types.js';
 
 /**
@@ -118,6 +120,23 @@ export class Transaction implements WriteTransaction {
   range(options: RangeOptions): RangeResult {
     this.ranges++;
     return readRange(this.space, options, this.revision);
+  }
+
+  /** A costly check: the index says of each changed key what its last record says. */
+  checkAgainstIndex(): void {
+    for (const { key, main, record } of new Map(
+      this.log.map((change) => [change.key, change]),
+    ).values()) {
+      const entry = this.space.tree.get(key);
+      invariant(entry?.modRevision === main, 'a changed key is in the index');
+      if (!entry.isLive) continue;
+      const { createRevision, version, lease } = readRecordMeta(record);
+      const isSame =
+        entry.createRevision === createRevision &&
+        entry.version === version &&
+        entry.lease === lease;
+      invariant(isSame, 'index and record agree');
+    }
   }
 
   commit(): number {

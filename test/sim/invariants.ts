@@ -1,3 +1,4 @@
+import { checks, takeViolation } from '../../src/base/invariant.js';
 import type { MvccStore } from '../../src/mvcc/index.js';
 import { RaftInvariantError } from '../../src/raft/index.js';
 import { SnapshotRefusedError } from '../../src/server/snapshots/errors.js';
@@ -33,8 +34,16 @@ export class Invariants {
   /** The last entry that was looked at, by machine. */
   readonly #seen = new Map<string, number>();
 
+  constructor() {
+    checks.areCostlyOn = true;
+    // An earlier simulation in this process may have left one.
+    takeViolation();
+  }
+
   /** Throws if something does not hold. */
   check(machines: readonly SimMachine[]): void {
+    const violation = takeViolation();
+    if (violation !== undefined) throw violation;
     for (const { name, life, server, failure } of machines) {
       if (isDefect(failure)) throw new Error(`${life} has ended: ${String(failure)}`);
       if (server === undefined) continue;

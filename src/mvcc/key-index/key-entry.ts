@@ -1,3 +1,4 @@
+import { invariant } from '../../base/invariant.js';
 import { valueLengthIn } from '../record.js';
 import { isTombstoneCode } from '../revision-key.js';
 import { codeOf, sizedCode, sizeOf } from '../sized-code.js';
@@ -131,6 +132,7 @@ export class KeyEntry {
     const { numbers } = this.chunk;
     const at = this.index * NUMBERS_PER_ROW;
     const before = numbers[at + MOD_REVISION] as number;
+    invariant(main >= before, "a key's revisions rise", main, before);
     if (before !== 0) this.remember(before, numbers[at + SIZED_CODE] as number);
     numbers[at + MOD_REVISION] = main;
     numbers[at + SIZED_CODE] = sizedCode(code, sizeBytes);

@@ -3,13 +3,14 @@ import type { Logger } from '../../base/logger.js';
 import type { KeySpace } from '../key-space.js';
 import type { RecordStore, WatchRequest, WatchSink, WatchStream } from '../types.js';
 import { Announcer, type RevisionChanges } from './announcer.js';
-import { CatchUp, type CatchUpOptions } from './catch-up.js';
+import { CatchUp } from './catch-up.js';
+import type { PassOptions } from './pass.js';
 import { ProgressTimer } from './progress-timer.js';
 import { HubStream, type StreamHub } from './stream.js';
 import { Watcher, type WatcherOwner } from './watcher.js';
 import { WatcherGroup } from './watcher-group.js';
 
-export interface WatchHubOptions extends CatchUpOptions {
+export interface WatchHubOptions extends PassOptions {
   progressNotifyIntervalMs: number;
 }
 

@@ -1,3 +1,4 @@
+import { invariant } from '../../base/invariant.js';
 import { type KeyRange, keyRange } from '../key-range.js';
 import { isTombstoneCode } from '../revision-key.js';
 import type { WatchRequest, WatchSink } from '../types.js';
@@ -37,8 +38,7 @@ export class Watcher {
   private readonly noDelete: boolean;
 
   state: WatcherState = 'synced';
-  /** Changes in earlier revisions are not sent, or have already been sent. */
-  nextRevision: number;
+  #nextRevision: number;
   /** Whether events were sent since the last tick of the progress timer. */
   sentSinceTick = false;
   /** Collected events that are not sent yet. Used only within one synchronous step or slice. */
@@ -54,12 +54,26 @@ export class Watcher {
     this.fragment = request.fragment;
     this.noPut = request.noPut;
     this.noDelete = request.noDelete;
-    this.nextRevision = nextRevision;
+    this.#nextRevision = nextRevision;
+  }
+
+  /**
+   * Changes in earlier revisions are not sent, or have already been sent. It never goes back: that
+   * is what gives a client each event once, and in order.
+   */
+  get nextRevision(): number {
+    return this.#nextRevision;
+  }
+
+  set nextRevision(revision: number) {
+    const before = this.#nextRevision;
+    invariant(revision >= before, "a watcher's next revision never goes back", revision, before);
+    this.#nextRevision = revision;
   }
 
   /** Whether the watcher should receive a change of a key in its range. */
   wants(main: number, code: number): boolean {
-    if (main < this.nextRevision) return false;
+    if (main < this.#nextRevision) return false;
     return isTombstoneCode(code) ? !this.noDelete : !this.noPut;
   }
 
@@ -87,6 +101,7 @@ export class EventBatch {
   }
 
   add(main: number, event: Buffer): void {
+    invariant(main >= this.lastRevision, 'events are in order', main, this.lastRevision);
     if (this.events.length === 0) this.firstRevision = main;
     if (main !== this.lastRevision) this.revisions++;
     this.lastRevision = main;

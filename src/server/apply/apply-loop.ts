@@ -1,6 +1,7 @@
 import { RequestAccess } from '../../auth/index.js';
 import type { Clock } from '../../base/clock.js';
 import { asError, EtcdError, errorText, RpcError } from '../../base/errors.js';
+import { invariant } from '../../base/invariant.js';
 import type { Logger } from '../../base/logger.js';
 import { CompactedError, FutureRevisionError } from '../../mvcc/index.js';
 import {
@@ -13,9 +14,9 @@ import { type ConfState, type Entry, EntryType, type SnapshotMetadata } from '..
 import type { ApplyResult } from '../kv/results.js';
 import type { ConfChangeApplier, ConfChangeOutcome } from '../membership/index.js';
 import type { MemberMetrics } from '../metrics.js';
+import type { EntryApplier } from '../replication/apply-queue.js';
 import { translateLegacyRequest } from '../replication/legacy-entries.js';
 import type { PendingRequest, Proposals } from '../replication/proposals.js';
-import type { EntryApplier } from '../replication/raft-driver.js';
 import type { MemberState } from '../state/state.js';
 import type { ApplyContext, Change } from './change.js';
 import { decide } from './decide.js';
@@ -137,6 +138,13 @@ export class ApplyLoop implements EntryApplier {
   }
 
   #apply(entry: Entry): Promise<void> | undefined {
+    const { consistentIndex } = this.#context.backend;
+    invariant(
+      entry.index > consistentIndex,
+      'no entry is applied twice',
+      entry.index,
+      consistentIndex,
+    );
     if (entry.type !== EntryType.normal) {
       this.#applyConfChange(entry);
       return undefined;

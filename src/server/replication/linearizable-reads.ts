@@ -49,8 +49,8 @@ interface Round extends ReadCallers {
 }
 
 /**
- * Linearizable reads with ReadIndex (Raft thesis §6.4). Reads that arrive while a request to the leader is in
- * progress share the next one, so one request serves any number of reads.
+ * Linearizable reads with ReadIndex (Raft thesis §6.4). All reads that arrive in one turn of the
+ * event loop share one request to the leader.
  */
 export class LinearizableReads {
   readonly #options: LinearizableReadOptions;

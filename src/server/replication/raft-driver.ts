@@ -1,15 +1,11 @@
 import type { Clock } from '../../base/clock.js';
 import { asError, errorText } from '../../base/errors.js';
+import { invariant } from '../../base/invariant.js';
 import type { Logger } from '../../base/logger.js';
-import { memoryLimitBytes } from '../../base/process-limits.js';
 import {
   type AnyConfChange,
   APPEND_THREAD,
   APPLY_THREAD,
-  type Entry,
-  entriesSizeBytes,
-  type HardState,
-  isEmptySnapshot,
   LocalMessageError,
   type MemoryStorage,
   type Message,
@@ -19,51 +15,20 @@ import {
   ProposalDroppedError,
   type RawNode,
   type ReadState,
-  type Snapshot,
   type SoftState,
 } from '../../raft/index.js';
 import type { Backend } from '../../storage/backend/index.js';
 import type { Wal } from '../../storage/wal/index.js';
+import { type AppendDriver, AppendQueue, type SnapshotOwner } from './append-queue.js';
+import { type ApplyDriver, type ApplyOwner, ApplyQueue, type EntryApplier } from './apply-queue.js';
 import { HeldProposals } from './held-proposals.js';
-
-/**
- * Limit of the time spent on applying entries per turn, so that other work, above all heartbeats, can run.
- */
-const APPLY_SLICE_MS = 5;
-/**
- * Further appends wait while this much is queued in the write-ahead log: a leader may send a follower with a
- * slow disk much more than the log's limit (128 MiB).
- */
-const MAX_WAL_PENDING_BYTES = 64 * 1024 * 1024;
-/** Entries that arrive while the state of a snapshot is loaded stay in memory. From this size on, further appends wait. */
-const MAX_BYTES_WHILE_LOADING = memoryLimitBytes(256 * 1024 * 1024, 1 / 8);
 
 export interface RaftDriverOptions {
   readonly tickMs: number;
 }
 
-/** Applies committed entries, one after the other. */
-export interface EntryApplier {
-  /**
-   * Applies one entry; returns a promise if that takes several turns. If it throws or rejects, the member
-   * stops.
-   */
-  apply(entry: Entry): Promise<void> | undefined;
-  /** Abandons an entry that is being applied over several turns. */
-  stop(): void;
-}
-
 /** The owner of the log and the state. */
-export interface DriverOwner {
-  /** Entries up to `index` are applied. */
-  applied(index: number): void;
-  /**
-   * Replaces this member's state with the state of a snapshot. All earlier entries are applied, and no later
-   * one is applied until the promise resolves. `persist` makes Raft's part of the snapshot durable; it must
-   * have resolved before the old state is given up. From then on, this member tells others that it has the
-   * snapshot, so the new state must survive a crash.
-   */
-  install(snapshot: Snapshot, persist: () => Promise<void>): Promise<void>;
+export interface DriverOwner extends ApplyOwner, SnapshotOwner {
   roleChanged(state: SoftState): void;
   /** The member must stop: its log could not be written, or its state may be wrong. */
   failed(error: Error): void;
@@ -88,58 +53,42 @@ export interface RaftDriverDependencies {
   readonly logger: Logger;
 }
 
-/** What waits until the state of a snapshot is loaded. */
-interface Loading {
-  /** Responses to Raft itself, in order. */
-  readonly ownResponses: Message[];
-  /** Size of the entries that were added to the log meanwhile. */
-  entriesBytes: number;
-}
-
 /**
- * Runs a RawNode with asynchronous storage writes. It provides ticks and messages, writes entries to the log,
- * applies committed entries in slices, and passes on the other output. The node continues during an fsync, so
- * the next batch is collected meanwhile, and heartbeats never wait for the disk.
+ * Runs a RawNode with asynchronous storage writes: it provides ticks and messages, and passes the
+ * node's output to an {@link AppendQueue}, an {@link ApplyQueue} and the other members. The node
+ * continues during an fsync, so the next batch is collected meanwhile, and heartbeats never wait
+ * for the disk.
  */
-export class RaftDriver {
+export class RaftDriver implements AppendDriver, ApplyDriver {
   readonly #options: RaftDriverOptions;
   readonly #node: RawNode;
   readonly #storage: MemoryStorage;
-  readonly #wal: Wal;
   readonly #clock: Clock;
   readonly #logger: Logger;
-  readonly #backend: RaftDriverDependencies['backend'];
   readonly #held: HeldProposals;
+  readonly #appends: AppendQueue;
+  readonly #applies: ApplyQueue;
   #outlets: DriverOutlets | undefined;
-  /** Storage-apply messages in order. `#applyOffset` entries of the first one are already applied. */
-  readonly #applyQueue: Message[] = [];
-  #applyOffset = 0;
-  #isApplyDeferred = false;
-  /** Storage-append messages that wait for a snapshot or for the disk. */
-  readonly #appendQueue: Message[] = [];
-  #installing: Promise<void> | undefined;
-  /** The index of the snapshot that is being installed. Stays set if that fails: the next start completes it. */
-  #installingIndex: number | undefined;
-  /** Set while the state of a snapshot is loaded, which is already in the log. */
-  #loading: Loading | undefined;
-  /** Set while an entry is being applied over several turns. */
-  #applying: Promise<void> | undefined;
-  /** Called when the apply queue is empty. */
-  #whenApplied: (() => void) | undefined;
   #isProcessing = false;
   #cancelTicks: (() => void) | undefined;
   #leaderHeardMs = Number.NEGATIVE_INFINITY;
   #isStopped = false;
 
   constructor(options: RaftDriverOptions, dependencies: RaftDriverDependencies) {
+    const { node, storage, wal, backend, clock, logger } = dependencies;
     this.#options = options;
-    this.#node = dependencies.node;
-    this.#storage = dependencies.storage;
-    this.#wal = dependencies.wal;
-    this.#clock = dependencies.clock;
-    this.#logger = dependencies.logger.child('server/raft');
-    this.#backend = dependencies.backend;
-    this.#held = new HeldProposals(dependencies.clock);
+    this.#node = node;
+    this.#storage = storage;
+    this.#clock = clock;
+    this.#logger = logger.child('server/raft');
+    this.#held = new HeldProposals(clock);
+    this.#applies = new ApplyQueue({ driver: this, node, backend, clock });
+    this.#appends = new AppendQueue(node.id, {
+      driver: this,
+      storage,
+      wal,
+      applies: this.#applies,
+    });
   }
 
   /**
@@ -150,10 +99,13 @@ export class RaftDriver {
     this.#outlets = outlets;
   }
 
-  get #out(): DriverOutlets {
-    if (this.#outlets === undefined)
-      throw new Error('attach() must be called before the driver starts');
+  get outlets(): DriverOutlets {
+    invariant(this.#outlets !== undefined, 'the driver is attached before it starts');
     return this.#outlets;
+  }
+
+  get isStopped(): boolean {
+    return this.#isStopped;
   }
 
   start(): void {
@@ -173,9 +125,8 @@ export class RaftDriver {
     this.#isStopped = true;
     this.#cancelTicks?.();
     this.#outlets?.applier.stop();
-    await this.#applying;
-    this.#whenApplied?.();
-    await this.#installing;
+    await this.#applies.stop();
+    await this.#appends.stop();
   }
 
   /** Advances the logical clock by several ticks. */
@@ -205,14 +156,17 @@ export class RaftDriver {
     return this.#node.appliedIndex;
   }
 
+  get durableIndex(): number {
+    return this.#appends.durableIndex;
+  }
+
   get lastIndex(): number {
     return this.#storage.lastIndex();
   }
 
   /** Whether Raft has accepted the snapshot at this index, and it is not installed yet. */
   awaitsSnapshot(index: number): boolean {
-    if (index === this.#installingIndex) return true;
-    return this.#appendQueue.some((message) => snapshotOf(message)?.metadata.index === index);
+    return this.#appends.awaitsSnapshot(index);
   }
 
   /** Proposes entries as one batch. Throws ProposalDroppedError if they are certainly not accepted. */
@@ -251,7 +205,7 @@ export class RaftDriver {
       }
       // Late or wrong messages from another member are harmless and can be ignored.
       const isExpected = error instanceof PeerNotFoundError || error instanceof LocalMessageError;
-      if (!isExpected) this.#fail(error);
+      if (!isExpected) this.fail(error);
     }
   }
 
@@ -261,7 +215,11 @@ export class RaftDriver {
    */
   #retryHeldProposals(): void {
     if (this.#isStopped || this.#held.isEmpty) return;
-    this.#guarded(() => this.#held.retry((message) => this.#node.step(message)));
+    try {
+      this.#held.retry((message) => this.#node.step(message));
+    } catch (error) {
+      this.fail(error);
+    }
     this.process();
   }
 
@@ -337,7 +295,7 @@ export class RaftDriver {
     try {
       while (!this.#isStopped && this.#node.hasReady()) this.#handleReady();
     } catch (error) {
-      this.#fail(error);
+      this.fail(error);
     } finally {
       this.#isProcessing = false;
     }
@@ -345,7 +303,7 @@ export class RaftDriver {
 
   #handleReady(): void {
     const ready = this.#node.ready();
-    const { owner, reads, peers } = this.#out;
+    const { owner, reads, peers } = this.outlets;
     if (ready.softState !== undefined) {
       owner.roleChanged(ready.softState);
       // Do it later, because Raft is still processing its current step.
@@ -354,135 +312,27 @@ export class RaftDriver {
     if (ready.readStates.length > 0) reads.readStates(ready.readStates);
     const outgoing: Message[] = [];
     for (const message of ready.messages) {
-      if (message.to === APPEND_THREAD) this.#append(message);
-      else if (message.to === APPLY_THREAD) this.#queueApply(message);
+      if (message.to === APPEND_THREAD) this.#appends.add(message);
+      else if (message.to === APPLY_THREAD) this.#applies.add(message);
       else outgoing.push(message);
     }
     if (outgoing.length > 0) peers.send(outgoing);
   }
 
-  /** Writes appends in order. */
-  #append(message: Message): void {
-    this.#appendQueue.push(message);
-    this.#pumpAppends();
-  }
-
-  #pumpAppends(): void {
-    while (!this.#isStopped) {
-      const message = this.#appendQueue[0];
-      if (message === undefined || this.#mustWait(message)) return;
-      this.#appendQueue.shift();
-      const snapshot = snapshotOf(message);
-      if (snapshot === undefined) this.#write(message);
-      else this.#startInstall(message, snapshot);
-    }
-  }
-
-  /** Appends wait while the log's queue is full, and until a snapshot before them is in the log. */
-  #mustWait(message: Message): boolean {
-    if (this.#wal.pendingBytes > MAX_WAL_PENDING_BYTES) return true;
-    if (this.#installing === undefined) return false;
-    const entriesBytes = this.#loading?.entriesBytes ?? Number.POSITIVE_INFINITY;
-    return entriesBytes > MAX_BYTES_WHILE_LOADING || snapshotOf(message) !== undefined;
-  }
-
-  #write(message: Message): void {
-    const { entries } = message;
-    const hardState = hardStateOf(message);
-    if (hardState !== undefined) this.#storage.setHardState(hardState);
-    // Readers of the storage see the entries before they are durable. Raft treats them as stable only after
-    // it gets the responses below.
-    this.#storage.append(entries);
-    if (this.#loading !== undefined) this.#loading.entriesBytes += entriesSizeBytes(entries);
-    this.#wal.append(hardState, entries, (error) => {
-      if (error !== null) {
-        this.#fail(error);
-        return;
-      }
-      this.#respond(message.responses);
-      this.#pumpAppends();
-    });
-  }
-
-  #startInstall(message: Message, snapshot: Snapshot): void {
-    this.#installingIndex = snapshot.metadata.index;
-    this.#installing = this.#install(message, snapshot)
-      .catch((error: unknown) => this.#fail(error))
-      .then(() => {
-        this.#installing = undefined;
-        this.#pumpAppends();
-      });
-  }
-
-  /**
-   * Replaces the log and the state with those of a snapshot. Entries in the same message follow the snapshot.
-   *
-   * 1. The snapshot becomes durable. After a crash, the next start has it, and everything after it in the log.
-   * 2. The log starts at the snapshot, and the leader is told so. Loading the state may take minutes. Meanwhile, this
-   *    member writes entries, acknowledges them and votes, otherwise a quorum might be missing.
-   * 3. When the state is loaded, Raft gets the responses to itself. Until then, the snapshot is unstable for Raft: it
-   *    returns no entries to apply, and does not campaign.
-   */
-  async #install(message: Message, snapshot: Snapshot): Promise<void> {
-    await this.#allApplied();
-    if (this.#isStopped) return;
-    const loading: Loading = { ownResponses: [], entriesBytes: 0 };
-    await this.#out.owner.install(snapshot, async () => {
-      await this.#persistSnapshot(message, snapshot);
-      this.#loading = loading;
-      this.#replaceLog(message, snapshot);
-    });
-    this.#installingIndex = undefined;
-    this.#loading = undefined;
-    this.#respond(loading.ownResponses);
-  }
-
-  #replaceLog(message: Message, snapshot: Snapshot): void {
-    this.#storage.applySnapshot(snapshot);
-    this.#storage.append(message.entries);
-    const hardState = hardStateOf(message);
-    if (hardState !== undefined) this.#storage.setHardState(hardState);
-    this.#respond(message.responses);
-    this.#pumpAppends();
-  }
-
-  #persistSnapshot(message: Message, { metadata }: Snapshot): Promise<void> {
-    return new Promise((resolve, reject) => {
-      const settle = (error: Error | null): void => {
-        if (error === null) resolve();
-        else reject(error);
-      };
-      // At the next start, the snapshot record is valid only if the stored commit index has reached it. The
-      // commit index is written after the record. Later entries without a valid record would leave a gap in
-      // the log.
-      this.#wal.saveSnapshot(metadata, () => {});
-      this.#wal.append(hardStateOf(message), [], () => {});
-      this.#wal.append(undefined, message.entries, () => {});
-      this.#wal.sync(settle);
-    });
-  }
-
-  #allApplied(): Promise<void> {
-    if (this.#applyQueue.length === 0) return Promise.resolve();
-    return new Promise((resolve) => {
-      this.#whenApplied = resolve;
-    });
-  }
-
-  #respond(responses: readonly Message[]): void {
+  /** For the append queue: delivers what was to be sent once a write is durable. */
+  respond(responses: readonly Message[]): void {
     if (this.#isStopped) return;
     const outgoing: Message[] = [];
     try {
       for (const response of responses) {
         if (response.to !== this.#node.id) outgoing.push(response);
-        else if (this.#loading === undefined) this.#stepOwn(response);
-        else this.#loading.ownResponses.push(response);
+        else this.#stepOwn(response);
       }
     } catch (error) {
-      this.#fail(error);
+      this.fail(error);
       return;
     }
-    if (outgoing.length > 0) this.#out.peers.send(outgoing);
+    if (outgoing.length > 0) this.outlets.peers.send(outgoing);
     this.process();
   }
 
@@ -495,103 +345,12 @@ export class RaftDriver {
     }
   }
 
-  #queueApply(message: Message): void {
-    this.#applyQueue.push(message);
-    if (!this.#isApplyDeferred) this.#applySlice();
-  }
-
-  /** Continues applying in a later turn, or when the backend has room. */
-  #deferApply(until: Promise<void> | undefined): void {
-    this.#isApplyDeferred = true;
-    const resume = (): void => {
-      if (!this.#isStopped) this.#guarded(() => this.#applySlice());
-      this.process();
-    };
-    if (until === undefined) this.#clock.setImmediate(resume);
-    else until.then(resume, (error: unknown) => this.#fail(error));
-  }
-
-  /** Applies entries for a few milliseconds. */
-  #applySlice(): void {
-    this.#isApplyDeferred = false;
-    const deadlineMs = this.#clock.nowMs() + APPLY_SLICE_MS;
-    for (let message = this.#applyQueue[0]; message !== undefined; message = this.#applyQueue[0]) {
-      if (!this.#applyEntries(message, deadlineMs)) return;
-      this.#applyQueue.shift();
-      this.#applyOffset = 0;
-      const last = message.entries[message.entries.length - 1];
-      for (const response of message.responses) this.#node.step(response);
-      if (last !== undefined) this.#out.owner.applied(last.index);
-      // A client that puts one large value after the other has a message for each of them.
-      if (this.#backend.isFull) {
-        this.#deferApply(this.#backend.whenNotFull());
-        return;
-      }
-    }
-    this.#whenApplied?.();
-    this.#whenApplied = undefined;
-  }
-
-  /** Returns true if all entries of the message are applied; otherwise the rest is deferred. */
-  #applyEntries({ entries }: Message, deadlineMs: number): boolean {
-    const { applier, owner } = this.#out;
-    while (this.#applyOffset < entries.length) {
-      const entry = entries[this.#applyOffset];
-      if (entry === undefined) break;
-      const applying = applier.apply(entry);
-      this.#applyOffset++;
-      if (applying !== undefined) {
-        this.#waitFor(applying, entry);
-        return false;
-      }
-      const isMore = this.#applyOffset < entries.length;
-      const room = this.#backend.isFull ? this.#backend.whenNotFull() : undefined;
-      // Check the clock only for every 32nd entry, because that costs more than applying a small one.
-      const isLate = (this.#applyOffset & 31) === 0 && this.#clock.nowMs() > deadlineMs;
-      if (isMore && (isLate || room !== undefined)) {
-        owner.applied(entry.index);
-        this.#deferApply(room);
-        return false;
-      }
-    }
-    return true;
-  }
-
-  /** Ticks, messages and writes to the log continue while an entry is applied over several turns. */
-  #waitFor(applying: Promise<void>, { index }: Entry): void {
-    const applied = applying.then(() => {
-      if (!this.#isStopped) this.#guarded(() => this.#out.owner.applied(index));
-    });
-    this.#deferApply(applied);
-    this.#applying = applied.then(
-      () => {},
-      () => {},
-    );
-  }
-
-  #guarded(action: () => void): void {
-    try {
-      action();
-    } catch (error) {
-      this.#fail(error);
-    }
-  }
-
-  #fail(error: unknown): void {
+  /** Stops the driver and tells the owner. */
+  fail(error: unknown): void {
     if (this.#isStopped) return;
     this.#isStopped = true;
     this.#cancelTicks?.();
     this.#logger.error('the member stops', { error: errorText(error) });
-    this.#out.owner.failed(asError(error));
+    this.outlets.owner.failed(asError(error));
   }
-}
-
-/** The snapshot in a storage message, if there is one. */
-function snapshotOf({ snapshot }: Message): Snapshot | undefined {
-  return snapshot === undefined || isEmptySnapshot(snapshot) ? undefined : snapshot;
-}
-
-/** The hard state that a storage message asks to write; undefined if it has not changed. */
-function hardStateOf({ term, vote, commit }: Message): HardState | undefined {
-  return term !== 0 || vote !== 0n || commit !== 0 ? { term, vote, commit } : undefined;
 }

@@ -2,7 +2,9 @@
  * Writes records to LevelDB. They are collected in a buffer, which is written in slices of complete groups,
  * one batch after the other, while the next buffer is being filled.
  */
+
 import { type Clock, nextTurn } from '../../base/clock.js';
+import { invariant } from '../../base/invariant.js';
 import {
   BUCKET_PREFIXES,
   CONSISTENT_INDEX_KEY,
@@ -174,7 +176,7 @@ export class WriteQueue {
    * applying an entry fails, none of its records is ever written.
    */
   beginEntry(): void {
-    if (this.#isEntryOpen) throw new Error('backend: an entry is already open');
+    invariant(!this.#isEntryOpen, 'one entry is open at a time');
     this.closeGroup();
     this.#isEntryOpen = true;
   }
@@ -207,8 +209,7 @@ export class WriteQueue {
 
   /** Ends a group outside of entries, if there is one. */
   closeGroup(): void {
-    if (this.#isEntryOpen)
-      throw new Error('backend: a group of an entry can only be ended by its position');
+    invariant(!this.#isEntryOpen, 'only its position ends the group of an entry');
     if (!this.#gathering.hasOpenGroup) return;
     this.#endGroup();
     this.#flushIfDue();

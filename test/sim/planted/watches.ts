@@ -52,7 +52,7 @@ export const WATCH_BUGS: Readonly<Record<string, PlantedBug>> = {
     bias: WATCHES,
   },
   'a watcher is not told that a compaction has overtaken it': {
-    plant: instead(CatchUp.prototype, 'isCompacted', {
+    plant: instead(CatchUp.prototype, 'endIfCompacted', {
       value(this: { dependencies: { space: { compactedRevision: number } } }, watcher: Watcher) {
         const { compactedRevision } = this.dependencies.space;
         watcher.nextRevision = Math.max(watcher.nextRevision, compactedRevision);

@@ -1,4 +1,5 @@
 /** Writes all keys of one entry in one transaction, at once or over several turns. */
+import { invariant } from '../../../base/invariant.js';
 import type { MvccStore, WriteTransaction } from '../../../mvcc/index.js';
 import { valueIn } from '../../kv/operands.js';
 import type { OpTrace, TxnTrace } from '../../kv/trace.js';
@@ -96,7 +97,7 @@ function carryOut(store: MvccStore, transaction: WriteTransaction, write: Write)
 /** The value of a key before the transaction. A transaction changes no key twice. */
 function keptValue(store: MvccStore, key: string): Uint8Array {
   const record = store.recordOf(key, store);
-  if (record === undefined) throw new Error('a key whose value should be kept does not exist');
+  invariant(record !== undefined, 'a key whose value is kept exists');
   return valueIn(record);
 }
 

@@ -1,0 +1,232 @@
+import { checks, invariant } from '../../base/invariant.js';
+import { memoryLimitBytes } from '../../base/process-limits.js';
+import {
+  type Entry,
+  entriesSizeBytes,
+  type HardState,
+  isEmptySnapshot,
+  type MemoryStorage,
+  type Message,
+  type NodeId,
+  type Snapshot,
+} from '../../raft/index.js';
+import type { Wal } from '../../storage/wal/index.js';
+import type { ApplyQueue } from './apply-queue.js';
+
+/**
+ * Further appends wait while this much is queued in the write-ahead log: a leader may send a
+ * follower with a slow disk much more than the log's limit (128 MiB).
+ */
+const MAX_WAL_PENDING_BYTES = 64 * 1024 * 1024;
+/** Entries that arrive while a snapshot is loaded stay in memory. Beyond this size, they wait. */
+const MAX_BYTES_WHILE_LOADING = memoryLimitBytes(256 * 1024 * 1024, 1 / 8);
+
+export interface SnapshotOwner {
+  /**
+   * Replaces this member's state with the state of a snapshot. All earlier entries are applied, and no later
+   * one is applied until the promise resolves. `persist` makes Raft's part of the snapshot durable; it must
+   * have resolved before the old state is given up. From then on, this member tells others that it has the
+   * snapshot, so the new state must survive a crash.
+   */
+  install(snapshot: Snapshot, persist: () => Promise<void>): Promise<void>;
+}
+
+/** The driver, as the queue sees it. */
+export interface AppendDriver {
+  readonly outlets: { readonly owner: SnapshotOwner };
+  readonly isStopped: boolean;
+  /** Delivers what Raft wanted to be sent once a write is durable. */
+  respond(responses: readonly Message[]): void;
+  fail(error: unknown): void;
+}
+
+export interface AppendQueueDependencies {
+  readonly driver: AppendDriver;
+  readonly storage: MemoryStorage;
+  readonly wal: Wal;
+  readonly applies: Pick<ApplyQueue, 'whenEmpty' | 'skipTo'>;
+}
+
+/** What waits until the state of a snapshot is loaded. */
+interface Loading {
+  /** Responses to Raft itself, in order. */
+  readonly ownResponses: Message[];
+  /** Size of the entries that were added to the log meanwhile. */
+  entriesBytes: number;
+}
+
+/** Makes Raft's entries, votes and snapshots durable, in order, and only then tells anybody. */
+export class AppendQueue {
+  readonly #memberId: NodeId;
+  readonly #driver: AppendDriver;
+  readonly #storage: MemoryStorage;
+  readonly #wal: Wal;
+  readonly #applies: AppendQueueDependencies['applies'];
+  /** Storage-append messages that wait for a snapshot or for the disk. */
+  readonly #messages: Message[] = [];
+  #durableIndex: number;
+  #installing: Promise<void> | undefined;
+  /** The index of that snapshot. Stays set after a failure: the next start completes it. */
+  #installingIndex: number | undefined;
+  /** Set while the state of a snapshot is loaded, which is already in the log. */
+  #loading: Loading | undefined;
+
+  constructor(memberId: NodeId, { driver, storage, wal, applies }: AppendQueueDependencies) {
+    this.#memberId = memberId;
+    this.#driver = driver;
+    this.#storage = storage;
+    this.#wal = wal;
+    this.#applies = applies;
+    this.#durableIndex = storage.lastIndex();
+  }
+
+  /** The last entry on disk. It goes back only when a leader replaces uncommitted entries. */
+  get durableIndex(): number {
+    return this.#durableIndex;
+  }
+
+  add(message: Message): void {
+    this.#messages.push(message);
+    this.#pump();
+  }
+
+  /** Whether Raft has accepted the snapshot at this index, and it is not installed yet. */
+  awaitsSnapshot(index: number): boolean {
+    if (index === this.#installingIndex) return true;
+    return this.#messages.some((message) => snapshotOf(message)?.metadata.index === index);
+  }
+
+  /** Resolves when no snapshot is being installed. The driver has stopped before. */
+  async stop(): Promise<void> {
+    await this.#installing;
+  }
+
+  #pump(): void {
+    while (!this.#driver.isStopped) {
+      const message = this.#messages[0];
+      if (message === undefined || this.#mustWait(message)) return;
+      this.#messages.shift();
+      const snapshot = snapshotOf(message);
+      if (snapshot === undefined) this.#write(message);
+      else this.#startInstall(message, snapshot);
+    }
+  }
+
+  /** Appends wait while the log's queue is full, and until a snapshot before them is in the log. */
+  #mustWait(message: Message): boolean {
+    if (this.#wal.pendingBytes > MAX_WAL_PENDING_BYTES) return true;
+    if (this.#installing === undefined) return false;
+    const entriesBytes = this.#loading?.entriesBytes ?? Number.POSITIVE_INFINITY;
+    return entriesBytes > MAX_BYTES_WHILE_LOADING || snapshotOf(message) !== undefined;
+  }
+
+  #write(message: Message): void {
+    const { entries } = message;
+    if (checks.areCostlyOn) checkSequence(entries);
+    const hardState = hardStateOf(message);
+    if (hardState !== undefined) this.#storage.setHardState(hardState);
+    // Readers of the storage see the entries before they are durable. Raft treats them as stable only after
+    // it gets the responses below.
+    this.#storage.append(entries);
+    if (this.#loading !== undefined) this.#loading.entriesBytes += entriesSizeBytes(entries);
+    this.#wal.append(hardState, entries, (error) => {
+      if (error !== null) {
+        this.#driver.fail(error);
+        return;
+      }
+      this.#durableIndex = entries.at(-1)?.index ?? this.#durableIndex;
+      this.#respond(message.responses);
+      this.#pump();
+    });
+  }
+
+  #startInstall(message: Message, snapshot: Snapshot): void {
+    this.#installingIndex = snapshot.metadata.index;
+    this.#installing = this.#install(message, snapshot)
+      .catch((error: unknown) => this.#driver.fail(error))
+      .then(() => {
+        this.#installing = undefined;
+        this.#pump();
+      });
+  }
+
+  /**
+   * Replaces the log and the state with those of a snapshot. Entries in the same message follow the snapshot.
+   *
+   * 1. The snapshot becomes durable. After a crash, the next start has it, and everything after it in the log.
+   * 2. The log starts at the snapshot, and the leader is told so. Loading the state may take minutes. Meanwhile, this
+   *    member writes entries, acknowledges them and votes, otherwise a quorum might be missing.
+   * 3. When the state is loaded, Raft gets the responses to itself. Until then, the snapshot is unstable for Raft: it
+   *    returns no entries to apply, and does not campaign.
+   */
+  async #install(message: Message, snapshot: Snapshot): Promise<void> {
+    await this.#applies.whenEmpty();
+    if (this.#driver.isStopped) return;
+    const loading: Loading = { ownResponses: [], entriesBytes: 0 };
+    await this.#driver.outlets.owner.install(snapshot, async () => {
+      await this.#persistSnapshot(message, snapshot);
+      this.#loading = loading;
+      this.#replaceLog(message, snapshot);
+    });
+    this.#installingIndex = undefined;
+    this.#loading = undefined;
+    this.#respond(loading.ownResponses);
+  }
+
+  #replaceLog(message: Message, snapshot: Snapshot): void {
+    const { index } = snapshot.metadata;
+    this.#applies.skipTo(index);
+    this.#durableIndex = message.entries.at(-1)?.index ?? index;
+    this.#storage.applySnapshot(snapshot);
+    this.#storage.append(message.entries);
+    const hardState = hardStateOf(message);
+    if (hardState !== undefined) this.#storage.setHardState(hardState);
+    this.#respond(message.responses);
+    this.#pump();
+  }
+
+  #persistSnapshot(message: Message, { metadata }: Snapshot): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const settle = (error: Error | null): void => {
+        if (error === null) resolve();
+        else reject(error);
+      };
+      // At the next start, the snapshot record is valid only if the stored commit index has reached it. The
+      // commit index is written after the record. Later entries without a valid record would leave a gap in
+      // the log.
+      this.#wal.saveSnapshot(metadata, () => {});
+      this.#wal.append(hardStateOf(message), [], () => {});
+      this.#wal.append(undefined, message.entries, () => {});
+      this.#wal.sync(settle);
+    });
+  }
+
+  #respond(responses: readonly Message[]): void {
+    if (this.#loading === undefined) {
+      this.#driver.respond(responses);
+      return;
+    }
+    this.#loading.ownResponses.push(...responses.filter(({ to }) => to === this.#memberId));
+    this.#driver.respond(responses.filter(({ to }) => to !== this.#memberId));
+  }
+}
+
+function checkSequence(entries: readonly Entry[]): void {
+  let previous: Entry | undefined;
+  for (const entry of entries) {
+    const { index, term } = previous ?? { index: entry.index - 1, term: 0 };
+    invariant(entry.index === index + 1, 'the log has no gaps', entry.index, index);
+    invariant(entry.term >= term, 'terms rise along the log', entry.term, term);
+    previous = entry;
+  }
+}
+
+/** The snapshot in a storage message, if there is one. */
+function snapshotOf({ snapshot }: Message): Snapshot | undefined {
+  return snapshot === undefined || isEmptySnapshot(snapshot) ? undefined : snapshot;
+}
+
+/** The hard state that a storage message asks to write; undefined if it has not changed. */
+function hardStateOf({ term, vote, commit }: Message): HardState | undefined {
+  return term !== 0 || vote !== 0n || commit !== 0 ? { term, vote, commit } : undefined;
+}
