@@ -19,7 +19,18 @@ import { watchMethods } from './watch/watch.js';
 
 export { refusalOfAdmin } from './access-levels.js';
 
+/** Returns the same methods with something around their handlers. */
+export type Wrapper = (methods: readonly RpcMethod[]) => readonly RpcMethod[];
+
+/** Wrappers of the modules above this one. They watch calls and refuse none. */
+export interface CallObservers {
+  readonly count?: Wrapper;
+  readonly trace?: Wrapper | undefined;
+  readonly audit?: Wrapper | undefined;
+}
+
 export interface RpcDependencies {
+  readonly observers?: CallObservers;
   readonly clock: Clock;
   /** The absolute path of the audit log, if that is a file. */
   readonly auditLogPath?: string | undefined;
@@ -33,7 +44,7 @@ export interface RpcService {
 
 export function createRpcService(
   server: KvorumServer,
-  { clock, auditLogPath = '' }: RpcDependencies,
+  { clock, auditLogPath = '', observers = {} }: RpcDependencies,
 ): RpcService {
   const headers = new ResponseHeaders(server);
   const { electionTicks, tickMs } = server.options;
@@ -50,13 +61,38 @@ export function createRpcService(
     ...concurrencyMethods(server, headers),
     ...authMethods(server, headers),
     ...inspectMethods(server, headers, auditLogPath),
+    ...healthMethods(serving),
   ];
-  const all = [
-    ...requireLeader(enforceAccessLevels(methods, server), hasLeader, watch),
-    ...enforceAccessLevels(healthMethods(serving), server),
+  const wrappers = wrappersOf(server, watch, observers);
+  return {
+    methods: wrappers.reduceRight<readonly RpcMethod[]>(
+      (inner, wrap) => wrap?.(inner) ?? inner,
+      methods,
+    ),
+    stop: () => watch.stop(),
+  };
+}
+
+/** Everything that a call passes before the handler of its method, in that order. */
+function wrappersOf(
+  server: KvorumServer,
+  watch: LeaderWatch,
+  { count, trace, audit }: CallObservers,
+): (Wrapper | undefined)[] {
+  const { learnerReads } = server.options;
+  return [
+    // First, so that metrics and spans cover refused calls, and the time of all that follows.
+    count,
+    trace,
+    // Before every check, so that refused writes are logged too.
+    audit,
+    // Only labels methods for the transport; those above must keep the label.
+    withPrecedence,
+    // A learner refuses a method whoever calls it and whether there is a leader, as in etcd.
+    (methods) => gateLearner(methods, () => server.isLearner, { servesReads: learnerReads }),
+    // Before the access check, which may wait for a leader.
+    (methods) => requireLeader(methods, () => server.leaderId !== 0n, watch),
+    // Last, so that nothing can come between the check and the handler.
+    (methods) => enforceAccessLevels(methods, server),
   ];
-  const served = gateLearner(all, () => server.isLearner, {
-    servesReads: server.options.learnerReads,
-  });
-  return { methods: withPrecedence(served), stop: () => watch.stop() };
 }

@@ -49,8 +49,7 @@ export interface LearnerGateOptions {
 }
 
 /**
- * A learner serves only some methods. While `isLearner` returns true, all others are refused. This check runs
- * before all others.
+ * A learner serves only some methods. While `isLearner` returns true, all others are refused.
  */
 export function gateLearner(
   methods: readonly RpcMethod[],

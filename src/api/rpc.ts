@@ -5,6 +5,7 @@ import {
   StoreClosedError,
   StoreReloadingError,
 } from '../mvcc/index.js';
+import { Health } from '../proto/generated/grpc_health_v1.js';
 import { WireError } from '../proto/wire.js';
 import { BackendReplacedError } from '../server/index.js';
 import type {
@@ -95,6 +96,11 @@ export function refuse(responder: Responder, error: unknown): void {
   responder.respond(toRpcError(error));
 }
 
+/** Health checks are answered without a leader, too. */
+const HEALTH_PATHS: ReadonlySet<string> = new Set(
+  Object.values(Health.methods).map(({ path }) => path),
+);
+
 /**
  * Clients that send `hasleader: true` want an error instead of a response while this member has no leader.
  * Unary calls and new streams are refused at once; `watch` ends open streams later.
@@ -105,6 +111,7 @@ export function requireLeader(
   watch: LeaderWatch,
 ): RpcMethod[] {
   return methods.map((method) => {
+    if (HEALTH_PATHS.has(method.path)) return method;
     if (method.kind === 'unary') {
       return {
         ...method,

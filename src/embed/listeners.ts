@@ -1,30 +1,19 @@
 import type { Server as HttpServer } from 'node:http';
 import type { Http2Server } from 'node:http2';
 import type { Socket } from 'node:net';
-import { resolve } from 'node:path';
-import { createRpcService } from '../api/index.js';
-import { AuditLog } from '../audit/index.js';
 import type { Clock } from '../base/clock.js';
-import { FairShare } from '../base/fair-share.js';
 import type { Logger } from '../base/logger.js';
-import { type Config, type ListenUrl, startFailed } from '../config/index.js';
-import { Gateway, type MemberHttp } from '../http/index.js';
+import { type ListenUrl, startFailed } from '../config/index.js';
 import { PEER_SERVER_OPTIONS } from '../peer/index.js';
 import type { KvorumServer } from '../server/index.js';
-import type { Tracer } from '../tracing/index.js';
 import {
   type Carrier,
   type ConnectionHandlers,
   type ConnectionLimit,
   clientIdentity,
-  createHttp2Carrier,
-  DEFAULT_HTTP2_LIMITS,
   type ListenAddress,
   type Listener,
   listen,
-  loadGrpcJsCarrier,
-  MemoryBudget,
-  type RpcMethod,
   sortConnection,
 } from '../transport/index.js';
 import {
@@ -36,11 +25,6 @@ import {
 import { peerHandlerOf } from './peer-handler.js';
 import { ProbesWhileStarting } from './starting-probes.js';
 
-/**
- * The transport accepts messages that exceed the request limit by this much, so that the request check can
- * refuse them.
- */
-const RECEIVE_MARGIN_BYTES = 512 * 1024;
 /** The servers that handle the connections of some listeners. */
 interface Answerers {
   /** Undefined: no HTTP/1.1 on these listeners. */
@@ -54,6 +38,14 @@ interface Answerers {
   readonly hasPendingCalls?: () => boolean;
   /** Whether the certificates of clients identify users. */
   readonly certificatesNameUsers: boolean;
+}
+
+/** What answers on the client port. */
+export interface GrpcService
+  extends Pick<Answerers, 'stop' | 'hasPendingCalls' | 'certificatesNameUsers'> {
+  readonly carrier: Carrier;
+  /** Undefined if plain HTTP has listeners of its own. */
+  readonly http: HttpService | undefined;
 }
 
 /** How long clients have to close their connections before open streams are cut off. */
@@ -90,21 +82,6 @@ export interface BindDependencies {
     | ((take: (socket: Socket, speaksHttp1: boolean) => void) => { accept(socket: Socket): void })
     | undefined;
 }
-
-export interface ServeDependencies {
-  readonly logger: Logger;
-  readonly clock: Clock;
-  readonly http: MemberHttp;
-  /** Traces calls, if enabled. */
-  readonly tracer?: Tracer | undefined;
-  /** Writes lines to the audit log, if enabled. */
-  readonly writeAudit?: ((line: string) => void) | undefined;
-}
-
-/** Creates a JSON gateway to a selection of the methods. */
-export type OpenGateway = (
-  choose: (methods: readonly RpcMethod[]) => readonly RpcMethod[],
-) => Gateway;
 
 /**
  * The listening sockets for one purpose. They are opened before the member opens its data; connections that
@@ -179,54 +156,10 @@ export class Listeners {
     });
   }
 
-  /**
-   * Serves clients: gRPC, and HTTP/1.1 on the same port if it has no listeners of its own. Returns a function
-   * that creates a gateway to some of the methods, for other listeners.
-   */
-  async serveClients(
-    server: KvorumServer,
-    config: Config,
-    { logger, clock, http, tracer, writeAudit }: ServeDependencies,
-  ): Promise<OpenGateway> {
-    const options = {
-      maxReceiveBytes: config.maxRequestBytes + RECEIVE_MARGIN_BYTES,
-      maxConcurrentStreams: config.maxConcurrentStreams,
-      keepaliveMinTimeMs: config.grpcKeepaliveMinTimeMs,
-      keepaliveIntervalMs: config.grpcKeepaliveIntervalMs,
-      keepaliveTimeoutMs: config.grpcKeepaliveTimeoutMs,
-    };
-    const isFile = !['', 'stdout', 'stderr', 'systemd/journal'].includes(config.auditLog);
-    const auditLogPath = isFile ? resolve(config.auditLog) : undefined;
-    const { methods, stop } = createRpcService(server, { clock, auditLogPath });
-    const { callers } = server;
-    const recorded =
-      writeAudit === undefined
-        ? methods
-        : new AuditLog({ clock, callers, write: writeAudit }).record(methods);
-    const counted = http.countCalls(tracer?.trace(recorded) ?? recorded);
-    const memory = new MemoryBudget(DEFAULT_HTTP2_LIMITS.maxMemoryBytes);
-    const gatewayOptions = {
-      maxReceiveBytes: options.maxReceiveBytes,
-      maxConcurrentCalls: config.maxConcurrentStreams,
-      certificatesNameUsers: config.clientTls.clientCertAuth,
-    };
-    const openGateway: OpenGateway = (choose) =>
-      new Gateway(gatewayOptions, choose(counted), { clock, memory });
-    if (config.enableGrpcGateway) http.openGateway(openGateway((methods) => methods));
-    const fairShare = new FairShare({ clock, store: server.store });
-    const carrier =
-      config.grpcTransport === 'native'
-        ? createHttp2Carrier(options, counted, { logger, clock, memory, fairShare })
-        : (await loadGrpcJsCarrier())(options, counted);
-    const isShared = config.listenClientHttpUrls.length === 0;
-    const http1 = isShared ? createHttp1Server(http.clients) : undefined;
-    const plainHttp2 = isShared ? plainHttp2ServerOf(http.clients) : undefined;
-    const { clientCertAuth: certificatesNameUsers } = config.clientTls;
-    this.#serve({
-      ...{ http1, http2: carrier, plainHttp2, stop, certificatesNameUsers },
-      hasPendingCalls: () => http.hasPendingCalls,
-    });
-    return openGateway;
+  /** Serves gRPC, and plain HTTP on the same port if `http` is given. */
+  serveGrpc({ carrier, http, ...rest }: GrpcService): void {
+    const http1 = http && createHttp1Server(http);
+    this.#serve({ http1, http2: carrier, plainHttp2: http && plainHttp2ServerOf(http), ...rest });
   }
 
   /** Serves only plain HTTP. */

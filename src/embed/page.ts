@@ -7,8 +7,9 @@ import {
   requiresClientCertificates,
   type TlsOptions,
 } from '../transport/index.js';
+import type { OpenGateway } from './client-service.js';
 import type { HttpService } from './http-servers.js';
-import type { OpenGateway, ServedAddress } from './listeners.js';
+import type { ServedAddress } from './listeners.js';
 
 export interface PageDependencies {
   readonly http: MemberHttp;

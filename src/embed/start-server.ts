@@ -9,10 +9,12 @@ import { MemberHttp } from '../http/index.js';
 import { HttpPeerNetwork, NodePeerConnector } from '../peer/index.js';
 import { KvorumServer } from '../server/index.js';
 import { backupPlace, startBackup } from './backup.js';
+import type { ServeDependencies } from './client-service.js';
+import { createClientService } from './client-service.js';
 import { connectionBudget } from './connection-budget.js';
 import { serveProfiles, startTracing } from './diagnostics.js';
 import { emptyStore } from './empty-store.js';
-import type { ServeDependencies, ServedAddress } from './listeners.js';
+import type { ServedAddress } from './listeners.js';
 import { answerMachineFlags, localAddress } from './machine.js';
 import { dangerOfPage, openPage } from './page.js';
 import { httpOptions, serverOptions } from './server-options.js';
@@ -167,7 +169,8 @@ async function serveClients(
   dependencies: ServeDependencies,
 ): Promise<void> {
   const { logger, clock, http } = dependencies;
-  const openGateway = await clients.serveClients(server, config, dependencies);
+  const { grpc, openGateway } = await createClientService(server, config, dependencies);
+  clients.serveGrpc(grpc);
   httpClients.serveHttp(http.clients);
   const pages = page.served;
   if (pages.length > 0) {

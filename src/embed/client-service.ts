@@ -1,0 +1,99 @@
+import { resolve } from 'node:path';
+import { createRpcService, type RpcService } from '../api/index.js';
+import { AuditLog } from '../audit/index.js';
+import type { Clock } from '../base/clock.js';
+import { FairShare } from '../base/fair-share.js';
+import type { Logger } from '../base/logger.js';
+import type { Config } from '../config/index.js';
+import { Gateway, type MemberHttp } from '../http/index.js';
+import type { KvorumServer } from '../server/index.js';
+import type { Tracer } from '../tracing/index.js';
+import {
+  createHttp2Carrier,
+  DEFAULT_HTTP2_LIMITS,
+  loadGrpcJsCarrier,
+  MemoryBudget,
+  type RpcMethod,
+} from '../transport/index.js';
+import type { GrpcService } from './listeners.js';
+
+/**
+ * The transport accepts messages that exceed the request limit by this much, so that the request check can
+ * refuse them.
+ */
+const RECEIVE_MARGIN_BYTES = 512 * 1024;
+
+export interface ServeDependencies {
+  readonly logger: Logger;
+  readonly clock: Clock;
+  readonly http: MemberHttp;
+  /** Traces calls, if enabled. */
+  readonly tracer?: Tracer | undefined;
+  /** Writes lines to the audit log, if enabled. */
+  readonly writeAudit?: ((line: string) => void) | undefined;
+}
+
+/** Creates a JSON gateway to a selection of the methods. */
+export type OpenGateway = (
+  choose: (methods: readonly RpcMethod[]) => readonly RpcMethod[],
+) => Gateway;
+
+/** The member's methods behind a gRPC carrier and the JSON gateway, which share one memory budget. */
+export async function createClientService(
+  server: KvorumServer,
+  config: Config,
+  dependencies: ServeDependencies,
+): Promise<{ grpc: GrpcService; openGateway: OpenGateway }> {
+  const { logger, clock, http } = dependencies;
+  const { methods, stop } = observedMethods(server, config, dependencies);
+  const maxReceiveBytes = config.maxRequestBytes + RECEIVE_MARGIN_BYTES;
+  const certificatesNameUsers = config.clientTls.clientCertAuth;
+  const memory = new MemoryBudget(DEFAULT_HTTP2_LIMITS.maxMemoryBytes);
+  const gatewayOptions = {
+    maxReceiveBytes,
+    maxConcurrentCalls: config.maxConcurrentStreams,
+    certificatesNameUsers,
+  };
+  const openGateway: OpenGateway = (choose) =>
+    new Gateway(gatewayOptions, choose(methods), { clock, memory });
+  if (config.enableGrpcGateway) http.openGateway(openGateway((all) => all));
+  const options = {
+    maxReceiveBytes,
+    maxConcurrentStreams: config.maxConcurrentStreams,
+    keepaliveMinTimeMs: config.grpcKeepaliveMinTimeMs,
+    keepaliveIntervalMs: config.grpcKeepaliveIntervalMs,
+    keepaliveTimeoutMs: config.grpcKeepaliveTimeoutMs,
+  };
+  const fairShare = new FairShare({ clock, store: server.store });
+  const carrier =
+    config.grpcTransport === 'native'
+      ? createHttp2Carrier(options, methods, { logger, clock, memory, fairShare })
+      : (await loadGrpcJsCarrier())(options, methods);
+  const grpc = {
+    carrier,
+    http: config.listenClientHttpUrls.length === 0 ? http.clients : undefined,
+    stop,
+    hasPendingCalls: () => http.hasPendingCalls,
+    certificatesNameUsers,
+  };
+  return { grpc, openGateway };
+}
+
+/** The methods with metrics, and with traces and an audit log if those are enabled. */
+function observedMethods(
+  server: KvorumServer,
+  { auditLog }: Config,
+  { clock, http, tracer, writeAudit }: ServeDependencies,
+): RpcService {
+  const isFile = !['', 'stdout', 'stderr', 'systemd/journal'].includes(auditLog);
+  const audit = writeAudit && new AuditLog({ clock, callers: server.callers, write: writeAudit });
+  return createRpcService(server, {
+    clock,
+    auditLogPath: isFile ? resolve(auditLog) : undefined,
+    observers: {
+      count: (methods) => http.countCalls(methods),
+      trace: tracer && ((methods) => tracer.trace(methods)),
+      audit: audit && ((methods) => audit.record(methods)),
+    },
+  });
+}
