@@ -1,37 +1,32 @@
-// Runs every compiled *.test.js below dist/test (or below the folders given) with node's test runner.
-// Node 20's own directory search would also run the helper modules, hence this list. A run of everything
-// begins with the simulations, and has the compat tests run once more over the reference carrier.
+// Runs compiled tests with node's test runner, each file in a process of its own.
+//
+//   run-tests.mjs            the fast tier: x.test.js
+//   run-tests.mjs --slow     the slow tier: x.slow.test.js, and the compat tests over grpc-js
+//   run-tests.mjs --all      both
+//   run-tests.mjs PATH...    these files and folders, whatever their tier
+//
+// A skip fails the fast tier. With CI set it fails every run, unless test/allowed-skips.json has it.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readdirSync, statSync } from 'node:fs';
+import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
-import { join, resolve } from 'node:path';
+import { join, relative, resolve } from 'node:path';
 import { run } from 'node:test';
 import { spec } from 'node:test/reporters';
+import { parseArgs } from 'node:util';
 
-// Where it is set, every start of Node reads and parses all certificates in that file, which takes longer than the rest
-// of the start. Tests start a thousand processes, and talk to this machine alone.
-delete process.env.NODE_EXTRA_CA_CERTS;
-
-function* testFiles(path) {
-  if (statSync(path).isFile()) {
-    yield path;
-    return;
-  }
-  for (const name of readdirSync(path).sort()) {
-    const child = join(path, name);
-    if (statSync(child).isDirectory()) yield* testFiles(child);
-    else if (name.endsWith('.test.js')) yield child;
-  }
+// Where it is set, every start of Node parses all certificates in that file, which takes longer
+// than the rest of the start. Tests that call a package registry get it back under this name.
+if (process.env.NODE_EXTRA_CA_CERTS !== undefined) {
+  process.env.KVORUM_TEST_EXTRA_CA_CERTS = process.env.NODE_EXTRA_CA_CERTS;
+  delete process.env.NODE_EXTRA_CA_CERTS;
 }
+process.env.KVORUM_COSTLY_CHECKS = '1';
 
-const roots = process.argv.slice(2);
-const files = (roots.length > 0 ? roots : ['dist/test']).flatMap((root) => [...testFiles(root)]);
-if (files.length === 0) {
-  console.error('no test files found: run npm run build first');
-  process.exit(1);
-}
-/** What talks to a whole server from outside, and must not be able to tell its two carriers apart. */
+const TESTS = join('dist', 'test');
+const isCi = !['', 'false', '0'].includes(process.env.CI ?? '');
+
+/** What talks to a whole server from outside, and must not be able to tell its carriers apart. */
 const COMPAT_TESTS = [
   'apiserver-trace',
   'bad-input',
@@ -44,22 +39,22 @@ const COMPAT_TESTS = [
   'lock-and-election',
   'shutdown',
   'web-socket',
-].map((name) => join('dist', 'test', 'compat', `${name}.slow.test.js`));
+].map((name) => join(TESTS, 'compat', `${name}.slow.test.js`));
 
 /** More than there are processors: many tests wait, for an election or the end of a lease. */
 const FILES_AT_ONCE = Number(
   process.env.KVORUM_TEST_FILES_AT_ONCE ?? Math.max(4, availableParallelism() + 2),
 );
 
-/** A file that takes longer hangs, and fails; the longest takes two. In long mode some take hours. */
+/** A file that takes longer hangs, and fails. In long mode some take hours. */
 const MAX_FILE_MINUTES = process.env.KVORUM_TEST_LONG === undefined ? 15 : Infinity;
 
-/** They only compute, each on a processor of its own: whatever ran beside them would make them take longer. */
-const SIMULATIONS = join('dist', 'test', 'sim', 'seeds');
+/** They only compute, each on a processor of its own, so they run before the other slow tests. */
+const SIMULATIONS = join(TESTS, 'sim', 'seeds');
 
 /**
- * These take longest. They begin first, so that none of them runs alone at the end; those that mostly compute are
- * beside some that mostly wait.
+ * These take longest. They begin first, so that none of them runs alone at the end; those that
+ * mostly compute are beside some that mostly wait.
  */
 const LONG_TESTS = [
   'compat/differential/',
@@ -70,6 +65,8 @@ const LONG_TESTS = [
   'cluster/heavy-requests',
   'cli/etcdctl-long-work',
   'package/',
+  'kubernetes/',
+  'helm/',
   'cluster/hung-disk',
   'proxy/same-answers',
   'docs/',
@@ -81,7 +78,22 @@ const LONG_TESTS = [
   'proxy/',
   'cli/etcd',
   'cluster/',
-].map((name) => join('dist', 'test', name));
+].map((name) => join(TESTS, name));
+
+const ALLOWED_SKIPS = JSON.parse(
+  readFileSync(join(import.meta.dirname, '..', 'test', 'allowed-skips.json'), 'utf8'),
+);
+
+const isSlow = (file) => file.endsWith('.slow.test.js');
+
+/** Node 20's own search would also run the helper modules. */
+function testFiles(path) {
+  if (statSync(path).isFile()) return [path];
+  return readdirSync(path, { recursive: true })
+    .filter((name) => name.endsWith('.test.js'))
+    .map((name) => join(path, name))
+    .sort();
+}
 
 function longestFirst(files) {
   const rank = (file) => {
@@ -91,7 +103,22 @@ function longestFirst(files) {
   return files.toSorted((one, other) => rank(one) - rank(other));
 }
 
-/** Runs files, each in a process of its own; resolves to whether all passed. */
+/** Lists the skipped tests; returns whether all of them may be skipped. */
+function reportSkips(skips) {
+  if (skips.length > 0) console.log('\nSkipped:');
+  let areAllowed = true;
+  for (const { file, name, reason } of skips) {
+    const isListed = ALLOWED_SKIPS.some(
+      (allowed) => file.includes(allowed.file) && reason.includes(allowed.notice),
+    );
+    const isAllowed = isSlow(file) && (isListed || !isCi);
+    areAllowed &&= isAllowed;
+    console.log(`  ${isAllowed ? '' : 'NOT ALLOWED: '}${file}: ${name}: ${reason}`);
+  }
+  return areAllowed;
+}
+
+/** Resolves to whether all tests of the files passed. */
 async function allPass(files, filesAtOnce = FILES_AT_ONCE) {
   const results = run({
     files: longestFirst(files).map((file) => resolve(file)),
@@ -99,17 +126,24 @@ async function allPass(files, filesAtOnce = FILES_AT_ONCE) {
     timeout: MAX_FILE_MINUTES * 60_000,
   });
   let hasFailed = false;
-  results.on('test:fail', ({ todo }) => {
-    // A test that is still to be made to pass may fail.
-    if (todo === undefined || todo === false) hasFailed = true;
+  const skips = [];
+  // With source maps, an event names the source of its file.
+  const fileOf = (path = '') => relative(TESTS, path).replace(/^(\.\.[\\/])+test[\\/]/, '');
+  results.on('test:fail', () => {
+    hasFailed = true;
+  });
+  results.on('test:pass', ({ file, name, skip, todo }) => {
+    const reason = skip ?? todo ?? false;
+    if (reason === false) return;
+    skips.push({ file: fileOf(file).replace(/\.ts$/, '.js'), name, reason: String(reason) });
   });
   for await (const text of results.compose(new spec())) process.stdout.write(text);
-  return !hasFailed;
+  return reportSkips(skips) && !hasFailed;
 }
 
 /**
- * Runs the compat tests over the reference carrier, one file at a time and in a process of its own, whose output is
- * kept; resolves to a function that shows it and tells whether all passed.
+ * Runs the compat tests over the reference carrier, one file at a time and in a process of its own,
+ * whose output is kept; resolves to a function that shows it and tells whether all passed.
  */
 async function runOverReferenceCarrier() {
   const env = {
@@ -129,7 +163,7 @@ async function runOverReferenceCarrier() {
   };
 }
 
-async function runEverything() {
+async function runSlowTier(files) {
   const isSimulation = (file) => file.startsWith(SIMULATIONS);
   const outcomes = [await allPass(files.filter(isSimulation))];
   const others = files.filter((file) => !isSimulation(file));
@@ -143,5 +177,19 @@ async function runEverything() {
   return outcomes.every(Boolean);
 }
 
-const isGood = roots.length === 0 ? await runEverything() : await allPass(files);
-process.exitCode = isGood ? 0 : 1;
+const { values: tiers, positionals: paths } = parseArgs({
+  options: { slow: { type: 'boolean' }, all: { type: 'boolean' } },
+  allowPositionals: true,
+});
+const files = (paths.length > 0 ? paths : [TESTS]).flatMap(testFiles);
+if (files.length === 0) {
+  console.error('no test files found: run npm run build first');
+  process.exit(1);
+}
+const outcomes = [];
+if (paths.length > 0) outcomes.push(await allPass(files));
+else {
+  if (!tiers.slow) outcomes.push(await allPass(files.filter((file) => !isSlow(file))));
+  if (tiers.slow || tiers.all) outcomes.push(await runSlowTier(files.filter(isSlow)));
+}
+process.exitCode = outcomes.every(Boolean) ? 0 : 1;

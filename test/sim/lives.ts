@@ -1,15 +1,12 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
-import { type TestContext, test } from 'node:test';
+import { test } from 'node:test';
 import { silentLogger } from '../../src/base/logger.js';
 import { runCommand } from '../support/command.js';
 import { type Outcome, type Plan, reduce, simulate } from './run.js';
 
-const isLong = process.env.KVORUM_TEST_LONG === '1';
-/** For one process; there are two. */
-const LIVES = isLong ? 20_000 : 1000;
-/** A machine that is very busy gets through fewer, and the test says how many. */
-const LONGEST_MINUTES = isLong ? 30 : 1.95;
+/** The slow tier has two such processes, so that both processors of a small machine are at it. */
+export const SEEDS_PER_PROCESS = process.env.KVORUM_TEST_LONG === '1' ? 20_000 : 1000;
 
 export const planOf = (seed: number): Plan => ({ seed, loggerOf: () => silentLogger });
 
@@ -26,24 +23,25 @@ export async function assertLives(seed: number): Promise<void> {
 }
 
 /**
- * Lets clusters live that nobody has seen before, each time others. There are two files with one of these tests,
- * the one for even and the other for odd seeds, so that both processors of a small machine are at it: `npm test` runs
- * them before all others. They live in a program of their own: node's test runner follows every promise of its
- * process, which takes a quarter of the time.
+ * Lets the clusters of these seeds live, all of them, however long it takes. They live in a program
+ * of their own: node's test runner follows every promise of its process, which takes a quarter of
+ * the time.
  */
-export function testNewSeeds(parity: 0 | 1): void {
-  const title =
-    'clusters live through kills, lost power, cut networks, bad disks and lost machines';
-  test(title, async (context: TestContext) => {
-    const first = (Date.now() % 500_000_000) * 2 + parity;
+export function testSeeds({
+  first,
+  count,
+  every,
+}: Record<'first' | 'count' | 'every', number>): void {
+  const title = `${count} clusters live through kills, lost power, cut networks, bad disks and lost machines`;
+  test(title, async () => {
     const program = join(import.meta.dirname, 'main.js');
-    const flags = ['--seed', first, '--every', 2, '--count', LIVES, '--minutes', LONGEST_MINUTES];
+    const flags = ['--seed', first, '--every', every, '--count', count];
     const { exitCode, stdout, stderr } = await runCommand(
       process.execPath,
       ['--enable-source-maps', program, ...flags.map(String)],
       { timeoutMs: 0 },
     );
     assert.equal(exitCode, 0, stdout + stderr);
-    context.diagnostic(stdout.trimEnd().split('\n').at(-1) ?? '');
+    assert.match(stdout, new RegExp(`^${count} seeds from ${first} on.*, 0 failed$`, 'm'));
   });
 }

@@ -5,11 +5,11 @@ import { PLANTED_BUGS } from './planted/index.js';
 import { simulate } from './run.js';
 import { searchBug } from './search.js';
 
-/** Lives that have ended badly once. */
+/** Seeds that once failed. */
 const FAILED_ONCE: readonly number[] = [856569017, 95816897, 55665806, 543140271];
 /**
- * A planted bug shows in one of 25 such clusters or more. That none of these shows it then happens less than once in
- * 10^17 runs.
+ * A planted bug shows in one of 25 such clusters or more, so it is found in these whatever
+ * becomes of the scenarios.
  */
 const MOST_SEEDS = 1000;
 
@@ -19,13 +19,13 @@ test('a seed gives the same lives again', async () => {
   assert.equal(first.simulation.scheduler.happenings, second.simulation.scheduler.happenings);
 });
 
-test('clusters that have ended badly once live', async () => {
+test('seeds that once failed pass', async () => {
   for (const seed of FAILED_ONCE) await assertLives(seed);
 });
 
 for (const name of Object.keys(PLANTED_BUGS)) {
   test(`simulations find that ${name}`, async (context) => {
-    const first = Date.now() % 1_000_000_000;
+    const first = 0;
     const isOver = (seeds: number): boolean => seeds >= MOST_SEEDS;
     const { seeds, error } = await searchBug(name, { isBiased: true, first, isOver });
     assert.ok(error !== undefined, `nothing shows in ${seeds} clusters from ${first} on`);

@@ -1,3 +1,3 @@
-import { testNewSeeds } from '../lives.js';
+import { SEEDS_PER_PROCESS, testSeeds } from '../lives.js';
 
-testNewSeeds(0);
+testSeeds({ first: 1000, count: SEEDS_PER_PROCESS, every: 2 });

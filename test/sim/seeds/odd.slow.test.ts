@@ -1,3 +1,3 @@
-import { testNewSeeds } from '../lives.js';
+import { SEEDS_PER_PROCESS, testSeeds } from '../lives.js';
 
-testNewSeeds(1);
+testSeeds({ first: 1001, count: SEEDS_PER_PROCESS, every: 2 });

@@ -1,0 +1,3 @@
+import { testSeeds } from '../lives.js';
+
+testSeeds({ first: 1, count: 50, every: 1 });
