@@ -22,8 +22,8 @@ export interface ApiServer {
   readonly client: KubernetesClient;
   /** The same for kubectl, helm and controllers: `--kubeconfig`. */
   readonly kubeconfigFile: string;
-  /** Starts it again after {@link kill}, and waits until it is ready. */
-  start(): Promise<void>;
+  /** Starts it again after {@link kill}, perhaps with more flags, and waits until it is ready. */
+  start(...moreFlags: string[]): Promise<void>;
   kill(): Promise<void>;
 }
 
@@ -71,7 +71,7 @@ export async function startApiServer(
   const server: ApiServer = {
     client,
     kubeconfigFile: write('kubeconfig', kubeconfig(url, authority.caFile, token)),
-    start: () => daemon.start(() => isReady(client)),
+    start: (...moreFlags) => daemon.start(() => isReady(client), moreFlags),
     kill: () => daemon.kill(),
   };
   await server.start();

@@ -38,10 +38,13 @@ export class Daemon {
   }
 
   /** @throws Error with its log if it ends or does not get ready */
-  async start(isReady: () => boolean | Promise<boolean>): Promise<void> {
+  async start(
+    isReady: () => boolean | Promise<boolean>,
+    moreFlags: readonly string[] = [],
+  ): Promise<void> {
     this.#output = '';
     // Without the caller's variables, no proxy and no other cluster is ever used.
-    const child = spawn(kubernetesProgram(this.#name), this.#flags, {
+    const child = spawn(kubernetesProgram(this.#name), [...this.#flags, ...moreFlags], {
       stdio: ['ignore', 'ignore', 'pipe'],
       env: {},
     });

@@ -1,0 +1,229 @@
+/**
+ * A real kube-apiserver and kube-controller-manager on three members over mutual TLS, with the
+ * events in a second cluster. The tests share this control plane and run in order.
+ */
+import assert from 'node:assert/strict';
+import { join } from 'node:path';
+import { after, before, describe, test } from 'node:test';
+import { waitUntil } from '../cluster/support/cluster.js';
+import { CertificateAuthority } from '../support/certificates.js';
+import { CleanupList } from '../support/cleanup.js';
+import { temporaryFolder } from '../support/folders.js';
+import { type ApiServer, startApiServer, startControllerManager } from './support/api-server.js';
+import type { KubernetesClient, KubernetesObject, List } from './support/client.js';
+import { Store, succeeded } from './support/store.js';
+
+const PATIENCE_MS = 180_000;
+const NAMESPACES = '/api/v1/namespaces';
+const DEPLOYMENTS = '/apis/apps/v1/namespaces/default/deployments';
+
+const cleanup = new CleanupList();
+let store: Store;
+let eventStore: Store;
+let server: ApiServer;
+let client: KubernetesClient;
+
+async function startControlPlane(): Promise<void> {
+  const authority = CertificateAuthority.create(cleanup);
+  store = await Store.start(cleanup, authority, ['m1', 'm2', 'm3']);
+  eventStore = await Store.start(cleanup, authority, ['events']);
+  const { certFile, keyFile } = authority.issue('api', { names: [], usages: 'clientAuth' });
+  server = await startApiServer(cleanup, {
+    etcdServers: store.clientUrls,
+    flags: [
+      `--etcd-cafile=${authority.caFile}`,
+      ...[`--etcd-certfile=${certFile}`, `--etcd-keyfile=${keyFile}`],
+      `--etcd-servers-overrides=/events#${eventStore.clientUrls.join(';')}`,
+      // So every list and watch of secrets reaches the store. Config maps come from the cache.
+      '--watch-cache-sizes=secrets#0',
+      // The last test switches it on.
+      '--etcd-compaction-interval=0',
+    ],
+  });
+  client = server.client;
+  await startControllerManager(cleanup, server);
+}
+
+const eventually = (what: string, condition: () => boolean | Promise<boolean>): Promise<void> =>
+  waitUntil(what, condition, PATIENCE_MS);
+
+const namesOf = (objects: readonly KubernetesObject[]): string[] =>
+  objects.map(({ metadata }) => metadata.name);
+
+const namesAt = async (path: string): Promise<string[]> =>
+  namesOf((await client.get<List>(path)).items);
+
+const numbered = (prefix: string, count: number): string[] =>
+  Array.from({ length: count }, (_, index) => `${prefix}-${String(index).padStart(3, '0')}`);
+
+/** Returns the path of a new namespace. */
+async function newNamespace(name: string): Promise<string> {
+  await client.create(NAMESPACES, { metadata: { name } });
+  return `${NAMESPACES}/${name}`;
+}
+
+/** Repeats a creation that a failure of the store has cut off, as controllers do. */
+async function createSurely(path: string, object: unknown): Promise<void> {
+  await eventually(`a new object in ${path}`, async () => {
+    const { status, body } = await client.send('POST', path, object);
+    assert.ok([201, 409, 429].includes(status) || status >= 500, body);
+    return status === 201 || status === 409;
+  });
+}
+
+function deployment(name: string, replicas: number) {
+  const labels = { app: name };
+  const containers = [{ name, image: `registry.example.com/${name}` }];
+  const template = { metadata: { labels }, spec: { containers } };
+  return { metadata: { name }, spec: { replicas, selector: { matchLabels: labels }, template } };
+}
+
+function untilPods(app: string, count: number): Promise<void> {
+  const pods = `${NAMESPACES}/default/pods?labelSelector=app=${app}`;
+  return eventually(`${count} pods of ${app}`, async () => (await namesAt(pods)).length === count);
+}
+
+describe('a control plane', () => {
+  before(startControlPlane);
+  after(() => cleanup.run());
+
+  test('a Deployment gets its pods, is scaled, and takes them along when it goes', async () => {
+    await client.create(DEPLOYMENTS, deployment('web', 3));
+    await untilPods('web', 3);
+    await client.call('PATCH', `${DEPLOYMENTS}/web`, { spec: { replicas: 5 } });
+    await untilPods('web', 5);
+    assert.equal((await store.keys('/registry/pods/default/web-')).length, 5);
+    await client.call('DELETE', `${DEPLOYMENTS}/web`);
+    await untilPods('web', 0);
+    assert.deepEqual(await store.keys('/registry/pods/'), []);
+  });
+
+  test('its events are in the second cluster, with a lease, and nothing else is', async () => {
+    const events = `${NAMESPACES}/default/events?fieldSelector=reason=ScalingReplicaSet`;
+    await eventually('an event', async () => (await namesAt(events)).length > 0);
+    const key = `/registry/events/default/${(await namesAt(events))[0]}`;
+    assert.match(succeeded(await eventStore.etcdctl(['get', key, '-w', 'json'])), /"lease":[1-9]/);
+    const kinds = (await eventStore.keys('/registry/')).map((each) => each.split('/')[2]);
+    assert.deepEqual([...new Set(kinds)], ['events']);
+    assert.deepEqual(await store.keys('/registry/events/'), []);
+  });
+
+  test('a custom resource is stored, and an update from a stale version is refused', async () => {
+    const schema = { type: 'object', properties: { size: { type: 'integer' } } };
+    await client.create('/apis/apiextensions.k8s.io/v1/customresourcedefinitions', {
+      metadata: { name: 'widgets.example.com' },
+      spec: {
+        ...{ group: 'example.com', scope: 'Cluster' },
+        names: { plural: 'widgets', kind: 'Widget' },
+        versions: [
+          { name: 'v1', served: true, storage: true, schema: { openAPIV3Schema: schema } },
+        ],
+      },
+    });
+    const widgets = '/apis/example.com/v1/widgets';
+    await eventually('widgets', async () => (await client.send('GET', widgets)).status === 200);
+    const widget = { apiVersion: 'example.com/v1', kind: 'Widget', metadata: { name: 'a' } };
+    const first = await client.create(widgets, { ...widget, size: 1 });
+    await client.call('PUT', `${widgets}/a`, { ...first, size: 2 });
+    assert.equal((await client.send('PUT', `${widgets}/a`, { ...first, size: 3 })).status, 409);
+    const key = '/registry/example.com/widgets/a';
+    const stored = succeeded(await store.etcdctl(['get', key, '--print-value-only']));
+    assert.equal(JSON.parse(stored).size, 2);
+  });
+
+  test('watches get every write once and in order while each member is killed as leader', async (t) => {
+    const namespace = await newNamespace('watched');
+    const paths = [`${namespace}/secrets`, `${namespace}/configmaps`];
+    const watches = [];
+    for (const path of paths) {
+      const { metadata } = await client.get<List>(path);
+      watches.push(await client.watch(t, path, metadata.resourceVersion));
+    }
+    const written: string[] = [];
+    const write = async (prefix: string): Promise<void> => {
+      for (const name of numbered(prefix, 10)) {
+        for (const path of paths) await createSurely(path, { metadata: { name } });
+        written.push(name);
+      }
+    };
+    // A watch is served by one member, which the test cannot choose.
+    for (const member of store.members) {
+      await store.makeLeader(member);
+      await write(`${member.name}-leads`);
+      await Promise.all([write(`${member.name}-dies`), member.kill()]);
+      await member.start();
+    }
+    await write('last');
+    for (const watch of watches) {
+      const seen = () => watch.events.map(({ type, object }) => `${type} ${object.metadata.name}`);
+      await eventually('the last event', () => !watch.isOpen || seen().includes('ADDED last-009'));
+      assert.deepEqual(
+        seen().filter((event) => event !== 'ADDED kube-root-ca.crt'),
+        written.map((name) => `ADDED ${name}`),
+      );
+    }
+  });
+
+  test('all pages of a list show the moment of the first one', async () => {
+    const secrets = `${await newNamespace('paged')}/secrets`;
+    const names = numbered('secret', 100);
+    for (const name of names) await client.create(secrets, { metadata: { name } });
+    let page = await client.get<List>(`${secrets}?limit=30`);
+    const pages = [page];
+    await client.call('DELETE', `${secrets}/secret-050`);
+    await client.create(secrets, { metadata: { name: 'secret-070-late' } });
+    while (page.metadata.continue !== undefined) {
+      page = await client.get<List>(`${secrets}?limit=30&continue=${page.metadata.continue}`);
+      pages.push(page);
+    }
+    assert.deepEqual(namesOf(pages.flatMap(({ items }) => items)), names);
+    const remaining = pages.map(({ metadata }) => metadata.remainingItemCount);
+    assert.deepEqual(remaining, [70, 40, 10, undefined]);
+  });
+
+  test('after a restore, the running API server and controllers go on from the snapshot', async (t) => {
+    const maps = `${await newNamespace('restored')}/configmaps`;
+    const saved = await client.create(maps, { metadata: { name: 'saved' } });
+    const snapshotFile = join(temporaryFolder(t), 'snapshot.db');
+    succeeded(await store.etcdctl(['snapshot', 'save', snapshotFile]));
+    await client.call('DELETE', `${maps}/saved`);
+    const lost = await client.create(maps, { metadata: { name: 'lost' } });
+
+    await store.restore(snapshotFile);
+    await eventually('the cache to show the snapshot', async () => {
+      const { body } = await client.send('GET', `${maps}?resourceVersion=0`);
+      return body.includes('"name":"saved"') && !body.includes('"name":"lost"');
+    });
+    assert.deepEqual(await client.get(`${maps}/saved`), saved);
+    await createSurely(DEPLOYMENTS, deployment('again', 2));
+    await untilPods('again', 2);
+    const { metadata } = await client.get(`${DEPLOYMENTS}/again`);
+    assert.ok(Number(metadata.resourceVersion) > Number(lost.metadata.resourceVersion));
+  });
+
+  test('the compaction of the API server ends old lists and watches, and keeps the objects', async (t) => {
+    const secrets = `${await newNamespace('compacted')}/secrets`;
+    const names = numbered('secret', 3);
+    for (const name of names) await client.create(secrets, { metadata: { name } });
+    const { metadata } = await client.get<List>(`${secrets}?limit=1`);
+    const nextPage = `${secrets}?limit=1&continue=${metadata.continue}`;
+    assert.deepEqual(await namesAt(nextPage), ['secret-001']);
+
+    await server.kill();
+    await server.start('--etcd-compaction-interval=1s');
+    await eventually('a compaction', async () => {
+      const { stderr } = await store.etcdctl([
+        'get',
+        'a',
+        `--rev=${Number(metadata.resourceVersion) + 1}`,
+      ]);
+      return stderr.includes('required revision has been compacted');
+    });
+    assert.equal((await client.send('GET', nextPage)).status, 410);
+    const watch = await client.watch(t, secrets, metadata.resourceVersion);
+    await eventually('the end of the watch', () => !watch.isOpen);
+    const events = watch.events.map(({ type, object }) => [type, object.code]);
+    assert.deepEqual(events, [['ERROR', 410]]);
+    assert.deepEqual(await namesAt(secrets), names);
+  });
+});
