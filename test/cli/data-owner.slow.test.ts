@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { chownSync, readdirSync, statSync } from 'node:fs';
+import { chownSync, mkdirSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { runCommand } from '../support/command.js';
@@ -24,19 +24,26 @@ test('what root does to the data of a service stays the service’s', {
   const client = new EtcdClient(member.clientAddress);
   context.after(() => client.close());
   await client.put('a', '1');
+  const snapshot = join(temporaryFolder(context), 'snapshot.db');
+  const save = [`--endpoints=${member.clientUrl}`, 'snapshot', 'save', snapshot];
+  await runCommand(join(repositoryRoot, 'bin', 'etcdctl'), save);
   await member.stop();
+  const [volume, log] = [`${dataFolder}-restored`, `${dataFolder}-log`];
+  mkdirSync(volume);
+  chownSync(volume, SERVICE_USER, SERVICE_USER);
   for (const path of filesIn(dataFolder)) chownSync(path, SERVICE_USER, SERVICE_USER);
 
   const etcdutl = join(repositoryRoot, 'bin', 'etcdutl');
   const commands = [
     ['defrag', '--data-dir', dataFolder],
     ['migrate', '--to=etcd', '--data-dir', `${dataFolder}/.`],
+    ['snapshot', 'restore', snapshot, '--data-dir', volume, '--wal-dir', log],
   ];
   for (const command of commands) {
     const { exitCode, stderr } = await runCommand(etcdutl, command);
     assert.equal(exitCode, 0, stderr);
   }
-  const written = [...filesIn(dataFolder), ...filesIn(`${dataFolder}-for-etcd`)];
+  const written = [dataFolder, `${dataFolder}-for-etcd`, volume, log].flatMap(filesIn);
   const foreign = written.filter((path) => statSync(path).uid !== SERVICE_USER);
   assert.deepEqual(foreign, []);
 });

@@ -24,6 +24,7 @@ import {
 } from './backup-parts.js';
 import type { UtlContext } from './context.js';
 import { initialMembers, MEMBER_OPTIONS } from './new-member.js';
+import { forOwnersOf } from './owner.js';
 
 const timeText = (unixMs: number): string => new Date(unixMs).toISOString();
 
@@ -196,19 +197,16 @@ const restore: Command<UtlContext> = {
     const dataDir = options.text('data-dir') || `${name}.etcd`;
     const moment = wantedMoment(invocation);
     const members = initialMembers(invocation);
-    const restored = await restoreBackup(
-      opened.place,
-      {
-        ...{ dataDir, name, moment },
-        ...chooseCluster(opened, options.text('cluster'), moment),
-        walDir: options.text('wal-dir'),
-        initialMembers: members,
-        initialClusterToken: options.text('initial-cluster-token'),
-        revisionBump: options.isGiven('bump-revision')
-          ? options.integer('bump-revision')
-          : undefined,
-      },
-      { clock: systemClock, logger },
+    const request = {
+      ...{ dataDir, name, moment },
+      ...chooseCluster(opened, options.text('cluster'), moment),
+      walDir: options.text('wal-dir'),
+      initialMembers: members,
+      initialClusterToken: options.text('initial-cluster-token'),
+      revisionBump: options.isGiven('bump-revision') ? options.integer('bump-revision') : undefined,
+    };
+    const restored = await forOwnersOf(request, () =>
+      restoreBackup(opened.place, request, { clock: systemClock, logger }),
     );
     const { revision, unixMs, isLate } = restored;
     terminal.write(`${dataDir} holds revision ${revision}, of ${timeText(unixMs)}\n`);

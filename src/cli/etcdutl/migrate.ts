@@ -1,4 +1,4 @@
-import { resolve } from 'node:path';
+import { join, resolve } from 'node:path';
 import { systemClock } from '../../base/clock.js';
 import {
   checkMigration,
@@ -6,7 +6,7 @@ import {
   MigrationRefusedError,
   returnToEtcd,
 } from '../../server/migration/index.js';
-import { nodeDisk } from '../../storage/disk.js';
+import { hasCode, nodeDisk } from '../../storage/disk.js';
 import { formatBytes } from '../etcdctl/output/rows.js';
 import { UsageError } from '../framework/arguments.js';
 import type { Command, Invocation } from '../framework/command.js';
@@ -24,6 +24,12 @@ type Task = (context: UtlContext, invocation: Invocation) => Promise<void>;
 function folderBeside(dataDir: string): string {
   const named = /(^|\/)\.{0,2}\/*$/.test(dataDir) ? resolve(dataDir) : dataDir;
   return `${named.replace(/\/+$/, '')}-for-etcd`;
+}
+
+/** In a container, often nothing but the data directory can be written. */
+function isUnwritable(error: unknown, folder: string): error is Error {
+  const isRefusal = ['EROFS', 'EACCES', 'EPERM', 'ENOTDIR'].some((code) => hasCode(error, code));
+  return isRefusal && String(error).includes(folder);
 }
 
 /** Writes a data directory for etcd. */
@@ -53,6 +59,10 @@ async function returnToEtcdData(
     // With the old log, etcd 3.6 may not find the entry at which its database starts.
     if (request.walDir !== '')
       terminal.write('It contains the log too: start etcd without --wal-dir.\n');
+  } catch (error) {
+    if (options.text('output-dir') !== '' || !isUnwritable(error, outputDir)) throw error;
+    const advice = `choose another --output-dir, such as ${join(dataDir, 'for-etcd')}`;
+    throw new CommandError(EXIT.error, `${error.message}: ${advice}`);
   } finally {
     progress.finish();
   }

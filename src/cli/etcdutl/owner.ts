@@ -1,5 +1,6 @@
 import { lchown, lstat, readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import { LOST_AND_FOUND, type Targets } from '../../server/restore/new-member.js';
 
 interface Owner {
   readonly uid: number;
@@ -18,6 +19,17 @@ export async function forOwnerOf<T>(dataDir: string, work: () => Promise<T>): Pr
   }
 }
 
+/** The same for a restore, which may put the log elsewhere. If it is refused, nothing changes. */
+export async function forOwnersOf<T>(
+  { dataDir, walDir }: Targets,
+  restore: () => Promise<T>,
+): Promise<T> {
+  const result = await restore();
+  await giveToOwnerOf(dataDir, join(dataDir, 'member'));
+  if (walDir !== '') await giveToOwnerOf(dataDir, walDir);
+  return result;
+}
+
 /** Gives a folder and its content to the owner of the data directory. Does not follow symbolic links. */
 export async function giveToOwnerOf(dataDir: string, folder: string): Promise<void> {
   if (process.getuid?.() !== 0) return;
@@ -31,6 +43,7 @@ async function give(folder: string, { uid, gid }: Owner): Promise<void> {
   await lchown(folder, uid, gid);
   // The file types distinguish directories from links to directories.
   for (const entry of await readdir(folder, { withFileTypes: true })) {
+    if (entry.name === LOST_AND_FOUND) continue;
     const path = join(folder, entry.name);
     if (entry.isDirectory()) await give(path, { uid, gid });
     else await lchown(path, uid, gid);

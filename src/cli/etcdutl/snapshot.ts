@@ -8,6 +8,7 @@ import { ProgressBar } from '../framework/progress-bar.js';
 import type { UtlContext } from './context.js';
 import { initialMembers, MEMBER_OPTIONS } from './new-member.js';
 import { rowPrinter, statusRow } from './output.js';
+import { forOwnersOf } from './owner.js';
 
 const badArguments = (message: string): CommandError =>
   new CommandError(EXIT.badArguments, message);
@@ -51,19 +52,19 @@ async function runRestore({ logger, terminal }: UtlContext, invocation: Invocati
   const progress = new ProgressBar(terminal, 'Restoring the snapshot');
   const onProgress = (copiedBytes: number, fileBytes: number): void =>
     progress.show(copiedBytes, fileBytes);
+  const request = {
+    snapshotPath,
+    dataDir: options.text('data-dir') || `${name}.etcd`,
+    walDir: options.text('wal-dir'),
+    name,
+    initialMembers: members,
+    initialClusterToken: options.text('initial-cluster-token'),
+    skipHashCheck: options.boolean('skip-hash-check'),
+    revisionBump,
+  };
   try {
-    await restoreSnapshot(
-      {
-        snapshotPath,
-        dataDir: options.text('data-dir') || `${name}.etcd`,
-        walDir: options.text('wal-dir'),
-        name,
-        initialMembers: members,
-        initialClusterToken: options.text('initial-cluster-token'),
-        skipHashCheck: options.boolean('skip-hash-check'),
-        revisionBump,
-      },
-      { clock: systemClock, logger, onProgress },
+    await forOwnersOf(request, () =>
+      restoreSnapshot(request, { clock: systemClock, logger, onProgress }),
     );
   } finally {
     progress.finish();

@@ -14,14 +14,14 @@ import {
 import { type Disk, nodeDisk } from '../../storage/disk.js';
 import { makeFolder } from '../../storage/make-folder.js';
 import { writeBlocks } from '../../storage/write-blocks.js';
-import { UNFINISHED_MEMBER, unfinishedRestore } from '../bootstrap/data-directory.js';
+import { foundingOf } from '../bootstrap/founding.js';
+import { checkRestoreTargets, NewMember } from '../restore/new-member.js';
 import {
-  checkRestoreTargets,
+  fillMember,
   type RestoreDependencies,
   type RestoreOptions,
-  removeIfEmpty,
-  restoreSnapshot,
 } from '../restore/restore-snapshot.js';
+import { SnapshotFile } from '../restore/snapshot-file.js';
 import { convertDatabase } from '../snapshots/convert.js';
 import { Replay, type ReplayDependencies } from './replay.js';
 import { chooseRevisionBump } from './revision-bump.js';
@@ -43,8 +43,8 @@ export interface Restored extends Position, Pick<Way, 'isLate' | 'nextUnixMs'> {
 }
 
 /**
- * Makes the data directory of a member out of a continuous backup, as the store was at a moment. It takes three steps,
- * beside the data directory, in a folder that goes afterwards:
+ * Makes the data directory of a member out of a continuous backup, as the store was at a moment.
+ * The files of the first two steps lie in the unfinished member, and go before it is complete.
  *
  * 1. The nearest base before the moment becomes a backend.
  * 2. What the log has from there on is applied to it, up to the moment.
@@ -61,17 +61,14 @@ export async function restoreBackup(
   const { disk = nodeDisk, clock, logger } = dependencies;
   const tools = { disk, clock, logger: logger.child('server/backup') };
   const { dataDir, walDir, histories, newestRevision, initialMembers, moment } = options;
+  const cluster = foundingOf(options);
   await checkRestoreTargets(dataDir, walDir, disk);
   const way = await wayTo(place, histories, moment);
   const { revisionBump = chooseRevisionBump(way.base.revision, newestRevision, initialMembers) } =
     options;
-  const work = unfinishedRestore(dataDir);
-  await disk.removeTree(work);
-  await makeFolder(work, disk);
-  // A member in a container sees only its data directory. This keeps it from starting without data.
-  const isNew = !(await disk.exists(dataDir));
-  await makeFolder(join(dataDir, UNFINISHED_MEMBER), disk);
-  try {
+  return NewMember.build(options, disk, async (member) => {
+    const work = join(member.folder, 'backup');
+    await makeFolder(work, disk);
     const snapshotPath = join(work, 'state.db');
     logger.info('reading the last base before that moment', { name: way.base.name });
     await download(place, way.base, snapshotPath, disk);
@@ -82,18 +79,19 @@ export async function restoreBackup(
         `the backup has revision ${position.revision} at that time, not ${expectedRevision}`,
       );
     }
-    // All that it was made of was checked.
-    const restored = { ...options, snapshotPath, skipHashCheck: true, revisionBump };
-    await restoreSnapshot(restored, dependencies);
+    const file = await SnapshotFile.open(snapshotPath, disk);
+    try {
+      await file.checkPages();
+      // All that it was made of was checked.
+      const restored = { ...options, snapshotPath, skipHashCheck: true, revisionBump };
+      await fillMember(member, { file, cluster }, restored, dependencies);
+    } finally {
+      await file.close();
+    }
+    await disk.removeTree(work);
     const { isLate, nextUnixMs } = way;
     return { ...position, isLate, nextUnixMs, revisionBump };
-  } catch (error) {
-    await disk.removeTree(join(dataDir, UNFINISHED_MEMBER));
-    if (isNew) await removeIfEmpty(dataDir, disk);
-    throw error;
-  } finally {
-    await disk.removeTree(work);
-  }
+  });
 }
 
 async function download(place: Place, base: Piece, path: string, disk: Disk): Promise<void> {

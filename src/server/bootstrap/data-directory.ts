@@ -17,8 +17,8 @@ export const REPLACE_MEMBER =
 /** The member's folder while a restore creates it; renamed to `member` when it is complete. */
 export const UNFINISHED_MEMBER = 'member.part';
 
-/** The temporary folder of `etcdutl backup restore`, next to the data directory. */
-export const unfinishedRestore = (dataDir: string): string => `${resolve(dataDir)}.restoring`;
+/** What an interrupted `backup restore` of an earlier kvorum leaves, next to the data directory. */
+const unfinishedRestore = (dataDir: string): string => `${resolve(dataDir)}.restoring`;
 
 /** The folders of a member. */
 export interface MemberFolders {

@@ -8,8 +8,8 @@ import { makeFolder } from '../../storage/make-folder.js';
 import { Snapshotter } from '../../storage/snap/index.js';
 import { createWal, type LogContent } from '../../storage/wal/index.js';
 import { writeBlocks } from '../../storage/write-blocks.js';
-import { UNFINISHED_MEMBER } from '../bootstrap/data-directory.js';
 import { decodeMetadata } from '../bootstrap/log-metadata.js';
+import { isVacant, NewMember } from '../restore/new-member.js';
 import { DatabaseSnapshot } from '../snapshots/database-snapshot.js';
 import { membershipOf } from '../snapshots/frozen-membership.js';
 import { recoverStagedBackend, StagingFolder } from '../snapshots/index.js';
@@ -50,7 +50,7 @@ export interface Returned {
  * 2. A new log is written. It starts with a snapshot record at the database's last entry, followed by the
  *    newer entries. It contains the member's term and vote, because the other members rely on them.
  * 3. A rename moves both to their final location. After a crash before that, `member.part` remains, and the
- *    next attempt deletes it.
+ *    next attempt empties it.
  *
  * The member's own data is not changed.
  *
@@ -92,8 +92,7 @@ export async function returnToEtcd(
 }
 
 async function checkOutput(outputDir: string, disk: Disk): Promise<void> {
-  const names = (await disk.exists(outputDir)) ? await disk.readDirectory(outputDir) : [];
-  if (names.every((name) => name === UNFINISHED_MEMBER)) return;
+  if (await isVacant(outputDir, disk)) return;
   throw new MigrationRefusedError(`${outputDir} is not empty: choose another --output-dir`);
 }
 
@@ -168,22 +167,13 @@ async function build(
   dependencies: ReturnDependencies,
 ): Promise<void> {
   const { disk } = dependencies;
-  const part = join(outputDir, UNFINISHED_MEMBER);
-  const snapFolder = join(part, 'snap');
-  await disk.removeTree(part);
-  await makeFolder(snapFolder, disk);
-  try {
+  await NewMember.build({ dataDir: outputDir, walDir: '' }, disk, async ({ folder }) => {
+    const snapFolder = join(folder, 'snap');
+    await makeFolder(snapFolder, disk);
     await writeDatabase(join(snapFolder, 'db'), database, dependencies);
-    await writeLog(part, database, log, dependencies);
+    await writeLog(folder, database, log, dependencies);
     await disk.syncDirectory(snapFolder);
-    await disk.syncDirectory(part);
-    await disk.rename(part, join(outputDir, 'member'));
-    await disk.syncDirectory(outputDir);
-    await disk.syncDirectory(dirname(outputDir));
-  } catch (error) {
-    await disk.removeTree(part);
-    throw error;
-  }
+  });
 }
 
 async function writeDatabase(

@@ -1,4 +1,4 @@
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import type { Clock } from '../../base/clock.js';
 import type { Logger } from '../../base/logger.js';
 import { encodeMember, formatId } from '../../membership/index.js';
@@ -12,24 +12,18 @@ import {
   TERM_KEY,
 } from '../../storage/backend/index.js';
 import { type Disk, nodeDisk } from '../../storage/disk.js';
-import { makeFolder } from '../../storage/make-folder.js';
 import { Snapshotter } from '../../storage/snap/index.js';
 import { simpleConfState } from '../../storage/wal/index.js';
-import { UNFINISHED_MEMBER } from '../bootstrap/data-directory.js';
 import { type Founding, foundingOf } from '../bootstrap/founding.js';
 import type { InitialMember } from '../options.js';
 import { AlarmType } from '../state/alarms.js';
 import { CONF_STATE_KEY, confStateJson } from '../state/conf-state.js';
-import { RestoreError } from './errors.js';
 import { FOUNDING_TERM, restoredIndex, writeFoundingLog } from './founding-log.js';
+import { checkRestoreTargets, NewMember, type Targets } from './new-member.js';
 import { SnapshotFile } from './snapshot-file.js';
 
-export interface RestoreOptions {
+export interface RestoreOptions extends Targets {
   readonly snapshotPath: string;
-  /** The directory to create; it must not exist or must be empty. */
-  readonly dataDir: string;
-  /** Empty: `member/wal` in the data directory. Otherwise a folder that does not exist yet. */
-  readonly walDir: string;
   readonly name: string;
   /** The members of the new cluster, including this one. */
   readonly initialMembers: readonly InitialMember[];
@@ -78,90 +72,44 @@ export async function restoreSnapshot(
   try {
     if (!options.skipHashCheck) await file.checkDigest();
     await file.checkPages();
-    const fields = { path: options.snapshotPath, 'data-dir': dataDir };
-    dependencies.logger.info('restoring snapshot', fields);
-    await build(options, dependencies, file, cluster);
-    for (const { id, peerUrls } of cluster.members) {
-      const member = { 'member-id': id.toString(16), 'peer-urls': peerUrls };
-      dependencies.logger.info('added member', member);
-    }
-    dependencies.logger.info('restored snapshot', fields);
+    await NewMember.build(options, disk, (member) =>
+      fillMember(member, { file, cluster }, options, dependencies),
+    );
   } finally {
     await file.close();
   }
+  dependencies.logger.info('restored snapshot', {
+    path: options.snapshotPath,
+    'data-dir': dataDir,
+  });
 }
 
-/** A server may have been started there meanwhile, so do not delete its data. */
-export async function removeIfEmpty(folder: string, disk: Disk): Promise<void> {
-  const names = await disk.readDirectory(folder).catch(() => undefined);
-  if (names?.length === 0) await disk.removeTree(folder);
+/** A checked snapshot file, and the cluster that starts with it. */
+interface Source {
+  readonly file: SnapshotFile;
+  readonly cluster: Founding;
 }
 
-/** @throws RestoreError if one of the targets already exists */
-export async function checkRestoreTargets(
-  dataDir: string,
-  walDir: string,
-  disk: Disk,
-): Promise<void> {
-  const isThere = await disk.exists(dataDir);
-  const entries = isThere ? await disk.readDirectory(dataDir).catch(() => undefined) : [];
-  // The remains of an interrupted restore may be overwritten.
-  if (entries === undefined || entries.some((entry) => entry !== UNFINISHED_MEMBER)) {
-    throw new RestoreError(`data-dir ${JSON.stringify(dataDir)} not empty or could not be read`);
-  }
-  if (walDir !== '') await checkWalDir(walDir, disk, entries.length > 0);
-}
-
-/**
- * Does not delete what an interrupted restore may have left there: it could also be the log of a member that was
- * started since.
- */
-async function checkWalDir(walDir: string, disk: Disk, wasInterrupted = false): Promise<void> {
-  if (!(await disk.exists(walDir))) return;
-  const advice = wasInterrupted ? '; if it is from the interrupted restore, delete it first' : '';
-  throw new RestoreError(`wal-dir ${JSON.stringify(walDir)} exists${advice}`);
-}
-
-async function build(
+/** Writes the backend and the log of a restored member. */
+export async function fillMember(
+  member: NewMember,
+  source: Source,
   options: RestoreOptions,
   dependencies: RestoreDependencies,
-  file: SnapshotFile,
-  cluster: Founding,
 ): Promise<void> {
-  const { dataDir, walDir } = options;
   const { disk = nodeDisk, clock } = dependencies;
-  const isNew = !(await disk.exists(dataDir));
-  const part = join(dataDir, UNFINISHED_MEMBER);
-  await disk.removeTree(part);
-  await makeFolder(part, disk);
-  let ownsWalDir = false;
-  try {
-    const clusterVersion = await fillBackend(join(part, 'backend'), options, dependencies, {
-      file,
-      cluster,
-    });
-    const logger = dependencies.logger.child('storage');
-    const snapshotter = new Snapshotter({ directory: join(part, 'snap') }, { disk, logger });
-    await snapshotter.prepare();
-    if (walDir !== '') {
-      // A member may have been started meanwhile.
-      await checkWalDir(walDir, disk);
-      ownsWalDir = true;
-      await makeFolder(dirname(walDir), disk);
-    }
-    const walFolder = walDir === '' ? join(part, 'wal') : walDir;
-    await writeFoundingLog(walFolder, cluster, {
-      ...{ disk, clock, logger, snapshotter, clusterVersion },
-    });
-    await disk.syncDirectory(part);
-    await disk.rename(part, join(dataDir, 'member'));
-    await disk.syncDirectory(dataDir);
-    await disk.syncDirectory(dirname(dataDir));
-  } catch (error) {
-    await disk.removeTree(part);
-    if (ownsWalDir) await disk.removeTree(walDir);
-    if (isNew) await removeIfEmpty(dataDir, disk);
-    throw error;
+  const { folder } = member;
+  const fields = { path: options.snapshotPath, 'data-dir': options.dataDir };
+  dependencies.logger.info('restoring snapshot', fields);
+  const clusterVersion = await fillBackend(join(folder, 'backend'), options, dependencies, source);
+  const logger = dependencies.logger.child('storage');
+  const snapshotter = new Snapshotter({ directory: join(folder, 'snap') }, { disk, logger });
+  await snapshotter.prepare();
+  const tools = { disk, clock, logger, snapshotter, clusterVersion };
+  await writeFoundingLog(await member.claimWalFolder(), source.cluster, tools);
+  for (const { id, peerUrls } of source.cluster.members) {
+    const added = { 'member-id': id.toString(16), 'peer-urls': peerUrls };
+    dependencies.logger.info('added member', added);
   }
 }
 
@@ -173,7 +121,7 @@ async function fillBackend(
   path: string,
   options: RestoreOptions,
   dependencies: RestoreDependencies,
-  { file, cluster }: { readonly file: SnapshotFile; readonly cluster: Founding },
+  { file, cluster }: Source,
 ): Promise<string | undefined> {
   const { disk = nodeDisk, clock, logger } = dependencies;
   const backend = await Backend.open(

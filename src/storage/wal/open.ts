@@ -37,9 +37,11 @@ export async function createWal(
   if (await walExists(disk, directory)) {
     throw new WalDirectoryError(`wal: ${directory} already holds a log`);
   }
-  const temporary = `${directory}.tmp`;
-  await disk.removeTree(temporary);
-  await makeFolder(temporary, disk);
+  // A folder that exists may be a mount point, which cannot be replaced: only the file is renamed.
+  const isInPlace = await disk.exists(directory);
+  const folder = isInPlace ? directory : `${directory}.tmp`;
+  if (!isInPlace) await disk.removeTree(folder);
+  await makeFolder(folder, disk);
 
   const encoder = new RecordEncoder(0, new Uint8Array(0));
   encoder.writeCrc();
@@ -48,21 +50,21 @@ export async function createWal(
   const offset = encoder.length;
   const head = encoder.takeBuffer(new Uint8Array(0));
 
-  const built = makeSegment(temporary, 0, 0);
-  const file = await disk.open(built.path, 'create', { writesThrough: true });
+  const segment = makeSegment(directory, 0, 0);
+  const path = isInPlace ? join(folder, '0.tmp') : makeSegment(folder, 0, 0).path;
+  const file = await disk.open(path, 'create', { writesThrough: true });
   try {
     await file.truncate(Math.max(options.segmentSizeBytes ?? SEGMENT_SIZE_BYTES, offset));
     await promised((done) => file.write(head, offset, 0, done));
     await promised((done) => file.sync(done));
-    await disk.syncDirectory(temporary);
-    await disk.removeTree(directory);
-    await disk.rename(temporary, directory);
-    await syncParent(directory, dependencies);
+    await disk.syncDirectory(folder);
+    const [from, to] = isInPlace ? [path, segment.path] : [folder, directory];
+    await disk.rename(from, to);
+    await syncParent(to, dependencies);
   } catch (error) {
     await file.close();
     throw error;
   }
-  const segment = makeSegment(directory, 0, 0);
   return new Wal(options, dependencies, {
     file,
     segment,
@@ -76,12 +78,12 @@ export async function createWal(
 }
 
 /** If the rename cannot be made durable, the new log is moved to another name. */
-async function syncParent(directory: string, dependencies: WalDependencies): Promise<void> {
+async function syncParent(path: string, dependencies: WalDependencies): Promise<void> {
   const { clock, disk } = dependencies;
   try {
-    await disk.syncDirectory(dirname(directory));
+    await disk.syncDirectory(dirname(path));
   } catch (error) {
-    await disk.rename(directory, `${directory}.broken.${timeStamp(clock.unixMs())}`);
+    await disk.rename(path, `${path}.broken.${timeStamp(clock.unixMs())}`);
     throw error;
   }
 }

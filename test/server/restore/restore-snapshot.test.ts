@@ -8,7 +8,7 @@ import { silentLogger } from '../../../src/base/logger.js';
 import { AlarmMember } from '../../../src/proto/generated/etcdserverpb.js';
 import { foundingOf } from '../../../src/server/bootstrap/founding.js';
 import { restoreSnapshot } from '../../../src/server/restore/index.js';
-import { checkRestoreTargets } from '../../../src/server/restore/restore-snapshot.js';
+import { checkRestoreTargets } from '../../../src/server/restore/new-member.js';
 import { DatabaseSnapshot } from '../../../src/server/snapshots/database-snapshot.js';
 import { AlarmType } from '../../../src/server/state/alarms.js';
 import { Backend, Bucket } from '../../../src/storage/backend/index.js';
@@ -43,10 +43,11 @@ test('who runs an interrupted restore again is told what to do with its log', as
   const folder = temporaryFolder(t);
   const [dataDir, walDir] = [join(folder, 'data'), join(folder, 'log')];
   mkdirSync(walDir);
+  writeFileSync(join(walDir, '0000000000000000-0000000000000000.wal'), '');
   const check = () => checkRestoreTargets(dataDir, walDir, nodeDisk);
   await assert.rejects(check(), /wal-dir ".*" exists$/);
   mkdirSync(join(dataDir, 'member.part'), { recursive: true });
-  await assert.rejects(check(), /exists; if it is from the interrupted restore, delete it first$/);
+  await assert.rejects(check(), /exists; if it is from the interrupted restore, empty it first$/);
 });
 
 test('a restored cluster does not wait for members of the old one to have room again', async (t) => {

@@ -1,0 +1,120 @@
+import { join } from 'node:path';
+import type { Disk } from '../../storage/disk.js';
+import { makeFolder } from '../../storage/make-folder.js';
+import { UNFINISHED_MEMBER } from '../bootstrap/data-directory.js';
+import { RestoreError } from './errors.js';
+
+/** A new ext4 file system has this folder. */
+export const LOST_AND_FOUND = 'lost+found';
+
+/** Where a member's data goes. */
+export interface Targets {
+  /** Must be empty or not exist. */
+  readonly dataDir: string;
+  /** Empty: `member/wal` in the data directory. Otherwise it must be empty or not exist. */
+  readonly walDir: string;
+}
+
+/** Whether a data directory has nothing but what a new volume or an interrupted command leaves. */
+export async function isVacant(dataDir: string, disk: Disk): Promise<boolean> {
+  return (await contentOf(dataDir, disk)).every((name) => name === UNFINISHED_MEMBER);
+}
+
+/** @throws RestoreError if one of the targets is in use */
+export async function checkRestoreTargets(
+  dataDir: string,
+  walDir: string,
+  disk: Disk,
+): Promise<void> {
+  if (!(await isVacant(dataDir, disk).catch(() => false))) {
+    throw new RestoreError(`data-dir ${JSON.stringify(dataDir)} not empty or could not be read`);
+  }
+  if (walDir === '') return;
+  await checkWalDir(walDir, disk, await disk.exists(join(dataDir, UNFINISHED_MEMBER)));
+}
+
+/**
+ * The folder `member` of a data directory while a command writes it. Nothing is written outside the
+ * targets, because each may be a volume in a container whose root is read-only.
+ *
+ * 1. `member.part` is created in the data directory. While it exists, no member starts there.
+ * 2. The command fills it, and the folder of the log if that is elsewhere.
+ * 3. One rename makes it `member`.
+ *
+ * After a crash, the next attempt empties `member.part`, but does not remove it even if it fails.
+ * Otherwise a member could start without data.
+ */
+export class NewMember {
+  /** Becomes `member`. */
+  readonly folder: string;
+  readonly #targets: Targets;
+  readonly #disk: Disk;
+  #undoLog: (() => Promise<void>) | undefined;
+
+  private constructor(targets: Targets, disk: Disk) {
+    this.folder = join(targets.dataDir, UNFINISHED_MEMBER);
+    this.#targets = targets;
+    this.#disk = disk;
+  }
+
+  /** `fill` must make its files durable. If it fails, what it wrote is removed. */
+  static async build<T>(
+    targets: Targets,
+    disk: Disk,
+    fill: (member: NewMember) => Promise<T>,
+  ): Promise<T> {
+    const { dataDir } = targets;
+    const member = new NewMember(targets, disk);
+    const { folder } = member;
+    const isNew = !(await disk.exists(dataDir));
+    const wasInterrupted = await disk.exists(folder);
+    await makeFolder(folder, disk);
+    let result: T;
+    try {
+      await empty(folder, disk);
+      result = await fill(member);
+      await disk.syncDirectory(folder);
+      await disk.rename(folder, join(dataDir, 'member'));
+    } catch (error) {
+      await member.#undoLog?.();
+      await (wasInterrupted ? empty(folder, disk) : disk.removeTree(folder));
+      // A server may have been started there meanwhile, so do not delete its data.
+      if (isNew && (await disk.readDirectory(dataDir)).length === 0) await disk.removeTree(dataDir);
+      throw error;
+    }
+    await disk.syncDirectory(dataDir);
+    return result;
+  }
+
+  /**
+   * Returns the folder for the log.
+   * @throws RestoreError if a member has been started with it meanwhile
+   */
+  async claimWalFolder(): Promise<string> {
+    const { walDir } = this.#targets;
+    const disk = this.#disk;
+    if (walDir === '') return join(this.folder, 'wal');
+    await checkWalDir(walDir, disk, false);
+    const isNew = !(await disk.exists(walDir));
+    await makeFolder(walDir, disk);
+    this.#undoLog = () => (isNew ? disk.removeTree(walDir) : empty(walDir, disk));
+    return walDir;
+  }
+}
+
+/** What an interrupted restore may have left is not deleted: it could be another member's log. */
+async function checkWalDir(walDir: string, disk: Disk, wasInterrupted: boolean): Promise<void> {
+  const names = await contentOf(walDir, disk).catch(() => undefined);
+  if (names?.length === 0) return;
+  const advice = wasInterrupted ? '; if it is from the interrupted restore, empty it first' : '';
+  throw new RestoreError(`wal-dir ${JSON.stringify(walDir)} exists${advice}`);
+}
+
+async function contentOf(folder: string, disk: Disk): Promise<string[]> {
+  if (!(await disk.exists(folder))) return [];
+  return (await disk.readDirectory(folder)).filter((name) => name !== LOST_AND_FOUND);
+}
+
+async function empty(folder: string, disk: Disk): Promise<void> {
+  for (const name of await contentOf(folder, disk)) await disk.removeTree(join(folder, name));
+}
