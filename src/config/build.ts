@@ -13,6 +13,7 @@ import type {
 import { startFailed } from './errors.js';
 import { resolveGates } from './feature-gates.js';
 import type { FlagValues } from './flags.js';
+import { initialRestoreConfig } from './initial-restore.js';
 import { parseLogRotation } from './log-rotation.js';
 import { type ListenUrl, parseUrls, toListenUrl } from './urls.js';
 import { LOG_LEVELS } from './validate.js';
@@ -170,6 +171,8 @@ export function buildConfig(values: FlagValues): Config {
     strictReconfigCheck: values['strict-reconfig-check'],
     maxLearners: values['max-learners'],
     learnerReads: values['learner-reads'],
+    autoReplace: values['auto-replace'],
+    initialRestore: initialRestoreConfig(values),
     discovery: discovery(values),
     quotaBackendBytes: values['quota-backend-bytes'] || 2 * GIBIBYTE,
     backendCacheBytes: values['backend-cache-bytes'],

@@ -1,5 +1,6 @@
 import type { BackupConfig } from './backup.js';
 import type { FeatureGate } from './feature-gates.js';
+import type { InitialRestoreConfig } from './initial-restore.js';
 import type { LogRotation } from './log-rotation.js';
 import type { ListenUrl } from './urls.js';
 
@@ -113,6 +114,8 @@ export interface Config {
   readonly strictReconfigCheck: boolean;
   readonly maxLearners: number;
   readonly learnerReads: boolean;
+  readonly autoReplace?: boolean;
+  readonly initialRestore?: InitialRestoreConfig | undefined;
   readonly discovery: DiscoveryConfig;
 
   /** Size limit of the store (2 GiB by default); negative: no limit. */

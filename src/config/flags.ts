@@ -116,6 +116,7 @@ const CLUSTERING = {
   'discovery-srv-name': text('', 'suffix of the SRV service name'),
   'strict-reconfig-check': toggle(true, 'refuse member changes that would lose the quorum'),
   'pre-vote': toggle(true, 'check whether an election could be won before starting it'),
+  'auto-replace': toggle(false, 'replace members that have lost their data (not in etcd)'),
   'learner-reads': toggle(false, 'serve reads and watches also as a learner (not in etcd)'),
   'leader-priority': unsigned(0, 'the member with the highest one leads if it can (not in etcd)'),
   'auto-compaction-retention': text('0', 'history to keep: hours or a duration; 0 for all'),
@@ -208,6 +209,10 @@ const BACKUP = {
     '',
     'file with the key to encrypt backups, from "openssl rand -hex 32" (not in etcd)',
   ),
+  'initial-restore-url': text('', 'backup that a new cluster begins with (not in etcd)'),
+  'initial-restore-optional': toggle(false, 'begin empty if there is no backup (not in etcd)'),
+  'initial-restore-at': text('', 'time to restore, by default the newest (not in etcd)'),
+  'initial-restore-cluster': text('', 'id of the saved cluster to restore (not in etcd)'),
 };
 
 const TRACING = {

@@ -16,6 +16,10 @@ export function peerHandlerOf(
       return isRaft;
     },
     promote: (id) => server.membershipChanges.promoteLocally(id),
+    replace: (request) => server.replacements.replace(request),
+    get standing() {
+      return server.standing;
+    },
     hashKv: async (revision) => ({
       ...(await server.store.hashByRevision(revision)),
       currentRevision: server.store.revision,

@@ -22,6 +22,7 @@ export function serverOptions(config: Config, logger: Logger): ServerOptions {
     strictReconfigCheck: config.strictReconfigCheck,
     maxLearners: config.maxLearners,
     learnerReads: config.learnerReads,
+    autoReplace: config.autoReplace === true,
     forceNewCluster: config.forceNewCluster,
     advertiseClientUrls: config.advertiseClientUrls,
     tickMs: config.heartbeatIntervalMs,

@@ -14,6 +14,7 @@ import { createClientService } from './client-service.js';
 import { connectionBudget } from './connection-budget.js';
 import { serveProfiles, startTracing } from './diagnostics.js';
 import { emptyStore } from './empty-store.js';
+import { firstStartDependencies } from './first-start.js';
 import type { ServedAddress } from './listeners.js';
 import { answerMachineFlags, localAddress } from './machine.js';
 import { dangerOfPage, openPage } from './page.js';
@@ -88,7 +89,8 @@ export async function startServer(
     const settled = await settle(config, { clientUrls, peerUrls });
     const discovered = await discoverCluster(settled, { ...tools, resolver });
     const options = serverOptions(discovered, log);
-    server = await KvorumServer.open(options, { logger, clock, random, network });
+    const first = await firstStartDependencies(config, options, { ...tools, peers: sockets.peers });
+    server = await KvorumServer.open(options, { logger, clock, random, network, ...first });
   } catch (error) {
     await closeAll(sockets);
     throw error;

@@ -1,8 +1,14 @@
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
 import { errorText } from '../base/errors.js';
 import { type Cluster, encodeMember, type Member } from '../membership/index.js';
+import {
+  decodeReplacementRequest,
+  encodeStanding,
+  type ReplacementRequest,
+  type Standing,
+} from '../peer/index.js';
 import type { PeerAnswer } from '../server/leases/index.js';
-import { promotionRefusal } from '../server/membership/index.js';
+import { promotionRefusal, ReplacementRefusedError } from '../server/membership/index.js';
 import { refuseOtherMethods, sendText, versionText } from './answers.js';
 import { withBody } from './peer-body.js';
 import { hashAnswer, type OwnHash, parseHashRequest } from './peer-hashkv.js';
@@ -24,6 +30,12 @@ export interface PeerServices {
    * checked the caller's permission.
    */
   promote(id: bigint): Promise<readonly Member[]>;
+  /**
+   * Gives a member without data a new identity. As for Raft's own messages, which can change the
+   * membership too, access to the peer port is the permission.
+   */
+  replace(request: ReplacementRequest): Promise<readonly Member[]>;
+  readonly standing: Standing;
   /** The hash at a revision; 0 means the current one. */
   hashKv(revision: number): Promise<OwnHash>;
   /** Whether the cluster has ever had a leader, as far as this member knows. */
@@ -43,6 +55,7 @@ export interface PeerServices {
 type Answer = (request: IncomingMessage, response: ServerResponse, path: string) => void;
 
 const PROMOTE_PREFIX = '/members/promote/';
+const STANDING_PATH = '/kvorum/standing';
 const CLUSTER_ID_HEADER = 'X-Etcd-Cluster-ID';
 const MAX_ID = 0xffff_ffff_ffff_ffffn;
 
@@ -58,6 +71,8 @@ export function createPeerHandler(server: PeerSource, services: PeerServices): R
     ['/kvorum/has-had-leader', kvorumAnswerer(() => String(services.hasHadLeader))],
     ['/kvorum/leader-priority', kvorumAnswerer(() => String(services.leaderPriority))],
     ['/kvorum/reachable-members', kvorumAnswerer(() => idsText(services.reachableMembers()))],
+    [STANDING_PATH, kvorumAnswerer(() => encodeStanding(services.standing))],
+    ['/kvorum/replace-member', replaceAnswerer(services)],
     ['/leases', leaseAnswerer((body) => leases.keepAlive(body))],
     ['/leases/internal', leaseAnswerer((body) => leases.timeToLive(body))],
   ]);
@@ -72,6 +87,55 @@ export function createPeerHandler(server: PeerSource, services: PeerServices): R
     }
     request.resume();
     sendText(response, 404, '404 page not found\n');
+  };
+}
+
+/** Answers other members while this one has no data and decides how to begin. */
+export class BlankPeerHandler {
+  readonly #serve: (handler: RequestListener) => void;
+  #standing: Standing | undefined;
+
+  /** `serve` is called at the first announcement. A member that has data makes none. */
+  constructor(serve: (handler: RequestListener) => void) {
+    this.#serve = serve;
+  }
+
+  announce(standing: Standing): void {
+    const isFirst = this.#standing === undefined;
+    this.#standing = standing;
+    if (!isFirst) return;
+    const answer = kvorumAnswerer(() => encodeStanding(this.#standing ?? standing));
+    this.#serve((request, response) => {
+      // The next request may be for the member itself.
+      response.setHeader('Connection', 'close');
+      if (request.url === STANDING_PATH) {
+        answer(request, response, STANDING_PATH);
+        return;
+      }
+      request.resume();
+      sendText(response, 503, 'this member has no data yet\n');
+    });
+  }
+}
+
+function replaceAnswerer(services: PeerServices): Answer {
+  return (request, response) => {
+    if (request.method !== 'POST') request.resume();
+    if (refuseOtherMethods(request, response, 'POST')) return;
+    withBody(request, response, (body) => {
+      const replacement = decodeReplacementRequest(body);
+      if (replacement === undefined) {
+        sendText(response, 400, 'error unmarshalling request\n');
+        return;
+      }
+      services.replace(replacement).then(
+        (members) => sendJson(response, membersText(members)),
+        (error: unknown) => {
+          const status = error instanceof ReplacementRefusedError ? 412 : 500;
+          sendText(response, status, `${errorText(error)}\n`);
+        },
+      );
+    });
   };
 }
 

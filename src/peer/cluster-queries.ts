@@ -8,7 +8,12 @@ import { PeerRequestError } from './errors.js';
 import { headerText, parseId } from './headers.js';
 import type { PeerNetwork, PeerRequests } from './network.js';
 import { parsePeerUrl } from './peer-url.js';
+import { encodeReplacementRequest, type ReplacementRequest } from './replacement-request.js';
 import type { Answer } from './request-scope.js';
+import { decodeStanding, type Standing } from './standing.js';
+
+/** A replacement takes a read and two changes of the membership, each with its own time limit. */
+const REPLACEMENT_TIMEOUT_MS = 30_000;
 
 /** A member in the list of another member. */
 export interface ListedMember {
@@ -131,6 +136,29 @@ export class ClusterQueries {
     const answer = await this.exchange(url, { method: 'GET', path: '/kvorum/has-had-leader' });
     if (answer.status === 404) return undefined;
     return asBoolean(expectOk(answer));
+  }
+
+  /**
+   * The standing of the member at `url`; undefined if it does not tell, such as an etcd.
+   * @throws PeerRequestError, PeerUrlError, or the system's error
+   */
+  async standing(url: string): Promise<Standing | undefined> {
+    const answer = await this.exchange(url, { method: 'GET', path: '/kvorum/standing' });
+    if (answer.status === 404) return undefined;
+    return decodeStanding(objectFields(parseJson(expectOk(answer).body.toString('utf8'))));
+  }
+
+  /**
+   * Asks the member at `url` to put a new learner in the place of this member. Returns all members.
+   * @throws PeerRequestError (with the reason as body), PeerUrlError, or the system's error
+   */
+  async replaceMember(url: string, request: ReplacementRequest): Promise<ListedMember[]> {
+    const answer = await this.exchange(url, {
+      ...{ method: 'POST', path: '/kvorum/replace-member', timeoutMs: REPLACEMENT_TIMEOUT_MS },
+      body: encodeReplacementRequest(request),
+    });
+    if (answer.status === 404) throw new PeerRequestError('it does not know --auto-replace');
+    return parseMembers(expectOk(answer).body.toString('utf8'));
   }
 
   /**

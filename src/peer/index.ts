@@ -43,7 +43,9 @@ export type {
   PeerTransportOptions,
 } from './options.js';
 export type { PeerUrl } from './peer-url.js';
+export { decodeReplacementRequest, type ReplacementRequest } from './replacement-request.js';
 export type { Answer } from './request-scope.js';
 export { compareMinor, parseVersion, type SemanticVersion } from './semantic-version.js';
 export { PEER_SERVER_OPTIONS } from './server-options.js';
+export { encodeStanding, type Standing } from './standing.js';
 export { type PeerStatistics, PeerTransport } from './transport.js';

@@ -6,6 +6,7 @@ import {
   MembershipChanges,
   PreferredLeader,
   PromotionForwarder,
+  Replacements,
 } from './membership/index.js';
 import { requestTimeoutMs, type ServerOptions } from './options.js';
 import { Downgrades, VersionMonitor } from './version/index.js';
@@ -16,6 +17,7 @@ import { Downgrades, VersionMonitor } from './version/index.js';
  */
 export class ClusterServices {
   readonly membership: MembershipChanges;
+  readonly replacements: Replacements;
   readonly leadership: Leadership;
   readonly versions: VersionMonitor;
   readonly downgrades: Downgrades;
@@ -39,6 +41,11 @@ export class ClusterServices {
       { localId, strictReconfigCheck, timeoutMs },
       { ...core, forwarder: this.#forwarder, leadership: this.leadership },
     );
+    const { autoReplace: isEnabled = false, learnerReads: staysLearner, initialMembers } = options;
+    this.replacements = new Replacements(
+      { localId, isEnabled, staysLearner, initialMembers },
+      { ...core, membership: this.membership },
+    );
     this.versions = new VersionMonitor({ localId, downgradeCheckTimeMs }, core);
     this.downgrades = new Downgrades(core);
     this.#autoCompactor = createAutoCompactor(options.autoCompaction, core);
@@ -51,6 +58,7 @@ export class ClusterServices {
 
   start(): void {
     this.#preferredLeader.start();
+    this.replacements.start();
     this.versions.start();
     this.#autoCompactor?.start();
     this.#corruptionMonitor.start();
@@ -58,6 +66,7 @@ export class ClusterServices {
 
   stop(): void {
     this.#preferredLeader.stop();
+    this.replacements.stop();
     this.versions.stop();
     this.#autoCompactor?.stop();
     this.#corruptionMonitor.stop();

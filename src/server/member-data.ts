@@ -14,6 +14,7 @@ import {
 } from './bootstrap/data-directory.js';
 import { forceNewCluster, refuseIfQuorumLives } from './bootstrap/force-new-cluster.js';
 import { logMismatch } from './bootstrap/log-mismatch.js';
+import { RestoredAside, takeRestored } from './bootstrap/origin.js';
 import { openRaftLog, type RaftLog } from './bootstrap/raft-log.js';
 import { appliedPosition } from './bootstrap/raft-node.js';
 import { MemberMetrics } from './metrics.js';
@@ -63,6 +64,10 @@ export async function openMemberData(
   try {
     return await openAll(options, dependencies);
   } catch (error) {
+    if (error instanceof RestoredAside) {
+      await takeRestored(options.dataDir, dependencies.disk ?? nodeDisk);
+      return await openMemberData(options, dependencies);
+    }
     const isDataDamaged =
       (error instanceof WalError && !(error instanceof WalFailedError)) ||
       error instanceof BackendCorruptError ||

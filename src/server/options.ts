@@ -2,7 +2,7 @@ import type { TokenOptions } from '../auth/index.js';
 import type { Clock } from '../base/clock.js';
 import type { Logger } from '../base/logger.js';
 import type { Random } from '../base/random.js';
-import type { PeerNetwork } from '../peer/index.js';
+import type { PeerNetwork, Standing } from '../peer/index.js';
 import type { Disk } from '../storage/disk.js';
 
 /** A founding member of the cluster. */
@@ -42,6 +42,8 @@ export interface ServerOptions {
   readonly maxLearners: number;
   /** Serve linearizable reads and watches even as a learner. */
   readonly learnerReads: boolean;
+  /** Without data, get a new identity from the cluster, and give one to others that ask. */
+  readonly autoReplace?: boolean;
   /** Make this member the only one of its cluster, with the data that it has. */
   readonly forceNewCluster: boolean;
   readonly advertiseClientUrls: readonly string[];
@@ -107,6 +109,21 @@ export interface ServerDependencies {
   readonly network: PeerNetwork;
   /** The file system for log and snapshot files (default: the operating system's). */
   readonly disk?: Disk;
+  /** Answers other members before this one is open. `autoReplace` and `restorer` need it. */
+  readonly announcer?: { announce(standing: Standing): void };
+  /** Provides the data with which a new cluster begins. */
+  readonly restorer?: Restorer;
+}
+
+/** A backup to restore at the first start. Its methods throw BootstrapError. */
+export interface Restorer {
+  /** Whether there is no backup, and the cluster may begin without one. */
+  allowsEmpty(): Promise<boolean>;
+  /**
+   * Creates a data directory, and returns a name for its state: the origin. With the origin
+   * of another member, it restores exactly that state.
+   */
+  restore(dataDir: string, origin: string | undefined): Promise<string>;
 }
 
 /** Time limit of a request before its client gets an error: 5 s plus two election timeouts. */

@@ -8,7 +8,7 @@ import { SharedWork } from '../base/shared-work.js';
 import type { Lessor } from '../lease/index.js';
 import type { Cluster } from '../membership/index.js';
 import type { MvccStore } from '../mvcc/index.js';
-import { ClusterQueries, type PeerStatistics } from '../peer/index.js';
+import { ClusterQueries, type PeerStatistics, type Standing } from '../peer/index.js';
 import { NOBODY, type Requester, type RequestKind } from '../proto/internal-request.js';
 import type { Backend } from '../storage/backend/index.js';
 import { MemberBackupSource } from './backup/member-source.js';
@@ -20,7 +20,12 @@ import { MemberLeases } from './leases/index.js';
 import { Logins } from './logins.js';
 import type { MemberCore } from './member-core.js';
 import { type MemberData, openMemberData } from './member-data.js';
-import type { ConfChangeOutcome, Leadership, MembershipChanges } from './membership/index.js';
+import type {
+  ConfChangeOutcome,
+  Leadership,
+  MembershipChanges,
+  Replacements,
+} from './membership/index.js';
 import { Publisher } from './membership/publisher.js';
 import type { MemberMetrics } from './metrics.js';
 import { requestTimeoutMs, type ServerDependencies, type ServerOptions } from './options.js';
@@ -283,6 +288,17 @@ export class KvorumServer {
   get hasHadLeader(): boolean {
     const { storage } = this.#data.log;
     return (storage.term(storage.lastIndex()) ?? 0) > 1;
+  }
+
+  /** What this member tells those that start without data. */
+  get standing(): Standing {
+    const { clusterId, origin } = this.#data.log;
+    const isRunning = this.hasHadLeader || origin === '';
+    return { clusterId, stage: isRunning ? 'running' : 'founded', origin: isRunning ? '' : origin };
+  }
+
+  get replacements(): Replacements {
+    return this.#services.replacements;
   }
 
   /** Whether this member is a learner, which has no vote. */

@@ -6,6 +6,7 @@ import { describe, it } from 'node:test';
 import { EtcdError } from '../../src/base/errors.js';
 import { createPeerHandler, type PeerServices } from '../../src/http/index.js';
 import { CompactedError, FutureRevisionError } from '../../src/mvcc/index.js';
+import { ReplacementRefusedError } from '../../src/server/membership/index.js';
 import type { Cleanup } from '../support/cleanup.js';
 
 const MEMBER = {
@@ -45,6 +46,8 @@ function createServices(overrides: Partial<PeerServices> = {}): PeerServices {
       return { hash: 1910070934, compactRevision: -1, hashRevision, currentRevision: 2 };
     },
     hasHadLeader: true,
+    replace: () => Promise.reject(new Error('unused')),
+    standing: { clusterId: 1n, stage: 'running', origin: '' },
     leaderPriority: 3,
     reachableMembers: () => [0x8e9e05c52164694dn, 1n],
     isDowngradeEnabled: async () => false,
@@ -114,6 +117,39 @@ describe('The peer port', () => {
   it('tells a founder whether there has been a leader', async (t) => {
     const ask = await listen(t, createServices());
     assert.equal((await ask('GET', '/kvorum/has-had-leader')).text, 'true');
+  });
+
+  it('tells its standing', async (t) => {
+    const ask = await listen(t, createServices());
+    const { status, text } = await ask('GET', '/kvorum/standing');
+    assert.deepEqual([status, text], [200, '{"cluster":"1","stage":"running","origin":""}']);
+  });
+
+  it('passes on a request for a replacement, and the reason of a refusal', async (t) => {
+    const replace: PeerServices['replace'] = async ({ name, oldId }) => {
+      throw new ReplacementRefusedError(`not ${name} for ${oldId}`);
+    };
+    const ask = await listen(t, createServices({ replace }));
+    const body = '{"cluster":"1","old":"ff","name":"a","peerUrls":["http://a:2380"]}';
+    const { status, text } = await ask('POST', '/kvorum/replace-member', { body });
+    assert.deepEqual([status, text], [412, 'not a for 255\n']);
+  });
+
+  it('refuses a malformed request for a replacement', async (t) => {
+    const ask = await listen(t, createServices());
+    const good = { cluster: '1', old: '0', name: 'a', peerUrls: ['http://a:2380'] };
+    const faults = [
+      { cluster: 1 },
+      { old: 'x' },
+      { name: '' },
+      { peerUrls: [] },
+      { peerUrls: [1] },
+    ];
+    const bodies = ['', 'null', '{', ...faults.map((bad) => JSON.stringify({ ...good, ...bad }))];
+    for (const body of bodies) {
+      assert.equal((await ask('POST', '/kvorum/replace-member', { body })).status, 400, body);
+    }
+    assert.equal((await ask('GET', '/kvorum/replace-member')).status, 405);
   });
 
   it('knows no other path', async (t) => {

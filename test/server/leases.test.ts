@@ -671,6 +671,8 @@ describe('Lease requests between members', () => {
         leaderPriority: 0,
         reachableMembers: () => [],
         hasHadLeader: true,
+        replace: () => Promise.reject(new Error('unused')),
+        standing: { clusterId: 1n, stage: 'running', origin: '' },
         isDowngradeEnabled: async () => false,
         leases: leader.leases.peerAnswers,
       },

@@ -224,12 +224,14 @@ export class ProcessDisk implements DatabaseDisk {
   }
 
   async rename(from: string, to: string): Promise<void> {
-    if (dirname(from) !== dirname(to)) throw new Error(`not simulated: ${from} moves to ${to}`);
     await this.#change(dirname(from), (entries) => {
       const node = entries.get(basename(from));
       if (node === undefined) throw systemError('ENOENT', from);
+      const target = this.#disk.folder(dirname(to));
       entries.delete(basename(from));
-      entries.set(basename(to), node);
+      if (dirname(from) === dirname(to)) entries.set(basename(to), node);
+      // A loss of power can undo the change of either folder alone.
+      else target.change((others) => others.set(basename(to), node));
     });
   }
 

@@ -3,7 +3,9 @@ import { createRpcService, type RpcService } from '../../src/api/index.js';
 import type { Logger } from '../../src/base/logger.js';
 import { seededRandom } from '../../src/base/random.js';
 import { peerHandlerOf } from '../../src/embed/peer-handler.js';
+import { BlankPeerHandler } from '../../src/http/index.js';
 import { KvorumServer, type ServerOptions } from '../../src/server/index.js';
+import type { Restorer } from '../../src/server/options.js';
 import { backendFolder } from '../../src/server/state/state.js';
 import type { Dice } from '../durability/support/dice.js';
 import { ProcessDisk, SimDisk } from './disk.js';
@@ -32,6 +34,8 @@ export interface MachineOptions {
   /** How fast its clock goes; 1 is right. */
   readonly clockRate: number;
   readonly server: Omit<ServerOptions, 'name' | 'dataDir'>;
+  /** Stands for `--initial-restore-url`. */
+  readonly restorerOf?: ((disk: ProcessDisk, life: Life) => Restorer) | undefined;
 }
 
 /** A machine with a disk, on which a member runs, most of the time. */
@@ -122,10 +126,13 @@ export class SimMachine {
       dataDir: DATA_DIR,
       ...this.#changes,
     };
+    const disk = new ProcessDisk(this.disk, life);
+    const restorer = this.#options.restorerOf?.(disk, life);
     const server = await KvorumServer.open(options, {
       ...{ clock: life, logger, network: ways },
       random: seededRandom(dice.below(2 ** 32)),
-      disk: new ProcessDisk(this.disk, life),
+      ...{ disk, ...(restorer && { restorer }) },
+      announcer: new BlankPeerHandler((handler) => ways.serve(handler)),
     });
     this.#server = server;
     void server.stopped.then((error) => this.#ended(life, error));

@@ -109,7 +109,7 @@ export class FounderGate {
 }
 
 /** Sends a request that a member answers only after it has asked a quorum. Before 3.5, etcd has none. */
-async function confirmWithQuorum(url: string, queries: ClusterQueries): Promise<void> {
+export async function confirmWithQuorum(url: string, queries: ClusterQueries): Promise<void> {
   try {
     await queries.isDowngradeEnabled(url);
   } catch (error) {

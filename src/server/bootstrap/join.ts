@@ -91,7 +91,7 @@ async function refuseIfServed(
  * entries it acknowledged, but the others rely on that. Members publish their client URLs when they start
  * serving, so a member that has URLs has served before.
  */
-function refuseIfServedBefore({ id, clientUrls }: ListedMember): void {
+export function refuseIfServedBefore({ id, clientUrls }: ListedMember): void {
   if (clientUrls.length === 0) return;
   const name = formatId(id);
   throw new BootstrapError(
@@ -162,6 +162,20 @@ async function matchMembers(
   return names;
 }
 
+/** The member with these peer URLs. Names are resolved only if no text is equal. */
+export async function findByUrls(
+  members: readonly ListedMember[],
+  urls: readonly string[],
+  queries: Names,
+): Promise<ListedMember | undefined> {
+  return (
+    members.find(({ peerUrls }) => urlKey(peerUrls) === urlKey(urls)) ??
+    (await findAsync(members, ({ peerUrls }) => sameUrls(peerUrls, urls, queries)))
+  );
+}
+
+const urlKey = (urls: readonly string[]): string => [...urls].sort().join();
+
 async function findAsync<T>(
   list: readonly T[],
   matches: (element: T) => Promise<boolean>,
@@ -177,11 +191,10 @@ async function sameUrls(
   queries: Names,
 ): Promise<boolean> {
   if (left.length !== right.length) return false;
-  const key = (urls: readonly string[]): string => [...urls].sort().join();
-  if (key(left) === key(right)) return true;
+  if (urlKey(left) === urlKey(right)) return true;
   const resolve = (urls: readonly string[]) =>
     Promise.all(urls.map((url) => withAddress(url, queries)));
-  return key(await resolve(left)) === key(await resolve(right));
+  return urlKey(await resolve(left)) === urlKey(await resolve(right));
 }
 
 async function withAddress(text: string, queries: Names): Promise<string> {
@@ -199,7 +212,7 @@ async function withAddress(text: string, queries: Names): Promise<string> {
  * At least one other member must answer. All answers must contain a cluster version that this member
  * supports.
  */
-async function checkVersions(
+export async function checkVersions(
   { members }: ListedCluster,
   ownId: bigint,
   queries: ClusterQueries,

@@ -21,12 +21,14 @@ import {
   walExists,
 } from '../../storage/wal/index.js';
 import type { MemberMetrics } from '../metrics.js';
-import type { InitialMember } from '../options.js';
+import type { InitialMember, ServerDependencies } from '../options.js';
 import { BootstrapError } from './errors.js';
+import { FirstStart } from './first-start.js';
 import { type Founding, foundingOf, foundingPeers, type Identity } from './founding.js';
 import { isMarkedAsFounding, markFounding, removeFoundingMark } from './founding-mark.js';
-import { joinCluster } from './join.js';
+import { type Joining, joinCluster } from './join.js';
 import { decodeMetadata, encodeMetadata } from './log-metadata.js';
+import { asideFolder, EMPTY_ORIGIN, RestoredAside, readOrigin } from './origin.js';
 
 /** A member's log at the start, and the member's identity. */
 export interface RaftLog {
@@ -38,6 +40,8 @@ export interface RaftLog {
   readonly bootstrapPeers: readonly BootstrapPeer[];
   /** The other members if this member joins a cluster now; otherwise empty. */
   readonly remotes: readonly ListedMember[];
+  /** The state with which this member has founded its cluster; '' if it has joined one. */
+  readonly origin: string;
   /** The configuration and index at which the log starts. */
   readonly confState: ConfState;
   readonly snapshotIndex: number;
@@ -54,11 +58,12 @@ export interface RaftLogOptions {
   readonly initialMembers: readonly InitialMember[];
   readonly initialClusterState: 'new' | 'existing';
   readonly initialClusterToken: string;
+  readonly autoReplace?: boolean;
   readonly unsafeNoFsync: boolean;
   readonly walSegmentBytes?: number;
 }
 
-export interface RaftLogDependencies {
+export interface RaftLogDependencies extends Pick<ServerDependencies, 'announcer' | 'restorer'> {
   readonly disk: Disk;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -70,7 +75,7 @@ export interface RaftLogDependencies {
 /** Timeout of requests to other members. */
 const JOIN_TIMEOUT_MS = 10_000;
 
-/** Opens the log of a member or creates a new one. Throws the log's typed errors. */
+/** Opens the log of a member or creates a new one. Throws the log's typed errors, or RestoredAside. */
 export async function openRaftLog(
   options: RaftLogOptions,
   dependencies: RaftLogDependencies,
@@ -123,19 +128,25 @@ async function create(
   return { wal, storage: new MemoryStorage(), ...identity, ...begin };
 }
 
-type Identified = Pick<RaftLog, 'memberId' | 'clusterId' | 'bootstrapPeers' | 'remotes'>;
+type Identified = Identity & Pick<RaftLog, 'bootstrapPeers' | 'remotes' | 'origin'>;
 
 async function bootstrap(
   options: RaftLogOptions,
-  { clock, logger, network }: RaftLogDependencies,
+  dependencies: RaftLogDependencies,
 ): Promise<Identified> {
+  const { clock, logger, network, restorer } = dependencies;
+  const mayRestore = restorer !== undefined && options.initialClusterState === 'new';
+  const mayBeReplaced = options.autoReplace === true && options.initialMembers.length > 1;
+  if (mayRestore || mayBeReplaced) {
+    const beginning = await new FirstStart(options, dependencies).decide();
+    if (beginning === 'restored') throw new RestoredAside();
+    return beginning === 'empty' ? asIdentified(foundingOf(options)) : asJoined(beginning);
+  }
   // A founder asks the others later, when it can answer them too.
   if (options.initialClusterState === 'new') return asIdentified(foundingOf(options));
   const queries = new ClusterQueries({ timeoutMs: JOIN_TIMEOUT_MS }, { clock, network });
   try {
-    const { members, ...ids } = await joinCluster(options, queries, logger);
-    const remotes = members.filter((member) => member.id !== ids.memberId);
-    return { ...ids, bootstrapPeers: [], remotes };
+    return asJoined(await joinCluster(options, queries, logger));
   } finally {
     queries.close();
   }
@@ -143,7 +154,13 @@ async function bootstrap(
 
 function asIdentified(founding: Founding): Identified {
   const { memberId, clusterId } = founding;
-  return { memberId, clusterId, bootstrapPeers: foundingPeers(founding), remotes: [] };
+  const bootstrapPeers = foundingPeers(founding);
+  return { memberId, clusterId, bootstrapPeers, remotes: [], origin: EMPTY_ORIGIN };
+}
+
+function asJoined({ members, ...ids }: Joining): Identified {
+  const remotes = members.filter((member) => member.id !== ids.memberId);
+  return { ...ids, bootstrapPeers: [], remotes, origin: '' };
 }
 
 async function reopen(
@@ -167,6 +184,8 @@ async function reopen(
     return create(options, dependencies);
   }
   await removeFoundingMark(dataDir, disk);
+  // A crash may have left it after the restored data was put in place.
+  if (dependencies.restorer !== undefined) await disk.removeTree(asideFolder(dataDir));
   const storage = new MemoryStorage();
   const confState = start.confState ?? EMPTY_CONF_STATE;
   if (start.index > 0) {
@@ -189,7 +208,15 @@ async function reopen(
   });
   const earlier = unixMs === undefined ? undefined : { index: storage.lastIndex(), unixMs };
   const begin = { confState, snapshotIndex: start.index, earlier };
-  return { wal, storage, ...ids, bootstrapPeers: [], remotes: [], ...begin };
+  const origin = await originOf(storage, dataDir, disk);
+  return { wal, storage, ...ids, bootstrapPeers: [], remotes: [], origin, ...begin };
+}
+
+/** It counts only until there is a leader. Until then, only a restored log has a snapshot. */
+async function originOf(storage: MemoryStorage, dataDir: string, disk: Disk): Promise<string> {
+  const lastIndex = storage.lastIndex();
+  if (storage.term(lastIndex) !== 1) return '';
+  return storage.firstIndex() > 1 ? await readOrigin(dataDir, disk) : EMPTY_ORIGIN;
 }
 
 /** Whether a log in which nothing has happened was created to found a cluster. An etcd leaves no mark. */

@@ -23,3 +23,4 @@ export {
   type PromotionForwarderDependencies,
   promotionRefusal,
 } from './promotion-forwarding.js';
+export { ReplacementRefusedError, Replacements } from './replacements.js';

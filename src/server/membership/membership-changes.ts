@@ -89,14 +89,14 @@ export class MembershipChanges {
   }
 
   /**
-   * Adds a member with these URLs; it need not be running yet.
+   * Adds a member with these URLs; it need not be running yet. Only a replacement has a `name`.
    * @throws EtcdError MemberBadURLs, PeerURLExist, TooManyLearners, MemberNotEnoughStarted, Unhealthy
    */
-  async add(urls: readonly string[], isLearner: boolean): Promise<Addition> {
+  async add(urls: readonly string[], isLearner: boolean, name = ''): Promise<Addition> {
     const peerUrls = parseMemberUrls(urls);
     const unixSeconds = Math.floor(this.#dependencies.clock.unixMs() / 1000);
     const id = memberId(peerUrls, '', unixSeconds);
-    const member: Member = { id, peerUrls, isLearner, name: '', clientUrls: [] };
+    const member: Member = { id, peerUrls, isLearner, name, clientUrls: [] };
     const maxLearners = learnerLimit(this.#dependencies.cluster);
     const members = await this.#change({ kind: 'add', member, maxLearners }, () => {
       if (this.#options.strictReconfigCheck) checkAddition(this.#health(), isLearner);

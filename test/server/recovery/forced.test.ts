@@ -48,7 +48,7 @@ async function forcedStorage(
   storage.append(entries);
   storage.setHardState(hardState);
   const log = {
-    ...{ wal, storage, memberId: 1n, clusterId: 5n, bootstrapPeers: [], remotes: [] },
+    ...{ wal, storage, memberId: 1n, clusterId: 5n, bootstrapPeers: [], remotes: [], origin: '' },
     ...{ confState: MEMBERS, snapshotIndex: 0 },
   };
   await forceNewCluster(log, APPLIED, silentLogger);

@@ -1,0 +1,49 @@
+import { goQuote } from '../base/go/text.js';
+import { invalidConfig } from './errors.js';
+import type { FlagValues } from './flags.js';
+
+/** Settings of a restore at the first start. */
+export interface InitialRestoreConfig {
+  readonly url: string;
+  /** The id of the saved cluster; empty: this cluster, or else the only one there. */
+  readonly cluster: string;
+  /** The moment to restore; undefined: the newest. */
+  readonly unixMs: number | undefined;
+  /** Without a backup, the cluster begins empty. */
+  readonly isOptional: boolean;
+}
+
+/**
+ * Undefined without `--initial-restore-url`.
+ * @throws StartError
+ */
+export function initialRestoreConfig(values: FlagValues): InitialRestoreConfig | undefined {
+  const url = values['initial-restore-url'];
+  const cluster = values['initial-restore-cluster'];
+  const at = values['initial-restore-at'];
+  const isOptional = values['initial-restore-optional'];
+  if (url === '') {
+    if (cluster === '' && at === '' && !isOptional) return undefined;
+    throw invalidConfig('the other --initial-restore-* flags need --initial-restore-url');
+  }
+  // Restored data is put in place by renaming one folder.
+  if (values['wal-dir'] !== '') {
+    throw invalidConfig('--initial-restore-url cannot be combined with --wal-dir');
+  }
+  if (!/^[0-9a-f]{0,16}$/.test(cluster)) {
+    throw invalidConfig(
+      `--initial-restore-cluster is an id from "etcdutl backup list", not ${goQuote(cluster)}`,
+    );
+  }
+  return { url, cluster, unixMs: at === '' ? undefined : parseTime(at), isOptional };
+}
+
+function parseTime(text: string): number {
+  const [, date = ''] = /^(\d{4}-\d\d-\d\d)T.*(?:Z|[+-]\d\d:\d\d)$/.exec(text) ?? [];
+  const unixMs = date === '' ? Number.NaN : Date.parse(text);
+  // JavaScript takes February 30 for March 2.
+  if (!Number.isNaN(unixMs) && new Date(date).toISOString().startsWith(date)) return unixMs;
+  throw invalidConfig(
+    `--initial-restore-at is a time like 2026-12-17T09:30:00Z, not ${goQuote(text)}`,
+  );
+}

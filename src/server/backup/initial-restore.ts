@@ -1,0 +1,163 @@
+import {
+  BackupError,
+  type History,
+  hasPiece,
+  type Moment,
+  type Place,
+  piecesOf,
+  readCatalog,
+  wayTo,
+} from '../../backup/index.js';
+import type { Clock } from '../../base/clock.js';
+import type { Logger } from '../../base/logger.js';
+import { formatId } from '../../membership/index.js';
+import type { Disk } from '../../storage/disk.js';
+import { BootstrapError } from '../bootstrap/errors.js';
+import { type FoundingOptions, foundingOf } from '../bootstrap/founding.js';
+import type { Restorer } from '../options.js';
+import { restoreBackup } from './restore-backup.js';
+import { chooseRevisionBump } from './revision-bump.js';
+
+export interface InitialRestoreOptions extends FoundingOptions {
+  /** The id of the saved cluster; '' for this one, or else the only one there. */
+  readonly cluster: string;
+  /** The moment to restore; undefined for the newest. */
+  readonly unixMs: number | undefined;
+  /** Without a backup, the cluster begins empty. */
+  readonly isOptional: boolean;
+}
+
+export interface InitialRestoreDependencies {
+  readonly place: Place;
+  /** The same location with encryption if `place` is without, and the reverse. Only for names. */
+  readonly hiddenPlace: Place;
+  readonly disk: Disk;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/** What a member needs to restore exactly the state of another one. As JSON, this is an origin. */
+interface Point {
+  readonly cluster: string;
+  readonly unixMs: number;
+  readonly index: number;
+  readonly revision: number;
+  readonly revisionBump: number;
+}
+
+interface Choice {
+  readonly cluster: string;
+  readonly moment: Moment;
+  readonly revisionBump: number;
+}
+
+/** Restores a continuous backup for a member that founds its cluster (`--initial-restore-url`). */
+export class InitialRestore implements Restorer {
+  readonly #options: InitialRestoreOptions;
+  readonly #dependencies: InitialRestoreDependencies;
+
+  constructor(options: InitialRestoreOptions, dependencies: InitialRestoreDependencies) {
+    this.#options = options;
+    this.#dependencies = dependencies;
+  }
+
+  async allowsEmpty(): Promise<boolean> {
+    if (!this.#options.isOptional) return false;
+    const { place, hiddenPlace, clock } = this.#dependencies;
+    const isEmpty = async (part: Place) => (await readCatalog(part, clock)).length === 0;
+    return await explained(async () => (await isEmpty(place)) && (await isEmpty(hiddenPlace)));
+  }
+
+  restore(dataDir: string, origin: string | undefined): Promise<string> {
+    return explained(() => this.#restore(dataDir, origin));
+  }
+
+  async #restore(dataDir: string, origin: string | undefined): Promise<string> {
+    const { place, clock, logger } = this.#dependencies;
+    const all = await readCatalog(place, clock);
+    const choice = origin === undefined ? await this.#choose(all) : choiceOf(origin);
+    const { cluster, moment, revisionBump } = choice;
+    const histories = all.filter((history) => history.cluster === cluster);
+    const { unixMs, index, revision } = await restoreBackup(
+      place,
+      { ...this.#options, dataDir, walDir: '', moment, histories, newestRevision: 0, revisionBump },
+      this.#dependencies,
+    );
+    const point: Point = { cluster, unixMs, index, revision, revisionBump };
+    const restored = JSON.stringify(point);
+    if (origin !== undefined && restored !== origin) {
+      throw new BackupError(`another member has restored ${origin}, but this one ${restored}`);
+    }
+    logger.info('restored a backup for the first start', {
+      ...{ url: place.url, cluster, time: new Date(unixMs).toISOString() },
+      ...{ revision, 'bump-revision': revisionBump },
+    });
+    return restored;
+  }
+
+  async #choose(readable: readonly History[]): Promise<Choice> {
+    const { place, hiddenPlace, clock } = this.#dependencies;
+    const hidden = await readCatalog(hiddenPlace, clock);
+    const all = [...readable, ...hidden].sort((a, b) => (a.name < b.name ? -1 : 1));
+    const ownCluster = formatId(foundingOf(this.#options).clusterId);
+    const cluster = this.#chooseCluster(all, ownCluster);
+    const moment = { unixMs: this.#options.unixMs };
+    const isChosen = (history: History): boolean => history.cluster === cluster;
+    const begun = all.filter((history) => isChosen(history) && hasBegun(history, moment));
+    if (hidden.some((history) => history === begun.at(-1))) {
+      throw new BackupError(
+        'the state to restore was saved with another setting of --backup-encryption-key-file',
+      );
+    }
+    const { base } = await wayTo(place, readable.filter(isChosen), moment);
+    let newestRevision = 0;
+    for (const history of all) {
+      // Clients may also have seen the revisions of this cluster's earlier lives.
+      if (!isChosen(history) && history.cluster !== ownCluster) continue;
+      for (const { revision } of piecesOf(history)) {
+        newestRevision = Math.max(newestRevision, revision);
+      }
+    }
+    // This member chooses alone, while no other one runs.
+    const alone = this.#options.initialMembers.slice(0, 1);
+    const revisionBump = chooseRevisionBump(base.revision, newestRevision, alone);
+    return { cluster, moment, revisionBump };
+  }
+
+  #chooseCluster(histories: readonly History[], ownCluster: string): string {
+    const saved = [...new Set(histories.map(({ cluster }) => cluster))];
+    const [first] = saved;
+    if (first === undefined) {
+      throw new BackupError(
+        `there is no backup at ${this.#dependencies.place.url}; to begin without data then, set ` +
+          '--initial-restore-optional',
+      );
+    }
+    const wanted = this.#options.cluster || (saved.length === 1 ? first : ownCluster);
+    if (saved.includes(wanted)) return wanted;
+    throw new BackupError(
+      `cluster ${wanted} is not saved there: set --initial-restore-cluster to one of ${saved.join()}`,
+    );
+  }
+}
+
+function hasBegun(history: History, { unixMs = Number.POSITIVE_INFINITY }: Moment): boolean {
+  return hasPiece(history, (piece) => piece.unixMs <= unixMs);
+}
+
+function choiceOf(origin: string): Choice {
+  const { cluster, unixMs, revision, revisionBump }: Point = JSON.parse(origin);
+  if (![unixMs, revision, revisionBump].every(Number.isFinite)) {
+    throw new BackupError(`another member has restored ${origin}, which is no moment of a backup`);
+  }
+  return { cluster, moment: { unixMs, expectedRevision: revision }, revisionBump };
+}
+
+async function explained<T>(work: () => Promise<T>): Promise<T> {
+  try {
+    return await work();
+  } catch (error) {
+    if (!(error instanceof BackupError)) throw error;
+    throw new BootstrapError(`--initial-restore-url: ${error.message}`, { cause: error });
+  }
+}

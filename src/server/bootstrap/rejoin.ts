@@ -1,0 +1,89 @@
+import type { Logger } from '../../base/logger.js';
+import { formatId } from '../../membership/index.js';
+import {
+  type ClusterQueries,
+  type ListedCluster,
+  type ListedMember,
+  PeerRequestError,
+} from '../../peer/index.js';
+import type { ServerOptions } from '../options.js';
+import { BootstrapError } from './errors.js';
+import { confirmWithQuorum } from './founders.js';
+import { foundingOf } from './founding.js';
+import {
+  checkVersions,
+  findByUrls,
+  type Joining,
+  type JoinOptions,
+  joinCluster,
+  refuseIfServedBefore,
+} from './join.js';
+
+export type RejoinOptions = JoinOptions &
+  Pick<ServerOptions, 'initialClusterState' | 'autoReplace'>;
+
+/**
+ * Gets an identity in a running cluster for a member without data, from the member at `url`. That
+ * is the id with its peer URLs if nobody has used it, and otherwise that of a new learner.
+ * @throws BootstrapError if further attempts are of no use; otherwise why this one failed
+ */
+export async function rejoin(
+  url: string,
+  options: RejoinOptions,
+  { queries, logger }: { readonly queries: ClusterQueries; readonly logger: Logger },
+): Promise<Joining> {
+  const { name, initialMembers, initialClusterState } = options;
+  const ownUrls = initialMembers.find((member) => member.name === name)?.peerUrls ?? [];
+  if (initialClusterState === 'existing') {
+    const added = await findByUrls((await queries.members(url)).members, ownUrls, queries);
+    // The second voter of a cluster cannot wait for a quorum: it is a part of it.
+    if (added !== undefined && isUnused(added)) return await joinCluster(options, queries, logger);
+  }
+  await confirmWithQuorum(url, queries);
+  const listed = await queries.members(url);
+  const { clusterId } = listed;
+  if (initialClusterState === 'new' && clusterId !== foundingOf(options).clusterId) {
+    throw new PeerRequestError(`it belongs to another cluster, ${formatId(clusterId)}`);
+  }
+  const old = await findByUrls(listed.members, ownUrls, queries);
+  if (old !== undefined && isUnused(old)) return { ...listed, memberId: old.id };
+  if (options.autoReplace !== true) {
+    if (old !== undefined) refuseIfServedBefore(old);
+    throw new BootstrapError(`${name} is not in the cluster: add it, or set --auto-replace`);
+  }
+  await checkVersionAt(url, listed, { queries, logger });
+  const request = { clusterId, name, peerUrls: old?.peerUrls ?? ownUrls, oldId: old?.id ?? 0n };
+  const members = await queries.replaceMember(url, request);
+  const own = await findByUrls(members, request.peerUrls, queries);
+  if (own?.isLearner !== true || own.id === old?.id) {
+    throw new PeerRequestError('the response has no new learner');
+  }
+  logger.warn('this member has no data, so it joins as a learner with a new id', {
+    'old-member-id': old === undefined ? 'none' : formatId(old.id),
+    'local-member-id': formatId(own.id),
+  });
+  return { clusterId, memberId: own.id, members };
+}
+
+/**
+ * Whether no process has run with this id. A member publishes its client URLs as soon as it can,
+ * but a learner catches up before that. So the learner of an earlier replacement, which has a name
+ * from the start, counts as used: the leader may remember entries that it has acknowledged.
+ */
+function isUnused({ clientUrls, isLearner, name }: ListedMember): boolean {
+  return clientUrls.length === 0 && (!isLearner || name === '');
+}
+
+/** A new cluster has no version for a moment, so a mismatch is not final. */
+async function checkVersionAt(
+  url: string,
+  { clusterId, members }: ListedCluster,
+  { queries, logger }: { readonly queries: ClusterQueries; readonly logger: Logger },
+): Promise<void> {
+  const asked = await findByUrls(members, [url], queries);
+  try {
+    await checkVersions({ clusterId, members: asked ? [asked] : members }, 0n, queries, logger);
+  } catch (error) {
+    throw error instanceof BootstrapError ? new PeerRequestError(error.message) : error;
+  }
+}

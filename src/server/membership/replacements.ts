@@ -1,0 +1,160 @@
+import type { Clock } from '../../base/clock.js';
+import { errorText } from '../../base/errors.js';
+import type { Logger } from '../../base/logger.js';
+import { type Cluster, formatId, type Member } from '../../membership/index.js';
+import type { ReplacementRequest } from '../../peer/index.js';
+import type { InitialMember } from '../options.js';
+import type { PeerLink } from '../peer-link.js';
+import type { LinearizableReads } from '../replication/linearizable-reads.js';
+import { learnerLimit } from './learner-limit.js';
+import type { MembershipChanges } from './membership-changes.js';
+import { checkAddition, checkRemoval } from './strict-reconfig.js';
+
+/** How often a learner checks whether it can be promoted. */
+const PROMOTION_INTERVAL_MS = 500;
+
+export interface ReplacementOptions {
+  readonly localId: bigint;
+  /** --auto-replace */
+  readonly isEnabled: boolean;
+  /** This member is meant to stay a learner. */
+  readonly staysLearner: boolean;
+  readonly initialMembers: readonly InitialMember[];
+}
+
+export interface ReplacementDependencies {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly cluster: Cluster;
+  readonly peers: Pick<PeerLink, 'activeSinceMs'>;
+  readonly reads: Pick<LinearizableReads, 'ready'>;
+  readonly membership: Pick<MembershipChanges, 'add' | 'remove' | 'promote'>;
+}
+
+/** A replacement was refused before anything was changed. The message says why. */
+export class ReplacementRefusedError extends Error {
+  override readonly name = 'ReplacementRefusedError';
+}
+
+/**
+ * The part of running members in `--auto-replace`. A member that has lost its data is replaced in
+ * three steps:
+ *
+ * 1. The member that it asks removes its old id.
+ * 2. That one adds a learner with its URLs, and tells it the new id.
+ * 3. When it has caught up, the learner asks for its own promotion.
+ *
+ * The membership alone tells what is left to do, so any member may crash between two steps.
+ */
+export class Replacements {
+  readonly #options: ReplacementOptions;
+  readonly #dependencies: ReplacementDependencies;
+  #isReplacing = false;
+  #cancelPromotion: (() => void) | undefined;
+  #promotionFailure = '';
+  #isStopped = false;
+
+  constructor(options: ReplacementOptions, dependencies: ReplacementDependencies) {
+    this.#options = options;
+    this.#dependencies = dependencies;
+  }
+
+  /**
+   * Takes the first two steps. Resolves with all members.
+   * @throws ReplacementRefusedError, or EtcdError if a step fails
+   */
+  async replace(request: ReplacementRequest): Promise<readonly Member[]> {
+    const { cluster, reads, membership, logger } = this.#dependencies;
+    if (!this.#options.isEnabled) refuse('this member runs without --auto-replace');
+    if (request.clusterId !== cluster.clusterId) refuse('this member belongs to another cluster');
+    if (this.#isReplacing) refuse('another replacement is in progress');
+    this.#isReplacing = true;
+    try {
+      await reads.ready().catch((error: unknown) => refuse(`no quorum: ${errorText(error)}`));
+      const old = this.#findOld(request);
+      this.#checkRoom(old);
+      const { name, peerUrls, oldId } = request;
+      const fields = { name, 'peer-urls': peerUrls, 'old-member-id': formatId(oldId) };
+      logger.warn('replacing a member that has no data', fields);
+      if (old !== undefined) await membership.remove(old.id);
+      return (await membership.add(peerUrls, true, name)).members;
+    } finally {
+      this.#isReplacing = false;
+    }
+  }
+
+  /** The member to remove; undefined if that is done. */
+  #findOld({ name, peerUrls, oldId }: ReplacementRequest): Member | undefined {
+    const { cluster, peers } = this.#dependencies;
+    const hasUrls = (member: InitialMember): boolean => urlKey(member) === urlKey({ peerUrls });
+    const old = cluster.members().find(hasUrls);
+    if ((old?.id ?? 0n) !== oldId) refuse('the members have changed since the request was made');
+    if (old === undefined) {
+      if (cluster.members().some((member) => member.name === name)) {
+        refuse(`the member ${name} has other peer URLs`);
+      }
+      if (!this.#options.initialMembers.some((known) => known.name === name && hasUrls(known))) {
+        refuse(`${name} is not a member, nor in --initial-cluster here: use "etcdctl member add"`);
+      }
+    } else if (old.id === this.#options.localId || peers.activeSinceMs(old.id) !== undefined) {
+      refuse(`member ${formatId(old.id)} is still running at these URLs`);
+    }
+    return old;
+  }
+
+  /** Checks both steps before the first, even without `--strict-reconfig-check`. */
+  #checkRoom(old: Member | undefined): void {
+    const { cluster, peers, clock } = this.#dependencies;
+    const learners = cluster.members().filter(({ id, isLearner }) => isLearner && id !== old?.id);
+    if (learners.length >= learnerLimit(cluster)) {
+      refuse('the cluster has as many learners as --max-learners allows');
+    }
+    const voters = cluster.votingMembers();
+    const health = { localId: this.#options.localId, nowMs: clock.nowMs(), voters, peers };
+    try {
+      if (old?.isLearner === false) checkRemoval(health, old.id);
+      checkAddition({ ...health, voters: voters.filter(({ id }) => id !== old?.id) }, true);
+    } catch (error) {
+      refuse(`too few of the other members are steadily connected: ${errorText(error)}`);
+    }
+  }
+
+  /** Takes the third step if this member is a learner. */
+  start(): void {
+    if (this.#options.isEnabled && !this.#options.staysLearner) void this.#seekPromotion();
+  }
+
+  async #seekPromotion(): Promise<void> {
+    const { cluster, clock } = this.#dependencies;
+    const own = cluster.member(this.#options.localId);
+    if (own?.isLearner === false) return;
+    // Its own client URLs show that it has caught up with the moment of its start.
+    if (own !== undefined && own.clientUrls.length > 0) await this.#promote();
+    if (this.#isStopped) return;
+    const again = (): void => void this.#seekPromotion();
+    this.#cancelPromotion = clock.setTimeout(again, PROMOTION_INTERVAL_MS);
+  }
+
+  async #promote(): Promise<void> {
+    const { membership, logger } = this.#dependencies;
+    try {
+      await membership.promote(this.#options.localId);
+    } catch (error) {
+      if (this.#isStopped || errorText(error) === this.#promotionFailure) return;
+      this.#promotionFailure = errorText(error);
+      logger.info('this learner waits for its promotion', { reason: this.#promotionFailure });
+    }
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#cancelPromotion?.();
+  }
+}
+
+function refuse(reason: string): never {
+  throw new ReplacementRefusedError(reason);
+}
+
+const urlKey = ({ peerUrls }: Pick<Member, 'peerUrls'>): string =>
+  JSON.stringify([...peerUrls].sort());

@@ -1,0 +1,68 @@
+import assert from 'node:assert/strict';
+import { randomBytes } from 'node:crypto';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { chainsOf, openPlace, readCatalog, readKey } from '../../../src/backup/index.js';
+import { systemClock } from '../../../src/base/clock.js';
+import { waitUntil } from '../../cluster/support/cluster.js';
+import type { Cleanup } from '../../support/cleanup.js';
+import { EtcdClient } from '../../support/etcd-client.js';
+import { temporaryFolder } from '../../support/folders.js';
+import { startMember } from '../../support/member.js';
+
+const readyTimeoutMs = 120_000;
+
+/** Lets a new cluster save these keys. Returns its id, and the time of each write in the backup. */
+async function save(t: Cleanup, url: string, keys: readonly string[], keyFile = '') {
+  const flags = [`--backup-url=${url}`, `--backup-encryption-key-file=${keyFile}`];
+  const member = await startMember(t, { flags, readyTimeoutMs });
+  const client = new EtcdClient(member.clientAddress);
+  const place = await openPlace(url, {}, keyFile === '' ? undefined : await readKey(keyFile));
+  const cluster = (await client.range('')).header?.clusterId.toString(16) ?? '';
+  const times: string[] = [];
+  for (const key of keys) {
+    const revision = await client.put(key, '');
+    await waitUntil('the backup', async () => {
+      const chains = (await readCatalog(place, systemClock, cluster)).flatMap(chainsOf);
+      const saved = chains.find(({ end }) => end.revision >= revision);
+      if (saved !== undefined) times.push(new Date(saved.end.unixMs).toISOString());
+      return saved !== undefined;
+    });
+  }
+  client.close();
+  await member.kill();
+  return { cluster, times };
+}
+
+/** The keys of a new cluster that is started with these flags. */
+async function keysAfter(t: Cleanup, url: string, ...more: readonly string[]): Promise<string[]> {
+  const flags = [`--initial-restore-url=${url}`, ...more];
+  const member = await startMember(t, { flags, readyTimeoutMs });
+  const client = new EtcdClient(member.clientAddress);
+  const { kvs } = await client.range('');
+  client.close();
+  await member.kill();
+  return kvs.map(({ key }) => key.toString());
+}
+
+test('a first start restores the chosen time and cluster', async (t) => {
+  const url = `file://${temporaryFolder(t)}`;
+  const { times } = await save(t, url, ['a', 'b']);
+  assert.deepEqual(await keysAfter(t, url), ['a', 'b']);
+  assert.deepEqual(await keysAfter(t, url, `--initial-restore-at=${times[0]}`), ['a']);
+  const { cluster } = await save(t, url, ['x']);
+  await assert.rejects(keysAfter(t, url), /set --initial-restore-cluster to one of/);
+  assert.deepEqual(await keysAfter(t, url, `--initial-restore-cluster=${cluster}`), ['x']);
+});
+
+test('a backup that cannot be read is not taken for none', async (t) => {
+  const folder = temporaryFolder(t);
+  const url = `file://${folder}`;
+  const keyFile = join(temporaryFolder(t), 'key');
+  writeFileSync(keyFile, randomBytes(32).toString('hex'));
+  await save(t, url, ['a'], keyFile);
+  const optional = '--initial-restore-optional';
+  await assert.rejects(keysAfter(t, url, optional), /setting of --backup-encryption-key-file/);
+  await assert.rejects(keysAfter(t, `${url}/unmounted`, optional), /does not exist/);
+});
