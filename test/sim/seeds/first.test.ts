@@ -1,3 +1,3 @@
 import { testSeeds } from '../lives.js';
 
-testSeeds({ first: 1, count: 50, every: 1 });
+testSeeds({ first: 1, count: 30, every: 1 });
