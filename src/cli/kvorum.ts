@@ -1,6 +1,8 @@
+import { writeSync } from 'node:fs';
 import type { Environment } from '../config/index.js';
 import type { Program } from './etcdctl/command.js';
 import type { Terminal } from './framework/terminal.js';
+import { mistakenClientFlag, mistakenCommand } from './mistakes.js';
 import { writeOutput } from './standard-output.js';
 
 /** The exports of the `etcdctl` bundle, which is loaded only when a command needs it. */
@@ -29,12 +31,13 @@ const SNAPSHOT_COMMANDS = new Map([
   ['restore', true],
 ]);
 /** Flags that only clients have. A command follows them, as in `kvorum --user=root get a`. */
-const CLIENT_FLAG = new RegExp(
-  '^(?:-w.*|--(?:endpoints|debug|write-out|hex|dial-timeout|command-timeout|keepalive-time|keepalive-timeout|' +
-    'max-recv-bytes|insecure-transport|insecure-discovery|insecure-skip-tls-verify|cert|key|cacert|' +
-    'auth-jwt-token|user|password)(?:=.*)?)$',
-  's',
-);
+const CLIENT_FLAGS = [
+  ...['endpoints', 'debug', 'write-out', 'hex', 'dial-timeout', 'command-timeout'],
+  ...['keepalive-time', 'keepalive-timeout', 'max-recv-bytes', 'insecure-transport'],
+  ...['insecure-discovery', 'insecure-skip-tls-verify', 'cert', 'key', 'cacert'],
+  ...['auth-jwt-token', 'user', 'password'],
+];
+const CLIENT_FLAG = new RegExp(`^(?:-w.*|--(?:${CLIENT_FLAGS.join('|')})(?:=.*)?)$`, 's');
 
 /** Selects the program for a `kvorum` command line: flags alone start the server, a word is a command. */
 export function routeOf(argv: readonly string[]): Route {
@@ -49,6 +52,9 @@ export function routeOf(argv: readonly string[]): Route {
     return { program: program === 'etcdutl' ? program : 'etcdctl', argv };
   }
   if (word === 'version' || word === '--version') return { program: 'version', argv: [] };
+  // Among other flags, etcd's `-v` is accepted and has no effect.
+  if (argv.length === 1 && (word === '-v' || word === '-V'))
+    return { program: 'version', argv: [] };
   if (word === 'call') return { program: 'call', argv };
   if (word === undefined || word.startsWith('-') || SERVER_COMMANDS.has(word)) {
     return { program: 'etcd', argv };
@@ -85,6 +91,8 @@ export async function runKvorum(
   const { program, argv } = routeOf(commandLine);
   if (program === 'etcdctl') {
     const { KVORUM, processTerminal, runEtcdctl } = loadClient();
+    const others = { words: [...OWN_HELP], ofSnapshot: [...SNAPSHOT_COMMANDS.keys()] };
+    refuse(await mistakenCommand(argv, KVORUM, others), 1);
     process.exit(await runEtcdctl(argv, processTerminal(), KVORUM));
   }
   if (program === 'call') {
@@ -101,6 +109,7 @@ export async function runKvorum(
   if (program === 'overview') writeOutput(`${describeKvorum()}\n\n${OVERVIEW}`);
   else if (program === 'version') writeOutput(`${describeKvorum()}\n`);
   else {
+    refuse(await mistakenClientFlag(argv, CLIENT_FLAGS), 2);
     const isHelp =
       !SERVER_COMMANDS.has(argv[0] ?? '') &&
       argv.some((argument) => /^--?h(?:elp)?$/.test(argument));
@@ -110,4 +119,11 @@ export async function runKvorum(
     const isWatched = isInteractiveStart(argv, environment, process.stderr.isTTY === true);
     await runEtcd(argv, environment, isWatched ? terminalReporter(environment) : undefined);
   }
+}
+
+/** Ends the process if there is a mistake to report. */
+function refuse(mistake: string | undefined, exitCode: number): void {
+  if (mistake === undefined) return;
+  writeSync(2, mistake);
+  process.exit(exitCode);
 }

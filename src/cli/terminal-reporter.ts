@@ -66,18 +66,21 @@ interface TerminalReporterDependencies {
 export class TerminalReporter implements UserReporter {
   readonly #command: string;
   readonly #write: (text: string) => void;
-  readonly #stopWaiting: () => void;
+  readonly #clock: Clock;
+  #stopWaiting: (() => void) | undefined;
   #lastStep = 'the start';
 
   constructor({ command }: TerminalReporterOptions, dependencies: TerminalReporterDependencies) {
     this.#command = command;
     this.#write = dependencies.write;
-    this.#stopWaiting = dependencies.clock.setTimeout(() => {
-      this.#write(`Still starting; the last step was: ${this.#lastStep}\n`);
-    }, PATIENCE_MS);
+    this.#clock = dependencies.clock;
   }
 
   openLog(): DaemonLogger {
+    // Only a member opens a log. Help, a wrong flag and the proxies have nothing to wait for.
+    this.#stopWaiting ??= this.#clock.setTimeout(() => {
+      this.#write(`Still starting; the last step was: ${this.#lastStep}\n`);
+    }, PATIENCE_MS);
     const line =
       (title: string) =>
       (message: string, fields: LogFields = {}): void => {
@@ -94,7 +97,7 @@ export class TerminalReporter implements UserReporter {
       error: line('Error'),
       fatal: line('Error'),
       child: () => logger,
-      close: async () => this.#stopWaiting(),
+      close: async () => this.#stopWaiting?.(),
     };
     return logger;
   }
@@ -103,7 +106,7 @@ export class TerminalReporter implements UserReporter {
     { dataDir }: Config,
     { clientUrls, pageUrls }: Pick<RunningServer, 'clientUrls' | 'pageUrls'>,
   ): void {
-    this.#stopWaiting();
+    this.#stopWaiting?.();
     const [url = ''] = clientUrls.map(reachable);
     const example = `${this.#command} put greeting hello${endpointFlag(url)}`;
     const where = clientUrls.join(' and ');

@@ -1,4 +1,4 @@
-import { parseDurationNanoseconds } from '../base/go/duration.js';
+import { formatDuration, parseDurationNanoseconds } from '../base/go/duration.js';
 import type { AuthTokenConfig } from './config.js';
 import { startFailed } from './errors.js';
 
@@ -42,6 +42,19 @@ export function parseAuthToken(text: string, simpleTtlSeconds: number): AuthToke
     ttlMs: parseTtlMs(options.get('ttl') || DEFAULT_JWT_TTL),
     unknownOptions: [...options.keys()].filter((name) => !JWT_OPTIONS.has(name)),
   };
+}
+
+/** The text from which {@link parseAuthToken} makes this token, but for a simple one's lifetime. */
+export function formatAuthToken(token: AuthTokenConfig): string {
+  if (token.kind !== 'jwt') return token.kind === 'none' ? '' : token.kind;
+  const options = [
+    ['sign-method', token.signMethod],
+    ['priv-key', token.privateKeyFile],
+    ['pub-key', token.publicKeyFile],
+    ['ttl', formatDuration(token.ttlMs)],
+  ];
+  const given = options.filter(([, value]) => value !== '').map((option) => option.join('='));
+  return ['jwt', ...given].join(',');
 }
 
 function parseTtlMs(text: string): number {

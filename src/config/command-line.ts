@@ -1,6 +1,8 @@
-import { FlagValueError, goQuote } from '../base/go/text.js';
-import { usageError } from './errors.js';
+import { FlagValueError, goQuote, parseGoBoolean } from '../base/go/text.js';
+import { didYouMean, misspelledName } from '../base/spelling.js';
+import { adviceOf, usageError } from './errors.js';
 import type { FlagSet } from './flag-set.js';
+import { FLAG_NAMES } from './flags.js';
 import { USAGE } from './help.js';
 
 /** The command line's content other than flag values. */
@@ -30,7 +32,8 @@ export function parseCommandLine(argv: readonly string[], flags: FlagSet): Comma
     const flag = flags.lookup(name);
     if (flag === undefined) {
       if (name === 'help' || name === 'h') return { helpWanted: true, positional: undefined };
-      throw usageError(`flag provided but not defined: -${name}`, USAGE);
+      const advice = didYouMean(name, [...FLAG_NAMES, 'help'], '--');
+      throw usageError(`flag provided but not defined: -${name}`, USAGE, advice);
     }
     if (flag.isBoolean) value ??= 'true';
     if (value === undefined) {
@@ -50,6 +53,17 @@ function setFlag(flags: FlagSet, name: string, value: string, isBoolean: boolean
     if (!(error instanceof FlagValueError)) throw error;
     const problem = isBoolean ? 'invalid boolean value' : 'invalid value';
     const where = isBoolean ? `-${name}` : `flag -${name}`;
-    throw usageError(`${problem} ${goQuote(value)} for ${where}: ${error.message}`, USAGE);
+    const reason = `${problem} ${goQuote(value)} for ${where}: ${error.message}`;
+    throw usageError(reason, USAGE, adviceOf(error));
   }
+}
+
+/** What a user may have meant by a word that is not a flag. */
+export function adviceForPositional(word: string): string | undefined {
+  if (parseGoBoolean(word) !== undefined) return `Write a boolean flag as --flag=${word}.`;
+  const [name = ''] = word.split('=');
+  const command = misspelledName(name, ['gateway', 'grpc-proxy']);
+  if (command !== undefined) return `Did you mean ${command}, as the first word?`;
+  const flag = misspelledName(name, [...FLAG_NAMES, 'help']);
+  return flag === undefined ? undefined : `Did you mean --${flag}?`;
 }

@@ -1,5 +1,6 @@
 import { FlagValueError, goQuote } from '../base/go/text.js';
-import { invalidConfig, type Notice, StartError } from './errors.js';
+import { misspelledName } from '../base/spelling.js';
+import { adviceOf, invalidConfig, type Notice, StartError } from './errors.js';
 import type { FlagSet } from './flag-set.js';
 import { FLAG_NAMES } from './flags.js';
 import { LEGACY_NAMES } from './legacy-flags.js';
@@ -43,7 +44,8 @@ export function applyEnvironment(environment: Environment, flags: FlagSet): Noti
       flags.set(name, value);
     } catch (error) {
       if (!(error instanceof FlagValueError)) throw error;
-      invalid = invalidConfig(`invalid value ${goQuote(value)} for ${variable}: ${error.message}`);
+      const reason = `invalid value ${goQuote(value)} for ${variable}: ${error.message}`;
+      invalid = invalidConfig(reason, adviceOf(error));
       continue;
     }
     const fields = { 'variable-name': variable, 'variable-value': loggable(name, value) };
@@ -78,9 +80,16 @@ function checkLeftovers(
     }
     if (variable.startsWith('ETCD_')) {
       const shown = /PASSWORD|TOKEN|SECRET/.test(variable) ? '***' : value;
-      const fields = { 'environment-variable': `${variable}=${shown}` };
+      const fields = { 'environment-variable': `${variable}=${shown}`, ...adviceFor(variable) };
       notices.push({ level: 'warn', message: 'unrecognized environment variable', fields });
     }
   }
   return notices;
+}
+
+function adviceFor(variable: string): { advice?: string } {
+  const flag = misspelledName(variable.slice('ETCD_'.length), FLAG_NAMES);
+  // A known variable is left over if it is empty.
+  if (flag === undefined || variableName(flag) === variable) return {};
+  return { advice: `Did you mean ${variableName(flag)}?` };
 }

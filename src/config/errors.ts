@@ -1,3 +1,4 @@
+import { FlagValueError } from '../base/go/text.js';
 import type { LogFields } from '../base/logger.js';
 
 /** A log line created before the logger exists. The program writes it later. */
@@ -17,28 +18,33 @@ export class StartError extends Error {
   readonly report: StartReport;
   /** Earlier log lines that must be written first. */
   notices: readonly Notice[] = [];
+  /** What the user may have meant. It is a part of the report; the message is etcd's. */
+  readonly advice: string | undefined;
 
-  constructor(message: string, exitCode: number, report: StartReport) {
+  constructor(message: string, exitCode: number, report: StartReport, advice?: string) {
     super(message);
     this.name = 'StartError';
     this.exitCode = exitCode;
     this.report = report;
+    this.advice = advice;
   }
 }
 
 /** The command line cannot be parsed: prints the reason and the usage, exit code 2. */
-export function usageError(reason: string, usage: string): StartError {
-  return new StartError(reason, 2, { text: `${reason}\n${usage}\n` });
+export function usageError(reason: string, usage: string, advice?: string): StartError {
+  // The advice comes last, where it does not scroll out of sight.
+  const end = advice === undefined ? '' : `${reason}\n${advice}\n`;
+  return new StartError(reason, 2, { text: `${reason}\n${usage}\n${end}` }, advice);
 }
 
 /** The values can be parsed, but the configuration is invalid: exit code 1. */
-export function invalidConfig(reason: string): StartError {
+export function invalidConfig(reason: string, advice?: string): StartError {
   const line = {
     level: 'warn',
     message: 'failed to verify flags',
-    fields: { error: reason },
+    fields: advice === undefined ? { error: reason } : { error: reason, advice },
   } as const;
-  return new StartError(reason, 1, { line });
+  return new StartError(reason, 1, { line }, advice);
 }
 
 /** Any failure after validation. etcd reports all of them as `discovery failed`. */
@@ -56,3 +62,16 @@ function failedWith(message: string, reason: string): StartError {
     line: { level: 'fatal', message, fields: { error: reason } },
   });
 }
+
+/** An invalid flag value, and what the user may have meant. */
+export class AdvisedValueError extends FlagValueError {
+  readonly advice: string | undefined;
+
+  constructor(reason: string, advice: string | undefined) {
+    super(reason);
+    this.advice = advice;
+  }
+}
+
+export const adviceOf = (error: FlagValueError): string | undefined =>
+  error instanceof AdvisedValueError ? error.advice : undefined;

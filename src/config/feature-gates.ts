@@ -1,4 +1,6 @@
 import { FlagValueError, goQuote, parseGoBoolean } from '../base/go/text.js';
+import { didYouMean } from '../base/spelling.js';
+import { AdvisedValueError } from './errors.js';
 
 /** The server's feature gates, with the maturity and default of etcd 3.7. */
 const GATES = {
@@ -55,7 +57,10 @@ export function parseGates(list: string, previous: GateSettings): GateSettings {
       throw new FlagValueError(`invalid value of ${name}=${text}, err: ${cause}`);
     }
     if (ACCEPTED.has(name)) continue;
-    if (!isKnown(name)) throw new FlagValueError(`unrecognized feature gate: ${name}`);
+    if (!isKnown(name)) {
+      const advice = didYouMean(name, FEATURE_GATES);
+      throw new AdvisedValueError(`unrecognized feature gate: ${name}`, advice);
+    }
     settings[name] = value;
   }
   return settings;

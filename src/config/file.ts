@@ -1,7 +1,10 @@
 import { FlagValueError } from '../base/go/text.js';
-import { invalidConfig, StartError } from './errors.js';
+import { SIZE_EXAMPLES } from '../base/sizes.js';
+import { misspelledName } from '../base/spelling.js';
+import { adviceOf, invalidConfig, type Notice, StartError } from './errors.js';
 import type { FlagSet } from './flag-set.js';
-import { FLAG_TABLE, type FlagName, isFlagName } from './flags.js';
+import { FLAG_NAMES, FLAG_TABLE, type FlagName, isFlagName } from './flags.js';
+import { findLegacyFlag } from './legacy-flags.js';
 
 /** Keys of nested sections in a configuration file, with their flags. */
 const NESTED: Readonly<Record<string, Readonly<Record<string, FlagName>>>> = {
@@ -72,9 +75,9 @@ function typeName(value: unknown): string {
   return typeof value === 'string' ? 'string' : 'object';
 }
 
-function wrongType(value: unknown, target: string): StartError {
+function wrongType(value: unknown, target: string, advice?: string): StartError {
   const reason = `json: cannot unmarshal ${typeName(value)} into ${target}`;
-  return invalidConfig(`error unmarshaling JSON: while decoding JSON: ${reason}`);
+  return invalidConfig(`error unmarshaling JSON: while decoding JSON: ${reason}`, advice);
 }
 
 /**
@@ -109,11 +112,12 @@ function isMapping(value: unknown): value is Mapping {
 
 /**
  * Sets `flags` from the text of a configuration file. Unknown keys are ignored, and null keeps the default.
+ * @returns a warning for each key that looks like a misspelling
  * @throws StartError exit code 1
  */
-export async function applyFile(text: string, flags: FlagSet): Promise<void> {
+export async function applyFile(text: string, flags: FlagSet): Promise<Notice[]> {
   const root = await parseYaml(text);
-  if (root === null || root === undefined) return;
+  if (root === null || root === undefined) return [];
   if (!isMapping(root)) throw wrongType(root, 'Go value of type embed.configYAML');
   if ('peer-transport-security' in root && root['peer-transport-security'] === null) {
     throw invalidConfig('invalid peer-transport-security');
@@ -124,6 +128,45 @@ export async function applyFile(text: string, flags: FlagSet): Promise<void> {
     else if (isFlagName(name) && !NOT_TOP_LEVEL.has(name)) applyValue(name, name, value, flags);
     else if (!isFlagName(name)) applyLegacy(name, value, flags);
   }
+  return misspelledKeys(root, '');
+}
+
+/** The keys that a section has; '' is the top level. */
+function keysOf(section: string): string[] {
+  const prefix = section === '' ? '' : `${section}.`;
+  const inner = Object.keys(NESTED)
+    .filter((name) => name.startsWith(prefix))
+    .map((name) => name.slice(prefix.length));
+  const own =
+    section === ''
+      ? FLAG_NAMES.filter((name) => !NOT_TOP_LEVEL.has(name))
+      : Object.keys(NESTED[section] ?? {});
+  return [...own, ...inner.filter((name) => !name.includes('.'))];
+}
+
+function misspelledKeys(mapping: Mapping, section: string): Notice[] {
+  const known = keysOf(section);
+  const pathOf = (name: string): string => (section === '' ? name : `${section}.${name}`);
+  return Object.entries(mapping).flatMap(([key, value]): Notice[] => {
+    const name = key.toLowerCase();
+    if (known.includes(name)) {
+      return pathOf(name) in NESTED && isMapping(value) ? misspelledKeys(value, pathOf(name)) : [];
+    }
+    const near = misspelledName(name, known);
+    const meant = nestedKeyOf(name) ?? (near === undefined ? undefined : pathOf(near));
+    if (meant === undefined || findLegacyFlag(name) !== undefined) return [];
+    const fields = { key: pathOf(key), advice: `Did you mean ${meant}?` };
+    return [{ level: 'warn', message: 'unknown key in the configuration file is ignored', fields }];
+  });
+}
+
+/** The key of a flag that a file has in a section: `cert-file` at the top level has no effect. */
+function nestedKeyOf(flag: string): string | undefined {
+  for (const [section, keys] of Object.entries(NESTED)) {
+    const key = Object.keys(keys).find((name) => keys[name] === flag);
+    if (key !== undefined) return `${section}.${key}`;
+  }
+  return undefined;
 }
 
 function applyNested(section: string, value: unknown, flags: FlagSet): void {
@@ -148,19 +191,20 @@ function applyValue<Name extends FlagName>(
   try {
     const parsed = flag.fromFile(value, flags.values[name]);
     if (parsed === undefined) {
-      throw wrongType(value, `Go struct field ${key} of type ${flag.fileType}`);
+      const advice = flag.kind === 'size' ? SIZE_EXAMPLES : undefined;
+      throw wrongType(value, `Go struct field ${key} of type ${flag.fileType}`, advice);
     }
     flags.setValue(name, parsed);
   } catch (error) {
     if (!(error instanceof FlagValueError)) throw error;
-    throw refusedValue(name, error.message);
+    throw refusedValue(name, error);
   }
 }
 
 /** etcd prints an invalid URL list as plain text, and other invalid values as a failed validation. */
-function refusedValue(name: string, reason: string): StartError {
-  if (!name.includes('urls')) return invalidConfig(reason);
-  const text = `unexpected error setting up ${name}: ${reason}`;
+function refusedValue(name: string, error: FlagValueError): StartError {
+  if (!name.includes('urls')) return invalidConfig(error.message, adviceOf(error));
+  const text = `unexpected error setting up ${name}: ${error.message}`;
   return new StartError(text, 1, { text: `${text}\n` });
 }
 

@@ -9,6 +9,9 @@ import {
   UINT32,
   UINT64,
 } from '../base/go/text.js';
+import { parseSizeWithUnit, SIZE_EXAMPLES } from '../base/sizes.js';
+import { didYouMean } from '../base/spelling.js';
+import { AdvisedValueError } from './errors.js';
 import { type GateSettings, parseGates } from './feature-gates.js';
 import { type EtcdUrl, parseUrls } from './urls.js';
 
@@ -40,6 +43,11 @@ export interface Flag<Value> {
 /** A flag that is written as a duration, such as `1h30m`. Its value is in milliseconds. */
 export interface DurationFlag extends Flag<number> {
   readonly kind: 'duration';
+}
+
+/** A flag that takes bytes, as a number or with a unit, such as `8Gi`. */
+export interface SizeFlag extends Flag<number> {
+  readonly kind: 'size';
 }
 
 /** A list of URLs. Like etcd, it keeps the original spellings too: see `urls`. */
@@ -114,6 +122,24 @@ export const signed64 = integer('int64', INT64);
 export const unsigned = integer('uint', UINT64);
 export const unsigned64 = integer('uint64', UINT64);
 
+/** Lets an integer flag also take a size with a unit. */
+export function size(inner: Flag<number>): SizeFlag {
+  return {
+    ...inner,
+    kind: 'size',
+    parse(given, previous) {
+      try {
+        return parseSizeWithUnit(given) ?? inner.parse(given, previous);
+      } catch (error) {
+        if (!(error instanceof FlagValueError)) throw error;
+        throw new AdvisedValueError(error.message, SIZE_EXAMPLES);
+      }
+    },
+    fromFile: (value, previous) =>
+      typeof value === 'string' ? parseSizeWithUnit(value) : inner.fromFile(value, previous),
+  };
+}
+
 /** The only 32-bit flag; its error texts are those of Go's strconv. */
 export function unsigned32(defaultValue: number, help: string): Flag<number> {
   return flag({
@@ -161,6 +187,11 @@ export function duration(defaultText: string, help: string): DurationFlag {
   return { ...shape, kind: 'duration' };
 }
 
+/** The nearest of the valid words, or else all of them. */
+function adviceForWord(word: string, valid: readonly string[]): string {
+  return didYouMean(word, valid) ?? `Choose from: ${valid.join(', ')}.`;
+}
+
 /** One word of `choices`; the first is the default. In a file any word is accepted here and checked later. */
 export function choice(choices: readonly [string, ...string[]], help: string): Flag<string> {
   return flag({
@@ -169,8 +200,8 @@ export function choice(choices: readonly [string, ...string[]], help: string): F
     defaultValue: choices[0],
     help,
     parse(given) {
-      if (!choices.includes(given)) throw new FlagValueError('invalid value');
-      return given;
+      if (choices.includes(given)) return given;
+      throw new AdvisedValueError('invalid value', adviceForWord(given, choices));
     },
     fromFile: (value) => (typeof value === 'string' ? value : undefined),
   });
@@ -187,7 +218,8 @@ export function choices(valid: readonly string[], help: string): Flag<readonly s
     parse(given, previous) {
       const words = given.split(',');
       for (const word of words) {
-        if (!valid.includes(word)) throw new FlagValueError(`invalid value ${goQuote(word)}`);
+        if (valid.includes(word)) continue;
+        throw new AdvisedValueError(`invalid value ${goQuote(word)}`, adviceForWord(word, valid));
       }
       return [...previous, ...words].sort();
     },

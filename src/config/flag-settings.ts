@@ -1,4 +1,4 @@
-import type { DurationFlag } from './flag-kinds.js';
+import type { DurationFlag, SizeFlag } from './flag-kinds.js';
 import type { FLAGS, FlagName, FlagValues } from './flags.js';
 
 /** Flags that do not configure the server. */
@@ -19,3 +19,8 @@ type SettingOf<Name extends FlagName> = (typeof FLAGS)[Name] extends DurationFla
     : FlagValues[Name] extends number
       ? number
       : string;
+
+/** The flags that take a number of bytes. */
+export type SizeFlagName = {
+  [Name in FlagName]: (typeof FLAGS)[Name] extends SizeFlag ? Name : never;
+}[FlagName];

@@ -9,6 +9,7 @@ import {
   notNeeded,
   signed,
   signed64,
+  size,
   text,
   toggle,
   uniqueList,
@@ -44,10 +45,11 @@ const MEMBER = {
   'max-snapshots': unsigned(5, 'snapshot files to keep, 0 for all (deprecated)'),
   'max-wals': unsigned(5, 'write-ahead log files to keep, 0 for all'),
   'memory-mlock': toggle(false, 'prevent the memory of the process from being swapped out'),
-  'quota-backend-bytes': signed64(0, 'size limit of the store; 0 means 2 GiB, negative none'),
-  'backend-cache-bytes': signed64(
-    memoryLimitBytes(96 << 20, 1 / 8),
-    'size of the cache for values (not in etcd)',
+  'quota-backend-bytes': size(
+    signed64(0, 'size limit of the store, such as 8Gi; 0 means 2Gi, negative none'),
+  ),
+  'backend-cache-bytes': size(
+    signed64(memoryLimitBytes(96 << 20, 1 / 8), 'size of the cache for values (not in etcd)'),
   ),
   'backend-bbolt-freelist-type': notNeeded(
     text('', 'kind of free list in bbolt files: array or map'),
@@ -62,7 +64,7 @@ const MEMBER = {
     'maximum number of records written to disk at a time; 0 means 10000',
   ),
   'max-txn-ops': unsigned(128, 'limit of operations in one transaction'),
-  'max-request-bytes': unsigned(1572864, 'largest request accepted'),
+  'max-request-bytes': size(unsigned(1572864, 'largest request accepted')),
   'max-concurrent-streams': unsigned32(4294967295, 'limit of concurrent streams per connection'),
   'experimental-grpc-transport': choice(
     ['native', 'grpc-js'],

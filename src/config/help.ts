@@ -24,6 +24,7 @@ export const USAGE = `Usage:
     Serve gRPC calls as a proxy for a cluster.
 
 Each flag can also be set as an environment variable: --data-dir as ETCD_DATA_DIR.
+Sizes may have a unit: 8G is 8 * 10^9 bytes, 8Gi is 8 * 2^30.
 `;
 
 function describe(name: FlagName): string {

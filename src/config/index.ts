@@ -24,8 +24,17 @@ export {
   startFailed,
 } from './errors.js';
 export { describeFeatures, type FeatureGate } from './feature-gates.js';
-export type { FlagSettings } from './flag-settings.js';
+export type { FlagSettings, SizeFlagName } from './flag-settings.js';
+export { FLAG_NAMES } from './flags.js';
+export {
+  type AnyConfig,
+  completeConfig,
+  type ParsedConfig,
+  type TextConfig,
+  textConfig,
+} from './forms.js';
 export { describeFlags, USAGE } from './help.js';
+export { LEGACY_NAMES } from './legacy-flags.js';
 export {
   defaultConfig,
   type LaunchRequest,

@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { goQuote } from '../base/go/text.js';
 import { buildConfig } from './build.js';
-import { parseCommandLine } from './command-line.js';
+import { adviceForPositional, parseCommandLine } from './command-line.js';
 import type { Config } from './config.js';
 import { detectDefaultHost } from './default-host.js';
 import { applyEnvironment, type Environment } from './environment.js';
@@ -45,15 +45,18 @@ export async function loadConfig(
   const flags = new FlagSet();
   const { helpWanted, positional } = parseCommandLine(argv, flags);
   if (helpWanted) return { action: 'help' };
-  if (positional !== undefined) throw invalidConfig(`${goQuote(positional)} is not a valid flag`);
+  if (positional !== undefined) {
+    const reason = `${goQuote(positional)} is not a valid flag`;
+    throw invalidConfig(reason, adviceForPositional(positional));
+  }
   if (flags.values.version) return { action: 'version' };
   const file = flags.values['config-file'] || environment.ETCD_CONFIG_FILE || '';
   if (file === '') return start(flags, applyEnvironment(environment, flags), 'flags', dependencies);
   const fromFile = new FlagSet();
-  await applyFile(await readConfigFile(file, dependencies), fromFile);
+  const misspelled = await applyFile(await readConfigFile(file, dependencies), fromFile);
   // Zero is allowed in a file, but not as a flag.
   fromFile.values['self-signed-cert-validity'] ||= 1;
-  return start(fromFile, [fileNotice(file)], 'file', dependencies);
+  return start(fromFile, [fileNotice(file), ...misspelled], 'file', dependencies);
 }
 
 function fileNotice(path: string): Notice {

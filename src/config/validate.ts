@@ -1,5 +1,6 @@
 import { formatDuration } from '../base/go/duration.js';
 import { FlagValueError, goQuote } from '../base/go/text.js';
+import { didYouMean } from '../base/spelling.js';
 import { invalidConfig, type Notice, StartError } from './errors.js';
 import { resolveGates } from './feature-gates.js';
 import type { FlagName, FlagValues } from './flags.js';
@@ -133,7 +134,8 @@ function checkAdvertised(values: FlagValues, advertiseMissing: boolean): void {
 function checkBootstrap(values: FlagValues): void {
   const state = values['initial-cluster-state'];
   if (state !== 'new' && state !== 'existing' && state !== '') {
-    throw invalidConfig(`unexpected clusterState ${goQuote(state)}`);
+    const advice = didYouMean(state, ['new', 'existing']);
+    throw invalidConfig(`unexpected clusterState ${goQuote(state)}`, advice);
   }
   const endpoints = values['discovery-endpoints'];
   const ways = [values['initial-cluster'] !== '', values['discovery-srv'] !== ''];
@@ -175,7 +177,8 @@ function checkAutoCompaction(values: FlagValues): void {
   const mode = values['auto-compaction-mode'];
   if (mode === '') throw invalidConfig('undefined auto-compaction-mode');
   if (mode !== 'periodic' && mode !== 'revision') {
-    throw invalidConfig(`unknown auto-compaction-mode ${goQuote(mode)}`);
+    const advice = didYouMean(mode, ['periodic', 'revision']);
+    throw invalidConfig(`unknown auto-compaction-mode ${goQuote(mode)}`, advice);
   }
 }
 

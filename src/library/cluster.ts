@@ -4,6 +4,7 @@ import type { FlagSettings } from '../config/index.js';
 import type { RunningServer } from '../embed/index.js';
 import { stayAwake } from './awake.js';
 import { type ClusterMember, ThreadedMember } from './member/member.js';
+import { checkOptions, type WithSizes } from './options.js';
 import { clusterOf, FREE_URL, type LogLevel } from './settings.js';
 import { makeTemporaryFolder, removeTemporaryFolder } from './temporary-folder.js';
 
@@ -51,6 +52,10 @@ const TEST_FLAGS = {
   'listen-peer-urls': FREE_URL,
 };
 
+const OPTION_NAMES: readonly (keyof ClusterOptions)[] = ['members', 'log', 'flags'];
+
+/** Starts a cluster with `flags` whose sizes have units: `{ 'quota-backend-bytes': '8Gi' }`. */
+export function startCluster(options: WithSizes<ClusterOptions>): Promise<Cluster>;
 /**
  * Starts a cluster for tests. Each member runs in its own thread, on free ports, with its data in a temporary
  * directory. Resolves when all members serve clients. The cluster never keeps the process alive.
@@ -61,9 +66,11 @@ const TEST_FLAGS = {
  * await leader.pause();
  * ```
  */
-export function startCluster(options: ClusterOptions = {}): Promise<Cluster> {
-  const { members: count = 3, flags, log } = options;
+export function startCluster(options?: ClusterOptions): Promise<Cluster>;
+export function startCluster(options: WithSizes<ClusterOptions> = {}): Promise<Cluster> {
   return stayAwake(async () => {
+    checkOptions('startCluster', options, OPTION_NAMES);
+    const { members: count = 3, flags, log } = options;
     if (!Number.isInteger(count) || count < 1) {
       throw new RangeError(`a cluster cannot have ${count} members`);
     }

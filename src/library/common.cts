@@ -1,25 +1,44 @@
-/**
- * The package for programs that call `require('kvorum')`. In Node.js 20, `require` cannot load ES modules.
- */
+/** The package for programs that call `require('kvorum')`. */
 import type * as library from './index.js' with { 'resolution-mode': 'import' };
 
+/** Before Node.js 20.19, `require` cannot load ES modules. */
 const load = (): Promise<typeof library> => import('./index.js');
 
-const kvorum: Pick<typeof library, 'startServer' | 'startCluster'> = {
-  startServer: async (options) => (await load()).startServer(options),
-  startCluster: async (options) => (await load()).startCluster(options),
+/** The function of this name, which loads the library when it is called. */
+function loading<Name extends 'startServer' | 'startCluster'>(name: Name): (typeof library)[Name] {
+  const start = async (...args: unknown[]) => Reflect.apply((await load())[name], undefined, args);
+  return start as (typeof library)[Name];
+}
+
+/** @throws where `require` cannot load ES modules */
+function loadNow(): typeof library {
+  try {
+    return require('./index.js');
+  } catch (cause) {
+    if ((cause as NodeJS.ErrnoException).code !== 'ERR_REQUIRE_ESM') throw cause;
+    const advice = "use (await import('kvorum')).defaultConfig";
+    throw new Error(`this Node.js cannot require defaultConfig: ${advice}`, { cause });
+  }
+}
+
+const kvorum: Pick<typeof library, 'startServer' | 'startCluster' | 'defaultConfig'> = {
+  startServer: loading('startServer'),
+  startCluster: loading('startCluster'),
+  defaultConfig: (overrides) => loadNow().defaultConfig(overrides),
 };
 
 declare namespace kvorum {
   export type Cluster = library.Cluster;
   export type ClusterMember = library.ClusterMember;
   export type ClusterOptions = library.ClusterOptions;
+  export type Config = library.Config;
   export type FlagSettings = library.FlagSettings;
   export type LogLevel = library.LogLevel;
+  export type RunningServer = library.RunningServer;
   export type Server = library.Server;
   export type ServerOptions = library.ServerOptions;
+  export type StartDependencies = library.StartDependencies;
 }
 
-// @ts-expect-error The option `erasableSyntaxOnly` is for sources that Node.js runs directly, which is not
-// the case here.
+// @ts-expect-error `erasableSyntaxOnly` is for sources that Node.js runs directly, unlike this one.
 export = kvorum;

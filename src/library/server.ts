@@ -3,6 +3,7 @@ import { type FlagSettings, reachable } from '../config/index.js';
 import type { RunningServer } from '../embed/index.js';
 import { stayAwake } from './awake.js';
 import { type OpenLog, openLog } from './log.js';
+import { checkOptions, type WithSizes } from './options.js';
 import { FREE_URL, type LogLevel, settingsOf } from './settings.js';
 import { makeTemporaryFolder, removeTemporaryFolder } from './temporary-folder.js';
 
@@ -44,21 +45,12 @@ export interface Server {
   [Symbol.asyncDispose](): Promise<void>;
 }
 
-/**
- * Starts an etcd-compatible server in this process; resolves when it serves clients.
- *
- * The defaults are for tests: a free port, data in a temporary directory, no log, and no waiting for the
- * disk. Such a server never keeps the process alive.
- *
- * ```ts
- * const etcd = await startServer();
- * const client = new Etcd3({ hosts: etcd.url });
- * ```
- *
- * Rejects if the port or directory cannot be used, or a flag is invalid.
- */
-export function startServer(options: ServerOptions = {}): Promise<Server> {
+const OPTION_NAMES: readonly (keyof ServerOptions)[] = ['port', 'dataDir', 'log', 'flags'];
+
+/** `startServer(options)`: see index.ts. */
+export function startWithOptions(options: WithSizes<ServerOptions>): Promise<Server> {
   return stayAwake(async () => {
+    checkOptions('startServer', options, OPTION_NAMES);
     const { port = 0, flags, log } = options;
     const dataDir = options.dataDir ?? flags?.['data-dir'];
     if (dataDir === '') throw new Error('dataDir must not be empty');

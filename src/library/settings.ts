@@ -4,6 +4,7 @@ import {
   loadConfig,
   type Notice,
   reachable,
+  StartError,
 } from '../config/index.js';
 import type { BoundUrls } from '../embed/index.js';
 
@@ -47,7 +48,13 @@ export async function settingsOf(
   // The configuration requires advertised URLs if listen URLs are given. `settle` replaces them later.
   const urls = { 'advertise-client-urls': all['listen-client-urls'] };
   const argv = Object.entries({ ...urls, ...all }).map(([name, value]) => `--${name}=${value}`);
-  const request = await loadConfig(argv, {});
+  const request = await loadConfig(argv, {}).catch((error: unknown) => {
+    // A program shows the message, and not the report.
+    if (error instanceof StartError && error.advice !== undefined) {
+      error.message += `. ${error.advice}`;
+    }
+    throw error;
+  });
   if (request.action !== 'start')
     throw new Error(`--${request.action} is only available on the command line`);
   const isLogged = log !== undefined || Object.keys(given).some((name) => name.startsWith('log-'));

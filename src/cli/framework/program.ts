@@ -69,7 +69,16 @@ export class ProgramRun<Context> {
     if (innerWord === undefined) return this.#withoutSubcommand(name, loaded, rest);
     const inner = resolveName(loaded.commands, innerWord);
     const command = inner === undefined ? undefined : loaded.commands[inner];
-    if (command === undefined) throw await this.#unknownSubcommand(name, loaded, innerWord);
+    if (command === undefined) {
+      const error = await this.#unknownSubcommand(name, loaded, innerWord);
+      // Without a file, a command that has moved has nothing to do: as in etcdctl, that is help.
+      const others = without(rest, next);
+      const isMoved = Object.hasOwn(loaded.moved ?? {}, innerWord);
+      if (!isMoved || others.includes('--') || findPositional(others, 0, shared) >= 0) throw error;
+      await this.#withoutSubcommand(name, loaded, others);
+      this.#terminal.writeError(`${error.message}\n`);
+      return undefined;
+    }
     const options = [...shared, ...command.options];
     return { command, shared: loaded.options, options, rest: without(rest, next) };
   }
