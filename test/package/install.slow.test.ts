@@ -1,38 +1,28 @@
-/** The package as users get it: packed, installed into an empty folder, started there, and used by programs. */
+/** The package as users get it: packed once in a fresh clone, and installed in every usual way. */
 import assert from 'node:assert/strict';
-import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
-import test from 'node:test';
+import test, { type TestContext } from 'node:test';
 import { examplesOf } from '../docs/examples.js';
 import { runCommand } from '../support/command.js';
-import { temporaryFolder } from '../support/folders.js';
-import { startMember } from '../support/member.js';
-import { programAt } from '../support/programs.js';
 import { repositoryRoot } from '../support/repository.js';
+import { Workshop } from './clone.js';
 
-/** For a machine that has a lot else to do: four thousand small files are packed, then written. */
+/** For a machine that has a lot else to do. */
 const TIMEOUT_MS = 400_000;
 
 /** Of settings that this machine has for its own npm. */
 const FOREIGN_WARNING = /^npm warn Unknown (?:env|user|global|builtin) config .*\n/gm;
 
-async function npm(folder: string, ...args: string[]): Promise<string> {
-  const quiet = ['--loglevel=warn', '--no-update-notifier', '--offline', `--prefix=${folder}`];
-  const { exitCode, stdout, stderr } = await runCommand('npm', [...args, ...quiet], {
-    timeoutMs: TIMEOUT_MS,
-  });
-  assert.equal(stderr.replace(FOREIGN_WARNING, ''), '', 'npm warns');
-  assert.equal(exitCode, 0);
-  return stdout;
-}
-
-/** Packs this repository, and installs it in the folder. */
-async function install(folder: string): Promise<void> {
-  await npm(folder, 'pack', '--ignore-scripts', `--pack-destination=${folder}`, repositoryRoot);
-  const [archive = ''] = readdirSync(folder).filter((name) => name.endsWith('.tgz'));
-  writeFileSync(join(folder, 'package.json'), '{}');
-  await npm(folder, 'install', '--no-audit', '--no-fund', join(folder, archive));
-}
+const OTHER_MANAGERS = ['pnpm@10.34.10', 'yarn@1.22.22'];
 
 const USE = `
   (async () => {
@@ -66,6 +56,9 @@ const TYPED = `
     await startServer({ flags: { 'auto-compaction': '1h' } });
     // @ts-expect-error A duration has a unit.
     await startServer({ flags: { 'auto-compaction-retention': 1 } });
+    await startServer({ flags: { 'quota-backend-bytes': '8Gi' } });
+    // @ts-expect-error There is no such option.
+    await startServer({ datadir: 'data' });
     const cluster = await startCluster({ members: 3 });
     await cluster.members[0]?.pause();
     return [etcd, cluster];
@@ -99,20 +92,95 @@ async function checkTypes(folder: string, files: Readonly<Record<string, string>
   assert.deepEqual({ exitCode, stdout }, { exitCode: 0, stdout: '' });
 }
 
-test('the package installs offline and without a warning', async (t) => {
-  const folder = temporaryFolder(t);
-  await install(folder);
+test('a clone that was never built becomes a package', async (t) => {
+  const shop = new Workshop(t);
+  const clone = await shop.clone();
+  const npm = (...args: string[]) => shop.run(clone, 'npm', ...args);
 
-  await t.test('it serves, and has the client', async (t) => {
-    const installed = (name: string): string => join(folder, 'node_modules', '.bin', name);
-    const member = await startMember(t, { program: programAt(installed('kvorum')) });
-    const { stdout, stderr } = await runCommand(installed('etcdctl'), [
-      `--endpoints=${member.clientUrl}`,
-      ...['put', 'greeting', 'hello'],
-    ]);
-    assert.deepEqual({ stdout, stderr }, { stdout: 'OK\n', stderr: '' });
+  await t.test('without development tools npm ci succeeds, and tells how to build', async () => {
+    const { stderr } = await npm('ci', '--omit=dev');
+    assert.match(stderr, /kvorum is not built, .*\nnpm ci && npm prune --omit=dev\n/);
+    assert.ok(!existsSync(join(clone, 'node_modules', 'typescript')));
+    await assert.rejects(npm('start'), /cannot be built without its development tools/);
+    await assert.rejects(shop.run(clone, 'bin/kvorum'), /kvorum is not built yet/);
   });
 
+  // It fetches the tools that are missing, and builds.
+  const { stdout } = await npm('pack', '--silent');
+  const archive = join(clone, stdout.trim());
+  const changes = await shop.run(clone, 'git', 'status', '--short');
+  assert.equal(changes.stdout, '');
+
+  await t.test('what is built is not built again', async () => {
+    const bundle = join(clone, 'dist', 'programs', 'kvorum.cjs');
+    const builtMs = statSync(bundle).mtimeMs;
+    await npm('ci');
+    assert.match((await npm('start', '--', 'version')).stdout, /compatible with etcd/);
+    assert.equal(statSync(bundle).mtimeMs, builtMs);
+  });
+
+  await t.test('npm installs it offline and without a warning', async (t) => {
+    const offline = ['--offline', `--cache=${join(shop.folder, 'empty')}`, '--loglevel=warn'];
+    const { program, stderr } = await shop.installLocally(archive, ...offline);
+    assert.equal(stderr.replace(FOREIGN_WARNING, ''), '');
+    const folder = join(shop.folder, 'local');
+    const programs = readdirSync(join(folder, 'node_modules', '.bin'));
+    assert.deepEqual(programs, ['etcd', 'etcdctl', 'etcdutl', 'kvorum']);
+    const version = await shop.run(folder, 'node_modules/.bin/etcdctl', 'version');
+    assert.match(version.stdout, /^etcdctl version/);
+    await shop.tryProgram(t, program);
+    await shop.tryLibrary(folder);
+    await tryPrograms(t, folder);
+  });
+
+  await t.test('npm installs it globally', (t) => shop.tryGlobally(t, archive));
+
+  await t.test('npx runs it', (t) => shop.tryNpx(t, `file:${archive}`));
+
+  await t.test('kvorum-alone installs beside another etcdctl', async (t) => {
+    const bin = join(shop.folder, 'shared', 'bin');
+    mkdirSync(bin, { recursive: true });
+    writeFileSync(join(bin, 'etcdctl'), 'the real one');
+    const { stdout } = await npm('run', '--silent', 'pack:alone', archive);
+    await shop.tryGlobally(t, join(clone, stdout.trim()), 'shared', 'kvorum-alone');
+    assert.deepEqual(readdirSync(bin), ['etcdctl', 'kvorum']);
+    assert.equal(readFileSync(join(bin, 'etcdctl'), 'utf8'), 'the real one');
+  });
+
+  await tryOtherManagers(t, shop, archive);
+
+  await t.test('a changed source is built again', async () => {
+    writeFileSync(join(clone, 'src', 'base', 'wrong.ts'), 'export const wrong: number = "";');
+    await assert.rejects(npm('run', 'build'), /wrong\.ts/);
+  });
+});
+
+async function tryOtherManagers(t: TestContext, shop: Workshop, archive: string): Promise<void> {
+  const tools = shop.project('tools');
+  await shop.run(tools, 'npm', 'install', '--ignore-scripts', ...OTHER_MANAGERS);
+  // They use the registry that npm uses, and trust what it trusts.
+  const setting = async (name: string) =>
+    (await shop.run(tools, 'npm', 'config', 'get', name)).stdout.trim();
+  const registry = `--registry=${await setting('registry')}`;
+  const authorities = await setting('cafile');
+  if (existsSync(authorities)) shop.environment.NODE_EXTRA_CA_CERTS = authorities;
+  const store = join(shop.folder, 'store');
+  const managers = {
+    pnpm: [`--store-dir=${store}`, `--cache-dir=${store}`],
+    yarn: [`--cache-folder=${store}`, '--non-interactive'],
+  };
+  for (const [name, flags] of Object.entries(managers)) {
+    await t.test(`${name} installs it`, async (t) => {
+      const folder = shop.project(`with-${name}`);
+      const manager = join(tools, 'node_modules', '.bin', name);
+      await shop.run(folder, manager, 'add', `file:${archive}`, registry, ...flags);
+      await shop.tryProgram(t, join(folder, 'node_modules', '.bin', 'kvorum'));
+      await shop.tryLibrary(folder);
+    });
+  }
+}
+
+async function tryPrograms(t: TestContext, folder: string): Promise<void> {
   await t.test('programs use it, as ES modules and as CommonJS', async () => {
     const outputs: Record<string, string> = {};
     for (const [name, text] of Object.entries(PROGRAMS)) {
@@ -140,4 +208,4 @@ test('the package installs offline and without a warning', async (t) => {
       'common.cts': TYPED,
     });
   });
-});
+}

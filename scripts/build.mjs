@@ -1,0 +1,70 @@
+// `npm run build`: compiles and bundles, unless dist/ is what the last build has made of the same
+// sources. `npm ci`, `npm start`, `npm test` and `npm pack` all ask for a build; only one pays.
+import { spawnSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { dirname, join, resolve } from 'node:path';
+
+const root = resolve(import.meta.dirname, '..');
+process.chdir(root);
+
+const SOURCES = ['src', 'ui', 'test', 'bench', 'bin', 'scripts'];
+const SETTINGS = ['package.json', 'package-lock.json', 'tsconfig.json'];
+/** `--package` leaves out the tests, which take longer to compile than the product. */
+const PROJECT = process.argv[2] === '--package' ? 'scripts/tsconfig.package.json' : 'tsconfig.json';
+const STAMP = join('dist', '.built');
+
+function* filesIn(folder) {
+  if (!existsSync(folder) || folder === join('test', 'data')) return;
+  for (const entry of readdirSync(folder, { withFileTypes: true })) {
+    const path = join(folder, entry.name);
+    if (entry.isDirectory()) yield* filesIn(path);
+    else if (entry.isFile()) yield path;
+  }
+}
+
+function digestOfSources() {
+  // V8's compiled code fits only the Node.js that has made it.
+  const hash = createHash('sha256').update(`${process.version} ${process.arch} ${PROJECT}`);
+  const files = [...SETTINGS.filter(existsSync), ...SOURCES.flatMap((name) => [...filesIn(name)])];
+  for (const path of files) hash.update(`\0${path}\0`).update(readFileSync(path));
+  return hash.digest('hex');
+}
+
+/** Changes when a file is deleted, or written by something else, such as `tsc` alone. */
+function digestOfOutput() {
+  const hash = createHash('sha256');
+  for (const path of filesIn('dist')) {
+    const { size, mtimeMs } = statSync(path);
+    if (path !== STAMP) hash.update(`${path}\0${size}\0${mtimeMs}\0`);
+  }
+  return hash.digest('hex');
+}
+
+/** Standard output belongs to the caller: `npm pack` prints the name of the package there. */
+function run(script, ...args) {
+  const { status } = spawnSync(process.execPath, [script, ...args], { stdio: ['ignore', 2, 2] });
+  if (status !== 0) process.exit(status ?? 1);
+}
+
+function build(sources) {
+  console.error('Building kvorum; the first time takes half a minute.');
+  rmSync(STAMP, { force: true });
+  const compiler = createRequire(import.meta.url).resolve('typescript/package.json');
+  run(join(dirname(compiler), 'bin', 'tsc'), '-p', PROJECT);
+  run('scripts/remove-stale-output.mjs');
+  run('scripts/bundle-programs.mjs');
+  run('scripts/bundle-page.mjs');
+  writeFileSync(STAMP, `${sources} ${digestOfOutput()}`);
+}
+
+const sources = digestOfSources();
+const [builtSources, builtOutput] = existsSync(STAMP) ? readFileSync(STAMP, 'utf8').split(' ') : [];
+if (builtSources !== sources || builtOutput !== digestOfOutput()) {
+  if (!existsSync('node_modules/typescript')) {
+    console.error('kvorum cannot be built without its development tools: npm ci --include=dev');
+    process.exit(1);
+  }
+  build(sources);
+}

@@ -1,0 +1,9 @@
+// Renames the script `prepare` in package.json while npm packs (`on`), and back (`off`). npm never
+// runs it for a package from a file, but warns of it as of an install script. If a pack is
+// interrupted, the next one puts the name back.
+import { readFileSync, writeFileSync } from 'node:fs';
+
+const path = new URL('../package.json', import.meta.url);
+const names = ['"prepare":', '"prepare:hidden":'];
+const [from, to] = process.argv[2] === 'on' ? names : names.toReversed();
+writeFileSync(path, readFileSync(path, 'utf8').replace(from, to));

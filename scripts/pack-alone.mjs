@@ -1,0 +1,26 @@
+// `npm run pack:alone [package]`: makes the package `kvorum-alone`, whose only program is `kvorum`.
+// npm refuses to install the whole package globally where an `etcd` or `etcdctl` exists. Without
+// the file of a package to start from, the project is packed first.
+import { execFileSync } from 'node:child_process';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+
+const root = resolve(import.meta.dirname, '..');
+const folder = mkdtempSync(join(tmpdir(), 'kvorum-pack-'));
+process.on('exit', () => rmSync(folder, { recursive: true, force: true }));
+const run = (program, ...args) => execFileSync(program, args, { stdio: ['ignore', 2, 2] });
+
+function pack() {
+  run('npm', 'pack', '--loglevel=warn', `--pack-destination=${folder}`, root);
+  return join(folder, readdirSync(folder)[0]);
+}
+
+run('tar', '-xzf', process.argv[2] ?? pack(), '-C', folder);
+const path = join(folder, 'package', 'package.json');
+const whole = JSON.parse(readFileSync(path, 'utf8'));
+const alone = { ...whole, name: 'kvorum-alone', bin: { kvorum: whole.bin.kvorum } };
+writeFileSync(path, `${JSON.stringify(alone, null, 2)}\n`);
+const file = `${alone.name}-${alone.version}.tgz`;
+run('tar', '-czf', file, '-C', folder, 'package');
+console.log(file);

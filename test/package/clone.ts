@@ -1,0 +1,122 @@
+/** What the tests of installing share: a clone that was never built, npm, and a first use. */
+import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
+import { cpSync, existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import type { Cleanup } from '../support/cleanup.js';
+import { temporaryFolder } from '../support/folders.js';
+import { startMember } from '../support/member.js';
+import { repositoryRoot } from '../support/repository.js';
+
+/** For a machine that has a lot else to do: a build, and thousands of small files. */
+const TIMEOUT_MS = 600_000;
+
+/** What an `npm test` above tells its scripts about this repository. */
+const INHERITED =
+  /^(?:npm_(?!config_)|npm_config_(?:\w*prefix|loglevel|allow_scripts)$|ETCD|NODE_TEST_)/;
+
+export interface Output {
+  readonly stdout: string;
+  readonly stderr: string;
+}
+
+/** A user's machine: a home for clones and projects, and a cache of npm that starts empty. */
+export class Workshop {
+  readonly folder: string;
+  readonly environment: NodeJS.ProcessEnv;
+
+  constructor(cleanup: Cleanup) {
+    this.folder = temporaryFolder(cleanup);
+    const inherited = Object.entries(process.env).filter(([name]) => !INHERITED.test(name));
+    this.environment = {
+      ...Object.fromEntries(inherited),
+      npm_config_cache: join(this.folder, 'cache'),
+      npm_config_prefer_offline: 'true',
+      npm_config_audit: 'false',
+      npm_config_fund: 'false',
+      npm_config_update_notifier: 'false',
+    };
+  }
+
+  /** Runs a program in a folder. Rejects, with its output, if it fails. */
+  run(cwd: string, program: string, ...args: string[]): Promise<Output> {
+    return promisify(execFile)(program, args, { cwd, env: this.environment, timeout: TIMEOUT_MS });
+  }
+
+  /** A new folder with a package.json. */
+  project(name: string): string {
+    const folder = join(this.folder, name);
+    mkdirSync(folder);
+    writeFileSync(join(folder, 'package.json'), JSON.stringify({ name, private: true }));
+    return folder;
+  }
+
+  /** A repository with the files of this one, as they are now, and nothing that git ignores. */
+  async clone(): Promise<string> {
+    const folder = join(this.folder, 'clone');
+    mkdirSync(folder);
+    await this.run(folder, 'git', 'init', '--quiet');
+    const list = ['ls-files', '-z', '--others', '--exclude-standard'];
+    const { stdout } = await this.run(folder, 'git', `--work-tree=${repositoryRoot}`, ...list);
+    for (const path of stdout.split('\0').filter((name) => name !== '')) {
+      cpSync(join(repositoryRoot, path), join(folder, path));
+    }
+    const author = ['-c', 'user.name=test', '-c', 'user.email=test@example.com'];
+    await this.run(folder, 'git', 'add', '--all');
+    await this.run(folder, 'git', ...author, 'commit', '--quiet', '--no-gpg-sign', '-m', 'All');
+    assert.ok(!existsSync(join(folder, 'dist')));
+    return folder;
+  }
+
+  /** Installs into a project; resolves to the path of `kvorum`. */
+  async installLocally(spec: string, ...flags: string[]): Promise<Output & { program: string }> {
+    const folder = this.project('local');
+    const output = await this.run(folder, 'npm', 'install', spec, ...flags);
+    return { ...output, program: join(folder, 'node_modules', '.bin', 'kvorum') };
+  }
+
+  /** Installs with a prefix of this workshop, and tries the result. */
+  async tryGlobally(cleanup: Cleanup, spec: string, prefix = 'global', name = 'kvorum') {
+    const folder = join(this.folder, prefix);
+    await this.run(this.folder, 'npm', 'install', '--global', `--prefix=${folder}`, spec);
+    await this.tryProgram(cleanup, join(folder, 'bin', 'kvorum'));
+    await this.tryLibrary(join(folder, 'lib'), name);
+  }
+
+  /** Lets npx install and run the program, and tries what it has installed. */
+  async tryNpx(cleanup: Cleanup, spec: string): Promise<void> {
+    const { stdout } = await this.run(this.folder, 'npx', '--yes', spec, 'version');
+    assert.match(stdout, /^kvorum \d/);
+    const cache = join(this.folder, 'cache', '_npx');
+    const folder = join(cache, ...readdirSync(cache));
+    await this.tryProgram(cleanup, join(folder, 'node_modules', '.bin', 'kvorum'));
+    await this.tryLibrary(folder);
+  }
+
+  /** The installed program serves a put and a get, which it also sends. */
+  async tryProgram(cleanup: Cleanup, command: string): Promise<void> {
+    const program = { command, leadingArguments: [], label: command };
+    const member = await startMember(cleanup, { program });
+    const kvorum = (...args: string[]) =>
+      this.run(this.folder, command, ...args, `--endpoints=${member.clientUrl}`);
+    assert.deepEqual(await kvorum('put', 'greeting', 'hello'), { stdout: 'OK\n', stderr: '' });
+    assert.deepEqual(await kvorum('get', 'greeting'), { stdout: 'greeting\nhello\n', stderr: '' });
+    await member.stop();
+  }
+
+  /** `startServer()` serves a put and a get in a program that lies in `folder`. */
+  async tryLibrary(folder: string, name = 'kvorum'): Promise<void> {
+    const text = `
+      import { startServer } from '${name}';
+      const { url } = await startServer();
+      const call = async (method, body) =>
+        (await fetch(url + '/v3/kv/' + method, { method: 'POST', body: JSON.stringify(body) })).json();
+      await call('put', { key: btoa('greeting'), value: btoa('hello') });
+      console.log(atob((await call('range', { key: btoa('greeting') })).kvs[0].value));
+    `;
+    writeFileSync(join(folder, 'greeting.mjs'), text);
+    const output = await this.run(folder, process.execPath, 'greeting.mjs');
+    assert.deepEqual(output, { stdout: 'hello\n', stderr: '' });
+  }
+}

@@ -1,0 +1,15 @@
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { repositoryRoot } from '../support/repository.js';
+
+const manifest = JSON.parse(readFileSync(join(repositoryRoot, 'package.json'), 'utf8'));
+
+test('every dependency is bundled, for servers without network, in a list, for yarn', () => {
+  assert.deepEqual(manifest.bundleDependencies, Object.keys(manifest.dependencies));
+});
+
+test('no interrupted npm pack has left the script for git URLs hidden', () => {
+  assert.ok('prepare' in manifest.scripts, 'run: node scripts/hide-prepare.mjs off');
+});
