@@ -1,0 +1,152 @@
+import assert from 'node:assert/strict';
+import { type BoundUrls, type Config, defaultConfig, type RunningServer, type StartDependencies, startServer } from 'kvorum/embed';
+import { FREE_PORTS, greet } from './greet.cjs';
+
+// Every field is written out, so a field that is gone, new and required, or of another type fails.
+const config: Config = {
+  ...FREE_PORTS,
+  name: 'default',
+  dataDir: 'typed.etcd',
+  walDir: '',
+  snapshotCount: 10000,
+  snapshotCatchupEntries: 5000,
+  maxWals: 5,
+  maxSnapshots: 5,
+  heartbeatIntervalMs: 100,
+  electionTimeoutMs: 1000,
+  initialElectionTickAdvance: true,
+  preVote: true,
+  leaderPriority: 0,
+  unsafeNoFsync: false,
+  forceNewCluster: false,
+  memoryMlock: false,
+  listenClientHttpUrls: [],
+  listenMetricsUrls: [],
+  listenUiUrls: [],
+  advertiseClientUrls: [ 'http://localhost:2379' ],
+  initialAdvertisePeerUrls: [ 'http://localhost:2380' ],
+  initialCluster: 'default=http://localhost:2380',
+  initialClusterState: 'new',
+  initialClusterToken: 'etcd-cluster',
+  strictReconfigCheck: true,
+  maxLearners: 1,
+  learnerReads: false,
+  discovery: {
+    token: '',
+    endpoints: [],
+    dialTimeoutMs: 2000,
+    requestTimeoutMs: 5000,
+    keepaliveTimeMs: 2000,
+    keepaliveTimeoutMs: 6000,
+    insecureTransport: true,
+    insecureSkipTlsVerify: false,
+    certFile: '',
+    keyFile: '',
+    trustedCaFile: '',
+    serverName: '',
+    user: '',
+    password: '',
+    srvDomain: '',
+    srvName: ''
+  },
+  quotaBackendBytes: 2147483648,
+  backendCacheBytes: 100663296,
+  grpcTransport: 'native',
+  backendBatchIntervalMs: 100,
+  backendBatchLimit: 10000,
+  bootstrapDefragThresholdMegabytes: 0,
+  compactionBatchLimit: 1000,
+  compactionSleepIntervalMs: 10,
+  autoCompaction: { mode: 'periodic', retentionMs: 0 },
+  corruptCheckTimeMs: 0,
+  compactHashCheckTimeMs: 60000,
+  maxTxnOps: 128,
+  maxRequestBytes: 1572864,
+  maxConcurrentStreams: 4294967295,
+  grpcKeepaliveMinTimeMs: 5000,
+  grpcKeepaliveIntervalMs: 7200000,
+  grpcKeepaliveTimeoutMs: 20000,
+  enableGrpcGateway: true,
+  watchProgressNotifyIntervalMs: 600000,
+  warningApplyDurationMs: 100,
+  warningUnaryRequestDurationMs: 300,
+  downgradeCheckTimeMs: 5000,
+  raftReadTimeoutMs: 5000,
+  raftWriteTimeoutMs: 5000,
+  socketReusePort: false,
+  clientTls: {
+    certFile: '',
+    keyFile: '',
+    clientCertFile: '',
+    clientKeyFile: '',
+    clientCertAuth: false,
+    trustedCaFile: '',
+    revocationListFile: '',
+    allowedCommonNames: [],
+    allowedHostnames: [],
+    autoTls: false,
+    skipClientSanVerification: false
+  },
+  peerTls: {
+    certFile: '',
+    keyFile: '',
+    clientCertFile: '',
+    clientKeyFile: '',
+    clientCertAuth: false,
+    trustedCaFile: '',
+    revocationListFile: '',
+    allowedCommonNames: [],
+    allowedHostnames: [],
+    autoTls: false,
+    skipClientSanVerification: false
+  },
+  cipherSuites: [],
+  tlsMinVersion: 'TLSv1.2',
+  tlsMaxVersion: 'TLSv1.3',
+  selfSignedCertValidityYears: 1,
+  corsOrigins: [ '*' ],
+  hostWhitelist: [ '*' ],
+  authToken: { kind: 'simple', ttlMs: 300000 },
+  bcryptCost: 10,
+  auditLog: '',
+  backup: { url: '', encryptionKeyFile: '', baseIntervalMs: 86400000, retentionMs: 604800000 },
+  enablePprof: false,
+  extensiveMetrics: false,
+  featureGates: {
+    CompactHashCheck: false,
+    FastLeaseKeepAlive: true,
+    InitialCorruptCheck: false,
+    LeaseCheckpoint: false,
+    LeaseCheckpointPersist: false,
+    PriorityRequest: false,
+    SetMemberLocalAddr: false,
+    StopGRPCServiceOnDefrag: false,
+    TxnModeWriteWithSharedBuffer: true
+  },
+  logging: { rotation: undefined, level: 'info', format: 'json', outputs: [ 'stderr' ] },
+  tracing: {
+    enabled: false,
+    address: 'localhost:4317',
+    serviceName: 'etcd',
+    instanceId: '',
+    samplingRatePerMillion: 0
+  }
+};
+const read: [string, string, number, string] = [
+  defaultConfig(config).authToken.kind,
+  config.backup.url,
+  config.leaderPriority,
+  config.discovery.serverName,
+];
+assert.deepEqual(read, ['simple', '', 0, '']);
+
+const dependencies: Partial<StartDependencies> = {
+  isBackground: false,
+  writeAudit: undefined,
+  settle: (given: Config, bound: BoundUrls): Config => ({ ...given, advertiseClientUrls: bound.clientUrls }),
+};
+const server: RunningServer = await startServer(config, dependencies);
+assert.deepEqual([server.leadership.isLeader, server.pageUrls], [true, []]);
+await server.empty();
+await greet(server.clientUrls[0]);
+await server.stop();

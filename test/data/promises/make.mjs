@@ -1,0 +1,111 @@
+// Writes the stored data of one commit: see README.md.
+//   node test/data/promises/make.mjs <built checkout> <output folder>
+import { execFileSync, spawn } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { setTimeout } from 'node:timers/promises';
+
+const [checkout, output] = process.argv.slice(2).map((path) => resolve(path));
+const folder = mkdtempSync(join(tmpdir(), 'kvorum-promises-'));
+const url = 'http://127.0.0.1:23811';
+const run = (name, args, input = '') =>
+  execFileSync(join(checkout, 'bin', name), args, { encoding: 'utf8', input, stdio: 'pipe' });
+const hasBackup = run('etcd', ['--help']).includes('--backup-url');
+/** Users came with the same data format as backups. */
+const hasUsers = hasBackup;
+let login = [];
+const ctl = (line, input) => run('etcdctl', [`--endpoints=${url}`, ...login, ...line.split(' ')], input);
+
+async function start() {
+  const flags = [
+    ...['--data-dir=running', '--snapshot-count=20', '--snapshot-catchup-entries=5'],
+    ...[`--listen-client-urls=${url}`, `--advertise-client-urls=${url}`],
+    ...['--listen-peer-urls=http://127.0.0.1:0', '--bcrypt-cost=4'],
+    ...(hasBackup ? [`--backup-url=file://${folder}/backup`, '--backup-encryption-key-file=backup.key'] : []),
+  ];
+  const member = spawn(join(checkout, 'bin', 'etcd'), flags, { cwd: folder });
+  let log = '';
+  member.stderr.on('data', (text) => (log += text));
+  while (!log.includes('ready to serve client requests')) {
+    if (member.exitCode !== null) throw new Error(log);
+    await setTimeout(20);
+  }
+  return member;
+}
+
+async function end(member, signal, copy) {
+  member.kill(signal);
+  await once(member, 'exit');
+  cpSync(join(folder, 'running'), join(folder, copy), { recursive: true });
+}
+
+function isBackedUp() {
+  const key = `--backup-encryption-key-file=${folder}/backup.key`;
+  try {
+    run('etcdutl', ['backup', 'restore', `file://${folder}/backup`, key, `--revision=${last}`, `--data-dir=${folder}/trial`]);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+if (hasBackup) {
+  mkdirSync(join(folder, 'backup'));
+  writeFileSync(join(folder, 'backup.key'), `${randomBytes(32).toString('hex')}\n`);
+}
+let member = await start();
+for (let version = 1; version <= 6; version++) ctl(`put /history version-${version}`);
+ctl('put /deleted-early x');
+ctl('del /deleted-early');
+ctl('put /kept-through-compaction old');
+ctl('put /history version-7');
+ctl('compaction --physical 11');
+for (const name of ['a', 'b', 'c']) ctl(`put /range/${name} ${name}`);
+ctl('put /ключ значение');
+ctl('put /binary', Buffer.from(Array.from({ length: 256 }, (_, byte) => byte)));
+ctl('put /large', '0123456789'.repeat(600));
+const [kept, revoked] = [1, 2].map(() => ctl('lease grant 1000000000').split(' ')[1]);
+ctl(`put /leased yes --lease=${kept}`);
+ctl(`put /revoked yes --lease=${revoked}`);
+ctl(`lease revoke ${revoked}`);
+ctl('txn', 'value("/range/a") = "a"\n\nput /txn/1 one\nput /txn/2 two\ndel /range/c\n\n\n');
+ctl('del /range/ --prefix');
+ctl('put /range/a again');
+if (hasUsers) {
+  for (const line of [
+    ...['user add root:secret', 'user grant-role root root', 'user add reader:letmein'],
+    ...['role add readers', 'role grant-permission readers read /range/ --prefix'],
+    ...['user grant-role reader readers', 'auth enable'],
+  ]) ctl(line);
+  login = ['--user=root:secret'];
+}
+ctl('put /history version-8');
+
+const last = JSON.parse(ctl('get /history -w json')).header.revision;
+const questions = [
+  ...Array.from({ length: last - 10 }, (_, index) => `get / --prefix --rev=${11 + index}`),
+  ...['get / --prefix', 'lease list', `lease timetolive ${kept} --keys`],
+  ...(hasUsers ? ['auth status', 'user list', 'user get reader', 'role list', 'role get readers'] : []),
+];
+const answers = {};
+for (const question of questions) {
+  // The header names the member, and the remaining time of a lease changes.
+  const { header, cluster_id, member_id, revision, raft_term, ttl, ...answer } = JSON.parse(ctl(`${question} -w json`));
+  answers[question] = answer;
+}
+await end(member, 'SIGKILL', 'killed');
+member = await start();
+ctl(`snapshot save ${folder}/snapshot.db`);
+while (hasBackup && !isBackedUp()) await setTimeout(500);
+await end(member, 'SIGTERM', 'stopped');
+
+writeFileSync(join(folder, 'answers.json'), JSON.stringify({ login, compacted: 11, revision: last, answers }));
+const parts = ['answers.json', 'killed', 'stopped', 'snapshot.db', ...(hasBackup ? ['backup', 'backup.key'] : [])];
+execFileSync('find', ['killed', 'stopped', '-name', 'LOG*', '-delete'], { cwd: folder });
+// The log is preallocated: zeros, which a sparse archive leaves out.
+execFileSync('find', ['.', '-size', '+1M', '-exec', 'fallocate', '--dig-holes', '{}', ';'], { cwd: folder });
+execFileSync('tar', ['--sparse', '--owner=0', '--group=0', '-czf', join(output, 'data.tar.gz'), ...parts], { cwd: folder });
+rmSync(folder, { recursive: true });

@@ -1,0 +1,97 @@
+/** The second promise: what an earlier commit has stored opens whole. */
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { pathToFileURL } from 'node:url';
+import { processTerminal, runEtcdctl } from '../../src/cli/etcdctl.js';
+import { runCommand } from '../support/command.js';
+import { temporaryFolder } from '../support/folders.js';
+import { type Member, startMember } from '../support/member.js';
+import { repositoryRoot, testDataPath } from '../support/repository.js';
+import { COMMITS } from './project.js';
+
+/** What the commit that wrote the data has answered: see test/data/promises/make.mjs. */
+interface Recorded {
+  readonly login: readonly string[];
+  readonly compacted: number;
+  readonly revision: number;
+  readonly answers: Readonly<Record<string, unknown>>;
+}
+
+/** They name the member, or change with time. */
+const VARYING = ['header', 'cluster_id', 'member_id', 'revision', 'raft_term', 'ttl'];
+
+/** What etcdctl prints, errors included. It runs in this process: there are hundreds of calls. */
+async function etcdctl(member: Member, login: readonly string[], line: string): Promise<string> {
+  let output = '';
+  const write = (text: string | Uint8Array): void => {
+    output += Buffer.from(text).toString();
+  };
+  const terminal = Object.create(processTerminal(), {
+    write: { value: write },
+    writeError: { value: write },
+    environment: { value: { ETCDCTL_ENDPOINTS: member.clientUrl } },
+  });
+  await runEtcdctl([...login, ...line.split(' ')], terminal);
+  return output;
+}
+
+async function assertAnswers(member: Member, { login, answers, compacted }: Recorded) {
+  for (const [question, expected] of Object.entries(answers)) {
+    const answer = JSON.parse(await etcdctl(member, login, `${question} -w json`));
+    for (const name of VARYING) delete answer[name];
+    assert.deepEqual(answer, expected, question);
+  }
+  assert.match(await etcdctl(member, login, `get / --rev=${compacted - 1}`), /has been compacted/);
+  if (login.length === 0) return;
+  const reader = ['--user=reader:letmein'];
+  assert.equal(await etcdctl(member, reader, 'get /range/a'), '/range/a\nagain\n');
+  assert.match(await etcdctl(member, reader, 'get /history'), /permission denied/);
+}
+
+/** All answers are the same, also after a write and a restart. */
+async function assertWhole(t: TestContext, dataFolder: string, recorded: Recorded): Promise<void> {
+  assert.ok(existsSync(join(dataFolder, 'member')));
+  const member = await startMember(t, { dataFolder });
+  await assertAnswers(member, recorded);
+  const { header } = JSON.parse(await etcdctl(member, recorded.login, 'put new yes -w json'));
+  assert.equal(header.revision, recorded.revision + 1);
+  await member.stop();
+  await member.start();
+  await assertAnswers(member, recorded);
+  assert.equal(await etcdctl(member, recorded.login, 'get new'), 'new\nyes\n');
+}
+
+async function etcdutl(...args: string[]): Promise<void> {
+  const { exitCode, stderr } = await runCommand(join(repositoryRoot, 'bin', 'etcdutl'), args);
+  assert.equal(exitCode, 0, stderr);
+}
+
+for (const commit of COMMITS) {
+  test(`what ${commit} has stored opens whole`, async (t) => {
+    const folder = temporaryFolder(t);
+    const at = (name: string): string => join(folder, name);
+    execFileSync('tar', ['-xzf', testDataPath('promises', commit, 'data.tar.gz'), '-C', folder]);
+    const recorded: Recorded = JSON.parse(readFileSync(at('answers.json'), 'utf8'));
+    assert.ok(Object.keys(recorded.answers).length > 15);
+
+    for (const name of ['stopped', 'killed']) {
+      await t.test(`the directory of a ${name} member`, (t) => assertWhole(t, at(name), recorded));
+    }
+    await t.test('the snapshot', async (t) => {
+      await etcdutl('snapshot', 'restore', at('snapshot.db'), `--data-dir=${at('of-snapshot')}`);
+      await assertWhole(t, at('of-snapshot'), recorded);
+    });
+    // The first commit has no continuous backups.
+    if (commit === COMMITS[0]) return;
+    await t.test('the encrypted backup', async (t) => {
+      await etcdutl(
+        ...['backup', 'restore', pathToFileURL(at('backup')).href, '--bump-revision=0'],
+        ...[`--backup-encryption-key-file=${at('backup.key')}`, `--data-dir=${at('of-backup')}`],
+      );
+      await assertWhole(t, at('of-backup'), recorded);
+    });
+  });
+}

@@ -1,0 +1,32 @@
+import { mkdirSync, symlinkSync } from 'node:fs';
+import { join } from 'node:path';
+import type { Cleanup } from '../support/cleanup.js';
+import { temporaryFolder } from '../support/folders.js';
+import { repositoryRoot } from '../support/repository.js';
+
+/** The commits whose programs and data lie in test/data/promises. */
+export const COMMITS = ['dd3c1a7', '143cb38'];
+
+/** The built package under test; another checkout shows that a test is true to its commit. */
+export const packageRoot = process.env.KVORUM_TEST_PACKAGE ?? repositoryRoot;
+
+/** The strictest settings of a user's project; the types of packages are checked too. */
+export const COMPILER_OPTIONS = {
+  strict: true,
+  exactOptionalPropertyTypes: true,
+  module: 'nodenext',
+  target: 'es2022',
+  types: ['node'],
+};
+
+/** The folder of a user's project that has `kvorum`, `etcd3` and the types of Node.js. */
+export function projectWithPackage(cleanup: Cleanup): string {
+  const folder = temporaryFolder(cleanup);
+  const packages = join(folder, 'node_modules');
+  mkdirSync(join(packages, '@types'), { recursive: true });
+  symlinkSync(packageRoot, join(packages, 'kvorum'));
+  for (const name of ['@types/node', 'etcd3']) {
+    symlinkSync(join(repositoryRoot, 'node_modules', name), join(packages, name));
+  }
+  return folder;
+}

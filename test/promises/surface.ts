@@ -1,0 +1,177 @@
+/** The public surface of a built package, one item a line, as its users can find it out. */
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import type { Cleanup } from '../support/cleanup.js';
+import { runCommand } from '../support/command.js';
+import { temporaryFolder } from '../support/folders.js';
+import { GrpcClient, GrpcError } from '../support/grpc.js';
+import { startMember } from '../support/member.js';
+import { freePorts } from '../support/ports.js';
+import { programAt } from '../support/programs.js';
+import { testDataPath } from '../support/repository.js';
+import { listExports } from './exports.js';
+import { packageRoot } from './project.js';
+
+export const SURFACE_FILE = testDataPath('promises', 'surface.txt');
+
+export function promisedSurface(): string[] {
+  return readFileSync(SURFACE_FILE, 'utf8')
+    .split('\n')
+    .filter((line) => line !== '');
+}
+
+export async function currentSurface(cleanup: Cleanup): Promise<string[]> {
+  const serverFlags = await listServerFlags();
+  const lines = [
+    ...listExports(cleanup),
+    ...serverFlags,
+    ...(await listCommands()),
+    ...(await listServed(cleanup, serverFlags)),
+  ];
+  return [...new Set(lines)].sort();
+}
+
+const matches = (text: string, pattern: RegExp): string[] =>
+  [...text.matchAll(pattern)].map(([, found = '']) => found);
+
+/** What a command line prints; undefined if it fails. */
+async function outputOf(line: string): Promise<string | undefined> {
+  const [program = '', ...args] = line.split(' ');
+  const path = join(packageRoot, 'bin', program);
+  if (!existsSync(path)) return undefined;
+  const { exitCode, stdout, stderr } = await runCommand(path, args);
+  return exitCode === 0 ? stdout + stderr : undefined;
+}
+
+/** The exports of a module of dist/src; none if the package does not have it. */
+async function internal(path: string) {
+  const file = join(packageRoot, 'dist', 'src', path);
+  return existsSync(file) ? await import(pathToFileURL(file).href) : {};
+}
+
+async function listServerFlags(): Promise<string[]> {
+  const help = (await outputOf('etcd --help')) ?? '';
+  // The help leaves out the names of older releases.
+  const { LEGACY_NAMES } = await internal('config/legacy-flags.js');
+  const flags = [...matches(help, /^ {2}--([\w.-]+)/gm), ...LEGACY_NAMES];
+  return [
+    ...flags.map((name) => `flag etcd --${name}`),
+    ...matches(help, /^ +(\w+)=true\|false/gm).map((name) => `feature-gate ${name}`),
+  ];
+}
+
+const flagsIn = (help: string, command: string): string[] =>
+  [...help.matchAll(/^ {2}(?:(-\w), | {4})(--[\w-]+)/gm)]
+    .flatMap(([, short, long]) => [short, long])
+    .filter((flag) => flag !== undefined && flag !== '-h' && flag !== '--help')
+    .map((flag) => `flag ${command} ${flag}`);
+
+/** A command with its flags, and the commands that its help lists. */
+async function listCommand(command: string): Promise<string[]> {
+  const help = await outputOf(`${command} --help`);
+  if (help === undefined || !help.includes(`${command} `)) return [];
+  const lines = [`command ${command}`, ...flagsIn(help.split('Global Flags:')[0] ?? '', command)];
+  for (const section of matches(help, /^[\w -]*commands:?\n((?: {2}.*\n)+)/gim)) {
+    for (const word of matches(section, /^ {2}([a-z][\w-]*)/gm)) {
+      if (word !== 'help') lines.push(...(await listCommand(`${command} ${word}`)));
+    }
+  }
+  return lines;
+}
+
+async function listCommands(): Promise<string[]> {
+  const lines = flagsIn((await outputOf('etcdctl options')) ?? '', 'etcdctl');
+  // `kvorum` hands all other commands to these programs.
+  const own = ['kvorum call', 'kvorum status'];
+  for (const command of ['etcdctl', 'etcdutl', 'etcd gateway', 'etcd grpc-proxy', ...own]) {
+    lines.push(...(await listCommand(command)));
+  }
+  const { bin } = JSON.parse(readFileSync(join(packageRoot, 'package.json'), 'utf8'));
+  return [...lines, ...Object.keys(bin).map((name) => `program ${name}`)];
+}
+
+/** The texts of the files below a folder of the package whose names end so. */
+function textsIn(folder: string, ending: string): string[] {
+  const path = join(packageRoot, folder);
+  if (!existsSync(path)) return [];
+  return readdirSync(path, { recursive: true, encoding: 'utf8' })
+    .filter((name) => name.endsWith(ending))
+    .map((name) => readFileSync(join(path, name), 'utf8'));
+}
+
+/** Routes and metrics of a member that has everything switched on. */
+async function listServed(cleanup: Cleanup, serverFlags: readonly string[]): Promise<string[]> {
+  const [pagePort] = await freePorts(1);
+  const pageUrl = `http://127.0.0.1:${pagePort}`;
+  const flags = [
+    ...['--metrics=extensive', '--enable-pprof', `--listen-ui-urls=${pageUrl}`],
+    `--backup-url=${pathToFileURL(temporaryFolder(cleanup))}`,
+  ].filter((flag) => serverFlags.includes(`flag etcd ${flag.split('=')[0]}`));
+  const program = programAt(join(packageRoot, 'bin', 'etcd'));
+  const member = await startMember(cleanup, { program, flags });
+  const get = async (path: string) => (await fetch(member.clientUrl + path)).text();
+  const metrics = [...(await get('/metrics')).matchAll(/^# TYPE (\S+) (\w+)/gm)]
+    // These are prom-client's, and depend on the version of Node.js.
+    .filter(([, name]) => !name?.startsWith('nodejs_'))
+    .map(([, name, type]) => `metric ${name} ${type}`);
+  const paths = await possiblePaths(get);
+  const hasPage = flags.some((flag) => flag.includes(pageUrl));
+  const routes = [
+    ...(await answeredPaths('client', member.clientUrl, paths)),
+    ...(await answeredPaths('peer', member.peerUrl, paths)),
+    ...(hasPage ? await answeredPaths('page', pageUrl, ['/', '/ui', '/metrics']) : []),
+  ];
+  return [...metrics, ...routes, ...(await answeredMethods(cleanup, member.clientAddress))];
+}
+
+/** Whatever may be a route: the member's answers decide. */
+async function possiblePaths(get: (path: string) => Promise<string>): Promise<string[]> {
+  const sources = ['http', 'peer'].flatMap((name) => textsIn(`dist/src/${name}`, '.js'));
+  const paths = matches(sources.join('\n'), /'(\/[a-z][\w/-]*)'/g);
+  const { GATEWAY_ROUTES = {} } = await internal('http/gateway/routes.js');
+  for (const route of Object.keys(GATEWAY_ROUTES)) paths.push(`/v3/${route}`);
+  for (const probe of ['/livez', '/readyz']) {
+    const checks = matches(await get(`${probe}?verbose`), /^\[[+-]\](\w+)/gm);
+    paths.push(probe, ...checks.map((name) => `${probe}/${name}`));
+  }
+  paths.push('/v3beta/kv/range', '/debug/pprof/', '/debug/pprof/heap', '/debug/pprof/allocs');
+  const promised = matches(promisedSurface().join('\n'), /^route (?:client|peer) (.*)/gm);
+  return [...new Set([...paths, ...promised])];
+}
+
+async function answeredPaths(port: string, url: string, paths: readonly string[]) {
+  const lines: string[] = [];
+  for (const path of paths) {
+    const response = await fetch(url + path, { redirect: 'manual' });
+    await response.body?.cancel();
+    const isKnown =
+      response.status !== 404 &&
+      (port === 'page' || response.status < 300 || response.status >= 400);
+    if (isKnown) lines.push(`route ${port} ${path}`);
+  }
+  return lines;
+}
+
+const UNIMPLEMENTED = 12;
+/** No message begins so: a method refuses it without doing anything. */
+const MALFORMED = Buffer.from([0xff]);
+
+/** The methods of proto/ that the member serves. */
+async function answeredMethods(cleanup: Cleanup, address: string): Promise<string[]> {
+  const client = new GrpcClient(address);
+  cleanup.after(() => client.close());
+  const lines: string[] = [];
+  for (const text of textsIn('proto', '.proto')) {
+    const [name] = matches(text, /^package ([\w.]+);/gm);
+    for (const [, service, body = ''] of text.matchAll(/^service (\w+) \{([\s\S]*?)^\}/gm)) {
+      for (const method of matches(body, /^\s*rpc (\w+)/gm)) {
+        const path = `/${name}.${service}/${method}`;
+        const answer = await client.unary(path, MALFORMED).catch((error: unknown) => error);
+        const isMissing = answer instanceof GrpcError && answer.code === UNIMPLEMENTED;
+        if (!isMissing) lines.push(`route grpc ${path}`);
+      }
+    }
+  }
+  return lines;
+}
