@@ -41,7 +41,9 @@ export class ClusterServices {
       { localId, strictReconfigCheck, timeoutMs },
       { ...core, forwarder: this.#forwarder, leadership: this.leadership },
     );
-    const { autoReplace: isEnabled = false, learnerReads: staysLearner, initialMembers } = options;
+    const { autoReplace: isEnabled = false, initialMembers } = options;
+    // Founders are voters, even if all members share one configuration with --learner-reads.
+    const staysLearner = options.learnerReads && options.initialClusterState === 'existing';
     this.replacements = new Replacements(
       { localId, isEnabled, staysLearner, initialMembers },
       { ...core, membership: this.membership },

@@ -66,7 +66,8 @@ export async function openMemberData(
   } catch (error) {
     if (error instanceof RestoredAside) {
       await takeRestored(options.dataDir, dependencies.disk ?? nodeDisk);
-      return await openMemberData(options, dependencies);
+      // With this flag, every member would go on alone with the restored data.
+      return await openMemberData({ ...options, forceNewCluster: false }, dependencies);
     }
     const isDataDamaged =
       (error instanceof WalError && !(error instanceof WalFailedError)) ||

@@ -35,7 +35,7 @@ export interface MachineOptions {
   readonly clockRate: number;
   readonly server: Omit<ServerOptions, 'name' | 'dataDir'>;
   /** Stands for `--initial-restore-url`. */
-  readonly restorerOf?: ((disk: ProcessDisk, life: Life) => Restorer) | undefined;
+  readonly restorerOf?: ((disk: ProcessDisk, life: Life) => Restorer | undefined) | undefined;
 }
 
 /** A machine with a disk, on which a member runs, most of the time. */

@@ -12,9 +12,12 @@ import { type RejoinOptions, rejoin } from './rejoin.js';
 
 /** Timeout of a request. Over a slow network, a TLS connection alone may take seconds. */
 const ASK_TIMEOUT_MS = 10_000;
-const SURVEY_RETRY_MS = 100;
-/** Each attempt costs the running cluster a read index. */
-const REJOIN_RETRY_MS = 500;
+/** While the founders come to an agreement. */
+const QUICK_RETRY_MS = 100;
+/** For waits that can last hours. Each attempt costs a TLS handshake, or a read index. */
+const SLOW_RETRY_MS = 500;
+/** Each attempt may read all names of a backup. */
+const OBSTACLE_RETRY_MS = 5000;
 /** The others may be starting at the same time. */
 const REPORT_AFTER_MS = 3000;
 const REPORT_AGAIN_MS = 60_000;
@@ -93,7 +96,8 @@ export class FirstStart {
       if (this.#prepared !== '') await this.#discard();
       return await this.#join(answers);
     }
-    if (answers.length === this.#others.length) {
+    const areAllThere = answers.length === this.#others.length;
+    if (areAllThere) {
       const prepared = this.#prepared;
       if (prepared !== '' && answers.every(({ origin }) => origin === prepared)) {
         return prepared === EMPTY_ORIGIN ? 'empty' : 'restored';
@@ -101,7 +105,9 @@ export class FirstStart {
       await this.#follow(answers);
       if (this.#prepared !== prepared) return undefined;
     }
-    await sleep(this.#dependencies.clock, SURVEY_RETRY_MS);
+    const { clock } = this.#dependencies;
+    const isSoon = areAllThere || clock.nowMs() < this.#reportFromMs;
+    await sleep(clock, isSoon ? QUICK_RETRY_MS : SLOW_RETRY_MS);
     return undefined;
   }
 
@@ -149,13 +155,12 @@ export class FirstStart {
         }
       }
     }
-    await sleep(clock, REJOIN_RETRY_MS);
+    await sleep(clock, SLOW_RETRY_MS);
     return undefined;
   }
 
   /** Prepares the origin that counts, if there is one yet. */
   async #follow(answers: readonly Answer[]): Promise<void> {
-    const { name } = this.#options;
     const [first] = this.#options.initialMembers.map((member) => member.name).sort();
     const lead =
       answers.find(({ stage }) => stage === 'founded') ??
@@ -164,9 +169,9 @@ export class FirstStart {
       if (this.#prepared === '') await this.#prepare(undefined);
     } else if (lead.origin !== '' && lead.origin !== this.#prepared) {
       const obstacle = await this.#obstacleTo(lead.origin);
-      if (obstacle === undefined) await this.#prepare(lead.origin);
-      else this.#report(name, `${lead.name} ${obstacle}`);
-      return;
+      if (obstacle === undefined) return await this.#prepare(lead.origin);
+      this.#report(lead.name, `it ${obstacle}`);
+      return await sleep(this.#dependencies.clock, OBSTACLE_RETRY_MS);
     }
     for (const answer of answers) {
       if (answer.origin === '') this.#report(answer.name, 'it has not prepared its data yet');

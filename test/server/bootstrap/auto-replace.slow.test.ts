@@ -136,9 +136,16 @@ test('a member with another token replaces nobody', async () => {
   assert.match(cluster.log.join('\n'), /^c: .* has another --initial-cluster or token/m);
 });
 
-test('a member with --learner-reads stays a learner', async () => {
+test('a founder with --learner-reads gets its vote back', async () => {
+  const cluster = await SimCluster.serving({ server: { learnerReads: true } });
+  cluster.wipe(cluster.c);
+  await cluster.untilWhole();
+  assert.equal(cluster.c.server?.isLearner, false);
+});
+
+test('a later member with --learner-reads stays a learner', async () => {
   const cluster = await SimCluster.serving();
-  cluster.c.renew({ learnerReads: true });
+  cluster.c.renew({ learnerReads: true, initialClusterState: 'existing' });
   cluster.c.start();
   await cluster.until(() => cluster.c.service !== undefined);
   await cluster.run(5000);

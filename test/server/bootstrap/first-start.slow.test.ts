@@ -42,7 +42,10 @@ async function restoreInto(dataDir: string, name: string, which: number, disk: D
 }
 
 /** A cluster whose backup has another newest state each time a member chooses. */
-function restoring(seed = 1, { isEmpty = false, autoReplace = true } = {}) {
+function restoring(
+  seed = 1,
+  { isEmpty = false, autoReplace = true, forceNewCluster = false } = {},
+) {
   const backup = { choices: 0, restores: 0, isEmpty };
   const restorerOf = (disk: Disk, life: Life): Restorer => ({
     allowsEmpty: async () => backup.isEmpty,
@@ -53,7 +56,11 @@ function restoring(seed = 1, { isEmpty = false, autoReplace = true } = {}) {
       return origin;
     },
   });
-  const cluster: SimCluster = new SimCluster({ seed, restorerOf, server: { autoReplace } });
+  const cluster: SimCluster = new SimCluster({
+    seed,
+    restorerOf,
+    server: { autoReplace, forceNewCluster },
+  });
   return { cluster, backup };
 }
 
@@ -68,6 +75,23 @@ test('all members restore the state that the first one has chosen', async () => 
   await assertAllHave(cluster, ['kept']);
   assert.deepEqual([backup.choices, backup.restores], [1, 3]);
   assert.deepEqual(cluster.a.disk.folder('/data').names, ['member']);
+});
+
+test('a forgotten --force-new-cluster does not split a restored cluster', async () => {
+  const { cluster } = restoring(1, { forceNewCluster: true });
+  cluster.startAll();
+  await assertAllHave(cluster, ['kept']);
+});
+
+test('a member that is to restore a backup does not follow one that begins empty', async () => {
+  const restorer: Restorer = { allowsEmpty: async () => false, restore: () => assert.fail() };
+  const cluster: SimCluster = new SimCluster({
+    restorerOf: (_, life) => (life === cluster.c.process ? restorer : undefined),
+  });
+  cluster.startAll();
+  await cluster.run(20_000);
+  assert.ok(cluster.machines.every(({ server }) => server === undefined));
+  assert.match(cluster.log.join('\n'), /^c: .* begins without data/m);
 });
 
 test('later starts restore nothing, nor does one member that has lost its data', async () => {
@@ -120,7 +144,7 @@ test('members without data do not outvote one that was restored with etcdutl', a
   cluster.startAll();
   await cluster.run(10_000);
   assert.deepEqual([b.server, c.server], [undefined, undefined]);
-  assert.match(cluster.log.join('\n'), /^b: .* a was restored with etcdutl/m);
+  assert.match(cluster.log.join('\n'), /^b: .* it was restored with etcdutl/m);
 });
 
 test('members that lose power at any write of a restore end with the same state', async () => {
