@@ -1,0 +1,15 @@
+{{- /* For a single member, a budget would only keep its node from being drained. */ -}}
+{{- if and .Values.podDisruptionBudget.enabled (gt (int .Values.members) 1) -}}
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ include "kvorum.name" . }}
+  namespace: {{ .Release.Namespace | quote }}
+  labels:
+    {{- include "kvorum.labels" . | nindent 4 }}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      {{- include "kvorum.selector" . | nindent 6 }}
+{{- end }}

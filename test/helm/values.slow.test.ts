@@ -1,0 +1,66 @@
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { parse } from 'yaml';
+import { loadConfig } from '../../src/config/index.js';
+import { repositoryRoot } from '../support/repository.js';
+import { CHART, EVERYTHING, helm, IMAGE, render } from './chart.js';
+
+test('helm lint finds nothing', async (t) => {
+  for (const values of [undefined, { ...IMAGE, members: 1 }, EVERYTHING]) {
+    const { exitCode, stdout, stderr } = await helm(t, ['lint', '--strict', CHART], values);
+    assert.equal(exitCode, 0, stdout + stderr);
+  }
+});
+
+test('the default tag of the image is the version of the package', () => {
+  const { appVersion } = parse(readFileSync(join(CHART, 'Chart.yaml'), 'utf8'));
+  const { version } = JSON.parse(readFileSync(join(repositoryRoot, 'package.json'), 'utf8'));
+  assert.equal(appVersion, version);
+});
+
+test('three members have a disruption budget, and one has none', async (t) => {
+  const common = ['Service', 'Service', 'StatefulSet'];
+  const [three, one] = [await render(t, {}), await render(t, { members: 1 })];
+  assert.deepEqual(three.kinds, ['NetworkPolicy', 'PodDisruptionBudget', ...common]);
+  assert.deepEqual(one.kinds, ['NetworkPolicy', ...common]);
+});
+
+test('the server takes every flag that the chart can set', async (t) => {
+  const [{ args }] = (await render(t, EVERYTHING)).statefulSet.spec.template.spec.containers;
+  const argv = args.map((arg) => arg.replaceAll('$(POD_NAME)', 'db-kvorum-0'));
+  const request = await loadConfig(argv, {});
+  assert.ok(request.action === 'start');
+  assert.deepEqual(request.config.initialRestore, {
+    ...{ url: 'file:///backup/db', cluster: '536f0188ef2075ac' },
+    ...{ unixMs: Date.parse('2026-12-17T09:30:00Z'), isOptional: true },
+  });
+});
+
+const REFUSED: readonly (readonly [values: object, error: RegExp])[] = [
+  [{ image: { repository: '' } }, /set image.repository/],
+  [{ members: 2 }, /members.* 1, 3/],
+  [{ replicas: 3 }, /replicas.* not allowed/],
+  [{ storage: { size: 'much' } }, /storage.size/],
+  [{ fullnameOverride: 'x'.repeat(53) }, /at most 52/],
+  [{ backup: { url: 'gs://bucket' } }, /backup.url/],
+  [{ backup: { url: 's3://bucket' } }, /needs backup.credentialsSecretName/],
+  [{ backup: { url: 'file:///backup' } }, /is on no volume/],
+  [{ backup: { url: 'file:///backups', claimName: 'b' } }, /is on no volume/],
+  [{ backup: { claimName: 'b' } }, /nothing is backed up without backup.url/],
+  [{ restore: { enabled: true } }, /needs restore.url or backup.url/],
+  [{ restore: { url: 's3://bucket' } }, /no effect without restore.enabled/],
+  [{ restore: { at: 'yesterday' } }, /restore.at/],
+  [{ extraArgs: ['--data-dir=/tmp'] }, /the chart sets --data-dir itself/],
+  [{ extraArgs: ['--wal-dir=/tmp'] }, /--wal-dir does not work with this chart/],
+  [{ podLabels: { 'app.kubernetes.io/name': 'x' } }, /podLabels: the chart sets/],
+];
+
+for (const [values, error] of REFUSED) {
+  test(`${JSON.stringify(values)} is refused`, async (t) => {
+    const { exitCode, stderr } = await helm(t, ['template', 'db', CHART], { ...IMAGE, ...values });
+    assert.equal(exitCode, 1);
+    assert.match(stderr, error);
+  });
+}
