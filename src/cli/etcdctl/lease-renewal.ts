@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import type { LeaseKeepAliveResponse } from '../../proto/generated/etcdserverpb.js';
 import { type Connection, RpcError } from './connection.js';
 import { MAX_TIMER_MS } from './grpc/timeouts.js';
+import { WrongTransportError } from './grpc/wrong-transport.js';
 import { LEASE_KEEP_ALIVE } from './methods.js';
 
 const RECONNECT_PAUSE_MS = 500;
@@ -78,7 +79,7 @@ async function renewUntil(
     try {
       if (await isGoneAfterStream(end, connection, id, onAlive)) return;
     } catch (error) {
-      if (!(error instanceof RpcError)) throw error;
+      if (!(error instanceof RpcError) || error instanceof WrongTransportError) throw error;
     }
     await new Promise((resolve) => setTimeout(resolve, RECONNECT_PAUSE_MS));
   }

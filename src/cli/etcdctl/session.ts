@@ -4,6 +4,7 @@ import type { Terminal } from '../framework/terminal.js';
 import type { Connection } from './connection.js';
 import { GLOBAL_OPTIONS, variableName } from './global-options.js';
 import type { TlsSettings } from './grpc/tls-socket.js';
+import { kubeadmTls } from './kubeadm.js';
 import { createPrinter, type Printer } from './output/printer.js';
 import type { Result } from './output/result.js';
 
@@ -169,7 +170,7 @@ export class Session {
       options.boolean('insecure-transport') && !options.boolean('insecure-skip-tls-verify');
     const files = ['cert', 'key', 'cacert'].some((name) => options.text(name) !== '');
     const serverName = options.boolean('insecure-discovery') ? '' : options.text('discovery-srv');
-    if (isPlain && !files && serverName === '') return undefined;
+    if (isPlain && !files && serverName === '') return kubeadmTls(options);
     const { tlsSettings } = await import('./tls.js');
     return tlsSettings({
       certFile: options.text('cert'),

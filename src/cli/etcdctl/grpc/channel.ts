@@ -2,7 +2,7 @@
  * A gRPC client as small as this program needs it: loading a full gRPC library takes 60 to 100 ms, which is more than
  * all else that `etcdctl get` does until its first output.
  */
-import { connect as connectTcp, type Socket } from 'node:net';
+import { connect as connectTcp, type NetConnectOpts, type Socket } from 'node:net';
 import { type Address, parseEndpoint } from './endpoint.js';
 import { Http2Client } from './http2-client.js';
 import { keepAlive } from './keep-alive.js';
@@ -10,6 +10,7 @@ import { RPC_CODE, RpcError } from './status.js';
 import { RpcStream } from './stream.js';
 import { encodeTimeout, MAX_TIMER_MS } from './timeouts.js';
 import type { TlsSettings } from './tls-socket.js';
+import { speaksPlain, speaksTls, WrongTransportError } from './wrong-transport.js';
 
 export interface ChannelOptions {
   readonly endpoint: string;
@@ -33,17 +34,24 @@ export interface CallOptions {
 const FIRST_RETRY_PAUSE_MS = 20;
 const MAX_RETRY_PAUSE_MS = 1000;
 const TIMED_OUT = 'i/o timeout';
+/** How a connection fails if only one side uses TLS. */
+const NOT_UNDERSTOOD =
+  /closed the connection|does not speak HTTP\/2|wrong version number|packet length too long/;
 
 /** The connection to one server: made at the first call, made again when it is lost. */
 export class Channel {
   readonly options: ChannelOptions;
   readonly #address: Address;
-  readonly #tls: TlsSettings | undefined;
+  #tls: TlsSettings | undefined;
+  /** One probe is enough until there has been a connection again. */
+  #hasProbed = false;
   #client: Promise<Http2Client> | undefined;
   #isConnected = false;
   #isClosed = false;
   /** Why the last attempt to connect failed; undefined if it did not. */
   lastFailure: string | undefined;
+  /** Set when it is known that the server expects TLS and this does not use it, or the reverse. */
+  wrongTransport: WrongTransportError | undefined;
 
   constructor(options: ChannelOptions) {
     this.options = options;
@@ -59,7 +67,7 @@ export class Channel {
 
   /**
    * Starts a call, once there is a connection: it is tried until the deadline.
-   * @throws RpcError when the deadline passes before
+   * @throws RpcError when the deadline passes before, or at once a {@link WrongTransportError}
    */
   async call(path: string, options: CallOptions): Promise<RpcStream> {
     const client = await this.#ready(options.deadlineMs);
@@ -104,7 +112,8 @@ export class Channel {
       ;
       pauseMs = Math.min(2 * pauseMs, MAX_RETRY_PAUSE_MS)
     ) {
-      const attempt = this.#client ?? this.#connect(deadlineMs);
+      if (this.wrongTransport !== undefined) throw this.wrongTransport;
+      const attempt = this.#client ?? this.#connectOrExplain(deadlineMs);
       this.#client = attempt;
       try {
         const client = await attempt;
@@ -123,16 +132,41 @@ export class Channel {
     }
   }
 
+  /** If the server does not understand the attempt, finds out whether TLS is the reason. */
+  async #connectOrExplain(deadlineMs: number): Promise<Http2Client> {
+    try {
+      return await this.#connect(deadlineMs);
+    } catch (error) {
+      if (this.#hasProbed || !NOT_UNDERSTOOD.test(reasonOf(error))) throw error;
+      this.#hasProbed = true;
+      const address = this.#address;
+      const isPlain = this.#tls === undefined;
+      const speaksOther = isPlain ? speaksTls : speaksPlain;
+      if (!(await speaksOther(targetOf(address), this.#dialTimeoutMs(deadlineMs)))) throw error;
+      if (this.#tls?.isGuess === true) {
+        this.#tls = undefined;
+        return this.#connect(deadlineMs);
+      }
+      const isUnix = address.kind === 'unix';
+      const authority = isUnix ? address.path : authorityOf(address);
+      this.wrongTransport = new WrongTransportError(authority, isUnix, isPlain);
+      throw this.wrongTransport;
+    }
+  }
+
+  #dialTimeoutMs(deadlineMs: number): number {
+    const remainingMs = Math.max(deadlineMs - performance.now(), 0);
+    return Math.min(this.options.dialTimeoutMs || Infinity, remainingMs, MAX_TIMER_MS);
+  }
+
   async #connect(deadlineMs: number): Promise<Http2Client> {
     const client = new Http2Client(await this.#dial());
     client.onUnavailable = () => {
       this.#client = undefined;
       this.#isConnected = false;
     };
-    const remainingMs = deadlineMs - performance.now();
-    const timeoutMs = Math.min(this.options.dialTimeoutMs || Infinity, remainingMs);
     const giveUp = (): void => client.close(new Error(TIMED_OUT));
-    const timer = setTimeout(giveUp, Math.min(Math.max(timeoutMs, 0), MAX_TIMER_MS));
+    const timer = setTimeout(giveUp, this.#dialTimeoutMs(deadlineMs));
     try {
       await client.opened;
     } finally {
@@ -140,19 +174,24 @@ export class Channel {
     }
     this.#isConnected = client.isAvailable;
     this.lastFailure = undefined;
+    this.#hasProbed = false;
     keepAlive(client, this.options);
     return client;
   }
 
   async #dial(): Promise<Socket> {
-    const address = this.#address;
-    const target =
-      address.kind === 'unix' ? { path: address.path } : { host: address.host, port: address.port };
+    const target = targetOf(this.#address);
     if (this.#tls === undefined) return connectTcp(target);
     // Loaded here, since it takes as long as half of a short command.
     const { dialTls } = await import('./tls-socket.js');
     return dialTls(target, this.#tls);
   }
+}
+
+function targetOf(address: Address): NetConnectOpts {
+  return address.kind === 'unix'
+    ? { path: address.path }
+    : { host: address.host, port: address.port };
 }
 
 /** Whom a request is for. Sockets of the file system may have the name of a host and port, as etcd's do. */

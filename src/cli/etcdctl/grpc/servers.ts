@@ -98,8 +98,10 @@ export class Servers {
     });
     const chosen = await Promise.any(attempts).catch(() => learner);
     const failures = channels.flatMap(({ lastFailure }) => lastFailure ?? []);
-    this.#lastFailure = chosen === undefined ? failures[0] : undefined;
+    const [wrong, ...otherWrong] = channels.flatMap(({ wrongTransport }) => wrongTransport ?? []);
+    this.#lastFailure = chosen === undefined ? (wrong?.message ?? failures[0]) : undefined;
     for (const channel of channels) if (channel !== chosen) channel.close();
+    if (otherWrong.length === channels.length - 1) throw wrong;
     this.#chosen = chosen;
     return chosen;
   }

@@ -9,6 +9,8 @@ export interface TlsSettings {
   readonly rejectUnauthorized: boolean;
   /** The name that the server's certificate must have; undefined: the endpoint's host. */
   readonly serverName: string | undefined;
+  /** The user has not asked for TLS: a server without it is called without it. */
+  readonly isGuess?: boolean;
 }
 
 /**

@@ -1,0 +1,56 @@
+/**
+ * A server that expects TLS closes a plain connection without a word, and so may a plain server
+ * that gets TLS. Only a second connection of the other kind tells this from a server that stops.
+ */
+import { connect as connectTcp, type NetConnectOpts } from 'node:net';
+import { Http2Client } from './http2-client.js';
+import { RPC_CODE, RpcError } from './status.js';
+
+/** Waiting for this server is of no use. */
+export class WrongTransportError extends RpcError {
+  /** `authority` is its host and port, or the path of its socket. */
+  constructor(authority: string, isUnix: boolean, requiresTls: boolean) {
+    const scheme = `${isUnix ? 'unix' : 'http'}${requiresTls ? 's' : ''}`;
+    const url = `${scheme}://${authority}`;
+    const text = requiresTls
+      ? `${authority} requires TLS: use ${url} with --cacert, and --cert and --key if it wants a client certificate`
+      : `${authority} does not use TLS: use ${url}`;
+    super(RPC_CODE.failedPrecondition, text);
+    this.message = text;
+  }
+}
+
+/** Whether the server answers to the start of TLS. Nothing else is sent, so nothing is verified. */
+export async function speaksTls(target: NetConnectOpts, timeoutMs: number): Promise<boolean> {
+  const { dialTls } = await import('./tls-socket.js');
+  const anyone = { context: undefined, rejectUnauthorized: false, serverName: undefined };
+  const socket = dialTls(target, anyone);
+  const timer = setTimeout(() => socket.destroy(), timeoutMs);
+  try {
+    return await new Promise((resolve) => {
+      socket.on('secureConnect', () => resolve(true));
+      // With TLS 1.2, a server that wants a certificate ends the handshake with an alert.
+      socket.on('error', ({ message }) => resolve(message.includes(' alert ')));
+      socket.on('close', () => resolve(false));
+    });
+  } finally {
+    clearTimeout(timer);
+    socket.destroy();
+  }
+}
+
+/** Whether the server answers to the start of HTTP/2 without TLS. */
+export async function speaksPlain(target: NetConnectOpts, timeoutMs: number): Promise<boolean> {
+  const client = new Http2Client(connectTcp(target));
+  const close = (): void => client.close(new Error('the probe is over'));
+  const timer = setTimeout(close, timeoutMs);
+  try {
+    await client.opened;
+    return true;
+  } catch {
+    return false;
+  } finally {
+    clearTimeout(timer);
+    close();
+  }
+}

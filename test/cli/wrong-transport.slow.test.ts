@@ -1,0 +1,52 @@
+/** A call with TLS where there is none, or the other way round, is explained without waiting. */
+import assert from 'node:assert/strict';
+import { join } from 'node:path';
+import test from 'node:test';
+import { runCommand } from '../support/command.js';
+import { temporaryFolder } from '../support/folders.js';
+import { startMember } from '../support/member.js';
+import { freePorts } from '../support/ports.js';
+import { RELEASES, startNode } from './kubeadm-node.js';
+import { requireOwnEtcdctl } from './tls-client.js';
+
+/** With timeouts that outlast the test, only a command that does not wait can pass. */
+const etcdctl = (endpoints: string, line: string) =>
+  runCommand(requireOwnEtcdctl(), [
+    ...[`--endpoints=${endpoints}`, '--command-timeout=1h', '--dial-timeout=1h'],
+    ...line.split(' '),
+  ]);
+
+test('a plain call to a TLS port says so at once', async (t) => {
+  const node = await startNode(t, RELEASES['1.36']);
+  const [first = '', second = ''] = node.endpoints.map((url) => new URL(url).host);
+  const advice = `${first} requires TLS: use https://${first} with --cacert, and --cert and --key`;
+  for (const line of [
+    ...['get a', 'put a b', 'watch a', 'lease keep-alive 1', 'lock a', 'get a --user=a:b'],
+    ...['endpoint health', 'endpoint status', `snapshot save ${join(temporaryFolder(t), 'db')}`],
+  ]) {
+    const { stderr, exitCode } = await etcdctl(first, line);
+    assert.ok(exitCode !== 0 && exitCode !== null && stderr.includes(advice), `${line}: ${stderr}`);
+  }
+  assert.match((await etcdctl(`http://${first}`, 'get a')).stderr, /requires TLS/);
+  assert.match((await etcdctl(`${first},${second}`, 'get a')).stderr, /requires TLS/);
+
+  await t.test('but another endpoint that serves is used', async () => {
+    const { clientAddress } = await startMember(t);
+    assert.equal((await etcdctl(`${first},${clientAddress}`, 'put a b')).stdout, 'OK\n');
+  });
+
+  await t.test('and is the reason given when the other endpoints are down', async () => {
+    const [port] = await freePorts(1);
+    const line = 'get a --command-timeout=3s';
+    assert.match((await etcdctl(`${first},127.0.0.1:${port}`, line)).stderr, /requires TLS/);
+  });
+});
+
+test('a call with TLS to a plain port says so at once', async (t) => {
+  const { clientAddress } = await startMember(t);
+  assert.deepEqual(await etcdctl(`https://${clientAddress}`, 'get a'), {
+    stdout: '',
+    stderr: `Error: ${clientAddress} does not use TLS: use http://${clientAddress}\n`,
+    exitCode: 1,
+  });
+});
