@@ -2,17 +2,25 @@
 # capabilities, a read-only root; only the data directory is written.
 #
 #   docker build -t registry.example.com/etcd:3.7.1-0 .
+#   docker buildx build --platform linux/amd64,linux/arm64 -t registry.example.com/etcd:3.7.1-0 --push .
 
-FROM node:26-bookworm-slim AS build
+ARG NODE_VERSION=26
+
+# Built on each target platform: the build keeps V8's compiled code, which fits only one processor.
+FROM node:${NODE_VERSION}-bookworm-slim AS build
 WORKDIR /kvorum
 COPY package.json package-lock.json ./
-RUN npm ci
+# No dependency needs its install script: LevelDB comes built for both platforms.
+RUN npm ci --ignore-scripts
 COPY tsconfig.json ./
 COPY scripts ./scripts
 COPY bin ./bin
 COPY src ./src
 COPY ui ./ui
-RUN npm run build && npm prune --omit=dev
+RUN npm run build && npm prune --omit=dev --ignore-scripts
+# The programs start Node by its full path, so they run with any PATH or none.
+RUN sed -i -e '1s|/usr/bin/env node|/usr/local/bin/node|' \
+      -e 's|exec node |exec /usr/local/bin/node |g' bin/etcd bin/etcdctl bin/etcdutl bin/kvorum
 # What only developers and other platforms need stays behind; licences come along.
 RUN find dist node_modules -type f ! -iname 'licen[cs]e*' \
       \( -name '*.ts' -o -name '*.map' -o -name '*.md' -o -name '.tsbuildinfo' \) -delete \
@@ -20,9 +28,11 @@ RUN find dist node_modules -type f ! -iname 'licen[cs]e*' \
     && rm -rf deps binding.cc binding.gyp \
     && find prebuilds -mindepth 1 -maxdepth 1 \
       ! -name "linux-$(node --print process.arch)" -exec rm -r {} +
-# The one library that Node needs and a slim Debian lacks.
+# The one library that newer Nodes need and a slim Debian lacks.
 RUN mkdir /libraries \
-    && cp --dereference "$(ldd /usr/local/bin/node | awk '/libatomic/ { print $3 }')" /libraries
+    && for library in $(ldd /usr/local/bin/node | awk '/libatomic/ { print $3 }'); do \
+      cp --dereference "$library" /libraries; \
+    done
 
 # Node alone, without npm and what else its image has.
 FROM debian:bookworm-slim
@@ -37,6 +47,16 @@ RUN for program in etcd etcdctl etcdutl kvorum; do \
     done \
     && mkdir -p /var/lib/etcd /var/etcd \
     && chmod 0777 /var/lib/etcd /var/etcd
+ARG VERSION=0.1.0
+# The commit, and the address of the repository.
+ARG REVISION
+ARG SOURCE
+LABEL org.opencontainers.image.title="kvorum" \
+      org.opencontainers.image.description="An etcd-v3-compatible key-value server" \
+      org.opencontainers.image.licenses="Apache-2.0" \
+      org.opencontainers.image.version="${VERSION}" \
+      org.opencontainers.image.revision="${REVISION}" \
+      org.opencontainers.image.source="${SOURCE}"
 WORKDIR /var/lib/etcd
 EXPOSE 2379 2380
 CMD ["/usr/local/bin/etcd"]

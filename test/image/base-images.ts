@@ -6,6 +6,9 @@ import { npmFolder, packageMirror, run } from './host.js';
 /** What the slim images of Debian leave out too, or nobody misses. */
 const LEFT_OUT = ['var/cache/apt', 'var/lib/apt/lists', 'usr/share/doc', 'usr/share/man'];
 
+/** The Node that images get here: this one. */
+export const NODE_VERSION = process.versions.node.replace(/\..*/, '');
+
 export class BaseImages {
   readonly #folder: string;
 
@@ -35,7 +38,7 @@ export class BaseImages {
   }
 
   #node(suite: string, major: string): string {
-    if (process.versions.node.split('.')[0] !== major) {
+    if (NODE_VERSION !== major) {
       throw new Error(`the image wants Node ${major}, this is ${process.version}`);
     }
     const base = this.#debian(suite);

@@ -1,7 +1,7 @@
 /** Builds an image as its Dockerfile says, with folders for images and chroot for containers. */
 import { cpSync, mkdirSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { basename, join, relative } from 'node:path';
-import { type BaseImages, copyTree } from './base-images.js';
+import { type BaseImages, copyTree, NODE_VERSION } from './base-images.js';
 import { type Copy, type Instruction, parseDockerfile, type Stage } from './dockerfile.js';
 import { type NetworkSettings, run } from './host.js';
 import { parseIgnoreFile } from './ignore-file.js';
@@ -33,7 +33,9 @@ export const IMAGE_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sb
 export function buildImage(options: BuildOptions, dependencies: BuildDependencies): Image {
   const { context, workFolder } = options;
   const isIgnored = parseIgnoreFile(readFileSync(join(context, '.dockerignore'), 'utf8'));
-  const stages = parseDockerfile(readFileSync(join(context, 'Dockerfile'), 'utf8'));
+  const stages = parseDockerfile(readFileSync(join(context, 'Dockerfile'), 'utf8'), {
+    NODE_VERSION,
+  });
   const built = new Map<string, string>();
   let image: Image | undefined;
   for (const [index, stage] of stages.entries()) {
@@ -91,6 +93,7 @@ class StageBuild {
       case 'command':
         this.#command = instruction.words;
         return;
+      case 'labels':
       case 'note':
         return;
     }

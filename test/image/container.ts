@@ -75,7 +75,7 @@ export class Container {
 
   /** Waits until the standard error of process 1 says something. */
   waitForError(text: string): Promise<void> {
-    return this.#process.waitForError(text);
+    return this.#process.waitForError(text, 60_000);
   }
 
   /** Runs a program beside process 1, as `kubectl exec` does. */

@@ -42,8 +42,33 @@ CMD ["/bin/etcd", "-x"]
   ]);
 });
 
+test('arguments are filled in, with their defaults unless they are given', () => {
+  const text = `ARG A=1\nARG B=2\nFROM x:\${A}\nLABEL a="b c" d="\${B}"\n`;
+  const instructions = [{ kind: 'labels', labels: { a: 'b c', d: '3' } }];
+  const stage = { base: 'x:1', name: undefined, instructions };
+  assert.deepEqual(parseDockerfile(text, { B: '3' }), [stage]);
+});
+
+test('our own image is labelled with the version and licence of the package', () => {
+  const read = (name: string): string => readFileSync(join(repositoryRoot, name), 'utf8');
+  const { name, version, license } = JSON.parse(read('package.json'));
+  const last = parseDockerfile(read('Dockerfile'), { REVISION: 'abc' }).at(-1);
+  const labels = last?.instructions.find((step) => step.kind === 'labels')?.labels;
+  const values = ['title', 'version', 'licenses', 'revision'].map(
+    (key) => labels?.[`org.opencontainers.image.${key}`],
+  );
+  assert.deepEqual(values, [name, version, license, 'abc']);
+});
+
 test('what is not known is refused', () => {
-  for (const line of ['ENV a=b', 'RUN ["a"]', 'COPY --chown=1 a b', 'COPY a', 'CMD etcd']) {
+  for (const line of [
+    'ENV a=b',
+    'RUN ["a"]',
+    'COPY --chown=1 a b',
+    'COPY a',
+    'CMD etcd',
+    'LABEL a',
+  ]) {
     assert.throws(() => parseDockerfile(`FROM x\n${line}\n`), line);
   }
   assert.throws(() => parseDockerfile('RUN a\n'), /before the first FROM/);

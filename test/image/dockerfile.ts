@@ -10,6 +10,7 @@ export type Instruction =
   | { readonly kind: 'workdir'; readonly path: string }
   | Copy
   | { readonly kind: 'command'; readonly words: readonly string[] }
+  | { readonly kind: 'labels'; readonly labels: Readonly<Record<string, string>> }
   /** Tells people something, changes nothing. */
   | { readonly kind: 'note' };
 
@@ -22,13 +23,30 @@ export interface Copy {
 }
 
 /**
- * Reads the part of the Dockerfile language that ours is written in.
+ * Reads the part of the Dockerfile language that ours is written in. `given` are the values of
+ * `--build-arg`; arguments are filled in only in FROM and LABEL.
  * @throws Error on anything else, rather than leave out a step of the build
  */
-export function parseDockerfile(text: string): Stage[] {
+export function parseDockerfile(
+  text: string,
+  given: Readonly<Record<string, string>> = {},
+): Stage[] {
   const stages: (Stage & { instructions: Instruction[] })[] = [];
+  const values = new Map<string, string>();
+  const filled = (words: string): string =>
+    words.replace(/\$\{(\w+)\}/g, (_, name: string) => {
+      const value = values.get(name);
+      if (value === undefined) throw new Error(`there is no ARG ${name}`);
+      return value;
+    });
   for (const line of logicalLines(text)) {
-    const [word = '', rest = ''] = splitFirst(line);
+    const [word, written] = splitFirst(line);
+    const rest = /^(?:FROM|LABEL)$/i.test(word) ? filled(written) : written;
+    if (word.toUpperCase() === 'ARG') {
+      const [name = '', value = ''] = rest.split('=');
+      values.set(name, given[name] ?? value);
+      continue;
+    }
     if (word.toUpperCase() === 'FROM') {
       const match = /^(\S+)(?:\s+AS\s+(\S+))?$/i.exec(rest);
       if (match?.[1] === undefined) throw new Error(`cannot read: ${line}`);
@@ -53,6 +71,8 @@ function parseInstruction(word: string, rest: string, line: string): Instruction
       return parseCopy(rest, line);
     case 'CMD':
       return { kind: 'command', words: parseWords(rest, line) };
+    case 'LABEL':
+      return { kind: 'labels', labels: parseLabels(rest, line) };
     case 'EXPOSE':
       return { kind: 'note' };
   }
@@ -69,6 +89,12 @@ function parseCopy(rest: string, line: string): Copy {
     throw new Error(`cannot read: ${line}`);
   }
   return { kind: 'copy', from: from[0], sources: paths, target };
+}
+
+function parseLabels(rest: string, line: string): Record<string, string> {
+  const pair = /(\S+)="([^"]*)"/g;
+  if (rest.replace(pair, '').trim() !== '') throw new Error(`cannot read: ${line}`);
+  return Object.fromEntries([...rest.matchAll(pair)].map(([, name, value]) => [name, value]));
 }
 
 function parseWords(text: string, line: string): string[] {

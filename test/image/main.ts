@@ -9,7 +9,9 @@ import assert from 'node:assert/strict';
 import { chmodSync, chownSync, copyFileSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
+import { pathToFileURL } from 'node:url';
 import { parse } from 'yaml';
+import { untilSaved } from '../backup/saved.js';
 import { CertificateAuthority } from '../support/certificates.js';
 import { temporaryFolder } from '../support/folders.js';
 import { findOnPath } from '../support/programs.js';
@@ -149,6 +151,20 @@ test('the image', { skip: obstacle() ?? false }, async (context) => {
     await container.waitForError('ready to serve client requests');
     assert.equal((await container.execute('etcdctl', 'put', 'a', 'b')).stdout, 'OK\n');
     assert.match((await container.execute('etcdutl', 'version')).stdout, /^etcdutl version: /);
+    for (const program of ['etcd', 'etcdctl', 'etcdutl', 'kvorum']) {
+      for (const variables of [[], ['PATH=/nowhere'], ['NODE_OPTIONS=--no-warnings']]) {
+        const path = `/usr/local/bin/${program}`;
+        const question = program === 'etcd' ? '--version' : 'version';
+        const { exitCode, stderr } = await container.execute(
+          'env',
+          '-i',
+          ...variables,
+          path,
+          question,
+        );
+        assert.equal(exitCode, 0, `${program} with [${variables}]: ${stderr}`);
+      }
+    }
     // What V8 has compiled in the build is good for the Node of the image.
     const loader = "require('/usr/local/lib/kvorum/bin/bundled.cjs')";
     const question = `${loader}.compile('etcdctl').cachedDataRejected`;
@@ -158,6 +174,42 @@ test('the image', { skip: obstacle() ?? false }, async (context) => {
     assert.match(stderr, /"closed etcd server"/);
     assert.deepEqual(readdirSync(data.folder), ['default.etcd']);
   });
+
+  await context.test(
+    'restores a backup onto a new volume, as an init container does',
+    async (t) => {
+      const [data, saved, volume] = [DATA, '/backup', '/data'].map((path) => ({
+        ...makeDataFolder(t, USER_ID),
+        path,
+      }));
+      assert.ok(data !== undefined && saved !== undefined && volume !== undefined);
+      mkdirSync(join(volume.folder, 'lost+found'), { mode: 0o700 });
+      const options = {
+        image,
+        userId: USER_ID,
+        mounts: [data, saved, volume],
+        address: pod.address,
+      };
+      const first = new Container(t, {
+        ...options,
+        command: ['etcd', '--backup-url=file:///backup'],
+      });
+      await first.waitForError('ready to serve client requests');
+      assert.equal((await first.execute('etcdctl', 'put', 'a', 'saved')).stdout, 'OK\n');
+      await untilSaved(pathToFileURL(saved.folder).href, 2);
+      const restored = await first.execute(
+        'etcdutl',
+        'backup',
+        'restore',
+        'file:///backup',
+        '--data-dir=/data',
+      );
+      assert.equal(restored.exitCode, 0, restored.stderr);
+      const second = new Container(t, { ...options, command: ['etcd', '--data-dir=/data'] });
+      await second.waitForError('ready to serve client requests');
+      assert.equal((await second.execute('etcdctl', 'get', 'a')).stdout, 'a\nsaved\n');
+    },
+  );
 });
 
 async function runPod(
@@ -186,11 +238,11 @@ async function runPod(
     assert.equal(answer.stdout, 'ok\n 200', `${url}: ${answer.stderr}`);
   }
 
-  // As `kubectl exec` runs it; -keys-only is how people type it.
   const etcdctl = (...words: string[]) => container.execute('etcdctl', ...CREDENTIALS, ...words);
   const put = await etcdctl('put', '/registry/pods/kube-system/etcd', 'x');
   assert.equal(put.stdout, 'OK\n', put.stderr);
-  const keys = await etcdctl('get', '/', '--prefix', '-keys-only');
+  // As people type it after `kubectl exec`.
+  const keys = await container.execute('etcdctl', 'get', '/', '--prefix', '-keys-only');
   assert.equal(keys.stdout, '/registry/pods/kube-system/etcd\n\n', keys.stderr);
   const endpoint = `--endpoints=https://${address}:2379`;
   const health = await etcdctl(endpoint, 'endpoint', 'health');
