@@ -1,5 +1,6 @@
 # The static pod as kubeadm writes it to /etc/kubernetes/manifests/etcd.yaml, with kvorum's image.
 # Replace master1 and 10.0.0.1 by the node's name and address; the certificates are kubeadm's.
+# kubeadm overwrites this file at an upgrade: set the image in its ConfigMap (docs/kubernetes.md).
 apiVersion: v1
 kind: Pod
 metadata:

@@ -1,0 +1,64 @@
+/** A child of this process's cgroup in every hierarchy of cgroup v1. */
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmdirSync,
+  writeFileSync,
+} from 'node:fs';
+import { join } from 'node:path';
+import { hasCode } from '../../src/storage/disk.js';
+import { waitUntil } from '../cluster/support/cluster.js';
+
+/** A cgroup competes for the processors like one process, and a node has several busy ones. */
+const CPU_SHARES = 4 * 1024;
+
+const rowsOf = (path: string, separator: string): string[][] =>
+  readFileSync(path, 'utf8')
+    .split('\n')
+    .map((line) => line.split(separator));
+
+/** The folders of this process's cgroups; none on a machine with only cgroup v2. */
+export function ownCgroups(): string[] {
+  const own = rowsOf('/proc/self/cgroup', ':');
+  return rowsOf('/proc/mounts', ' ').flatMap(([, mountPoint = '', type, options = '']) => {
+    if (type !== 'cgroup') return [];
+    const isOfMount = (controllers = ''): boolean =>
+      controllers.split(',').every((name) => options.split(',').includes(name));
+    const [, , path] = own.find(([, controllers]) => isOfMount(controllers)) ?? [];
+    return path === undefined ? [] : [join(mountPoint, path)];
+  });
+}
+
+/** Returns their folders. */
+export function makeCgroups(name: string): string[] {
+  return ownCgroups().map((parent) => {
+    const folder = join(parent, name);
+    mkdirSync(folder);
+    // A new cpuset has no processors and no memory.
+    for (const file of ['cpuset.cpus', 'cpuset.mems']) {
+      if (!existsSync(join(folder, file))) continue;
+      writeFileSync(join(folder, file), readFileSync(join(parent, file)));
+    }
+    const shares = join(folder, 'cpu.shares');
+    if (existsSync(shares)) writeFileSync(shares, `${CPU_SHARES}`);
+    return folder;
+  });
+}
+
+/** Removes a cgroup with all below it, as soon as their processes have ended. */
+export async function removeCgroup(folder: string): Promise<void> {
+  for (const entry of readdirSync(folder, { withFileTypes: true })) {
+    if (entry.isDirectory()) await removeCgroup(join(folder, entry.name));
+  }
+  await waitUntil(`the processes of ${folder} to end`, () => {
+    try {
+      rmdirSync(folder);
+      return true;
+    } catch (error) {
+      if (hasCode(error, 'EBUSY')) return false;
+      throw error;
+    }
+  });
+}

@@ -1,0 +1,196 @@
+/**
+ * The image from the Dockerfile under a real kubeadm, kubelet and containerd, with the commands of
+ * docs/kubernetes.md. docs/testing.md lists what it needs.
+ *
+ *   npm run test:kubeadm
+ *   npm run test:kubeadm -- --base <folder>   keeps base images there, not in ~/.cache/kvorum-images
+ *   npm run test:kubeadm -- --same-image      uses kvorum's image of the last run
+ */
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { homedir } from 'node:os';
+import { join } from 'node:path';
+import { after, before, describe, test } from 'node:test';
+import { parseArgs } from 'node:util';
+import { parse, stringify } from 'yaml';
+import { CleanupList } from '../support/cleanup.js';
+import { findOnPath } from '../support/programs.js';
+import { repositoryRoot } from '../support/repository.js';
+import { guideBlock } from './guide.js';
+import { Images, kubernetesVersion, stockImage } from './images.js';
+import { KubernetesNode, NODE_NAME, nodeObstacles } from './node.js';
+
+const IMAGE = 'registry.example.com/etcd:3.7.1-0';
+const NEXT_TAG = '3.7.1-1';
+const NEXT_IMAGE = `registry.example.com/etcd:${NEXT_TAG}`;
+const KUBECTL = 'kubectl --request-timeout=20s -n kube-system';
+const POD = `etcd-${NODE_NAME}`;
+const IN_POD = `kubectl exec ${POD} -n kube-system --`;
+/** The node has neither CoreDNS nor kube-proxy. */
+const WITHOUT_ADDONS =
+  '--skip-phases=addon --ignore-preflight-errors=CoreDNSUnsupportedPlugins,CoreDNSMigration';
+const SWITCH = 'From etcd to kvorum';
+const EXTRAS = 'The page, audit log and backup';
+
+const { values: options } = parseArgs({
+  options: { base: { type: 'string' }, 'same-image': { type: 'boolean' } },
+});
+const release = process.env.KVORUM_ETCD_RELEASE ?? '';
+const obstacles = [
+  ...nodeObstacles(),
+  ...['buildah', 'debootstrap'].flatMap((name) =>
+    findOnPath(name) ? [] : `${name} is not on PATH`,
+  ),
+  ...(release === '' ? ['KVORUM_ETCD_RELEASE names no folder with an etcd, 3.6 or later'] : []),
+];
+if (obstacles.length > 0) throw new Error(`this test cannot run here: ${obstacles.join('; ')}`);
+
+/** Ends the running node, also at Ctrl-C: its cgroups would stay. */
+const cleanup = new CleanupList();
+for (const signal of ['SIGINT', 'SIGTERM']) {
+  process.once(signal, () => void cleanup.run().finally(() => process.exit(1)));
+}
+
+const images = new Images(cleanup, options.base ?? join(homedir(), '.cache', 'kvorum-images'));
+const archives = [
+  ...images.kubernetes(),
+  images.withPrograms(stockImage('etcd'), [join(release, 'etcd')]),
+  options['same-image'] ? images.archiveOf(IMAGE) : images.kvorum(IMAGE),
+];
+let node: KubernetesNode;
+
+async function startCluster(fields: object): Promise<void> {
+  node = await KubernetesNode.start(cleanup, archives);
+  await node.initCluster(fields);
+}
+
+/** Waits until the API server shows etcd's pod ready with this image. */
+async function untilEtcdRuns(image: string): Promise<void> {
+  const state = '{.spec.containers[0].image} {.status.containerStatuses[0].ready}';
+  await node.until(`${KUBECTL} get pod ${POD} -o jsonpath='${state}' | grep -xF '${image} true'`);
+}
+
+/** Sets fields of `etcd.local` in kubeadm's ConfigMap; undefined removes one. */
+async function configureEtcd(fields: object): Promise<void> {
+  const map = JSON.parse(await node.until(`${KUBECTL} get configmap kubeadm-config -o json`));
+  const cluster = parse(map.data.ClusterConfiguration);
+  Object.assign(cluster.etcd.local, fields);
+  map.data.ClusterConfiguration = stringify(cluster);
+  await node.run(`${KUBECTL} replace -f -`, JSON.stringify(map));
+}
+
+const fieldsOfGuide = (heading: string): object => parse(guideBlock(heading, 'yaml')).etcd.local;
+
+/** Each phase of a cluster's life leaves an object, and all later ones must find it. */
+async function leaveMark(name: string, earlier: readonly string[]): Promise<void> {
+  const marks = await node.until('kubectl get secrets -o name');
+  assert.equal(marks, earlier.map((each) => `secret/${each}\n`).join(''));
+  await node.run(`kubectl create secret generic ${name}`);
+}
+
+describe('a new cluster', () => {
+  const config = readFileSync(join(repositoryRoot, 'deploy', 'kubeadm-config.yaml'), 'utf8');
+  before(() => startCluster(parse(config)));
+  after(() => cleanup.run());
+
+  test('kubeadm init starts kvorum with the command line of deploy/etcd.yaml', async () => {
+    await untilEtcdRuns(IMAGE);
+    const commandOf = (pod: string): string[] => parse(pod).spec.containers[0].command;
+    const ours = readFileSync(join(repositoryRoot, 'deploy', 'etcd.yaml'), 'utf8');
+    const written = await node.run('cat /etc/kubernetes/manifests/etcd.yaml');
+    assert.deepEqual(commandOf(written), commandOf(ours.replaceAll('master1', NODE_NAME)));
+    assert.doesNotMatch(await node.until(`${KUBECTL} logs ${POD}`), /kubeadm-config/);
+  });
+
+  test('etcdctl works in the pod as people type it', async () => {
+    const keys = await node.run(guideBlock('etcdctl in the pod', 'sh'));
+    assert.match(keys, new RegExp(`^/registry/minions/${NODE_NAME}$`, 'm'));
+    assert.match(await node.run(`${IN_POD} etcdctl endpoint health --cluster`), /is healthy/);
+    assert.match(await node.run(`${IN_POD} env -i /usr/local/bin/etcd --version`), /^etcd Version/);
+  });
+
+  test('in a pod with a read-only root, an init container restores a snapshot of it', async () => {
+    await node.run(`${IN_POD} etcdctl snapshot save /var/lib/etcd/saved.db`);
+    await node.run('install -m 644 /var/lib/etcd/saved.db /opt/saved.db');
+    const common = {
+      image: IMAGE,
+      securityContext: { readOnlyRootFilesystem: true, runAsUser: 65_532 },
+      volumeMounts: [
+        { name: 'data', mountPath: '/data' },
+        { name: 'saved', mountPath: '/saved.db' },
+      ],
+    };
+    const restore = ['etcdutl', 'snapshot', 'restore', '/saved.db', '--data-dir=/data'];
+    const spec = {
+      initContainers: [{ ...common, name: 'restore', command: restore }],
+      containers: [{ ...common, name: 'etcd', command: ['etcd', '--data-dir=/data'] }],
+      volumes: [
+        { name: 'data', emptyDir: {} },
+        { name: 'saved', hostPath: { path: '/opt/saved.db' } },
+      ],
+    };
+    const pod = { apiVersion: 'v1', kind: 'Pod', metadata: { name: 'copy' }, spec };
+    await node.until('kubectl get serviceaccount default');
+    await node.run('kubectl create -f -', JSON.stringify(pod));
+    const key = `/registry/minions/${NODE_NAME}`;
+    assert.equal(
+      await node.until(`kubectl exec copy -- etcdctl get ${key} --keys-only`),
+      `${key}\n\n`,
+    );
+  });
+});
+
+describe('a cluster that began with etcd', () => {
+  before(() => startCluster({}));
+  after(() => cleanup.run());
+
+  test('kvorum takes over in the same folder', async () => {
+    await untilEtcdRuns(stockImage('etcd'));
+    await leaveMark('1-etcd', []);
+    await configureEtcd(fieldsOfGuide(SWITCH));
+    await node.run(guideBlock(SWITCH, 'sh'));
+    await untilEtcdRuns(IMAGE);
+    assert.match(await node.until(`${KUBECTL} logs ${POD}`), /converted the data of etcd/);
+    await leaveMark('2-kvorum', ['1-etcd']);
+  });
+
+  test('kubeadm upgrade installs the next tag, with the page, an audit log and a backup', async () => {
+    await node.run(`ctr -n k8s.io images tag ${IMAGE} ${NEXT_IMAGE}`);
+    await configureEtcd({ imageTag: NEXT_TAG, ...fieldsOfGuide(EXTRAS) });
+    await node.run(guideBlock(EXTRAS, 'sh'));
+    const flags = `--yes --patches /etc/kubernetes/patches ${WITHOUT_ADDONS}`;
+    assert.match(
+      await node.run(`kubeadm upgrade apply ${kubernetesVersion()} ${flags}`),
+      /SUCCESS/,
+    );
+    await untilEtcdRuns(NEXT_IMAGE);
+    await leaveMark('3-upgraded', ['1-etcd', '2-kvorum']);
+
+    const files = '--cacert ca.crt --cert healthcheck-client.crt --key healthcheck-client.key';
+    const page = `cd /etc/kubernetes/pki/etcd && curl -fsSL ${files} https://localhost:2382/ui`;
+    assert.match(await node.run(page), /<title>kvorum/);
+    const audited = await node.until('grep secrets/default/3-upgraded /var/lib/etcd/audit.log');
+    assert.match(audited, /kube-apiserver-etcd-client/);
+    const verify = `${IN_POD} etcdutl backup verify file:///mnt/backups/etcd`;
+    assert.match(await node.until(verify), /the backup is whole/);
+  });
+
+  test('kubeadm does not install a lower tag', async () => {
+    const nothing = { imageRepository: undefined, imageTag: undefined, extraEnvs: undefined };
+    await configureEtcd(nothing);
+    assert.match(await node.run(`${guideBlock(SWITCH, 'sh').trim()} 2>&1`), /is older than/);
+    assert.ok((await node.run('cat /etc/kubernetes/manifests/etcd.yaml')).includes(NEXT_IMAGE));
+  });
+
+  test('but kvorum warns at its next start that the ConfigMap names no image', async () => {
+    await node.attempt(`${IN_POD} sh -c 'kill 1'`);
+    await node.until(`grep -rq 'kubeadm-config names no image' /var/log/pods/kube-system_${POD}_*`);
+    await untilEtcdRuns(NEXT_IMAGE);
+  });
+
+  test('the way back leads to etcd, with everything', async () => {
+    assert.match(await node.run(guideBlock('Back to etcd', 'sh')), /is ready for etcd 3\.6/);
+    await untilEtcdRuns(stockImage('etcd'));
+    await leaveMark('4-etcd', ['1-etcd', '2-kvorum', '3-upgraded']);
+  });
+});
