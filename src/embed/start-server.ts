@@ -15,6 +15,7 @@ import { connectionBudget } from './connection-budget.js';
 import { serveProfiles, startTracing } from './diagnostics.js';
 import { emptyStore } from './empty-store.js';
 import { firstStartDependencies } from './first-start.js';
+import { checkKubeadmConfig } from './kubeadm-check.js';
 import type { ServedAddress } from './listeners.js';
 import { answerMachineFlags, localAddress } from './machine.js';
 import { dangerOfPage, openPage } from './page.js';
@@ -139,6 +140,7 @@ async function serve(
   const tracing = config.tracing.enabled ? await startTracing(config, tools) : undefined;
   void server.stopped.then(() => tracing?.stop());
   const serving = { logger: log, clock, http, tracer: tracing?.tracer, writeAudit };
+  checkKubeadmConfig(config, server.store, log);
   await serveClients(config, server, sockets, serving);
   return {
     clientUrls: sockets.clients.served.map(servedUrl),
