@@ -9,7 +9,7 @@ import { Snapshotter } from '../../storage/snap/index.js';
 import { createWal, type LogContent } from '../../storage/wal/index.js';
 import { writeBlocks } from '../../storage/write-blocks.js';
 import { decodeMetadata } from '../bootstrap/log-metadata.js';
-import { isVacant, NewMember } from '../restore/new-member.js';
+import { isVacant, NewMember, type Targets } from '../restore/new-member.js';
 import { DatabaseSnapshot } from '../snapshots/database-snapshot.js';
 import { membershipOf } from '../snapshots/frozen-membership.js';
 import { recoverStagedBackend, StagingFolder } from '../snapshots/index.js';
@@ -49,8 +49,8 @@ export interface Returned {
  * 1. The backend is converted to etcd's database.
  * 2. A new log is written. It starts with a snapshot record at the database's last entry, followed by the
  *    newer entries. It contains the member's term and vote, because the other members rely on them.
- * 3. A rename moves both to their final location. After a crash before that, `member.part` remains, and the
- *    next attempt empties it.
+ * 3. A rename moves both to their final location. After a crash before that, no member starts
+ *    there, and the next attempt begins anew ({@link NewMember}).
  *
  * The member's own data is not changed.
  *
@@ -91,8 +91,10 @@ export async function returnToEtcd(
   }
 }
 
+const targetsAt = (dataDir: string): Targets => ({ dataDir, walDir: '', isForEtcd: true });
+
 async function checkOutput(outputDir: string, disk: Disk): Promise<void> {
-  if (await isVacant(outputDir, disk)) return;
+  if (await isVacant(targetsAt(outputDir), disk)) return;
   throw new MigrationRefusedError(`${outputDir} is not empty: choose another --output-dir`);
 }
 
@@ -167,7 +169,7 @@ async function build(
   dependencies: ReturnDependencies,
 ): Promise<void> {
   const { disk } = dependencies;
-  await NewMember.build({ dataDir: outputDir, walDir: '' }, disk, async ({ folder }) => {
+  await NewMember.build(targetsAt(outputDir), disk, async ({ folder }) => {
     const snapFolder = join(folder, 'snap');
     await makeFolder(snapFolder, disk);
     await writeDatabase(join(snapFolder, 'db'), database, dependencies);

@@ -7,17 +7,28 @@ import { RestoreError } from './errors.js';
 /** A new ext4 file system has this folder. */
 export const LOST_AND_FOUND = 'lost+found';
 
+/**
+ * etcd ignores `member.part` and would start without data. But it takes a data directory with this
+ * folder for one of its old proxy: 3.6 refuses to start, and older versions start no member.
+ */
+const UNFINISHED_FOR_ETCD = 'proxy';
+
 /** Where a member's data goes. */
 export interface Targets {
   /** Must be empty or not exist. */
   readonly dataDir: string;
   /** Empty: `member/wal` in the data directory. Otherwise it must be empty or not exist. */
   readonly walDir: string;
+  /** The data is for etcd, which must not start on a part of it either. */
+  readonly isForEtcd?: boolean;
 }
 
 /** Whether a data directory has nothing but what a new volume or an interrupted command leaves. */
-export async function isVacant(dataDir: string, disk: Disk): Promise<boolean> {
-  return (await contentOf(dataDir, disk)).every((name) => name === UNFINISHED_MEMBER);
+export async function isVacant({ dataDir, isForEtcd }: Targets, disk: Disk): Promise<boolean> {
+  const names = await contentOf(dataDir, disk);
+  const remains = [UNFINISHED_MEMBER];
+  if (isForEtcd && names.includes(UNFINISHED_MEMBER)) remains.push(UNFINISHED_FOR_ETCD);
+  return names.every((name) => remains.includes(name));
 }
 
 /** @throws RestoreError if one of the targets is in use */
@@ -26,7 +37,7 @@ export async function checkRestoreTargets(
   walDir: string,
   disk: Disk,
 ): Promise<void> {
-  if (!(await isVacant(dataDir, disk).catch(() => false))) {
+  if (!(await isVacant({ dataDir, walDir }, disk).catch(() => false))) {
     throw new RestoreError(`data-dir ${JSON.stringify(dataDir)} not empty or could not be read`);
   }
   if (walDir === '') return;
@@ -41,6 +52,8 @@ export async function checkRestoreTargets(
  * 2. The command fills it, and the folder of the log if that is elsewhere.
  * 3. One rename makes it `member`.
  *
+ * For etcd, `member.part` stays empty, and {@link UNFINISHED_FOR_ETCD} is filled and renamed.
+ *
  * After a crash, the next attempt empties `member.part`, but does not remove it even if it fails.
  * Otherwise a member could start without data.
  */
@@ -52,7 +65,10 @@ export class NewMember {
   #undoLog: (() => Promise<void>) | undefined;
 
   private constructor(targets: Targets, disk: Disk) {
-    this.folder = join(targets.dataDir, UNFINISHED_MEMBER);
+    this.folder = join(
+      targets.dataDir,
+      targets.isForEtcd ? UNFINISHED_FOR_ETCD : UNFINISHED_MEMBER,
+    );
     this.#targets = targets;
     this.#disk = disk;
   }
@@ -67,22 +83,26 @@ export class NewMember {
     const member = new NewMember(targets, disk);
     const { folder } = member;
     const isNew = !(await disk.exists(dataDir));
-    const wasInterrupted = await disk.exists(folder);
-    await makeFolder(folder, disk);
+    const marker = join(dataDir, UNFINISHED_MEMBER);
+    const wasInterrupted = await disk.exists(marker);
+    await makeFolder(marker, disk);
     let result: T;
     try {
+      if (folder !== marker) await makeFolder(folder, disk);
       await empty(folder, disk);
       result = await fill(member);
       await disk.syncDirectory(folder);
       await disk.rename(folder, join(dataDir, 'member'));
     } catch (error) {
       await member.#undoLog?.();
-      await (wasInterrupted ? empty(folder, disk) : disk.removeTree(folder));
+      if (wasInterrupted) await empty(folder, disk);
+      else for (const path of new Set([folder, marker])) await disk.removeTree(path);
       // A server may have been started there meanwhile, so do not delete its data.
       if (isNew && (await disk.readDirectory(dataDir)).length === 0) await disk.removeTree(dataDir);
       throw error;
     }
     await disk.syncDirectory(dataDir);
+    if (folder !== marker) await disk.removeTree(marker);
     return result;
   }
 

@@ -1,6 +1,6 @@
 /** The target of a command is a new volume: it has `lost+found`, and nothing around it is writable. */
 import assert from 'node:assert/strict';
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
@@ -15,10 +15,12 @@ import { createWal, readLog } from '../../../src/storage/wal/index.js';
 import { etcdutl, untilSaved } from '../../backup/saved.js';
 import { ObservedDisk } from '../../storage/support/observed-disk.js';
 import { type Cleanup, CleanupList } from '../../support/cleanup.js';
-import { runCommand } from '../../support/command.js';
+import { RunningCommand, runCommand } from '../../support/command.js';
 import { EtcdClient } from '../../support/etcd-client.js';
 import { temporaryFolder } from '../../support/folders.js';
 import { startMember } from '../../support/member.js';
+import { freePorts } from '../../support/ports.js';
+import { oracleServer } from '../../support/programs.js';
 import { repositoryRoot } from '../../support/repository.js';
 
 const LOST = 'lost+found';
@@ -119,16 +121,19 @@ for (const [name, command] of [
       const leftByKills = new Set<string>();
       const look = (): void => void leftByKills.add(readdirSync(volume).join());
       await command(volume, readOnlyAround([volume], look));
-      assert.deepEqual([...leftByKills], [`${LOST},member.part`]);
+      const forBoth = [`${LOST},member.part,proxy`, `${LOST},member,member.part`];
+      const expected = [`${LOST},member.part`, ...(command === forEtcd ? forBoth : [])];
+      assert.deepEqual([...leftByKills], expected);
       assert.equal(await savedValue(t, volume), 'saved\n');
     });
 
     test('if it fails, the volume is as before: new, or closed to members', async (t) => {
-      for (const names of [[LOST], [LOST, 'member.part']]) {
+      const closed = ['member.part', ...(command === forEtcd ? ['proxy'] : [])];
+      for (const names of [[LOST], [LOST, ...closed]]) {
         const volume = newVolume(t);
         for (const each of names) mkdirSync(join(volume, each), { recursive: true });
         const disk = new ObservedDisk((operation) => {
-          if (operation === `rename ${volume}/member.part`) throw new Error('EIO');
+          if (operation === `rename ${volume}/${closed.at(-1)}`) throw new Error('EIO');
         });
         await assert.rejects(command(volume, disk), /EIO/);
         assert.deepEqual(readdirSync(volume), names);
@@ -167,6 +172,29 @@ test('the first log of a member goes on a new volume, whose files stay', async (
   await wal.close();
   assert.deepEqual(Buffer.from((await readLog(nodeDisk, directory)).metadata), metadata);
   assert.equal(readFileSync(join(directory, 'notes'), 'utf8'), 'precious');
+});
+
+test('etcd starts no member on what a killed migrate leaves', async (t) => {
+  const { command } = oracleServer() ?? assert.fail('etcd is not on PATH (package etcd-server)');
+  const [volume, left] = [newVolume(t), temporaryFolder(t)];
+  const copyOnce = (operation: string): void => {
+    if (!/^create .*\/db$/.test(operation)) return;
+    cpSync(volume, left, { recursive: true });
+  };
+  await forEtcd(volume, new ObservedDisk(copyOnce));
+  const [client, peer] = (await freePorts(2)).map((port) => `http://127.0.0.1:${port}`);
+  const etcd = new RunningCommand(command, [
+    ...[
+      `--data-dir=${left}`,
+      `--listen-client-urls=${client}`,
+      `--advertise-client-urls=${client}`,
+    ],
+    ...[`--listen-peer-urls=${peer}`, `--initial-advertise-peer-urls=${peer}`],
+    `--initial-cluster=default=${peer}`,
+  ]);
+  t.after(() => etcd.signal('SIGKILL'));
+  await etcd.waitForError('proxy');
+  assert.ok(!readdirSync(left).includes('member'));
 });
 
 test('migrate names --output-dir if it cannot write beside the data', async (t) => {
