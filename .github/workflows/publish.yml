@@ -80,9 +80,9 @@ jobs:
       - name: Build and push
         run: |
           version=${GITHUB_REF_NAME#v}
-          # kubeadm reads a tag as the version of etcd.
+          # kubeadm reads a tag as the version of etcd, and wants it to rise.
           etcd=$(sed -n "s/^export const SERVER_VERSION = '\(.*\)';$/\1/p" src/base/version.ts)
           docker buildx build --platform linux/amd64,linux/arm64 --push \
-            --tag "$IMAGE:$version" --tag "$IMAGE:$etcd-kvorum.$version" \
+            --tag "$IMAGE:$version" --tag "$IMAGE:$etcd-$GITHUB_RUN_NUMBER" \
             --build-arg "VERSION=$version" --build-arg "REVISION=$GITHUB_SHA" \
             --build-arg "SOURCE=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" .
