@@ -8,7 +8,11 @@ import {
   type Standing,
 } from '../peer/index.js';
 import type { PeerAnswer } from '../server/leases/index.js';
-import { promotionRefusal, ReplacementRefusedError } from '../server/membership/index.js';
+import {
+  promotionRefusal,
+  ReplacementRefusedError,
+  ReplacementsDisabledError,
+} from '../server/membership/index.js';
 import { refuseOtherMethods, sendText, versionText } from './answers.js';
 import { withBody } from './peer-body.js';
 import { hashAnswer, type OwnHash, parseHashRequest } from './peer-hashkv.js';
@@ -130,13 +134,15 @@ function replaceAnswerer(services: PeerServices): Answer {
       }
       services.replace(replacement).then(
         (members) => sendJson(response, membersText(members)),
-        (error: unknown) => {
-          const status = error instanceof ReplacementRefusedError ? 412 : 500;
-          sendText(response, status, `${errorText(error)}\n`);
-        },
+        (error: unknown) => sendText(response, replacementStatus(error), `${errorText(error)}\n`),
       );
     });
   };
+}
+
+function replacementStatus(error: unknown): number {
+  if (error instanceof ReplacementsDisabledError) return 403;
+  return error instanceof ReplacementRefusedError ? 412 : 500;
 }
 
 /** Answers what only members of kvorum ask. */

@@ -157,7 +157,7 @@ export class ClusterQueries {
       ...{ method: 'POST', path: '/kvorum/replace-member', timeoutMs: REPLACEMENT_TIMEOUT_MS },
       body: encodeReplacementRequest(request),
     });
-    if (answer.status === 404) throw new PeerRequestError('it does not know --auto-replace');
+    if (answer.status === 404) throw new PeerRequestError('it does not know --auto-replace', 404);
     return parseMembers(expectOk(answer).body.toString('utf8'));
   }
 

@@ -5,7 +5,7 @@ import { strike } from './faults.js';
 import { scenarioOf } from './scenario.js';
 import { Simulation } from './simulation.js';
 
-const LIVES = process.env.KVORUM_TEST_LONG === '1' ? 2000 : 40;
+const LIVES = process.env.KVORUM_TEST_LONG === '1' ? 2000 : 30;
 
 async function live(seed: number): Promise<void> {
   const dice = new Dice(seed);

@@ -61,6 +61,7 @@ export class FirstStart {
   readonly #reported = new Map<string, { readonly reason: string; readonly atMs: number }>();
   /** The origin that this member has announced; '' if none. */
   #prepared = '';
+  #hasSeenFounding = false;
   #isDone = false;
 
   constructor(options: FirstStartOptions, dependencies: FirstStartDependencies) {
@@ -98,6 +99,7 @@ export class FirstStart {
     }
     const areAllThere = answers.length === this.#others.length;
     if (areAllThere) {
+      this.#hasSeenFounding = true;
       const prepared = this.#prepared;
       if (prepared !== '' && answers.every(({ origin }) => origin === prepared)) {
         return prepared === EMPTY_ORIGIN ? 'empty' : 'restored';
@@ -143,11 +145,12 @@ export class FirstStart {
 
   async #join(running: readonly Answer[]): Promise<Joining | undefined> {
     const { clock, logger } = this.#dependencies;
+    const options = { ...this.#options, hasSeenFounding: this.#hasSeenFounding };
     const isFirst = ({ name }: InitialMember): number => Number(name === running[0]?.name);
     for (const { name, peerUrls } of [...this.#others].sort((a, b) => isFirst(b) - isFirst(a))) {
       for (const url of peerUrls) {
         try {
-          return await rejoin(url, this.#options, { queries: this.#queries, logger });
+          return await rejoin(url, options, { queries: this.#queries, logger });
         } catch (error) {
           if (error instanceof BootstrapError) throw error;
           const isRefusal = error instanceof PeerRequestError && error.body !== '';

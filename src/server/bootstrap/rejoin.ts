@@ -22,17 +22,32 @@ import {
 export type RejoinOptions = JoinOptions &
   Pick<ServerOptions, 'initialClusterState' | 'autoReplace'>;
 
+interface RejoinDependencies {
+  readonly queries: ClusterQueries;
+  readonly logger: Logger;
+}
+
+interface Replaced {
+  readonly name: string;
+  readonly ownUrls: readonly string[];
+  readonly old: ListedMember | undefined;
+}
+
+/** The answers of a member without `--auto-replace`, and of one that does not know the flag. */
+const WITHOUT_FLAG: ReadonlySet<number | undefined> = new Set([403, 404]);
+
 /**
  * Gets an identity in a running cluster for a member without data, from the member at `url`. That
  * is the id with its peer URLs if nobody has used it, and otherwise that of a new learner.
+ * `hasSeenFounding`: since this process began, all others have told it that they know of no leader.
  * @throws BootstrapError if further attempts are of no use; otherwise why this one failed
  */
 export async function rejoin(
   url: string,
-  options: RejoinOptions,
-  { queries, logger }: { readonly queries: ClusterQueries; readonly logger: Logger },
+  options: RejoinOptions & { readonly hasSeenFounding: boolean },
+  { queries, logger }: RejoinDependencies,
 ): Promise<Joining> {
-  const { name, initialMembers, initialClusterState } = options;
+  const { name, initialMembers, initialClusterState, hasSeenFounding } = options;
   const ownUrls = initialMembers.find((member) => member.name === name)?.peerUrls ?? [];
   if (initialClusterState === 'existing') {
     const added = await findByUrls((await queries.members(url)).members, ownUrls, queries);
@@ -46,11 +61,30 @@ export async function rejoin(
     throw new PeerRequestError(`it belongs to another cluster, ${formatId(clusterId)}`);
   }
   const old = await findByUrls(listed.members, ownUrls, queries);
-  if (old !== undefined && isUnused(old)) return { ...listed, memberId: old.id };
+  const asBefore = old !== undefined && isUnused(old) ? { ...listed, memberId: old.id } : undefined;
   if (options.autoReplace !== true) {
+    if (asBefore !== undefined) return asBefore;
     if (old !== undefined) refuseIfServedBefore(old);
     throw new BootstrapError(`${name} is not in the cluster: add it, or set --auto-replace`);
   }
+  // A founder may have voted, and lost its disk before it could publish itself.
+  if (asBefore !== undefined && (hasSeenFounding || old?.name === '')) return asBefore;
+  try {
+    return await replace(url, listed, { name, ownUrls, old }, { queries, logger });
+  } catch (error) {
+    const isWithoutFlag = error instanceof PeerRequestError && WITHOUT_FLAG.has(error.status);
+    if (asBefore !== undefined && isWithoutFlag) return asBefore;
+    throw error;
+  }
+}
+
+async function replace(
+  url: string,
+  listed: ListedCluster,
+  { name, ownUrls, old }: Replaced,
+  { queries, logger }: RejoinDependencies,
+): Promise<Joining> {
+  const { clusterId } = listed;
   await checkVersionAt(url, listed, { queries, logger });
   const request = { clusterId, name, peerUrls: old?.peerUrls ?? ownUrls, oldId: old?.id ?? 0n };
   const members = await queries.replaceMember(url, request);
@@ -66,7 +100,7 @@ export async function rejoin(
 }
 
 /**
- * Whether no process has run with this id. A member publishes its client URLs as soon as it can,
+ * Whether no process seems to have run with this id. A member publishes its client URLs as soon as it can,
  * but a learner catches up before that. So the learner of an earlier replacement, which has a name
  * from the start, counts as used: the leader may remember entries that it has acknowledged.
  */
@@ -78,7 +112,7 @@ function isUnused({ clientUrls, isLearner, name }: ListedMember): boolean {
 async function checkVersionAt(
   url: string,
   { clusterId, members }: ListedCluster,
-  { queries, logger }: { readonly queries: ClusterQueries; readonly logger: Logger },
+  { queries, logger }: RejoinDependencies,
 ): Promise<void> {
   const asked = await findByUrls(members, [url], queries);
   try {

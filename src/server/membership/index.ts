@@ -23,4 +23,8 @@ export {
   type PromotionForwarderDependencies,
   promotionRefusal,
 } from './promotion-forwarding.js';
-export { ReplacementRefusedError, Replacements } from './replacements.js';
+export {
+  ReplacementRefusedError,
+  Replacements,
+  ReplacementsDisabledError,
+} from './replacements.js';

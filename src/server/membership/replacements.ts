@@ -33,7 +33,16 @@ export interface ReplacementDependencies {
 
 /** A replacement was refused before anything was changed. The message says why. */
 export class ReplacementRefusedError extends Error {
-  override readonly name = 'ReplacementRefusedError';
+  override readonly name: string = 'ReplacementRefusedError';
+}
+
+/** The refusal of a member without `--auto-replace`. */
+export class ReplacementsDisabledError extends ReplacementRefusedError {
+  override readonly name = 'ReplacementsDisabledError';
+
+  constructor() {
+    super('the asked member runs without --auto-replace');
+  }
 }
 
 /**
@@ -65,8 +74,8 @@ export class Replacements {
    */
   async replace(request: ReplacementRequest): Promise<readonly Member[]> {
     const { cluster, reads, membership, logger } = this.#dependencies;
-    if (!this.#options.isEnabled) refuse('this member runs without --auto-replace');
-    if (request.clusterId !== cluster.clusterId) refuse('this member belongs to another cluster');
+    if (!this.#options.isEnabled) throw new ReplacementsDisabledError();
+    if (request.clusterId !== cluster.clusterId) refuse('the asked member is of another cluster');
     if (this.#isReplacing) refuse('another replacement is in progress');
     this.#isReplacing = true;
     try {

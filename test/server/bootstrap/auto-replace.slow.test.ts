@@ -160,7 +160,21 @@ test('a member that was started with --initial-cluster-state=existing replaces i
   assert.deepEqual(await cluster.keysAt(cluster.c), ['kept']);
 });
 
-test('a founder that comes late keeps its id', async () => {
+test('a founder that loses its disk before it has published itself gets a new id', async () => {
+  const cluster = new SimCluster();
+  const { a, b, c } = cluster;
+  cluster.startAll();
+  await cluster.until(() => [a, b, c].every(({ server }) => server !== undefined));
+  const oldId = idOf(c);
+  c.renew({});
+  await cluster.until(() => a.service !== undefined && b.service !== undefined);
+  assert.deepEqual(a.server?.cluster.member(oldId)?.clientUrls, []);
+  c.start();
+  await cluster.untilWhole();
+  assert.notEqual(idOf(c), oldId);
+});
+
+test('a founder that comes late to members without the flag keeps its id', async () => {
   const cluster = new SimCluster({ server: { autoReplace: false } });
   const { a, b, c } = cluster;
   a.start();
