@@ -1,6 +1,9 @@
 /** A call with TLS where there is none, or the other way round, is explained without waiting. */
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { connect, createServer } from 'node:net';
 import { join } from 'node:path';
+import { pipeline } from 'node:stream';
 import test from 'node:test';
 import { runCommand } from '../support/command.js';
 import { temporaryFolder } from '../support/folders.js';
@@ -49,4 +52,25 @@ test('a call with TLS to a plain port says so at once', async (t) => {
     stderr: `Error: ${clientAddress} does not use TLS: use http://${clientAddress}\n`,
     exitCode: 1,
   });
+});
+
+test('a port that serves both, and drops one connection, is tried again', async (t) => {
+  const TLS_HANDSHAKE = 0x16;
+  const { clientPort: plainPort } = await startMember(t);
+  const { clientPort: securePort } = (await startNode(t, RELEASES['1.36'])).member;
+  let connections = 0;
+  const both = createServer((socket) => {
+    socket.on('error', () => {});
+    if (connections++ === 0) return void socket.destroy();
+    socket.once('data', (first) => {
+      const member = connect(first[0] === TLS_HANDSHAKE ? securePort : plainPort, '127.0.0.1');
+      member.write(first);
+      pipeline(socket, member, socket, () => {});
+    });
+  });
+  const [port] = await freePorts(1);
+  await once(both.listen(port, '127.0.0.1'), 'listening');
+  t.after(() => void both.close());
+  const { stdout, stderr } = await etcdctl(`127.0.0.1:${port}`, 'put a b');
+  assert.equal(stdout, 'OK\n', stderr);
 });

@@ -43,8 +43,8 @@ export class Channel {
   readonly options: ChannelOptions;
   readonly #address: Address;
   #tls: TlsSettings | undefined;
-  /** One probe is enough until there has been a connection again. */
-  #hasProbed = false;
+  /** One probe is enough, and after a connection none is needed. */
+  #mayProbe = true;
   #client: Promise<Http2Client> | undefined;
   #isConnected = false;
   #isClosed = false;
@@ -137,12 +137,18 @@ export class Channel {
     try {
       return await this.#connect(deadlineMs);
     } catch (error) {
-      if (this.#hasProbed || !NOT_UNDERSTOOD.test(reasonOf(error))) throw error;
-      this.#hasProbed = true;
+      if (!this.#mayProbe || !NOT_UNDERSTOOD.test(reasonOf(error))) throw error;
+      this.#mayProbe = false;
       const address = this.#address;
       const isPlain = this.#tls === undefined;
       const speaksOther = isPlain ? speaksTls : speaksPlain;
       if (!(await speaksOther(targetOf(address), this.#dialTimeoutMs(deadlineMs)))) throw error;
+      try {
+        // A port can serve both kinds, and may have dropped the first attempt for another reason.
+        return await this.#connect(deadlineMs);
+      } catch (again) {
+        if (!NOT_UNDERSTOOD.test(reasonOf(again))) throw again;
+      }
       if (this.#tls?.isGuess === true) {
         this.#tls = undefined;
         return this.#connect(deadlineMs);
@@ -174,7 +180,7 @@ export class Channel {
     }
     this.#isConnected = client.isAvailable;
     this.lastFailure = undefined;
-    this.#hasProbed = false;
+    this.#mayProbe = false;
     keepAlive(client, this.options);
     return client;
   }
