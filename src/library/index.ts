@@ -26,8 +26,8 @@ export interface StartDependencies
     Omit<embed.GivenDependencies, Tool> {}
 
 /**
- * Starts a member with a whole configuration, such as `defaultConfig({ dataDir })`; resolves when it
- * serves clients. It keeps the process alive until it is stopped.
+ * Starts a member with a whole configuration, such as `defaultConfig({ dataDir })`; resolves when
+ * it serves clients. It keeps the process alive until it is stopped.
  */
 export function startServer(
   config: AnyConfig,

@@ -79,7 +79,7 @@ test('the refusal of a mistyped flag or word ends with the nearest right one', a
   assert.doesNotMatch(await refusal({ line: '--frobnicate' }), /Did you mean/);
 });
 
-test('a mistyped variable or key is ignored as in etcd, with a warning that has advice', async () => {
+test('a mistyped variable or key is ignored as in etcd, with advice in a warning', async () => {
   const advice = async (given: Given) =>
     (await load(given)).notices.flatMap(({ fields }) => fields.advice ?? []);
   const variables = { ETCD_DATADIR: 'x', ETCD_NAME: '', ETCD_SERVICE_HOST: 'x' };

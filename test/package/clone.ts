@@ -110,8 +110,9 @@ export class Workshop {
     const text = `
       import { startServer } from '${name}';
       const { url } = await startServer();
-      const call = async (method, body) =>
-        (await fetch(url + '/v3/kv/' + method, { method: 'POST', body: JSON.stringify(body) })).json();
+      const call = (name, body) =>
+        fetch(url + '/v3/kv/' + name, { method: 'POST', body: JSON.stringify(body) })
+          .then((response) => response.json());
       await call('put', { key: btoa('greeting'), value: btoa('hello') });
       console.log(atob((await call('range', { key: btoa('greeting') })).kvs[0].value));
     `;

@@ -76,7 +76,8 @@ function describe(checker: Checker, type: Type, path: string, depth: number): st
   if (!isObject || isBuiltIn || depth === MAX_DEPTH) return [`${path}: ${text(type)}`];
   const calls = checker.getSignaturesOfType(type, SignatureKind.Call).map((signature) => {
     const parameters = signature.getParameters().map((one) => text(checker.getTypeOfSymbol(one)));
-    return `${path}(${parameters.join(', ')}): ${text(checker.getReturnTypeOfSignature(signature))}`;
+    const result = text(checker.getReturnTypeOfSignature(signature));
+    return `${path}(${parameters.join(', ')}): ${result}`;
   });
   const fields = checker.getPropertiesOfType(type).flatMap((field) => {
     // The compiler numbers the names of symbols.

@@ -33,7 +33,7 @@ for (const commit of COMMITS) {
   });
 }
 
-test('as for dd3c1a7, snapshot commands of etcdutl without a file are help in etcdctl', async () => {
+test('as for dd3c1a7, etcdctl takes a moved snapshot command without a file as help', async () => {
   const etcdctl = (line: string) => runCommand(join(packageRoot, 'bin/etcdctl'), line.split(' '));
   for (const line of ['snapshot status', 'snapshot restore', 'snapshot status --help']) {
     const { exitCode, stdout } = await etcdctl(line);
