@@ -7,6 +7,7 @@ import { bytesOfText } from './etcdctl/byte-text.js';
 import type { Command, Program } from './etcdctl/command.js';
 import type { Method } from './etcdctl/connection.js';
 import { KVORUM } from './etcdctl/registry.js';
+import { entryOf } from './framework/command.js';
 import { CommandError, EXIT } from './framework/exit.js';
 
 interface CallableMethod extends MethodTypes {
@@ -76,7 +77,7 @@ export const CALL: Program = {
   groups: [
     {
       title: 'Calls',
-      commands: { call: { summary: call.summary, load: async () => call } },
+      commands: { call: entryOf(call) },
     },
   ],
 };

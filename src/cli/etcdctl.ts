@@ -1,11 +1,12 @@
 import { bytesOfText, originalArguments } from './etcdctl/byte-text.js';
 import type { Program } from './etcdctl/command.js';
-import { checkEnvironment, optionsFromEnvironment } from './etcdctl/environment.js';
+import { checkEnvironment } from './etcdctl/environment.js';
+import { variableName } from './etcdctl/global-options.js';
 import { RPC_CODE, RpcError } from './etcdctl/grpc/status.js';
 import { ETCDCTL } from './etcdctl/registry.js';
 import { Session } from './etcdctl/session.js';
 import { EXIT } from './framework/exit.js';
-import { ProgramRun, type Selection } from './framework/program.js';
+import { ProgramRun } from './framework/program.js';
 import type { Terminal } from './framework/terminal.js';
 import { writeFully, writeOrDrop } from './standard-output.js';
 
@@ -26,19 +27,19 @@ export async function runEtcdctl(
     const { isOldCommand, runOldCommand } = await import('./etcdctl/commands/v2.js');
     if (isOldCommand(argv)) return runOldCommand(argv, terminal);
   }
-  const run = new ProgramRun(program, terminal);
-  let selection: Selection<Session> | undefined;
   let session: Session | undefined;
-  try {
-    selection = await run.select(argv);
-    if (selection === undefined) return EXIT.ok;
-    const specs = [...program.globalOptions, ...selection.shared];
-    await run.run(selection, optionsFromEnvironment(environment, specs), ({ options }) => {
+  const run = new ProgramRun(program, {
+    terminal,
+    variableOf: (name) => environment[variableName(name)],
+    createContext(options, inherited) {
       session = new Session(options, terminal, () =>
-        checkEnvironment(environment, specs, (name) => options.isGiven(name), logTo(terminal)),
+        checkEnvironment(environment, inherited, (name) => options.isGiven(name), logTo(terminal)),
       );
       return session;
-    });
+    },
+  });
+  try {
+    await run.run(argv);
     return EXIT.ok;
   } catch (error) {
     if (error instanceof RpcError && error.code === RPC_CODE.deadlineExceeded) {
@@ -47,7 +48,7 @@ export async function runEtcdctl(
         else logTo(terminal)('warn', 'failed to connect', { error: failure });
       }
     }
-    const exitCode = await run.explain(error, selection);
+    const exitCode = run.explain(error);
     if (terminal.showsProgress && error instanceof Error) {
       const { hintFor } = await import('./etcdctl/hints.js');
       const hint = hintFor(error.message);

@@ -2,7 +2,7 @@ import { consoleLogger, type UtlContext } from './etcdutl/context.js';
 import { ETCDUTL } from './etcdutl/registry.js';
 import { renamed } from './framework/command.js';
 import { EXIT } from './framework/exit.js';
-import { ProgramRun, type Selection } from './framework/program.js';
+import { ProgramRun } from './framework/program.js';
 
 /**
  * Runs the `etcdutl` program. `name` is the program name in its help.
@@ -13,15 +13,15 @@ export async function runEtcdutl(
   terminal: UtlContext['terminal'],
   name = ETCDUTL.name,
 ): Promise<number> {
-  const program = new ProgramRun(renamed(ETCDUTL, name), terminal);
   const logger = consoleLogger((text) => terminal.writeError(text));
-  let selection: Selection<UtlContext> | undefined;
+  const program = new ProgramRun(renamed(ETCDUTL, name), {
+    terminal,
+    createContext: (options) => ({ terminal, options, logger }),
+  });
   try {
-    selection = await program.select(argv);
-    if (selection === undefined) return EXIT.ok;
-    await program.run(selection, new Map(), ({ options }) => ({ terminal, options, logger }));
+    await program.run(argv);
     return EXIT.ok;
   } catch (error) {
-    return program.explain(error, selection);
+    return program.explain(error);
   }
 }

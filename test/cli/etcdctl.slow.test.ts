@@ -79,9 +79,9 @@ test('options that do not parse are told in the words of pflag', () => {
 });
 
 test('the command is the first word that is no option’s value', () => {
-  assert.equal(findPositional(['-w', 'json', '--hex', 'get'], 0, OPTIONS), 3);
-  assert.equal(findPositional(['-w=json', 'get'], 0, OPTIONS), 1);
-  assert.equal(findPositional(['--hex', '--', 'get'], 0, OPTIONS), -1);
+  assert.equal(findPositional(['-w', 'json', '--hex', 'get'], OPTIONS), 3);
+  assert.equal(findPositional(['-w=json', 'get'], OPTIONS), 1);
+  assert.equal(findPositional(['--hex', '--', 'get'], OPTIONS), -1);
 });
 
 test('endpoints come with and without a scheme', () => {

@@ -1,25 +1,8 @@
-import { acceptVariable } from '../framework/arguments.js';
 import { CommandError, EXIT } from '../framework/exit.js';
 import type { OptionSpec } from '../framework/options.js';
 import { variableName } from './global-options.js';
 
 export type Environment = Readonly<Record<string, string | undefined>>;
-
-/**
- * Values of options from ETCDCTL_* variables; invalid ones are ignored. Only options that a command shares with others
- * have variables: the global ones and those of its group.
- */
-export function optionsFromEnvironment(
-  environment: Environment,
-  specs: readonly OptionSpec[],
-): Map<string, string> {
-  const values = new Map<string, string>();
-  for (const spec of specs) {
-    const value = environment[variableName(spec.name)];
-    if (value && acceptVariable(spec, value)) values.set(spec.name, value);
-  }
-  return values;
-}
 
 /** Variables that only `watch` reads. */
 const WATCH_VARIABLES = ['ETCDCTL_WATCH_KEY', 'ETCDCTL_WATCH_RANGE_END'];

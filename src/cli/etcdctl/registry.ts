@@ -1,4 +1,4 @@
-import { renamed } from '../framework/command.js';
+import { HELP } from '../framework/command.js';
 import type { CommandEntry, Program } from './command.js';
 import { GLOBAL_OPTIONS } from './global-options.js';
 
@@ -109,22 +109,14 @@ const UTILITY: Entries = {
     summary: 'Measures how a cluster performs',
     load: async () => (await import('./commands/check.js')).check,
   },
-  completion: {
-    summary: 'Writes a completion script for a shell',
-    load: async () =>
-      (await import('../framework/completion-scripts.js')).completionCommand(ETCDCTL),
-  },
-  help: {
-    summary: 'Help about any command',
-    load: async () => (await import('./commands/options-command.js')).optionsCommand(ETCDCTL),
-  },
+  help: HELP,
   'make-mirror': {
     summary: 'Copies keys to another cluster as they change',
     load: async () => (await import('./commands/make-mirror.js')).makeMirror,
   },
   options: {
     summary: 'Shows the options that all commands have',
-    load: async () => (await import('./commands/options-command.js')).optionsCommand(ETCDCTL),
+    load: async () => (await import('./commands/options-command.js')).options,
   },
   version: {
     summary: 'Shows the version of etcdctl',
@@ -132,38 +124,43 @@ const UTILITY: Entries = {
   },
 };
 
-/** The program `etcdctl`. */
-export const ETCDCTL: Program = {
-  name: 'etcdctl',
-  summary: 'A command-line client for etcd-v3 servers.',
-  groups: [
-    { title: 'Key-value commands', commands: KEY_VALUE },
-    { title: 'Cluster maintenance commands', commands: CLUSTER_MAINTENANCE },
-    { title: 'Concurrency commands', commands: CONCURRENCY },
-    { title: 'Authentication commands', commands: AUTHENTICATION },
-    { title: 'Utility commands', commands: UTILITY },
-  ],
-  globalOptions: GLOBAL_OPTIONS,
-  optionsHint:
-    'Use "etcdctl options" for a list of global command-line options (applies to all commands).\n',
-  describes: true,
-};
-
-const OVERVIEW: Entries = {
+const OF_KVORUM: Entries = {
   status: {
     summary: 'Shows the leader, versions and sizes',
     isAddition: true,
     load: async () => (await import('./commands/status.js')).status,
   },
-  completion: {
-    summary: 'Writes a completion script for a shell',
-    load: async () =>
-      (await import('../framework/completion-scripts.js')).completionCommand(KVORUM),
-  },
 };
 
+function clientProgram(name: string, ...additions: Program['groups']): Program {
+  const completion: CommandEntry = {
+    summary: 'Writes a completion script for a shell',
+    load: async () =>
+      (await import('../framework/completion-scripts.js')).completionCommand(program),
+  };
+  const program: Program = {
+    name,
+    summary: 'A command-line client for etcd-v3 servers.',
+    groups: [
+      { title: 'Key-value commands', commands: KEY_VALUE },
+      { title: 'Cluster maintenance commands', commands: CLUSTER_MAINTENANCE },
+      { title: 'Concurrency commands', commands: CONCURRENCY },
+      { title: 'Authentication commands', commands: AUTHENTICATION },
+      { title: 'Utility commands', commands: { ...UTILITY, completion } },
+      ...additions,
+    ],
+    globalOptions: GLOBAL_OPTIONS,
+    optionsHint: `Use "${name} options" for a list of global command-line options (applies to all commands).\n`,
+    describes: true,
+  };
+  return program;
+}
+
+/** The program `etcdctl`. */
+export const ETCDCTL = clientProgram('etcdctl');
+
 /** The commands for a running server in the program `kvorum`. */
-export const KVORUM: Program = {
-  ...renamed(ETCDCTL, 'kvorum'),
-  groups: [...ETCDCTL.groups, { title: 'Additional commands of kvorum', commands: OVERVIEW }],
-};
+export const KVORUM = clientProgram('kvorum', {
+  title: 'Additional commands of kvorum',
+  commands: OF_KVORUM,
+});

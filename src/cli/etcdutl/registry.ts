@@ -1,4 +1,4 @@
-import type { Program } from '../framework/command.js';
+import { HELP, type Program } from '../framework/command.js';
 import { type OptionSpec, textOption } from '../framework/options.js';
 import type { UtlContext } from './context.js';
 
@@ -39,10 +39,7 @@ export const ETCDUTL: Program<UtlContext> = {
           summary: 'Shows the hash of the history in a snapshot file',
           load: async () => (await import('./hashkv.js')).hashkv,
         },
-        help: {
-          summary: 'Help about any command',
-          load: async () => (await import('./version.js')).version,
-        },
+        help: HELP,
         migrate: {
           summary: 'Converts data between etcd and kvorum',
           load: async () => (await import('./migrate.js')).migrate,

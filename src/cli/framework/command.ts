@@ -46,6 +46,19 @@ export interface CommandEntry<Context> {
   load(): Promise<Command<Context> | CommandGroup<Context>>;
 }
 
+/** The entry of a command that is loaded already. */
+export function entryOf<Context>(command: Command<Context>): CommandEntry<Context> {
+  return { ...command, load: async () => command };
+}
+
+/** Lists `help` in a program. It never runs: `ProgramRun` reads `help x` as `x --help`. */
+export const HELP = entryOf<unknown>({
+  usage: 'help [command]',
+  summary: 'Help about any command',
+  options: [],
+  run: async () => {},
+});
+
 /** The definition of a program: its commands in groups with titles, and its options. */
 export interface Program<Context> {
   readonly name: string;

@@ -1,185 +1,215 @@
+/** Runs a program as a tree of commander's commands, which grows along the words that are typed. */
+import type { ErrorOptions, ParseOptionsResult } from 'commander';
+import { asError } from '../../base/errors.js';
 import { goQuote } from '../../base/go/text.js';
-import { findPositional, parseArguments, UsageError } from './arguments.js';
+import { findPositional, PflagCommand, UsageError } from './arguments.js';
 import {
   type Command,
+  type CommandEntry,
   type CommandGroup,
   commandsOf,
-  type Invocation,
+  entryOf,
   isGroup,
   type Program,
   resolveName,
 } from './command.js';
 import { CommandError, EXIT } from './exit.js';
-import { booleanOption, type OptionSpec } from './options.js';
+import { cobraLayout } from './help.js';
+import { booleanOption, type OptionSpec, type OptionValues } from './options.js';
 import type { Terminal } from './terminal.js';
 
-const HELP_OPTION = booleanOption('help', 'show this help', 'h');
+/** What a program needs from its surroundings. */
+export interface Host<Context> {
+  readonly terminal: Pick<Terminal, 'write' | 'writeError'>;
+  /** The environment's value for a global option, or for one of a group. */
+  variableOf?(optionName: string): string | undefined;
+  /** `inherited` are the global options and those of the command's group. */
+  createContext(options: OptionValues, inherited: readonly OptionSpec[]): Context;
+}
+
+const helpOption = (of: string): OptionSpec => booleanOption('help', `help for ${of}`, 'h');
 const VERSION_OPTION = booleanOption('version', 'show the version');
 
-/** The selected command with its remaining words. */
-export interface Selection<Context> {
-  readonly command: Command<Context>;
-  /** Options that all commands of its group have. */
-  readonly shared: readonly OptionSpec[];
-  readonly options: readonly OptionSpec[];
-  readonly rest: readonly string[];
+const findCommandWord = (argv: readonly string[], inherited: readonly OptionSpec[]): number =>
+  findPositional(argv, [helpOption(''), ...inherited]);
+
+/** The program, a group or a command. It has only a name and a summary until it is selected. */
+class CommandNode<Context> extends PflagCommand {
+  readonly #program: Program<Context>;
+  readonly #host: Host<Context>;
+  readonly #entries: Record<string, CommandEntry<Context>> = {};
+  #inherited: readonly OptionSpec[];
+  /** At most one of these two is set; none for the program itself. */
+  #group: CommandGroup<Context> | undefined;
+  #command: Command<Context> | undefined;
+  #child: CommandNode<Context> | undefined;
+
+  constructor(program: Program<Context>, host: Host<Context>, name: string) {
+    super(name);
+    this.#program = program;
+    this.#host = host;
+    this.#inherited = program.globalOptions;
+  }
+
+  static rootOf<Context>(program: Program<Context>, host: Host<Context>): CommandNode<Context> {
+    const root = new CommandNode(program, host, program.name).description(program.summary);
+    for (const { title, commands } of program.groups) {
+      for (const [name, entry] of Object.entries(commands)) root.#add(title, name, entry);
+    }
+    return root;
+  }
+
+  /** The usage of the last command that the line has named. */
+  selectedUsage(): string {
+    return this.#child?.selectedUsage() ?? this.#usageText();
+  }
+
+  /** As in cobra, flags may stand before their command, and a command may be abbreviated. */
+  override parseOptions(argv: string[]): ParseOptionsResult {
+    const index = this.#command === undefined ? findCommandWord(argv, this.#inherited) : -1;
+    const word = argv[index];
+    if (word === undefined) return this.#parseOwnFlags(argv);
+    const rest = argv.toSpliced(index, 1);
+    const { moved = {} } = this.#group ?? {};
+    if (!Object.hasOwn(moved, word)) {
+      return { operands: [resolveName(this.#entries, word) ?? word], unknown: rest };
+    }
+    const notice = `"${this.#path} ${word}" is now "${moved[word]}"`;
+    const hasArguments = rest.includes('--') || findCommandWord(rest, this.#inherited) >= 0;
+    if (hasArguments) throw new CommandError(EXIT.error, notice);
+    // Without a file, a command that has moved has nothing to do: as in etcdctl, that is help.
+    this.hook('postAction', () => this.#host.terminal.writeError(`${notice}\n`));
+    return this.#parseOwnFlags(rest);
+  }
+
+  /** In a group, etcdctl reports success for an unknown word: a script would think it has run. */
+  override error(message: string, options: ErrorOptions = {}): never {
+    if (options.code !== 'commander.unknownCommand') return super.error(message, options);
+    const [word = ''] = this.args;
+    const similar = /\(Did you mean (?:one of )?(.*)\?\)$/.exec(message)?.[1]?.split(', ') ?? [];
+    const meant = Object.keys(this.#entries)
+      .filter((name) => similar.includes(name) || name.startsWith(word))
+      .map((name) => `\t${name}\n`);
+    const hint = meant.length === 0 ? '' : `\nDid you mean this?\n${meant.join('')}\n`;
+    const unknown = `unknown command ${goQuote(word)} for "${this.#path}"`;
+    throw new CommandError(EXIT.error, `${unknown}\n${hint}Run '${this.#path} --help' for usage.`);
+  }
+
+  /** For example `etcdctl lease grant`. */
+  get #path(): string {
+    return this.parent instanceof CommandNode ? `${this.parent.#path} ${this.name()}` : this.name();
+  }
+
+  #add(title: string, name: string, entry: CommandEntry<Context>): void {
+    const child = new CommandNode(this.#program, this.#host, name);
+    this.#entries[name] = entry;
+    this.usage('[command]').addCommand(child.summary(entry.summary).helpGroup(title));
+    this.hook('preSubcommand', (_, selected) =>
+      selected === child ? this.#load(child, entry) : undefined,
+    );
+  }
+
+  async #load(child: CommandNode<Context>, entry: CommandEntry<Context>): Promise<void> {
+    const loaded = await entry.load();
+    this.#child = child.description(loaded.summary);
+    if (isGroup(loaded)) {
+      child.#group = loaded;
+      child.#inherited = [...this.#inherited, ...loaded.options];
+      for (const [name, command] of Object.entries(loaded.commands)) {
+        child.#add('Available Commands:', name, entryOf(command));
+      }
+    } else {
+      child.#command = loaded;
+      child.#inherited = this.#inherited;
+      child.usage(`${this.#program.name} ${loaded.usage} [flags]`.replace(`${child.#path} `, ''));
+    }
+  }
+
+  /** No further word names a command, so this one gets its flags and its action. */
+  #parseOwnFlags(argv: string[]): ParseOptionsResult {
+    const isRoot = this.parent === null;
+    const hasHint = this.#program.optionsHint !== undefined;
+    this.addFlag(helpOption(this.name())).hideHelp(isRoot && hasHint);
+    if (isRoot) this.addFlag(VERSION_OPTION).hideHelp();
+    for (const spec of this.#command?.options ?? []) this.addFlag(spec);
+    for (const spec of this.#inherited) {
+      const flag = this.addFlag(spec, this.#host.variableOf?.(spec.name));
+      if (!this.#program.globalOptions.includes(spec)) continue;
+      flag.hideHelp(hasHint).helpGroup(isRoot ? 'Flags:' : 'Global Flags:');
+    }
+    this.action(() => this.#act());
+    const parsed = super.parseOptions(argv);
+    // A word after `--` names no command.
+    return this.#command === undefined ? { ...parsed, operands: [] } : parsed;
+  }
+
+  async #act(): Promise<void> {
+    const invocation = this.invocation();
+    const { options } = invocation;
+    const wantsHelp = options.boolean('help');
+    if (!wantsHelp && this.#command !== undefined) {
+      await this.#command.run(this.#host.createContext(options, this.#inherited), invocation);
+    } else if (!wantsHelp && this.parent === null && options.boolean('version')) {
+      await CommandNode.rootOf(this.#program, this.#host).parseAsync(['version'], { from: 'user' });
+    } else {
+      const { describes, optionsHint = '' } = this.#program;
+      const head = describes ? `${this.description()}\n\n` : '';
+      this.#host.terminal.write(`${head}${this.#usageText()}${optionsHint}`);
+    }
+  }
+
+  #usageText(): string {
+    // By default commander asks Node's standard output, which would open it as a stream.
+    this.configureOutput({ getOutHasColors: () => true, getOutHelpWidth: () => Infinity });
+    const { examples } = this.#command ?? this.#group ?? {};
+    return this.configureHelp(cobraLayout(examples)).helpInformation();
+  }
 }
 
-function without(argv: readonly string[], index: number): string[] {
-  return argv.filter((_, position) => position !== index);
-}
-
-/** Selects and runs a command of a program. */
+/** One run of a program. */
 export class ProgramRun<Context> {
   readonly #program: Program<Context>;
-  readonly #terminal: Pick<Terminal, 'write' | 'writeError'>;
-  readonly #baseOptions: readonly OptionSpec[];
-  /** The help of the group that was called without one of its commands. */
-  #groupUsage: string | undefined;
+  readonly #host: Host<Context>;
+  readonly #root: CommandNode<Context>;
 
-  constructor(program: Program<Context>, terminal: Pick<Terminal, 'write' | 'writeError'>) {
+  constructor(program: Program<Context>, host: Host<Context>) {
     this.#program = program;
-    this.#terminal = terminal;
-    this.#baseOptions = [HELP_OPTION, ...program.globalOptions];
+    this.#host = host;
+    this.#root = CommandNode.rootOf(program, host);
   }
 
   /**
-   * Finds the command. Returns undefined if only help or the version was requested, which has been printed.
-   * @throws CommandError
+   * Runs the command that `argv` names, or shows its help.
+   * @throws what the command throws; a CommandError if the line is wrong
    */
-  async select(argv: readonly string[]): Promise<Selection<Context> | undefined> {
-    const base = this.#baseOptions;
-    const index = findPositional(argv, 0, base);
-    const word = argv[index];
-    if (index < 0 || word === undefined) return this.#withoutCommand(argv);
-    if (word === 'help') return this.#help(without(argv, index));
-    const commands = commandsOf(this.#program);
-    const name = resolveName({ ...commands, help: {} }, word);
-    if (name === 'help') return this.#help(without(argv, index));
-    const entry = name === undefined ? undefined : commands[name];
-    if (name === undefined || entry === undefined) throw await this.#unknownCommand(word);
-    const loaded = await entry.load();
-    const rest = without(argv, index);
-    if (!isGroup(loaded)) {
-      return { command: loaded, shared: [], options: [...base, ...loaded.options], rest };
+  async run(argv: readonly string[]): Promise<void> {
+    const index = findCommandWord(argv, this.#program.globalOptions);
+    if (index >= 0 && resolveName(commandsOf(this.#program), argv[index] ?? '') === 'help') {
+      await this.#showHelp(argv.toSpliced(index, 1));
+    } else {
+      await this.#root.parseAsync(argv, { from: 'user' });
     }
-    const shared = [...base, ...loaded.options];
-    const next = findPositional(rest, index, shared);
-    const innerWord = rest[next];
-    if (innerWord === undefined) return this.#withoutSubcommand(name, loaded, rest);
-    const inner = resolveName(loaded.commands, innerWord);
-    const command = inner === undefined ? undefined : loaded.commands[inner];
-    if (command === undefined) {
-      const error = await this.#unknownSubcommand(name, loaded, innerWord);
-      // Without a file, a command that has moved has nothing to do: as in etcdctl, that is help.
-      const others = without(rest, next);
-      const isMoved = Object.hasOwn(loaded.moved ?? {}, innerWord);
-      if (!isMoved || others.includes('--') || findPositional(others, 0, shared) >= 0) throw error;
-      await this.#withoutSubcommand(name, loaded, others);
-      this.#terminal.writeError(`${error.message}\n`);
-      return undefined;
-    }
-    const options = [...shared, ...command.options];
-    return { command, shared: loaded.options, options, rest: without(rest, next) };
-  }
-
-  /** Runs the selected command or shows its help. */
-  async run(
-    { command, shared, options, rest }: Selection<Context>,
-    fromEnvironment: ReadonlyMap<string, string>,
-    createContext: (invocation: Invocation) => Context,
-  ): Promise<void> {
-    const invocation = parseArguments(rest, options, fromEnvironment);
-    if (invocation.options.boolean('help')) {
-      const { commandHelp } = await import('./help.js');
-      this.#terminal.write(commandHelp(this.#program, command, shared));
-      return;
-    }
-    await command.run(createContext(invocation), invocation);
   }
 
   /** Prints an error and, if the command line is wrong, the usage; returns the exit code. */
-  async explain(error: unknown, selection: Selection<Context> | undefined): Promise<number> {
-    const message = error instanceof Error ? error.message : String(error);
-    if (message !== '') this.#terminal.writeError(`Error: ${message}\n`);
-    if (error instanceof UsageError) {
-      const { commandUsage, programUsage } = await import('./help.js');
-      const usage =
-        selection === undefined
-          ? (this.#groupUsage ?? programUsage(this.#program))
-          : commandUsage(this.#program, selection.command, selection.shared);
-      this.#terminal.writeError(`${usage}\n`);
-    }
+  explain(error: unknown): number {
+    const { terminal } = this.#host;
+    const { message } = asError(error);
+    if (message !== '') terminal.writeError(`Error: ${message}\n`);
+    if (error instanceof UsageError) terminal.writeError(`${this.#root.selectedUsage()}\n`);
     return error instanceof CommandError ? error.exitCode : EXIT.error;
   }
 
-  async #withoutCommand(argv: readonly string[]): Promise<Selection<Context> | undefined> {
-    const { options } = parseArguments(argv, [VERSION_OPTION, ...this.#baseOptions]);
-    if (!options.boolean('version')) return this.#help([]);
-    const loaded = await commandsOf(this.#program).version?.load();
-    if (loaded === undefined || isGroup(loaded)) return undefined;
-    return { command: loaded, shared: [], options: this.#baseOptions, rest: [] };
-  }
-
-  /** Shows the help of a group of commands. Throws UsageError if there are flags that only a command could have. */
-  async #withoutSubcommand(
-    name: string,
-    group: CommandGroup<Context>,
-    rest: readonly string[],
-  ): Promise<undefined> {
-    const { groupHelp } = await import('./help.js');
-    const help = groupHelp(this.#program, name, group);
-    this.#groupUsage = help;
-    parseArguments(rest, [...this.#baseOptions, ...group.options]);
-    this.#terminal.write(help);
-    return undefined;
-  }
-
-  /** Shows the help of the program or of the command in `words`. */
-  async #help(words: readonly string[]): Promise<undefined> {
-    const { programHelp, programUsage } = await import('./help.js');
-    if (words.every((word) => word.startsWith('-'))) {
-      this.#terminal.write(programHelp(this.#program));
-      return undefined;
-    }
+  async #showHelp(topic: readonly string[]): Promise<void> {
     try {
-      const selection = await this.select(words);
-      if (selection === undefined) return undefined;
-      const { commandHelp } = await import('./help.js');
-      this.#terminal.write(commandHelp(this.#program, selection.command, selection.shared));
-    } catch {
-      const topic = words.map((word) => `\`${word}\``).join(' ');
-      this.#terminal.writeError(`Unknown help topic [${topic}]\n${programUsage(this.#program)}`);
+      await this.#root.parseAsync(['--help', ...topic], { from: 'user' });
+    } catch (error) {
+      if (error instanceof UsageError) throw error;
+      const words = topic.map((word) => `\`${word}\``).join(' ');
+      const root = CommandNode.rootOf(this.#program, this.#host);
+      // A command has its flags only once it has parsed a line.
+      root.parseOptions([]);
+      this.#host.terminal.writeError(`Unknown help topic [${words}]\n${root.selectedUsage()}`);
     }
-    return undefined;
   }
-
-  #unknownCommand(word: string): Promise<CommandError> {
-    return unknownCommand(this.#program.name, Object.keys(commandsOf(this.#program)), word);
-  }
-
-  /** etcdctl shows the help of the group and reports success: a script would believe that its command has run. */
-  async #unknownSubcommand(
-    name: string,
-    { commands, moved = {} }: CommandGroup<Context>,
-    word: string,
-  ): Promise<CommandError> {
-    const group = `${this.#program.name} ${name}`;
-    const place = Object.hasOwn(moved, word) ? moved[word] : undefined;
-    if (place === undefined) return unknownCommand(group, Object.keys(commands), word);
-    return new CommandError(EXIT.error, `"${group} ${word}" is now "${place}"`);
-  }
-}
-
-/** The error for `word`, which is none of the commands of `owner`. */
-async function unknownCommand(
-  owner: string,
-  names: readonly string[],
-  word: string,
-): Promise<CommandError> {
-  const { suggestions } = await import('./help.js');
-  const similar = suggestions(names, word).map((found) => `\t${found}\n`);
-  const hint = similar.length === 0 ? '' : `\nDid you mean this?\n${similar.join('')}\n`;
-  const message = `unknown command ${goQuote(word)} for "${owner}"\n`;
-  return new CommandError(EXIT.error, `${message}${hint}Run '${owner} --help' for usage.`);
 }

@@ -2,7 +2,7 @@ import { writeSync } from 'node:fs';
 import { UsageError } from '../framework/arguments.js';
 import type { Program } from '../framework/command.js';
 import { EXIT } from '../framework/exit.js';
-import { ProgramRun, type Selection } from '../framework/program.js';
+import { ProgramRun } from '../framework/program.js';
 import { writeOutput } from '../standard-output.js';
 import type { ProxyContext } from './process.js';
 
@@ -41,16 +41,12 @@ const terminal = {
  * alive.
  */
 export async function runProxy(argv: readonly string[]): Promise<number> {
-  const program = new ProgramRun(PROXIES, terminal);
-  let selection: Selection<ProxyContext> | undefined;
+  const program = new ProgramRun(PROXIES, { terminal, createContext: (options) => ({ options }) });
   try {
-    selection = await program.select(argv);
-    if (selection !== undefined) {
-      await program.run(selection, new Map(), ({ options }) => ({ options }));
-    }
+    await program.run(argv);
     return EXIT.ok;
   } catch (error) {
-    const code = await program.explain(error, selection);
+    const code = program.explain(error);
     // Like etcd, repeat the reason after the usage text, where users see it.
     if (error instanceof UsageError) terminal.writeError(`${error.message}\n`);
     return code;

@@ -1,14 +1,13 @@
-import { globalOptionsHelp } from '../../framework/help.js';
-import type { Command, Program } from '../command.js';
+import { describeOptions } from '../../framework/help.js';
+import type { Command } from '../command.js';
+import { GLOBAL_OPTIONS } from '../global-options.js';
 
-/** The command `options`, which shows the help about global options. */
-export function optionsCommand(program: Program): Command {
-  return {
-    usage: 'options',
-    summary: 'Shows the options that all commands have',
-    options: [],
-    async run({ terminal }) {
-      terminal.write(globalOptionsHelp(program));
-    },
-  };
-}
+export const options: Command = {
+  usage: 'options',
+  summary: 'Shows the options that all commands have',
+  options: [],
+  async run({ terminal }) {
+    const head = 'The following options can be passed to any command:';
+    terminal.write(`${head}\n\n${describeOptions(GLOBAL_OPTIONS)}`);
+  },
+};

@@ -9,15 +9,15 @@ import {
   Compare_CompareTarget,
 } from '../../../proto/generated/etcdserverpb.js';
 import { findPositional } from '../../framework/arguments.js';
+import { entryOf } from '../../framework/command.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
 import { booleanOption, integerOption } from '../../framework/options.js';
-import { ProgramRun, type Selection } from '../../framework/program.js';
+import { ProgramRun } from '../../framework/program.js';
 import type { Terminal } from '../../framework/terminal.js';
 import { bytesOfText, textOfBytes } from '../byte-text.js';
 import type { Command, Invocation, Program } from '../command.js';
 import type { Connection } from '../connection.js';
-import { optionsFromEnvironment } from '../environment.js';
-import { GLOBAL_OPTIONS } from '../global-options.js';
+import { GLOBAL_OPTIONS, variableName } from '../global-options.js';
 import { DELETE_RANGE, LEASE_GRANT, RANGE, TXN } from '../methods.js';
 import { Session } from '../session.js';
 
@@ -240,10 +240,7 @@ const OLD_ETCDCTL: Program = {
     {
       title: 'Commands',
       commands: Object.fromEntries(
-        Object.entries(COMMANDS).map(([name, command]) => [
-          name,
-          { summary: command.summary, load: async () => command },
-        ]),
+        Object.entries(COMMANDS).map(([name, command]) => [name, entryOf(command)]),
       ),
     },
   ],
@@ -254,26 +251,26 @@ const OLD_ETCDCTL: Program = {
 
 /** Whether the first word is one of the old commands. */
 export function isOldCommand(argv: readonly string[]): boolean {
-  const word = argv[findPositional(argv, 0, GLOBAL_OPTIONS)];
+  const word = argv[findPositional(argv, GLOBAL_OPTIONS)];
   return word !== undefined && Object.hasOwn(COMMANDS, word);
 }
 
 /** Runs one of the old commands; returns the exit code. */
 export async function runOldCommand(argv: readonly string[], terminal: Terminal): Promise<number> {
-  const program = new ProgramRun(OLD_ETCDCTL, terminal);
-  let selection: Selection<Session> | undefined;
   let session: Session | undefined;
-  try {
-    selection = await program.select(argv);
-    if (selection === undefined) return EXIT.ok;
-    const variables = optionsFromEnvironment(terminal.environment, GLOBAL_OPTIONS);
-    await program.run(selection, variables, ({ options }) => {
+  const program = new ProgramRun(OLD_ETCDCTL, {
+    terminal,
+    variableOf: (name) => terminal.environment[variableName(name)],
+    createContext(options) {
       session = new Session(options, terminal, () => {});
       return session;
-    });
+    },
+  });
+  try {
+    await program.run(argv);
     return EXIT.ok;
   } catch (error) {
-    return program.explain(error, selection);
+    return program.explain(error);
   } finally {
     session?.close();
   }
