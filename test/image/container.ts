@@ -106,6 +106,12 @@ export class Container {
   }
 
   async kill(): Promise<void> {
+    try {
+      // `--kill-child` does not reach it: a change of the user resets the parent-death signal.
+      process.kill(this.#firstProcess(), 'SIGKILL');
+    } catch {
+      // It has ended, or has not begun.
+    }
     this.#process.signal('SIGKILL');
     await this.#process.end();
   }

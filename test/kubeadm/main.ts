@@ -26,9 +26,9 @@ const NEXT_IMAGE = `registry.example.com/etcd:${NEXT_TAG}`;
 const KUBECTL = 'kubectl --request-timeout=20s -n kube-system';
 const POD = `etcd-${NODE_NAME}`;
 const IN_POD = `kubectl exec ${POD} -n kube-system --`;
-/** The node has neither CoreDNS nor kube-proxy. */
+/** The node has no CoreDNS and no kube-proxy, and its pause image cannot run kubeadm's test job. */
 const WITHOUT_ADDONS =
-  '--skip-phases=addon --ignore-preflight-errors=CoreDNSUnsupportedPlugins,CoreDNSMigration';
+  '--skip-phases=addon --ignore-preflight-errors=CoreDNSUnsupportedPlugins,CoreDNSMigration,CreateJob,ImagePull';
 const SWITCH = 'From etcd to kvorum';
 const EXTRAS = 'The page, audit log and backup';
 
@@ -158,7 +158,7 @@ describe('a cluster that began with etcd', () => {
     await node.run(`ctr -n k8s.io images tag ${IMAGE} ${NEXT_IMAGE}`);
     await configureEtcd({ imageTag: NEXT_TAG, ...fieldsOfGuide(EXTRAS) });
     await node.run(guideBlock(EXTRAS, 'sh'));
-    const flags = `--yes --patches /etc/kubernetes/patches ${WITHOUT_ADDONS}`;
+    const flags = `--yes --certificate-renewal=false --patches /etc/kubernetes/patches ${WITHOUT_ADDONS}`;
     assert.match(
       await node.run(`kubeadm upgrade apply ${kubernetesVersion()} ${flags}`),
       /SUCCESS/,
@@ -183,6 +183,7 @@ describe('a cluster that began with etcd', () => {
   });
 
   test('but kvorum warns at its next start that the ConfigMap names no image', async () => {
+    await node.run(`grep -F ${NEXT_IMAGE} /etc/kubernetes/manifests/etcd.yaml`);
     await node.attempt(`${IN_POD} sh -c 'kill 1'`);
     await node.until(`grep -rq 'kubeadm-config names no image' /var/log/pods/kube-system_${POD}_*`);
     await untilEtcdRuns(NEXT_IMAGE);
