@@ -77,9 +77,7 @@ describe('against a member', () => {
   let other: RunningMember;
   before(async () => {
     const flags = ['--name=m1', '--data-dir=<DIR>/data'];
-    const started = await Promise.all([startMember(cleanup, flags), startMember(cleanup, flags)]);
-    assert.ok(started[0] !== undefined && started[1] !== undefined);
-    [member, other] = [started[0], started[1]];
+    [member, other] = await Promise.all([startMember(cleanup, flags), startMember(cleanup, flags)]);
   });
   after(() => cleanup.run());
 

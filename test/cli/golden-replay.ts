@@ -67,21 +67,6 @@ export async function etcdctl(
  */
 const NOT_COMPARABLE = new Set([81, 187]);
 
-/**
- * What a server may not have yet, by the first entry that asks for it: then the entries that need it are
- * left out, and told. A server that has it is held to all of them.
- */
-const PARTS = [
-  { name: 'adding members', asks: [151], needs: [151, 154, 155] },
-  { name: 'downgrades', asks: [195], needs: [195, 196, 197, 198] },
-  // From here on it is about users and roles only.
-  { name: 'authentication', asks: [215], needs: range(215, 300) },
-] as const;
-
-function range(first: number, end: number): number[] {
-  return Array.from({ length: end - first }, (_, index) => first + index);
-}
-
 const CLIENT = '127.0.0.1:21179';
 
 /** Replaces what is different from run to run. */
@@ -161,28 +146,20 @@ async function runEntry(
   return { stdout: Buffer.concat(chunks), stderr, code: Number(code) };
 }
 
-/** Runs the entries in order and tells where stdout or exit code differ, and what the server lacks. */
+/** Runs the entries in order and tells where stdout or exit code differ. */
 export async function replaySequence(
   sequence: GoldenSequence,
   clientUrl: string,
-): Promise<{ compared: number; differences: string[]; missing: string[] }> {
+): Promise<{ compared: number; differences: string[] }> {
   await prepare(sequence, clientUrl);
   const differences: string[] = [];
-  const missing = new Set<string>();
   const folder = mkdtempSync(join(tmpdir(), 'kvorum-golden-'));
   let compared = 0;
   const environment = { ETCDCTL_ENDPOINTS: clientUrl };
-  const isLeftOut = ({ n }: GoldenEntry): boolean =>
-    PARTS.some(({ name, needs }) => missing.has(name) && needs.some((needed) => needed === n));
   for (const entry of sequence.entries) {
-    if (NOT_COMPARABLE.has(entry.n) || isLeftOut(entry)) continue;
+    if (NOT_COMPARABLE.has(entry.n)) continue;
     const args = entry.args.map((word) => word.replace('<DIR>', folder));
     const outcome = await runEntry(args, environment, entry.stdin);
-    if (outcome.stderr.includes('code = Unimplemented')) {
-      const part = PARTS.find(({ asks }) => asks.some((asked) => asked === entry.n));
-      if (part !== undefined) missing.add(part.name);
-      if (isLeftOut(entry)) continue;
-    }
     const actual = comparable(outcome.stdout, entry, clientUrl).replaceAll(folder, '<DIR>');
     const expected = comparable(expectation(entry), entry, clientUrl);
     compared++;
@@ -193,5 +170,5 @@ export async function replaySequence(
     }
   }
   rmSync(folder, { recursive: true, force: true });
-  return { compared, differences, missing: [...missing] };
+  return { compared, differences };
 }

@@ -1,6 +1,5 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -38,17 +37,13 @@ export interface RunningMember {
 
 /**
  * Starts a member with the flags of a recording, on ports of the system's choice: what it advertises
- * to peers stays, because ids are derived from it. The program is KVORUM_ETCD_BINARY or our own;
- * undefined if neither exists.
+ * to peers stays, because ids are derived from it. The program is KVORUM_ETCD_BINARY or our own.
  */
 export async function startMember(
   cleanup: Cleanup,
   flags: readonly string[],
-): Promise<RunningMember | undefined> {
+): Promise<RunningMember> {
   const binary = process.env.KVORUM_ETCD_BINARY;
-  if (binary === undefined && !existsSync(join(BUILD_ROOT, 'src', 'embed', 'index.js'))) {
-    return undefined;
-  }
   const folder = makeTemporaryFolder();
   const [clientPort = 0, peerPort, metricsPort] = await freePorts(3);
   const adapted = flags

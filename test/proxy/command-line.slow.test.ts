@@ -6,25 +6,30 @@ import { type CommandResult, RunningCommand, runCommand } from '../support/comma
 import { temporaryFolder } from '../support/folders.js';
 import { startMember } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
-import { findOnPath } from '../support/programs.js';
+import { requireProgram } from '../support/programs.js';
 import { repositoryRoot } from '../support/repository.js';
 
 const ETCD = join(repositoryRoot, 'bin', 'etcd');
 const OWN_ETCDCTL = join(repositoryRoot, 'bin', 'etcdctl');
-/** Stock etcdctl, too, where there is one. */
-const CLIENTS = [OWN_ETCDCTL, findOnPath('etcdctl')].filter((path) => path !== undefined);
 
-test('etcdctl works through both proxies', { timeout: 120_000 }, async (t) => {
+test('etcdctl works through both proxies', { timeout: 120_000 }, (t) =>
+  useBothProxies(t, OWN_ETCDCTL),
+);
+
+test('the stock etcdctl works through both proxies', { timeout: 120_000 }, async (t) => {
+  const stock = requireProgram(t, 'etcdctl');
+  if (stock !== undefined) await useBothProxies(t, stock);
+});
+
+async function useBothProxies(t: TestContext, client: string): Promise<void> {
   const member = await startMember(t);
   const endpoints = `--endpoints=${member.clientUrl}`;
   const proxies = [
     await start(t, ['gateway', 'start', endpoints], 'ready to proxy client requests'),
     await start(t, ['grpc-proxy', 'start', endpoints], 'started gRPC proxy'),
   ];
-  for (const proxy of proxies) {
-    for (const client of CLIENTS) await useEverything(t, client, [`--endpoints=${proxy}`]);
-  }
-});
+  for (const proxy of proxies) await useEverything(t, client, [`--endpoints=${proxy}`]);
+}
 
 test('the gRPC proxy speaks TLS to both sides', { timeout: 120_000 }, async (t) => {
   if (!requireOpenssl(t)) return;
