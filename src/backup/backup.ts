@@ -3,7 +3,7 @@ import { errorText } from '../base/errors.js';
 import type { LogFields, Logger } from '../base/logger.js';
 import type { Entry } from '../raft/index.js';
 import { type BaseImage, BaseWriter } from './base-writer.js';
-import { KnownPieces, tellsLives } from './known-pieces.js';
+import { identifiesHistory, KnownPieces } from './known-pieces.js';
 import { encodeLogPart } from './log-piece.js';
 import { namedPiece, type Position } from './pieces.js';
 import type { Place } from './place.js';
@@ -12,11 +12,11 @@ import { Timeline } from './timeline.js';
 /** Interval at which the store's position is recorded. Moments can be distinguished with this precision. */
 const MARK_INTERVAL_MS = 100;
 /** Interval of checks whether there is something to write. */
-const TURN_INTERVAL_MS = 250;
+const POLL_INTERVAL_MS = 250;
 /** A log file is written when its first entry has this age … */
 const LOG_AGE_MS = 2000;
 /** … and if it is missing, the next member writes it this much later. */
-const TURN_MS = 1000;
+const RANK_DELAY_MS = 1000;
 /** Maximum size of a log file, unless a single entry is larger. It is in memory while it is being written. */
 const LOG_BYTES = 4 << 20;
 /** A member whose clock is behind the last saved time waits this much longer, so that another one writes. */
@@ -24,7 +24,7 @@ const BEHIND_MS = 10_000;
 /** Interval at which a single member checks whether another cluster has started a new history. */
 const LOOK_INTERVAL_MS = 30_000;
 /** If a base is missing, each member waits this long for the previous one to save it. */
-const BASE_TURN_MS = 900_000;
+const BASE_RANK_DELAY_MS = 900_000;
 /** How long to wait for other members to save entries that this member does not have. */
 const UNKNOWN_MS = 15_000;
 /** Interval at which a member confirms that it has applied everything its cluster has committed. */
@@ -247,7 +247,7 @@ export class Backup {
   async #run(): Promise<void> {
     while (!this.#isStopping) {
       const isWell = await this.#attempt(() => this.#turn());
-      await this.#pause(isWell ? TURN_INTERVAL_MS : RETRY_MS);
+      await this.#pause(isWell ? POLL_INTERVAL_MS : RETRY_MS);
     }
     // With several members, another one continues.
     const isLast = this.#dependencies.source.isAlone && this.#saved !== undefined;
@@ -294,11 +294,11 @@ export class Backup {
   async #turn(): Promise<void> {
     const { source, clock } = this.#dependencies;
     const sinceLookMs = clock.nowMs() - this.#lookedMs;
-    const patienceMs = LOG_AGE_MS + TURN_MS * source.rank;
+    const patienceMs = LOG_AGE_MS + RANK_DELAY_MS * source.rank;
     // Another cluster may have begun a history of its own there, which this member's log is no part of.
     const isSettled = this.#saved !== undefined && this.#savedIn === this.#known.history;
     if (isSettled) {
-      const mustStepIn = this.#baselessMs > LOOK_INTERVAL_MS + BASE_TURN_MS * source.rank;
+      const mustStepIn = this.#baselessMs > LOOK_INTERVAL_MS + BASE_RANK_DELAY_MS * source.rank;
       if (this.#hasWritten || mustStepIn) this.#bases.saveIfDue();
       const awaitsBase = this.#known.needsBase && sinceLookMs >= LOOK_INTERVAL_MS;
       if (this.#unsavedMs < patienceMs && !awaitsBase) return;
@@ -331,7 +331,7 @@ export class Backup {
       this.#known.beforeDamage = undefined;
       return true;
     }
-    if (ownership === 'unknown' && !(await this.#isOfAnotherLife()) && this.#mayMeet())
+    if (ownership === 'unknown' && !(await this.#checkForeignHistory()) && this.#mayMeet())
       return false;
     if (source.rank > 0 && this.#unsavedMs < patienceMs) return false;
     return this.#begin();
@@ -390,13 +390,13 @@ export class Backup {
     for (let index = last; index > last - TELLING_ENTRIES; index--) {
       const entry = await this.#ownEntry(index);
       if (entry === undefined) break;
-      if (tellsLives(entry)) return index;
+      if (identifiesHistory(entry)) return index;
     }
     return last + 1;
   }
 
   /** Whether the history in the backup has more entries than this cluster has committed, as after a restore. */
-  async #isOfAnotherLife(): Promise<boolean> {
+  async #checkForeignHistory(): Promise<boolean> {
     const { source } = this.#dependencies;
     const { last } = this.#known;
     const isAhead = (): boolean => last !== undefined && last.index > source.position.index;

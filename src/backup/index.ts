@@ -5,7 +5,7 @@
  * const backup = new Backup(options, { place: openPlace('file:///backups'), source, clock, logger });
  * backup.start();
  * …
- * const { base, logs } = await wayTo(place, await readCatalog(place, clock), { unixMs });
+ * const { base, logs } = await planRestore(place, await readCatalog(place, clock), { unixMs });
  * ```
  */
 export { Backup, type BackupOptions, type BackupSource } from './backup.js';
@@ -23,7 +23,13 @@ export {
 export { readKey } from './encrypted-place.js';
 export { BackupError } from './errors.js';
 export { type LogPart, readLogPart } from './log-piece.js';
-export { type Moment, type Way, wayTo } from './moment.js';
+export {
+  type Moment,
+  planRestore,
+  planRestore as wayTo,
+  type RestorePlan,
+  type RestorePlan as Way,
+} from './moment.js';
 export type { Piece, Position } from './pieces.js';
 export type { Place } from './place.js';
 export { openPlace } from './places.js';

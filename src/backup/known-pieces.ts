@@ -13,7 +13,7 @@ import type { Place } from './place.js';
 const COMPARED_LOGS = 16;
 
 /** Two histories can have equal entries without content, but not equal requests, whose ids contain the time. */
-export const tellsLives = ({ type, data }: Entry): boolean =>
+export const identifiesHistory = ({ type, data }: Entry): boolean =>
   type === EntryType.normal && data.length > 0;
 
 /** Returns an entry of this member's log; undefined if the log does not contain it. */
@@ -127,8 +127,9 @@ export class KnownPieces {
   }
 
   /**
-   * Compares the newest entry that tells lives apart. Damaged logs are skipped. Others never are, even if they cannot be
-   * read now: if the member's disk was put back, only the newest log may differ from its own.
+   * Compares the newest entry that identifies a history. Damaged logs are skipped. Others never
+   * are, even if they cannot be read now: if the member's disk was put back, only the newest log
+   * may differ from its own.
    */
   async #compare(ownEntry: OwnEntry): Promise<Ownership> {
     for (const piece of this.#logs.toReversed()) {
@@ -138,13 +139,13 @@ export class KnownPieces {
         if (!(error instanceof DamageError)) throw error;
         this.#forget(piece, error);
       });
-      const saved = part?.entries.findLast(tellsLives);
+      const saved = part?.entries.findLast(identifiesHistory);
       if (saved === undefined) continue;
       const own = await ownEntry(saved.index);
       if (own === undefined) return 'unknown';
       const isSame = own.term === saved.term && Buffer.compare(own.data, saved.data) === 0;
       if (!isSame) return 'other';
-      // What the damaged logs held harms nobody. But a base behind this log may be of another life.
+      // The damaged logs can be ignored, but a later base may belong to another history.
       const isBeforeDamage = piece.index <= (this.beforeDamage?.index ?? -1);
       return isBeforeDamage && (this.base?.index ?? -1) > piece.index ? 'unknown' : 'own';
     }

@@ -21,7 +21,7 @@ export interface Moment {
 }
 
 /** The files needed to restore a moment: the logs are applied to the base up to an entry or a revision. */
-export interface Way {
+export interface RestorePlan {
   readonly base: Piece;
   readonly logs: readonly Piece[];
   /** The last entry before the moment; undefined if a revision was requested. */
@@ -56,28 +56,28 @@ const nearest = (positions: readonly Position[]): Position | undefined =>
  * Finds the files needed to restore a moment. If some are missing, it fails instead of using an earlier moment.
  * @throws BackupError if the moment cannot be restored
  */
-export async function wayTo(
+export async function planRestore(
   place: Place,
   histories: readonly History[],
   { unixMs = Number.POSITIVE_INFINITY, revision, expectedRevision }: Moment,
-): Promise<Way> {
+): Promise<RestorePlan> {
   if (!histories.some(({ bases }) => bases.length > 0)) {
     throw new BackupError('the backup does not have a base yet');
   }
-  if (revision !== undefined) return wayToRevision(histories, revision);
-  return wayToTime(place, histories, unixMs, expectedRevision);
+  if (revision !== undefined) return planToRevision(histories, revision);
+  return planToTime(place, histories, unixMs, expectedRevision);
 }
 
 /**
  * Finds the last entry that any member had applied at that time. A member that was disconnected saves the same entries
  * with later times.
  */
-async function wayToTime(
+async function planToTime(
   place: Place,
   histories: readonly History[],
   unixMs: number,
   expectedRevision: number | undefined,
-): Promise<Way> {
+): Promise<RestorePlan> {
   const isBefore = (position: Position): boolean => position.unixMs <= unixMs;
   const history = historyAt(histories, unixMs);
   const known = farthest(piecesOf(history), isBefore) as Piece;
@@ -166,7 +166,7 @@ function filesTo(
   histories: readonly History[],
   history: History,
   end: Position,
-): Pick<Way, 'base' | 'logs'> {
+): Pick<RestorePlan, 'base' | 'logs'> {
   const base = history.bases.findLast(({ index }) => index <= end.index);
   const isThere = base?.index === end.index;
   const logs = isThere ? [] : logsTo(history, base, ({ index }) => index >= end.index);
@@ -328,7 +328,7 @@ function historyAt(histories: readonly History[], unixMs: number): History {
   return found;
 }
 
-function wayToRevision(histories: readonly History[], revision: number): Way {
+function planToRevision(histories: readonly History[], revision: number): RestorePlan {
   // A restored cluster can use revisions again; the newest history takes precedence.
   const history = histories.findLast(
     (some) =>

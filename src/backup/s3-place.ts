@@ -44,7 +44,10 @@ function textsOf(xml: string, element: string): string[] {
   );
 }
 
-/** A backup in a bucket of any S3 service. Where and as whom is told by the variables that AWS's own tools know. */
+/**
+ * A backup in a bucket of any S3 service. The endpoint and credentials come from the standard
+ * `AWS_*` variables.
+ */
 export class S3Place implements Place {
   readonly url: string;
   readonly #client: AwsClient;

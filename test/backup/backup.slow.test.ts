@@ -5,9 +5,9 @@ import {
   findDamage,
   type History,
   type Place,
+  planRestore,
   readCatalog,
   readLogPart,
-  wayTo,
 } from '../../src/backup/index.js';
 import { systemClock } from '../../src/base/clock.js';
 import { HOUR_MS } from './saved-hours.js';
@@ -35,12 +35,14 @@ async function namedInstead(
   histories: readonly History[],
   unixMs: number,
 ): Promise<(number | undefined)[]> {
-  const refusal = await wayTo(place, histories, { unixMs }).then(
+  const refusal = await planRestore(place, histories, { unixMs }).then(
     () => assert.fail('it gave an older state'),
     (error: Error) => error.message,
   );
   const times = refusal.match(/\d{4}-\S+Z/g)?.map((time) => Date.parse(time)) ?? [];
-  const ways = await Promise.all(times.map((time) => wayTo(place, histories, { unixMs: time })));
+  const ways = await Promise.all(
+    times.map((time) => planRestore(place, histories, { unixMs: time })),
+  );
   return ways.map(({ last }) => last?.index);
 }
 
@@ -92,7 +94,7 @@ test('after a pause in which its clocks stood still, a member moves no moment', 
   await live([paused, other], 10_000, () => log.write());
   const histories = await readCatalog(place, systemClock);
   for (const seconds of [4, 8, 15, 22, 28]) {
-    const way = await wayTo(place, histories, { unixMs: startMs + seconds * 1000 });
+    const way = await planRestore(place, histories, { unixMs: startMs + seconds * 1000 });
     const index = way.last?.index ?? 0;
     assert.ok(Math.abs(index - seconds * 10) <= 2, `${seconds} s: ${index}`);
   }
@@ -223,13 +225,13 @@ test('a time is refused if its writes were lost because the member was restarted
   const histories = await readCatalog(place, systemClock);
   assert.equal(histories.length, 2);
   await assert.rejects(
-    wayTo(place, histories, { unixMs: endMs - 10_000 }),
+    planRestore(place, histories, { unixMs: endMs - 10_000 }),
     /are missing in the backup/,
   );
   const [before = 0, after = 0] = await namedInstead(place, histories, endMs - 10_000);
   assert.ok(before > 0 && before <= 50, `${before}`);
   assert.ok(after >= 250, `${after}`);
-  assert.ok(((await wayTo(place, histories, {})).last?.index ?? 0) > 250);
+  assert.ok(((await planRestore(place, histories, {})).last?.index ?? 0) > 250);
 });
 
 test('as long as the whole store is not there, the backup is behind, and a later start sees to it', async () => {
@@ -395,7 +397,7 @@ test('what was there before a start counts as of the time when it was written', 
   again.clock.aheadMs = 3_600_000;
   log.write(1);
   await live([again], 5000);
-  const way = await wayTo(place, await readCatalog(place, systemClock), { unixMs: endMs });
+  const way = await planRestore(place, await readCatalog(place, systemClock), { unixMs: endMs });
   assert.equal(way.last?.index, 60);
 });
 
@@ -518,7 +520,7 @@ test('a time is refused if a restart has lost what was written by then, and time
   const histories = await readCatalog(place, systemClock);
   const [before, after] = await namedInstead(place, histories, endMs - 5000);
   const offMs = endMs + 500_000;
-  assert.equal((await wayTo(place, histories, { unixMs: offMs })).last?.index, last);
+  assert.equal((await planRestore(place, histories, { unixMs: offMs })).last?.index, last);
   assert.ok((before ?? last) <= 50);
   assert.equal(after, last);
 });
@@ -539,7 +541,7 @@ test('a time is refused if the member that saves the writes was cut off then', a
   await live([member], 5000, () => log.write());
   const histories = await readCatalog(place, systemClock);
   const lastAt = async (seconds: number): Promise<number | undefined> =>
-    (await wayTo(place, histories, { unixMs: startMs + seconds * 1000 })).last?.index;
+    (await planRestore(place, histories, { unixMs: startMs + seconds * 1000 })).last?.index;
   await assert.rejects(lastAt(30), /nobody recorded their times/);
   for (const seconds of [7, 40]) {
     const index = (await lastAt(seconds)) ?? 0;
@@ -561,7 +563,7 @@ test('a cluster that was off for a night, or idle, has the same state at every t
   await live([again], 5000, () => log.write());
   const histories = await readCatalog(place, systemClock);
   for (const hours of [3, 8.5]) {
-    const way = await wayTo(place, histories, { unixMs: offMs + hours * 3_600_000 });
+    const way = await planRestore(place, histories, { unixMs: offMs + hours * 3_600_000 });
     assert.equal(way.last?.index, 50);
   }
 });
@@ -582,6 +584,6 @@ test('several members that were off for a night have the same state at every tim
   await live([again], 3000);
   await live([again], 5000, () => log.write());
   const histories = await readCatalog(place, systemClock);
-  const way = await wayTo(place, histories, { unixMs: offMs + 3 * 3_600_000 });
+  const way = await planRestore(place, histories, { unixMs: offMs + 3 * 3_600_000 });
   assert.equal(way.last?.index, index);
 });

@@ -4,7 +4,7 @@ import { BaseWriter } from '../../src/backup/base-writer.js';
 import { listBases } from '../../src/backup/catalog.js';
 import { EncryptedPlace } from '../../src/backup/encrypted-place.js';
 import { expiredFiles } from '../../src/backup/expired.js';
-import { type Place, readCatalog, type Way, wayTo } from '../../src/backup/index.js';
+import { type Place, planRestore, type RestorePlan, readCatalog } from '../../src/backup/index.js';
 import { KnownPieces } from '../../src/backup/known-pieces.js';
 import { namedPiece, parsePiece } from '../../src/backup/pieces.js';
 import { systemClock } from '../../src/base/clock.js';
@@ -153,9 +153,9 @@ test('every moment within the retention can still be restored, also if a clock w
     const sinceMs = Math.max(...savedMs.values()) - retentionMs;
     const oldest = revisions.findLast((revision) => (savedMs.get(revision) ?? 0) <= sinceMs) ?? 0;
     const needed = [oldest, Math.max(...revisions)];
-    const ways = async (): Promise<Way[]> => {
+    const ways = async (): Promise<RestorePlan[]> => {
       const histories = await readCatalog(place, systemClock);
-      return Promise.all(needed.map((revision) => wayTo(place, histories, { revision })));
+      return Promise.all(needed.map((revision) => planRestore(place, histories, { revision })));
     };
     const before = await ways();
     const names = await expired(place, retentionMs);

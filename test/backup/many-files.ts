@@ -1,6 +1,6 @@
 import { parentPort, workerData } from 'node:worker_threads';
 import { expiredFiles } from '../../src/backup/expired.js';
-import { chainsOf, type Place, readCatalog, wayTo } from '../../src/backup/index.js';
+import { chainsOf, type Place, planRestore, readCatalog } from '../../src/backup/index.js';
 import { namedPiece } from '../../src/backup/pieces.js';
 import { systemClock } from '../../src/base/clock.js';
 import { positionAt } from './saved-hours.js';
@@ -63,7 +63,7 @@ async function countExpired() {
 
 async function findWay() {
   const histories = await readCatalog(place, clock);
-  const { base, logs } = await wayTo(place, histories, { revision: 2.5 * LOGS });
+  const { base, logs } = await planRestore(place, histories, { revision: 2.5 * LOGS });
   const ends = histories.flatMap(chainsOf).map(({ end }) => end.index);
   return { base: base.index, logs: logs.length, ends };
 }

@@ -4,9 +4,9 @@ import { gunzipSync, gzipSync } from 'node:zlib';
 import {
   type Moment,
   type Place,
+  planRestore,
   readCatalog,
   readLogPart,
-  wayTo,
 } from '../../src/backup/index.js';
 import { namedPiece, parsePiece } from '../../src/backup/pieces.js';
 import { systemClock } from '../../src/base/clock.js';
@@ -20,7 +20,7 @@ const timeText = (unixMs: number): string => new Date(unixMs).toISOString().slic
 /** The base, the logs and the last entry that lead to a moment, or why none do. */
 async function way(place: Place, moment: Moment): Promise<string> {
   try {
-    const found = await wayTo(place, await readCatalog(place, systemClock), moment);
+    const found = await planRestore(place, await readCatalog(place, systemClock), moment);
     const logs = found.logs.map(({ first, index }) => `${first}-${index}`);
     const last = found.last === undefined ? [] : [`to ${found.last.index}`];
     const next = found.nextUnixMs === undefined ? [] : [`until ${timeText(found.nextUnixMs)}`];

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { readCatalog, wayTo } from '../../src/backup/index.js';
+import { planRestore, readCatalog } from '../../src/backup/index.js';
 import { systemClock } from '../../src/base/clock.js';
 import { HOUR_MS } from './saved-hours.js';
 import { live, MemoryPlace, SavedMember, SharedLog, savedRanges } from './saved-member.js';
@@ -28,6 +28,10 @@ test('every time shortly before the clock was set back is known to have occurred
   const histories = await readCatalog(place, systemClock);
   for (let beforeMs = 0; beforeMs <= 4000; beforeMs += 200) {
     const unixMs = setBackMs - beforeMs;
-    await assert.rejects(wayTo(place, histories, { unixMs }), /occurred twice/, `${beforeMs} ms`);
+    await assert.rejects(
+      planRestore(place, histories, { unixMs }),
+      /occurred twice/,
+      `${beforeMs} ms`,
+    );
   }
 });

@@ -7,7 +7,7 @@ import type { Carrier, CarrierOptions } from '../carrier.js';
 import { startDrainTimer } from '../drain-timer.js';
 import type { ClientIdentity, RpcMethod } from '../handler.js';
 import { Connection, type ConnectionOptions } from './connection.js';
-import { Crowd } from './crowd.js';
+import { ConnectionPacer } from './crowd.js';
 import { FlushQueue } from './flush-queue.js';
 import { MethodTable } from './grpc/method-table.js';
 import { DEFAULT_HTTP2_LIMITS, type Http2Limits } from './limits.js';
@@ -50,7 +50,7 @@ class SocketCarrier implements Carrier {
   readonly #deadlines: TimerWheel;
   readonly #timers: TimerWheel;
   readonly #flushQueue = new FlushQueue();
-  readonly #crowd: Crowd;
+  readonly #pacer: ConnectionPacer;
   readonly #largeOutput: TurnQueue;
   readonly #longAnswers: TurnQueue;
   readonly #memory: MemoryBudget;
@@ -71,7 +71,7 @@ class SocketCarrier implements Carrier {
     this.#clock = dependencies.clock ?? systemClock;
     this.#logger = dependencies.logger ?? silentLogger;
     const clock = this.#clock;
-    this.#crowd = new Crowd(clock);
+    this.#pacer = new ConnectionPacer(clock);
     this.#largeOutput = new TurnQueue({ clock });
     this.#longAnswers = new TurnQueue({ clock, fairShare: dependencies.fairShare });
     this.#deadlines = new TimerWheel({ tickMs: DEADLINE_TICK_MS }, { clock });
@@ -93,7 +93,7 @@ class SocketCarrier implements Carrier {
       deadlines: this.#deadlines,
       timers: this.#timers,
       flushQueue: this.#flushQueue,
-      crowd: this.#crowd,
+      pacer: this.#pacer,
       largeOutput: this.#largeOutput,
       longAnswers: this.#longAnswers,
       memory: this.#memory,

@@ -4,7 +4,7 @@ import { errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
 import type { TurnQueue } from '../../base/turn-queue.js';
 import type { ClientIdentity } from '../handler.js';
-import type { Crowd } from './crowd.js';
+import type { ConnectionPacer } from './crowd.js';
 import { FloodGuard } from './flood-guard.js';
 import type { Flushable, FlushQueue } from './flush-queue.js';
 import { FrameReader } from './frame-reader.js';
@@ -41,7 +41,7 @@ export interface ConnectionDependencies {
   readonly timers: TimerWheel;
   readonly flushQueue: FlushQueue;
   /** For the first input of connections, and their ends. */
-  readonly crowd: Crowd;
+  readonly pacer: ConnectionPacer;
   /** Connections that send much wait here, so that all of them together send only one part per turn. */
   readonly largeOutput: TurnQueue;
   /**
@@ -103,7 +103,7 @@ export class Connection implements Flushable {
   #isYielding = false;
   #yieldAtBytes = TURN_BYTES;
   #firstReadsLeft = FIRST_READS;
-  /** Reads that wait in the crowd. */
+  /** Reads that wait in the pacer. */
   #waitingReads = 0;
   #hasReadSince = false;
   #awaitsPing = false;
@@ -157,7 +157,7 @@ export class Connection implements Flushable {
   /** Starts to serve the client. */
   start(): void {
     const socket = this.#socket;
-    const { timers, crowd } = this.#dependencies;
+    const { timers, pacer } = this.#dependencies;
     const { limits, keepaliveIntervalMs } = this.#options;
     socket.on('error', () => socket.destroy());
     socket.on('close', () => this.#onClosed());
@@ -176,7 +176,7 @@ export class Connection implements Flushable {
     });
     // When gRPC clients close their side, they no longer read either. Node must not close ours before its turn.
     socket.allowHalfOpen = true;
-    socket.on('end', () => crowd.add(() => this.#onClosed()));
+    socket.on('end', () => pacer.add(() => this.#onClosed()));
     socket.resume();
   }
 
@@ -236,12 +236,12 @@ export class Connection implements Flushable {
    * limits what waits; the order does not depend on it, because Node may resume a socket by itself.
    */
   #onFirstData(bytes: Buffer): void {
-    const { crowd } = this.#dependencies;
-    const mustWait = crowd.isDense;
+    const { pacer } = this.#dependencies;
+    const mustWait = pacer.isBusy;
     this.#firstReadsLeft--;
     this.#waitingReads++;
     if (mustWait) this.#socket.pause();
-    crowd.add(() => {
+    pacer.add(() => {
       this.#waitingReads--;
       this.#onData(bytes);
       if (mustWait && this.#waitingReads === 0 && !this.#isPaused) this.#socket.resume();

@@ -10,7 +10,7 @@ const STEPS_PER_TURN = 16;
  *
  * The number of connections limits what waits, because one whose input waits is not read from.
  */
-export class Crowd {
+export class ConnectionPacer {
   readonly #clock: Pick<Clock, 'setImmediate'>;
   readonly #waiting: (() => void)[] = [];
   #stepsOfTurn = 0;
@@ -20,13 +20,13 @@ export class Crowd {
   }
 
   /** Whether a step that is added now has to wait. */
-  get isDense(): boolean {
+  get isBusy(): boolean {
     return this.#stepsOfTurn >= STEPS_PER_TURN;
   }
 
   /** Runs `step` at once, or in a later turn after those that wait. It must not throw. */
   add(step: () => void): void {
-    if (this.isDense) {
+    if (this.isBusy) {
       this.#waiting.push(step);
       return;
     }
