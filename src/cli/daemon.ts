@@ -1,6 +1,7 @@
 import { existsSync, readdirSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Clock, systemClock } from '../base/clock.js';
+import { asError } from '../base/errors.js';
 import type { Logger } from '../base/logger.js';
 import { type Random, systemRandom } from '../base/random.js';
 import { KVORUM_VERSION, SERVER_VERSION } from '../base/version.js';
@@ -211,7 +212,7 @@ export function watchProcess(logger: () => DaemonLogger): void {
     logger().warn('runtime warning', { error: `${warning.name}: ${warning.message}` });
   });
   const crash = (error: unknown): void => {
-    const { message, stack } = error instanceof Error ? error : new Error(String(error));
+    const { message, stack } = asError(error);
     logger().fatal('unexpected error', { error: message, stacktrace: stack });
     void exit(logger(), 2);
   };

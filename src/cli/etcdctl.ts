@@ -1,8 +1,9 @@
+import { GrpcCode } from '../base/errors.js';
 import { bytesOfText, originalArguments } from './etcdctl/byte-text.js';
 import type { Program } from './etcdctl/command.js';
 import { checkEnvironment } from './etcdctl/environment.js';
 import { variableName } from './etcdctl/global-options.js';
-import { RPC_CODE, RpcError } from './etcdctl/grpc/status.js';
+import { CallError } from './etcdctl/grpc/status.js';
 import { ETCDCTL } from './etcdctl/registry.js';
 import { Session } from './etcdctl/session.js';
 import { EXIT } from './framework/exit.js';
@@ -42,7 +43,7 @@ export async function runEtcdctl(
     await run.run(argv);
     return EXIT.ok;
   } catch (error) {
-    if (error instanceof RpcError && error.code === RPC_CODE.deadlineExceeded) {
+    if (error instanceof CallError && error.code === GrpcCode.deadlineExceeded) {
       for (const failure of session?.connectionFailures ?? []) {
         if (terminal.showsProgress) terminal.writeError(`${describeUnreachable(failure)}\n`);
         else logTo(terminal)('warn', 'failed to connect', { error: failure });

@@ -45,7 +45,7 @@ export function writeFully(text: Uint8Array | string): void {
       at += writeSync(STDOUT, bytes, at);
     } catch (error) {
       endUnlessFull(error);
-      // The pipe is full, and whoever made it did not want writers to wait in the system.
+      // The pipe is full and non-blocking.
       Atomics.wait(pause, 0, 0, FULL_PIPE_PAUSE_MS);
     }
   }

@@ -1,3 +1,4 @@
+import { asError } from '../base/errors.js';
 import { parseDurationNanoseconds } from '../base/go/duration.js';
 import { goQuote } from '../base/go/text.js';
 import { parseAuthToken } from './auth-token.js';
@@ -110,7 +111,7 @@ function autoCompaction(values: FlagValues): AutoCompaction {
     if (mode === 'revision') return { mode, retentionRevisions: nanoseconds };
     return { mode, retentionMs: nanoseconds / 1e6 };
   } catch (error) {
-    const cause = error instanceof Error ? error.message : String(error);
+    const cause = asError(error).message;
     throw startFailed(`error parsing CompactionRetention: ${cause}`);
   }
 }

@@ -1,4 +1,5 @@
 import { readFile } from 'node:fs/promises';
+import { asError } from '../base/errors.js';
 import { goQuote } from '../base/go/text.js';
 import { buildConfig } from './build.js';
 import { adviceForPositional, parseCommandLine } from './command-line.js';
@@ -74,7 +75,7 @@ async function readConfigFile(path: string, dependencies: LoadDependencies): Pro
     if (code === 'ENOENT') throw invalidConfig(`open ${path}: no such file or directory`);
     if (code === 'EACCES') throw invalidConfig(`open ${path}: permission denied`);
     if (code === 'EISDIR') throw invalidConfig(`read ${path}: is a directory`);
-    throw invalidConfig(`open ${path}: ${error instanceof Error ? error.message : error}`);
+    throw invalidConfig(`open ${path}: ${asError(error).message}`);
   }
 }
 

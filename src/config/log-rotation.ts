@@ -1,3 +1,4 @@
+import { asError } from '../base/errors.js';
 import { invalidConfig } from './errors.js';
 
 /** When a log file is rotated, and how long old files are kept. */
@@ -37,7 +38,7 @@ function parseObject(json: string): ReadonlyMap<string, unknown> {
   try {
     parsed = JSON.parse(json);
   } catch (error) {
-    const cause = error instanceof Error ? error.message : String(error);
+    const cause = asError(error).message;
     throw invalidConfig(`improperly formatted log rotation config: ${cause}`);
   }
   if (typeof parsed !== 'object' || parsed === null || Array.isArray(parsed)) {

@@ -3,8 +3,8 @@ import { once } from 'node:events';
 import { createServer, type ServerHttp2Session } from 'node:http2';
 import type { AddressInfo } from 'node:net';
 import { type TestContext, test } from 'node:test';
+import { GrpcCode } from '../../src/base/errors.js';
 import { Connection } from '../../src/cli/etcdctl/connection.js';
-import { RPC_CODE } from '../../src/cli/etcdctl/grpc/status.js';
 import { RANGE } from '../../src/cli/etcdctl/methods.js';
 import { KV } from '../../src/proto/generated/etcdserverpb.js';
 import { temporaryFolder } from '../support/folders.js';
@@ -122,7 +122,7 @@ test('a call is not given up because the clock was set forward', async (context)
 });
 
 test('when a server cannot serve, another endpoint is asked', async (context) => {
-  const isolated = await startReadable(context, () => RPC_CODE.unavailable);
+  const isolated = await startReadable(context, () => GrpcCode.unavailable);
   const healthy = await startReadable(context, () => 0);
   for (let call = 0; call < 5; call++) {
     const connection = connectionTo(context, [isolated.endpoint, healthy.endpoint]);

@@ -2,10 +2,10 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { type TestContext, test } from 'node:test';
+import { GrpcCode } from '../../src/base/errors.js';
 import { USER_ADD } from '../../src/cli/etcdctl/auth-methods.js';
 import { Contender } from '../../src/cli/etcdctl/concurrency.js';
-import { Connection, RpcError } from '../../src/cli/etcdctl/connection.js';
-import { RPC_CODE } from '../../src/cli/etcdctl/grpc/status.js';
+import { CallError, Connection } from '../../src/cli/etcdctl/connection.js';
 import { renew } from '../../src/cli/etcdctl/lease-renewal.js';
 import { COMPACT, LEASE_GRANT, LEASE_REVOKE, PUT, RANGE } from '../../src/cli/etcdctl/methods.js';
 import { runCommand } from '../support/command.js';
@@ -36,7 +36,7 @@ test('a lease counts as gone when its time is over and no server answers', async
 
 test('a lease is renewed again after any error', async (t) => {
   const answers = [
-    new RpcError(RPC_CODE.unauthenticated, 'etcdserver: invalid auth token'),
+    new CallError(GrpcCode.unauthenticated, 'etcdserver: invalid auth token'),
     { ttl: 0 },
   ];
   const connection = connect(t, '127.0.0.1:1');

@@ -1,11 +1,12 @@
+import { asError, GrpcCode } from '../../base/errors.js';
 import type { Init } from '../../proto/wire.js';
 import { Channel } from './grpc/channel.js';
 import { Servers } from './grpc/servers.js';
-import { RPC_CODE, RpcError } from './grpc/status.js';
+import { CallError } from './grpc/status.js';
 import type { RpcStream } from './grpc/stream.js';
 import type { TlsSettings } from './grpc/tls-socket.js';
 
-export { RpcError } from './grpc/status.js';
+export { CallError } from './grpc/status.js';
 
 /** One RPC: its path and the codecs of its two messages. */
 export interface Method<Request, Response> {
@@ -97,7 +98,7 @@ export class Connection {
 
   /**
    * One call, one answer. Waits for a connection; `timeoutMs` covers all of it.
-   * @throws RpcError
+   * @throws CallError
    */
   async unary<Request, Response>(
     method: Method<Request, Response>,
@@ -110,14 +111,14 @@ export class Connection {
         return await this.#call(method, request, deadlineMs);
       } catch (error) {
         if (logins++ < MAX_LOGINS && (await this.#isRecognisedAgain(error))) continue;
-        if (!isRepeated && error instanceof RpcError && error.isUntouched) {
+        if (!isRepeated && error instanceof CallError && error.isSafeToRetry) {
           isRepeated = true;
           continue;
         }
-        const isUnavailable = error instanceof RpcError && error.code === RPC_CODE.unavailable;
+        const isUnavailable = error instanceof CallError && error.code === GrpcCode.unavailable;
         if (!method.repeatable || !isUnavailable) throw error;
         if (performance.now() + RETRY_PAUSE_MS >= deadlineMs) {
-          throw new RpcError(RPC_CODE.deadlineExceeded, '');
+          throw new CallError(GrpcCode.deadlineExceeded, '');
         }
         await new Promise((resolve) => setTimeout(resolve, RETRY_PAUSE_MS));
       }
@@ -126,7 +127,7 @@ export class Connection {
 
   /** Whether the call failed only because of who this was, and the server may now be asked again. */
   async #isRecognisedAgain(error: unknown): Promise<boolean> {
-    if (!(error instanceof RpcError) || !OLD_CALLER.has(error.details)) return false;
+    if (!(error instanceof CallError) || !OLD_CALLER.has(error.details)) return false;
     if (this.#logIn !== undefined) {
       this.#token = await this.#logIn();
       return true;
@@ -145,13 +146,13 @@ export class Connection {
     stream.halfClose();
     let answer: Buffer | undefined;
     for await (const message of stream) answer ??= message;
-    if (answer === undefined) throw new RpcError(RPC_CODE.internal, NO_MESSAGE);
+    if (answer === undefined) throw new CallError(GrpcCode.internal, NO_MESSAGE);
     return decode(method, answer);
   }
 
   /**
    * A stream of answers to one request.
-   * @throws RpcError, from the iteration too
+   * @throws CallError, from the iteration too
    */
   async *serverStream<Request, Response>(
     method: Method<Request, Response>,
@@ -173,11 +174,11 @@ export class Connection {
     try {
       this.#token = await this.#logIn();
     } catch (error) {
-      if (!(error instanceof RpcError)) throw error;
+      if (!(error instanceof CallError)) throw error;
       if (error.details === 'etcdserver: authentication is not enabled') return;
       // No server within the time for logins: that is no reason to give the stream up.
-      const isLate = error.code === RPC_CODE.deadlineExceeded;
-      throw isLate ? new RpcError(RPC_CODE.unavailable, error.message) : error;
+      const isLate = error.code === GrpcCode.deadlineExceeded;
+      throw isLate ? new CallError(GrpcCode.unavailable, error.message) : error;
     }
   }
 
@@ -212,13 +213,13 @@ export class Connection {
   }
 }
 
-/** @throws RpcError */
+/** @throws CallError */
 function decode<Request, Response>(method: Method<Request, Response>, bytes: Buffer): Response {
   try {
     return method.decode(bytes);
   } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = asError(error).message;
     const text = `grpc: failed to unmarshal the received message: ${reason}`;
-    throw new RpcError(RPC_CODE.internal, text);
+    throw new CallError(GrpcCode.internal, text);
   }
 }

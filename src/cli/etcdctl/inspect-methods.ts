@@ -1,3 +1,4 @@
+import { GrpcCode } from '../../base/errors.js';
 import {
   HistoryRequest,
   HistoryResponse,
@@ -6,7 +7,7 @@ import {
   UsageResponse,
 } from '../../proto/generated/kvorumpb.js';
 import type { Method } from './connection.js';
-import { RPC_CODE, type RpcError } from './grpc/status.js';
+import type { CallError } from './grpc/status.js';
 
 /** Methods that servers other than kvorum do not have. */
 const INSPECT = '/kvorumpb.Inspect';
@@ -47,5 +48,5 @@ export interface HistoryQuery {
 
 /** Whether a call failed because the server is not kvorum, or an older version. */
 export function isUnknownMethod(error: unknown): boolean {
-  return (error as Partial<RpcError> | null)?.code === RPC_CODE.unimplemented;
+  return (error as Partial<CallError> | null)?.code === GrpcCode.unimplemented;
 }

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import type { LeaseKeepAliveResponse } from '../../proto/generated/etcdserverpb.js';
-import { type Connection, RpcError } from './connection.js';
+import { CallError, type Connection } from './connection.js';
 import { MAX_TIMER_MS } from './grpc/timeouts.js';
 import { WrongTransportError } from './grpc/wrong-transport.js';
 import { LEASE_KEEP_ALIVE } from './methods.js';
@@ -62,7 +62,7 @@ export async function renewOnce(
       }
       throw new Error('EOF');
     } catch (error) {
-      if (!(error instanceof RpcError) || !error.isTransient) throw error;
+      if (!(error instanceof CallError) || !error.isTransient) throw error;
     }
     await new Promise((resolve) => setTimeout(resolve, RECONNECT_PAUSE_MS));
   }
@@ -79,7 +79,7 @@ async function renewUntil(
     try {
       if (await isGoneAfterStream(end, connection, id, onAlive)) return;
     } catch (error) {
-      if (!(error instanceof RpcError) || error instanceof WrongTransportError) throw error;
+      if (!(error instanceof CallError) || error instanceof WrongTransportError) throw error;
     }
     await new Promise((resolve) => setTimeout(resolve, RECONNECT_PAUSE_MS));
   }
@@ -96,7 +96,7 @@ async function isGoneAfterStream(
   const cancel = (): void => stream.cancel();
   end.addEventListener('abort', cancel);
   try {
-    // Who has been told that the lease is gone must not have it prolonged.
+    // Do not renew a lease after reporting it as expired.
     if (end.aborted) return true;
     stream.write({ id });
     for await (const response of stream) {

@@ -1,3 +1,4 @@
+import { GrpcCode } from '../../base/errors.js';
 import {
   AlarmRequest,
   AlarmResponse,
@@ -50,7 +51,7 @@ import {
 import type { Init } from '../../proto/wire.js';
 import { isText } from './byte-text.js';
 import type { Method } from './connection.js';
-import { RPC_CODE, RpcError } from './grpc/status.js';
+import { CallError } from './grpc/status.js';
 
 /** Encodes and decodes messages; implemented by the generated codecs. */
 interface Codec<Message> {
@@ -65,13 +66,13 @@ interface ResponseCodec<Message> {
 
 /**
  * Keys and values may be any bytes, names and passwords may not: what is no text would become another name.
- * @throws RpcError as of etcd's client
+ * @throws CallError as of etcd's client
  */
 function checkTexts(message: unknown): void {
   const fields = typeof message === 'object' && message !== null ? Object.values(message) : [];
   if (fields.every((value) => typeof value !== 'string' || isText(value))) return;
   const reason = 'grpc: error while marshaling: string field contains invalid UTF-8';
-  throw new RpcError(RPC_CODE.internal, reason);
+  throw new CallError(GrpcCode.internal, reason);
 }
 
 /** The RPC at `/etcdserverpb.<path>`. */

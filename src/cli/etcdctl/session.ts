@@ -1,3 +1,4 @@
+import { asError } from '../../base/errors.js';
 import { CommandError, EXIT } from '../framework/exit.js';
 import type { OptionValues } from '../framework/options.js';
 import type { Terminal } from '../framework/terminal.js';
@@ -215,7 +216,7 @@ export class Session {
         (await connection.unary(AUTHENTICATE, request, timeoutMs)).token;
       connection.authenticate(await logIn(), logIn);
     } catch (error) {
-      const message = error instanceof Error ? error.message : String(error);
+      const message = asError(error).message;
       // Servers without authentication need no token.
       if (message === 'etcdserver: authentication is not enabled') return;
       throw new CommandError(EXIT.badConnection, message);

@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { createSecureContext, type SecureContextOptions } from 'node:tls';
+import { asError } from '../../base/errors.js';
 import { systemAuthorities } from '../../transport/tls/system-authorities.js';
 import { CommandError, EXIT } from '../framework/exit.js';
 import { openErrorText } from './file-errors.js';
@@ -52,7 +53,7 @@ function contextOf(material: SecureContextOptions, certFile: string, caFile: str
       throw badArguments('tls: private key does not match public key');
     }
     const files = [certFile, caFile].filter((path) => path !== '').join(', ');
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = asError(error).message;
     throw badArguments(`tls: failed to read the certificates or the key in ${files}: ${reason}`);
   }
 }

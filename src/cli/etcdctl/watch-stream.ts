@@ -1,11 +1,11 @@
+import { GrpcCode } from '../../base/errors.js';
 import type {
   WatchCreateRequest,
   WatchRequest,
   WatchResponse,
 } from '../../proto/generated/etcdserverpb.js';
 import type { Init } from '../../proto/wire.js';
-import { type Connection, type DuplexCall, RpcError } from './connection.js';
-import { RPC_CODE } from './grpc/status.js';
+import { CallError, type Connection, type DuplexCall } from './connection.js';
 import { WATCH } from './methods.js';
 
 /** Receives everything that the server sends for one watcher, until it is cancelled. */
@@ -27,8 +27,8 @@ const RECONNECT_PAUSE_MS = 100;
  * Whether watchers can continue on another stream. Proxies and members also cancel streams that are idle, or read too
  * slowly, and nothing is lost by that. A server that ends a stream without an error does not know watches.
  */
-function canContinue(failure: RpcError | undefined): boolean {
-  return failure !== undefined && (failure.isTransient || failure.code === RPC_CODE.canceled);
+function canContinue(failure: CallError | undefined): boolean {
+  return failure !== undefined && (failure.isTransient || failure.code === GrpcCode.canceled);
 }
 
 /**
@@ -88,11 +88,11 @@ export class WatchStream {
 
   /** Process responses one at a time, because a listener may run a command for every event. */
   async #receive(opening: Promise<DuplexCall<WatchRequest, WatchResponse>>): Promise<void> {
-    let failure: RpcError | undefined;
+    let failure: CallError | undefined;
     try {
       for await (const response of await opening) await this.#deliver(response);
     } catch (error) {
-      if (!(error instanceof RpcError)) throw error;
+      if (!(error instanceof CallError)) throw error;
       failure = error;
     }
     this.#stream = undefined;
@@ -133,7 +133,7 @@ export class WatchStream {
   }
 
   /** Opens the stream again. If that cannot help, ends the watchers. */
-  async #recover(failure: RpcError | undefined): Promise<void> {
+  async #recover(failure: CallError | undefined): Promise<void> {
     const again = [...this.#watchers.values(), ...this.#pending];
     this.#watchers.clear();
     this.#pending = [];

@@ -1,4 +1,5 @@
 import { systemClock } from '../../base/clock.js';
+import { asError } from '../../base/errors.js';
 import { defragmentOffline } from '../../server/restore/index.js';
 import { UsageError } from '../framework/arguments.js';
 import type { Command } from '../framework/command.js';
@@ -21,7 +22,7 @@ export const defrag: Command<UtlContext> = {
       const lockTimeoutMs = options.duration('timeout');
       await forOwnerOf(dataDir, () => defragmentOffline({ dataDir, lockTimeoutMs }, dependencies));
     } catch (error) {
-      const reason = error instanceof Error ? error.message : String(error);
+      const reason = asError(error).message;
       const problem = `Failed to defragment etcd data[${dataDir}] (${reason})`;
       throw new CommandError(EXIT.error, problem);
     }

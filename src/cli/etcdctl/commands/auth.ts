@@ -7,7 +7,7 @@ import {
   USER_GRANT_ROLE,
 } from '../auth-methods.js';
 import type { Command, CommandGroup, Invocation } from '../command.js';
-import { RpcError } from '../connection.js';
+import { CallError } from '../connection.js';
 import { omitEmpty } from '../output/go-json.js';
 import { plainResult } from '../output/plain.js';
 
@@ -31,7 +31,7 @@ const enable: Command = {
     try {
       await connection.unary(AUTH_ENABLE, {}, timeoutMs);
     } catch (error) {
-      const lacksRole = error instanceof RpcError && error.details === NO_ROOT_ROLE;
+      const lacksRole = error instanceof CallError && error.details === NO_ROOT_ROLE;
       if (!lacksRole) throw error;
       await connection.unary(ROLE_ADD, { name: ROOT }, timeoutMs);
       await connection.unary(USER_GRANT_ROLE, { user: ROOT, role: ROOT }, timeoutMs);

@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto';
+import { asError } from '../../../base/errors.js';
 import { prefixEnd } from '../../../base/prefix-end.js';
 import type { ResponseHeader } from '../../../proto/generated/etcdserverpb.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
@@ -100,7 +101,7 @@ class CheckedRange {
       const range = this.#range();
       return (await this.#connection.unary(DELETE_RANGE, range, CLEAN_UP_TIMEOUT_MS)).header;
     } catch (error) {
-      const reason = error instanceof Error ? error.message : String(error);
+      const reason = asError(error).message;
       const line = `FAIL: Cleanup failed during key deletion: ERROR(${reason})\n`;
       this.#session.terminal.write(line);
       throw new CommandError(EXIT.error, '');

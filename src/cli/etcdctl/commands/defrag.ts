@@ -1,3 +1,4 @@
+import { asError } from '../../../base/errors.js';
 import { formatDuration } from '../../../base/go/duration.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
 import type { Command } from '../command.js';
@@ -20,7 +21,7 @@ export const defrag: Command = {
         session.terminal.write(`${line}\n`);
       } catch (error) {
         failures++;
-        const reason = error instanceof Error ? error.message : String(error);
+        const reason = asError(error).message;
         const line = `Failed to defragment etcd member[${endpoint}]. took ${took()}. (${reason})`;
         session.terminal.writeError(`${line}\n`);
       }

@@ -1,9 +1,10 @@
+import { asError } from '../../../base/errors.js';
 import { formatDuration } from '../../../base/go/duration.js';
 import { AlarmRequest_AlarmAction, AlarmType } from '../../../proto/generated/etcdserverpb.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
 import { booleanOption, integerOption, type OptionSpec } from '../../framework/options.js';
 import type { Command, CommandGroup } from '../command.js';
-import { type Connection, RpcError } from '../connection.js';
+import { CallError, type Connection } from '../connection.js';
 import { ALARM, HASH_KV, MEMBER_LIST, RANGE, STATUS } from '../methods.js';
 import type { EndpointHash, EndpointHealth, EndpointStatus } from '../output/result.js';
 import type { Session } from '../session.js';
@@ -12,9 +13,6 @@ export const CLUSTER_OPTION: OptionSpec = booleanOption(
   'cluster',
   'use all members of the cluster instead of --endpoints',
 );
-
-const messageOf = (error: unknown): string =>
-  error instanceof Error ? error.message : String(error);
 
 /**
  * The endpoints for the request: those of --endpoints or, with --cluster, of all members.
@@ -30,7 +28,7 @@ export async function selectEndpoints(session: Session): Promise<string[]> {
     return members.flatMap((member) => member.clientUrls);
   } catch (error) {
     const problem = 'failed to fetch endpoints from etcd cluster member list';
-    throw new CommandError(EXIT.error, `${problem}: ${messageOf(error)}`);
+    throw new CommandError(EXIT.error, `${problem}: ${asError(error).message}`);
   }
 }
 
@@ -65,13 +63,13 @@ async function checkHealth(session: Session, endpoint: string): Promise<Endpoint
     try {
       await connection.unary(RANGE, { key: Buffer.from('health') }, session.commandTimeoutMs);
     } catch (failure) {
-      const isDenied = failure instanceof RpcError && failure.details === PERMISSION_DENIED;
-      if (!isDenied) error = messageOf(failure);
+      const isDenied = failure instanceof CallError && failure.details === PERMISSION_DENIED;
+      if (!isDenied) error = asError(failure).message;
     }
     time = took();
     error ||= await alarmProblem(connection, session.commandTimeoutMs);
   } catch (failure) {
-    error = messageOf(failure);
+    error = asError(failure).message;
   }
   return { endpoint, healthy: error === '', took: time, error };
 }
@@ -109,7 +107,7 @@ async function askEach<Answer>(
     try {
       answers.push({ endpoint, answer: await ask(connection) });
     } catch (error) {
-      failure = messageOf(error);
+      failure = asError(error).message;
       const complaint = `Failed to get the ${subject} of endpoint ${endpoint} (${failure})`;
       session.terminal.writeError(`${complaint}\n`);
     }

@@ -1,6 +1,6 @@
 import { HistoryResponse, type KeyVersion } from '../../../proto/generated/kvorumpb.js';
 import type { KeyValue } from '../../../proto/generated/mvccpb.js';
-import { type Connection, RpcError } from '../connection.js';
+import { CallError, type Connection } from '../connection.js';
 import type { HistoryQuery } from '../inspect-methods.js';
 import { RANGE } from '../methods.js';
 import type { Session } from '../session.js';
@@ -34,7 +34,7 @@ export async function readHistory(
     }
     return { ...whole, complete: true };
   } catch (error) {
-    const isCompacted = error instanceof RpcError && error.details === COMPACTED;
+    const isCompacted = error instanceof CallError && error.details === COMPACTED;
     if (!isCompacted || oldest === undefined) throw error;
     return { ...whole, missingVersions: oldest.version - 1 };
   }

@@ -1,7 +1,7 @@
-import { errorText } from '../../../base/errors.js';
+import { errorText, GrpcCode } from '../../../base/errors.js';
 import type { MemberPromoteResponse } from '../../../proto/generated/etcdserverpb.js';
 import type { Connection } from '../connection.js';
-import { RPC_CODE, RpcError } from '../grpc/status.js';
+import { CallError } from '../grpc/status.js';
 import { MEMBER_LIST, MEMBER_PROMOTE, STATUS } from '../methods.js';
 import type { Session } from '../session.js';
 
@@ -64,8 +64,8 @@ export async function promoteWhenInSync(
 
 /** Whether the error is temporary: no server responds, or there is no leader. */
 function isTemporary(error: unknown): boolean {
-  if (!(error instanceof RpcError)) return false;
-  return error.code === RPC_CODE.unavailable || error.code === RPC_CODE.deadlineExceeded;
+  if (!(error instanceof CallError)) return false;
+  return error.code === GrpcCode.unavailable || error.code === GrpcCode.deadlineExceeded;
 }
 
 async function describeProgress(

@@ -1,3 +1,4 @@
+import { asError } from '../../../base/errors.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
 import { booleanOption } from '../../framework/options.js';
 import type { Command, CommandGroup, Invocation } from '../command.js';
@@ -18,9 +19,6 @@ function onlyArgument(invocation: Invocation, complaint: string): string {
 const parseLeaseId = (text: string): bigint =>
   parseHex(text, true, (reason) => `bad lease ID arg (${reason}), expecting ID in Hex`);
 
-const messageOf = (error: unknown): string =>
-  error instanceof Error ? error.message : String(error);
-
 const grant: Command = {
   usage: 'lease grant <ttl>',
   summary: 'creates a lease with a TTL in seconds',
@@ -34,7 +32,7 @@ const grant: Command = {
       session.print({ kind: 'leaseGrant', response });
     } catch (error) {
       if (error instanceof CommandError) throw error;
-      throw new CommandError(EXIT.error, `failed to grant lease (${messageOf(error)})`);
+      throw new CommandError(EXIT.error, `failed to grant lease (${asError(error).message})`);
     }
   },
 };
@@ -51,7 +49,7 @@ const revoke: Command = {
       session.print({ kind: 'leaseRevoke', response, id });
     } catch (error) {
       if (error instanceof CommandError) throw error;
-      throw new CommandError(EXIT.error, `failed to revoke lease (${messageOf(error)})`);
+      throw new CommandError(EXIT.error, `failed to revoke lease (${asError(error).message})`);
     }
   },
 };
@@ -62,7 +60,7 @@ async function orBadConnection<Response>(call: Promise<Response>): Promise<Respo
     return await call;
   } catch (error) {
     if (error instanceof CommandError) throw error;
-    throw new CommandError(EXIT.badConnection, messageOf(error));
+    throw new CommandError(EXIT.badConnection, asError(error).message);
   }
 }
 

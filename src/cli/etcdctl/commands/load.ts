@@ -1,3 +1,4 @@
+import { asError } from '../../../base/errors.js';
 import type { PutRequest } from '../../../proto/generated/etcdserverpb.js';
 import type { Init } from '../../../proto/wire.js';
 import type { Connection } from '../connection.js';
@@ -70,7 +71,7 @@ export async function runLoad(options: LoadOptions): Promise<LoadReport> {
       try {
         await connection.unary(PUT, options.nextRequest());
       } catch (error) {
-        report.addError(error instanceof Error ? error.message : String(error));
+        report.addError(asError(error).message);
       }
       report.add((performance.now() - beginMs) / 1000);
     }

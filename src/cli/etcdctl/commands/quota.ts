@@ -1,4 +1,4 @@
-import { errorText } from '../../../base/errors.js';
+import { errorText, GrpcCode } from '../../../base/errors.js';
 import { prefixEnd } from '../../../base/prefix-end.js';
 import {
   formatRule,
@@ -16,7 +16,7 @@ import { ROLE_GET } from '../auth-methods.js';
 import { bytesOfText } from '../byte-text.js';
 import type { Command, CommandGroup, Invocation } from '../command.js';
 import type { Connection } from '../connection.js';
-import { RPC_CODE, RpcError } from '../grpc/status.js';
+import { CallError } from '../grpc/status.js';
 import { isUnknownMethod, USAGE } from '../inspect-methods.js';
 import { DELETE_RANGE, PUT, RANGE } from '../methods.js';
 import { alignColumns, groupDigits, showKey } from '../output/columns.js';
@@ -259,7 +259,8 @@ const list: Command = {
     }
     // A user may be in charge of prefixes only.
     const ofRoles = await read(ROLE_RULES).catch((error: unknown) => {
-      if (error instanceof RpcError && error.code === RPC_CODE.permissionDenied) return { kvs: [] };
+      if (error instanceof CallError && error.code === GrpcCode.permissionDenied)
+        return { kvs: [] };
       throw error;
     });
     for (const { key, value } of ofRoles.kvs) {

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { get as getPlain } from 'node:http';
 import { get as getSecure } from 'node:https';
+import { asError } from '../../../base/errors.js';
 import { checkServerName } from '../../../transport/tls/names.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
 import type { Session } from '../session.js';
@@ -22,7 +23,7 @@ export async function residentBytes(
     if (value !== undefined) return Number(value);
     complaint = 'could not find: process_resident_memory_bytes';
   } catch (error) {
-    complaint = `fetch error: ${error instanceof Error ? error.message : String(error)}`;
+    complaint = `fetch error: ${asError(error).message}`;
   }
   const metric = 'process_resident_memory_bytes';
   const failure = `FAIL: Could not read ${metric} ${moment} the put operations.`;

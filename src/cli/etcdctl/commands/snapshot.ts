@@ -1,4 +1,5 @@
 import { type FileHandle, open, rename, rm } from 'node:fs/promises';
+import { asError } from '../../../base/errors.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
 import { ProgressBar } from '../../framework/progress-bar.js';
 import type { Command, CommandGroup, Invocation } from '../command.js';
@@ -11,9 +12,6 @@ const DIGEST_BYTES = 32;
 const SECTOR_BYTES = 512;
 
 const failed = (message: string): CommandError => new CommandError(EXIT.interrupted, message);
-
-const messageOf = (error: unknown): string =>
-  error instanceof Error ? error.message : String(error);
 
 /** Writes the received data and makes it durable; returns the server's version. */
 async function receive(session: Session, file: FileHandle): Promise<string> {
@@ -73,7 +71,7 @@ async function runSave(session: Session, invocation: Invocation): Promise<void> 
   } catch (error) {
     await file.close();
     await rm(part, { force: true });
-    throw error instanceof CommandError ? error : failed(messageOf(error));
+    throw error instanceof CommandError ? error : failed(asError(error).message);
   }
   session.terminal.write(`Snapshot saved at ${path}\n`);
   if (version !== '') session.terminal.write(`Server version ${version}\n`);

@@ -2,11 +2,13 @@
  * A gRPC client as small as this program needs it: loading a full gRPC library takes 60 to 100 ms, which is more than
  * all else that `etcdctl get` does until its first output.
  */
+
 import { connect as connectTcp, type NetConnectOpts, type Socket } from 'node:net';
+import { asError, GrpcCode } from '../../../base/errors.js';
 import { type Address, parseEndpoint } from './endpoint.js';
 import { Http2Client } from './http2-client.js';
 import { keepAlive } from './keep-alive.js';
-import { RPC_CODE, RpcError } from './status.js';
+import { CallError } from './status.js';
 import { RpcStream } from './stream.js';
 import { encodeTimeout, MAX_TIMER_MS } from './timeouts.js';
 import type { TlsSettings } from './tls-socket.js';
@@ -67,7 +69,7 @@ export class Channel {
 
   /**
    * Starts a call, once there is a connection: it is tried until the deadline.
-   * @throws RpcError when the deadline passes before, or at once a {@link WrongTransportError}
+   * @throws CallError when the deadline passes before, or at once a {@link WrongTransportError}
    */
   async call(path: string, options: CallOptions): Promise<RpcStream> {
     const client = await this.#ready(options.deadlineMs);
@@ -125,9 +127,9 @@ export class Channel {
         // The deadline cuts the last attempt short; what stopped those before tells more.
         if (failure !== TIMED_OUT || this.lastFailure === undefined) this.lastFailure = failure;
       }
-      if (this.#isClosed) throw new RpcError(RPC_CODE.canceled, 'the connection is closing');
+      if (this.#isClosed) throw new CallError(GrpcCode.canceled, 'the connection is closing');
       const remainingMs = deadlineMs - performance.now();
-      if (remainingMs <= 0) throw new RpcError(RPC_CODE.deadlineExceeded, '');
+      if (remainingMs <= 0) throw new CallError(GrpcCode.deadlineExceeded, '');
       await new Promise((resolve) => setTimeout(resolve, Math.min(pauseMs, remainingMs)));
     }
   }
@@ -211,7 +213,7 @@ function authorityOf(address: Address): string {
 function reasonOf(error: unknown): string {
   // A name with several addresses fails with one error for each.
   const cause: unknown = error instanceof AggregateError ? error.errors[0] : error;
-  const message = cause instanceof Error ? cause.message : String(cause);
+  const message = asError(cause).message;
   const [, alert, reason] =
     /SSL routines:[^:]*:(?:(?:ssl|tls)v\d+ (alert) )?([^:]+):/.exec(message) ?? [];
   if (reason === undefined) return message;

@@ -1,5 +1,6 @@
+import { GrpcCode } from '../../../base/errors.js';
 import { goQuote } from '../../../base/go/text.js';
-import { RPC_CODE, RpcError } from './status.js';
+import { CallError } from './status.js';
 
 /** The HTTP status of all answers to gRPC. */
 const OK = 200;
@@ -50,7 +51,7 @@ export class ForeignAnswer {
   }
 
   /** The error as Go words it. */
-  toError(): RpcError {
+  toError(): CallError {
     const name = STATUS_NAMES[this.#status];
     const status = name === undefined ? `${this.#status}` : `${this.#status} (${name})`;
     const type =
@@ -60,15 +61,15 @@ export class ForeignAnswer {
     const body = Buffer.concat(this.#body);
     const data = body.length === 0 ? '' : `\ndata: ${goQuote(body.toString())}`;
     const text = `unexpected HTTP status code received from server: ${status}; ${type}${data}`;
-    return new RpcError(codeOfHttpStatus(this.#status), text);
+    return new CallError(codeOfHttpStatus(this.#status), text);
   }
 }
 
 /** The status code for a response that is not gRPC, derived from its HTTP status by gRPC's specification. */
 function codeOfHttpStatus(status: number): number {
-  if (status === 400) return RPC_CODE.internal;
-  if (status === 401) return RPC_CODE.unauthenticated;
-  if (status === 403) return RPC_CODE.permissionDenied;
-  if (status === 404) return RPC_CODE.unimplemented;
-  return [429, 502, 503, 504].includes(status) ? RPC_CODE.unavailable : RPC_CODE.unknown;
+  if (status === 400) return GrpcCode.internal;
+  if (status === 401) return GrpcCode.unauthenticated;
+  if (status === 403) return GrpcCode.permissionDenied;
+  if (status === 404) return GrpcCode.unimplemented;
+  return [429, 502, 503, 504].includes(status) ? GrpcCode.unavailable : GrpcCode.unknown;
 }

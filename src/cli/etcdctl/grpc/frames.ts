@@ -1,5 +1,6 @@
+import { GrpcCode } from '../../../base/errors.js';
 import { goQuote } from '../../../base/go/text.js';
-import { RPC_CODE, RpcError } from './status.js';
+import { CallError } from './status.js';
 
 const PREFIX_BYTES = 5;
 
@@ -30,7 +31,7 @@ export class MessageReader {
     return this.#sizeBytes > 0;
   }
 
-  /** Returns the messages that are complete with `chunk`. Throws RpcError. */
+  /** Returns the messages that are complete with `chunk`. Throws CallError. */
   push(chunk: Buffer): Buffer[] {
     this.#chunks.push(chunk);
     this.#sizeBytes += chunk.length;
@@ -38,11 +39,11 @@ export class MessageReader {
     while (this.#sizeBytes >= PREFIX_BYTES) {
       const head = this.#gather(PREFIX_BYTES);
       const lengthBytes = head.readUInt32BE(1);
-      if (head[0] !== 0) throw new RpcError(RPC_CODE.internal, this.#compressionProblem());
+      if (head[0] !== 0) throw new CallError(GrpcCode.internal, this.#compressionProblem());
       if (lengthBytes > this.#maxBytes) {
         const sizes = `(${lengthBytes} vs. ${this.#maxBytes})`;
         const text = `grpc: received message larger than max ${sizes}`;
-        throw new RpcError(RPC_CODE.resourceExhausted, text);
+        throw new CallError(GrpcCode.resourceExhausted, text);
       }
       const frameBytes = PREFIX_BYTES + lengthBytes;
       if (this.#sizeBytes < frameBytes) break;

@@ -27,7 +27,7 @@ export const WINDOW_BYTES = 4 << 20;
 const MAX_HEADER_BLOCK_BYTES = 1 << 20;
 /** These two are Go's words. */
 const LOST = 'error reading from server: EOF';
-const UNTOUCHED_BY_GOAWAY = { reason: 'the connection is draining', isUntouched: true };
+const UNTOUCHED_BY_GOAWAY = { reason: 'the connection is draining', isSafeToRetry: true };
 const NOTHING = Buffer.alloc(0);
 const PING_BYTES = 8;
 
@@ -57,7 +57,7 @@ export class Http2Client implements FrameSink {
   #unfinished: { readonly streamId: number; readonly flags: number; block: Buffer } | undefined;
   #pings: (() => void)[] = [];
   #readCount = 0;
-  /** What calls are told that the connection's end cuts off. */
+  /** The error for calls that are still open when the connection ends. */
   #lossText = LOST;
   #isAvailable = true;
   #isClosed = false;
@@ -363,7 +363,7 @@ function withoutPriority(flags: number, payload: Buffer): Buffer {
 
 function resetFailure(code: number): StreamFailure {
   const reason = `stream terminated by RST_STREAM with error code: ${nameOf(code)}`;
-  return { reason, resetCode: code, isUntouched: code === ErrorCode.refusedStream };
+  return { reason, resetCode: code, isSafeToRetry: code === ErrorCode.refusedStream };
 }
 
 /** `REFUSED_STREAM` for 7. */

@@ -6,7 +6,7 @@ export interface StreamFailure {
   /** The server has ended this stream alone, with this code. */
   readonly resetCode?: number;
   /** The server has done nothing of the request, so that it may be sent again (RFC 9113 §8.7). */
-  readonly isUntouched?: boolean;
+  readonly isSafeToRetry?: boolean;
 }
 
 /** What a call hears of its stream. */

@@ -1,5 +1,6 @@
+import { GrpcCode } from '../../../base/errors.js';
 import type { CallOptions, Channel } from './channel.js';
-import { RPC_CODE, RpcError } from './status.js';
+import { CallError } from './status.js';
 import type { RpcStream } from './stream.js';
 
 export interface ServersOptions {
@@ -36,14 +37,14 @@ export class Servers {
 
   /**
    * Starts a call, once there is a connection.
-   * @throws RpcError when the deadline passes before
+   * @throws CallError when the deadline passes before
    */
   async call(path: string, options: CallOptions): Promise<RpcStream> {
     if (this.#only !== undefined) return this.#only.call(path, options);
     const channel = await this.#serving(options.deadlineMs);
     const stream = await channel.call(path, options);
     stream.onFailure = ({ code }) => {
-      if (code === RPC_CODE.unavailable) this.#leave(channel);
+      if (code === GrpcCode.unavailable) this.#leave(channel);
     };
     return stream;
   }
@@ -71,7 +72,7 @@ export class Servers {
       if (channel?.isConnected) return channel;
       if (this.#choice === choice) this.#choice = undefined;
       if (performance.now() + RETRY_PAUSE_MS >= deadlineMs) {
-        throw new RpcError(RPC_CODE.deadlineExceeded, '');
+        throw new CallError(GrpcCode.deadlineExceeded, '');
       }
       await new Promise((resolve) => setTimeout(resolve, RETRY_PAUSE_MS));
     }
@@ -124,6 +125,6 @@ async function isLearner(channel: Channel, timeoutMs: number): Promise<boolean> 
     for await (const _ of stream);
     return false;
   } catch (error) {
-    return error instanceof RpcError && error.details.endsWith('not supported for learner');
+    return error instanceof CallError && error.details.endsWith('not supported for learner');
   }
 }

@@ -1,9 +1,10 @@
+import { GrpcCode } from '../../../base/errors.js';
 import { ErrorCode } from '../../../transport/http2/protocol.js';
 import { ForeignAnswer } from './foreign-answer.js';
 import { frameMessage, MessageReader } from './frames.js';
 import type { Http2Client } from './http2-client.js';
 import type { ClientStream, StreamEvents, StreamFailure } from './http2-stream.js';
-import { codeOfReset, errorOfTrailers, RPC_CODE, RpcError } from './status.js';
+import { CallError, codeOfReset, errorOfTrailers } from './status.js';
 import { MAX_TIMER_MS } from './timeouts.js';
 
 export interface RpcOptions {
@@ -24,7 +25,7 @@ const MAX_WAITING = 64;
 /** One call: requests go in, answers come out as an iteration that ends with the call. */
 export class RpcStream implements AsyncIterable<Buffer>, StreamEvents {
   /** Told when the call fails. */
-  onFailure: (error: RpcError) => void = () => {};
+  onFailure: (error: CallError) => void = () => {};
   readonly #stream: ClientStream;
   readonly #reader: MessageReader;
   readonly #limits: MessageLimits;
@@ -33,7 +34,7 @@ export class RpcStream implements AsyncIterable<Buffer>, StreamEvents {
   #foreign: ForeignAnswer | undefined;
   #wake: () => void = () => {};
   /** How the call ended; undefined while it goes on. */
-  #end: { readonly error: RpcError | undefined } | undefined;
+  #end: { readonly error: CallError | undefined } | undefined;
 
   constructor(client: Http2Client, { headers, deadlineMs, limits }: RpcOptions) {
     this.#limits = limits;
@@ -41,18 +42,18 @@ export class RpcStream implements AsyncIterable<Buffer>, StreamEvents {
     this.#stream = client.request(headers, this);
     const remainingMs = deadlineMs - performance.now();
     if (remainingMs < MAX_TIMER_MS) {
-      const expire = (): void => this.#fail(new RpcError(RPC_CODE.deadlineExceeded, ''));
+      const expire = (): void => this.#fail(new CallError(GrpcCode.deadlineExceeded, ''));
       this.#timer = setTimeout(expire, Math.max(remainingMs, 0));
     }
   }
 
-  /** Sends a request. Throws RpcError for one that is too large. */
+  /** Sends a request. Throws CallError for one that is too large. */
   write(message: Uint8Array): void {
     const { maxRequestBytes } = this.#limits;
     if (message.length > maxRequestBytes) {
       const sizes = `(${message.length} vs. ${maxRequestBytes})`;
       const text = `trying to send message larger than max ${sizes}`;
-      const error = new RpcError(RPC_CODE.resourceExhausted, text);
+      const error = new CallError(GrpcCode.resourceExhausted, text);
       this.#fail(error);
       throw error;
     }
@@ -69,7 +70,7 @@ export class RpcStream implements AsyncIterable<Buffer>, StreamEvents {
     this.#fail(undefined);
   }
 
-  /** The answers. Throws RpcError. Leaving it early ends the call. */
+  /** The answers. Throws CallError. Leaving it early ends the call. */
   async *[Symbol.asyncIterator](): AsyncGenerator<Buffer> {
     try {
       for (;;) {
@@ -94,7 +95,7 @@ export class RpcStream implements AsyncIterable<Buffer>, StreamEvents {
   headers(fields: ReadonlyMap<string, string>): void {
     if (fields.has('grpc-status')) {
       const isCut = this.#reader.isMidway;
-      const cut = isCut ? new RpcError(RPC_CODE.internal, 'unexpected EOF') : undefined;
+      const cut = isCut ? new CallError(GrpcCode.internal, 'unexpected EOF') : undefined;
       this.#finish(errorOfTrailers(fields) ?? cut);
       return;
     }
@@ -112,7 +113,7 @@ export class RpcStream implements AsyncIterable<Buffer>, StreamEvents {
     try {
       this.#waiting.push(...this.#reader.push(chunk));
     } catch (error) {
-      this.#fail(error instanceof RpcError ? error : new RpcError(RPC_CODE.internal, `${error}`));
+      this.#fail(error instanceof CallError ? error : new CallError(GrpcCode.internal, `${error}`));
     }
     if (this.#waiting.length > MAX_WAITING) this.#stream.pause();
     this.#wake();
@@ -122,12 +123,12 @@ export class RpcStream implements AsyncIterable<Buffer>, StreamEvents {
     this.#finish(this.#foreign?.toError() ?? errorOfEnd(failure));
   }
 
-  #fail(error: RpcError | undefined): void {
+  #fail(error: CallError | undefined): void {
     if (this.#end === undefined) this.#stream.reset(ErrorCode.cancel);
     this.#finish(error);
   }
 
-  #finish(error: RpcError | undefined): void {
+  #finish(error: CallError | undefined): void {
     if (this.#end !== undefined) return;
     this.#end = { error };
     clearTimeout(this.#timer);
@@ -137,12 +138,12 @@ export class RpcStream implements AsyncIterable<Buffer>, StreamEvents {
 }
 
 /** The error of a call whose stream has ended without a status. */
-function errorOfEnd(failure: StreamFailure | undefined): RpcError {
+function errorOfEnd(failure: StreamFailure | undefined): CallError {
   if (failure === undefined) {
     const text = 'server closed the stream without sending trailers';
-    return new RpcError(RPC_CODE.internal, text);
+    return new CallError(GrpcCode.internal, text);
   }
-  const { reason, resetCode, isUntouched } = failure;
-  const code = resetCode === undefined ? RPC_CODE.unavailable : codeOfReset(resetCode);
-  return new RpcError(code, reason, isUntouched);
+  const { reason, resetCode, isSafeToRetry } = failure;
+  const code = resetCode === undefined ? GrpcCode.unavailable : codeOfReset(resetCode);
+  return new CallError(code, reason, isSafeToRetry);
 }

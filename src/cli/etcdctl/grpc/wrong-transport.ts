@@ -2,12 +2,14 @@
  * A server that expects TLS closes a plain connection without a word, and so may a plain server
  * that gets TLS. Only a second connection of the other kind tells this from a server that stops.
  */
+
 import { connect as connectTcp, type NetConnectOpts } from 'node:net';
+import { GrpcCode } from '../../../base/errors.js';
 import { Http2Client } from './http2-client.js';
-import { RPC_CODE, RpcError } from './status.js';
+import { CallError } from './status.js';
 
 /** Waiting for this server is of no use. */
-export class WrongTransportError extends RpcError {
+export class WrongTransportError extends CallError {
   /** `authority` is its host and port, or the path of its socket. */
   constructor(authority: string, isUnix: boolean, requiresTls: boolean) {
     const scheme = `${isUnix ? 'unix' : 'http'}${requiresTls ? 's' : ''}`;
@@ -15,7 +17,7 @@ export class WrongTransportError extends RpcError {
     const text = requiresTls
       ? `${authority} requires TLS: use ${url} with --cacert, and --cert and --key if it wants a client certificate`
       : `${authority} does not use TLS: use ${url}`;
-    super(RPC_CODE.failedPrecondition, text);
+    super(GrpcCode.failedPrecondition, text);
     this.message = text;
   }
 }
