@@ -1,3 +1,4 @@
+// Not pino-roll: the names of the files and the options must be those of etcd.
 import { createReadStream, createWriteStream, readdirSync, renameSync, statSync } from 'node:fs';
 import { rename, rm, stat } from 'node:fs/promises';
 import { basename, dirname, extname, join } from 'node:path';

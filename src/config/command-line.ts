@@ -1,3 +1,4 @@
+// Not commander: Go's flag package has other rules, such as `-name` and the stop at the first word.
 import { FlagValueError, goQuote, parseGoBoolean } from '../base/go/text.js';
 import { didYouMean, misspelledName } from '../base/spelling.js';
 import { adviceOf, usageError } from './errors.js';

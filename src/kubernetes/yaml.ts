@@ -1,3 +1,4 @@
+// Not the package yaml: we need kubectl's layout, and limits for hostile values.
 /** Writes YAML like `kubectl get -o yaml`: sorted keys, lists without indentation, long texts unchanged. */
 
 /** A JSON value, with integers of any size. */

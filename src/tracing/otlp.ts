@@ -1,3 +1,4 @@
+// Not OpenTelemetry's SDK: it is large, and we send one kind of message.
 import {
   encodeWith,
   type ProtoWriter,

@@ -1,3 +1,4 @@
+// Not jose: it verifies only asynchronously, and callers are identified synchronously.
 /** Signing and verification of JSON Web Tokens (RFC 7518 §3, RFC 8037 §3.1) with the member's keys. */
 import {
   constants,

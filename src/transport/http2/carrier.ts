@@ -1,3 +1,4 @@
+// Not grpc-js: this answers about twenty times as many calls of an echo (bench/transport-echo.ts).
 import type { Socket } from 'node:net';
 import { type Clock, systemClock } from '../../base/clock.js';
 import type { FairShare } from '../../base/fair-share.js';

@@ -1,5 +1,5 @@
 /**
- * Reads and repairs LevelDB's files without its binding.
+ * Reads and repairs LevelDB's files: its binding scans slowly and gives no access to the logs.
  *
  * This relies on the format of LevelDB 1.20, which is part of classic-level (see its doc/impl.md,
  * log_format.md and table_format.md):
