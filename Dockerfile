@@ -15,6 +15,7 @@ RUN npm ci --ignore-scripts
 COPY tsconfig.json ./
 COPY scripts ./scripts
 COPY bin ./bin
+COPY proto ./proto
 COPY src ./src
 COPY ui ./ui
 RUN npm run build && npm prune --omit=dev --ignore-scripts
@@ -41,6 +42,7 @@ COPY --from=build /usr/local/bin/node /usr/local/bin/
 COPY --from=build /kvorum/package.json /usr/local/lib/kvorum/
 COPY --from=build /kvorum/bin /usr/local/lib/kvorum/bin
 COPY --from=build /kvorum/dist /usr/local/lib/kvorum/dist
+COPY --from=build /kvorum/proto /usr/local/lib/kvorum/proto
 COPY --from=build /kvorum/node_modules /usr/local/lib/kvorum/node_modules
 RUN for program in etcd etcdctl etcdutl kvorum; do \
       ln -s "../lib/kvorum/bin/$program" "/usr/local/bin/$program"; \

@@ -11,20 +11,39 @@ import {
 } from '@grpc/grpc-js';
 import { prefixEnd } from '../base/prefix-end.js';
 import type { DiscoveryConfig } from '../config/index.js';
-import { Auth, KV, Watch } from '../proto/generated/etcdserverpb.js';
-import type { Event } from '../proto/generated/mvccpb.js';
-import type { Init } from '../proto/wire.js';
+import { declaredMethod } from '../transport/grpc-js-services.js';
 import { checkServerName, indicatedName, systemAuthorities } from '../transport/index.js';
 import type { Registry, RegistryEntry, RegistryListing } from './registry.js';
 
-/** A generated description of a method, such as `KV.methods.put`. */
-interface Method<Request, Response> {
-  readonly path: string;
-  readonly request: { encode(message: Init<Request>): Buffer };
-  readonly response: { decode(bytes: Uint8Array): Response };
+const RANGE = '/etcdserverpb.KV/Range';
+const PUT = '/etcdserverpb.KV/Put';
+const AUTHENTICATE = '/etcdserverpb.Auth/Authenticate';
+const WATCH = '/etcdserverpb.Watch/Watch';
+
+interface KeyValue {
+  readonly key: Buffer;
+  readonly value: Buffer;
+  readonly createRevision: number;
 }
 
-const identity = (bytes: Buffer): Buffer => bytes;
+/** The methods that discovery calls, with the fields that it uses. */
+interface Calls {
+  [RANGE]: {
+    request: { key: Buffer; rangeEnd?: Buffer };
+    response: { kvs: KeyValue[]; header: { revision: number } | null };
+  };
+  [PUT]: { request: { key: Buffer; value: Buffer }; response: object };
+  [AUTHENTICATE]: {
+    request: { name: string; password: string };
+    response: { token: string };
+  };
+}
+
+interface WatchResponse {
+  readonly canceled: boolean;
+  readonly events: readonly { readonly type: number; readonly kv: KeyValue | null }[];
+}
+
 const EVENT_DELETE = 1;
 /** Servers close connections with more frequent pings. Go's client has the same minimum. */
 const MIN_KEEPALIVE_TIME_MS = 10_000;
@@ -60,13 +79,13 @@ export class RegistryClient implements Registry {
   }
 
   async get(key: string): Promise<string | undefined> {
-    const { kvs } = await this.#call(KV.methods.range, { key: Buffer.from(key) });
+    const { kvs } = await this.#call(RANGE, { key: Buffer.from(key) });
     return kvs[0]?.value.toString();
   }
 
   async list(prefix: string): Promise<RegistryListing> {
     const request = { key: Buffer.from(prefix), rangeEnd: prefixEnd(Buffer.from(prefix)) };
-    const { kvs, header } = await this.#call(KV.methods.range, request);
+    const { kvs, header } = await this.#call(RANGE, request);
     const entries = kvs.map(({ key, value, createRevision }) => ({
       key: key.toString(),
       value: value.toString(),
@@ -76,7 +95,7 @@ export class RegistryClient implements Registry {
   }
 
   async put(key: string, value: string): Promise<void> {
-    await this.#call(KV.methods.put, { key: Buffer.from(key), value: Buffer.from(value) });
+    await this.#call(PUT, { key: Buffer.from(key), value: Buffer.from(value) });
   }
 
   /**
@@ -88,11 +107,11 @@ export class RegistryClient implements Registry {
     startRevision: number,
     take: (entry: RegistryEntry) => boolean,
   ): Promise<void> {
-    const { path, request, response } = Watch.methods.watch;
+    const { path, requestSerialize, responseDeserialize } = declaredMethod(WATCH);
     const stream = this.#client(0).makeBidiStreamRequest(
       path,
-      identity,
-      identity,
+      requestSerialize,
+      responseDeserialize,
       this.#metadata.clone(),
     );
     const createRequest = {
@@ -103,14 +122,13 @@ export class RegistryClient implements Registry {
     return new Promise((resolve) => {
       stream.on('error', () => resolve());
       stream.on('end', () => resolve());
-      stream.on('data', (message: Buffer) => {
-        const { events, canceled } = response.decode(message);
+      stream.on('data', ({ events, canceled }: WatchResponse) => {
         if (canceled || takeAll(events, take)) {
           stream.cancel();
           resolve();
         }
       });
-      stream.write(request.encode({ createRequest }));
+      stream.write({ createRequest });
     });
   }
 
@@ -124,38 +142,36 @@ export class RegistryClient implements Registry {
     return client;
   }
 
-  async #call<Request, Response>(
-    method: Method<Request, Response>,
-    message: NoInfer<Init<Request>>,
-  ): Promise<Response> {
+  async #call<Path extends keyof Calls>(
+    path: Path,
+    request: Calls[Path]['request'],
+  ): Promise<Calls[Path]['response']> {
     if (!this.#isAuthenticated) await this.#authenticate();
-    return await this.#send(method, message);
+    return await this.#send(path, request);
   }
 
   async #authenticate(): Promise<void> {
     const { name, password } = userOf(this.#config);
     if (name !== '' && password !== '') {
-      const { authenticate } = Auth.methods;
       const { dialTimeoutMs } = this.#config;
-      const { token } = await this.#send(authenticate, { name, password }, dialTimeoutMs);
+      const { token } = await this.#send(AUTHENTICATE, { name, password }, dialTimeoutMs);
       this.#metadata.set('token', token);
     }
     this.#isAuthenticated = true;
   }
 
   /** Tries the endpoints one after the other until one can be reached. */
-  async #send<Request, Response>(
-    method: Method<Request, Response>,
-    message: NoInfer<Init<Request>>,
+  async #send<Path extends keyof Calls>(
+    path: Path,
+    request: Calls[Path]['request'],
     timeoutMs = this.#config.requestTimeoutMs,
-  ): Promise<Response> {
+  ): Promise<Calls[Path]['response']> {
     const deadline = Date.now() + timeoutMs;
-    const request = method.request.encode(message);
     for (let attempt = 0; ; attempt++) {
       try {
-        const answer = await this.#unary(attempt, method.path, request, { deadline });
+        const answer = await this.#unary(attempt, path, request, { deadline });
         this.#preferred = (this.#preferred + attempt) % this.#clients.length;
-        return method.response.decode(answer);
+        return answer as Calls[Path]['response'];
       } catch (error) {
         const isUnreachable = (error as ServiceError).code === status.UNAVAILABLE;
         if (!isUnreachable || attempt >= this.#clients.length - 1) throw error;
@@ -163,13 +179,14 @@ export class RegistryClient implements Registry {
     }
   }
 
-  #unary(attempt: number, path: string, request: Buffer, options: CallOptions): Promise<Buffer> {
+  #unary(attempt: number, path: string, request: object, options: CallOptions): Promise<object> {
+    const { requestSerialize, responseDeserialize } = declaredMethod(path);
     const metadata = this.#metadata.clone();
     return new Promise((resolve, reject) => {
       this.#client(attempt).makeUnaryRequest(
         path,
-        identity,
-        identity,
+        requestSerialize,
+        responseDeserialize,
         request,
         metadata,
         options,
@@ -183,10 +200,13 @@ export class RegistryClient implements Registry {
 }
 
 /** Passes the events on; returns whether `take` wants no more. */
-function takeAll(events: readonly Event[], take: (entry: RegistryEntry) => boolean): boolean {
+function takeAll(
+  events: WatchResponse['events'],
+  take: (entry: RegistryEntry) => boolean,
+): boolean {
   let isEnough = false;
   for (const { kv, type } of events) {
-    if (kv === undefined || type === EVENT_DELETE) continue;
+    if (kv === null || type === EVENT_DELETE) continue;
     const { key, value, createRevision } = kv;
     isEnough = take({ key: key.toString(), value: value.toString(), createRevision });
   }

@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net';
 import {
+  type MethodDefinition,
   Server,
   ServerCredentials,
   type ServerDuplexStream,
@@ -11,6 +12,7 @@ import { systemClock } from '../base/clock.js';
 import { GrpcCode, RpcError } from '../base/errors.js';
 import type { Carrier, CarrierOptions } from './carrier.js';
 import { startDrainTimer } from './drain-timer.js';
+import { declaredMethods } from './grpc-js-services.js';
 import {
   bytesOf,
   type CallContext,
@@ -54,16 +56,8 @@ export function createGrpcJsCarrier(
     client: clients.get(call.getPeer()),
   });
   for (const method of methods) {
-    if (method.kind === 'unary') {
-      const handle = unaryHandler(method, options.maxReceiveBytes, contextOf);
-      server.register(method.path, handle, asBytes, asBytes, 'unary');
-    } else if (method.kind === 'server') {
-      const handle = serverStreamHandler(method, options.maxReceiveBytes, contextOf);
-      server.register(method.path, handle, asBytes, asBytes, 'serverStream');
-    } else {
-      const handle = bidiHandler(method, options.maxReceiveBytes, contextOf);
-      server.register(method.path, handle, asBytes, asBytes, 'bidi');
-    }
+    const handle = handlerOf(method, options.maxReceiveBytes, contextOf);
+    server.addService({ handle: definitionOf(method) }, { handle });
   }
   const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
   const sockets = new Set<Socket>();
@@ -116,6 +110,36 @@ export function createGrpcJsCarrier(
 
 type Call = Pick<ServerUnaryCall<Buffer, Buffer>, 'metadata' | 'getPeer'>;
 type ContextOf = (call: Call) => CallContext;
+
+/**
+ * A method as proto/ declares it, with its messages left as bytes. One that is not part of the API,
+ * such as a benchmark's echo, is taken as its handler describes it.
+ * @throws TypeError if the handler is not of the declared kind
+ */
+function definitionOf(method: RpcMethod): MethodDefinition<Buffer, Buffer> {
+  const { path, kind } = method;
+  const isUnary = kind === 'unary' || method.isUnaryForClients === true;
+  const served = { path, requestStream: kind === 'bidi', responseStream: !isUnary };
+  const declared = declaredMethods().get(path) ?? served;
+  if (declared.requestStream !== served.requestStream || declared.responseStream === isUnary) {
+    throw new TypeError(`the handler of ${path} is not of the kind that proto/ declares`);
+  }
+  return {
+    ...declared,
+    // Also for a unary method whose handler must know when the client gives up.
+    responseStream: kind !== 'unary',
+    requestSerialize: asBytes,
+    requestDeserialize: asBytes,
+    responseSerialize: asBytes,
+    responseDeserialize: asBytes,
+  };
+}
+
+function handlerOf(method: RpcMethod, maxReceiveBytes: number, contextOf: ContextOf) {
+  if (method.kind === 'unary') return unaryHandler(method, maxReceiveBytes, contextOf);
+  const handler = method.kind === 'server' ? serverStreamHandler : bidiHandler;
+  return handler(method, maxReceiveBytes, contextOf);
+}
 
 const statusOf = (error: RpcError) => ({
   name: error.name,

@@ -102,6 +102,7 @@ test('our own image: no ENTRYPOINT, and the context has nothing but what is buil
     'bin',
     'package-lock.json',
     'package.json',
+    'proto',
     'scripts',
     'src',
     'tsconfig.json',

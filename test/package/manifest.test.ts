@@ -13,3 +13,15 @@ test('every dependency is bundled, for servers without network, in a list, for y
 test('no interrupted npm pack has left the script for git URLs hidden', () => {
   assert.ok('prepare' in manifest.scripts, 'run: node scripts/hide-prepare.mjs off');
 });
+
+test('packages whose files or internals we rely on are pinned', () => {
+  for (const name of ['level', 'classic-level', 'prom-client']) {
+    assert.match(manifest.dependencies[name], /^\d+\.\d+\.\d+$/, name);
+  }
+});
+
+test('the package and the image have proto/, which the users of grpc-js load', () => {
+  assert.ok(manifest.files.includes('proto'));
+  const dockerfile = readFileSync(join(repositoryRoot, 'Dockerfile'), 'utf8');
+  assert.match(dockerfile, /^COPY --from=build \S+\/proto \S+\/kvorum\/proto$/m);
+});

@@ -15,6 +15,7 @@ import { Health } from '../../src/proto/generated/grpc_health_v1.js';
 import { Inspect } from '../../src/proto/generated/kvorumpb.js';
 import { Election } from '../../src/proto/generated/v3electionpb.js';
 import { Lock } from '../../src/proto/generated/v3lockpb.js';
+import { declaredMethods } from '../../src/transport/grpc-js-services.js';
 import { repositoryRoot } from '../support/repository.js';
 
 const protoFolder = join(repositoryRoot, 'proto');
@@ -47,6 +48,13 @@ describe('the generated services', () => {
       assert.deepEqual(actual, expected);
     });
   }
+
+  it('are all that the users of grpc-js know', () => {
+    const paths = [...etcdServices, Inspect].flatMap(({ methods }) =>
+      Object.values(methods).map(({ path }) => path),
+    );
+    assert.deepEqual([...declaredMethods().keys()].sort(), paths.sort());
+  });
 
   it('and so are the fields of their messages, which JSON is converted by', () => {
     for (const [name, fields] of Object.entries(MESSAGES)) {

@@ -44,7 +44,7 @@ test('a stream whose requests no member takes holds a bounded part of them', () 
     unary: () => new Promise<never>(() => {}),
   };
   const endings: (string | undefined)[] = [];
-  const method = relay(Lease.methods.leaseKeepAlive, upstream);
+  const method = relay(Lease.methods.leaseKeepAlive.path, upstream);
   if (method.kind === 'unary') throw new Error('no stream');
   const stream = method.open({
     metadata: () => undefined,

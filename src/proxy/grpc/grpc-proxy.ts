@@ -6,11 +6,7 @@ import type { Clock } from '../../base/clock.js';
 import type { Logger } from '../../base/logger.js';
 import { createHttp1Server, createPlainHttp2Server } from '../../embed/http-servers.js';
 import { RpcCalls } from '../../http/metrics/rpc-calls.js';
-import { Auth, Cluster, KV, Lease, Maintenance } from '../../proto/generated/etcdserverpb.js';
-import { Health } from '../../proto/generated/grpc_health_v1.js';
-import { Inspect } from '../../proto/generated/kvorumpb.js';
-import { Election } from '../../proto/generated/v3electionpb.js';
-import { Lock } from '../../proto/generated/v3lockpb.js';
+import { declaredMethods } from '../../transport/grpc-js-services.js';
 import {
   type Carrier,
   type ConnectionHandlers,
@@ -29,7 +25,7 @@ import { proxyHttp } from './http.js';
 import { Namespace } from './namespace.js';
 import { orderedMethods } from './ordering.js';
 import { ProxyMembers, type ProxyMembersOptions } from './proxy-members.js';
-import { type MethodDescription, relay } from './relay.js';
+import { relay } from './relay.js';
 import { Upstream, type UpstreamOptions } from './upstream.js';
 import { WatchProxy } from './watch/watch-proxy.js';
 
@@ -180,10 +176,8 @@ function allMethods(
   const rewritings = namespace?.rewritings() ?? new Map();
   const special = [...own, ...(isOrdered ? orderedMethods(upstream, rewritings) : [])];
   const known = new Set(special.map(({ path }) => path));
-  const services = [KV, Lease, Cluster, Maintenance, Auth, Lock, Election, Health, Inspect];
-  const described = services.flatMap(({ methods }): MethodDescription[] => Object.values(methods));
-  const relayed = described
-    .filter(({ path }) => !known.has(path))
-    .map((method) => relay(method, upstream, rewritings.get(method.path)));
+  const relayed = [...declaredMethods().keys()]
+    .filter((path) => !known.has(path))
+    .map((path) => relay(path, upstream, rewritings.get(path)));
   return [...special, ...relayed];
 }

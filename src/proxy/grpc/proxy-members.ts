@@ -68,7 +68,7 @@ export class ProxyMembers {
 
   method(): RpcMethod {
     const { memberList } = Cluster.methods;
-    if (this.#options.advertisedUrl === '') return relay(memberList, this.#upstream);
+    if (this.#options.advertisedUrl === '') return relay(memberList.path, this.#upstream);
     return cancellableUnary(memberList.path, async () => {
       const registered = this.#options.prefix === '' ? [] : await this.#registered();
       const own = { name: hostname(), clientUrls: [this.#options.advertisedUrl] };

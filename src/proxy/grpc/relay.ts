@@ -1,5 +1,6 @@
 import { EtcdError, errorText, GrpcCode, RpcError } from '../../base/errors.js';
 import { WireError } from '../../proto/wire.js';
+import { declaredMethod } from '../../transport/grpc-js-services.js';
 import type { RpcMethod, StreamCall, StreamReceiver } from '../../transport/index.js';
 import { callerHeaders, toRpcError, type Upstream, type UpstreamStream } from './upstream.js';
 import { Waiter } from './waiter.js';
@@ -8,13 +9,6 @@ import { Waiter } from './waiter.js';
 export interface Rewriting {
   request?(bytes: Buffer): Buffer;
   response?(bytes: Buffer): Buffer;
-}
-
-/** The generated description of a method, such as `KV.methods.put`. */
-export interface MethodDescription {
-  readonly path: string;
-  readonly clientStream: boolean;
-  readonly serverStream: boolean;
 }
 
 /**
@@ -31,12 +25,13 @@ const REPEATABLE =
 
 /** Passes the calls of a method on to the members of the cluster. */
 export function relay(
-  { path, clientStream, serverStream }: MethodDescription,
+  path: string,
   upstream: Pick<Upstream, 'unary' | 'stream'>,
   rewriting: Rewriting = {},
 ): RpcMethod {
-  if (clientStream || serverStream) {
-    const kind = clientStream ? 'bidi' : 'server';
+  const { requestStream, responseStream } = declaredMethod(path);
+  if (requestStream || responseStream) {
+    const kind = requestStream ? 'bidi' : 'server';
     return { kind, path, open: (call) => new StreamRelay(call, path, upstream, rewriting) };
   }
   const isRepeatable = REPEATABLE.test(path);
