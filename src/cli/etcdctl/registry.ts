@@ -150,7 +150,9 @@ function clientProgram(name: string, ...additions: Program['groups']): Program {
       ...additions,
     ],
     globalOptions: GLOBAL_OPTIONS,
-    optionsHint: `Use "${name} options" for a list of global command-line options (applies to all commands).\n`,
+    optionsHint:
+      `Use "${name} options" for a list of global command-line options ` +
+      '(applies to all commands).\n',
     describes: true,
   };
   return program;
