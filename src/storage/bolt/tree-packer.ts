@@ -1,6 +1,6 @@
 /**
- * Packs sorted pairs into the pages of a tree, from front to back. A page is finished when the next element
- * does not fit, and a branch page is written after the last child for which it has room. Only one unfinished
+ * Packs sorted pairs into the pages of a tree, from front to back. A leaf is finished when it is nearly
+ * full, and a branch page is written after the last child for which it has room. Only one unfinished
  * page per level is kept in memory, however large the tree is.
  */
 import { BoltWriteError } from './errors.js';
@@ -47,6 +47,8 @@ export interface PageSink {
 
 /** bbolt's own minimum. With fewer children, long keys would create a tree of unlimited depth. */
 const MIN_BRANCH_CHILDREN = 2;
+/** A leaf of eight pages never has more than this, so small pairs do not make it longer than that. */
+const MAX_EMPTY_SHARE = 1 / 8;
 const EMPTY_KEY = Buffer.alloc(0);
 
 /** The initial size of a leaf's buffer, and the size to which it is reduced after a large leaf. */
@@ -82,7 +84,7 @@ export class TreePacker {
     const valueBytes = end - start;
     this.#check(key, valueBytes);
     const elementBytes = ELEMENT_BYTES + key.length + valueBytes;
-    if (this.#lengths.length > 0 && this.#sizeBytes + elementBytes > PAGE_SIZE_BYTES) this.#close();
+    if (this.#lengths.length > 0 && this.#endsBefore(elementBytes)) this.#close();
     if (this.#lengths.length === 0) this.#firstKey = Buffer.from(key);
     this.#lengths.push(key.length, valueBytes);
     this.#sizeBytes += elementBytes;
@@ -94,6 +96,16 @@ export class TreePacker {
   finish(): number {
     if (this.#lengths.length > 0 || !this.#hasPages) this.#close();
     return this.#branches.finish();
+  }
+
+  /**
+   * A leaf takes whole pages. It ends where the next pair needs another one, unless much of its last
+   * page is empty: pairs a little larger than a page, or than half of one, would take twice their size.
+   */
+  #endsBefore(elementBytes: number): boolean {
+    const roomBytes = Math.ceil(this.#sizeBytes / PAGE_SIZE_BYTES) * PAGE_SIZE_BYTES;
+    const emptyBytes = roomBytes - this.#sizeBytes;
+    return elementBytes > emptyBytes && emptyBytes <= roomBytes * MAX_EMPTY_SHARE;
   }
 
   #check(key: Buffer, valueBytes: number): void {

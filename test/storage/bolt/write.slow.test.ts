@@ -43,6 +43,17 @@ describe('a written file', () => {
     assert.equal(file.length, (2 + 1 + 10 + 1) * 4096);
   });
 
+  it('is little larger than its pairs, whatever their size', async () => {
+    for (const valueBytes of [100, 1400, 2100, 4000, 4100, 8200]) {
+      const content = etcdContent({ key: numberedPairs(1000, valueBytes) });
+      const file = await fileOf(content);
+      checkPages(file);
+      assert.deepEqual(await readContent(file), content);
+      const allowedBytes = 1000 * (valueBytes + 40) * 1.15 + 20 * 4096;
+      assert.ok(file.length < allowedBytes, `${file.length} bytes for values of ${valueBytes}`);
+    }
+  });
+
   it('may have no bucket at all', async () => {
     const file = await fileOf(new Map());
     checkPages(file);
