@@ -22,14 +22,16 @@ export function misspelledName(word: string, names: readonly string[]): string |
   return found;
 }
 
-/** The same, or else the shortest name that starts with `word`, or has it as a part. */
+const wordCount = (name: string): number => name.split(/[-_]|(?=[A-Z][a-z])/).length;
+
+/** The same, or else the first name of the fewest words that starts with `word`, or contains it. */
 export function nearestName(word: string, names: readonly string[]): string | undefined {
   const found = misspelledName(word, names);
   const given = plain(word);
   if (found !== undefined || given.length < MIN_PART_LENGTH) return found;
   const longer = names
     .filter((name) => plain(name).includes(given))
-    .sort((one, other) => one.length - other.length);
+    .sort((one, other) => wordCount(one) - wordCount(other));
   return longer.find((name) => plain(name).startsWith(given)) ?? longer[0];
 }
 
