@@ -66,7 +66,7 @@ tests:
   - name: a store that is almost full
     interval: 1m
     input_series:
-      - series: etcd_mvcc_db_total_size_in_bytes{job="etcd", instance="a"}
+      - series: etcd_mvcc_db_total_size_in_use_in_bytes{job="etcd", instance="a"}
         values: 2060000000x30
       - series: etcd_server_quota_backend_bytes{job="etcd", instance="a"}
         values: 2147483648x30
@@ -79,12 +79,30 @@ tests:
               summary: The store is almost full.
               description: >-
                 The store of a has reached 95.92622518539429% of its quota; when it is full, writes are
-                refused. Compact and defragment it, or raise --quota-backend-bytes.
+                refused. Delete and compact, or raise --quota-backend-bytes.
+
+  - name: keys that outgrow the memory
+    interval: 1m
+    input_series:
+      - series: kvorum_index_memory_quota_ratio{job="etcd", instance="a"}
+        values: 0.875x30
+      - series: kvorum_index_memory_quota_ratio{job="etcd", instance="b"}
+        values: 0.5x30
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: kvorumMemoryQuotaLowSpace
+        exp_alerts:
+          - exp_labels: {job: etcd, instance: a, severity: warning}
+            exp_annotations:
+              summary: The keys outgrow the memory.
+              description: >-
+                The key index of a has reached 87.5% of its quota of memory; when it is full, writes
+                are refused. Delete and compact, or give the member more memory.
 
   - name: a store without a quota can neither be almost full nor grow too fast
     interval: 1m
     input_series:
-      - series: etcd_mvcc_db_total_size_in_bytes{job="etcd", instance="a"}
+      - series: etcd_mvcc_db_total_size_in_use_in_bytes{job="etcd", instance="a"}
         values: 1000000000+1000000x300
       - series: etcd_server_quota_backend_bytes{job="etcd", instance="a"}
         values: -1x300

@@ -195,7 +195,7 @@ groups:
 
       - alert: etcdDatabaseQuotaLowSpace
         expr: |
-          100 * last_over_time(etcd_mvcc_db_total_size_in_bytes{job=~".*etcd.*"}[5m])
+          100 * last_over_time(etcd_mvcc_db_total_size_in_use_in_bytes{job=~".*etcd.*"}[5m])
             / last_over_time(etcd_server_quota_backend_bytes{job=~".*etcd.*"}[5m]) > 95
         for: 10m
         labels:
@@ -204,7 +204,18 @@ groups:
           summary: The store is almost full.
           description: >-
             The store of {{ $labels.instance }} has reached {{ $value }}% of its quota; when it is full,
-            writes are refused. Compact and defragment it, or raise --quota-backend-bytes.
+            writes are refused. Delete and compact, or raise --quota-backend-bytes.
+
+      - alert: kvorumMemoryQuotaLowSpace
+        expr: 100 * kvorum_index_memory_quota_ratio{job=~".*etcd.*"} > 80
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: The keys outgrow the memory.
+          description: >-
+            The key index of {{ $labels.instance }} has reached {{ $value }}% of its quota of memory; when
+            it is full, writes are refused. Delete and compact, or give the member more memory.
 
       # Every member reports the alarms of all.
       - alert: etcdAlarm
@@ -220,7 +231,7 @@ groups:
       # A quota of -1 means that there is none.
       - alert: etcdExcessiveDatabaseGrowth
         expr: |
-          predict_linear(etcd_mvcc_db_total_size_in_bytes{job=~".*etcd.*"}[4h], 4 * 60 * 60)
+          predict_linear(etcd_mvcc_db_total_size_in_use_in_bytes{job=~".*etcd.*"}[4h], 4 * 60 * 60)
             > (etcd_server_quota_backend_bytes{job=~".*etcd.*"} > 0)
         for: 10m
         labels:
@@ -242,8 +253,8 @@ groups:
         annotations:
           summary: Much of the store is free space.
           description: >-
-            Only {{ $value | humanizePercentage }} of the store of {{ $labels.instance }} is in use:
-            `etcdctl defrag` gives the rest back.
+            Only {{ $value | humanizePercentage }} of the store of {{ $labels.instance }} is in use.
+            The member gives the rest back by itself; `etcdctl defrag` does it at once.
 
       - alert: kvorumBackupBehind
         expr: max by (job) (kvorum_backup_behind_seconds) > 60

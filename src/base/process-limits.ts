@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { totalmem } from 'node:os';
+import { getHeapStatistics } from 'node:v8';
 
 /**
  * A resource limit of this process, by its name in /proc/self/limits. -1 means no limit; undefined if the
@@ -27,6 +28,11 @@ export function maxOpenFiles(): number {
 export function availableMemoryBytes(): number {
   // Without a limit, the result is 0 or more than the machine has.
   return Math.min(process.constrainedMemory?.() || totalmem(), totalmem());
+}
+
+/** The size at which V8 ends the process. */
+export function heapLimitBytes(): number {
+  return getHeapStatistics().heap_size_limit;
 }
 
 /** A member does not fit into less. Such a limit is only a wish, such as Docker's `--memory-reservation`. */

@@ -176,6 +176,7 @@ export function buildConfig(values: FlagValues): Config {
     initialRestore: initialRestoreConfig(values),
     discovery: discovery(values),
     quotaBackendBytes: values['quota-backend-bytes'] || 2 * GIBIBYTE,
+    quotaMemoryBytes: values['quota-memory-bytes'],
     backendCacheBytes: values['backend-cache-bytes'],
     grpcTransport: values['experimental-grpc-transport'] === 'native' ? 'native' : 'grpc-js',
     backendBatchIntervalMs: values['backend-batch-interval'] || 100,

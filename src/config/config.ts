@@ -120,6 +120,8 @@ export interface Config {
 
   /** Size limit of the store (2 GiB by default); negative: no limit. */
   readonly quotaBackendBytes: number;
+  /** Memory limit of the key index; absent or 0: by the machine's memory; negative: no limit. */
+  readonly quotaMemoryBytes?: number;
   readonly backendCacheBytes: number;
   readonly backendBatchIntervalMs: number;
   readonly backendBatchLimit: number;

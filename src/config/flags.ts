@@ -48,6 +48,12 @@ const MEMBER = {
   'quota-backend-bytes': size(
     signed64(0, 'size limit of the store, such as 8Gi; 0 means 2Gi, negative none'),
   ),
+  'quota-memory-bytes': size(
+    signed64(
+      0,
+      'memory limit of the key index; 0 means by the machine, negative none (not in etcd)',
+    ),
+  ),
   'backend-cache-bytes': size(
     signed64(memoryLimitBytes(96 << 20, 1 / 8), 'size of the cache for values (not in etcd)'),
   ),

@@ -35,6 +35,7 @@ function limits(config: Config): Record<string, unknown> {
     'snapshot-catchup-entries': config.snapshotCatchupEntries,
     'max-wals': config.maxWals,
     'quota-backend-bytes': config.quotaBackendBytes,
+    'quota-memory-bytes': config.quotaMemoryBytes ?? 0,
     'backend-cache-bytes': config.backendCacheBytes,
     'max-request-bytes': config.maxRequestBytes,
     'max-txn-ops': config.maxTxnOps,

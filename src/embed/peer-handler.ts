@@ -2,6 +2,7 @@ import type { RequestListener } from 'node:http';
 import type { Socket } from 'node:net';
 import { createPeerHandler } from '../http/index.js';
 import type { KvorumServer } from '../server/index.js';
+import { DATA_FORMAT } from '../storage/backend/index.js';
 
 /** Handles requests of other members. `onStream` gets the connections on which they receive messages. */
 export function peerHandlerOf(
@@ -28,6 +29,10 @@ export function peerHandlerOf(
       return server.hasHadLeader;
     },
     leaderPriority: server.options.leaderPriority,
+    storeTraits: {
+      dataFormat: DATA_FORMAT,
+      comparesHashes: server.options.compactHashCheckTimeMs > 0,
+    },
     reachableMembers: () =>
       [...server.peerStatistics].flatMap(([id, { activeSinceMs }]) =>
         activeSinceMs === undefined ? [] : [id],

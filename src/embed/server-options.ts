@@ -37,6 +37,7 @@ export function serverOptions(config: Config, logger: Logger): ServerOptions {
     maxSnapshots: config.maxSnapshots,
     unsafeNoFsync: config.unsafeNoFsync,
     quotaBackendBytes: config.quotaBackendBytes,
+    quotaMemoryBytes: config.quotaMemoryBytes ?? 0,
     backendCacheBytes: config.backendCacheBytes,
     backendBatchIntervalMs: config.backendBatchIntervalMs,
     backendBatchLimit: config.backendBatchLimit,

@@ -46,6 +46,8 @@ export interface PeerServices {
   readonly hasHadLeader: boolean;
   /** If another member has a higher priority, it takes over the leadership. */
   readonly leaderPriority: number;
+  /** The format of its data, and whether it compares the hashes of compactions. */
+  readonly storeTraits: { readonly dataFormat: number; readonly comparesHashes: boolean };
   /** The other members that this one can reach. */
   reachableMembers(): readonly bigint[];
   /** Whether a downgrade of the cluster is in progress; a linearizable read. */
@@ -74,6 +76,7 @@ export function createPeerHandler(server: PeerSource, services: PeerServices): R
     ['/downgrade/enabled', downgradeAnswerer(services, clusterId)],
     ['/kvorum/has-had-leader', kvorumAnswerer(() => String(services.hasHadLeader))],
     ['/kvorum/leader-priority', kvorumAnswerer(() => String(services.leaderPriority))],
+    ['/kvorum/store-traits', kvorumAnswerer(() => traitsText(services.storeTraits))],
     ['/kvorum/reachable-members', kvorumAnswerer(() => idsText(services.reachableMembers()))],
     [STANDING_PATH, kvorumAnswerer(() => encodeStanding(services.standing))],
     ['/kvorum/replace-member', replaceAnswerer(services)],
@@ -299,4 +302,8 @@ function decoded(text: string): string {
   } catch {
     return text;
   }
+}
+
+function traitsText({ dataFormat, comparesHashes }: PeerServices['storeTraits']): string {
+  return `data-format=${dataFormat}&compares-hashes=${comparesHashes}`;
 }

@@ -125,7 +125,7 @@ export class Hashes {
         }
         seen += leaf.length;
         if (seen < ENTRIES_PER_TURN) continue;
-        resumeAt = leaf.next?.keys[0];
+        resumeAt = leaf.next?.keyAt(0);
         break;
       }
       if (resumeAt !== undefined) await nextTurn(clock);

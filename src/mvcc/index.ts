@@ -10,7 +10,6 @@ export type { Inspector } from './inspect/inspector.js';
 export type { FoundKeys } from './inspect/search.js';
 export type { Usage } from './inspect/usage.js';
 export type { FolderUsage, UsageOrder } from './inspect/usage-result.js';
-export { sortedRun } from './key-index/key-runs.js';
 export {
   compareRecordValue,
   emptyMeta,

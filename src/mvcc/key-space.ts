@@ -91,7 +91,7 @@ export class KeySpace {
     if (entry === undefined) {
       const created = this.tree.create(key);
       created.change(main, code, createRevision, version, lease, address, sizeBytes);
-      this.tree.insert(created);
+      this.tree.insert(key, created);
       return created;
     }
     const wasLive = entry.isLive;

@@ -142,7 +142,7 @@ function walkRange(space: KeySpace, range: KeyRange, visit: (entry: KeyEntry) =>
     index: number;
   };
   for (; leaf !== undefined; leaf = leaf.next, index = 0) {
-    const stop = end === undefined ? leaf.length : leaf.lowerBound(end);
+    const stop = leaf.stopAt(end);
     for (; index < stop; index++) visit(leaf.entryAt(index));
     if (stop < leaf.length) return;
   }

@@ -84,9 +84,9 @@ export class SlicedReader implements RangeReader {
     const position = space.tree.seek(this.lastKey ?? this.read.range.start);
     let leaf: LeafNode | undefined = position.leaf;
     let index = position.index;
-    if (leaf.keys[index] === this.lastKey) index++;
+    if (this.lastKey !== undefined && leaf.hasKeyAt(index, this.lastKey)) index++;
     for (; leaf !== undefined; leaf = leaf.next, index = 0) {
-      const stop: number = end === undefined ? leaf.length : leaf.lowerBound(end);
+      const stop: number = leaf.stopAt(end);
       for (; index < stop; index++) {
         const entry = leaf.entryAt(index);
         this.visit(entry, chunk);

@@ -69,10 +69,13 @@ export function recordSize(
 const NO_VALUE = new Uint8Array();
 
 /** The length of the value in a record of `sizeBytes` with these other fields. */
-export function valueLengthIn(sizeBytes: number, others: Omit<RecordFields, 'value'>): number {
-  const { key, createRevision, modRevision, version, lease } = others;
-  const fieldBytes =
-    sizeBytes - recordSize(key, createRevision, modRevision, version, NO_VALUE, lease);
+export function valueLengthIn(
+  sizeBytes: number,
+  others: Omit<RecordFields, 'key' | 'value'> & { readonly keyLength: number },
+): number {
+  const { keyLength, createRevision, modRevision, version, lease } = others;
+  const numbersBytes = recordSize('', createRevision, modRevision, version, NO_VALUE, lease);
+  const fieldBytes = sizeBytes - bytesSize(keyLength) - numbersBytes;
   // The value comes after a tag and its length, which takes one byte or more.
   let length = Math.max(0, fieldBytes - 2);
   while (bytesSize(length) > fieldBytes) length--;

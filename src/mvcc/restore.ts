@@ -1,7 +1,10 @@
 import { type Clock, nextTurn } from '../base/clock.js';
+import { errorText } from '../base/errors.js';
 import { Bucket } from '../storage/backend/index.js';
+import { RECORD_COST_BYTES } from './checkpoint/checkpointer.js';
+import { CheckpointLoader, type Compactions } from './checkpoint/load.js';
 import { CorruptStoreError } from './errors.js';
-import type { LeafNode } from './key-index/key-tree-nodes.js';
+import { ROWS_PER_CHUNK } from './key-index/key-rows.js';
 import type { KeySpace } from './key-space.js';
 import { emptyMeta, readMetaInto } from './record.js';
 import {
@@ -11,10 +14,10 @@ import {
   isTombstoneCode,
   mainOfRevisionKey,
 } from './revision-key.js';
-import type { LeaseAttachments, RecordStore } from './types.js';
+import type { LeaseAttachments, MvccDependencies, RecordStore } from './types.js';
 
-/** Leaves of the index processed per turn of the event loop. */
-const LEAVES_PER_TURN = 512;
+/** Keys attached to their leases per turn of the event loop. */
+const LEASES_PER_TURN = 8192;
 
 const FINISHED_COMPACTION = Buffer.from('finishedCompactRev');
 const SCHEDULED_COMPACTION = Buffer.from('scheduledCompactRev');
@@ -54,24 +57,61 @@ export class CompactionMarks {
   }
 }
 
+/** How a key space was restored. */
+export interface Restored {
+  /** The revision of the checkpoint that was used, if any. */
+  readonly checkpointRevision: number | undefined;
+  /** The records that were read, as the checkpointer counts them. */
+  readonly readBytes: number;
+}
+
 /**
- * Fills an empty key space from the record store: the index, the newest records, the revision, and the leases
- * of existing keys. The caller must resume an unfinished compaction. Throws {@link CorruptStoreError}.
+ * Fills an empty key space from the checkpoint, if there is a usable one, and from the records after
+ * it: the index, the newest records, the revision, and the leases of existing keys. The caller must
+ * resume an unfinished compaction.
+ * @throws CorruptStoreError
  */
 export async function restoreKeySpace(
   space: KeySpace,
-  store: RecordStore,
-  leases: LeaseAttachments,
-  clock: Clock,
-): Promise<void> {
-  const marks = new CompactionMarks(store);
-  const restorer = new RecordRestorer(space);
-  await store.visitAll(Bucket.key, restorer.visit);
-  for (const _ of space.tree.finishLoad()) await nextTurn(clock);
-  space.compactedRevision = marks.finished ?? -1;
+  dependencies: MvccDependencies,
+): Promise<Restored> {
+  const { records: store, leases, clock } = dependencies;
+  const { scheduled = -1, finished = -1 } = new CompactionMarks(store);
+  const checkpointRevision = await useCheckpoint(space, { scheduled, finished }, dependencies);
+  const restorer = new RecordRestorer(space, checkpointRevision !== undefined);
+  if (checkpointRevision === undefined) {
+    await store.visitAll(Bucket.key, restorer.visit);
+    for (const _ of space.tree.finishLoad(false)) await nextTurn(clock);
+  } else {
+    await store.visitAll(Bucket.key, restorer.visit, encodeMainRevision(checkpointRevision + 1));
+  }
+  space.compactedRevision = finished;
   // The newest revisions may have been deletions that a compaction has removed.
-  space.revision = Math.max(space.revision, space.compactedRevision, marks.scheduled ?? 0);
+  space.revision = Math.max(space.revision, finished, scheduled);
   await attachLeases(space, leases, clock);
+  return { checkpointRevision, readBytes: restorer.readBytes };
+}
+
+/** Returns the revision of the checkpoint, if the key space has taken its index. */
+async function useCheckpoint(
+  space: KeySpace,
+  compactions: Compactions,
+  { records: { checkpoint: file }, clock, logger }: MvccDependencies,
+): Promise<number | undefined> {
+  if (file === undefined) return undefined;
+  const loaded = await new CheckpointLoader(file, clock)
+    .load(compactions)
+    .catch((error: unknown) => {
+      logger.info('reading all records, since the checkpoint of the index cannot be used', {
+        reason: errorText(error),
+      });
+      return undefined;
+    });
+  if (loaded === undefined) return undefined;
+  space.tree = loaded.tree;
+  space.revision = loaded.revision;
+  space.records.recent.beginAfter(loaded.revision);
+  return loaded.revision;
 }
 
 /** Adds records to a key space in the order of their revisions. */
@@ -80,8 +120,13 @@ class RecordRestorer {
   /** Reused for all records. */
   private readonly meta = emptyMeta();
 
-  constructor(space: KeySpace) {
+  /** The tree comes from a checkpoint, so it is kept in order; otherwise it is built at the end. */
+  private readonly isBuilt: boolean;
+  readBytes = 0;
+
+  constructor(space: KeySpace, isBuilt: boolean) {
     this.space = space;
+    this.isBuilt = isBuilt;
   }
 
   /** A RecordVisitor. Throws {@link CorruptStoreError}. */
@@ -97,11 +142,18 @@ class RecordRestorer {
     const name = source.toString('latin1', meta.keyOffset, meta.keyOffset + meta.keyLength);
     const known = space.tree.get(name);
     const entry = known ?? space.tree.create(name);
+    const wasLive = entry.isLive;
     const size = end - start;
+    this.readBytes += size + RECORD_COST_BYTES;
     if (isTombstoneCode(code)) entry.change(main, code, 0, 0, 0n, address, size);
     else entry.change(main, code, meta.createRevision, meta.version, meta.lease, address, size);
-    if (known === undefined) space.tree.load(entry);
     space.revision = main;
+    if (known === undefined) {
+      if (this.isBuilt) space.tree.insert(name, entry);
+      else space.tree.load(entry.row);
+    } else if (this.isBuilt && entry.isLive !== wasLive) {
+      space.tree.adjustLive(name, wasLive ? -1 : 1);
+    }
   };
 }
 
@@ -110,13 +162,13 @@ async function attachLeases(
   leases: LeaseAttachments,
   clock: Clock,
 ): Promise<void> {
-  let leaf: LeafNode | undefined = space.tree.seek('').leaf;
-  for (let seen = 1; leaf !== undefined; leaf = leaf.next, seen++) {
-    for (let index = 0; index < leaf.length; index++) {
-      const { lease, key } = leaf.entryAt(index);
-      if (lease !== 0n) leases.attach(lease, key);
+  const { rows } = space.tree;
+  let attached = 0;
+  for (let first = 0; first < rows.length; first += ROWS_PER_CHUNK) {
+    for (const [index, lease] of rows.chunkOf(first).leases?.entries() ?? []) {
+      if (lease === 0n) continue;
+      leases.attach(lease, rows.keyOf(first + index));
+      if (++attached % LEASES_PER_TURN === 0) await nextTurn(clock);
     }
-    // The tree cannot change during the restore, so the position stays valid.
-    if (seen % LEAVES_PER_TURN === 0) await nextTurn(clock);
   }
 }

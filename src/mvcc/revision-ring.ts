@@ -61,6 +61,11 @@ export class RevisionRing {
     this.forgottenMain = 0;
   }
 
+  /** The ring is empty, and the changes up to revision `main` will not be added. */
+  beginAfter(main: number): void {
+    this.forgottenMain = main;
+  }
+
   /** Whether all changes from revision `main` on are available. */
   hasAllFrom(main: number): boolean {
     return main > this.forgottenMain;

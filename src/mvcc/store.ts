@@ -1,6 +1,8 @@
 import { checks, invariant } from '../base/invariant.js';
 import { exponentialBounds, Histogram } from '../base/metrics.js';
+import { Checkpointer, RECORD_COST_BYTES } from './checkpoint/checkpointer.js';
 import { Compactor } from './compaction/compactor.js';
+import { SpaceReclaimer } from './compaction/space-reclaimer.js';
 import { withDefaults } from './defaults.js';
 import {
   CompactedError,
@@ -18,13 +20,14 @@ import { countLive, isSmallRead, readRange, recordOf, resolveRead } from './rang
 import { SlicedReader } from './range-reader.js';
 import { readRecordMeta } from './record.js';
 import { Records } from './records.js';
-import { CompactionMarks, restoreKeySpace } from './restore.js';
+import { CompactionMarks, type Restored, restoreKeySpace } from './restore.js';
 import { RevisionPins } from './revision-pins.js';
 import type { Slice, Steps } from './slice.js';
 import { Transaction } from './transaction.js';
 import type {
   CompactionCounts,
   CompactionOutcome,
+  HashDemand,
   KeyCursor,
   KeyState,
   KeyValueHash,
@@ -61,6 +64,8 @@ export class MvccStore {
   private readonly pins = new RevisionPins(() => this.compactor.pinReleased());
   private readonly hashes: Hashes;
   private readonly compactor: Compactor;
+  private readonly checkpointer: Checkpointer | undefined;
+  private readonly reclaimer: SpaceReclaimer | undefined;
   private readonly hub: WatchHub;
   private readonly sliceWork: number;
   private readonly longReads: LongReads;
@@ -70,9 +75,12 @@ export class MvccStore {
   readonly hashSeconds = new Histogram(exponentialBounds(0.01, 2, 15));
   /** Counters of operations, for metrics. */
   readonly counts: StoreCounts = { ranges: 0, puts: 0, deletes: 0, transactions: 0, putBytes: 0 };
+  /** Set by the owner. Without it, every compaction computes its hash. */
+  hashDemand: HashDemand | undefined;
   private transaction: Transaction | undefined;
   /** The last transaction, until watchers have been notified. */
   private unannounced: Transaction | undefined;
+  private keptDeletions: { readonly revision: number; readonly bytes: number } | undefined;
   private isClosed = false;
   private isTorn = false;
   /** Resolves when the new content is loaded; undefined while nothing is being loaded. */
@@ -91,6 +99,7 @@ export class MvccStore {
       ...{ space, store: recordStore, pins, clock },
       whenReadable: () => this.whenReadable(),
     });
+    const marks = new CompactionMarks(recordStore);
     this.compactor = new Compactor(
       {
         batchLimit: options.compactionBatchLimit,
@@ -99,10 +108,26 @@ export class MvccStore {
       },
       {
         ...{ space, store: recordStore, pins, clock, hashes: this.hashes },
-        marks: new CompactionMarks(recordStore),
+        marks,
+        hashDemand: {
+          areHashesWanted: async () => (await this.hashDemand?.areHashesWanted()) ?? true,
+        },
+        observer: {
+          trimmed: () => this.checkpointer?.check(),
+          finished: () => this.reclaimer?.check(),
+        },
         logger: logger.child('mvcc/compaction'),
       },
     );
+    const { checkpoint: file, space: store } = recordStore;
+    this.reclaimer = store && new SpaceReclaimer({ space, store, clock, logger });
+    this.checkpointer =
+      file &&
+      store &&
+      new Checkpointer(
+        { dueBytes: options.checkpointDueBytes },
+        { space, file, store, marks, pins, compactor: this.compactor, clock, logger },
+      );
     this.hub = new WatchHub(
       {
         sliceWork: this.sliceWork,
@@ -125,10 +150,22 @@ export class MvccStore {
   }
 
   private async load(): Promise<void> {
-    const { records, leases, clock, logger } = this.dependencies;
-    await restoreKeySpace(this.space, records, leases, clock);
-    logger.info('kvstore restored', { currentRevision: this.space.revision });
+    this.keptDeletions = undefined;
+    this.startUpkeep(await restoreKeySpace(this.space, this.dependencies));
+  }
+
+  private startUpkeep({ checkpointRevision, readBytes }: Restored): void {
+    const fields = { currentRevision: this.space.revision, checkpointRevision };
+    this.dependencies.logger.info('kvstore restored', fields);
     this.compactor.restored();
+    this.checkpointer?.start(checkpointRevision, readBytes);
+    this.reclaimer?.check();
+  }
+
+  /** Resolves when nothing works on the record store any more. */
+  private async stopUpkeep(): Promise<void> {
+    await Promise.all([this.compactor.stop(), this.checkpointer?.stop()]);
+    await this.reclaimer?.stop();
   }
 
   /** The newest revision; 1 in an empty store. */
@@ -154,6 +191,30 @@ export class MvccStore {
   /** Size of the records kept in memory. */
   get cacheSizeBytes(): number {
     return this.space.records.sizeBytes;
+  }
+
+  /** An estimate of the index's memory, and of the part that lies on V8's heap. */
+  get indexMemory(): { readonly memoryBytes: number; readonly heapBytes: number } {
+    return this.space.tree.rows;
+  }
+
+  /**
+   * The index's memory for deletions at the compacted revision itself. As in etcd they stay for
+   * watchers, until the next compaction. Counted once for each compaction, and only if asked.
+   */
+  get keptDeletionBytes(): number {
+    const { compactedRevision: revision } = this;
+    if (this.keptDeletions?.revision !== revision) {
+      this.keptDeletions = { revision, bytes: this.space.tree.rows.bytesDeletedAt(revision) };
+    }
+    return this.keptDeletions.bytes;
+  }
+
+  /** What the store's upkeep has done since the start. */
+  get upkeepCounts(): { checkpoints: number; failedCheckpoints: number; reclaimedBytes: number } {
+    const { written = 0, failed = 0 } = this.checkpointer?.counts ?? {};
+    const reclaimedBytes = this.reclaimer?.reclaimedBytes ?? 0;
+    return { checkpoints: written, failedCheckpoints: failed, reclaimedBytes };
   }
 
   /** What compactions have done since the start. */
@@ -198,6 +259,7 @@ export class MvccStore {
     if (checks.areCostlyOn) transaction.checkAgainstIndex();
     this.space.revision = revision;
     this.unannounced = transaction;
+    this.checkpointer?.written(transaction.putBytes + transaction.changes * RECORD_COST_BYTES);
   };
 
   /**
@@ -377,6 +439,7 @@ export class MvccStore {
    */
   abandon(): void {
     this.isTorn = true;
+    void this.checkpointer?.stop();
     this.isClosed = true;
     this.space.forget();
     this.hub.close();
@@ -403,23 +466,21 @@ export class MvccStore {
 
   private async reloadState(options: ReloadOptions): Promise<void> {
     const { space, hub, dependencies } = this;
-    const { records, clock, logger } = dependencies;
     const leases = options.leases ?? dependencies.leases;
     hub.suspend();
-    const stopped = this.compactor.stop();
+    const stopped = this.stopUpkeep();
     space.forget();
     await stopped;
     this.hashes.forgetAll();
     await options.replaceRecords?.();
     const next = new KeySpace(space.records, leases);
-    await restoreKeySpace(next, records, leases, clock);
+    const restored = await restoreKeySpace(next, { ...dependencies, leases });
     hub.suspend();
     space.takeOver(next);
-    this.compactor.restored();
+    this.startUpkeep(restored);
     // Reads that waited for the new state may continue during the next call.
     this.reloading = undefined;
     options.switched?.();
-    logger.info('kvstore restored', { currentRevision: space.revision });
     hub.restart();
   }
 
@@ -428,6 +489,6 @@ export class MvccStore {
     this.isClosed = true;
     this.space.epoch++;
     this.hub.close();
-    await this.compactor.stop();
+    await this.stopUpkeep();
   }
 }

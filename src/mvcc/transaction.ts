@@ -91,10 +91,10 @@ export class Transaction implements WriteTransaction {
     let position = tree.seekLive(start);
     for (let seen = 0; position !== undefined; ) {
       const { leaf, index }: TreePosition = position;
-      const stop: number = range.end === undefined ? leaf.length : leaf.lowerBound(range.end);
+      const stop: number = leaf.stopAt(range.end);
       seen += stop - index;
       this.deleteFromLeaf(leaf, index, stop);
-      const next: string | undefined = leaf.next?.keys[0];
+      const next: string | undefined = leaf.next?.keyAt(0);
       if (stop < leaf.length || next === undefined) break;
       if (seen >= limit) return next;
       position = tree.seekLive(next);
@@ -110,7 +110,7 @@ export class Transaction implements WriteTransaction {
       if (leaf.isLiveAt(index)) this.deleteEntry(leaf.entryAt(index));
     }
     const count = this.changes - before;
-    if (count > 0) this.space.tree.adjustLive(leaf.keys[from] as string, -count);
+    if (count > 0) this.space.tree.adjustLive(leaf.keyAt(from), -count);
   }
 
   private deleteEntry(entry: KeyEntry): void {

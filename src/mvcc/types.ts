@@ -43,15 +43,36 @@ export interface RecordStore {
    */
   scan(bucket: Bucket, range: RecordScanRange): AsyncIterable<readonly [Buffer, Buffer][]>;
   /**
-   * Passes all records of a bucket to `visit` in byte order, in several turns. Nothing may be written to the
+   * Passes the records of a bucket, or those from a key on, to `visit` in byte order, in several turns. Nothing may be written to the
    * bucket meanwhile. The buffers are valid only during the call of `visit`.
    */
-  visitAll(bucket: Bucket, visit: RecordVisitor): Promise<void>;
+  visitAll(bucket: Bucket, visit: RecordVisitor, from?: Buffer): Promise<void>;
   /**
    * Writes everything to table files, so that `visitFolder` of the storage module can read it in another
    * thread. Resolves to the folder. Stores without table files do not have this method.
    */
   writeTables?(): Promise<string>;
+  /** A store without these two gets no checkpoints, and its space is not reclaimed. */
+  readonly checkpoint?: CheckpointStore;
+  readonly space?: StoreSpace;
+}
+
+/** One file of blocks that is bound to the store. */
+export interface CheckpointStore {
+  /** Replaces the file, once everything that was written to the store meanwhile is durable. */
+  write(blocks: AsyncIterable<Buffer>): Promise<void>;
+  /** Nothing if there is no file. Throws, at the latest at the end, if it cannot be believed. */
+  read(): AsyncIterable<Buffer>;
+  remove(): Promise<void>;
+}
+
+/** The disk space of the key bucket, by ranges `[first, end)` of main revisions. */
+export interface StoreSpace {
+  /** The size of all its records that are not removed. */
+  readonly liveBytes: number;
+  diskBytes(first: number, end: number): Promise<number>;
+  /** Frees the space of the removed records in a range. */
+  rewrite(first: number, end: number): Promise<void>;
 }
 
 /**
@@ -71,6 +92,11 @@ export interface MvccOptions {
   compactionBatchLimit?: number;
   /** The pause between two batches of a compaction; default 10 ms. */
   compactionSleepIntervalMs?: number;
+  /**
+   * A checkpoint of the index is written when a start would have to read this much; default 64 MiB. A
+   * smaller store is read whole, which also fills the cache.
+   */
+  checkpointDueBytes?: number;
   /** From this many records on, a compaction uses a separate thread; default 20,000. */
   compactionThreadFromRecords?: number;
   /**
@@ -87,6 +113,12 @@ export interface MvccOptions {
   watchRevisionBytes?: number;
   /** How often idle watchers with `progressNotify` receive the current revision; default 10 min. */
   watchProgressNotifyIntervalMs?: number;
+}
+
+/** Knows whether anybody needs the hash of a compaction, for which all records have to be read. */
+export interface HashDemand {
+  /** Never rejects. */
+  areHashesWanted(): Promise<boolean>;
 }
 
 export interface MvccDependencies {

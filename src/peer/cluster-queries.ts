@@ -175,6 +175,22 @@ export class ClusterQueries {
   }
 
   /**
+   * How the member at `url` keeps its store; undefined if it does not tell, such as an etcd.
+   * @throws PeerRequestError, PeerUrlError, or the system's error
+   */
+  async storeTraits(
+    url: string,
+  ): Promise<{ dataFormat: number; comparesHashes: boolean } | undefined> {
+    const answer = await this.exchange(url, { method: 'GET', path: '/kvorum/store-traits' });
+    if (answer.status === 404) return undefined;
+    const traits = new URLSearchParams(expectOk(answer).body.toString('utf8'));
+    return {
+      dataFormat: Number(traits.get('data-format') ?? Number.NaN),
+      comparesHashes: traits.get('compares-hashes') !== 'false',
+    };
+  }
+
+  /**
    * The members that the one at `url` can reach; undefined if it does not tell, such as an etcd.
    * @throws PeerRequestError, PeerUrlError, or the system's error
    */

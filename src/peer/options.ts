@@ -102,6 +102,8 @@ export interface OutgoingSnapshot {
   readonly message: Message;
   /** The database file. The pieces must be less than five seconds apart. */
   readonly database: AsyncIterable<Uint8Array>;
+  /** It is a store's own files, not a bbolt file. They go to a path that only a kvorum has. */
+  readonly areFiles?: boolean;
   /** Used in the log; undefined if unknown. */
   readonly sizeBytes?: number | undefined;
   /** Called once when the database is no longer being read, with the error if it was not sent. */

@@ -41,7 +41,7 @@ export class RequestHandler {
     if (path === '/raft/probing') answerProbe(request, response, this.#context.clock.unixMs());
     else if (path === '/raft')
       this.#run(request, response, () => this.#takePost(request, response));
-    else if (path === '/raft/snapshot') {
+    else if (path === '/raft/snapshot' || path === '/raft/snapshot/files') {
       this.#run(request, response, () => this.#takeSnapshot(request, response));
     } else if (path.startsWith(STREAM_PREFIX)) this.#openStream(request, response, path);
     else return false;

@@ -86,7 +86,7 @@ export class SnapshotSender {
       {
         url,
         method: 'POST',
-        path: '/raft/snapshot',
+        path: snapshot.areFiles === true ? '/raft/snapshot/files' : '/raft/snapshot',
         headers: { ...introduction(settings), 'Content-Type': 'application/octet-stream' },
         reuseConnection: false,
       },

@@ -174,6 +174,11 @@ export class ProtoReader {
   }
 
   int64(): bigint {
+    // Most are 0, for which no bigint has to be made.
+    if (this.position < this.end && this.buffer[this.position] === 0) {
+      this.position++;
+      return 0n;
+    }
     return BigInt.asIntN(64, this.uint64());
   }
 

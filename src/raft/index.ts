@@ -19,7 +19,7 @@ export {
   isConfChangeV2,
   toConfChangeV2,
 } from './confchange/types.js';
-export { entriesSizeBytes, entrySizeBytes, NO_LIMIT } from './entry-size.js';
+export { entriesSizeBytes, entrySizeBytes, fittingCount, NO_LIMIT } from './entry-size.js';
 export * from './errors.js';
 export { MemoryStorage } from './memory-storage.js';
 export {
@@ -33,7 +33,7 @@ export { type RaftDependencies, type RaftOptions, ReadOnlyOption } from './optio
 export { type BootstrapPeer, RawNode } from './raw-node.js';
 export type { Ready } from './ready.js';
 export type { BasicStatus, ProgressStatus, Status } from './status.js';
-export type { InitialState, Storage } from './storage.js';
+export type { EvictedEntries, InitialState, Storage } from './storage.js';
 export { type Configuration, formatConfiguration, isJoint } from './tracker/configuration.js';
 export { ProgressState } from './tracker/progress.js';
 export * from './types.js';

@@ -144,7 +144,7 @@ function resumeReplication(core: RaftCore, progress: Progress, index: number): v
     progress.becomeReplicate();
   } else if (progress.state === ProgressState.replicate) {
     progress.inflights.freeUpTo(index);
-  } else if (progress.match + 1 >= core.log.firstIndex()) {
+  } else if (progress.match + 1 >= core.log.oldestIndex()) {
     // The follower can continue with this log again, because of this snapshot or for another reason.
     progress.becomeProbe();
     progress.becomeReplicate();

@@ -1,6 +1,6 @@
 import { fittingCount } from './entry-size.js';
 import { CompactedError, RaftInvariantError, SnapshotOutOfDateError } from './errors.js';
-import type { InitialState, Storage } from './storage.js';
+import type { EvictedEntries, InitialState, Storage } from './storage.js';
 import {
   type ConfState,
   EMPTY_BYTES,
@@ -32,6 +32,13 @@ export class MemoryStorage implements Storage {
   /** Index and term of the last compacted entry, which the first entry follows. */
   #offset = 0;
   #offsetTerm = 0;
+  /**
+   * The terms of evicted entries, each with the index at which it begins. The first of them is that of the entry
+   * before {@link oldestIndex}. Empty if no evicted entry is known.
+   */
+  #evictedTerms: { readonly index: number; readonly term: number }[] = [];
+  /** Set by an owner who calls {@link evict}. */
+  evicted: EvictedEntries | undefined;
 
   initialState(): InitialState {
     const confState = this.#initialConfState ?? this.#snapshot.metadata.confState;
@@ -58,12 +65,17 @@ export class MemoryStorage implements Storage {
   }
 
   term(index: number): number | undefined {
-    if (index <= this.#offset) return index === this.#offset ? this.#offsetTerm : undefined;
+    if (index < this.#offset) return this.#evictedTerms.findLast((run) => run.index <= index)?.term;
+    if (index === this.#offset) return this.#offsetTerm;
     return this.#entries[this.#position(index)]?.term;
   }
 
   firstIndex(): number {
     return this.#offset + 1;
+  }
+
+  oldestIndex(): number {
+    return (this.#evictedTerms[0]?.index ?? this.#offset) + 1;
   }
 
   lastIndex(): number {
@@ -102,7 +114,29 @@ export class MemoryStorage implements Storage {
    * removed, {@link RaftInvariantError} if the log ends before `index`.
    */
   compact(index: number): void {
-    if (index <= this.#offset) throw new CompactedError();
+    if (index < this.oldestIndex()) throw new CompactedError();
+    if (index >= this.#offset) {
+      this.#removeUpTo(index);
+      this.#evictedTerms = [];
+      return;
+    }
+    const later = this.#evictedTerms.filter((run) => run.index > index);
+    this.#evictedTerms = [{ index, term: this.term(index) as number }, ...later];
+  }
+
+  /** Takes the entries up to `index` out of memory, but remembers that they are in the log. They must be applied. */
+  evict(index: number): void {
+    if (index <= this.#offset) return;
+    const lastTerm = this.term(index);
+    if (lastTerm === undefined) throw new RaftInvariantError(`evict ${index}: beyond the log`);
+    for (let at = this.#offset; this.#evictedTerms.at(-1)?.term !== lastTerm; at++) {
+      const term = this.term(at) as number;
+      if (this.#evictedTerms.at(-1)?.term !== term) this.#evictedTerms.push({ index: at, term });
+    }
+    this.#removeUpTo(index);
+  }
+
+  #removeUpTo(index: number): void {
     const term = this.term(index);
     if (term === undefined) {
       throw new RaftInvariantError(`compact ${index}: the last index is ${this.lastIndex()}`);
@@ -149,6 +183,7 @@ export class MemoryStorage implements Storage {
     if (present !== 0 && present >= index) throw new SnapshotOutOfDateError();
     this.#snapshot = snapshot;
     this.#entries = [];
+    this.#evictedTerms = [];
     this.#head = 0;
     this.#offset = index;
     this.#offsetTerm = term;

@@ -28,6 +28,7 @@ import {
   storageApply,
   storageApplyResponse,
 } from './ready.js';
+import { resumeAppends } from './replication.js';
 import { type BasicStatus, basicStatus, type Status, status } from './status.js';
 import { step, tick } from './step.js';
 import { becomeFollower } from './transitions.js';
@@ -208,6 +209,11 @@ export class RawNode {
   /** Lets a follower vote at once, although it has recently heard from its leader. */
   forgetLeader(): void {
     this.#step({ type: MessageType.forgetLeader });
+  }
+
+  /** Call it when entries that were only on disk have been read, see `EvictedEntries`. */
+  resumeAppends(): void {
+    if (this.isLeader) resumeAppends(this.#core);
   }
 
   /** Reports that messages to `id` are lost. */

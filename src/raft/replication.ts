@@ -26,9 +26,7 @@ export function maybeSendAppend(core: RaftCore, progress: Progress, sendIfEmpty:
   // If the window is full, send only an empty append. Should all earlier appends be lost, the follower's
   // rejection restarts the flow.
   const full = progress.state === ProgressState.replicate && progress.inflights.full;
-  const entries = full
-    ? NO_ENTRIES
-    : core.log.entriesFrom(progress.next, core.options.maxMessageSizeBytes);
+  const entries = full ? NO_ENTRIES : nextEntries(core, progress);
   if (!sendIfEmpty && (entries === undefined || entries.length === 0)) return false;
   if (entries === undefined) return maybeSendSnapshot(core, progress);
 
@@ -44,6 +42,22 @@ export function maybeSendAppend(core: RaftCore, progress: Progress, sendIfEmpty:
   progress.sentEntries(entries.length, payloadsSizeBytes(entries));
   progress.sentCommit(commit);
   return true;
+}
+
+/** Undefined if they are compacted. None while they are read from disk, or the position is not certain. */
+function nextEntries({ log, options }: RaftCore, progress: Progress): readonly Entry[] | undefined {
+  const entries = log.entriesFrom(progress.next, options.maxMessageSizeBytes);
+  if (entries !== undefined || progress.next < log.oldestIndex()) return entries;
+  if (progress.state !== ProgressState.replicate) return NO_ENTRIES;
+  return log.evictedFrom(progress.next, options.maxMessageSizeBytes) ?? NO_ENTRIES;
+}
+
+/** Fills the windows of the followers that have waited for entries from disk. */
+export function resumeAppends(core: RaftCore): void {
+  for (const progress of core.tracker.ordered) {
+    if (progress.id === core.id || progress.next >= core.log.firstIndex()) continue;
+    while (maybeSendAppend(core, progress, false)) {}
+  }
 }
 
 function maybeSendSnapshot(core: RaftCore, progress: Progress): boolean {

@@ -3,6 +3,7 @@ import type { Logger } from '../base/logger.js';
 import type { ConfState, Snapshot } from '../raft/index.js';
 import type { MemberData } from './member-data.js';
 import type { ServerOptions } from './options.js';
+import { DiskLog } from './replication/disk-log.js';
 import { LogTruncator } from './replication/log-truncator.js';
 import type { RaftDriver } from './replication/raft-driver.js';
 import { IncomingSnapshots, LogHolds, SnapshotInstaller } from './snapshots/index.js';
@@ -11,7 +12,7 @@ import { MIN_CLUSTER_VERSION } from './state/releases.js';
 export interface MemberSnapshotsDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly driver: Pick<RaftDriver, 'awaitsSnapshot' | 'reportedIndex'>;
+  readonly driver: Pick<RaftDriver, 'awaitsSnapshot' | 'reportedIndex' | 'resumeAppends'>;
   readonly owner: SnapshotsOwner;
 }
 
@@ -26,6 +27,7 @@ export interface SnapshotsOwner {
 export class MemberSnapshots {
   readonly incoming: IncomingSnapshots;
   readonly holds: LogHolds;
+  readonly diskLog: DiskLog;
   readonly #data: MemberData;
   readonly #truncator: LogTruncator;
   readonly #installer: SnapshotInstaller;
@@ -40,12 +42,15 @@ export class MemberSnapshots {
     this.#data = data;
     this.#clusterVersion = cluster.version;
     this.holds = new LogHolds(clock);
+    this.diskLog = new DiskLog({ storage: log.storage, wal: log.wal, driver, clock, logger });
+    log.storage.evicted = this.diskLog;
     this.incoming = new IncomingSnapshots({ snapFolder }, { staging, disk, clock, logger, driver });
     this.#truncator = new LogTruncator(
       {
         snapshotCount: options.snapshotCount,
         catchupEntries: options.snapshotCatchupEntries,
         maxWals: options.maxWals,
+        memoryBytes: options.logMemoryBytes,
       },
       {
         wal: log.wal,
@@ -62,6 +67,7 @@ export class MemberSnapshots {
         failed: (error) => owner.failed(error),
         reportedIndex: () => driver.reportedIndex,
         lowestHeldIndex: () => this.holds.lowest,
+        storeBytes: () => backend.liveBytes,
         etcdRollback,
       },
       {
@@ -127,5 +133,6 @@ export class MemberSnapshots {
   async stop(): Promise<void> {
     this.holds.stop();
     await this.#truncator.stop();
+    await this.diskLog.stop();
   }
 }

@@ -69,6 +69,12 @@ export interface ServerOptions {
   readonly maxSnapshots: number;
   readonly unsafeNoFsync: boolean;
   readonly quotaBackendBytes: number;
+  /** 0 or undefined: from the available memory; negative: none. */
+  readonly quotaMemoryBytes?: number;
+  /** Sizes without a flag. The simulation lowers them, so that its small stores meet what large ones do. */
+  readonly checkpointDueBytes?: number;
+  readonly logMemoryBytes?: number;
+  readonly smallStoreBytes?: number;
   readonly backendCacheBytes: number;
   readonly backendBatchIntervalMs: number;
   readonly backendBatchLimit: number;

@@ -14,6 +14,7 @@ import {
   type IncomingSnapshots,
   type LogHolds,
   OutgoingSnapshots,
+  type PeerFormats,
   SnapshotTraffic,
 } from './snapshots/index.js';
 
@@ -35,6 +36,7 @@ export interface PeerLinkDependencies {
   readonly backend: Backend;
   readonly incoming: IncomingSnapshots;
   readonly holds: LogHolds;
+  readonly formats: PeerFormats;
   readonly driver: RaftDriver;
   readonly leaderLoss: Pick<LeaderLoss, 'refused'>;
   /** Another member reports that this one was removed from the cluster, so it has to stop. */
@@ -84,6 +86,7 @@ export class PeerLink {
       ...{ clock, driver, transport: this.#transport },
       backend: dependencies.backend,
       holds: dependencies.holds,
+      formats: dependencies.formats,
       logger: logger.child('server/snapshots'),
       reportSnapshot: (id, succeeded) => {
         this.sentSnapshots.ended(id, succeeded);

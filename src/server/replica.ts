@@ -1,6 +1,7 @@
 import type { Logger } from '../base/logger.js';
 import { memoryLimitBytes } from '../base/process-limits.js';
 import { formatId } from '../membership/index.js';
+import type { ClusterQueries } from '../peer/index.js';
 import {
   type ConfState,
   NO_NODE,
@@ -17,6 +18,7 @@ import { MemberSnapshots } from './member-snapshots.js';
 import { ConfChangeApplier, type ConfChangeOutcome } from './membership/index.js';
 import { requestTimeoutMs, type ServerDependencies, type ServerOptions } from './options.js';
 import { PeerLink } from './peer-link.js';
+import type { DiskLog } from './replication/disk-log.js';
 import { HeartbeatWatch } from './replication/heartbeat-watch.js';
 import { LeaderLoss } from './replication/leader-loss.js';
 import { LinearizableReads } from './replication/linearizable-reads.js';
@@ -25,7 +27,7 @@ import { Proposals } from './replication/proposals.js';
 import { type DriverOwner, RaftDriver } from './replication/raft-driver.js';
 import { RequestIds } from './replication/request-id.js';
 import { RequestTimeouts } from './replication/request-timeouts.js';
-import type { LogHolds } from './snapshots/index.js';
+import { type LogHolds, PeerFormats } from './snapshots/index.js';
 
 /**
  * Limits of the requests that are in progress at the same time: their number and total size. On a slow disk, each byte takes up
@@ -37,6 +39,8 @@ const MAX_WAITING_READS = 1_000_000;
 /** After a start, check every 50 ms, for up to 5 s, whether other members are reachable. */
 const TICK_ADVANCE_ATTEMPTS = 100;
 const TICK_ADVANCE_INTERVAL_MS = 50;
+
+export type ReplicaDependencies = ServerDependencies & { readonly queries: ClusterQueries };
 
 /** Events that a replica reports to its owner. */
 export interface ReplicaOwner {
@@ -70,7 +74,7 @@ export class Replica implements DriverOwner, ApplyObserver {
   readonly reads: LinearizableReads;
   readonly logWatch: LogWatch;
   readonly #options: ServerOptions;
-  readonly #dependencies: ServerDependencies;
+  readonly #dependencies: ReplicaDependencies;
   readonly #data: MemberData;
   readonly #owner: ReplicaOwner;
   readonly #logger: Logger;
@@ -85,7 +89,7 @@ export class Replica implements DriverOwner, ApplyObserver {
 
   constructor(
     options: ServerOptions,
-    dependencies: ServerDependencies,
+    dependencies: ReplicaDependencies,
     data: MemberData,
     owner: ReplicaOwner,
   ) {
@@ -136,8 +140,14 @@ export class Replica implements DriverOwner, ApplyObserver {
   }
 
   #createPeerLink(): PeerLink {
-    const { clock, logger, network } = this.#dependencies;
+    const { clock, logger, network, queries } = this.#dependencies;
     const { log, state } = this.#data;
+    const { compactHashCheckTimeMs, smallStoreBytes } = this.#options;
+    const formats = new PeerFormats(
+      { memberId: log.memberId, comparesHashes: compactHashCheckTimeMs > 0, smallStoreBytes },
+      { ...state, queries, clock },
+    );
+    state.store.hashDemand = formats;
     const { incoming, holds } = this.#snapshots;
     return new PeerLink(
       {
@@ -150,6 +160,7 @@ export class Replica implements DriverOwner, ApplyObserver {
       {
         ...{ clock, logger, network, cluster: state.cluster, backend: state.backend },
         ...{ driver: this.driver, incoming, holds, leaderLoss: this.#leaderLoss },
+        formats,
         removed: () => this.#owner.removed(),
         failed: (error) => this.#owner.failed(error),
       },
@@ -192,6 +203,10 @@ export class Replica implements DriverOwner, ApplyObserver {
   /** Keep entries in the log for members that still need them. */
   get logHolds(): LogHolds {
     return this.#snapshots.holds;
+  }
+
+  get diskLog(): DiskLog {
+    return this.#snapshots.diskLog;
   }
 
   /** Starts to participate in the cluster. */

@@ -134,7 +134,8 @@ export class KvorumServer {
     this.#queries = new ClusterQueries({ timeoutMs: QUERY_TIMEOUT_MS }, { clock, network });
     this.callers = new Callers({ auth: state.auth, tokens: state.tokens, clock });
     this.access = new RequestAccess({ auth: state.auth, leases: state.lessor });
-    this.#replica = new Replica(options, dependencies, data, this.#ownerOfReplica());
+    const tools = { ...dependencies, queries: this.#queries };
+    this.#replica = new Replica(options, tools, data, this.#ownerOfReplica());
     const { driver, peers, ids, proposals, reads, timeouts } = this.#replica;
     this.#requests = new OwnRequests({ proposals, auth: state.auth, logger });
     const core: MemberCore = {
@@ -166,8 +167,8 @@ export class KvorumServer {
     this.logins = new Logins(options, core);
     this.revisionTimes = new RevisionTimes(core);
     this.tenantQuotas = new TenantQuotas(core);
-    const holds = this.#replica.logHolds;
-    this.backupSource = new MemberBackupSource(data, { holds, driver, reads, clock });
+    const { logHolds: holds, diskLog } = this.#replica;
+    this.backupSource = new MemberBackupSource(data, { holds, diskLog, driver, reads, clock });
     this.ready = new Promise((resolve) => void this.#tellWhenReady(resolve));
   }
 

@@ -3,7 +3,6 @@ import type { Clock } from '../base/clock.js';
 import { errorText } from '../base/errors.js';
 import type { Logger } from '../base/logger.js';
 import type { Cluster } from '../membership/index.js';
-import type { Backend } from '../storage/backend/index.js';
 import type { OwnRequests } from './own-requests.js';
 import type { PeerLink } from './peer-link.js';
 import type { RaftDriver } from './replication/raft-driver.js';
@@ -21,11 +20,6 @@ const RAISED_WITHIN_MS = 60_000;
  * and cleared again and again.
  */
 const ENOUGH_ROOM_SHARE = 0.9;
-/**
- * The tables are rewritten again if the live data has fallen below this share, even if the last rewrite suggests
- * that it would free too little.
- */
-const REWRITE_AGAIN_SHARE = 0.95;
 
 export interface SpaceAlarmDependencies {
   readonly alarms: Pick<Alarms, 'isRaised' | 'has' | 'list'>;
@@ -33,7 +27,6 @@ export interface SpaceAlarmDependencies {
   readonly driver: Pick<RaftDriver, 'isLeader'>;
   readonly peers: Pick<PeerLink, 'activeSinceMs'>;
   readonly quota: Quota;
-  readonly backend: Pick<Backend, 'sizeBytes' | 'sizeInUseBytes' | 'defragment'>;
   readonly requests: Pick<OwnRequests, 'raiseAlarm' | 'endAlarm'>;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -58,10 +51,6 @@ export class SpaceAlarm {
   #expectedUntilMs = 0;
   /** Other members with an alarm that cannot be reached, and how many checks have found that in a row. */
   #lostChecks: ReadonlyMap<bigint, number> = new Map();
-  /** The size of the live data when the tables were last rewritten. */
-  #rewrittenAtBytes = Number.POSITIVE_INFINITY;
-  /** What the tables took in addition to the live data after that. */
-  #overheadBytes = 0;
 
   constructor(memberId: bigint, dependencies: SpaceAlarmDependencies) {
     this.#memberId = memberId;
@@ -99,9 +88,17 @@ export class SpaceAlarm {
 
   /** The store is full. Resolves when the alarm was applied or refused. */
   async raise(): Promise<void> {
-    const { alarms, requests, clock } = this.#dependencies;
+    const { alarms, requests, quota, clock, logger } = this.#dependencies;
     this.#mayBeOwn = true;
     if (alarms.isRaised(AlarmType.noSpace)) return;
+    if (quota.memoryShare >= 1 && clock.nowMs() >= this.#expectedUntilMs) {
+      logger.warn(
+        'the key index has reached its quota of memory: delete keys and compact, or add memory',
+        {
+          'quota-memory-bytes': quota.memoryLimitBytes,
+        },
+      );
+    }
     this.#expectedUntilMs = clock.nowMs() + RAISED_WITHIN_MS;
     this.#wake();
     await requests.raiseAlarm(this.#memberId, AlarmType.noSpace);
@@ -111,7 +108,7 @@ export class SpaceAlarm {
     return this.#dependencies.alarms.has({ memberId: this.#memberId, type: AlarmType.noSpace });
   }
 
-  /** Also while only another member has an alarm: this one is probably as full, and would be the next. */
+  /** Also while only another member has an alarm, which may be removed or lost. */
   get #hasWork(): boolean {
     return this.#dependencies.alarms.isRaised(AlarmType.noSpace);
   }
@@ -129,7 +126,7 @@ export class SpaceAlarm {
 
   #isLost(id: bigint): boolean {
     const isDown = (this.#lostChecks.get(id) ?? 0) > LOST_AFTER_CHECKS;
-    return isDown && this.#dependencies.driver.isLeader && this.#hasEnoughRoom;
+    return isDown && this.#dependencies.driver.isLeader && !this.#isRaised && this.#hasEnoughRoom;
   }
 
   /** Counts checks instead of milliseconds: after a pause of this process, healthy members may not be connected yet. */
@@ -151,11 +148,7 @@ export class SpaceAlarm {
   }
 
   get #hasEnoughRoom(): boolean {
-    return !this.#isRaised && this.#dependencies.backend.sizeBytes() < this.#enoughBytes;
-  }
-
-  get #enoughBytes(): number {
-    return this.#dependencies.quota.limitBytes * ENOUGH_ROOM_SHARE;
+    return this.#dependencies.quota.usedShare < ENOUGH_ROOM_SHARE;
   }
 
   async #check(): Promise<void> {
@@ -165,46 +158,20 @@ export class SpaceAlarm {
       for (const id of this.#clearableAlarms()) {
         await this.#dependencies.requests.endAlarm(id, AlarmType.noSpace);
       }
-      await this.#makeRoom();
+      await this.#endOwnAlarm();
     } catch (error) {
       const { logger } = this.#dependencies;
-      logger.warn('failed to free disk space', { error: errorText(error) });
+      logger.warn('failed to end a NOSPACE alarm', { error: errorText(error) });
     } finally {
       this.#isChecking = false;
     }
   }
 
-  /**
-   * Deleted and compacted data still takes space in the tables, so rewrite them. Once is enough until so much more
-   * data is deleted that another rewrite is likely to free enough.
-   */
-  async #rewriteTables(enoughBytes: number): Promise<void> {
-    const { backend } = this.#dependencies;
-    const inUseBytes = backend.sizeInUseBytes();
-    // Old tables that somebody was still reading are deleted later.
-    this.#overheadBytes = Math.min(this.#overheadBytes, backend.sizeBytes() - inUseBytes);
-    const isLikelyEnough = inUseBytes + this.#overheadBytes < enoughBytes;
-    if (!isLikelyEnough && inUseBytes > this.#rewrittenAtBytes * REWRITE_AGAIN_SHARE) return;
-    await backend.defragment();
-    this.#rewrittenAtBytes = inUseBytes;
-    this.#overheadBytes = backend.sizeBytes() - inUseBytes;
-  }
-
-  /** Ends this member's alarm if there is enough space. */
-  async #makeRoom(): Promise<void> {
-    const { alarms, quota, backend, requests, logger } = this.#dependencies;
-    if (!alarms.isRaised(AlarmType.noSpace)) {
-      this.#rewrittenAtBytes = Number.POSITIVE_INFINITY;
-      this.#overheadBytes = 0;
-      return;
-    }
-    const enoughBytes = this.#enoughBytes;
-    if (backend.sizeInUseBytes() >= enoughBytes) return;
-    if (backend.sizeBytes() >= enoughBytes) await this.#rewriteTables(enoughBytes);
-    if (!this.#isRaised || backend.sizeBytes() >= enoughBytes) return;
-    if (this.#mustKeepAlarms || !this.#mayBeOwn) return;
+  async #endOwnAlarm(): Promise<void> {
+    const { quota, requests, logger } = this.#dependencies;
+    if (!this.#isRaised || !this.#hasEnoughRoom || this.#mustKeepAlarms || !this.#mayBeOwn) return;
     logger.info('there is enough space again, clearing the NOSPACE alarm', {
-      'size-bytes': backend.sizeBytes(),
+      'size-bytes': quota.usedBytes,
       'quota-size-bytes': quota.limitBytes,
     });
     await requests.endAlarm(this.#memberId, AlarmType.noSpace);

@@ -49,6 +49,7 @@ function createServices(overrides: Partial<PeerServices> = {}): PeerServices {
     replace: () => Promise.reject(new Error('unused')),
     standing: { clusterId: 1n, stage: 'running', origin: '' },
     leaderPriority: 3,
+    storeTraits: { dataFormat: 1, comparesHashes: false },
     reachableMembers: () => [0x8e9e05c52164694dn, 1n],
     isDowngradeEnabled: async () => false,
     leases: {

@@ -4,7 +4,7 @@ import fc from 'fast-check';
 import { seededRandom } from '../../src/base/random.js';
 import type { KeyEntry } from '../../src/mvcc/key-index/key-entry.js';
 import { KeyTree } from '../../src/mvcc/key-index/key-tree.js';
-import { assertTreeRules } from './tree-rules.js';
+import { assertTreeRules, keysOf } from './tree-rules.js';
 
 const ADDRESS = 2 ** 32;
 
@@ -12,6 +12,10 @@ function liveEntry(tree: KeyTree, key: string): KeyEntry {
   const entry = tree.create(key);
   entry.change(2, 0, 2, 1, 0n, ADDRESS, 9);
   return entry;
+}
+
+function insert(tree: KeyTree, key: string): void {
+  tree.insert(key, liveEntry(tree, key));
 }
 
 function kill(tree: KeyTree, key: string): void {
@@ -22,7 +26,7 @@ function kill(tree: KeyTree, key: string): void {
 test('ascending keys fill their leaves, so that sorted loads waste no memory', () => {
   const tree = new KeyTree();
   for (let number = 0; number < 64 * 64; number++) {
-    tree.insert(liveEntry(tree, String(number).padStart(8, '0')));
+    insert(tree, String(number).padStart(8, '0'));
   }
   assertTreeRules(tree);
   let leaves = 0;
@@ -35,9 +39,9 @@ test('ascending keys fill their leaves, so that sorted loads waste no memory', (
 
 test('descending runs do not make leaves of one key', () => {
   const tree = new KeyTree();
-  for (let number = 0; number < 70; number++) tree.insert(liveEntry(tree, `a${100 + number}`));
+  for (let number = 0; number < 70; number++) insert(tree, `a${100 + number}`);
   for (let number = 4000; number > 0; number--) {
-    tree.insert(liveEntry(tree, `b${String(number).padStart(4, '0')}`));
+    insert(tree, `b${String(number).padStart(4, '0')}`);
   }
   assertTreeRules(tree);
   let smallest = Number.POSITIVE_INFINITY;
@@ -61,11 +65,12 @@ test('insert, delete and remove in any order keep the rules and the counts', () 
           live.delete(key);
           dead.add(key);
         } else if (dead.has(key)) {
+          tree.get(key)?.dropOldest(1);
           assert.ok(tree.remove(key));
           dead.delete(key);
         } else {
           assert.ok(!tree.remove(key));
-          tree.insert(liveEntry(tree, key));
+          insert(tree, key);
           live.add(key);
         }
       }
@@ -84,7 +89,7 @@ test('a tree that is emptied is an empty tree', () => {
   const tree = new KeyTree();
   const random = seededRandom(1);
   const keys = Array.from({ length: 5000 }, (_, number) => `k${number}`);
-  for (const key of keys) tree.insert(liveEntry(tree, key));
+  for (const key of keys) insert(tree, key);
   while (keys.length > 0) {
     const [key] = keys.splice(random.below(keys.length), 1);
     assert.ok(tree.remove(key ?? ''));
@@ -102,17 +107,18 @@ test('a tree that was loaded at once is one that insertion could have made', () 
     for (const name of names) {
       const entry = liveEntry(tree, name);
       if (name.endsWith('1')) entry.change(3, 1, 0, 0, 0n, ADDRESS, 9);
-      tree.load(entry);
+      tree.load(entry.row);
     }
-    for (const _ of tree.finishLoad());
+    for (const _ of tree.finishLoad(false));
     assertTreeRules(tree);
     assert.equal(tree.size, names.length);
     assert.equal(tree.live, names.filter((name) => !name.endsWith('1')).length);
     const found: string[] = [];
     let leaf: ReturnType<KeyTree['seek']>['leaf'] | undefined = tree.seek('').leaf;
-    for (; leaf !== undefined; leaf = leaf.next) found.push(...leaf.keys);
+    for (; leaf !== undefined; leaf = leaf.next) found.push(...keysOf(leaf));
     assert.deepEqual(found, [...names].sort());
-    for (let number = 0; number < later; number++) tree.insert(liveEntry(tree, `new/${number}`));
+    for (let number = 0; number < later; number++) insert(tree, `new/${number}`);
+    for (const name of names) tree.get(name)?.dropOldest(Number(name.endsWith('1')));
     for (const name of names.slice(0, 200)) assert.ok(tree.remove(name));
     assertTreeRules(tree);
   };

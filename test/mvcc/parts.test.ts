@@ -1,9 +1,10 @@
 /** The small parts below the store, each against something simple. */
+
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
 import { stripRecordValue } from '../../src/mvcc/index.js';
-import { Kept, KeyEntry } from '../../src/mvcc/key-index/key-entry.js';
+import { KeyEntry } from '../../src/mvcc/key-index/key-entry.js';
 import { KeyRows } from '../../src/mvcc/key-index/key-rows.js';
 import {
   encodeRecord,
@@ -18,6 +19,7 @@ import {
   mainOfRevisionKey,
 } from '../../src/mvcc/revision-key.js';
 import { RevisionRing } from '../../src/mvcc/revision-ring.js';
+import { codeOf } from '../../src/mvcc/sized-code.js';
 import { ValueLog } from '../../src/mvcc/value-log.js';
 import { encodeDeleteEvent, encodePutEvent } from '../../src/mvcc/watch/event-encoding.js';
 import { IntervalTree } from '../../src/mvcc/watch/interval-tree.js';
@@ -124,7 +126,17 @@ describe('the history of a key', () => {
       all.push({ main, code });
       entry.change(main, code, 2, code === 0 ? 1 : 0, 0n, 2 ** 32, 9);
     }
-    assert.deepEqual(entry.revisions(), all);
+    const revisions = () =>
+      Array.from({ length: entry.olderCount + 1 }, (_, at) => ({
+        main: entry.mainAt(at),
+        code: codeOf(entry.sizedAt(at)),
+      }));
+    const compact = (revision: number): number => {
+      const count = entry.deadCount(revision);
+      entry.dropOldest(count);
+      return count;
+    };
+    assert.deepEqual(revisions(), all);
     const found = { main: 0, code: 0 };
     const check = (oldest: number): void => {
       for (let at = oldest; at < 8010; at += 7) {
@@ -135,17 +147,17 @@ describe('the history of a key', () => {
     };
     assert.ok(!entry.locate(1, found));
     check(2);
-    assert.equal(entry.compact(2), Kept.put);
-    assert.equal(entry.compact(5000), Kept.tombstone);
+    assert.equal(compact(2), 0);
+    assert.equal(compact(5000), 1666);
     assert.deepEqual(
-      entry.revisions(),
+      revisions(),
       all.filter(({ main }) => main >= 5000),
     );
     check(5000);
-    assert.equal(entry.compact(5001), Kept.nothing);
+    assert.equal(compact(5001), 1);
     assert.ok(!entry.locate(5001, found));
-    assert.equal(entry.compact(9000), Kept.put);
-    assert.equal(entry.revisions().length, 1);
+    assert.equal(compact(9000), 998);
+    assert.equal(revisions().length, 1);
   });
 });
 

@@ -175,12 +175,15 @@ test('any history of transactions, compactions and restarts reads as the model s
             if (revision <= model.compacted) {
               assert.throws(() => store.compact(revision), CompactedError);
             } else {
+              const isHashed = random.below(2) === 0;
+              store.hashDemand = { areHashesWanted: async () => isHashed };
               const done = store.compact(revision);
               const hash = model.compact(revision);
               assert.equal(await done, 'finished');
               const last = store.compactionHashes.at(-1);
-              if (revision > 0)
+              if (revision > 0 && isHashed) {
                 assert.deepEqual([last?.hashRevision, last?.hash], [revision, hash]);
+              } else assert.notEqual(last?.hashRevision, revision);
             }
           } else if (dice < 19) {
             records.closeGroup();

@@ -7,11 +7,15 @@ import {
   type TreeNode,
 } from '../../src/mvcc/key-index/key-tree-nodes.js';
 
+export function keysOf(leaf: LeafNode): string[] {
+  return Array.from({ length: leaf.length }, (_, index) => leaf.keyAt(index));
+}
+
 /** Fails unless the tree is in order, balanced, linked and counted right. */
 export function assertTreeRules(tree: KeyTree): void {
   const leaves: LeafNode[] = [];
   checkBelow(tree.inspect(), undefined, undefined, leaves);
-  const keys = leaves.flatMap((leaf) => leaf.keys);
+  const keys = leaves.flatMap(keysOf);
   assert.deepEqual(keys, [...keys].sort(), 'keys ascend');
   assert.equal(new Set(keys).size, keys.length, 'keys are unique');
   assert.equal(tree.size, keys.length);
@@ -29,11 +33,11 @@ function checkBelow(
   if (node instanceof LeafNode) {
     leaves.push(node);
     assert.deepEqual(
-      node.keys,
-      node.keys.map((_, index) => node.entryAt(index).key),
+      keysOf(node),
+      keysOf(node).map((_, index) => node.entryAt(index).key),
     );
-    assert.equal(node.live, node.keys.filter((_, index) => node.entryAt(index).isLive).length);
-    for (const key of node.keys) {
+    assert.equal(node.live, keysOf(node).filter((_, index) => node.entryAt(index).isLive).length);
+    for (const key of keysOf(node)) {
       assert.ok(low === undefined || key >= low, 'not below the separator');
       assert.ok(high === undefined || key < high, 'below the next separator');
     }

@@ -669,6 +669,7 @@ describe('Lease requests between members', () => {
         promote: () => Promise.reject(new Error('unused')),
         hashKv: () => Promise.reject(new Error('unused')),
         leaderPriority: 0,
+        storeTraits: { dataFormat: 1, comparesHashes: false },
         reachableMembers: () => [],
         hasHadLeader: true,
         replace: () => Promise.reject(new Error('unused')),

@@ -10,24 +10,19 @@ import { turns } from '../support/wait.js';
 const QUOTA_BYTES = 1_000_000;
 const MEMBER = { peerUrls: [], clientUrls: [], name: 'm', isLearner: false };
 
-/** Member 1 is full, and has raised the alarm or another one has. Rewritten tables take 2 % more than the live data. */
+/** Member 1 is full, and has raised the alarm or another one has. */
 function createFullMember(raisedBy = 1n) {
   const clock = new ManualClock();
-  const state = {
-    inUseBytes: QUOTA_BYTES,
-    sizeBytes: QUOTA_BYTES,
-    isRaised: true,
-    rewrites: 0,
-    isReachable: true,
-  };
-  const backend = {
-    sizeBytes: () => state.sizeBytes,
-    sizeInUseBytes: () => state.inUseBytes,
-    defragment: async () => {
-      state.rewrites++;
-      state.sizeBytes = state.inUseBytes * 1.02;
+  const state = { inUseBytes: QUOTA_BYTES, isRaised: true, isReachable: true };
+  const indexMemory = { memoryBytes: 0, heapBytes: 0 };
+  const quota = new Quota(
+    { quotaBackendBytes: QUOTA_BYTES, quotaMemoryBytes: QUOTA_BYTES },
+    {
+      backend: { sizeInUseBytes: () => state.inUseBytes },
+      store: { indexMemory, keptDeletionBytes: 0 },
+      lessor: { size: 0 },
     },
-  };
+  );
   const alarm = new SpaceAlarm(1n, {
     alarms: {
       isRaised: (type) => state.isRaised && type === AlarmType.noSpace,
@@ -37,8 +32,7 @@ function createFullMember(raisedBy = 1n) {
     cluster: { isRemoved: () => false, member: (id) => ({ ...MEMBER, id }) },
     driver: { isLeader: true },
     peers: { activeSinceMs: () => (state.isReachable ? 0 : undefined) },
-    quota: new Quota({ quotaBackendBytes: QUOTA_BYTES }, { backendSizeBytes: backend.sizeBytes }),
-    backend,
+    quota,
     requests: {
       raiseAlarm: async () => {},
       endAlarm: async () => {
@@ -57,16 +51,30 @@ function createFullMember(raisedBy = 1n) {
       await turns(5);
     }
   };
-  return { state, clock, alarm, deleteDownTo };
+  return { state, indexMemory, quota, clock, alarm, deleteDownTo };
 }
 
 describe('The NOSPACE alarm', () => {
-  it('ends when a tenth of the quota is free, also if an earlier rewrite freed too little', async () => {
+  it('ends when a tenth of the quota is free', async () => {
     const { state, deleteDownTo } = createFullMember();
+    await deleteDownTo(0.905);
+    assert.equal(state.isRaised, true);
     await deleteDownTo(0.895);
-    assert.deepEqual([state.isRaised, state.rewrites], [true, 1]);
-    await deleteDownTo(0.88);
-    assert.deepEqual([state.isRaised, state.rewrites], [false, 2]);
+    assert.equal(state.isRaised, false);
+  });
+
+  it('stays until a tenth of the quota of memory is free, too', async () => {
+    const { state, indexMemory, quota, deleteDownTo } = createFullMember();
+    indexMemory.memoryBytes = QUOTA_BYTES;
+    await deleteDownTo(0.1);
+    assert.deepEqual(
+      [state.isRaised, quota.hasRoomFor(1), quota.hasRoomFor(0)],
+      [true, false, true],
+    );
+    assert.match(quota.refusal().message, /^etcdserver: mvcc: database space exceeded: .* memory/);
+    indexMemory.memoryBytes = QUOTA_BYTES * 0.8;
+    await deleteDownTo(0.1);
+    assert.equal(state.isRaised, false);
   });
 
   it('stays if a client has raised it for a member that was never full', async () => {
@@ -95,10 +103,10 @@ describe('The NOSPACE alarm', () => {
     assert.equal(state.isRaised, false);
   });
 
-  it('makes the other members free their space too, before they raise it themselves', async () => {
+  it('of another member is left to that member', async () => {
     const { state, deleteDownTo } = createFullMember(2n);
     await deleteDownTo(0.5);
-    assert.deepEqual([state.isRaised, state.rewrites], [true, 1]);
+    assert.equal(state.isRaised, true);
   });
 
   it('ends if its member has been down for minutes, and this one has room', async () => {
@@ -119,12 +127,5 @@ describe('The NOSPACE alarm', () => {
     clock.holdUp(60 * 60_000);
     await deleteDownTo(0.5);
     assert.equal(state.isRaised, true);
-  });
-
-  it('does not rewrite the tables again while that would free too little', async () => {
-    const { state, deleteDownTo } = createFullMember();
-    await deleteDownTo(0.895);
-    await deleteDownTo(0.89);
-    assert.deepEqual([state.isRaised, state.rewrites], [true, 1]);
   });
 });

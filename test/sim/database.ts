@@ -1,22 +1,83 @@
+import { BUCKET_PREFIXES, type BucketName } from '../../src/storage/backend/buckets.js';
 import type { Database, OpenDatabase } from '../../src/storage/backend/database.js';
-import type { BucketName } from '../../src/storage/backend/index.js';
+import type { FrozenFiles } from '../../src/storage/backend/frozen-state.js';
 import type {
   StoreBatch,
   StoreRange,
   StoreView,
 } from '../../src/storage/backend/key-value-store.js';
 import type { RecordVisitor } from '../../src/storage/backend/leveldb/index.js';
-import { prefixedRange } from '../../src/storage/backend/scan.js';
+import { prefixedRange, type SnapshotPosition } from '../../src/storage/backend/scan.js';
+import { fileOf, type StoreFile } from '../../src/storage/backend/store-files.js';
 import type { SimDisk } from './disk.js';
-import { systemError } from './files.js';
+import { type Node, systemError } from './files.js';
 import type { Life } from './life.js';
-import { type Change, lowerBound, StoredRecords } from './stored-records.js';
+import { type Change, lowerBound, type RecordsView, StoredRecords } from './stored-records.js';
+
+/** Stands for LevelDB's tables in a snapshot of files. */
+const RECORDS_FILE = 'records.json';
+
+function recordsOfFile(node: Node | undefined): StoredRecords {
+  const records = new StoredRecords();
+  if (node?.kind !== 'file') return records;
+  const bytes = Buffer.alloc(node.sizeBytes);
+  node.read(bytes, 0, bytes.length, 0);
+  const pairs: [string, string][] = JSON.parse(bytes.toString());
+  records.apply(pairs.map(([key, value]) => [key, Buffer.from(value, 'base64')]));
+  records.sync();
+  return records;
+}
+
+/** The records as they were at one moment. */
+class SimFrozenFiles implements FrozenFiles {
+  readonly consistentIndex: number;
+  readonly term: number;
+  readonly #view: RecordsView;
+  onClosed = (): void => {};
+
+  constructor({ consistentIndex, term }: SnapshotPosition, view: RecordsView) {
+    this.consistentIndex = consistentIndex;
+    this.term = term;
+    this.#view = view;
+  }
+
+  get files(): StoreFile[] {
+    const pairs = [...this.#view.values].map(([key, value]) => [key, value.toString('base64')]);
+    return [fileOf(RECORDS_FILE, Buffer.from(JSON.stringify(pairs)))];
+  }
+
+  async *visit(bucket: BucketName, visit: RecordVisitor): AsyncGenerator<void> {
+    visitRange(this.#view, prefixedRange(bucket), visit);
+    yield;
+  }
+
+  async end(): Promise<void> {
+    this.onClosed();
+  }
+
+  async close(): Promise<void> {
+    this.onClosed();
+  }
+}
+
+function visitRange(
+  { keys, values }: RecordsView,
+  { gte, lt }: StoreRange,
+  visit: RecordVisitor,
+): void {
+  const end = lowerBound(keys, lt.toString('latin1'));
+  for (let at = lowerBound(keys, gte.toString('latin1')); at < end; at++) {
+    const key = keys[at] as string;
+    const value = values.get(key) as Buffer;
+    visit(Buffer.from(key, 'latin1').subarray(1), value, 0, value.length);
+  }
+}
 
 /** Opens the database that a folder of a simulated disk has. */
 export function openSimDatabase(disk: SimDisk, life: Life): OpenDatabase {
   return async ({ path }) => {
     const folder = disk.folder(path);
-    folder.records ??= new StoredRecords();
+    folder.records ??= recordsOfFile(disk.find(`${path}/${RECORDS_FILE}`));
     return new SimDatabase(folder.records, disk, life);
   };
 }
@@ -74,34 +135,35 @@ class SimDatabase implements Database {
     return this.#records.sizeBytes;
   }
 
+  /** Removed records take no space here. */
+  async tableBytes(): Promise<number> {
+    return 0;
+  }
+
   async rewrite(): Promise<void> {}
+
+  async rewriteRange(): Promise<void> {}
 
   async writeTables(): Promise<string> {
     throw new Error('not simulated: tables for other threads');
   }
 
-  async visitAll(bucket: BucketName, visit: RecordVisitor): Promise<void> {
-    if (bucket === 'key') await this.#disk.whenLoaded(this.#life);
-    const { gte, lt } = prefixedRange(bucket);
-    const { keys, values } = this.#records.view();
-    const end = lowerBound(keys, lt.toString('latin1'));
-    for (let at = lowerBound(keys, gte.toString('latin1')); at < end; at++) {
-      const key = keys[at] as string;
-      const value = values.get(key) as Buffer;
-      visit(Buffer.from(key, 'latin1').subarray(1), value, 0, value.length);
-    }
+  async visitAll({ gte, lt }: StoreRange, visit: RecordVisitor): Promise<void> {
+    if (gte[0] === BUCKET_PREFIXES.key) await this.#disk.whenLoaded(this.#life);
+    visitRange(this.#records.view(), { gte, lt }, visit);
   }
 
   async hasRoomToRewrite(): Promise<boolean> {
     return true;
   }
 
+  /** Some file systems have no links, so that a state is read through the database and sent as bbolt. */
   async prepareFreeze(): Promise<boolean> {
-    return false;
+    return !this.#disk.isUnreadable && this.#disk.canLink();
   }
 
-  async freeze(): Promise<never> {
-    throw new Error('not simulated: states out of tables');
+  async freeze(position: SnapshotPosition): Promise<FrozenFiles> {
+    return new SimFrozenFiles(position, this.#records.view());
   }
 
   async close(): Promise<void> {}

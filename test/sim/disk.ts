@@ -48,6 +48,11 @@ export class SimDisk {
     if (this.#loadMs > 0) await new Promise<void>((resolve) => life.later(this.#loadMs, resolve));
   }
 
+  /** Whether a database can set its files aside this time. */
+  canLink(): boolean {
+    return this.#dice.chance(70);
+  }
+
   hang(): void {
     this.#hangs ??= new Promise((resolve) => {
       this.#unhang = resolve;

@@ -21,6 +21,13 @@ const BY_MESSAGE: ReadonlyMap<string, string> = new Map([
   ['the leader has stopped: its machine refuses connections', 'a leader is given up at once'],
   ['leadership transfer finished', 'the leadership is handed over'],
   ['resume scheduled compaction', 'a start goes on with a compaction'],
+  ['wrote a checkpoint of the index', 'a checkpoint is written'],
+  [
+    'reading all records, since the checkpoint of the index cannot be used',
+    'a checkpoint is refused',
+  ],
+  ['failed to write a checkpoint of the index', 'a checkpoint fails'],
+  ['cannot read past entries from the log', 'the log on disk cannot be read'],
   ['compaction failed', 'a compaction fails'],
   ['cannot read past events for watchers', 'watchers cannot read their events'],
   ['rejecting promote learner: learner is not ready', 'a learner is not ready for a vote'],

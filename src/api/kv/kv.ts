@@ -228,7 +228,8 @@ class KvHandlers {
     const server = this.#server;
     if (server.quota.hasRoomFor(costBytes)) return true;
     check();
-    server.raiseNoSpaceAlarm(() => refuse(responder, new EtcdError('NoSpace')));
+    const refusal = server.quota.refusal();
+    server.raiseNoSpaceAlarm(() => refuse(responder, refusal));
     return false;
   }
 

@@ -1,5 +1,4 @@
 import { EtcdError } from '../../base/errors.js';
-import { sortedRun } from '../../mvcc/index.js';
 import type { RequestOp, TxnRequest } from '../../proto/generated/etcdserverpb.js';
 
 /**
@@ -104,22 +103,22 @@ class NumberedChanges {
   hasDeletedPut(): boolean {
     if (this.#starts.length === 0 || this.#putKeys.length === 0) return false;
     const numbers = new LowestNumbers(this.#starts.length);
-    const puts = sortedRun(this.#putKeys, indexes(this.#putKeys));
-    const starts = sortedRun(this.#starts, indexes(this.#starts));
-    const ends = sortedRun(this.#ends, indexes(this.#ends));
+    const puts = sorted(this.#putKeys);
+    const starts = sorted(this.#starts);
+    const ends = sorted(this.#ends);
     let begun = 0;
     let ended = 0;
     for (const [at, key] of puts.keys.entries()) {
       for (; begun < starts.keys.length && (starts.keys[begun] as string) <= key; begun++) {
-        const index = starts.rows[begun] as number;
+        const index = starts.places[begun] as number;
         // A range that ends before it starts is empty. etcd also treats a range without an end as empty here.
         const isOver = (this.#ends[index] as string) <= key;
         if (!isOver) numbers.set(index, this.#deleteNumbers[index] as number);
       }
       for (; ended < ends.keys.length && (ends.keys[ended] as string) <= key; ended++) {
-        numbers.set(ends.rows[ended] as number, Number.POSITIVE_INFINITY);
+        numbers.set(ends.places[ended] as number, Number.POSITIVE_INFINITY);
       }
-      const index = puts.rows[at] as number;
+      const index = puts.places[at] as number;
       const lowest = numbers.lowestBefore(this.#deletesBefore[index] as number);
       if (lowest < (this.#putNumbers[index] as number)) return true;
     }
@@ -127,8 +126,11 @@ class NumberedChanges {
   }
 }
 
-function indexes(list: readonly unknown[]): number[] {
-  return list.map((_, index) => index);
+/** Keys in ascending order, and the place of each in the given list. */
+function sorted(given: readonly string[]): { keys: string[]; places: number[] } {
+  const places = given.map((_, place) => place);
+  places.sort((one, other) => ((given[one] as string) < (given[other] as string) ? -1 : 1));
+  return { keys: places.map((place) => given[place] as string), places };
 }
 
 /** Finds the lowest number before a given place in O(log n): a segment tree in an array. */

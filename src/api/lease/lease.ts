@@ -1,6 +1,5 @@
 import { RenewalAccess } from '../../auth/index.js';
 import type { Clock } from '../../base/clock.js';
-import { EtcdError } from '../../base/errors.js';
 import type { Steps } from '../../mvcc/index.js';
 import {
   Lease,
@@ -119,7 +118,8 @@ function handleGrant(
   const request = LeaseGrantRequest.decode(bytes);
   if (!server.quota.hasRoomFor(leaseGrantCost)) {
     server.access.checkKnown(server.callers.of(context));
-    server.raiseNoSpaceAlarm(() => reply(new EtcdError('NoSpace')));
+    const refusal = server.quota.refusal();
+    server.raiseNoSpaceAlarm(() => reply(refusal));
     return;
   }
   // Choose the id and the shortest TTL before the request is logged: every member has to grant the same lease, also if

@@ -15,7 +15,7 @@ export function storeFamilies(server: KvorumServer): Family[] {
 }
 
 function disk(server: KvorumServer): Family[] {
-  const { metrics, backend } = server;
+  const { metrics, backend, store, quota } = server;
   return [
     histogram(
       'etcd_disk_wal_fsync_duration_seconds',
@@ -57,6 +57,31 @@ function disk(server: KvorumServer): Family[] {
     ),
     gauge('etcd_mvcc_db_total_size_in_use_in_bytes', 'Size of the live records in the store.', () =>
       backend.sizeInUseBytes(),
+    ),
+    gauge(
+      'kvorum_index_memory_bytes',
+      'Estimated memory of the key index.',
+      () => store.indexMemory.memoryBytes,
+    ),
+    gauge(
+      'kvorum_index_memory_quota_ratio',
+      'Share of its quota of memory that the key index takes; puts are refused at 1.',
+      () => quota.memoryShare,
+    ),
+    counter(
+      'kvorum_index_checkpoints_total',
+      'Checkpoints of the key index that were written.',
+      () => store.upkeepCounts.checkpoints,
+    ),
+    counter(
+      'kvorum_index_checkpoint_failures_total',
+      'Checkpoints of the key index that could not be written.',
+      () => store.upkeepCounts.failedCheckpoints,
+    ),
+    counter(
+      'kvorum_store_reclaimed_bytes_total',
+      'Disk space of removed revisions that was given back.',
+      () => store.upkeepCounts.reclaimedBytes,
     ),
     gauge(
       'etcd_mvcc_db_open_read_transactions',

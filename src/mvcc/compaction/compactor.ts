@@ -4,20 +4,16 @@ import { exponentialBounds, Histogram } from '../../base/metrics.js';
 import { Bucket } from '../../storage/backend/index.js';
 import { CompactedError, FutureRevisionError } from '../errors.js';
 import type { Hashes } from '../hashes.js';
-import { Kept, type LocatedRevision } from '../key-index/key-entry.js';
-import type { LeafNode } from '../key-index/key-tree-nodes.js';
 import type { KeySpace } from '../key-space.js';
 import type { CompactionMarks } from '../restore.js';
 import type { RevisionPins } from '../revision-pins.js';
-import type { CompactionCounts, CompactionOutcome, KeyValueHash, RecordStore } from '../types.js';
-import { RevisionCollector, type RevisionLists } from './kept-revisions.js';
+import type { CompactionCounts, CompactionOutcome, HashDemand, RecordStore } from '../types.js';
+import { DroppedVersions } from './dropped-versions.js';
+import { keptRevisions, trimIndex } from './index-trim.js';
 import { sweepInMainThread } from './local-sweep.js';
 import type { SweepOwner } from './sweep.js';
 import { SweepPacer } from './sweep-pacer.js';
 import { sweepInThread } from './thread-sweep.js';
-
-/** Index entries processed per turn of the event loop. */
-const ENTRIES_PER_TURN = 8192;
 
 export interface CompactorOptions {
   batchLimit: number;
@@ -26,12 +22,21 @@ export interface CompactorOptions {
   threadFromRecords: number;
 }
 
+export interface CompactionObserver {
+  /** The old versions have left the index. */
+  trimmed(): void;
+  /** Their records are removed. */
+  finished(): void;
+}
+
 export interface CompactorDependencies {
   space: KeySpace;
   store: RecordStore;
   marks: CompactionMarks;
   pins: RevisionPins;
   hashes: Hashes;
+  hashDemand: HashDemand;
+  observer: CompactionObserver;
   clock: Clock;
   logger: Logger;
 }
@@ -39,7 +44,7 @@ export interface CompactorDependencies {
 interface Job {
   readonly revision: number;
   readonly previous: number;
-  /** Whether to store the hash. */
+  /** Whether its hash would be right, if anybody wants it. */
   readonly hashed: boolean;
   /** Time since the previous compaction; infinite for the first one. */
   readonly intervalMs: number;
@@ -54,8 +59,14 @@ const MAX_RETRY_MS = 10 * 60_000;
 class Interrupted extends Error {}
 
 /**
- * Removes old revisions. A compaction takes effect at once: older reads are refused. The data is then removed
- * in slices in the background, one compaction at a time.
+ * Removes old revisions, one compaction at a time:
+ *
+ * 1. It takes effect at once: older reads are refused, and the store notes it as scheduled.
+ * 2. When no long read needs them any more, the old versions leave the index.
+ * 3. Their records are removed, in slices. Usually the index has named them, and nothing is read.
+ *    A **sweep** reads all records instead: for the hash, if somebody wants it, and after a crash or
+ *    a failure, when the names are lost.
+ * 4. The store notes it as finished. A start that finds it only scheduled continues at 2.
  */
 export class Compactor {
   private readonly options: CompactorOptions;
@@ -64,6 +75,10 @@ export class Compactor {
   private running: Promise<void> = Promise.resolve();
   private isRunning = false;
   private isStopped = false;
+  /** The store has records that the index has dropped, or may have. Only a sweep finds them. */
+  private hasLeftovers = false;
+  /** Step 2 is under way. */
+  isTrimming = false;
   /** Counters for metrics. */
   readonly counts: CompactionCounts = {
     removedRecords: 0,
@@ -88,7 +103,8 @@ export class Compactor {
     const { marks, space } = this.dependencies;
     this.finished = marks.finished;
     this.scheduled = marks.scheduled;
-    if (this.scheduled === undefined || this.scheduled <= (this.finished ?? -1)) return;
+    this.hasLeftovers = (this.scheduled ?? -1) > (this.finished ?? -1);
+    if (this.scheduled === undefined || !this.hasLeftovers) return;
     this.dependencies.logger.info('resume scheduled compaction', { revision: this.scheduled });
     const previous = space.compactedRevision;
     space.compactedRevision = this.scheduled;
@@ -181,20 +197,22 @@ export class Compactor {
     }
   }
 
-  private async run(job: Job): Promise<CompactionOutcome> {
-    const { logger, marks, hashes, clock } = this.dependencies;
+  private async run(given: Job): Promise<CompactionOutcome> {
+    const { logger, marks, clock, observer, hashDemand } = this.dependencies;
+    const job = { ...given, hashed: given.hashed && (await hashDemand.areHashesWanted()) };
     const startMs = clock.nowMs();
     try {
-      await this.waitForPins(job.revision);
-      const anyKept = await hashes.anyKept(job.revision);
-      const kept = await this.compactIndex(job.revision);
-      const hash = await this.sweep(job, kept);
+      const needsSweep = job.hashed || this.hasLeftovers;
+      this.hasLeftovers = true;
+      const remember = await (needsSweep ? this.sweep(job) : this.removeDropped(job));
       await this.write(() => marks.markFinished(job.revision));
       this.finished = job.revision;
-      if (job.hashed) hashes.remember(hash, anyKept);
+      this.hasLeftovers = false;
+      remember?.();
       this.counts.durationsMs.observe(clock.nowMs() - startMs);
       this.counts.finishedAtUnixMs = clock.unixMs();
       logger.info('finished scheduled compaction', { revision: job.revision });
+      observer.finished();
       return 'finished';
     } catch (failure) {
       this.removals = [];
@@ -208,66 +226,72 @@ export class Compactor {
     if (this.isStopped) throw new Interrupted();
   }
 
-  private async waitForPins(revision: number): Promise<void> {
+  /** Runs a generator, one step in each turn. */
+  private async inTurns<T>(steps: Generator<void, T>): Promise<T> {
+    for (;;) {
+      const step = steps.next();
+      if (step.done === true) return step.value;
+      await nextTurn(this.dependencies.clock);
+      this.checkStopped();
+    }
+  }
+
+  private async trim(revision: number, dropped?: DroppedVersions): Promise<void> {
+    const { space, pins, observer } = this.dependencies;
     this.checkStopped();
-    while (this.dependencies.pins.hasBelow(revision)) {
+    // In one step with the last check, so that no checkpoint begins in between.
+    while (pins.hasBelow(revision)) {
       await new Promise<void>((resolve) => {
         this.wakeWaiting = resolve;
       });
       this.wakeWaiting = undefined;
       this.checkStopped();
     }
-  }
-
-  /** Removes old revisions from the index; resolves to the changes up to `revision` that are kept. */
-  private async compactIndex(revision: number): Promise<RevisionLists> {
-    const { space, clock } = this.dependencies;
-    const kept = new RevisionCollector();
-    const located: LocatedRevision = { main: 0, code: 0 };
-    let resumeAt: string | undefined = '';
-    while (resumeAt !== undefined) {
-      const dead: string[] = [];
-      let leaf: LeafNode | undefined = space.tree.seek(resumeAt).leaf;
-      for (let seen = 0; leaf !== undefined && seen < ENTRIES_PER_TURN; leaf = leaf.next) {
-        for (let index = 0; index < leaf.length; index++) {
-          const entry = leaf.entryAt(index);
-          const left = entry.compact(revision);
-          if (left === Kept.nothingAndDead) dead.push(entry.key);
-          else if (left !== Kept.nothing && entry.locate(revision, located)) {
-            kept.add(located.main, located.code);
-          }
-        }
-        seen += leaf.length;
-      }
-      resumeAt = leaf?.keys[0];
-      for (const key of dead) space.tree.remove(key);
-      await nextTurn(clock);
-      this.checkStopped();
+    this.isTrimming = true;
+    try {
+      await this.inTurns(trimIndex(space.tree, revision, dropped));
+    } finally {
+      this.isTrimming = false;
     }
-    return kept.take();
+    observer.trimmed();
   }
 
-  private async sweep(job: Job, kept: RevisionLists): Promise<KeyValueHash> {
-    const { store, space, clock } = this.dependencies;
-    const { threadFromRecords } = this.options;
-    const keptCount = kept.firstPuts.length + kept.others.length / 2;
-    const records = job.revision - job.previous + keptCount;
+  private async removeDropped(job: Job): Promise<undefined> {
+    const dropped = new DroppedVersions();
+    await this.trim(job.revision, dropped);
+    await dropped.removeRecords(this.options, this.ownerOf(job, dropped.count));
+    return undefined;
+  }
+
+  /** Returns what stores the hash, if the job has one. */
+  private async sweep(job: Job): Promise<(() => void) | undefined> {
+    const { store, space, hashes } = this.dependencies;
+    this.checkStopped();
+    const anyKept = job.hashed && (await hashes.anyKept(job.revision));
+    await this.trim(job.revision);
+    const kept = await this.inTurns(keptRevisions(space.tree, job.revision));
+    const records = job.revision - job.previous + kept.firstPuts.length + kept.others.length / 2;
+    const owner = this.ownerOf(job, records);
+    const isForThread = job.mayUseThread && records >= this.options.threadFromRecords;
+    const folder = isForThread ? await store.writeTables?.() : undefined;
+    this.checkStopped();
+    const hash = await (folder === undefined
+      ? sweepInMainThread(job, kept, this.options, store, owner)
+      : sweepInThread(job, kept, this.options, folder, owner));
+    return job.hashed ? () => hashes.remember(hash, anyKept) : undefined;
+  }
+
+  private ownerOf({ intervalMs }: Job, records: number): SweepOwner {
+    const { space, clock } = this.dependencies;
     const pacer = new SweepPacer(
-      { records, intervalMs: job.intervalMs },
+      { records, intervalMs },
       { clock, revision: () => space.revision, isAwaited: () => this.jobs.length > 0 },
     );
-    const owner: SweepOwner = {
+    return {
       remove: (key, recordBytes) => void this.removals.push({ key, recordBytes }),
       sliceEnded: (pauseMs) => this.sliceEnded(pauseMs),
-      waitMs: (records) => pacer.waitMs(records),
+      waitMs: (count) => pacer.waitMs(count),
     };
-    const isForThread = job.mayUseThread && records >= threadFromRecords;
-    if (store.writeTables === undefined || !isForThread) {
-      return sweepInMainThread(job, kept, this.options, store, owner);
-    }
-    const folder = await store.writeTables();
-    this.checkStopped();
-    return sweepInThread(job, kept, this.options, folder, owner);
   }
 
   /** See {@link SweepOwner.sliceEnded}. */

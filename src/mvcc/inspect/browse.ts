@@ -124,7 +124,7 @@ function nextExistingKey(space: KeySpace, from: string, slice: Slice): KeyEntry 
     for (let index = position.index; index < leaf.length; index++) {
       if (leaf.isLiveAt(index)) return leaf.entryAt(index);
     }
-    const next = leaf.next?.keys[0];
+    const next = leaf.next?.keyAt(0);
     position = next === undefined ? undefined : space.tree.seekLive(next);
   }
   return undefined;

@@ -57,7 +57,7 @@ export function deepestFolder(
 function firstKey(tree: KeyTree, intervals: readonly KeyInterval[]): string | undefined {
   for (const { start, end } of intervals) {
     const { leaf, index } = tree.seek(start);
-    const key = leaf.keys[index] ?? leaf.next?.keys[0];
+    const key = leaf.keyFrom(index);
     if (key !== undefined && key < end) return key;
   }
   return undefined;

@@ -119,16 +119,15 @@ function* findChanges(
     }
     return main > compactedRevision;
   };
-  const { modRevision, sizedCode, olderRevisions } = entry;
-  if (!take(modRevision, sizedCode)) return;
-  // The older part of the list never changes, whatever happens to the key.
-  for (let chunk = olderRevisions; chunk !== undefined; chunk = chunk.older) {
-    const { pairs } = chunk;
-    for (let at = pairs.length - 2; at >= 0; at -= 2) {
-      if (!take(pairs[at] as number, pairs[at + 1] as number)) return;
-    }
-    slice.countLookups(pairs.length / 2);
-    if (slice.isUsedUp) yield;
+  for (let at = entry.olderCount; at >= 0; at--) {
+    const main = entry.mainAt(at);
+    const sized = entry.sizedAt(at);
+    if (!take(main, sized)) return;
+    slice.countLookups();
+    if (!slice.isUsedUp) continue;
+    // This version is after the compacted revision, so the row stays. Its position may change.
+    yield;
+    at = entry.countBefore(main, sized);
   }
 }
 

@@ -54,9 +54,9 @@ export function* searchKeys(
     while (next !== undefined) {
       yield* settled(space);
       const { leaf, index } = space.tree.seek(next);
-      const stop = leaf.lowerBound(end);
+      const stop = leaf.stopAt(end);
       for (let at = index; at < stop; at++) {
-        const key = leaf.keys[at] as string;
+        const key = leaf.keyAt(at);
         slice.countLookups(LOOKUPS_PER_KEY + key.length / BYTES_PER_LOOKUP);
         if (!fits(key) || !leaf.isLiveAt(at)) continue;
         if (keys.length === limit || namesBytes > MAX_NAMES_BYTES) return answer(key);
@@ -64,7 +64,7 @@ export function* searchKeys(
         namesBytes += key.length;
       }
       examined += stop - index;
-      next = stop < leaf.length ? undefined : leaf.next?.keys[0];
+      next = stop < leaf.length ? undefined : leaf.next?.keyAt(0);
       // The next key may be one that the caller may not see.
       if (next !== undefined && next >= end) next = undefined;
       if (next !== undefined && examined >= maxExamined) return answer(next);

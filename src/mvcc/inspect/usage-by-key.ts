@@ -73,15 +73,15 @@ class KeyOrderCount {
   *#addLeaves(first: LeafNode, firstIndex: number, end: string): Steps<string | undefined> {
     let index = firstIndex;
     for (let leaf: LeafNode | undefined = first; leaf !== undefined; leaf = leaf.next) {
-      if (this.#slice.isUsedUp) return leaf.keys[index] ?? leaf.next?.keys[0];
-      const stop = leaf.lowerBound(end);
+      if (this.#slice.isUsedUp) return leaf.keyFrom(index);
+      const stop = leaf.stopAt(end);
       index = fetchKeys(leaf, index, stop);
       while (index < stop) {
         const folderStop = this.#enterFolder(leaf, index, stop);
         while (index < folderStop) {
           const older = this.#versions.addKey(this.#current, leaf.rows[index++] as number);
           if (older === undefined) continue;
-          const next = `${leaf.keys[index - 1]}\0`;
+          const next = `${leaf.keyAt(index - 1)}\0`;
           yield* this.#versions.addOlder(this.#current, older);
           return next;
         }
@@ -94,7 +94,7 @@ class KeyOrderCount {
 
   /** Makes the folder of a key the current one; returns where it ends in the leaf. */
   #enterFolder(leaf: LeafNode, index: number, stop: number): number {
-    const key = leaf.keys[index] as string;
+    const key = leaf.keyAt(index);
     if (this.#current.isKey || !key.startsWith(this.#current.name)) {
       this.close();
       const folder = folderOf(key, this.#prefix, this.#delimiter);
@@ -103,7 +103,7 @@ class KeyOrderCount {
     }
     const { name, isKey } = this.#current;
     if (isKey) return index + 1;
-    const isInFolder = (at: number): boolean => (leaf.keys[at] as string).startsWith(name);
+    const isInFolder = (at: number): boolean => leaf.all.startsWith(leaf.rows[at] as number, name);
     if (isInFolder(stop - 1)) return stop;
     return isInFolder(index + 1) ? leaf.lowerBound(endOfPrefix(name)) : index + 1;
   }
@@ -119,7 +119,6 @@ function fetchKeys(leaf: LeafNode, start: number, stop: number): number {
     const row = leaf.rows[index] as number;
     const { numbers } = leaf.all.chunkOf(row);
     touched += numbers[(row & (ROWS_PER_CHUNK - 1)) * NUMBERS_PER_ROW] as number;
-    touched += (leaf.keys[index] as string).length;
   }
   // The result is always `start`. It depends on the loaded values so that the compiler does not remove the loads.
   return touched < 0 ? stop : start;

@@ -28,8 +28,9 @@ export function* countByRow(
   const folders = new Map<string, FolderUsage>();
   let last: FolderUsage | undefined;
   /** The folder of a key, or a new one for the key itself. */
-  const enter = (key: string): FolderUsage => {
-    if (last !== undefined && key.startsWith(last.name)) return last;
+  const enter = (row: number): FolderUsage => {
+    if (last !== undefined && rows.startsWith(row, last.name)) return last;
+    const key = rows.keyOf(row);
     const name = folderOf(key, prefix, delimiter);
     if (name === undefined) return result.open(key, true);
     slice.countLookups(LOOKUPS_PER_FOLDER);
@@ -44,13 +45,12 @@ export function* countByRow(
   const end = rows.length;
   for (let row = 0; row < end; row++) {
     if (slice.isUsedUp) yield;
-    const key = rows.keyOf(row);
     // The row of a removed key has an empty one.
-    if (key === '' || !key.startsWith(prefix)) {
+    if (rows.keyLength(row) === 0 || !rows.startsWith(row, prefix)) {
       slice.countLookups();
       continue;
     }
-    const usage = enter(key);
+    const usage = enter(row);
     if (folders.size > maxFolders) return false;
     const older = versions.addKey(usage, row);
     if (older !== undefined) yield* versions.addOlder(usage, older);

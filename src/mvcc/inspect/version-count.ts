@@ -1,16 +1,19 @@
-import {
-  type HistoryChunk,
-  type KeyRows,
-  MOD_REVISION,
-  NUMBERS_PER_ROW,
-  ROWS_PER_CHUNK,
-  SIZED_CODE,
-} from '../key-index/key-rows.js';
+import { KeyEntry } from '../key-index/key-entry.js';
+import type { KeyRows } from '../key-index/key-rows.js';
 import type { KeySpace } from '../key-space.js';
 import { isTombstoneCode } from '../revision-key.js';
 import { codeOf, sizeOf } from '../sized-code.js';
 import type { Slice, Steps } from '../slice.js';
 import type { FolderUsage } from './usage-result.js';
+
+const VERSIONS_PER_STEP = 512;
+
+/** The versions of a key before the one that was counted last. */
+export interface OlderVersions {
+  readonly entry: KeyEntry;
+  readonly main: number;
+  readonly sized: number;
+}
 
 /**
  * Counts the versions of keys, as of the moment when it was created: later versions are ignored, and so are those
@@ -38,38 +41,31 @@ export class VersionCount {
    * Adds the key of a row to its folder. Returns its older versions if there are too many for one step: they must be
    * added before the next key.
    */
-  addKey(usage: FolderUsage, row: number): HistoryChunk | undefined {
-    const chunk = this.#rows.chunkOf(row);
-    const index = row & (ROWS_PER_CHUNK - 1);
-    const at = index * NUMBERS_PER_ROW;
-    const { numbers } = chunk;
+  addKey(usage: FolderUsage, row: number): OlderVersions | undefined {
+    const entry = new KeyEntry(this.#rows, row);
     this.#hasNewest = false;
-    this.#slice.countLookups();
-    const hasOlder = this.#addVersion(
-      usage,
-      numbers[at + MOD_REVISION] as number,
-      numbers[at + SIZED_CODE] as number,
-    );
-    const history = chunk.histories?.[index];
-    if (!hasOlder || history === undefined || !this.#addVersions(usage, history)) return undefined;
-    return history.older;
+    return this.#addVersions(usage, entry, entry.olderCount + 1);
   }
 
-  *addOlder(usage: FolderUsage, first: HistoryChunk): Steps<void> {
-    // The older part of the list never changes, whatever happens to the key.
-    for (let chunk: HistoryChunk | undefined = first; chunk !== undefined; chunk = chunk.older) {
+  /** The key has versions after the compacted revision, so its row stays while they are counted. */
+  *addOlder(usage: FolderUsage, first: OlderVersions): Steps<void> {
+    for (let older: OlderVersions | undefined = first; older !== undefined; ) {
       if (this.#slice.isUsedUp) yield;
-      if (!this.#addVersions(usage, chunk)) return;
+      const { entry, main, sized }: OlderVersions = older;
+      older = this.#addVersions(usage, entry, entry.countBefore(main, sized));
     }
   }
 
-  /** Returns false if older versions need not be counted. */
-  #addVersions(usage: FolderUsage, { pairs }: HistoryChunk): boolean {
-    this.#slice.countLookups(pairs.length / 2);
-    for (let at = pairs.length - 2; at >= 0; at -= 2) {
-      if (!this.#addVersion(usage, pairs[at] as number, pairs[at + 1] as number)) return false;
+  /** Counts some of the versions below a position, newest first; returns those that remain. */
+  #addVersions(usage: FolderUsage, entry: KeyEntry, below: number): OlderVersions | undefined {
+    for (let at = below - 1; at >= 0; at--) {
+      const main = entry.mainAt(at);
+      const sized = entry.sizedAt(at);
+      this.#slice.countLookups();
+      if (!this.#addVersion(usage, main, sized)) break;
+      if (below - at === VERSIONS_PER_STEP) return { entry, main, sized };
     }
-    return true;
+    return undefined;
   }
 
   /** Counts one version; call it for the newest first. Returns false if older ones need not be counted. */

@@ -40,7 +40,9 @@ export class TreeCursor implements KeyCursor {
   private index = 0;
   private stop = 0;
   private turn = -1;
-  private lastKey: string | undefined;
+  /** The last key that was visited, unless that is the current one, whose row cannot be removed. */
+  private skippedKey: string | undefined;
+  private isAtCurrent = false;
   /** The row of the current key. */
   private row = 0;
   private numbers: Float64Array | undefined;
@@ -75,11 +77,14 @@ export class TreeCursor implements KeyCursor {
       for (let index = from; index < stop; index++) {
         if (!this.select(leaf, index)) continue;
         this.index = index + 1;
-        this.lastKey = leaf.keys[index];
+        this.isAtCurrent = true;
         slice.countLookups(index + 1 - from);
         return true;
       }
-      if (stop > from) this.lastKey = leaf.keys[stop - 1];
+      if (stop > from) {
+        this.skippedKey = leaf.keyAt(stop - 1);
+        this.isAtCurrent = false;
+      }
       slice.countLookups(stop - from);
       if (!this.enterNextLeaf()) return false;
     }
@@ -111,7 +116,7 @@ export class TreeCursor implements KeyCursor {
   }
 
   get key(): string {
-    return this.lastKey as string;
+    return this.space.tree.rows.keyOf(this.row);
   }
 
   get createRevision(): number {
@@ -191,17 +196,16 @@ export class TreeCursor implements KeyCursor {
   }
 
   private find(): void {
-    const { lastKey } = this;
+    const lastKey = this.isAtCurrent ? this.key : this.skippedKey;
     const { leaf, index } = this.space.tree.seek(lastKey ?? this.range.start);
     this.turn = this.slice.turn;
-    this.enter(leaf, leaf.keys[index] === lastKey ? index + 1 : index);
+    this.enter(leaf, lastKey !== undefined && leaf.hasKeyAt(index, lastKey) ? index + 1 : index);
   }
 
   private enter(leaf: LeafNode, index: number): void {
-    const { end } = this.range;
     this.leaf = leaf;
     this.index = index;
-    this.stop = end === undefined ? leaf.length : leaf.lowerBound(end);
+    this.stop = leaf.stopAt(this.range.end);
   }
 
   private enterNextLeaf(): boolean {

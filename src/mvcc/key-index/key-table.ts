@@ -10,7 +10,7 @@ const MAX_LOAD = 0.75;
 const SLOT_NUMBERS = 2;
 
 /** A random seed, so that nobody can choose keys that all have the same hash. */
-const SEED = randomInt(2 ** 32);
+const SEED = randomInt(2 ** 32) | 0;
 
 /**
  * A hash table that finds the row of a key. With a million keys it is three times as fast as a search in the
@@ -32,9 +32,17 @@ export class KeyTable {
     return slot < 0 ? undefined : part.rowAt(slot);
   }
 
-  /** Adds a key, which must not be in the table yet. */
-  add(key: string, row: number): void {
-    const hash = hashOf(key);
+  /** Adds a row, whose key must not be in the table yet. */
+  add(row: number): void {
+    const { keys } = this.rows.chunkOf(row);
+    const index = this.rows.indexOf(row);
+    const bytes = keys.bufferOf(index);
+    const offset = keys.offsetOf(index);
+    let hash = SEED;
+    for (let at = offset, end = offset + keys.lengthOf(index); at < end; at++) {
+      hash = mix(hash, bytes[at] as number);
+    }
+    hash = finish(hash);
     (this.parts[hash >>> (32 - PARTS_BITS)] as Part).add(hash, row);
   }
 
@@ -53,14 +61,18 @@ export class KeyTable {
 /** Bob Jenkins' one-at-a-time hash with a seed, the same function that V8 uses for strings. */
 function hashOf(key: string): number {
   let hash = SEED;
-  for (let index = 0; index < key.length; index++) {
-    hash = (hash + key.charCodeAt(index)) | 0;
-    hash = (hash + (hash << 10)) | 0;
-    hash ^= hash >>> 6;
-  }
-  hash = (hash + (hash << 3)) | 0;
-  hash ^= hash >>> 11;
-  return (hash + (hash << 15)) | 0;
+  for (let at = 0; at < key.length; at++) hash = mix(hash, key.charCodeAt(at));
+  return finish(hash);
+}
+
+function mix(hash: number, byte: number): number {
+  const sum = Math.imul(hash + byte, 1025);
+  return sum ^ (sum >>> 6);
+}
+
+function finish(hash: number): number {
+  const spread = Math.imul(hash, 9);
+  return Math.imul(spread ^ (spread >>> 11), 32_769);
 }
 
 class Part {
@@ -74,7 +86,7 @@ class Part {
     for (let slot = hash & mask; ; slot = (slot + 1) & mask) {
       const row = slots[slot * SLOT_NUMBERS + 1] as number;
       if (row === 0) return -1;
-      if (slots[slot * SLOT_NUMBERS] === hash && rows.keyOf(row - 1) === key) return slot;
+      if (slots[slot * SLOT_NUMBERS] === hash && rows.hasKey(row - 1, key)) return slot;
     }
   }
 

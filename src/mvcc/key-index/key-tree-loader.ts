@@ -1,76 +1,48 @@
+import { Sorter } from '../sorter.js';
 import type { KeyRows } from './key-rows.js';
-import { type Run, RunMerge, sortedRun } from './key-runs.js';
-import { InnerNode, LeafNode, type TreeNode } from './key-tree-nodes.js';
+import { InnerNode, LeafNode, separatorOf, type TreeNode } from './key-tree-nodes.js';
 
-/** Keys that are sorted at once: some milliseconds. */
-const RUN_KEYS = 8192;
 /** Number of entries or children in a new node. The remaining room is for later insertions. */
 const FILL = 48;
 /** Leaves built per turn of the event loop. */
-const LEAVES_PER_SLICE = 128;
+const LEAVES_PER_TURN = 128;
 
 /**
- * Builds a tree from unsorted keys: sorts them in runs, merges the runs, and builds full nodes from the
- * leaves up. With one insertion per key, this took two thirds of the start of a large store, mostly because
- * of cache misses on the way down the tree.
+ * Builds a tree of all rows from the leaves up, and returns its root; yields every few
+ * milliseconds. No row may be free. With one insertion per key, this took two thirds of the start
+ * of a large store, mostly because of cache misses on the way down the tree.
  */
-export class KeyTreeLoader {
-  private readonly all: KeyRows;
-  private readonly runs: Run[] = [];
-  private keys: string[] = [];
-  private rows: number[] = [];
-
-  constructor(all: KeyRows) {
-    this.all = all;
+export function* buildTree(all: KeyRows, isSorted: boolean): Generator<void, TreeNode> {
+  const sorter = isSorted ? undefined : new Sorter(all);
+  for (let row = 0; sorter !== undefined && row < all.length; row++) {
+    sorter.add(row);
+    if (row % (FILL * LEAVES_PER_TURN) === 0) yield;
   }
-
-  /** Adds a key. Each key may be added only once. */
-  add(key: string, row: number): void {
-    this.keys.push(key);
-    this.rows.push(row);
-    if (this.keys.length === RUN_KEYS) this.closeRun();
+  let level: Level = { nodes: [], separators: [] };
+  let previous: LeafNode | undefined;
+  let nextRow = 0;
+  for (const size of evenSizes(all.length)) {
+    const leaf = new LeafNode(all);
+    for (let index = 0; index < size; index++) leaf.insertAt(index, sorter?.take() ?? nextRow++);
+    level.separators.push(previous === undefined ? '' : separatorOf(previous, leaf));
+    if (previous !== undefined) previous.next = leaf;
+    previous = leaf;
+    if (level.nodes.push(leaf) % LEAVES_PER_TURN === 0) yield;
   }
-
-  /** Builds the tree and returns its root; yields every few milliseconds. */
-  *build(): Generator<void, TreeNode> {
-    if (this.keys.length > 0) this.closeRun();
-    const count = this.runs.reduce((sum, run) => sum + run.keys.length, 0);
-    let nodes: TreeNode[] = yield* this.leaves(count);
-    while (nodes.length > 1) {
-      nodes = innerNodes(nodes);
-      yield;
-    }
-    return nodes[0] ?? new LeafNode(this.all, [], [], undefined);
+  while (level.nodes.length > 1) {
+    level = levelAbove(level);
+    yield;
   }
-
-  private closeRun(): void {
-    this.runs.push(sortedRun(this.keys, this.rows));
-    this.keys = [];
-    this.rows = [];
-  }
-
-  private *leaves(count: number): Generator<void, LeafNode[]> {
-    const merge = new RunMerge(this.runs);
-    const leaves: LeafNode[] = [];
-    for (const size of evenSizes(count)) {
-      const keys: string[] = [];
-      const rows: number[] = [];
-      for (let taken = 0; taken < size; taken++) {
-        keys.push(merge.key);
-        rows.push(merge.row);
-        merge.advance();
-      }
-      const leaf = new LeafNode(this.all, keys, rows, undefined);
-      const previous = leaves.at(-1);
-      if (previous !== undefined) previous.next = leaf;
-      leaves.push(leaf);
-      if (leaves.length % LEAVES_PER_SLICE === 0) yield;
-    }
-    return leaves;
-  }
+  return level.nodes[0] ?? new LeafNode(all);
 }
 
-/** Divides `count` items as evenly as possible among the smallest number of nodes of size {@link FILL}. */
+/** The nodes of one depth, each with the separator before it. */
+interface Level {
+  readonly nodes: TreeNode[];
+  readonly separators: string[];
+}
+
+/** Divides `count` items as evenly as possible among the fewest nodes of size {@link FILL}. */
 function evenSizes(count: number): number[] {
   const nodes = Math.ceil(count / FILL);
   const larger = count % nodes;
@@ -78,20 +50,14 @@ function evenSizes(count: number): number[] {
   return Array.from({ length: nodes }, (_, index) => size + (index < larger ? 1 : 0));
 }
 
-/** Creates the level above `children`, of which there must be at least two. */
-function innerNodes(children: readonly TreeNode[]): InnerNode[] {
-  const nodes: InnerNode[] = [];
+function levelAbove({ nodes, separators }: Level): Level {
+  const above: Level = { nodes: [], separators: [] };
   let start = 0;
-  for (const size of evenSizes(children.length)) {
-    const own = children.slice(start, start + size);
-    nodes.push(new InnerNode(own, own.slice(1).map(lowestKey)));
-    start += size;
+  for (const size of evenSizes(nodes.length)) {
+    const end = start + size;
+    above.nodes.push(new InnerNode(nodes.slice(start, end), separators.slice(start + 1, end)));
+    above.separators.push(separators[start] as string);
+    start = end;
   }
-  return nodes;
-}
-
-function lowestKey(node: TreeNode): string {
-  let lowest = node;
-  while (lowest instanceof InnerNode) lowest = lowest.children[0] as TreeNode;
-  return lowest.keys[0] as string;
+  return above;
 }

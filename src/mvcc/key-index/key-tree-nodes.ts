@@ -8,27 +8,18 @@ export const NODE_MINIMUM = 16;
 
 export type TreeNode = LeafNode | InnerNode;
 
-/** A leaf of the tree, with its entries in key order. Leaves form a linked list. */
+/** A leaf of the tree: the rows of its keys, in key order. Leaves form a linked list. */
 export class LeafNode {
-  /**
-   * Keys are stored here as well as in the rows: a search that reads them from the rows has two cache misses
-   * per step.
-   */
-  readonly keys: string[];
-  /** The row of each key in {@link all}. */
-  readonly rows: number[];
   readonly all: KeyRows;
-  next: LeafNode | undefined;
+  /** The first {@link length} are in use. One more than the capacity fits, until the leaf is split. */
+  readonly rows = new Int32Array(NODE_CAPACITY + 1);
+  length = 0;
+  next: LeafNode | undefined = undefined;
   /** Number of entries whose key exists at the newest revision. */
-  live: number;
+  live = 0;
 
-  constructor(all: KeyRows, keys: string[], rows: number[], next: LeafNode | undefined) {
+  constructor(all: KeyRows) {
     this.all = all;
-    this.keys = keys;
-    this.rows = rows;
-    this.next = next;
-    this.live = 0;
-    this.recount();
   }
 
   /** The entry at `index`. */
@@ -36,76 +27,123 @@ export class LeafNode {
     return new KeyEntry(this.all, this.rows[index] as number);
   }
 
+  /** A new string with the key at `index`, which must be below {@link length}. */
+  keyAt(index: number): string {
+    return this.all.keyOf(this.rows[index] as number);
+  }
+
+  /** Whether there is an entry at `index`, and it has this key. */
+  hasKeyAt(index: number, key: string): boolean {
+    return index < this.length && this.all.hasKey(this.rows[index] as number, key);
+  }
+
+  /** The key at `index`, or at the end of this leaf the first of the next one, if there is any. */
+  keyFrom(index: number): string | undefined {
+    return index < this.length ? this.keyAt(index) : this.next?.keyAt(0);
+  }
+
   isLiveAt(index: number): boolean {
     return this.all.isLive(this.rows[index] as number);
   }
 
-  get length(): number {
-    return this.keys.length;
-  }
-
-  recount(): void {
-    this.live = this.liveBefore(this.rows.length);
-  }
-
-  /** The index of the first key that is equal to or greater than `key`. */
+  /**
+   * The index of the first key that is equal to or greater than `key`. Keys between two others share
+   * with `key` what both of those do, so that part is not compared again.
+   */
   lowerBound(key: string): number {
-    const { keys } = this;
+    const { all, rows } = this;
     let low = 0;
-    let high = keys.length;
+    let high = this.length;
+    let lowCommon = 0;
+    let highCommon = 0;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      if ((keys[middle] as string) < key) low = middle + 1;
-      else high = middle;
+      const row = rows[middle] as number;
+      const common = all.commonLength(row, key, Math.min(lowCommon, highCommon));
+      if (all.isBelow(row, key, common)) {
+        low = middle + 1;
+        lowCommon = common;
+      } else {
+        high = middle;
+        highCommon = common;
+      }
     }
     return low;
   }
 
+  /** Like {@link lowerBound}, and faster for a key that is usually beyond this leaf; undefined: no end. */
+  stopAt(end: string | undefined): number {
+    const { all, length } = this;
+    if (end === undefined || length === 0) return length;
+    const last = this.rows[length - 1] as number;
+    return all.isBelow(last, end, all.commonLength(last, end, 0)) ? length : this.lowerBound(end);
+  }
+
   /** Number of existing keys before `index`. */
   liveBefore(index: number): number {
+    if (this.live === this.length) return index;
     let live = 0;
     for (let at = 0; at < index; at++) if (this.isLiveAt(at)) live++;
     return live;
   }
 
-  insertAt(index: number, entry: KeyEntry): void {
-    insertInto(this.keys, index, entry.key);
-    insertInto(this.rows, index, entry.row);
-    if (entry.isLive) this.live++;
+  insertAt(index: number, row: number): void {
+    const { rows } = this;
+    for (let at = this.length++; at > index; at--) rows[at] = rows[at - 1] as number;
+    rows[index] = row;
+    if (this.all.isLive(row)) this.live++;
   }
 
   removeAt(index: number): void {
     if (this.isLiveAt(index)) this.live--;
-    this.keys.splice(index, 1);
-    this.rows.splice(index, 1);
+    this.rows.copyWithin(index, index + 1, this.length--);
   }
 
   /** Moves the entries from `index` on to a new leaf, which becomes the next one. */
   splitAt(index: number): LeafNode {
-    const { keys, rows } = this;
-    const right = new LeafNode(this.all, keys.slice(index), rows.slice(index), this.next);
-    keys.length = index;
-    rows.length = index;
-    this.live -= right.live;
+    const right = new LeafNode(this.all);
+    right.next = this.next;
     this.next = right;
+    this.#keep(index, right);
     return right;
   }
 
   /** Takes over all entries of the next leaf. */
   absorb(right: LeafNode): void {
-    this.keys.push(...right.keys);
-    this.rows.push(...right.rows);
-    this.live += right.live;
+    this.#keep(this.length + right.length, right);
     this.next = right.next;
   }
 
   /** Distributes the entries evenly between this leaf and the next one. */
   balance(right: LeafNode): void {
-    distributeEvenly(this.keys, right.keys);
-    distributeEvenly(this.rows, right.rows);
-    this.recount();
-    right.recount();
+    this.#keep((this.length + right.length) >>> 1, right);
   }
+
+  /** Of the entries of both leaves, the first `count` come to this one, the others to `right`. */
+  #keep(count: number, right: LeafNode): void {
+    const moved = Math.abs(count - this.length);
+    if (count < this.length) {
+      right.rows.copyWithin(moved, 0, right.length);
+      for (let at = 0; at < moved; at++) right.rows[at] = this.rows[count + at] as number;
+    } else {
+      for (let at = 0; at < moved; at++) this.rows[this.length + at] = right.rows[at] as number;
+      right.rows.copyWithin(0, moved, right.length);
+    }
+    const live = this.live + right.live;
+    right.length += this.length - count;
+    this.length = count;
+    right.live = 0;
+    for (let at = 0; at < right.length; at++) if (right.isLiveAt(at)) right.live++;
+    this.live = live - right.live;
+  }
+}
+
+/** The shortest text above all keys of one leaf, and not above any of the next. */
+export function separatorOf(left: LeafNode, right: LeafNode): string {
+  const first = right.keyAt(0);
+  const common = left.all.commonLength(left.rows[left.length - 1] as number, first, 0);
+  // A slice would keep the whole key on the heap.
+  return Buffer.from(first, 'latin1').toString('latin1', 0, common + 1);
 }
 
 /** An inner node: its children in key order, with the number of existing keys below each. */
@@ -178,17 +216,4 @@ export class InnerNode {
     this.separators.push(separator, ...right.separators);
     this.liveCounts.push(...right.liveCounts);
   }
-}
-
-/** Used instead of `splice`, which creates an array for the removed items. Leaves change very often. */
-function insertInto<T>(target: T[], index: number, item: T): void {
-  target.push(item);
-  for (let at = target.length - 1; at > index; at--) target[at] = target[at - 1] as T;
-  target[index] = item;
-}
-
-function distributeEvenly<T>(left: T[], right: T[]): void {
-  const half = (left.length + right.length) >>> 1;
-  if (left.length > half) right.unshift(...left.splice(half));
-  else left.push(...right.splice(0, half - left.length));
 }

@@ -1,12 +1,13 @@
 import { KeyEntry } from './key-entry.js';
 import { KeyRows } from './key-rows.js';
 import { KeyTable } from './key-table.js';
-import { KeyTreeLoader } from './key-tree-loader.js';
+import { buildTree } from './key-tree-loader.js';
 import {
   InnerNode,
   LeafNode,
   NODE_CAPACITY,
   NODE_MINIMUM,
+  separatorOf,
   type TreeNode,
 } from './key-tree-nodes.js';
 
@@ -26,7 +27,8 @@ export interface TreePosition {
  * The ordered index: a B+tree from key to {@link KeyEntry}. Its nodes contain the number of keys that exist
  * at the newest revision, so counting a range takes O(log n); etcd visits every key.
  *
- * A hash table finds single keys faster.
+ * A hash table finds single keys faster. Nothing in the tree is an object per key: a leaf holds row
+ * numbers, and only the separators between leaves are strings.
  *
  * Anybody who creates or deletes a key must adjust the counts with {@link adjustLive}.
  */
@@ -34,20 +36,18 @@ export class KeyTree {
   private root: TreeNode;
   readonly rows = new KeyRows();
   private readonly table = new KeyTable(this.rows);
-  private entryCount = 0;
   /**
    * The leaf of the last insertion. It is used to fill leaves completely when keys arrive in ascending order.
    */
   private lastLeaf: LeafNode | undefined;
-  private loader: KeyTreeLoader | undefined;
 
   constructor() {
-    this.root = new LeafNode(this.rows, [], [], undefined);
+    this.root = new LeafNode(this.rows);
   }
 
   /** Number of entries, including those of deleted keys. */
   get size(): number {
-    return this.entryCount;
+    return this.rows.totals.rows;
   }
 
   /** Number of keys that exist at the newest revision. */
@@ -98,34 +98,24 @@ export class KeyTree {
     return live + node.liveBefore(node.lowerBound(key));
   }
 
-  /** Inserts an entry made by {@link create}. */
-  insert(entry: KeyEntry): void {
-    this.entryCount++;
-    this.table.add(entry.key, entry.row);
-    const split = this.insertBelow(this.root, entry);
+  /** Inserts the entry that {@link create} has made for `key`. */
+  insert(key: string, entry: KeyEntry): void {
+    this.table.add(entry.row);
+    const split = this.insertBelow(this.root, key, entry);
     if (split !== undefined) this.root = new InnerNode([this.root, split.right], [split.separator]);
   }
 
-  /**
-   * Adds an entry made by {@link create} as part of a bulk load, in any order. Until {@link finishLoad}, only
-   * {@link get} finds it.
-   */
-  load(entry: KeyEntry): void {
-    if (this.loader === undefined && this.entryCount > 0) throw new Error('the tree is not empty');
-    this.loader ??= new KeyTreeLoader(this.rows);
-    this.loader.add(entry.key, entry.row);
-    this.entryCount++;
-    this.table.add(entry.key, entry.row);
+  /** Adds a row to a new tree. Until {@link finishLoad}, only {@link get} finds it. */
+  load(row: number): void {
+    this.table.add(row);
   }
 
   /**
-   * Builds the tree from the loaded entries. Run the generator to its end, with turns of the event loop in
-   * between.
+   * Builds the tree from the loaded rows; `isSorted` says that they came in the order of their keys.
+   * Run the generator to its end, with turns of the event loop in between.
    */
-  *finishLoad(): Generator<void, void> {
-    if (this.loader === undefined) return;
-    this.root = yield* this.loader.build();
-    this.loader = undefined;
+  *finishLoad(isSorted: boolean): Generator<void, void> {
+    this.root = yield* buildTree(this.rows, isSorted);
   }
 
   /**
@@ -142,13 +132,12 @@ export class KeyTree {
     node.live += change;
   }
 
-  /** Removes the entry of `key`; returns false if there is none. */
+  /** Removes the entry of `key`, which has no older versions and no lease; returns false if there is none. */
   remove(key: string): boolean {
     const row = this.table.delete(key);
     if (row === undefined) return false;
     this.removeBelow(this.root, key);
     this.rows.remove(row);
-    this.entryCount--;
     this.lastLeaf = undefined;
     if (this.root instanceof InnerNode && this.root.length === 1) {
       this.root = this.root.children[0] as TreeNode;
@@ -167,10 +156,10 @@ export class KeyTree {
     return node;
   }
 
-  private insertBelow(node: TreeNode, entry: KeyEntry): Split | undefined {
-    if (node instanceof LeafNode) return this.insertIntoLeaf(node, entry);
-    const index = node.childIndex(entry.key);
-    const split = this.insertBelow(node.children[index] as TreeNode, entry);
+  private insertBelow(node: TreeNode, key: string, entry: KeyEntry): Split | undefined {
+    if (node instanceof LeafNode) return this.insertIntoLeaf(node, key, entry.row);
+    const index = node.childIndex(key);
+    const split = this.insertBelow(node.children[index] as TreeNode, key, entry);
     if (split === undefined) {
       if (entry.isLive) node.liveCounts[index] = (node.liveCounts[index] as number) + 1;
       return undefined;
@@ -184,15 +173,15 @@ export class KeyTree {
     return node.split(atEnd ? node.length - NODE_MINIMUM : node.length >>> 1);
   }
 
-  private insertIntoLeaf(leaf: LeafNode, entry: KeyEntry): Split | undefined {
-    const index = leaf.lowerBound(entry.key);
+  private insertIntoLeaf(leaf: LeafNode, key: string, row: number): Split | undefined {
+    const index = leaf === this.lastLeaf ? leaf.stopAt(key) : leaf.lowerBound(key);
     const continuesRun = leaf === this.lastLeaf && index === leaf.length;
-    leaf.insertAt(index, entry);
+    leaf.insertAt(index, row);
     this.lastLeaf = leaf;
     if (leaf.length <= NODE_CAPACITY) return undefined;
     const right = leaf.splitAt(continuesRun ? leaf.length - 1 : leaf.length >>> 1);
     if (continuesRun) this.lastLeaf = right;
-    return { separator: right.keys[0] as string, right };
+    return { separator: separatorOf(leaf, right), right };
   }
 
   private removeBelow(node: TreeNode, key: string): void {
@@ -209,7 +198,10 @@ export class KeyTree {
 }
 
 function lastBelow(node: TreeNode, end: string): string | undefined {
-  if (node instanceof LeafNode) return node.keys[node.lowerBound(end) - 1];
+  if (node instanceof LeafNode) {
+    const index = node.lowerBound(end);
+    return index === 0 ? undefined : node.keyAt(index - 1);
+  }
   // After removals, a separator can be greater than all keys to its right. Then the previous child contains
   // the last key.
   for (let index = node.childIndex(end); index >= 0; index--) {
@@ -242,7 +234,7 @@ function repair(parent: InnerNode, index: number): void {
     if (joins) left.absorb(right);
     else {
       left.balance(right);
-      parent.separators[index] = right.keys[0] as string;
+      parent.separators[index] = separatorOf(left, right);
     }
   } else if (left instanceof InnerNode && right instanceof InnerNode) {
     left.absorb(parent.separators[index] as string, right);

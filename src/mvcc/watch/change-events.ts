@@ -103,7 +103,10 @@ export class ChangeEvent {
       if (known !== undefined) return known;
     }
     // An entry is a view of a row, which may belong to another key by now.
-    const entry = this.entry?.key === this.key ? this.entry : space.tree.get(this.key);
+    const entry =
+      this.entry?.modRevision === main && this.entry.code === this.code
+        ? this.entry
+        : space.tree.get(this.key);
     return entry === undefined ? undefined : recordOf(space, entry, main - 1);
   }
 }

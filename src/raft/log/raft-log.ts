@@ -86,8 +86,20 @@ export class RaftLog {
   term(index: number): number | undefined {
     const term = this.#unstable.term(index);
     if (term !== undefined) return term;
-    if (index + 1 < this.firstIndex() || index > this.lastIndex()) return undefined;
+    if (index + 1 < this.oldestIndex() || index > this.lastIndex()) return undefined;
     return this.#storage.term(index);
+  }
+
+  /** The first entry that can be sent to a follower, from memory or from disk. */
+  oldestIndex(): number {
+    const first = this.firstIndex();
+    // A snapshot that is not stable yet has replaced what the storage knows.
+    return first === this.#storage.firstIndex() ? this.#storage.oldestIndex() : first;
+  }
+
+  /** Entries from `index` on that are only on disk; undefined while they are being read. */
+  evictedFrom(index: number, maxSizeBytes: number): readonly Entry[] | undefined {
+    return this.#storage.evicted?.entries(index, maxSizeBytes);
   }
 
   /** Whether the entry at this index has this term (log matching, Raft paper §5.3). */
@@ -154,7 +166,7 @@ export class RaftLog {
   findConflictByTerm(index: number, term: number): ConflictHint {
     const termAtIndex = this.term(index);
     if (termAtIndex === undefined || termAtIndex <= term) return { index, term: termAtIndex ?? 0 };
-    let low = this.firstIndex() - 1;
+    let low = this.oldestIndex() - 1;
     if (this.#knownTerm(low) > term) return { index: Math.max(low - 1, 0), term: 0 };
     let high = index;
     // Invariant: term(low) <= term < term(high).

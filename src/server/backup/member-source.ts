@@ -1,10 +1,11 @@
 import type { BackupSource, BaseImage, Position } from '../../backup/index.js';
 import type { Clock } from '../../base/clock.js';
 import { formatId } from '../../membership/index.js';
-import type { Entry } from '../../raft/index.js';
+import { type Entry, entriesSizeBytes } from '../../raft/index.js';
 import { readEntries } from '../../storage/wal/index.js';
 import { asEntry } from '../bootstrap/raft-log.js';
 import type { MemberData } from '../member-data.js';
+import type { DiskLog } from '../replication/disk-log.js';
 import type { LinearizableReads } from '../replication/linearizable-reads.js';
 import type { RaftDriver } from '../replication/raft-driver.js';
 import { DatabaseSnapshot } from '../snapshots/database-snapshot.js';
@@ -12,6 +13,7 @@ import type { LogHolds } from '../snapshots/index.js';
 
 export interface MemberBackupSourceDependencies {
   readonly holds: LogHolds;
+  readonly diskLog: Pick<DiskLog, 'read'>;
   readonly driver: Pick<RaftDriver, 'leader'>;
   readonly reads: Pick<LinearizableReads, 'ready'>;
   readonly clock: Clock;
@@ -69,9 +71,27 @@ export class MemberBackupSource implements BackupSource {
     if (last > this.position.index || last > log.storage.lastIndex()) return undefined;
     const inMemory = log.storage.entries(first, last + 1, limitBytes);
     if (inMemory !== undefined) return inMemory;
+    const evicted = await this.#evicted(first, last, limitBytes);
+    if (evicted.length > 0) return evicted;
     // After a start, or a long time in which the place was away.
     const read = await readEntries(disk, walFolder, { first, last, limitBytes });
     return read?.map(asEntry);
+  }
+
+  /** Entries that have left the memory in this run, and those that follow them. */
+  async #evicted(first: number, last: number, limitBytes: number): Promise<Entry[]> {
+    const { storage } = this.#data.log;
+    let found: Entry[] = [];
+    for (let leftBytes = limitBytes; first + found.length <= last && leftBytes > 0; ) {
+      const next = first + found.length;
+      const more =
+        (await this.#dependencies.diskLog.read(next, leftBytes)) ??
+        storage.entries(next, last + 1, leftBytes);
+      if (more === undefined) break;
+      leftBytes -= entriesSizeBytes(more);
+      if (leftBytes >= 0 || found.length === 0) found = found.concat(more);
+    }
+    return found.slice(0, last - first + 1);
   }
 
   hold(index: number): () => void {

@@ -14,7 +14,8 @@ import { type MemberState, restoreState, type StateOptions } from '../state/stat
 /** During a replay nobody reads the state, and leases end only by log entries. */
 const OPTIONS: StateOptions = {
   ...{ electionTicks: 10, tickMs: 100, maxLearners: Number.MAX_SAFE_INTEGER },
-  ...{ quotaBackendBytes: -1, backendCacheBytes: 1 << 24, tokens: { kind: 'none' } },
+  ...{ quotaBackendBytes: -1, quotaMemoryBytes: -1 },
+  ...{ backendCacheBytes: 1 << 24, tokens: { kind: 'none' } },
   ...{ compactionBatchLimit: 1000, compactionSleepIntervalMs: 0 },
   watchProgressNotifyIntervalMs: 600_000,
 };

@@ -1,7 +1,7 @@
 import type { Clock } from '../../base/clock.js';
 import { asError, errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
-import { availableMemoryBytes, memoryLimitBytes } from '../../base/process-limits.js';
+import { memoryLimitBytes } from '../../base/process-limits.js';
 import {
   type ConfState,
   entriesSizeBytes,
@@ -9,27 +9,17 @@ import {
   NO_LIMIT,
 } from '../../raft/index.js';
 import type { Snapshotter, V2Membership } from '../../storage/snap/index.js';
-import type { Wal } from '../../storage/wal/index.js';
+import { ENTRY_OVERHEAD_BYTES, type Wal } from '../../storage/wal/index.js';
 import { listedMembers } from '../state/listed-members.js';
 
-/** The log is truncated early if the entries since the last time exceed this size. */
+/** The log is truncated early if the entries since the last time exceed this size: a start reads them all. */
 const MAX_BYTES_BETWEEN_TRUNCATIONS = memoryLimitBytes(128 * 1024 * 1024, 1 / 16);
-/** Entries kept for lagging members have at most this size. */
-const MAX_CATCHUP_BYTES = memoryLimitBytes(32 * 1024 * 1024, 1 / 32);
-/**
- * Limits of the entries kept in memory while a snapshot is being sent: an eighth of the memory available to this process, or a
- * quarter of it in a small container, and less than half a gigabyte of V8's heap. What is written meanwhile must fit, otherwise
- * the member needs another snapshot, and another one after that; a store of 30 GB takes about ten minutes.
- */
-const MAX_HELD_BYTES = Math.max(
-  memoryLimitBytes(256 * 1024 * 1024, 1 / 4),
-  availableMemoryBytes() / 8,
-);
-/** What an entry takes of V8's heap beside its data. */
-const ENTRY_HEAP_BYTES = 256;
-const MAX_HELD_ENTRIES = Math.floor(
-  memoryLimitBytes(2_000_000 * ENTRY_HEAP_BYTES, 1 / 8) / ENTRY_HEAP_BYTES,
-);
+/** Applied entries stay in memory until between this much and twice as much has followed them. */
+const MEMORY_BYTES = 4 << 20;
+/** The log that is kept for members that lag, without a snapshot under way: what the default of five files holds. */
+const MAX_CATCHUP_BYTES = 256 << 20;
+/** Catching up by the log is worth it while that is smaller than the store. Below this size, it hardly matters. */
+const LARGE_STORE_BYTES = 128 << 20;
 /** Interval at which unneeded log and snapshot files are deleted. */
 const PURGE_INTERVAL_MS = 30_000;
 
@@ -37,6 +27,8 @@ export interface LogTruncatorOptions {
   readonly snapshotCount: number;
   readonly catchupEntries: number;
   readonly maxWals: number;
+  /** See {@link MEMORY_BYTES}. */
+  readonly memoryBytes?: number | undefined;
 }
 
 /** Where the log stands at a start. */
@@ -62,20 +54,25 @@ export interface LogTruncatorDependencies {
   readonly reportedIndex: () => number;
   /** Entries after this index must be kept, for members that are receiving a snapshot. */
   readonly lowestHeldIndex?: () => number | undefined;
+  /** The size of the store, which a snapshot would have. */
+  readonly storeBytes?: () => number;
   /** The way back to etcd ends when the log is truncated. */
   readonly etcdRollback?: { close(): void };
 }
 
 /**
  * Truncates the Raft log. When enough entries are applied and durable in the backend, it writes a snapshot
- * record to the log and removes all earlier entries from memory and disk. The next start reads the log from
- * that record on.
+ * record to the log and gives up the earlier entries that nobody needs. The next start reads the log from
+ * that record on. Entries leave the memory much sooner; a member that needs them then gets them from disk.
  */
 export class LogTruncator {
   readonly #options: LogTruncatorOptions;
   readonly #dependencies: LogTruncatorDependencies;
   #lastIndex: number;
   #bytesSince = 0;
+  /** The entries up to this one leave the memory when enough bytes have followed. */
+  #evictIndex: number;
+  #bytesSinceEviction: number;
   #isRequested = false;
   #truncation: Promise<void> | undefined;
   #purging: Promise<void> | undefined;
@@ -94,6 +91,8 @@ export class LogTruncator {
     // member has too little memory to start.
     const applied = dependencies.storage.entries(truncatedIndex + 1, appliedIndex + 1, NO_LIMIT);
     this.#bytesSince = entriesSizeBytes(applied ?? []);
+    this.#evictIndex = appliedIndex;
+    this.#bytesSinceEviction = this.#bytesSince;
   }
 
   start(): void {
@@ -149,11 +148,12 @@ export class LogTruncator {
 
   /**
    * Counts an applied entry. The size is counted too, because a log with large values must not fill the
-   * memory. Entries up to the last truncation do not count, nor do those that are already in the database of an
+   * memory of a start. Entries up to the last truncation do not count, nor do those that are already in the database of an
    * etcd that ran here: a start may apply them again, and truncating would end the way back to that etcd.
    */
   entryApplied(index: number, sizeBytes: number): void {
     if (index > this.#lastIndex) this.#bytesSince += sizeBytes;
+    this.#bytesSinceEviction += sizeBytes + ENTRY_OVERHEAD_BYTES;
   }
 
   /** The next call of {@link truncateIfDue} truncates the log, however short it is. */
@@ -163,6 +163,7 @@ export class LogTruncator {
 
   /** Starts to truncate the log at `index`, the last applied entry, if it is time. */
   truncateIfDue(index: number, confState: ConfState): void {
+    if (this.#bytesSinceEviction >= (this.#options.memoryBytes ?? MEMORY_BYTES)) this.#evict(index);
     const isDue =
       this.#isRequested ||
       index - this.#lastIndex > this.#options.snapshotCount ||
@@ -170,8 +171,9 @@ export class LogTruncator {
     if (!isDue || this.#truncation !== undefined || this.#isStopped) return;
     this.#lastIndex = index;
     this.#bytesSince = 0;
+    const mayKeepMore = !this.#isRequested;
     this.#isRequested = false;
-    this.#truncation = this.#truncate(index, confState)
+    this.#truncation = this.#truncate(index, confState, mayKeepMore)
       .catch((error: unknown) => {
         // Try again at the next start.
         if (this.#isStopped) return;
@@ -182,7 +184,14 @@ export class LogTruncator {
       });
   }
 
-  async #truncate(index: number, confState: ConfState): Promise<void> {
+  #evict(appliedIndex: number): void {
+    const { storage, reportedIndex } = this.#dependencies;
+    storage.evict(Math.min(this.#evictIndex, reportedIndex()));
+    this.#evictIndex = appliedIndex;
+    this.#bytesSinceEviction = 0;
+  }
+
+  async #truncate(index: number, confState: ConfState, mayKeepMore: boolean): Promise<void> {
     const { storage, wal, logger, syncBackend, snapshotter, membership } = this.#dependencies;
     const term = storage.term(index);
     if (term === undefined) return;
@@ -196,52 +205,44 @@ export class LogTruncator {
         else reject(error);
       });
     });
-    wal.release(index);
+    const affordableBytes = await wal.affordableBytes();
     // A change of the configuration may have created a newer snapshot meanwhile.
-    if (index > (storage.snapshot()?.metadata.index ?? 0)) {
+    if (index > (storage.snapshot()?.metadata.index ?? 0) && storage.term(index) !== undefined) {
       storage.createSnapshot(index, confState, Buffer.alloc(0));
     }
     // Without the first entry, a new member needs a snapshot. It may not support the requests in old entries.
-    const lastRemoved = Math.max(1, this.#firstKept(index) - 1);
+    const lastRemoved = Math.max(1, this.#firstKept(index, affordableBytes, mayKeepMore) - 1);
     const compactIndex = Math.min(lastRemoved, this.#dependencies.reportedIndex());
-    if (compactIndex >= storage.firstIndex()) storage.compact(compactIndex);
+    if (compactIndex >= storage.oldestIndex()) storage.compact(compactIndex);
+    wal.release(Math.min(index, storage.oldestIndex()));
     logger.info('saved snapshot', { 'snapshot-index': index });
   }
 
-  /** The first entry to keep in memory, for members that lag slightly or receive a snapshot. */
-  #firstKept(index: number): number {
-    const { catchupEntries } = this.#options;
-    const catchupStart = this.#firstWithin(MAX_CATCHUP_BYTES, index - catchupEntries, index);
-    const held = this.#dependencies.lowestHeldIndex?.();
-    if (held === undefined || held + 1 >= catchupStart) return catchupStart;
-    const lowest = Math.max(
-      held + 1,
-      index - MAX_HELD_ENTRIES,
-      this.#dependencies.storage.firstIndex(),
+  /** The first entry to keep, for members that lag or receive a snapshot. */
+  #firstKept(index: number, affordableBytes: number, mayKeepMore: boolean): number {
+    const { wal, logger, lowestHeldIndex, storeBytes } = this.#dependencies;
+    const worthBytes = mayKeepMore ? (storeBytes?.() ?? 0) : 0;
+    const byCount = index - this.#options.catchupEntries;
+    const bySize = worthBytes < LARGE_STORE_BYTES ? byCount : wal.firstIndexWithin(worthBytes);
+    const catchup = Math.max(
+      Math.min(byCount, bySize),
+      wal.firstIndexWithin(MAX_CATCHUP_BYTES, this.#options.maxWals || undefined),
     );
-    const first = this.#firstWithin(MAX_HELD_BYTES, lowest, index);
-    if (first > held + 1) {
-      this.#dependencies.logger.warn(
-        'too much is written while a snapshot is sent: its receiver will need another one',
-        { 'snapshot-index': held, 'first-kept-index': first },
+    const held = (lowestHeldIndex?.() ?? index) + 1;
+    const first = Math.min(
+      index + 1,
+      Math.max(Math.min(catchup, held), wal.firstIndexWithin(affordableBytes)),
+    );
+    if (first > held) {
+      logger.warn(
+        'the disk has no room for all that is written during a snapshot: its receiver will need another one',
+        {
+          'snapshot-index': held - 1,
+          'first-kept-index': first,
+        },
       );
     }
     return first;
-  }
-
-  /** The first entry between `first` and `index` from which on the entries have at most `limitBytes`. */
-  #firstWithin(limitBytes: number, first: number, index: number): number {
-    const { storage } = this.#dependencies;
-    const lowest = Math.max(first, storage.firstIndex());
-    const entries = storage.entries(lowest, index + 1, Number.MAX_SAFE_INTEGER) ?? [];
-    let start = index + 1;
-    let keptBytes = 0;
-    for (let position = entries.length - 1; position >= 0; position--) {
-      keptBytes += entries[position]?.data.length ?? 0;
-      if (keptBytes > limitBytes) break;
-      start--;
-    }
-    return start;
   }
 
   async #purge(): Promise<void> {

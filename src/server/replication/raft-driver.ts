@@ -223,6 +223,13 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
     this.process();
   }
 
+  /** Entries for members that are behind have been read from disk. */
+  resumeAppends(): void {
+    if (this.#isStopped) return;
+    this.#node.resumeAppends();
+    this.process();
+  }
+
   reportUnreachable(id: NodeId): void {
     this.#node.reportUnreachable(id);
     this.process();

@@ -6,6 +6,7 @@ import { type Disk, type DiskFile, promised } from '../../storage/disk.js';
 import type { RaftDriver } from '../replication/raft-driver.js';
 import { convertDatabase, type ExpectedPosition } from './convert.js';
 import { SnapshotRefusedError } from './errors.js';
+import { sniffFiles, stageFiles } from './file-snapshot.js';
 import type { StagingFolder } from './staging.js';
 
 export interface IncomingSnapshotOptions {
@@ -35,8 +36,8 @@ export interface IncomingSnapshotDependencies {
 }
 
 /**
- * Receives the databases of a leader's snapshots. Each one is converted to a complete, durable backend in the
- * staging folder before Raft learns about the snapshot. The received bbolt file is temporary and needs no
+ * Receives the databases of a leader's snapshots. Each one becomes a complete, durable backend in the
+ * staging folder before Raft learns about the snapshot: a kvorum's files as they are, a bbolt file by conversion. That file is temporary and needs no
  * sync: after a crash during the conversion, the leader sends the snapshot again.
  */
 export class IncomingSnapshots {
@@ -59,9 +60,9 @@ export class IncomingSnapshots {
   }
 
   /**
-   * Reads a bbolt file to its end, and stages its state. If the promise rejects, nothing is left behind. It
+   * Reads a database to its end, and stages its state. If the promise rejects, nothing is left behind. It
    * rejects with SnapshotRefusedError if another snapshot is being received or the database is not the
-   * expected one, with BoltCorruptError, or with the error of the sender or the disk.
+   * expected one, with BoltCorruptError or BackendError, or with the error of the sender or the disk.
    */
   async save(expected: ExpectedPosition, database: AsyncIterable<Buffer>): Promise<void> {
     if (this.#stopping.signal.aborted) throw new SnapshotRefusedError('the member is stopping');
@@ -132,21 +133,27 @@ export class IncomingSnapshots {
     const bodyPath = join(this.#options.snapFolder, `tmp-${index.toString(16)}.snap.db`);
     await this.#makeRoom(index);
     try {
-      const sizeBytes = await this.#storeBody(bodyPath, database);
+      const startMs = clock.nowMs();
+      const { areFiles, body } = await sniffFiles(this.#limited(database));
+      const part = staging.partPath(index);
+      const tools = { disk, clock, logger, signal };
+      if (areFiles) await stageFiles(body, part, expected, tools);
+      else await this.#storeBody(bodyPath, body);
       step('body stored');
       if (await staging.has(index)) {
         this.#lastStaged = index;
         return;
       }
-      const startMs = clock.nowMs();
-      const part = staging.partPath(index);
-      await convertDatabase(bodyPath, part, expected, { disk, clock, logger, signal });
+      if (!areFiles) await convertDatabase(bodyPath, part, expected, tools);
       step('backend written');
       await staging.finish(index);
       this.#lastStaged = index;
       step('backend staged');
       const fields = { 'snapshot-index': index, 'took-ms': Math.round(clock.nowMs() - startMs) };
-      logger.info('staged the database of a snapshot', { ...fields, 'size-bytes': sizeBytes });
+      logger.info('staged the database of a snapshot', {
+        ...fields,
+        form: areFiles ? 'files' : 'bbolt',
+      });
     } finally {
       await disk.removeTree(bodyPath);
       await disk.removeTree(staging.partPath(index));
@@ -167,20 +174,28 @@ export class IncomingSnapshots {
     await staging.clean([...awaited, this.#lastStaged, index]);
   }
 
-  async #storeBody(path: string, database: AsyncIterable<Buffer>): Promise<number> {
+  /** Ends the stream when the member stops, or the database is too large. */
+  async *#limited(database: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
     const { maxDatabaseBytes = Number.POSITIVE_INFINITY } = this.#options;
+    let sizeBytes = 0;
+    for await (const chunk of database) {
+      this.#stopping.signal.throwIfAborted();
+      sizeBytes += chunk.length;
+      if (sizeBytes > maxDatabaseBytes) {
+        throw new SnapshotRefusedError(`the database is larger than ${maxDatabaseBytes} bytes`);
+      }
+      yield chunk;
+    }
+  }
+
+  async #storeBody(path: string, database: AsyncIterable<Buffer>): Promise<void> {
     const file = await this.#dependencies.disk.open(path, 'create');
     try {
       let sizeBytes = 0;
       for await (const chunk of database) {
-        this.#stopping.signal.throwIfAborted();
-        if (sizeBytes + chunk.length > maxDatabaseBytes) {
-          throw new SnapshotRefusedError(`the database is larger than ${maxDatabaseBytes} bytes`);
-        }
         await writeAt(file, chunk, sizeBytes);
         sizeBytes += chunk.length;
       }
-      return sizeBytes;
     } finally {
       await file.close();
     }

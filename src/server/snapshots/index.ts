@@ -21,6 +21,7 @@ export {
 } from './install.js';
 export { LogHolds } from './log-holds.js';
 export { type OutgoingSnapshotDependencies, OutgoingSnapshots } from './outgoing-snapshots.js';
+export { PeerFormats } from './peer-formats.js';
 export {
   type RecoveryDependencies,
   type RecoveryOptions,

@@ -1,13 +1,10 @@
 import type { Clock } from '../../base/clock.js';
 
-/**
- * After a snapshot was stored, the log is kept for this long, so that the following entries can be sent. Loading a store of
- * 30 GB takes some minutes.
- */
+/** After a snapshot was stored, the log is kept until its receiver has made no progress for this long. */
 const HOLD_AFTER_MS = 10 * 60_000;
 /**
  * Maximum duration of a hold, however slow the transfer is. A store of 30 GB takes a quarter of an hour or more. The
- * memory of the held entries has its own limit.
+ * disk space of the held entries has its own limit.
  */
 const MAX_HOLD_MS = 2 * 60 * 60_000;
 
@@ -32,20 +29,30 @@ export class LogHolds {
 
   /**
    * Keeps the entries after `index`, except those that the member already has according to `positionOf`. The returned
-   * function ends the hold: at once, or ten minutes later if `keep` is set. Idempotent.
+   * function ends the hold: at once, or if `keep` is set, when the member stands still for ten minutes. Idempotent.
    */
   hold(index: number, positionOf: Hold['positionOf'] = () => undefined): (keep: boolean) => void {
     const hold = { index, positionOf };
     this.#holds.add(hold);
     const end = (): void => void this.#holds.delete(hold);
     const cancelLimit = this.#later(end, MAX_HOLD_MS);
+    const endNow = (): void => {
+      cancelLimit();
+      end();
+    };
+    const endUnlessMoved = (): void => {
+      const position = Math.max(index, positionOf() ?? 0);
+      this.#later(() => {
+        if (this.#holds.has(hold) && (positionOf() ?? 0) > position) endUnlessMoved();
+        else endNow();
+      }, HOLD_AFTER_MS);
+    };
     let isReleased = false;
     return (keep) => {
       if (isReleased) return;
       isReleased = true;
-      cancelLimit();
-      if (keep && !this.#isStopped) this.#later(end, HOLD_AFTER_MS);
-      else end();
+      if (keep && !this.#isStopped) endUnlessMoved();
+      else endNow();
     };
   }
 

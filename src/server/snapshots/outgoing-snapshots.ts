@@ -7,15 +7,17 @@ import type { Backend } from '../../storage/backend/index.js';
 import type { RaftDriver } from '../replication/raft-driver.js';
 import { DatabaseSnapshot } from './database-snapshot.js';
 import { SnapshotRefusedError } from './errors.js';
+import { FileSnapshot, type SentState } from './file-snapshot.js';
 import { type DatabaseMembership, includesMember } from './frozen-membership.js';
 import type { LogHolds } from './log-holds.js';
+import type { PeerFormats } from './peer-formats.js';
 
-/** Each snapshot needs a view that keeps deleted records on disk, and reads the whole database twice. */
+/** Each snapshot needs a view that keeps deleted records on disk, and reads the whole database. */
 const MAX_CONCURRENT = 2;
 
 /**
  * Pause after a failure, doubled with each further one. If the other member's disk is full, each attempt costs the
- * leader two reads of its whole store.
+ * leader a read of its whole store.
  */
 const FIRST_PAUSE_MS = 1000;
 const MAX_PAUSE_MS = 2 * 60_000;
@@ -24,6 +26,7 @@ export interface OutgoingSnapshotDependencies {
   readonly clock: Clock;
   readonly backend: Backend;
   readonly holds: LogHolds;
+  readonly formats: Pick<PeerFormats, 'takesFiles'>;
   readonly logger: Logger;
   readonly driver: Pick<RaftDriver, 'matchIndex'>;
   readonly transport: Pick<RaftTransport, 'sendSnapshot'>;
@@ -33,7 +36,8 @@ export interface OutgoingSnapshotDependencies {
 
 /**
  * Sends the complete state to members that lag behind. Raft asks for a snapshot at some log position. What is
- * sent is the current state with its own position, which is the same or a later one.
+ * sent is the current state with its own position, which is the same or a later one. A kvorum with the same
+ * data format gets LevelDB's files, every other member a bbolt file.
  */
 export class OutgoingSnapshots {
   readonly #dependencies: OutgoingSnapshotDependencies;
@@ -108,12 +112,15 @@ export class OutgoingSnapshots {
 
   /** Resolves when the other member has stored it. */
   async #send(message: Message): Promise<void> {
-    const { backend, holds, driver } = this.#dependencies;
+    const { backend, holds, driver, formats } = this.#dependencies;
     const wanted = message.snapshot?.metadata.index ?? 0;
     const release = holds.hold(wanted, () => driver.matchIndex(message.to));
     let isStored = false;
     try {
-      const database = await DatabaseSnapshot.open(backend, this.#stopping.signal);
+      const { signal } = this.#stopping;
+      const kind = (await formats.takesFiles(message.to)) ? FileSnapshot : DatabaseSnapshot;
+      signal.throwIfAborted();
+      const database = await kind.open(backend, signal);
       try {
         const snapshot = this.#describe(database, await database.membership(), message);
         await this.#hand({ ...message, snapshot }, database);
@@ -128,7 +135,7 @@ export class OutgoingSnapshots {
 
   /** The message with the position and members stored in the database. */
   #describe(
-    { consistentIndex: index, term }: DatabaseSnapshot,
+    { consistentIndex: index, term }: SentState,
     { confState, v2Store }: DatabaseMembership,
     message: Message,
   ): Snapshot {
@@ -143,13 +150,14 @@ export class OutgoingSnapshots {
     return { data: v2Store, metadata: { index, term, confState } };
   }
 
-  #hand(message: Message, database: DatabaseSnapshot): Promise<void> {
+  #hand(message: Message, database: SentState): Promise<void> {
     return new Promise((resolve, reject) => {
       // The transport always calls `closed` once.
       this.#dependencies.transport.sendSnapshot({
         message,
         database: database.blocks(),
         sizeBytes: database.sizeBytes,
+        areFiles: database instanceof FileSnapshot,
         closed: (error) => (error === undefined ? resolve() : reject(error)),
       });
     });

@@ -1,4 +1,9 @@
+import { EtcdError, GrpcCode, RpcError } from '../../base/errors.js';
+import { availableMemoryBytes, heapLimitBytes } from '../../base/process-limits.js';
+import type { Lessor } from '../../lease/index.js';
+import type { MvccStore } from '../../mvcc/index.js';
 import type { PutRequest, RequestOp, TxnRequest } from '../../proto/generated/etcdserverpb.js';
+import type { Backend } from '../../storage/backend/index.js';
 
 /** The cost of a lease and of a key in addition to their bytes, as in etcd. */
 const LEASE_COST_BYTES = 64;
@@ -7,29 +12,92 @@ const KEY_COST_BYTES = 256;
 /** The default quota. A larger one only causes a warning. */
 export const DEFAULT_QUOTA_BYTES = 2_147_483_648;
 
+/** What the program and its smallest caches and queues need beside the index. */
+const RESERVED_MEMORY_BYTES = 160 << 20;
+const LEAST_MEMORY_QUOTA_BYTES = 16 << 20;
+
 export interface QuotaOptions {
   /** --quota-backend-bytes: 0 means the default, a negative value disables the quota. */
   readonly quotaBackendBytes: number;
+  /** --quota-memory-bytes, likewise. */
+  readonly quotaMemoryBytes?: number;
 }
 
-/** Checks whether the backend has room for a request. */
+export interface QuotaDependencies {
+  readonly backend: Pick<Backend, 'sizeInUseBytes'>;
+  readonly store: Pick<MvccStore, 'indexMemory' | 'keptDeletionBytes'>;
+  readonly lessor: Pick<Lessor, 'size'>;
+}
+
+/**
+ * Half of the memory that is not reserved. The other half is for caches and queues, which grow with
+ * the memory, for deletions beyond the quota, and for compactions and starts.
+ */
+export function defaultMemoryQuotaBytes(memoryBytes: number): number {
+  return Math.max(LEAST_MEMORY_QUOTA_BYTES, Math.floor((memoryBytes - RESERVED_MEMORY_BYTES) / 2));
+}
+
+/**
+ * Checks whether there is room for a request: on disk, where only data in use counts, and in memory,
+ * for the key index.
+ */
 export class Quota {
   /** Infinity if there is no quota. */
   readonly limitBytes: number;
   /** The limit that clients and monitoring see. As in etcd, a negative value means that there is none. */
   readonly reportedBytes: number;
-  readonly #backendSizeBytes: () => number;
+  /** Infinity if there is no quota. */
+  readonly memoryLimitBytes: number;
+  /** Keys with a lease also take room on V8's heap, which has a limit of its own. */
+  readonly #heapLimitBytes: number;
+  readonly #dependencies: QuotaDependencies;
 
-  constructor(options: QuotaOptions, dependencies: { readonly backendSizeBytes: () => number }) {
-    const { quotaBackendBytes } = options;
+  constructor(options: QuotaOptions, dependencies: QuotaDependencies) {
+    const { quotaBackendBytes, quotaMemoryBytes = 0 } = options;
+    const none = Number.POSITIVE_INFINITY;
     this.reportedBytes = quotaBackendBytes === 0 ? DEFAULT_QUOTA_BYTES : quotaBackendBytes;
-    this.limitBytes = quotaBackendBytes < 0 ? Number.POSITIVE_INFINITY : this.reportedBytes;
-    this.#backendSizeBytes = dependencies.backendSizeBytes;
+    this.limitBytes = quotaBackendBytes < 0 ? none : this.reportedBytes;
+    const memoryBytes = quotaMemoryBytes || defaultMemoryQuotaBytes(availableMemoryBytes());
+    this.memoryLimitBytes = quotaMemoryBytes < 0 ? none : memoryBytes;
+    this.#heapLimitBytes = quotaMemoryBytes < 0 ? none : heapLimitBytes() / 2;
+    this.#dependencies = dependencies;
+  }
+
+  /** What counts against the quota on disk. */
+  get usedBytes(): number {
+    const { backend, lessor } = this.#dependencies;
+    return backend.sizeInUseBytes() + lessor.size * LEASE_COST_BYTES;
+  }
+
+  /**
+   * How much of the memory quota is used; 1: all. In a full store, deletions that a compaction had to
+   * keep count half: only a later revision can remove them, and that needs room for a write.
+   */
+  get memoryShare(): number {
+    const { store } = this.#dependencies;
+    const { memoryBytes, heapBytes } = store.indexMemory;
+    const isNearlyFull = memoryBytes > 0.8 * this.memoryLimitBytes;
+    const countedBytes = isNearlyFull ? memoryBytes - store.keptDeletionBytes / 2 : memoryBytes;
+    return Math.max(countedBytes / this.memoryLimitBytes, heapBytes / this.#heapLimitBytes);
+  }
+
+  /** How much of the fuller of the two quotas is used. */
+  get usedShare(): number {
+    return Math.max(this.usedBytes / this.limitBytes, this.memoryShare);
   }
 
   /** True if the request costs nothing, or fits into the remaining space. */
   hasRoomFor(costBytes: number): boolean {
-    return costBytes === 0 || this.#backendSizeBytes() + costBytes < this.limitBytes;
+    if (costBytes === 0) return true;
+    return this.usedBytes + costBytes < this.limitBytes && this.memoryShare < 1;
+  }
+
+  /** The error for a request without room. It begins with etcd's text. */
+  refusal(): RpcError {
+    const error = new EtcdError('NoSpace');
+    if (this.memoryShare < 1) return error;
+    const cause = 'the key index has reached its quota of memory (--quota-memory-bytes)';
+    return new RpcError(GrpcCode.resourceExhausted, `${error.message}: ${cause}`);
   }
 }
 

@@ -78,6 +78,8 @@ export type StateOptions = Pick<
   | 'tickMs'
   | 'maxLearners'
   | 'quotaBackendBytes'
+  | 'quotaMemoryBytes'
+  | 'checkpointDueBytes'
   | 'tokens'
   | 'backendCacheBytes'
   | 'compactionBatchLimit'
@@ -85,7 +87,7 @@ export type StateOptions = Pick<
   | 'watchProgressNotifyIntervalMs'
 >;
 
-/** Restores the state from the backend. The key index needs a scan of all records. */
+/** Restores the state from the backend. */
 export async function restoreState(
   options: StateOptions,
   dependencies: Pick<ServerDependencies, 'clock' | 'logger' | 'random'>,
@@ -131,6 +133,7 @@ export async function restoreState(
   const store = await MvccStore.open(
     {
       cacheSizeBytes: options.backendCacheBytes,
+      ...(options.checkpointDueBytes && { checkpointDueBytes: options.checkpointDueBytes }),
       compactionBatchLimit: options.compactionBatchLimit,
       compactionSleepIntervalMs: options.compactionSleepIntervalMs,
       watchProgressNotifyIntervalMs: options.watchProgressNotifyIntervalMs,
@@ -139,7 +142,7 @@ export async function restoreState(
   );
   // Write this only now: the store reads its records faster if nothing was written before.
   auth.persistRevision();
-  const quota = new Quota(options, { backendSizeBytes: () => backend.sizeBytes() });
+  const quota = new Quota(options, { backend, store, lessor });
   const state = { backend, store, lessor, createLessor, alarms, auth, tokens, cluster };
   return { ...state, downgrade, quota };
 }

@@ -11,7 +11,14 @@ import type { Disk } from '../disk.js';
 import { nodeDisk, promised } from '../disk.js';
 import { makeFolder } from '../make-folder.js';
 import type { BucketName } from './buckets.js';
-import { BUCKET_PREFIXES, CONSISTENT_INDEX_KEY, TERM_KEY } from './buckets.js';
+import {
+  BUCKET_PREFIXES,
+  CHECKPOINT_KEY,
+  CONSISTENT_INDEX_KEY,
+  LOCAL_PREFIX,
+  TERM_KEY,
+} from './buckets.js';
+import { CheckpointFile } from './checkpoint-file.js';
 import { type Database, hasDatabases } from './database.js';
 import { TornLogError } from './defragment.js';
 import {
@@ -27,8 +34,8 @@ import type { RecordVisitor } from './leveldb/index.js';
 import { encodeNumber } from './numbers.js';
 import { moveIntoPlace, type ReplaceStep, removeReplaced } from './replace.js';
 import type { ScanRange } from './scan.js';
-import { type BackendView, PrefixedKeys } from './scan.js';
-import { SizeEstimate } from './size.js';
+import { type BackendView, PrefixedKeys, prefixedRange } from './scan.js';
+import { KeyBucketSpace, SizeEstimate } from './size.js';
 import { Views } from './views.js';
 import { WriteQueue } from './write-queue.js';
 
@@ -85,6 +92,10 @@ async function openStore(
 
 /** See index.ts for an example. */
 export class Backend {
+  /** A file for the owner's index of the key bucket, which comes and goes with the store's content. */
+  readonly checkpoint: CheckpointFile;
+  /** The disk space of the key bucket. */
+  readonly space: KeyBucketSpace;
   readonly #options: BackendOptions;
   readonly #path: string;
   readonly #clock: Clock;
@@ -130,6 +141,22 @@ export class Backend {
     this.#size = this.#createSize(database);
     this.#queue = this.#createQueue(database);
     this.#views = this.#createViews(database);
+    this.checkpoint = new CheckpointFile(options.path, disk, {
+      read: () => this.#find(LOCAL_PREFIX, CHECKPOINT_KEY),
+      write: (seals) => this.#writeSeals(seals),
+    });
+    this.space = new KeyBucketSpace(this, () => {
+      this.#assertOpen();
+      return this.#database;
+    });
+  }
+
+  async #writeSeals(seals: Buffer): Promise<void> {
+    while (this.isBusy) await this.whenNotFull();
+    this.#assertOpen();
+    this.#queue.add(LOCAL_PREFIX, CHECKPOINT_KEY, seals);
+    this.closeGroup();
+    await this.sync();
   }
 
   #createSize(database: Database): SizeEstimate {
@@ -282,7 +309,10 @@ export class Backend {
       if (key.equals(CONSISTENT_INDEX_KEY)) return encodeNumber(this.#queue.index);
       if (key.equals(TERM_KEY)) return encodeNumber(this.#queue.term);
     }
-    const prefix = BUCKET_PREFIXES[bucket];
+    return this.#find(BUCKET_PREFIXES[bucket], key);
+  }
+
+  #find(prefix: number, key: Buffer): Buffer | undefined {
     const unflushed = this.#queue.find(prefix, key);
     if (unflushed !== undefined) return unflushed.value;
     return this.#database.getSync(this.#prefixed.of(prefix, key));
@@ -326,17 +356,18 @@ export class Backend {
   }
 
   /**
-   * Calls `visit` with each record of a bucket in ascending order, in turns of a few milliseconds. Nobody may
+   * Calls `visit` with each record of a bucket, or each from a key on, in ascending order, in turns of a few milliseconds. Nobody may
    * write to the bucket meanwhile. On a store that was opened and not yet written to, this is several times
    * as fast as {@link scan}, and does not fill the memory. It is used at startup.
    */
-  async visitAll(bucket: BucketName, visit: RecordVisitor): Promise<void> {
+  async visitAll(bucket: BucketName, visit: RecordVisitor, from?: Buffer): Promise<void> {
     await this.#replacing;
+    const range = from === undefined ? {} : { gte: from };
     if (this.#isUntouched) {
-      await this.#database.visitAll(bucket, visit);
+      await this.#database.visitAll(prefixedRange(bucket, range), visit);
       return;
     }
-    for await (const batch of this.scan(bucket)) {
+    for await (const batch of this.scan(bucket, range)) {
       for (const [key, value] of batch) visit(key, value, 0, value.length);
     }
   }
@@ -400,6 +431,11 @@ export class Backend {
     if (this.#closing === undefined && this.#replacing === undefined)
       this.#size.refreshIfStale(this.#queue.unflushedBytes);
     return this.#size.sizeBytes;
+  }
+
+  /** Size of the key bucket's records that are not deleted. */
+  get liveBytes(): number {
+    return this.#queue.liveBytes;
   }
 
   /** Size of the live records, at most {@link sizeBytes} (etcd's dbSizeInUse). */

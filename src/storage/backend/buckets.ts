@@ -51,6 +51,9 @@ export const OLD_LOCAL_PREFIX = 0;
 /** The local record that marks the end of a frozen state, see frozen-tables.ts. */
 export const MARK_KEY = Buffer.from('mark');
 
+/** The local record that binds the checkpoint of the index to the store, see checkpoint-file.ts. */
+export const CHECKPOINT_KEY = Buffer.from('checkpoint');
+
 /** Keys of the meta bucket that the backend itself writes. */
 export const CONSISTENT_INDEX_KEY = Buffer.from('consistent_index');
 export const TERM_KEY = Buffer.from('term');

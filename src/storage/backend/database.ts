@@ -4,9 +4,8 @@
 import type { Clock } from '../../base/clock.js';
 import type { Logger } from '../../base/logger.js';
 import type { Disk } from '../disk.js';
-import type { BucketName } from './buckets.js';
-import type { FrozenTables } from './frozen-tables.js';
-import type { KeyValueStore } from './key-value-store.js';
+import type { FrozenFiles } from './frozen-state.js';
+import type { KeyValueStore, StoreRange } from './key-value-store.js';
 import type { RecordVisitor } from './leveldb/index.js';
 import type { SnapshotPosition } from './scan.js';
 
@@ -16,18 +15,22 @@ export interface Database extends KeyValueStore {
   sync(): Promise<void>;
   /** Size on disk. */
   sizeBytes(): Promise<number>;
+  /** Size of a range in the table files. */
+  tableBytes(range: StoreRange): Promise<number>;
   /** Frees the space of deleted records; reads and writes continue. */
   rewrite(): Promise<void>;
+  /** Does the same for a range of some ten megabytes. */
+  rewriteRange(range: StoreRange): Promise<void>;
   /**
    * Writes everything to table files, so that `visitFolder` can read it; returns their folder. The last write must have
    * set `MARK_KEY` to `mark`.
    */
   writeTables(mark: Buffer): Promise<string>;
   /**
-   * Visits all records of a bucket in ascending order. Allowed only while nothing has been written since the
+   * Visits the records of a range in ascending order. Allowed only while nothing has been written since the
    * store was opened.
    */
-  visitAll(bucket: BucketName, visit: RecordVisitor): Promise<void>;
+  visitAll(range: StoreRange, visit: RecordVisitor): Promise<void>;
   /** Whether {@link rewrite} has enough disk space even if all old tables must be kept for a while. */
   hasRoomToRewrite(): Promise<boolean>;
   /**
@@ -39,7 +42,7 @@ export interface Database extends KeyValueStore {
    * have set `MARK_KEY` to `mark`, and nothing may be written until the promise is settled. Undefined if the file system
    * does not support this.
    */
-  freeze(position: SnapshotPosition, mark: Buffer): Promise<FrozenTables | undefined>;
+  freeze(position: SnapshotPosition, mark: Buffer): Promise<FrozenFiles | undefined>;
 }
 
 export interface DatabaseOptions {

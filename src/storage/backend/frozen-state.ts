@@ -1,7 +1,9 @@
 /** The complete state at one moment, for backups and for members that lag behind. */
+
 import type { BucketName } from './buckets.js';
 import type { RecordVisitor } from './leveldb/index.js';
 import type { BackendView, SnapshotPosition } from './scan.js';
+import type { StoreFile } from './store-files.js';
 
 /** A state that later writes do not change. It must be closed. */
 export interface FrozenState extends SnapshotPosition {
@@ -11,8 +13,18 @@ export interface FrozenState extends SnapshotPosition {
    * BackendClosedError if the store no longer exists.
    */
   visit(bucket: BucketName, visit: RecordVisitor): AsyncGenerator<void>;
+  /** The files of a store with exactly this state, if it has such. They can be read until it is closed. */
+  readonly files?: readonly StoreFile[];
   /** Idempotent. Iterations that are still running must not continue. */
   close(): Promise<void>;
+}
+
+/** A state that the database has set aside as files. */
+export interface FrozenFiles extends FrozenState {
+  /** Called once when the state is closed. */
+  onClosed: () => void;
+  /** Ends all reading with `reason`. */
+  end(reason: Error): Promise<void>;
 }
 
 /** Returns the records of a small bucket. */

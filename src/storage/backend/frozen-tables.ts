@@ -7,15 +7,17 @@
  * LevelDB may merge and delete its tables then; the linked ones remain. It must not be asked to keep the old state
  * itself, see `openView`.
  */
+
 import { join } from 'node:path';
 import { type Disk, hasCode } from '../disk.js';
 import type { BucketName } from './buckets.js';
-import type { FrozenState } from './frozen-state.js';
+import type { FrozenFiles } from './frozen-state.js';
 import {
   DeadRangeFinder,
   livingParts,
   type Manifest,
   type ManifestReader,
+  manifestFiles,
   NewestRecords,
   type RecordVisitor,
   type TableSource,
@@ -23,6 +25,7 @@ import {
   walkTables,
 } from './leveldb/index.js';
 import { prefixedRange, type SnapshotPosition } from './scan.js';
+import { contentOf, fileOf, type StoreFile } from './store-files.js';
 
 /** The folders of links begin with this name; LevelDB ignores them. */
 const FOLDER_PREFIX = 'frozen-';
@@ -31,10 +34,11 @@ const MAX_ATTEMPTS = 100;
 const LINKS_AT_ONCE = 32;
 
 /** A frozen state whose records are all in table files. */
-export class FrozenTables implements FrozenState {
+export class FrozenTables implements FrozenFiles {
   readonly consistentIndex: number;
   readonly term: number;
   readonly #tables: TableSource;
+  readonly #manifest: Manifest;
   /** Known after the first reading of a bucket. */
   readonly #deadRanges = new Map<BucketName, DeadRangeFinder['ranges']>();
   #ended: Error | undefined;
@@ -42,10 +46,38 @@ export class FrozenTables implements FrozenState {
   /** Called once when the state is closed. */
   onClosed: () => void = () => {};
 
-  private constructor({ consistentIndex, term }: SnapshotPosition, tables: TableSource) {
+  private constructor(
+    { consistentIndex, term }: SnapshotPosition,
+    disk: Disk,
+    path: string,
+    manifest: Manifest,
+  ) {
     this.consistentIndex = consistentIndex;
     this.term = term;
-    this.#tables = tables;
+    this.#tables = { disk, path, read: async () => manifest };
+    this.#manifest = manifest;
+  }
+
+  get files(): StoreFile[] {
+    const tables = this.#manifest.levels.flat().map((table) => ({
+      name: tableName(table),
+      sizeBytes: table.sizeBytes,
+      content: () => this.#contentOf(tableName(table), table.sizeBytes),
+    }));
+    return [
+      ...tables,
+      ...manifestFiles(this.#manifest).map(([name, bytes]) => fileOf(name, bytes)),
+    ];
+  }
+
+  async *#contentOf(name: string, sizeBytes: number): AsyncGenerator<Buffer> {
+    this.#assertOpen();
+    const file = await this.#tables.disk.open(join(this.#tables.path, name), 'read');
+    try {
+      yield* contentOf(file, sizeBytes);
+    } finally {
+      await file.close();
+    }
   }
 
   /**
@@ -62,8 +94,7 @@ export class FrozenTables implements FrozenState {
     await disk.makeDirectory(path);
     try {
       const files = await linkTables(manifest, path);
-      if (files !== undefined)
-        return new FrozenTables(position, { disk, path, read: async () => files });
+      if (files !== undefined) return new FrozenTables(position, disk, path, files);
     } catch (error) {
       await removeLinks(disk, path);
       throw error;

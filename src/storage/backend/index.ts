@@ -23,8 +23,10 @@ export {
   BackendLockedError,
   BackendReplacedError,
 } from './errors.js';
+export { DATA_FORMAT } from './format.js';
 export { type FrozenState, recordsOf } from './frozen-state.js';
 export { assertNotInUse } from './level-database.js';
 export type { RecordVisitor } from './leveldb/index.js';
 export { hasReplaced, moveIntoPlace, type ReplaceStep, removeReplaced } from './replace.js';
 export type { BackendView, ScanRange, SnapshotPosition } from './scan.js';
+export { FILES_MAGIC, packFiles, type StoreFile, unpackFiles } from './store-files.js';

@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import { type Clock, sleep } from '../../base/clock.js';
 import type { Disk } from '../disk.js';
-import { type BucketName, LOCAL_PREFIX, MARK_KEY } from './buckets.js';
+import { LOCAL_PREFIX, MARK_KEY } from './buckets.js';
 import {
   type Database,
   type DatabaseDependencies,
@@ -38,7 +38,7 @@ import {
   visitTables,
   walkTables,
 } from './leveldb/index.js';
-import { prefixedRange, type SnapshotPosition } from './scan.js';
+import type { SnapshotPosition } from './scan.js';
 
 /**
  * Free disk space that is needed to freeze a state into tables: for the new table, and for a merge that it
@@ -201,6 +201,19 @@ export class LevelDatabase implements Database {
     return logBytes + (await this.#store.approximateSize(FIRST_KEY, BEYOND_LAST_KEY));
   }
 
+  tableBytes({ gte, lt }: StoreRange): Promise<number> {
+    return this.#store.approximateSize(gte, lt);
+  }
+
+  /** The deletions lie in higher levels than their records, so merging the levels is enough. */
+  async rewriteRange(range: StoreRange): Promise<void> {
+    // On a full disk, LevelDB would fail in the middle of a merge, and then take no more writes.
+    if (!(await this.#hasRoom(FREEZE_ROOM_BYTES + (await this.tableBytes(range))))) {
+      throw new BackendError('backend: not enough free disk space to rewrite tables');
+    }
+    await this.#store.compactRange(range.gte, range.lt);
+  }
+
   async rewrite(): Promise<void> {
     const neededBytes = 2 * Math.min(await this.sizeBytes(), SLICE_BYTES);
     await rewriteTables(this.#store, async () => {
@@ -248,8 +261,7 @@ export class LevelDatabase implements Database {
    * Right after LevelDB was opened, all data is in tables. Reading these files directly is several times as
    * fast.
    */
-  async visitAll(bucket: BucketName, visit: RecordVisitor): Promise<void> {
-    const { gte, lt } = prefixedRange(bucket);
+  async visitAll({ gte, lt }: StoreRange, visit: RecordVisitor): Promise<void> {
     await visitTables(this.#disk, this.#path, { from: gte, below: lt }, visit);
   }
 

@@ -1,6 +1,10 @@
 /** Determines the size of the store on disk. */
+
 import type { Clock } from '../../base/clock.js';
 import type { Database } from './database.js';
+import type { StoreRange } from './key-value-store.js';
+import { encodeNumber } from './numbers.js';
+import { prefixedRange } from './scan.js';
 
 const PAGE_BYTES = 4096;
 /** A bbolt file has at least four pages. */
@@ -56,4 +60,36 @@ export class SizeEstimate {
     this.#measuredBytes = await this.#database.sizeBytes();
     this.#addedBytes += unflushedBytes - addedBefore;
   }
+}
+
+/** The disk space of the key bucket, by ranges `[first, end)` of the revisions that begin its keys. */
+export class KeyBucketSpace {
+  readonly #backend: { readonly liveBytes: number; flush(): Promise<void> };
+  readonly #database: () => Pick<Database, 'tableBytes' | 'rewriteRange'>;
+
+  /** `database` gives the current one, which a snapshot may have replaced. */
+  constructor(
+    backend: { readonly liveBytes: number; flush(): Promise<void> },
+    database: () => Pick<Database, 'tableBytes' | 'rewriteRange'>,
+  ) {
+    this.#backend = backend;
+    this.#database = database;
+  }
+
+  get liveBytes(): number {
+    return this.#backend.liveBytes;
+  }
+
+  async diskBytes(first: number, end: number): Promise<number> {
+    return await this.#database().tableBytes(revisionRange(first, end));
+  }
+
+  async rewrite(first: number, end: number): Promise<void> {
+    await this.#backend.flush();
+    await this.#database().rewriteRange(revisionRange(first, end));
+  }
+}
+
+function revisionRange(first: number, end: number): StoreRange {
+  return prefixedRange('key', { gte: encodeNumber(first), lt: encodeNumber(end) });
 }

@@ -1,8 +1,8 @@
 /** Creates, tracks and closes the consistent views of one database. */
 import { BUCKET_NAMES, type BucketName } from './buckets.js';
 import type { Database } from './database.js';
+import type { FrozenFiles } from './frozen-state.js';
 import { type FrozenState, FrozenView } from './frozen-state.js';
-import type { FrozenTables } from './frozen-tables.js';
 import { BackendView, type ScanRange, type SnapshotPosition } from './scan.js';
 import type { WriteQueue } from './write-queue.js';
 
@@ -62,8 +62,8 @@ export class Views {
   }
 
   /** Returns undefined if the state cannot be read from tables. */
-  async #freezeTables(): Promise<FrozenTables | undefined> {
-    let view: FrozenTables | undefined;
+  async #freezeTables(): Promise<FrozenFiles | undefined> {
+    let view: FrozenFiles | undefined;
     try {
       if (await this.#dependencies.database.prepareFreeze()) view = await this.#freezeNow();
     } catch (error) {
@@ -78,7 +78,7 @@ export class Views {
     throw this.#ended;
   }
 
-  async #freezeNow(): Promise<FrozenTables | undefined> {
+  async #freezeNow(): Promise<FrozenFiles | undefined> {
     const { database, queue } = this.#dependencies;
     const { mark, resume } = await this.#markAndPause();
     try {

@@ -1,7 +1,9 @@
 /** Collects data that was appended to the log but not yet passed to the disk. */
+
 import type { HardState, LogEntry } from '../raft-codec.js';
 import type { WalError } from './errors.js';
 import { RECORD_METADATA, RECORD_SNAPSHOT, RecordEncoder } from './record-encoder.js';
+import type { RecordPlace } from './record-reader.js';
 import type { Segment } from './segments.js';
 import { makeSegment } from './segments.js';
 import type { WalSnapshot } from './wal-snapshot.js';
@@ -87,6 +89,12 @@ export class AppendBuffer {
   /** The segment for which records are encoded. It may not exist on disk yet. */
   get segment(): Segment {
     return this.#segment;
+  }
+
+  /** Where the next record will begin. */
+  get place(): RecordPlace {
+    const offset = this.#position + this.#encoder.length;
+    return { sequence: this.#segment.sequence, offset, crc: this.#encoder.crc };
   }
 
   /** Adds the entries first, then the state. As in etcd, entries, votes and terms must be made durable. */

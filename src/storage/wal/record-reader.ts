@@ -62,6 +62,41 @@ export async function readRecords(
   return { offset, crc };
 }
 
+/** The beginning of a record. */
+export interface RecordPlace extends LogEnd {
+  /** Of its segment. */
+  readonly sequence: number;
+}
+
+/**
+ * Like {@link readRecords}, from a place on and until `visit` returns true. Resolves to the place after that record;
+ * undefined if the log ends before.
+ */
+export async function readRecordsFrom(
+  disk: Disk,
+  segments: readonly Segment[],
+  from: RecordPlace,
+  visit: (...record: Parameters<RecordVisitor>) => boolean,
+): Promise<RecordPlace | undefined> {
+  let { offset, crc } = from;
+  for (const { path, sequence } of segments.filter((each) => each.sequence >= from.sequence)) {
+    const file = await disk.open(path, 'read');
+    try {
+      const reader = new SegmentReader(file, await file.sizeBytes(), path, false, crc);
+      reader.offset = offset;
+      await reader.read((type, data, start, end) => {
+        reader.isDone = visit(type, data, start, end);
+      });
+      crc = reader.crc;
+      if (reader.isDone) return { sequence, offset: reader.offset, crc };
+      offset = 0;
+    } finally {
+      await file.close();
+    }
+  }
+  return undefined;
+}
+
 class SegmentReader {
   readonly #file: DiskFile;
   readonly #fileBytes: number;
@@ -76,6 +111,8 @@ class SegmentReader {
   crc: number;
   /** The offset after the last valid record. */
   offset = 0;
+  /** Set it to stop after the current record. */
+  isDone = false;
 
   constructor(file: DiskFile, fileBytes: number, path: string, isLast: boolean, crc: number) {
     this.#file = file;
@@ -97,7 +134,7 @@ class SegmentReader {
   #visitBuffered(visit: RecordVisitor): number {
     for (;;) {
       const left = this.#fileBytes - this.offset;
-      if (left === 0) return 0;
+      if (left === 0 || this.isDone) return 0;
       if (left < FRAME_BYTES) this.#unexpectedEnd('unexpected end of file in a record length');
       if (this.#end - this.#start < FRAME_BYTES) return FRAME_BYTES;
       const low = readUint32(this.#chunk, this.#start);

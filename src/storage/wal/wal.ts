@@ -13,6 +13,7 @@ import type { HardState, LogEntry } from '../raft-codec.js';
 import type { AppendCallback, Chunk, LogPosition } from './append-buffer.js';
 import { AppendBuffer } from './append-buffer.js';
 import { WalClosedError, WalFailedError, WalQueueFullError, WalSnapshotError } from './errors.js';
+import { EntryMarks, type LogPiece, type PieceRequest, readPiece } from './read-ahead.js';
 import { MAX_ENTRY_OVERHEAD_BYTES, MAX_RECORD_OVERHEAD_BYTES } from './record-encoder.js';
 import type { Segment } from './segments.js';
 import { listSegments } from './segments.js';
@@ -79,6 +80,7 @@ export class Wal {
   readonly #buffer: AppendBuffer;
   /** Segments that are not released yet. The last one is the one for which records are encoded. */
   #segments: Segment[];
+  readonly #marks = new EntryMarks();
   /** Chunks that wait for the write in progress. There is more than one only when a new segment starts. */
   readonly #queue: Chunk[] = [];
   #queuedBytes = 0;
@@ -142,6 +144,7 @@ export class Wal {
   ): void {
     if (this.#refuse(done)) return;
     this.#checkRoom(entries);
+    this.#marks.note(entries, this.#buffer);
     this.#buffer.addEntries(hardState, entries);
     this.#buffer.addCallback(done);
     if (this.#buffer.segmentIsFull) {
@@ -182,6 +185,32 @@ export class Wal {
     let keepFrom = this.#segments.findIndex((segment) => segment.firstIndex >= snapshotIndex) - 1;
     if (keepFrom === -2) keepFrom = this.#segments.length - 1;
     if (keepFrom > 0) this.#segments = this.#segments.slice(keepFrom);
+    this.#marks.forgetBefore(this.#segments[0]?.sequence ?? 0);
+  }
+
+  /**
+   * Reads committed entries of segments that are not released. `from` is where the piece before has ended, if known.
+   * @throws WalError, and the disk's errors
+   */
+  readPiece(request: PieceRequest, from?: LogPiece['next']): Promise<LogPiece> {
+    const isKept = from !== undefined && from.sequence >= (this.#segments[0]?.sequence ?? 0);
+    const place = isKept ? from : this.#marks.placeBefore(request.first, this.#segments);
+    return readPiece(this.#dependencies.disk, this.#segments, place, request);
+  }
+
+  /** The first entry of the newest segments that have about this size together, at least of the last two. */
+  firstIndexWithin(sizeBytes: number, maxSegments = Number.POSITIVE_INFINITY): number {
+    const count = Math.max(
+      2,
+      Math.min(maxSegments, Math.floor(sizeBytes / this.#segmentSizeBytes)),
+    );
+    return this.#segments.at(-count)?.firstIndex ?? 0;
+  }
+
+  /** How large the segments that are not released could grow, if they took half of what the disk has for them. */
+  async affordableBytes(): Promise<number> {
+    const freeBytes = await this.#dependencies.disk.freeBytes(this.#directory).catch(() => 0);
+    return (freeBytes + this.#segments.length * this.#segmentSizeBytes) / 2;
   }
 
   /**

@@ -1,4 +1,5 @@
 import type { PeerHandlers, PeerNetwork } from '../../../src/peer/index.js';
+import { ClusterQueries } from '../../../src/peer/index.js';
 import { PutRequest } from '../../../src/proto/generated/etcdserverpb.js';
 import { encodeInternalRequest, RequestKind } from '../../../src/proto/internal-request.js';
 import {
@@ -52,7 +53,8 @@ export class Follower {
     const nothing = (): void => {};
     const dependencies = memberDependencies();
     const network = this.#listenTo(dependencies.network);
-    this.replica = new Replica(options, { ...dependencies, network }, data, {
+    const queries = new ClusterQueries({ timeoutMs: 1000 }, dependencies);
+    this.replica = new Replica(options, { ...dependencies, network, queries }, data, {
       applied: nothing,
       confChangeDecided: nothing,
       installed: nothing,

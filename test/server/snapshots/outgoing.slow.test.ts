@@ -56,6 +56,7 @@ async function createSender(test: TestContext) {
     backend,
     clock,
     holds,
+    formats: { takesFiles: async () => false },
     driver: { matchIndex: () => member.matchIndex },
     logger: silentLogger,
     transport: { sendSnapshot: (snapshot) => void sent.push(snapshot) },
@@ -192,7 +193,10 @@ describe('a snapshot on its way out', () => {
     assert.equal(holds.lowest, 17);
     member.matchIndex = 100;
     assert.equal(holds.lowest, 100);
+    // The hold lasts while the member gains, and ends when it has stood still for ten minutes.
     clock.advance(2 * 60_000);
+    assert.equal(holds.lowest, 100);
+    clock.advance(10 * 60_000);
     assert.equal(holds.lowest, undefined);
   });
 

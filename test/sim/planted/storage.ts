@@ -1,17 +1,25 @@
 /** Bugs of what is written when, and in which order. */
+
+import { CheckpointLoader } from '../../../src/mvcc/checkpoint/load.js';
+import { FileSnapshot } from '../../../src/server/snapshots/file-snapshot.js';
 import { IncomingSnapshots } from '../../../src/server/snapshots/incoming-snapshots.js';
 import { SnapshotInstaller } from '../../../src/server/snapshots/install.js';
+import { CheckpointFile } from '../../../src/storage/backend/checkpoint-file.js';
+import type { Backend } from '../../../src/storage/backend/index.js';
 import { WriteQueue } from '../../../src/storage/backend/write-queue.js';
+import { Wal } from '../../../src/storage/wal/index.js';
 import { SimFile, SimFolder } from '../files.js';
 import { StoredRecords } from '../stored-records.js';
-import { POWER_CUTS, SNAPSHOTS } from '../themes.js';
-import { all, instead, type PlantedBug } from './plant.js';
+import { CUT_OFF, POWER_CUTS, SNAPSHOTS } from '../themes.js';
+import { all, instead, methodOf, type PlantedBug } from './plant.js';
 
 const META_PREFIX = '\x0a';
 
 const { apply } = StoredRecords.prototype;
 const { beginEntry, closeEntry } = WriteQueue.prototype;
 const { install } = SnapshotInstaller.prototype;
+const { readPiece } = Wal.prototype;
+const openFiles = methodOf(FileSnapshot, 'open');
 const { save } = IncomingSnapshots.prototype;
 
 const entriesAreClosedTwice = (): (() => void) => {
@@ -109,6 +117,44 @@ export const STORAGE_BUGS: Readonly<Record<string, PlantedBug>> = {
   'the log has the record of a snapshot whose state is not there yet': {
     plant: recordsComeBeforeStates,
     bias: SNAPSHOTS,
+  },
+  'a checkpoint from before a compaction is believed': {
+    plant: instead(CheckpointLoader.prototype, 'isStale', { value: () => false }),
+    bias: {
+      ...POWER_CUTS,
+      steps: 12,
+      deleteWeight: 60,
+      faults: { 'the past is compacted': 2, 'the machine loses power': 1 },
+      server: { checkpointDueBytes: 5000, compactionBatchLimit: 1000, snapshotCount: 10 },
+    },
+  },
+  'the files of a snapshot come with a later checkpoint, which is believed': {
+    plant: all(
+      instead(CheckpointFile.prototype, 'isSealed', { value: () => true }),
+      instead(FileSnapshot, 'open', {
+        async value(backend: Backend, signal: AbortSignal) {
+          const frozen = await backend.freeze();
+          for (let write = 0; write < 200; write++) await backend.sync();
+          const { checkpoint } = backend;
+          const earlier = { checkpoint, freeze: async () => frozen, timeExport: () => () => {} };
+          return openFiles(earlier, signal);
+        },
+      }),
+    ),
+    bias: { ...CUT_OFF, server: { ...CUT_OFF.server, checkpointDueBytes: 500 } },
+  },
+  'the log on disk gives each entry the data of the one before': {
+    plant: instead(Wal.prototype, 'readPiece', {
+      async value(this: Wal, ...parameters: Parameters<typeof readPiece>) {
+        const { entries, next } = await readPiece.apply(this, parameters);
+        const late = entries.map((entry, at) => {
+          const before = entries[at - 1];
+          return before?.type === entry.type ? { ...entry, data: before.data } : entry;
+        });
+        return { entries: late, next };
+      },
+    }),
+    bias: { ...CUT_OFF, server: { logMemoryBytes: 1, snapshotCount: 1000, electionTicks: 3 } },
   },
   'a leader hears that a snapshot is stored before it is': {
     plant: instead(IncomingSnapshots.prototype, 'save', {

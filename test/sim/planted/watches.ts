@@ -1,6 +1,6 @@
 /** Bugs of who hears of which change, also after compactions. */
 import type { WatchSink } from '../../../src/mvcc/index.js';
-import { Kept, KeyEntry } from '../../../src/mvcc/key-index/key-entry.js';
+import { KeyEntry } from '../../../src/mvcc/key-index/key-entry.js';
 import { Announcer } from '../../../src/mvcc/watch/announcer.js';
 import { CatchUp } from '../../../src/mvcc/watch/catch-up.js';
 import { WatchHub } from '../../../src/mvcc/watch/hub.js';
@@ -12,7 +12,7 @@ import { instead, methodOf, type PlantedBug } from './plant.js';
 
 const makeUnsynced = methodOf(WatchHub.prototype, 'makeUnsynced');
 const suspend = methodOf(WatchHub.prototype, 'suspend');
-const { compact } = KeyEntry.prototype;
+const { deadCount } = KeyEntry.prototype;
 const { announce } = Announcer.prototype;
 const { wants } = Watcher.prototype;
 
@@ -79,11 +79,10 @@ export const WATCH_BUGS: Readonly<Record<string, PlantedBug>> = {
     bias: WATCHES,
   },
   'a compaction takes away deletes of its own revision': {
-    plant: instead(KeyEntry.prototype, 'compact', {
+    plant: instead(KeyEntry.prototype, 'deadCount', {
       value(this: KeyEntry, revision: number) {
-        const kept = compact.call(this, revision);
-        if (kept !== Kept.tombstone) return kept;
-        return this.modRevision <= revision ? Kept.nothingAndDead : Kept.nothing;
+        const count = this.countUpTo(revision);
+        return count > 0 && !this.isLiveAt(revision) ? count : deadCount.call(this, revision);
       },
     }),
     bias: COMPACTIONS,

@@ -17,10 +17,11 @@
 export { DeadRangeFinder, livingParts } from './dead-ranges.js';
 export { HeldLogs } from './held-logs.js';
 export { listLogs, logSizeBytes, repairLogs, syncLogs } from './logs.js';
-export { type Manifest, ManifestReader, type TableSource } from './manifest.js';
+export { type Manifest, ManifestReader, manifestFiles, type TableSource } from './manifest.js';
 export { repairManifest } from './manifest-repair.js';
 export { type KeyState, newestState, splitKeys } from './split-keys.js';
 export type { BlockEntries } from './table-block.js';
 export { tableName } from './table-cursor.js';
+export { verifyTable } from './table-file.js';
 export { NewestRecords, type RecordVisitor, visitTables } from './table-scan.js';
 export { type EntrySink, walkTables } from './table-walk.js';

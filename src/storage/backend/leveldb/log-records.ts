@@ -10,6 +10,7 @@ const HEADER_BYTES = 7;
 
 const FULL = 1;
 const FIRST = 2;
+const MIDDLE = 3;
 const LAST = 4;
 
 /** A record, or the part of it that is in one block. */
@@ -85,6 +86,24 @@ function readFragment(bytes: Uint8Array, offset: number, blockLeft: number): Fra
     data: bytes.subarray(offset + HEADER_BYTES, dataEnd),
     end: dataEnd,
   };
+}
+
+/** A log file with one record. */
+export function logFileOf(record: Buffer): Buffer {
+  const room = BLOCK_BYTES - HEADER_BYTES;
+  const fragments: Buffer[] = [];
+  for (let start = 0; start < record.length; start += room) {
+    const fragment = Buffer.concat([
+      Buffer.alloc(HEADER_BYTES),
+      record.subarray(start, start + room),
+    ]);
+    const [first, later] = start + room >= record.length ? [FULL, LAST] : [FIRST, MIDDLE];
+    fragment.writeUInt16LE(fragment.length - HEADER_BYTES, 4);
+    fragment[HEADER_BYTES - 1] = start === 0 ? first : later;
+    fragment.writeUInt32LE(maskedChecksum(fragment, HEADER_BYTES - 1, fragment.length));
+    fragments.push(fragment);
+  }
+  return Buffer.concat(fragments);
 }
 
 /** The checksum of `bytes[start, end)` in LevelDB's stored form. */

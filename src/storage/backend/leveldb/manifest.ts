@@ -1,10 +1,12 @@
-/** Reads LevelDB's manifest, which lists the files of a database (doc/impl.md of LevelDB). */
+/** Reads and writes LevelDB's manifest, which lists the files of a database (doc/impl.md of LevelDB). */
+
 import { join } from 'node:path';
+import { encodeVarint64 } from '../../../base/varint.js';
 import { ProtoReader, WireError } from '../../../proto/wire.js';
 import type { Disk } from '../../disk.js';
 import { hasCode, readFully, readWholeFile } from '../../disk.js';
 import { BackendCorruptError } from '../errors.js';
-import { BLOCK_BYTES, logRecords } from './log-records.js';
+import { BLOCK_BYTES, logFileOf, logRecords } from './log-records.js';
 
 const DEFAULT_CHUNK_BYTES = 256 << 10;
 /** Size limit of an edit. LevelDB's longest edit lists all tables, with some dozens of bytes each. */
@@ -37,6 +39,8 @@ export interface TableFile {
 export interface Manifest {
   /** The number of the oldest log that LevelDB would read. */
   readonly logNumber: number;
+  /** No record in the tables has a higher sequence number. */
+  readonly lastSequence: number;
   /** The tables of each level; those of level 0 overlap. */
   readonly levels: readonly (readonly TableFile[])[];
 }
@@ -150,14 +154,44 @@ export class ManifestReader implements TableSource {
   }
 }
 
+/** The names and contents of the files that make a database of these tables and nothing else. */
+export function manifestFiles({ levels, lastSequence }: Manifest): [string, Buffer][] {
+  const number = levels.flat().reduce((highest, table) => Math.max(highest, table.number), 1) + 1;
+  const varints = (...numbers: number[]): Uint8Array[] =>
+    numbers.map((each) => encodeVarint64(BigInt(each)));
+  const text = (bytes: Uint8Array): Uint8Array[] => [...varints(bytes.length), bytes];
+  const head = [
+    ...varints(EDIT_COMPARATOR),
+    ...text(Buffer.from(COMPARATOR)),
+    ...varints(EDIT_LOG_NUMBER, number + 1, EDIT_NEXT_FILE, number + 2),
+    ...varints(EDIT_LAST_SEQUENCE, lastSequence),
+  ];
+  const tables = levels.flatMap((ofLevel, level) =>
+    ofLevel.flatMap((table) => [
+      ...varints(EDIT_NEW_FILE, level, table.number, table.sizeBytes),
+      ...text(table.firstKey),
+      ...text(table.lastKey),
+    ]),
+  );
+  const digits = (each: number): string => String(each).padStart(6, '0');
+  const name = `MANIFEST-${digits(number)}`;
+  return [
+    [name, logFileOf(Buffer.concat([...head, ...tables]))],
+    [`${digits(number + 1)}.log`, Buffer.alloc(0)],
+    ['CURRENT', Buffer.from(`${name}\n`)],
+  ];
+}
+
 /** The files according to the edits read so far. */
 class Version {
   #logNumber = 0;
+  #lastSequence = 0;
   readonly #levels: Map<number, TableFile>[] = [];
 
   files(): Manifest {
     return {
       logNumber: this.#logNumber,
+      lastSequence: this.#lastSequence,
       levels: this.#levels.map((tables) => [...tables.values()]),
     };
   }
@@ -195,8 +229,10 @@ class Version {
         if (name !== COMPARATOR) throw new WireError(`keys in the order of ${name}`);
         return;
       }
-      case EDIT_NEXT_FILE:
       case EDIT_LAST_SEQUENCE:
+        this.#lastSequence = reader.exactNumber();
+        return;
+      case EDIT_NEXT_FILE:
       case EDIT_PREVIOUS_LOG_NUMBER:
         reader.exactNumber();
         return;

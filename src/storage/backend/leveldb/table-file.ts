@@ -5,6 +5,7 @@
 import { ProtoReader, WireError } from '../../../proto/wire.js';
 import type { Disk, DiskFile } from '../../disk.js';
 import { readFully } from '../../disk.js';
+import { BackendCorruptError } from '../errors.js';
 import { compareKeys, userKeyLength } from './internal-key.js';
 import { maskedChecksum } from './log-records.js';
 import { BlockEntries } from './table-block.js';
@@ -46,11 +47,7 @@ export class OpenTable {
   static async open(disk: Disk, path: string, bounds: KeyBounds): Promise<OpenTable> {
     const file = await disk.open(path, 'read');
     try {
-      const footerOffset = (await file.sizeBytes()) - FOOTER_BYTES;
-      if (footerOffset < 0) throw new WireError('shorter than a footer');
-      const footer = await readBytes(file, footerOffset, FOOTER_BYTES);
-      if (footer.readBigUInt64LE(MAGIC_OFFSET) !== MAGIC) throw new WireError('no table footer');
-      const handles = new ProtoReader(footer, 0, MAGIC_OFFSET);
+      const handles = await readFooter(file);
       readHandle(handles);
       const { offset, sizeBytes } = readHandle(handles);
       const index = await readBytes(file, offset, sizeBytes + BLOCK_TRAILER_BYTES);
@@ -73,6 +70,46 @@ export class OpenTable {
 }
 
 /**
+ * Checks every block of a table: data, filter and both indexes.
+ * @throws BackendCorruptError
+ */
+export async function verifyTable(disk: Disk, path: string): Promise<void> {
+  const file = await disk.open(path, 'read');
+  try {
+    const handles = await readFooter(file);
+    let buffer = Buffer.alloc(0);
+    for (const { offset, sizeBytes } of [readHandle(handles), readHandle(handles)]) {
+      const index = await readBytes(file, offset, sizeBytes + BLOCK_TRAILER_BYTES);
+      checkBlock(index, 0, sizeBytes);
+      for (const piece of piecesOf(index, sizeBytes, undefined)) {
+        if (piece.sizeBytes > buffer.length) buffer = Buffer.allocUnsafeSlow(piece.sizeBytes * 2);
+        await fill(file, buffer.subarray(0, piece.sizeBytes), piece.offset);
+        const { blocks } = piece;
+        for (let at = 0; at < blocks.length; at += 2) {
+          checkBlock(buffer, blocks[at] as number, blocks[at + 1] as number);
+        }
+      }
+    }
+  } catch (error) {
+    if (!(error instanceof WireError)) throw error;
+    throw new BackendCorruptError(`backend: ${path} is damaged: ${error.message}`, {
+      cause: error,
+    });
+  } finally {
+    await file.close();
+  }
+}
+
+/** A reader of the handles of the meta index and the index. */
+async function readFooter(file: DiskFile): Promise<ProtoReader> {
+  const footerOffset = (await file.sizeBytes()) - FOOTER_BYTES;
+  if (footerOffset < 0) throw new WireError('shorter than a footer');
+  const footer = await readBytes(file, footerOffset, FOOTER_BYTES);
+  if (footer.readBigUInt64LE(MAGIC_OFFSET) !== MAGIC) throw new WireError('no table footer');
+  return new ProtoReader(footer, 0, MAGIC_OFFSET);
+}
+
+/**
  * Checks the block `bytes[start, end)`, which is followed by its trailer. Throws WireError if the checksum is
  * wrong (LevelDB checks it only on request), or if the block is compressed, which those of the backend never
  * are.
@@ -85,16 +122,18 @@ export function checkBlock(bytes: Buffer, start: number, end: number): void {
 }
 
 /** The blocks in an index that may contain keys within the bounds, combined to pieces. */
-function piecesOf(index: Buffer, sizeBytes: number, bounds: KeyBounds): Piece[] {
+function piecesOf(index: Buffer, sizeBytes: number, bounds: KeyBounds | undefined): Piece[] {
   const entries = new BlockEntries();
   const pieces: { offset: number; sizeBytes: number; blocks: number[] }[] = [];
   entries.enter(index, 0, sizeBytes);
   let isOutOfBounds = false;
   while (!isOutOfBounds && entries.step()) {
     // The index key of a block is not less than any key of the block, and less than all keys of later blocks.
-    const keyLength = userKeyLength(entries.keyLength);
-    if (compareKeys(entries.key, keyLength, bounds.from, bounds.from.length) < 0) continue;
-    isOutOfBounds = compareKeys(entries.key, keyLength, bounds.below, bounds.below.length) >= 0;
+    if (bounds !== undefined) {
+      const keyLength = userKeyLength(entries.keyLength);
+      if (compareKeys(entries.key, keyLength, bounds.from, bounds.from.length) < 0) continue;
+      isOutOfBounds = compareKeys(entries.key, keyLength, bounds.below, bounds.below.length) >= 0;
+    }
     const block = readHandle(new ProtoReader(index, entries.valueStart, entries.valueEnd));
     let piece = pieces.at(-1);
     const end = block.sizeBytes + BLOCK_TRAILER_BYTES;

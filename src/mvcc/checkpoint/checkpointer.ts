@@ -1,0 +1,168 @@
+import { type Clock, nextTurn } from '../../base/clock.js';
+import { errorText } from '../../base/errors.js';
+import type { Logger } from '../../base/logger.js';
+import type { KeySpace } from '../key-space.js';
+import type { RevisionPins } from '../revision-pins.js';
+import type { CheckpointStore, StoreSpace } from '../types.js';
+import { encodeHeader, encodeIndex } from './format.js';
+
+/** At a start, a record takes as long as this many of its bytes do. */
+export const RECORD_COST_BYTES = 512;
+/** After a checkpoint, rest twenty times as long as it takes, which is at most 0.5 µs a version. */
+const REST_MS_PER_VERSION = 0.01;
+/** Each checkpoint syncs the store. So rest at least this long, unless four times as much is due. */
+const MIN_REST_MS = 10_000;
+const URGENT_FACTOR = 4;
+const RETRY_MS = 60_000;
+
+export interface CheckpointerOptions {
+  /** A checkpoint is due when a start would have to read this much. */
+  readonly dueBytes: number;
+}
+
+export interface CheckpointerDependencies {
+  readonly space: KeySpace;
+  readonly file: CheckpointStore;
+  readonly store: Pick<StoreSpace, 'liveBytes'>;
+  readonly marks: { readonly finished: number | undefined };
+  readonly pins: RevisionPins;
+  readonly compactor: { readonly isTrimming: boolean };
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+class Abandoned extends Error {}
+
+/**
+ * Writes checkpoints of the index, so that a start reads only the records after the last one. Nothing
+ * depends on them: see `CheckpointLoader` for when one is believed.
+ *
+ * A checkpoint is written in turns while clients write. It never overlaps with the trimming of the
+ * index, which could drop a deletion between two of its blocks and leave the put before it.
+ */
+export class Checkpointer {
+  readonly #options: CheckpointerOptions;
+  readonly #dependencies: CheckpointerDependencies;
+  /** The revision of the checkpoint on disk; undefined if there is none. */
+  #revision: number | undefined;
+  /** What a start would read, with {@link RECORD_COST_BYTES} for each record. */
+  #tailBytes = 0;
+  /** {@link written} does nothing below this. */
+  #wakeBytes = Number.POSITIVE_INFINITY;
+  #restsSinceMs = Number.NEGATIVE_INFINITY;
+  #cancelTimer: (() => void) | undefined;
+  #running: Promise<void> | undefined;
+  #isStopped = true;
+  /** For metrics. */
+  readonly counts = { written: 0, failed: 0 };
+
+  constructor(options: CheckpointerOptions, dependencies: CheckpointerDependencies) {
+    this.#options = options;
+    this.#dependencies = dependencies;
+  }
+
+  /** The store is loaded: from the checkpoint of `revision`, if any, and `tailBytes` of records. */
+  start(revision: number | undefined, tailBytes: number): void {
+    this.#revision = revision;
+    this.#tailBytes = tailBytes;
+    this.#restsSinceMs = Number.NEGATIVE_INFINITY;
+    this.#isStopped = false;
+    this.check();
+  }
+
+  /** Counts the records of a transaction. */
+  written(costBytes: number): void {
+    this.#tailBytes += costBytes;
+    if (this.#tailBytes >= this.#wakeBytes) this.check();
+  }
+
+  /** Starts or plans a checkpoint if one is due. Call it after a compaction has trimmed the index. */
+  check(): void {
+    const { space, store, compactor, clock } = this.#dependencies;
+    const { dueBytes } = this.#options;
+    this.#cancelTimer?.();
+    this.#wakeBytes = Number.POSITIVE_INFINITY;
+    if (this.#isStopped || this.#running !== undefined || compactor.isTrimming) return;
+    const { rows, olderVersions } = space.tree.rows.totals;
+    const isStale = this.#revision !== undefined && this.#revision < space.compactedRevision;
+    if (isStale || this.#revision === undefined) {
+      this.#tailBytes = store.liveBytes + (rows + olderVersions) * RECORD_COST_BYTES;
+    }
+    if (this.#tailBytes < dueBytes) {
+      this.#wakeBytes = dueBytes;
+      if (isStale) this.#run(() => this.#remove());
+      return;
+    }
+    const isUrgent = this.#tailBytes >= dueBytes * URGENT_FACTOR;
+    if (!isUrgent) this.#wakeBytes = dueBytes * URGENT_FACTOR;
+    const restMs = Math.max(
+      (rows + olderVersions) * REST_MS_PER_VERSION,
+      isUrgent ? 0 : MIN_REST_MS,
+    );
+    const waitMs = this.#restsSinceMs + restMs - clock.nowMs();
+    if (waitMs > 0) this.#cancelTimer = clock.setTimeout(() => this.check(), Math.ceil(waitMs));
+    else this.#run(() => this.#write());
+  }
+
+  /** Resolves when the file is no longer used. */
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    this.check();
+    await this.#running;
+  }
+
+  #run(work: () => Promise<void>): void {
+    const { clock, logger } = this.#dependencies;
+    this.#wakeBytes = Number.POSITIVE_INFINITY;
+    this.#running = nextTurn(clock)
+      .then(work)
+      .catch((error: unknown) => {
+        if (error instanceof Abandoned || this.#isStopped) return;
+        this.counts.failed++;
+        this.#restsSinceMs = clock.nowMs() + RETRY_MS;
+        logger.warn('failed to write a checkpoint of the index', { error: errorText(error) });
+      })
+      .then(() => {
+        this.#running = undefined;
+        this.check();
+      });
+  }
+
+  async #remove(): Promise<void> {
+    this.#revision = undefined;
+    await this.#dependencies.file.remove();
+  }
+
+  async #write(): Promise<void> {
+    const { space, file, pins, compactor, clock, logger } = this.#dependencies;
+    if (this.#isStopped || compactor.isTrimming) return;
+    const { revision } = space;
+    const coveredBytes = this.#tailBytes;
+    const startMs = clock.nowMs();
+    const release = pins.pin(Number.NEGATIVE_INFINITY);
+    try {
+      await file.write(this.#blocks(revision, release));
+    } finally {
+      release();
+      this.#restsSinceMs = clock.nowMs();
+    }
+    this.#revision = revision;
+    this.#tailBytes -= coveredBytes;
+    this.counts.written++;
+    const tookMs = Math.round(clock.nowMs() - startMs);
+    logger.info('wrote a checkpoint of the index', { revision, 'took-ms': tookMs });
+  }
+
+  async *#blocks(revision: number, encoded: () => void): AsyncGenerator<Buffer, void> {
+    const { space, marks, clock } = this.#dependencies;
+    const { tree } = space;
+    yield encodeHeader({ revision, finishedCompaction: marks.finished ?? -1 });
+    for (const block of encodeIndex(tree, revision)) {
+      yield block;
+      await nextTurn(clock);
+      const isUseless = space.compactedRevision > revision || space.tree !== tree;
+      if (this.#isStopped || isUseless) throw new Abandoned();
+    }
+    encoded();
+  }
+}

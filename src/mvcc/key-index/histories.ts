@@ -1,0 +1,138 @@
+/** Versions in a sealed block. The history of a key that was written a million times is never copied. */
+const BLOCK_VERSIONS = 256;
+const MIN_CAPACITY_VERSIONS = 64;
+
+/** A version is two numbers: its main revision, and its sized code (`sized-code.ts`). */
+export const MAIN = 0;
+export const SIZED = 1;
+
+/** For each row: where its newest versions lie, how many they are, and how many would fit there. */
+const OFFSET = 0;
+const LENGTH = 1;
+const ROOM = 2;
+const PLACE_NUMBERS = 3;
+
+/** The older part of a long history. */
+interface Sealed {
+  readonly blocks: Float64Array[];
+  /** Versions at the start of the first block that are dropped. */
+  skipped: number;
+  count: number;
+}
+
+/**
+ * The older versions of the keys in one chunk of rows, oldest first. A row's newest ones lie in an
+ * array that all rows share; when they fill a block, they move out into one of their own.
+ */
+export class Histories {
+  readonly #places: Uint32Array;
+  #shared = new Float64Array(MIN_CAPACITY_VERSIONS * 2);
+  #end = 0;
+  /** The sum of all rows' room, at most `#end`. */
+  #usedVersions = 0;
+  #sealed: Map<number, Sealed> | undefined;
+
+  constructor(rows: number) {
+    this.#places = new Uint32Array(rows * PLACE_NUMBERS);
+  }
+
+  get isEmpty(): boolean {
+    return this.#usedVersions === 0;
+  }
+
+  count(index: number): number {
+    return this.#place(index, LENGTH) + (this.#sealed?.get(index)?.count ?? 0);
+  }
+
+  /** {@link MAIN} or {@link SIZED} of the version at a position below {@link count}. */
+  numberAt(index: number, position: number, column: number): number {
+    const sealed = this.#sealed?.get(index);
+    if (sealed !== undefined && position < sealed.count) {
+      const at = position + sealed.skipped;
+      const block = sealed.blocks[Math.floor(at / BLOCK_VERSIONS)] as Float64Array;
+      return block[(at % BLOCK_VERSIONS) * 2 + column] as number;
+    }
+    const at = this.#place(index, OFFSET) + position - (sealed?.count ?? 0);
+    return this.#shared[at * 2 + column] as number;
+  }
+
+  push(index: number, main: number, sized: number): void {
+    const room = this.#place(index, ROOM);
+    if (this.#place(index, LENGTH) === room) {
+      if (room === BLOCK_VERSIONS) this.#seal(index);
+      else this.#enlarge(index, Math.max(1, room * 2));
+    }
+    const length = this.#place(index, LENGTH);
+    const at = (this.#place(index, OFFSET) + length) * 2;
+    this.#shared[at + MAIN] = main;
+    this.#shared[at + SIZED] = sized;
+    this.#places[index * PLACE_NUMBERS + LENGTH] = length + 1;
+  }
+
+  /** Forgets the oldest versions of a row; it must have so many. */
+  drop(index: number, count: number): void {
+    const rest = count - this.#dropSealed(index, count);
+    if (rest === 0) return;
+    const offset = this.#place(index, OFFSET);
+    const length = this.#place(index, LENGTH);
+    this.#shared.copyWithin(offset * 2, (offset + rest) * 2, (offset + length) * 2);
+    this.#places[index * PLACE_NUMBERS + LENGTH] = length - rest;
+    if (length > rest) return;
+    this.#usedVersions -= this.#place(index, ROOM);
+    this.#places[index * PLACE_NUMBERS + ROOM] = 0;
+    const capacity = this.#shared.length / 2;
+    if (capacity > MIN_CAPACITY_VERSIONS && this.#usedVersions * 4 < capacity) this.#repack(0);
+  }
+
+  #place(index: number, column: number): number {
+    return this.#places[index * PLACE_NUMBERS + column] as number;
+  }
+
+  #seal(index: number): void {
+    const start = this.#place(index, OFFSET) * 2;
+    this.#sealed ??= new Map();
+    const sealed = this.#sealed.get(index) ?? { blocks: [], skipped: 0, count: 0 };
+    this.#sealed.set(index, sealed);
+    sealed.blocks.push(this.#shared.slice(start, start + BLOCK_VERSIONS * 2));
+    sealed.count += BLOCK_VERSIONS;
+    this.#places[index * PLACE_NUMBERS + LENGTH] = 0;
+  }
+
+  /** Returns how many of `count` versions were sealed ones. */
+  #dropSealed(index: number, count: number): number {
+    const sealed = this.#sealed?.get(index);
+    if (sealed === undefined) return 0;
+    const dropped = Math.min(count, sealed.count);
+    sealed.count -= dropped;
+    sealed.blocks.splice(0, Math.floor((sealed.skipped + dropped) / BLOCK_VERSIONS));
+    sealed.skipped = (sealed.skipped + dropped) % BLOCK_VERSIONS;
+    if (sealed.count === 0) this.#sealed?.delete(index);
+    return dropped;
+  }
+
+  #enlarge(index: number, room: number): void {
+    if ((this.#end + room) * 2 > this.#shared.length) this.#repack(room);
+    this.#usedVersions += room - this.#place(index, ROOM);
+    this.#places[index * PLACE_NUMBERS + ROOM] = room;
+    this.#moveToEnd(index, this.#shared);
+  }
+
+  #repack(moreVersions: number): void {
+    const old = this.#shared;
+    const capacity = Math.ceil((this.#usedVersions + moreVersions) * 1.5);
+    this.#shared = new Float64Array(Math.max(MIN_CAPACITY_VERSIONS, capacity) * 2);
+    this.#end = 0;
+    for (let index = 0; index < this.#places.length / PLACE_NUMBERS; index++) {
+      if (this.#place(index, ROOM) > 0) this.#moveToEnd(index, old);
+    }
+  }
+
+  #moveToEnd(index: number, source: Float64Array): void {
+    const from = this.#place(index, OFFSET) * 2;
+    const to = this.#end * 2;
+    const numbers = this.#place(index, LENGTH) * 2;
+    for (let at = 0; at < numbers; at++) this.#shared[to + at] = source[from + at] as number;
+    this.#places[index * PLACE_NUMBERS + OFFSET] = this.#end;
+    this.#end += this.#place(index, ROOM);
+  }
+}

@@ -1,0 +1,110 @@
+import type { Clock } from '../../base/clock.js';
+import { errorText } from '../../base/errors.js';
+import type { Logger } from '../../base/logger.js';
+import {
+  type Entry,
+  type EvictedEntries,
+  fittingCount,
+  type MemoryStorage,
+} from '../../raft/index.js';
+import type { LogPiece, Wal } from '../../storage/wal/index.js';
+import { asEntry } from '../bootstrap/raft-log.js';
+
+/** Read at once: some ten milliseconds of work, in several turns. */
+const PIECE_BYTES = 2 << 20;
+/** Members that can be served at the same time without taking each other's pieces away. */
+const MAX_PIECES = 6;
+/** The pieces are given up when none was read for so long. */
+const KEEP_MS = 10_000;
+
+export interface DiskLogDependencies {
+  readonly storage: MemoryStorage;
+  readonly wal: Pick<Wal, 'readPiece'>;
+  /** Is told when it is worth asking again. */
+  readonly driver: { resumeAppends(): void };
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+interface Piece {
+  readonly entries: readonly Entry[];
+  readonly next: LogPiece['next'];
+}
+
+/**
+ * Gives Raft the entries that have left the memory, from the write-ahead log. Raft does not wait:
+ * it gets nothing at first, and asks again when they are read. If they cannot be read, the storage
+ * forgets them, so that whoever needs them gets a snapshot.
+ */
+export class DiskLog implements EvictedEntries {
+  readonly #dependencies: DiskLogDependencies;
+  /** The most recently read last. */
+  #pieces: Piece[] = [];
+  /** By the index of the first entry. */
+  readonly #reads = new Map<number, Promise<void>>();
+  #cancelExpiry: (() => void) | undefined;
+
+  constructor(dependencies: DiskLogDependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  entries(low: number, maxSizeBytes: number): readonly Entry[] | undefined {
+    for (const { entries } of this.#pieces) {
+      const start = low - (entries[0] as Entry).index;
+      if (start < 0 || start >= entries.length) continue;
+      return entries.slice(
+        start,
+        start + fittingCount(entries, start, entries.length, maxSizeBytes),
+      );
+    }
+    if (this.#reads.size < MAX_PIECES) void this.#load(low);
+    return undefined;
+  }
+
+  /** Like {@link entries}, but waits. Undefined if the entry is not among the evicted ones. */
+  async read(low: number, maxSizeBytes: number): Promise<readonly Entry[] | undefined> {
+    const { storage } = this.#dependencies;
+    while (low >= storage.oldestIndex() && low < storage.firstIndex()) {
+      const entries = this.entries(low, maxSizeBytes);
+      if (entries !== undefined) return entries;
+      await Promise.race(this.#reads.values());
+    }
+    return undefined;
+  }
+
+  /** Resolves when no file is being read. */
+  async stop(): Promise<void> {
+    await Promise.all(this.#reads.values());
+    this.#cancelExpiry?.();
+  }
+
+  #load(first: number): void {
+    if (this.#reads.has(first)) return;
+    const { storage, driver, logger } = this.#dependencies;
+    const last = storage.firstIndex() - 1;
+    const reading = this.#readPiece(first, last)
+      .catch((error: unknown) => {
+        // A truncation or a snapshot may have made them needless meanwhile.
+        if (first < storage.oldestIndex()) return;
+        logger.warn('cannot read past entries from the log', { first, error: errorText(error) });
+        storage.compact(last);
+      })
+      .then(() => {
+        this.#reads.delete(first);
+        driver.resumeAppends();
+      });
+    this.#reads.set(first, reading);
+  }
+
+  async #readPiece(first: number, last: number): Promise<void> {
+    const { storage, wal, clock } = this.#dependencies;
+    const before = this.#pieces.find(({ entries }) => entries.at(-1)?.index === first - 1);
+    const termOf = (index: number): number | undefined => storage.term(index);
+    const request = { first, last, limitBytes: PIECE_BYTES, termOf };
+    const { entries, next } = await wal.readPiece(request, before?.next);
+    const others = this.#pieces.filter((piece) => piece !== before).slice(1 - MAX_PIECES);
+    this.#pieces = [...others, { entries: entries.map(asEntry), next }];
+    this.#cancelExpiry?.();
+    this.#cancelExpiry = clock.setTimeout(() => this.#pieces.splice(0), KEEP_MS);
+  }
+}

@@ -1,0 +1,78 @@
+import type { Clock } from '../../base/clock.js';
+import type { Cluster } from '../../membership/index.js';
+import type { ClusterQueries } from '../../peer/index.js';
+import { DATA_FORMAT } from '../../storage/backend/index.js';
+
+/** A store this small is read in a moment, so its compactions keep their hashes as etcd's do. */
+const SMALL_STORE_BYTES = 4 << 20;
+/** A compaction does not wait longer for a member that hangs. */
+const ANSWER_WITHIN_MS = 500;
+
+export interface PeerFormatsOptions {
+  readonly memberId: bigint;
+  /** This member compares the hashes of compactions (`CompactHashCheck`). */
+  readonly comparesHashes: boolean;
+  /** Stores up to this size keep the hashes of their compactions; default 4 MiB. */
+  readonly smallStoreBytes?: number | undefined;
+}
+
+export interface PeerFormatsDependencies {
+  readonly cluster: Pick<Cluster, 'member' | 'membersExcept'>;
+  readonly backend: { readonly liveBytes: number };
+  readonly clock: Clock;
+  readonly queries: Pick<ClusterQueries, 'storeTraits'>;
+}
+
+/**
+ * Asks other members what they need beyond etcd's protocol. They are asked each time, since a member
+ * may come back as an etcd or as another version.
+ */
+export class PeerFormats {
+  readonly #options: PeerFormatsOptions;
+  readonly #dependencies: PeerFormatsDependencies;
+  /** What each member said last of hashes, for the time when it is down. */
+  #neededHashes = new Map<bigint, boolean>();
+
+  constructor(options: PeerFormatsOptions, dependencies: PeerFormatsDependencies) {
+    this.#options = options;
+    this.#dependencies = dependencies;
+  }
+
+  /**
+   * Whether a member can open this one's files as they are.
+   * @throws if it does not answer
+   */
+  async takesFiles(id: bigint): Promise<boolean> {
+    return (await this.#ask(id))?.dataFormat === DATA_FORMAT;
+  }
+
+  /** Whether anybody may ask for the hash of the next compaction. An etcd does not tell if it would. */
+  async areHashesWanted(): Promise<boolean> {
+    const { memberId, comparesHashes, smallStoreBytes = SMALL_STORE_BYTES } = this.#options;
+    const { cluster, backend } = this.#dependencies;
+    if (comparesHashes || backend.liveBytes <= smallStoreBytes) return true;
+    const answers = cluster
+      .membersExcept(memberId)
+      .map(async ({ id }) => [id, await this.#needsHashes(id)] as const);
+    this.#neededHashes = new Map(await Promise.all(answers));
+    return [...this.#neededHashes.values()].includes(true);
+  }
+
+  #needsHashes(id: bigint): Promise<boolean> {
+    return new Promise((resolve) => {
+      const asBefore = (): void => resolve(this.#neededHashes.get(id) ?? false);
+      const cancel = this.#dependencies.clock.setTimeout(asBefore, ANSWER_WITHIN_MS);
+      void this.#ask(id)
+        .then((traits) => resolve(traits?.comparesHashes ?? true), asBefore)
+        .finally(cancel);
+    });
+  }
+
+  #ask(id: bigint): ReturnType<ClusterQueries['storeTraits']> {
+    const { cluster, queries } = this.#dependencies;
+    const urls = cluster.member(id)?.peerUrls ?? [];
+    return Promise.any(urls.map((url) => queries.storeTraits(url))).catch((error: AggregateError) =>
+      Promise.reject(error.errors[0] ?? error),
+    );
+  }
+}

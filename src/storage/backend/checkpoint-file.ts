@@ -1,0 +1,129 @@
+import { join } from 'node:path';
+import { crc32c } from '../../base/crc32c.js';
+import { type Disk, readFully } from '../disk.js';
+import { writeBlocks } from '../write-blocks.js';
+import { BackendCorruptError } from './errors.js';
+import { contentOf, type StoreFile } from './store-files.js';
+
+/** In the store's folder, where LevelDB ignores it. */
+export const CHECKPOINT_NAME = 'index.checkpoint';
+/** Before each block: its length, and the CRC-32C of all blocks up to its end. */
+const FRAME_BYTES = 8;
+/** A file's size and last checksum. */
+const SEAL_BYTES = 12;
+
+/** The record of the store that holds the seals of its last two checkpoints. */
+export interface SealRecord {
+  read(): Buffer | undefined;
+  /** Resolves when the record, and everything that was written before it, is durable. */
+  write(seals: Buffer): Promise<void>;
+}
+
+/**
+ * A file of blocks with checksums that is bound to its store:
+ *
+ * 1. The blocks are written under another name, and synced.
+ * 2. The file's seal is added to a record of the store, which is synced. A store that has the seal
+ *    therefore has everything that the writer of the blocks has seen.
+ * 3. The file is renamed.
+ *
+ * After a crash the old or the new file is in place, and the record has the seals of both.
+ */
+export class CheckpointFile {
+  readonly #path: string;
+  readonly #disk: Disk;
+  readonly #seals: SealRecord;
+
+  constructor(folder: string, disk: Disk, seals: SealRecord) {
+    this.#path = join(folder, CHECKPOINT_NAME);
+    this.#disk = disk;
+    this.#seals = seals;
+  }
+
+  /** Replaces the file. If this rejects, the old one stays. */
+  async write(blocks: AsyncIterable<Buffer>): Promise<void> {
+    const partPath = `${this.#path}.part`;
+    let crc = 0;
+    let sizeBytes = 0;
+    async function* frames(): AsyncGenerator<Buffer> {
+      for await (const block of blocks) {
+        crc = crc32c(block, crc);
+        sizeBytes += FRAME_BYTES + block.length;
+        const frame = Buffer.allocUnsafe(FRAME_BYTES);
+        frame.writeUInt32BE(block.length, 0);
+        frame.writeUInt32BE(crc, 4);
+        yield* [frame, block];
+      }
+    }
+    try {
+      const file = await this.#disk.open(partPath, 'create');
+      await writeBlocks(file, frames()).finally(() => file.close());
+      const newest = this.#seals.read()?.subarray(0, SEAL_BYTES) ?? Buffer.alloc(0);
+      await this.#seals.write(Buffer.concat([sealOf(sizeBytes, crc), newest]));
+      await this.#disk.rename(partPath, this.#path);
+    } catch (error) {
+      await this.#disk.removeTree(partPath).catch(() => {});
+      throw error;
+    }
+  }
+
+  /**
+   * The blocks; none if there is no file. Nothing that was read may be used before the end.
+   * @throws BackendCorruptError if the file is damaged or not this store's
+   */
+  async *read(): AsyncGenerator<Buffer, void> {
+    if (!(await this.#disk.exists(this.#path))) return;
+    const file = await this.#disk.open(this.#path, 'read');
+    try {
+      const sizeBytes = await file.sizeBytes();
+      const readAt = async (position: number, lengthBytes: number): Promise<Buffer> => {
+        if (position + lengthBytes > sizeBytes) throw this.#refusal('is cut off');
+        const bytes = Buffer.allocUnsafe(lengthBytes);
+        await readFully(file, bytes, position);
+        return bytes;
+      };
+      let crc = 0;
+      for (let position = 0; position < sizeBytes; ) {
+        const frame = await readAt(position, FRAME_BYTES);
+        const block = await readAt(position + FRAME_BYTES, frame.readUInt32BE(0));
+        crc = crc32c(block, crc);
+        if (crc !== frame.readUInt32BE(4)) throw this.#refusal('has a wrong checksum');
+        position += FRAME_BYTES + block.length;
+        yield block;
+      }
+      if (!this.isSealed(sealOf(sizeBytes, crc))) throw this.#refusal("is not this store's");
+    } finally {
+      await file.close();
+    }
+  }
+
+  /** The file as it is now, whatever replaces it; undefined if there is none. */
+  async open(): Promise<(StoreFile & { close(): Promise<void> }) | undefined> {
+    // Without it, the receiver only takes longer.
+    const file = await this.#disk.open(this.#path, 'read').catch(() => undefined);
+    if (file === undefined) return undefined;
+    const sizeBytes = await file.sizeBytes().catch(() => 0);
+    const content = (): AsyncIterable<Buffer> => contentOf(file, sizeBytes);
+    return { name: CHECKPOINT_NAME, sizeBytes, content, close: () => file.close() };
+  }
+
+  isSealed(seal: Buffer): boolean {
+    const seals = this.#seals.read() ?? Buffer.alloc(0);
+    return seal.equals(seals.subarray(0, SEAL_BYTES)) || seal.equals(seals.subarray(SEAL_BYTES));
+  }
+
+  remove(): Promise<void> {
+    return this.#disk.removeTree(this.#path);
+  }
+
+  #refusal(problem: string): BackendCorruptError {
+    return new BackendCorruptError(`${this.#path} ${problem}`);
+  }
+}
+
+function sealOf(sizeBytes: number, crc: number): Buffer {
+  const seal = Buffer.alloc(SEAL_BYTES);
+  seal.writeBigUInt64BE(BigInt(sizeBytes));
+  seal.writeUInt32BE(crc, 8);
+  return seal;
+}

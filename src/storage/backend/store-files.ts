@@ -1,0 +1,124 @@
+/**
+ * A store's files as one stream, which another kvorum takes as they are:
+ *
+ *     "kvorum-files-1\n", then for each file a line "<name> <size>\n" and its bytes, then "\n"
+ *
+ * The files have checksums of their own, which the receiver verifies.
+ */
+import { join } from 'node:path';
+import { type Disk, type DiskFile, readFully } from '../disk.js';
+import { writeBlocks } from '../write-blocks.js';
+import { BackendCorruptError } from './errors.js';
+import { verifyTable } from './leveldb/index.js';
+
+/** A bbolt file begins with zeros. */
+export const FILES_MAGIC = Buffer.from('kvorum-files-1\n');
+const READ_BYTES = 512 << 10;
+const MAX_LINE_BYTES = 256;
+/** The name stays inside the folder. */
+const FILE_LINE = /^(\w[\w.-]*) (\d{1,15})$/;
+
+export interface StoreFile {
+  readonly name: string;
+  readonly sizeBytes: number;
+  /** Exactly `sizeBytes`, or an error. */
+  content(): AsyncIterable<Buffer> | Iterable<Buffer>;
+}
+
+export function fileOf(name: string, bytes: Buffer): StoreFile {
+  return { name, sizeBytes: bytes.length, content: () => [bytes] };
+}
+
+/** The first `sizeBytes` of an open file, in pieces. */
+export async function* contentOf(file: DiskFile, sizeBytes: number): AsyncGenerator<Buffer> {
+  for (let position = 0; position < sizeBytes; position += READ_BYTES) {
+    const piece = Buffer.allocUnsafe(Math.min(READ_BYTES, sizeBytes - position));
+    if ((await readFully(file, piece, position)) < piece.length) {
+      throw new BackendCorruptError('backend: a file is shorter than its store says');
+    }
+    yield piece;
+  }
+}
+
+export async function* packFiles(files: readonly StoreFile[]): AsyncGenerator<Buffer> {
+  yield FILES_MAGIC;
+  for (const file of files) {
+    yield Buffer.from(`${file.name} ${file.sizeBytes}\n`);
+    yield* file.content();
+  }
+  yield Buffer.from('\n');
+}
+
+/**
+ * Writes the files of a stream into an empty folder; their content is durable afterwards.
+ * @throws BackendCorruptError if the stream is incomplete or a table damaged; the disk's errors
+ */
+export async function unpackFiles(
+  stream: AsyncIterable<Buffer>,
+  folder: string,
+  disk: Disk,
+): Promise<void> {
+  const input = new Input(stream);
+  await input.line();
+  // A table is verified while the next file arrives.
+  let verifying = Promise.resolve();
+  try {
+    for (let line = await input.line(); line !== ''; line = await input.line()) {
+      const [, name, size] = FILE_LINE.exec(line) ?? [];
+      if (name === undefined) throw new BackendCorruptError('backend: not the line of a file');
+      const path = join(folder, name);
+      const file = await disk.open(path, 'create');
+      await writeBlocks(file, input.bytes(Number(size))).finally(() => file.close());
+      await verifying;
+      if (name.endsWith('.ldb')) verifying = verifyTable(disk, path);
+      verifying.catch(() => {});
+    }
+    if (await input.hasMore()) throw new BackendCorruptError('backend: bytes after the last file');
+  } finally {
+    await verifying;
+  }
+}
+
+class Input {
+  readonly #chunks: AsyncIterator<Buffer>;
+  #rest: Buffer = Buffer.alloc(0);
+
+  constructor(stream: AsyncIterable<Buffer>) {
+    this.#chunks = stream[Symbol.asyncIterator]();
+  }
+
+  async hasMore(): Promise<boolean> {
+    while (this.#rest.length === 0) {
+      const next = await this.#chunks.next();
+      if (next.done === true) return false;
+      this.#rest = next.value;
+    }
+    return true;
+  }
+
+  async line(): Promise<string> {
+    let line = '';
+    while (!line.endsWith('\n')) {
+      if (line.length > MAX_LINE_BYTES)
+        throw new BackendCorruptError('backend: a line without end');
+      line += (await this.#take(1)).toString('latin1');
+    }
+    return line.slice(0, -1);
+  }
+
+  async *bytes(sizeBytes: number): AsyncGenerator<Buffer> {
+    for (let left = sizeBytes; left > 0; ) {
+      const piece = await this.#take(left);
+      left -= piece.length;
+      yield piece;
+    }
+  }
+
+  /** At least one byte. */
+  async #take(mostBytes: number): Promise<Buffer> {
+    if (!(await this.hasMore())) throw new BackendCorruptError('backend: the files are cut off');
+    const piece = this.#rest.subarray(0, mostBytes);
+    this.#rest = this.#rest.subarray(piece.length);
+    return piece;
+  }
+}
