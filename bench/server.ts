@@ -35,6 +35,8 @@ export interface ServerOptions {
   flags?: readonly string[];
   /** Serves clients over TLS and demands certificates of them. */
   mutualTls?: boolean;
+  /** It answers no linearizable read. */
+  isLearner?: boolean;
 }
 
 /** What the start of a server took. */
@@ -65,8 +67,12 @@ export class BenchServer {
   }
 
   /** Starts a fresh member; resolves after its first answer to a linearizable read. */
-  static async start(contender: Contender, options: ServerOptions = {}): Promise<BenchServer> {
-    const server = new BenchServer(contender, await freePorts(2), options);
+  static async start(
+    contender: Contender,
+    options: ServerOptions = {},
+    ports?: number[],
+  ): Promise<BenchServer> {
+    const server = new BenchServer(contender, ports ?? (await freePorts(2)), options);
     try {
       await server.start();
     } catch (error) {
@@ -74,6 +80,20 @@ export class BenchServer {
       throw error;
     }
     return server;
+  }
+
+  /** Starts a second member as a learner, after `add` has announced its peer URLs. */
+  async startLearner(add: (peerUrls: string[]) => Promise<unknown>): Promise<BenchServer> {
+    const ports = await freePorts(2);
+    const peerUrl = `http://127.0.0.1:${ports[1]}`;
+    const members = `default=http://127.0.0.1:${this.peerPort},learner=${peerUrl}`;
+    const flags = [
+      '--name=learner',
+      `--initial-cluster=${members}`,
+      '--initial-cluster-state=existing',
+    ];
+    await add([peerUrl]);
+    return BenchServer.start(this.contender, { flags, isLearner: true }, ports);
   }
 
   get pid(): number {
@@ -143,7 +163,11 @@ export class BenchServer {
     removeBenchFolder(this.folder);
   }
 
-  private get logPath(): string {
+  get dataPath(): string {
+    return join(this.folder, 'data');
+  }
+
+  get logPath(): string {
     return join(this.folder, 'server.log');
   }
 
@@ -154,7 +178,10 @@ export class BenchServer {
 
   private async answers(): Promise<boolean> {
     try {
-      const request = { key: Buffer.from('first-answer') };
+      const request = {
+        key: Buffer.from('first-answer'),
+        serializable: this.options.isLearner === true,
+      };
       await callOnce(this.clientPort, KV.methods.range, request, {
         timeoutMs: ANSWER_TIMEOUT_MS,
         tls: this.tls,
@@ -186,7 +213,7 @@ export class BenchServer {
     const peer = `http://127.0.0.1:${this.peerPort}`;
     return [
       '--name=default',
-      `--data-dir=${join(this.folder, 'data')}`,
+      `--data-dir=${this.dataPath}`,
       `--listen-client-urls=${client}`,
       `--advertise-client-urls=${client}`,
       `--listen-peer-urls=${peer}`,

@@ -15,6 +15,7 @@ import type { Row } from './row.js';
 import { START_ROWS } from './start.js';
 import { TLS_ROWS } from './tls.js';
 import { TXN_ROWS } from './txn.js';
+import { UPKEEP_ROWS } from './upkeep.js';
 import { USAGE_ROWS } from './usage.js';
 import { USER_ROWS } from './users.js';
 import { WATCH_ROWS } from './watch.js';
@@ -34,6 +35,7 @@ export const ROWS: readonly Row[] = [
   ...LIST_ROWS,
   ...LARGE_STORE_ROWS,
   ...COMPACTION_ROWS,
+  ...UPKEEP_ROWS,
   ...USAGE_ROWS,
   ...PODS_ROWS,
   ...REPLAY_ROWS,

@@ -1,0 +1,146 @@
+import { execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { setTimeout } from 'node:timers/promises';
+import { Cluster, KV, Maintenance } from '../../src/proto/generated/etcdserverpb.js';
+import { callOnce } from '../call.js';
+import type { Measures } from '../measures.js';
+import { cpuSecondsOf } from '../processes.js';
+import type { BenchServer } from '../server.js';
+import { revisionOf } from './history.js';
+import type { Row, RowBench } from './row.js';
+
+const PREFIX = '/upkeep/';
+const MB = 1e6;
+const PATIENT = { timeoutMs: 600_000 };
+const CHANGES = 20;
+const BULK_PUTS = 128;
+
+/** Waits until what runs behind the last answer has ended, for at most a minute. */
+async function settle({ pid }: BenchServer): Promise<void> {
+  for (let waited = 0; waited < 120; waited++) {
+    const before = cpuSecondsOf(pid);
+    await setTimeout(500);
+    if (cpuSecondsOf(pid) - before < 0.03) return;
+  }
+}
+
+function fillInBulk(bench: RowBench, prefix: string, keys: number, valueBytes: number) {
+  return bench.load({
+    ...{ kind: 'unary', connections: 4, streams: 4, limit: { requests: keys / BULK_PUTS } },
+    workload: { kind: 'bulk', prefix, keys, valueBytes, putsPerCall: BULK_PUTS },
+  });
+}
+
+async function compact(bench: RowBench): Promise<void> {
+  const request = { revision: await revisionOf(bench), physical: true };
+  await callOnce(bench.server.clientPort, KV.methods.compact, request, PATIENT);
+}
+
+async function deleteAndCompact(bench: RowBench): Promise<void> {
+  const range = { key: Buffer.from(PREFIX), rangeEnd: Buffer.from('/upkeep0') };
+  await callOnce(bench.server.clientPort, KV.methods.deleteRange, range, PATIENT);
+  await compact(bench);
+}
+
+async function compactFewChanges(bench: RowBench): Promise<Measures> {
+  const { server } = bench;
+  await bench.fill('/changed/', 1, 256, CHANGES);
+  await settle(server);
+  const [cpuSeconds, startMs] = [cpuSecondsOf(server.pid), performance.now()];
+  await compact(bench);
+  return {
+    compactionSeconds: (performance.now() - startMs) / 1000,
+    compactionCpuSeconds: cpuSecondsOf(server.pid) - cpuSeconds,
+  };
+}
+
+/** From adding a learner until it has the newest revision. */
+async function join(bench: RowBench): Promise<number> {
+  const revision = await revisionOf(bench);
+  const startMs = performance.now();
+  const learner = await bench.server.startLearner((peerUrls) =>
+    callOnce(bench.server.clientPort, Cluster.methods.memberAdd, { peerUrls, isLearner: true }),
+  );
+  try {
+    const status = () => callOnce(learner.clientPort, Maintenance.methods.status, {}, PATIENT);
+    while (((await status()).header?.revision ?? 0) < revision) await setTimeout(20);
+    return (performance.now() - startMs) / 1000;
+  } finally {
+    await learner.kill();
+    await learner.remove();
+  }
+}
+
+/** The pauses of V8's full collections, as `--trace-gc` tells them. */
+function fullCollectionsMs({ logPath }: BenchServer): number[] {
+  const lines = readFileSync(logPath, 'utf8').matchAll(/Mark-Compact.*? MB, ([\d.]+) \//g);
+  return [...lines].map(([, pauseMs]) => Number(pauseMs));
+}
+
+async function upkeep(bench: RowBench, keys: number, valueBytes: number): Promise<Measures> {
+  const isNode = bench.contender.name === 'kvorum';
+  const server = await bench.startServer({ nodeArguments: isNode ? ['--trace-gc'] : [] });
+  await bench.fill(PREFIX, keys, valueBytes);
+  const collections = isNode ? { fullCollectionMs: Math.max(0, ...fullCollectionsMs(server)) } : {};
+  const compaction = await compactFewChanges(bench);
+  await server.kill();
+  const restartSeconds = await server.start();
+  const restartResidentMegabytes = server.memory.residentMegabytes;
+  await settle(server);
+  const joinSeconds = await join(bench);
+  return { ...collections, ...compaction, restartSeconds, restartResidentMegabytes, joinSeconds };
+}
+
+const STEPS = `then ${CHANGES} more puts and a compaction, kill -9 and a start, and a learner that gets all of it`;
+
+/** What a store needs over its life. */
+export const UPKEEP_ROWS: Row[] = [
+  {
+    name: 'upkeep-large',
+    title: '250,000 keys × 4,000 B: compaction, start, new member',
+    description: `250,000 keys of 4,000 B are put; ${STEPS}.`,
+    maxRounds: 1,
+    run: (bench) => upkeep(bench, bench.size(250_000, 16_000), 4000),
+  },
+  {
+    name: 'upkeep-many',
+    title: '1,200,000 keys × 200 B: compaction, start, new member',
+    description: `1,200,000 keys of 200 B are put; ${STEPS}.`,
+    maxRounds: 1,
+    run: (bench) => upkeep(bench, bench.size(1_200_000, 16_000), 200),
+  },
+  {
+    name: 'upkeep-quota',
+    title: '55 MB written, deleted and compacted three times; quota 100 MB',
+    description:
+      'Under a quota of 100 MB, 55 MB are written, deleted and compacted three times. A refused write fails the row.',
+    maxRounds: 1,
+    async run(bench) {
+      await bench.startServer({ flags: [`--quota-backend-bytes=${100 * MB}`] });
+      const startMs = performance.now();
+      for (let round = 0; round < 3; round++) {
+        await bench.fill(`${PREFIX}${round}/`, 5500, 10_000);
+        await deleteAndCompact(bench);
+      }
+      return { wallSeconds: (performance.now() - startMs) / 1000 };
+    },
+  },
+  {
+    name: 'upkeep-space',
+    title: '17 MB left of 320 MB after a compaction',
+    description:
+      'Of 320 MB all but 17 MB are deleted and compacted; the size of the store on disk, without the log, a quarter of a minute later.',
+    maxRounds: 1,
+    async run(bench) {
+      const server = await bench.startServer();
+      await fillInBulk(bench, '/kept/', 33 * BULK_PUTS, 4000);
+      await fillInBulk(bench, PREFIX, bench.size(592, 50) * BULK_PUTS, 4000);
+      await deleteAndCompact(bench);
+      await setTimeout(bench.size(15_000, 500));
+      const du = execFileSync('du', ['-sb', '--exclude=wal', server.dataPath], {
+        encoding: 'utf8',
+      });
+      return { diskMegabytes: Number.parseInt(du, 10) / MB };
+    },
+  },
+];
