@@ -1,16 +1,9 @@
-import { booleanOption, type OptionSpec, textOption } from '../framework/options.js';
+import { booleanOption, type OptionSpec, sizeOption, textOption } from '../framework/options.js';
 
 const durationOption = (name: string, defaultText: string, help: string): OptionSpec => ({
   name,
   kind: 'duration',
   defaultText,
-  help,
-});
-
-const integer = (name: string, help: string): OptionSpec => ({
-  name,
-  kind: 'integer',
-  defaultText: '0',
   help,
 });
 
@@ -27,8 +20,8 @@ export const GLOBAL_OPTIONS: readonly OptionSpec[] = [
   durationOption('command-timeout', '5s', 'timeout of a request'),
   durationOption('keepalive-time', '2s', 'idle time before a connection is probed'),
   durationOption('keepalive-timeout', '6s', 'timeout of a probe'),
-  integer('max-request-bytes', 'size limit of requests, 0 for 2 MiB'),
-  integer('max-recv-bytes', 'size limit of responses, 0 for no limit'),
+  sizeOption('max-request-bytes', '0', 'size limit of requests, 0 for 2 MiB'),
+  sizeOption('max-recv-bytes', '0', 'size limit of responses, 0 for no limit'),
   { ...booleanOption('insecure-transport', 'connect without TLS'), defaultText: 'true' },
   {
     ...booleanOption('insecure-discovery', 'accept insecure endpoints from SRV records'),

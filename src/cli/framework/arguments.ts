@@ -3,14 +3,20 @@ import { Command, type ErrorOptions, Option, type ParseOptionsResult } from 'com
 import { asError } from '../../base/errors.js';
 import { parseDurationNanoseconds } from '../../base/go/duration.js';
 import { goQuote, INT64, parseGoBoolean, parseGoInteger } from '../../base/go/text.js';
+import { parseSizeWithUnit, SIZE_EXAMPLES } from '../../base/sizes.js';
+import { didYouMean } from '../../base/spelling.js';
 import type { Invocation } from './command.js';
 import { CommandError, EXIT } from './exit.js';
 import type { OptionSpec } from './options.js';
 
 /** The command line does not parse: the message, then usage, on stderr. */
 export class UsageError extends CommandError {
-  constructor(message: string) {
+  /** What the user may have meant; it is printed last. */
+  readonly advice: string | undefined;
+
+  constructor(message: string, advice?: string) {
     super(EXIT.error, message);
+    this.advice = advice;
     this.name = 'UsageError';
   }
 }
@@ -30,6 +36,9 @@ export function toSafeNumber(value: bigint): number {
 
 /** Go's reason why `text` is no value of this kind; undefined if it is one. */
 function faultOf(kind: OptionSpec['kind'], text: string): string | undefined {
+  if (kind === 'size') {
+    return parseSizeWithUnit(text) === undefined ? faultOf('integer', text) : undefined;
+  }
   const parser = kind === 'boolean' ? 'ParseBool' : kind === 'integer' ? 'ParseInt' : 'ParseUint';
   try {
     if (kind === 'duration') parseDurationNanoseconds(text);
@@ -101,7 +110,8 @@ export class PflagCommand extends Command {
     const flag = new Flag(spec).argParser((text, previous: string) => {
       const fault = faultOf(kind, text);
       if (fault !== undefined) {
-        throw new UsageError(`invalid argument ${goQuote(text)} for "--${name}" flag: ${fault}`);
+        const message = `invalid argument ${goQuote(text)} for "--${name}" flag: ${fault}`;
+        throw new UsageError(message, kind === 'size' ? SIZE_EXAMPLES : undefined);
       }
       const isRepeatedList = kind === 'list' && this.getOptionValueSource(name) === 'cli';
       return isRepeatedList ? `${previous},${text}` : text;
@@ -142,8 +152,10 @@ export class PflagCommand extends Command {
     }
     if (code !== 'commander.unknownOption') throw new UsageError(message);
     const [name = ''] = this.#lastFlag.split('=');
-    if (name.startsWith('--')) throw new UsageError(`unknown flag: ${name}`);
-    throw new UsageError(`unknown shorthand flag: '${this.#lastFlag[1]}' in ${name}`);
+    const names = this.#specs.map((spec) => spec.name);
+    const advice = didYouMean(name, names, '--');
+    if (name.startsWith('--')) throw new UsageError(`unknown flag: ${name}`, advice);
+    throw new UsageError(`unknown shorthand flag: '${this.#lastFlag[1]}' in ${name}`, advice);
   }
 
   /** What has been parsed. */
@@ -160,7 +172,8 @@ export class PflagCommand extends Command {
       options: {
         text,
         boolean: (name) => parseGoBoolean(text(name)) === true,
-        integer: (name) => toSafeNumber(parseGoInteger(text(name), INT64)),
+        integer: (name) =>
+          parseSizeWithUnit(text(name)) ?? toSafeNumber(parseGoInteger(text(name), INT64)),
         duration: (name) => Number(parseDurationNanoseconds(text(name))) / 1e6,
         isGiven: (name) => sourceOf(name) === 'cli',
         isSet: (name) => sourceOf(name) !== 'default',

@@ -10,6 +10,7 @@ const TYPE_NAMES: Readonly<Record<OptionSpec['kind'], string>> = {
   text: ' string',
   list: ' strings',
   integer: ' int',
+  size: ' size',
   unsigned: ' uint',
   duration: ' duration',
 };

@@ -2,7 +2,7 @@
 export interface OptionSpec {
   readonly name: string;
   readonly short?: string;
-  readonly kind: 'boolean' | 'text' | 'list' | 'integer' | 'unsigned' | 'duration';
+  readonly kind: 'boolean' | 'text' | 'list' | 'integer' | 'unsigned' | 'size' | 'duration';
   /** In the form of the command line: `false`, `0`, `5s`. */
   readonly defaultText: string;
   readonly help: string;
@@ -27,6 +27,14 @@ export const integerOption = (name: string, help: string): OptionSpec => ({
   name,
   kind: 'integer',
   defaultText: '0',
+  help,
+});
+
+/** A number of bytes, which may have a unit: `8Mi`. It is read with `integer`. */
+export const sizeOption = (name: string, defaultText: string, help: string): OptionSpec => ({
+  name,
+  kind: 'size',
+  defaultText,
   help,
 });
 

@@ -196,7 +196,10 @@ export class ProgramRun<Context> {
     const { terminal } = this.#host;
     const { message } = asError(error);
     if (message !== '') terminal.writeError(`Error: ${message}\n`);
-    if (error instanceof UsageError) terminal.writeError(`${this.#root.selectedUsage()}\n`);
+    if (error instanceof UsageError) {
+      terminal.writeError(`${this.#root.selectedUsage()}\n`);
+      if (error.advice !== undefined) terminal.writeError(`${error.advice}\n`);
+    }
     return error instanceof CommandError ? error.exitCode : EXIT.error;
   }
 

@@ -1,4 +1,10 @@
-import { booleanOption, integerOption, type OptionSpec, textOption } from '../framework/options.js';
+import {
+  booleanOption,
+  integerOption,
+  type OptionSpec,
+  sizeOption,
+  textOption,
+} from '../framework/options.js';
 
 const listOption = (name: string, defaultText: string, help: string): OptionSpec => ({
   ...textOption(name, defaultText, help),
@@ -10,11 +16,6 @@ const durationOption = (name: string, defaultText: string, help: string): Option
   kind: 'duration',
   defaultText,
   help,
-});
-
-const numberOption = (name: string, defaultText: string, help: string): OptionSpec => ({
-  ...integerOption(name, help),
-  defaultText,
 });
 
 const unsignedOption = (name: string, defaultText: string, help: string): OptionSpec => ({
@@ -41,8 +42,8 @@ const CLUSTER: readonly OptionSpec[] = [
   durationOption('dial-keepalive-time', '30s', 'idle time before a member is probed, 0 for never'),
   durationOption('dial-keepalive-timeout', '20s', 'timeout of a probe'),
   booleanOption('permit-without-stream', 'probe members even while there are no calls'),
-  numberOption('max-send-bytes', '1572864', 'size limit of requests to a member'),
-  numberOption('max-recv-bytes', '2147483647', 'size limit of responses from a member'),
+  sizeOption('max-send-bytes', '1572864', 'size limit of requests to a member'),
+  sizeOption('max-recv-bytes', '2147483647', 'size limit of responses from a member'),
 ];
 
 const CLIENTS: readonly OptionSpec[] = [
