@@ -120,3 +120,14 @@ export function comparable(output: string): string {
   const text = lines.join('\n').trimEnd();
   return text === '' ? 'ok' : text;
 }
+
+/** The text of a file with the outputs that `run` gives. No output may have a blank line. */
+export function withOutputs(text: string, run: (block: Block) => string): string {
+  const lines = text.split('\n');
+  const outputs = parseBlocks(text).map((block) => ({ block, output: comparable(run(block)) }));
+  for (const { block, output } of outputs.reverse()) {
+    const start = lines.indexOf(SEPARATOR, block.line) + 1;
+    lines.splice(start, block.expected === '' ? 0 : block.expected.split('\n').length, output);
+  }
+  return lines.join('\n');
+}

@@ -190,6 +190,13 @@ const COMMANDS: Readonly<Record<string, Command>> = {
     firstNode(environment, block).raw.propose([data]);
   },
   'propose-conf-change': proposeConfChange,
+  'read-index': (environment, block) =>
+    firstNode(environment, block).raw.readIndex(encode(block.args[1]?.key ?? '')),
+  'report-snapshot-failure': (environment, block) => {
+    const [on, reported] = nodesOf(environment, block);
+    if (on === undefined || reported === undefined) throw new Error('two nodes are needed');
+    on.raw.reportSnapshot(reported.id, false);
+  },
   'report-unreachable': (environment, block) => {
     const [on, reported] = nodesOf(environment, block);
     if (on === undefined || reported === undefined) throw new Error('two nodes are needed');
