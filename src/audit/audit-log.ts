@@ -1,5 +1,6 @@
 import type { Clock } from '../base/clock.js';
 import { EtcdError, type RpcError } from '../base/errors.js';
+import { visibleJson } from '../base/invisible.js';
 import type { Requester } from '../proto/internal-request.js';
 import type {
   CallContext,
@@ -165,7 +166,9 @@ function describe(
   try {
     const changes = changesOf(path, request, succeeded);
     if (changes === undefined && isReading(path, request)) return undefined;
-    if (changes === undefined) return `,"request":${JSON.stringify(detailsOf(path, request))}`;
+    if (changes === undefined) {
+      return `,"request":${visibleJson(JSON.stringify(detailsOf(path, request)))}`;
+    }
     return changes === '[]' ? undefined : `,"changes":${changes}`;
   } catch {
     // A malformed request changes nothing and will be refused.

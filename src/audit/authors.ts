@@ -1,4 +1,4 @@
-import { keyText } from './changes.js';
+import { BASE64, keyText } from './changes.js';
 
 /** Who has sent a write. */
 export interface Author {
@@ -23,7 +23,6 @@ interface Change {
 
 /** Only in lines about keys: the answers to some other requests have no revision, and are logged with 0. */
 const REVISION = /"revision":(\d+),"changes":/;
-const BASE64 = 'base64:';
 
 /**
  * Finds the authors of a key's versions in lines of audit logs, given in any order.

@@ -1,4 +1,5 @@
 import { isUtf8 } from 'node:buffer';
+import { visibleJson } from '../base/invisible.js';
 import {
   DeleteRangeRequest,
   KV,
@@ -76,9 +77,9 @@ function deleteText({ key, rangeEnd }: DeleteRangeRequest): string {
   return rangeEnd.length === 0 ? change : `${change},"rangeEnd":${quoted(keyText(rangeEnd))}`;
 }
 
-/** A text as a JSON string. */
+/** A text as a JSON string, with invisible characters escaped. */
 export function quoted(text: string): string {
-  return PLAIN.test(text) ? `"${text}"` : JSON.stringify(text);
+  return PLAIN.test(text) ? `"${text}"` : visibleJson(JSON.stringify(text));
 }
 
 /** A lease id as `etcdctl lease list` shows it. */
@@ -86,9 +87,13 @@ export function leaseText(id: bigint): string {
   return BigInt.asUintN(64, id).toString(16);
 }
 
-/** A key as text. A key that is not valid text is shown in base64 after `base64:`. */
+export const BASE64 = 'base64:';
+
+/** A key as text; in base64 after `base64:` if it is not valid text, or itself begins like that. */
 export function keyText(key: Buffer): string {
   const shown = key.length > MAX_KEY_BYTES ? key.subarray(0, MAX_KEY_BYTES) : key;
-  const text = isUtf8(key) ? shown.toString() : `base64:${shown.toString('base64')}`;
+  const plain = isUtf8(key) ? shown.toString() : undefined;
+  const text =
+    plain === undefined || plain.startsWith(BASE64) ? BASE64 + shown.toString('base64') : plain;
   return shown === key ? text : `${text}…`;
 }

@@ -1,4 +1,4 @@
-import { toBase64 } from './bytes.js';
+import { toBase64, toText } from './bytes.js';
 import { readStoredValue, type StoredValue } from './stored-value.js';
 import { type Fields, isFields, toComment, toYaml, type Value, YamlError } from './yaml.js';
 
@@ -45,9 +45,14 @@ function describe(stored: StoredValue, value: Uint8Array, options: DocumentOptio
       const { object, isMasked } = shownObject(stored.object, options);
       const { unknownFields } = stored;
       const notes = unknownFields.length === 0 ? [] : [newerFields(unknownFields)];
+      if (stored.repeatsName) notes.push('A name is given twice: its last value is shown.');
       return { is, notes, text: toYaml(object), isMasked };
     }
     case 'json':
+      if (stored.repeatsName) {
+        const notes = ['Shown as text, because a name is given twice.'];
+        return { is, notes, text: toYaml(toText(value)), isMasked: false };
+      }
       return { is, notes: [], text: toYaml(stored.json), isMasked: false };
     case 'text':
       return { is, notes: [], text: toYaml(stored.text), isMasked: false };

@@ -1,1 +1,2 @@
 export { type DocumentOptions, toDocument, type YamlDocument } from './document.js';
+export { layOutJson } from './json.js';

@@ -1,29 +1,68 @@
-import type { Value } from './yaml.js';
+// Not JSON.parse alone: it rounds numbers, reorders names, and drops a name that is given twice.
+import { NumberText, type Value } from './yaml.js';
 
-const MAYBE_LONG_NUMBER = /\d{16}/;
-/**
- * Matches strings, which are kept unchanged, and integers so long that a JavaScript number would lose digits.
- */
-const STRING_OR_LONG_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d{16,}(?![\d.eE])/gs;
-/**
- * Long integers are read as strings that start with this lone surrogate. Decoded UTF-8 never contains it, and
- * Kubernetes replaces an escaped one with U+FFFD.
- */
-const MARK = '\udfff';
-const ESCAPED_MARK = /^"\\udfff/i;
+/** Only for valid JSON: the search would take minutes for a string that has no end. */
+const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|[[\]{}:,]|[^\s[\]{}:,]+/g;
+/** Indentation could make the output of a deeply nested value a thousand times larger. */
+const MAX_LAID_OUT_LENGTH = 32 * 1024 * 1024;
+
+/** @throws SyntaxError */
+function tokensOf(text: string): string[] {
+  JSON.parse(text);
+  return text.match(TOKEN) ?? [];
+}
 
 /**
- * Parses JSON, including integers of any size.
+ * Parses JSON; numbers keep their spelling. Of a name that is given twice the last value counts.
  * @throws SyntaxError, RangeError if the nesting is too deep
  */
-export function readJson(text: string): Value {
-  // Invalid JSON ends here. The search below would take minutes for a string that has no end.
-  const value = JSON.parse(text) as Value;
-  if (!MAYBE_LONG_NUMBER.test(text)) return value;
-  const marked = text.replace(STRING_OR_LONG_NUMBER, (token) =>
-    token.startsWith('"') ? token.replace(ESCAPED_MARK, '"\\ufffd') : `"${MARK}${token}"`,
-  );
-  return JSON.parse(marked, (_key, value: Value) =>
-    typeof value === 'string' && value.startsWith(MARK) ? BigInt(value.slice(MARK.length)) : value,
-  ) as Value;
+export function readJson(text: string, onRepeatedName?: () => void): Value {
+  const tokens = tokensOf(text).filter((token) => token !== ',' && token !== ':');
+  let at = 0;
+  const readUntil = <Item>(end: string, readItem: () => Item): Item[] => {
+    const items: Item[] = [];
+    while (tokens[at] !== end) items.push(readItem());
+    at++;
+    return items;
+  };
+  const read = (): Value => {
+    const token = tokens[at++] ?? '';
+    if (token === '[') return readUntil(']', read);
+    if (token === '{') {
+      const entries = readUntil('}', () => [read() as string, read()] as const);
+      const fields = Object.fromEntries(entries);
+      if (Object.keys(fields).length < entries.length) onRepeatedName?.();
+      return fields;
+    }
+    const value = JSON.parse(token) as Value;
+    return typeof value === 'number' && String(value) !== token ? new NumberText(token) : value;
+  };
+  return read();
+}
+
+/**
+ * JSON over several lines: only the spaces between its tokens change. Undefined if the text is no
+ * JSON object or list, or if the result would be too long.
+ */
+export function layOutJson(text: string): string | undefined {
+  if (!/^\s*[[{]/.test(text)) return undefined;
+  let tokens: string[];
+  try {
+    tokens = tokensOf(text);
+  } catch {
+    return undefined;
+  }
+  let result = '';
+  let depth = 0;
+  let previous = '';
+  for (const token of tokens) {
+    const isFirst = previous === '[' || previous === '{';
+    const isEnd = token === ']' || token === '}';
+    depth += Number(isFirst) - Number(isEnd);
+    if (isFirst !== isEnd || previous === ',') result += `\n${'  '.repeat(depth)}`;
+    result += token === ':' ? ': ' : token;
+    if (result.length > MAX_LAID_OUT_LENGTH) return undefined;
+    previous = token;
+  }
+  return result;
 }

@@ -13,8 +13,10 @@ export type StoredValue =
       readonly object: Fields;
       /** Fields written by a newer Kubernetes; they are missing in the object. */
       readonly unknownFields: readonly string[];
+      /** Whether its JSON gives a name twice; the object has the last value. */
+      readonly repeatsName?: boolean;
     }
-  | { readonly is: 'json'; readonly json: Value }
+  | { readonly is: 'json'; readonly json: Value; readonly repeatsName: boolean }
   | { readonly is: 'text'; readonly text: string }
   /** `how` is the API server's prefix before the encrypted bytes: `aescbc:v1:key1`. */
   | { readonly is: 'encrypted'; readonly how: string }
@@ -44,9 +46,7 @@ export function readStoredValue(value: Uint8Array): StoredValue {
   if (beginning.startsWith(PROTOBUF)) return readProtobuf(value.subarray(PROTOBUF.length));
   const text = toExactText(value);
   if (text === undefined) return { is: 'binary' };
-  const json = /^\s*[{[]/.test(text) ? parsed(text) : undefined;
-  if (json === undefined) return { is: 'text', text };
-  return isObject(json) ? { is: 'object', object: json, unknownFields: [] } : { is: 'json', json };
+  return (/^\s*[{[]/.test(text) ? readAsJson(text) : undefined) ?? { is: 'text', text };
 }
 
 function readProtobuf(envelope: Uint8Array): StoredValue {
@@ -99,11 +99,20 @@ function messageOf(apiVersion: string, kind: string): string | undefined {
   return messageType(message) === undefined ? undefined : message;
 }
 
-function parsed(text: string): Value | undefined {
+function readAsJson(text: string): StoredValue | undefined {
+  let repeatsName = false;
   try {
-    return readJson(text);
-  } catch {
-    return undefined;
+    const json = readJson(text, () => {
+      repeatsName = true;
+    });
+    if (isObject(json)) return { is: 'object', object: json, unknownFields: [], repeatsName };
+    return { is: 'json', json, repeatsName };
+  } catch (error) {
+    // Valid, but too deep to read. It is not plain text: it may be a Secret.
+    if (!(error instanceof RangeError)) return undefined;
+    const json = JSON.parse(text) as Value;
+    if (isObject(json)) return { is: 'object', object: json, unknownFields: [] };
+    return { is: 'json', json, repeatsName };
   }
 }
 

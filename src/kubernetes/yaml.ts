@@ -2,7 +2,28 @@
 /** Writes YAML like `kubectl get -o yaml`: sorted keys, lists without indentation, long texts unchanged. */
 
 /** A JSON value, with integers of any size. */
-export type Value = null | boolean | number | bigint | string | readonly Value[] | Fields;
+export type Value =
+  | null
+  | boolean
+  | number
+  | bigint
+  | NumberText
+  | string
+  | readonly Value[]
+  | Fields;
+
+/** A number that JavaScript would round or spell differently: `1.10`, `1e400`. */
+export class NumberText {
+  readonly #text: string;
+
+  constructor(text: string) {
+    this.#text = text;
+  }
+
+  toString(): string {
+    return this.#text;
+  }
+}
 
 export interface Fields {
   readonly [key: string]: Value;
@@ -109,6 +130,7 @@ function isList(value: Value): value is readonly Value[] {
 
 /** Whether a value is an object and not a list. */
 export function isFields(value: Value | undefined): value is Fields {
+  if (value instanceof NumberText) return false;
   return typeof value === 'object' && value !== null && !isList(value);
 }
 
@@ -119,14 +141,14 @@ function isBlock(value: Value): value is readonly Value[] | Fields {
 
 function scalarText(value: Value, column: number): string {
   if (typeof value === 'string') return stringText(value, column);
-  if (typeof value === 'object' && value !== null) return isList(value) ? '[]' : '{}';
-  return String(value);
+  if (isList(value)) return '[]';
+  return isFields(value) ? '{}' : String(value);
 }
 
 function stringText(text: string, column: number): string {
   if (UNPRINTABLE.test(text)) return doubleQuoted(text);
   // Quote trailing spaces: they are invisible, and some parsers drop them.
-  const endsInSpaces = /[ \t]$/.test(text) || text.trim() === '';
+  const endsInSpaces = /[ \t]$/m.test(text) || text.trim() === '';
   if (text.includes('\n')) return endsInSpaces ? doubleQuoted(text) : literal(text, column);
   if (OTHER_TYPES.test(text)) return doubleQuoted(text);
   if (NEEDS_QUOTES.test(text)) return `'${text.replaceAll("'", "''")}'`;
@@ -134,11 +156,10 @@ function stringText(text: string, column: number): string {
 }
 
 /**
- * Characters that need escaping, other than line breaks and tabs. This includes U+FEFF, which parsers would
- * take for a byte order mark, and U+2028 and U+2029, which end a line in YAML 1.1.
+ * Characters that need escaping: those of `base/invisible.ts`, other than line breaks and tabs. They
+ * include all that YAML forbids, the byte order mark, and the line ends of YAML 1.1.
  */
-const UNPRINTABLE =
-  /[^\t\n\x20-\x7e\xa0-\u2027\u202a-\ud7ff\ue000-\ufefe\uff00-\ufffd\u{10000}-\u{10ffff}]/u;
+const UNPRINTABLE = /(?![ \t\n])[\p{C}\p{Z}\p{Default_Ignorable_Code_Point}\u2800\ufffc\u{1d159}]/u;
 
 /** Characters with a special meaning in YAML: at the start, within a line, and at the end. */
 const NEEDS_QUOTES = /^[\s,[\]{}#&*!|>'"%@`]|^[-?:](?:\s|$)|^(?:---|\.\.\.)|:\s|\s#|[\s:]$/;
@@ -170,6 +191,7 @@ export function toComment(text: string): string {
 
 function escaped(character: string): string {
   const code = character.codePointAt(0) ?? 0;
+  if (code > 0xffff) return `\\U${code.toString(16).padStart(8, '0')}`;
   return `\\u${code.toString(16).padStart(4, '0')}`;
 }
 

@@ -104,7 +104,7 @@ test('values that are no objects are shown as what they are', () => {
 test('long numbers keep their digits, whatever stands beside them', { timeout: 10_000 }, () => {
   const shown = (json: string) => toDocument(Buffer.from(json), USUAL).text;
   const number = '12345678901234567890';
-  assert.equal(shown(`["\\udfff1", ${number}]`), `- \ufffd1\n- ${number}\n`);
+  assert.equal(shown(`["\\udfff1", ${number}]`), `- "\\udfff1"\n- ${number}\n`);
   // Once this took a minute.
   const long = `number ${'#'.repeat(200_000)}`;
   assert.equal(shown(`["${long}", ${number}]`), `- '${long}'\n- ${number}\n`);

@@ -1,8 +1,10 @@
 import { isUtf8 } from 'node:buffer';
 import { diffLines } from 'diff';
-import { quoteBytes } from '../../base/go/text.js';
-import { toDocument } from '../../kubernetes/index.js';
+import { visibleJson } from '../../base/invisible.js';
+import { layOutJson, toDocument } from '../../kubernetes/index.js';
 import type { KeyVersion } from '../../proto/generated/kvorumpb.js';
+import { bytesOfText } from './byte-text.js';
+import { needsQuotes, quoteVisibly } from './output/columns.js';
 import { formatBytes } from './output/rows.js';
 
 /** Number of unchanged lines that are shown before and after a change. */
@@ -21,7 +23,7 @@ const SECRET = '"Secret"';
 const NAMES_OF_SECRETS = { showsSecrets: false, showsManagedFields: false };
 
 /**
- * A value as lines of text: formatted JSON, Kubernetes objects as YAML, and other text unchanged; undefined
+ * A value as lines of text: formatted JSON, Kubernetes objects as YAML, and other text line by line; undefined
  * if it is not text. The data of Secrets is masked.
  */
 function textOf(value: Buffer): string | undefined {
@@ -33,17 +35,24 @@ function textOf(value: Buffer): string | undefined {
   }
   if (!isUtf8(value)) return undefined;
   const text = value.toString();
-  if (CONTROL_CHARACTERS.test(text)) return undefined;
-  if (!/^\s*[[{]/.test(text)) return text;
-  try {
-    return JSON.stringify(JSON.parse(text), undefined, 2);
-  } catch {
-    return text;
-  }
+  const json = layOutJson(text);
+  if (json !== undefined) return visibleJson(json);
+  return CONTROL_CHARACTERS.test(text) ? undefined : visibleLines(text);
+}
+
+const FINAL_BREAK = '(ends with a line break)';
+
+/** Quotes the lines of which a part cannot be seen. Tabs before other text are indentation. */
+function visibleLines(text: string): string {
+  const lines = text.split('\n').map((line) => {
+    const isPlain = line !== FINAL_BREAK && !needsQuotes(line.replaceAll('\t', ' '));
+    return isPlain ? line : quoteVisibly(bytesOfText(line));
+  });
+  return lines.join('\n') + (text.endsWith('\n') ? FINAL_BREAK : '');
 }
 
 export function showValue(value: Buffer): string {
-  return textOf(value) ?? quoteBytes(value);
+  return textOf(value) ?? quoteVisibly(value);
 }
 
 /** The difference between a version and the previous one: removed lines with `-`, new ones with `+`. */

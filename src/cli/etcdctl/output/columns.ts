@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer';
-import { hasControlCharacter } from '../../../base/control-characters.js';
 import { quoteBytes } from '../../../base/go/text.js';
+import { escapeInvisible, INVISIBLE } from '../../../base/invisible.js';
 import type { Rows } from './result.js';
 
 /** Formats rows for people: numbers are aligned to the right, and the last column has no fixed width. */
@@ -19,10 +19,22 @@ export function alignColumns({ header, rows }: Rows): string {
     .join('');
 }
 
-/** Formats a key for a line of text: unchanged if it is printable, otherwise in Go's quotes. */
+/** Formats a key for a line of text: unchanged if all of it can be seen, otherwise in Go's quotes. */
 export function showKey(key: Buffer): string {
   const text = key.toString();
-  return isUtf8(key) && !hasControlCharacter(text) ? text : quoteBytes(key);
+  const isPlain = isUtf8(key) && !text.startsWith(' ') && !needsQuotes(text);
+  return isPlain ? text : quoteVisibly(key);
+}
+
+/** Whether a part of a line cannot be seen, or the line could be taken for a quoted other one. */
+export function needsQuotes(line: string): boolean {
+  if (INVISIBLE.test(line) || line.endsWith(' ')) return true;
+  return line.startsWith('"') && line.endsWith('"') && /\\|^"[ (]| "$/.test(line);
+}
+
+/** Go's quotes, which by themselves leave blank letters and variation selectors as they are. */
+export function quoteVisibly(bytes: Buffer): string {
+  return escapeInvisible(quoteBytes(bytes));
 }
 
 /** Formats 1234567 as 1,234,567. */

@@ -1,8 +1,8 @@
-import { quoteBytes } from '../../../base/go/text.js';
 import { toDocument } from '../../../kubernetes/index.js';
 import { Event_EventType, type KeyValue } from '../../../proto/generated/mvccpb.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
 import type { ObjectChoices } from '../object-options.js';
+import { quoteVisibly } from './columns.js';
 import type { Result } from './result.js';
 
 /** `--write-out=yaml`: a document for each key, with Kubernetes objects as in `kubectl get -o yaml`. */
@@ -43,10 +43,10 @@ function document(word: string, pair: KeyValue, choices = LEAST): string {
   return `${comments.map((comment) => `# ${comment}\n`).join('')}${text}`;
 }
 
-const PLAIN_KEY = /^[\x21-\x7e]+$/;
+const PLAIN_KEY = /^(?!")[\x21-\x7e]+$/;
 
 /** A key with unusual characters is quoted, and never contains a line break. */
 function keyText(key: Buffer): string {
   const text = key.toString('latin1');
-  return PLAIN_KEY.test(text) ? text : quoteBytes(key);
+  return PLAIN_KEY.test(text) ? text : quoteVisibly(key);
 }
