@@ -57,7 +57,7 @@ const SERVER_ORDER = [
   ...['snapshots', 'restore', 'migration', 'member-data', 'member-snapshots', 'peer-link'],
   ...['version', 'membership', 'apply', 'backup', 'replica', 'member-core', 'leases', 'logins'],
   ...['corruption', 'auto-compaction', 'tenant-quotas', 'space-alarm', 'revision-times'],
-  ...['cluster-services', 'server', 'index'],
+  ...['cluster-services', 'member-services', 'backend-tasks', 'server', 'index'],
 ];
 
 const root = resolve(import.meta.dirname ?? dirname(new URL(import.meta.url).pathname), '..');

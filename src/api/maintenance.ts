@@ -145,6 +145,6 @@ function statusResponse(server: KvorumServer, headers: ResponseHeaders): Buffer 
     isLearner: server.isLearner,
     storageVersion: server.cluster.storageVersion ?? '',
     dbSizeQuota: server.quota.reportedBytes,
-    downgradeInfo: { ...server.downgrade },
+    downgradeInfo: { ...server.downgradeInfo },
   });
 }

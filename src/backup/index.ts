@@ -26,9 +26,7 @@ export { type LogPart, readLogPart } from './log-piece.js';
 export {
   type Moment,
   planRestore,
-  planRestore as wayTo,
   type RestorePlan,
-  type RestorePlan as Way,
 } from './moment.js';
 export type { Piece, Position } from './pieces.js';
 export type { Place } from './place.js';

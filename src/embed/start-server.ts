@@ -72,6 +72,7 @@ export async function startServer(
   const { settle = (given: Config) => given, writeAudit } = dependencies;
   const log = logger.child('embed/start-server');
   const tools = { logger: log, clock, random };
+  // 1. Check what can be checked without opening anything.
   answerMachineFlags(config, log);
   if (config.auditLog !== '' && writeAudit === undefined) {
     throw startFailed('--audit-log needs the dependency writeAudit');
@@ -82,9 +83,11 @@ export async function startServer(
   const clientTls = tlsOptions('client', config, tools);
   const connector = new NodePeerConnector(connectTls(peerTls, tools), localAddress(config, log));
   const network = new HttpPeerNetwork(connector);
+  // 2. Open the sockets. A taken address ends the start before the data is touched.
   const sockets = await bindAll(config, { ...tools, limits, peerTls, clientTls, isBackground });
   let server: KvorumServer;
   try {
+    // 3. Find the other members, and open the data directory.
     const clientUrls = sockets.clients.served.map(servedUrl);
     const peerUrls = sockets.peers.served.map(servedUrl);
     const settled = await settle(config, { clientUrls, peerUrls });
@@ -107,7 +110,7 @@ interface OpenedMember {
   readonly place: Place | undefined;
 }
 
-/** Serves other members, and clients as soon as the member is ready. */
+/** The second half of {@link startServer}. */
 async function serve(
   config: Config,
   { server, sockets, place }: OpenedMember,
@@ -122,9 +125,10 @@ async function serve(
   });
   // Only some callers wait for this promise, so an error must not count as unhandled.
   stopped.catch(() => {});
-  // Serve other members first: this member needs them to become ready.
+  // 4. Serve other members and take part: this member needs them to become ready.
   sockets.peers.servePeers(server);
   await server.start();
+  // 5. Start backups and probes, which work without a quorum.
   const backup = place && startBackup(place, config, { server, clock, logger });
   void server.stopped.then(() => backup?.stop());
   const http = new MemberHttp(httpOptions(config), {
@@ -133,8 +137,8 @@ async function serve(
   });
   void server.stopped.then(() => http.stop());
   if (config.enablePprof) serveProfiles(config, http, server, tools);
-  // Probes are answered even without a quorum, because the process is alive.
   sockets.metrics.serveHttp({ handler: http.metricsHandler });
+  // 6. Wait for a leader, then serve clients.
   const isReady = await Promise.race([server.ready.then(() => true), stopped.then(() => false)]);
   if (!isReady) throw new Error('the member stopped before it was ready');
   const tracing = config.tracing.enabled ? await startTracing(config, tools) : undefined;
@@ -150,12 +154,13 @@ async function serve(
     },
     empty: () => emptyStore(server),
     async stop() {
-      // Clients are still served during the leadership transfer.
+      // 1. Hand over the leadership, while clients are still served.
       await server.handOver();
-      // Finishing the clients' calls needs the other members, so these connections close later.
+      // 2. Finish the clients' calls, which needs the other members.
       await sockets.clients.close();
-      // At this point there are no more writes, and the other members can still be reached.
+      // 3. Back up the last writes, while the other members can still be reached.
       await backup?.stop();
+      // 4. Close the other sockets, then the data.
       await closeAll(sockets);
       await server.stop();
       await tracing?.stop();

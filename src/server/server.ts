@@ -2,48 +2,45 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { type AuthState, Callers, RequestAccess } from '../auth/index.js';
 import type { BackupSource } from '../backup/index.js';
 import type { Clock } from '../base/clock.js';
-import { asError, EtcdError, errorText } from '../base/errors.js';
+import { asError, EtcdError } from '../base/errors.js';
 import type { Logger } from '../base/logger.js';
-import { SharedWork } from '../base/shared-work.js';
 import type { Lessor } from '../lease/index.js';
 import type { Cluster } from '../membership/index.js';
 import type { MvccStore } from '../mvcc/index.js';
 import { ClusterQueries, type PeerStatistics, type Standing } from '../peer/index.js';
 import { NOBODY, type Requester, type RequestKind } from '../proto/internal-request.js';
 import type { Backend } from '../storage/backend/index.js';
+import { BackendTasks } from './backend-tasks.js';
 import { MemberBackupSource } from './backup/member-source.js';
 import { BootstrapError } from './bootstrap/errors.js';
 import { FounderGate } from './bootstrap/founders.js';
-import { ClusterServices } from './cluster-services.js';
-import { hashBuckets } from './corruption/backend-hash.js';
-import { MemberLeases } from './leases/index.js';
-import { Logins } from './logins.js';
+import type { MemberLeases } from './leases/index.js';
+import type { Logins } from './logins.js';
 import type { MemberCore } from './member-core.js';
 import { type MemberData, openMemberData } from './member-data.js';
+import { MemberServices } from './member-services.js';
 import type {
   ConfChangeOutcome,
   Leadership,
   MembershipChanges,
   Replacements,
 } from './membership/index.js';
-import { Publisher } from './membership/publisher.js';
 import type { MemberMetrics } from './metrics.js';
-import { requestTimeoutMs, type ServerDependencies, type ServerOptions } from './options.js';
+import type { ServerDependencies, ServerOptions } from './options.js';
 import { OwnRequests } from './own-requests.js';
 import { Replica, type ReplicaOwner } from './replica.js';
 import { canonicalRequest } from './replication/canonical-request.js';
 import type { ReadCallback } from './replication/linearizable-reads.js';
 import { unlessDiskHangs } from './replication/log-watch.js';
 import type { ProposalCallback } from './replication/proposals.js';
-import { RevisionTimes } from './revision-times.js';
+import type { RevisionTimes } from './revision-times.js';
 import type { SnapshotTraffic } from './snapshots/index.js';
-import { SpaceAlarm } from './space-alarm.js';
 import type { Alarms } from './state/alarms.js';
 import type { DowngradeInfo } from './state/downgrade-state.js';
 import type { Quota } from './state/quota.js';
 import { announcedVersion, isKnownAt } from './state/releases.js';
 import type { MemberState } from './state/state.js';
-import { TenantQuotas } from './tenant-quotas/index.js';
+import type { TenantQuotas } from './tenant-quotas/index.js';
 import type { Downgrades } from './version/index.js';
 
 /** Timeout of requests to other members. */
@@ -53,8 +50,8 @@ const REMOVED_TEXT = 'the member has been permanently removed from the cluster';
 const REMOVED_STOP_DELAY_MS = 1000;
 
 /**
- * One member: the replicated state machine, its log, the Raft node that synchronises them with the other
- * members, and the connections to those. It serves clients as soon as it is {@link ready}.
+ * One member, as other modules see it: its data, the `Replica` that keeps it in step with the other
+ * members, and the `MemberServices` on top. It serves clients as soon as it is {@link ready}.
  */
 export class KvorumServer {
   readonly options: ServerOptions;
@@ -86,13 +83,8 @@ export class KvorumServer {
   readonly #logger: Logger;
   readonly #replica: Replica;
   readonly #queries: ClusterQueries;
-  readonly #leases: MemberLeases;
-  readonly #services: ClusterServices;
-  readonly #space: SpaceAlarm;
-  readonly #publisher: Publisher;
-  readonly #requests: OwnRequests;
-  readonly #defragmentation = new SharedWork<void>();
-  readonly #backendHash = new SharedWork<number>();
+  readonly #services: MemberServices;
+  readonly #tasks: BackendTasks;
   #resolveStopped: (error: Error | undefined) => void = () => {};
   #stopping: Promise<void> | undefined;
   #founderGate: FounderGate | undefined;
@@ -137,62 +129,38 @@ export class KvorumServer {
     const tools = { ...dependencies, queries: this.#queries };
     this.#replica = new Replica(options, tools, data, this.#ownerOfReplica());
     const { driver, peers, ids, proposals, reads, timeouts } = this.#replica;
-    this.#requests = new OwnRequests({ proposals, auth: state.auth, logger });
+    const requests = new OwnRequests({ proposals, auth: state.auth, logger });
     const core: MemberCore = {
       ...state,
       ...{ driver, peers, ids, proposals, reads, timeouts },
-      ...{ queries: this.#queries, requests: this.#requests },
+      ...{ queries: this.#queries, requests },
       random,
       ...{ clock, logger, metrics: data.metrics, etcdRollback: data.etcdRollback, wal: log.wal },
     };
-    this.#leases = new MemberLeases(
-      {
-        electionTimeoutMs: options.electionTicks * options.tickMs,
-        requestTimeoutMs: requestTimeoutMs(options),
-        checkpoints: options.leaseCheckpoints,
-      },
-      core,
-    );
-    this.#space = new SpaceAlarm(log.memberId, core);
-    this.#services = new ClusterServices(options, log.memberId, core);
-    this.#publisher = new Publisher(
-      {
-        memberId: log.memberId,
-        clusterId: log.clusterId,
-        name: options.name,
-        clientUrls: options.advertiseClientUrls,
-      },
-      core,
-    );
-    this.logins = new Logins(options, core);
-    this.revisionTimes = new RevisionTimes(core);
-    this.tenantQuotas = new TenantQuotas(core);
+    this.#services = new MemberServices(options, log, core);
+    this.#tasks = new BackendTasks({ ...core, logger: this.#logger });
+    this.logins = this.#services.logins;
+    this.revisionTimes = this.#services.revisionTimes;
+    this.tenantQuotas = this.#services.tenantQuotas;
+    this.ready = this.#services.ready;
     const { logHolds: holds, diskLog } = this.#replica;
     this.backupSource = new MemberBackupSource(data, { holds, diskLog, driver, reads, clock });
-    this.ready = new Promise((resolve) => void this.#tellWhenReady(resolve));
-  }
-
-  async #tellWhenReady(tell: () => void): Promise<void> {
-    await this.#publisher.published;
-    await this.#services.versions.decidedIfAlone();
-    // A stop ends the check, too.
-    if (this.#stopping === undefined) tell();
   }
 
   #ownerOfReplica(): ReplicaOwner {
     return {
       applied: () => {
-        this.#leases.applied();
-        if (this.#state.alarms.areRaised) this.#space.update();
-        this.#services.membership.advanced(this.#replica.driver.reportedIndex);
+        this.#services.leases.applied();
+        if (this.#state.alarms.areRaised) this.#services.space.update();
+        this.#services.cluster.membership.advanced(this.#replica.driver.reportedIndex);
       },
       confChangeDecided: (index, outcome) => this.#confChangeDecided(index, outcome),
       installed: () => {
-        this.#publisher.found(this.cluster.member(this.memberId));
-        this.#services.membership.installed();
+        this.#services.publisher.found(this.cluster.member(this.memberId));
+        this.#services.cluster.membership.installed();
       },
-      becameLeader: () => this.#services.versions.check(),
-      spaceExceeded: () => void this.#space.raise(),
+      becameLeader: () => this.#services.cluster.versions.check(),
+      spaceExceeded: () => void this.#services.space.raise(),
       removed: () => this.#stopAsRemoved(0),
       failed: (error) => this.#fail(error),
     };
@@ -204,45 +172,34 @@ export class KvorumServer {
    * cluster. The member is stopped then. One that founds a cluster with others participates when they have answered.
    */
   async start(): Promise<void> {
+    // 1. Data that differs from the others' must not take part.
     if (this.options.initialCorruptCheck) {
       try {
-        await this.#services.corruption.initialCheck();
+        await this.#services.cluster.corruption.initialCheck();
       } catch (error) {
         await this.stop();
         throw error;
       }
     }
     if (this.#stopping !== undefined) return;
+    // 2. Nor must a member that knows of its removal.
     if (this.cluster.isRemoved(this.memberId)) {
       await this.stop();
       throw new BootstrapError(REMOVED_TEXT);
     }
+    // 3. Raft and the services start; those of a founder, when it is sure to be one.
     if (this.#data.log.bootstrapPeers.length > 1) void this.#found();
-    else this.#participate();
+    else this.#services.start(this.#replica);
   }
 
   async #found(): Promise<void> {
     this.#founderGate = new FounderGate(this.options, this.#data.log, this.#dependencies);
     try {
       await this.#founderGate.opened();
-      if (this.#stopping === undefined) this.#participate();
+      if (this.#stopping === undefined) this.#services.start(this.#replica);
     } catch (error) {
       this.#fail(asError(error));
     }
-  }
-
-  #participate(): void {
-    this.#leases.start();
-    this.#services.start();
-    this.#space.update();
-    this.#replica.start();
-    this.#publisher.start();
-    this.revisionTimes.start();
-    // By then, this member has applied the entries that it had missed. They must not count as new ones.
-    void this.ready.then(() => {
-      this.#space.caughtUp();
-      if (this.#stopping === undefined) this.tenantQuotas.start();
-    });
   }
 
   get store(): MvccStore {
@@ -299,7 +256,7 @@ export class KvorumServer {
   }
 
   get replacements(): Replacements {
-    return this.#services.replacements;
+    return this.#services.cluster.replacements;
   }
 
   /** Whether this member is a learner, which has no vote. */
@@ -309,15 +266,16 @@ export class KvorumServer {
 
   /** Changes of the membership. */
   get membershipChanges(): MembershipChanges {
-    return this.#services.membership;
+    return this.#services.cluster.membership;
   }
 
   get leadership(): Leadership {
-    return this.#services.leadership;
+    return this.#services.cluster.leadership;
   }
 
+  /** Begins and cancels downgrades of the cluster. */
   get downgrades(): Downgrades {
-    return this.#services.downgrades;
+    return this.#services.cluster.downgrades;
   }
 
   /**
@@ -326,17 +284,18 @@ export class KvorumServer {
    */
   get versionForPeers(): string {
     const { version } = this.cluster;
-    const isPinned = this.#data.etcdRollback.pinsClusterVersion(version) && !this.downgrade.enabled;
+    const isPinned =
+      this.#data.etcdRollback.pinsClusterVersion(version) && !this.downgradeInfo.enabled;
     return isPinned && version !== undefined ? version : announcedVersion(version);
   }
 
   /** The state of a downgrade of the cluster. */
-  get downgrade(): DowngradeInfo {
+  get downgradeInfo(): DowngradeInfo {
     return this.#state.downgrade.info;
   }
 
   get leases(): MemberLeases {
-    return this.#leases;
+    return this.#services.leases;
   }
 
   /** The member's counters and measurements. */
@@ -386,28 +345,14 @@ export class KvorumServer {
     }
   }
 
-  /** Frees the disk space of deleted records. The outcome is also logged, because clients need not wait for it. */
+  /** Frees the disk space of deleted records. */
   defragment(): Promise<void> {
-    return this.#defragmentation.run(0, async () => {
-      const { backend } = this.#state;
-      try {
-        await backend.defragment();
-      } catch (error) {
-        this.#logger.warn('failed to defragment', { error: errorText(error) });
-        throw error;
-      }
-      this.#logger.info('finished defragment', { 'current-db-size-bytes': backend.sizeBytes() });
-    });
+    return this.#tasks.defragment();
   }
 
   /** The checksum of all buckets (Maintenance.Hash). */
   hashBackend(): Promise<number> {
-    return this.#backendHash.run(0, async () => {
-      const startMs = this.#clock.nowMs();
-      const hash = await hashBuckets(this.#state.backend);
-      this.metrics.hashes.observe((this.#clock.nowMs() - startMs) / 1000);
-      return hash;
-    });
+    return this.#tasks.hash();
   }
 
   /**
@@ -444,11 +389,11 @@ export class KvorumServer {
 
   /** Raises the NOSPACE alarm for this member; calls back when the result is known. */
   raiseNoSpaceAlarm(done: () => void): void {
-    void this.#space.raise().then(done);
+    void this.#services.space.raise().then(done);
   }
 
   #confChangeDecided(index: number, outcome: ConfChangeOutcome): void {
-    this.#services.membership.applied(index, outcome);
+    this.#services.cluster.membership.applied(index, outcome);
     if (outcome.removedSelf) this.#stopAsRemoved(REMOVED_STOP_DELAY_MS);
   }
 
@@ -464,7 +409,7 @@ export class KvorumServer {
 
   /** If this member is the leader, transfers the leadership to another member that can take it. */
   handOver(): Promise<void> {
-    return this.#services.leadership.transferOnStop();
+    return this.#services.cluster.leadership.transferOnStop();
   }
 
   /** Stops the member: no more writes are acknowledged, and all acknowledged ones are on disk. */
@@ -478,19 +423,17 @@ export class KvorumServer {
   }
 
   async #shutDown(cause: Error | undefined): Promise<void> {
+    // 1. Nothing new is proposed, and no other member is asked.
     this.#founderGate?.stop();
-    this.#publisher.stop();
-    this.#leases.stop();
     this.#services.stop();
-    this.#space.stop();
     this.#queries.close();
-    this.logins.stop();
-    this.revisionTimes.stop();
-    this.tenantQuotas.stop();
     let failure = cause;
     const steps = [
+      // 2. Raft and the apply loop end, and with them all writes.
       () => this.#replica.stop(),
+      // 3. Compactions and checkpoints end.
       () => this.#state.store.close(),
+      // 4. The files are closed, each even if the one before has failed.
       () => this.#data.log.wal.close(),
       () => this.#state.backend.close(),
     ];

@@ -5,8 +5,8 @@ import {
   type Moment,
   type Place,
   piecesOf,
+  planRestore,
   readCatalog,
-  wayTo,
 } from '../../backup/index.js';
 import type { Clock } from '../../base/clock.js';
 import type { Logger } from '../../base/logger.js';
@@ -109,7 +109,7 @@ export class InitialRestore implements Restorer {
         'the state to restore was saved with another setting of --backup-encryption-key-file',
       );
     }
-    const { base } = await wayTo(place, readable.filter(isChosen), moment);
+    const { base } = await planRestore(place, readable.filter(isChosen), moment);
     let newestRevision = 0;
     for (const history of all) {
       // Clients may also have seen the revisions of this cluster's earlier lives.

@@ -6,10 +6,10 @@ import {
   type Piece,
   type Place,
   type Position,
+  planRestore,
+  type RestorePlan,
   readBaseFile,
   readLogPart,
-  type Way,
-  wayTo,
 } from '../../backup/index.js';
 import { type Disk, nodeDisk } from '../../storage/disk.js';
 import { makeFolder } from '../../storage/make-folder.js';
@@ -38,7 +38,7 @@ export interface BackupRestoreOptions
 }
 
 /** What was restored. */
-export interface Restored extends Position, Pick<Way, 'isLate' | 'nextUnixMs'> {
+export interface Restored extends Position, Pick<RestorePlan, 'isLate' | 'nextUnixMs'> {
   readonly revisionBump: number;
 }
 
@@ -63,16 +63,16 @@ export async function restoreBackup(
   const { dataDir, walDir, histories, newestRevision, initialMembers, moment } = options;
   const cluster = foundingOf(options);
   await checkRestoreTargets(dataDir, walDir, disk);
-  const way = await wayTo(place, histories, moment);
-  const { revisionBump = chooseRevisionBump(way.base.revision, newestRevision, initialMembers) } =
+  const plan = await planRestore(place, histories, moment);
+  const { revisionBump = chooseRevisionBump(plan.base.revision, newestRevision, initialMembers) } =
     options;
   return NewMember.build(options, disk, async (member) => {
     const work = join(member.folder, 'backup');
     await makeFolder(work, disk);
     const snapshotPath = join(work, 'state.db');
-    logger.info('reading the last base before that moment', { name: way.base.name });
-    await download(place, way.base, snapshotPath, disk);
-    const position = await replayTo(moment, snapshotPath, way, { ...tools, place });
+    logger.info('reading the last base before that moment', { name: plan.base.name });
+    await download(place, plan.base, snapshotPath, disk);
+    const position = await replayTo(moment, snapshotPath, plan, { ...tools, place });
     const { expectedRevision = position.revision } = moment;
     if (position.revision !== expectedRevision) {
       throw new BackupError(
@@ -89,7 +89,7 @@ export async function restoreBackup(
       await file.close();
     }
     await disk.removeTree(work);
-    const { isLate, nextUnixMs } = way;
+    const { isLate, nextUnixMs } = plan;
     return { ...position, isLate, nextUnixMs, revisionBump };
   });
 }
@@ -107,7 +107,7 @@ async function download(place: Place, base: Piece, path: string, disk: Disk): Pr
 async function replayTo(
   moment: Moment,
   path: string,
-  { base, logs, last }: Way,
+  { base, logs, last }: RestorePlan,
   tools: ReplayDependencies & { readonly place: Place },
 ): Promise<Position> {
   const { place, disk, logger } = tools;

@@ -8,7 +8,7 @@ import type { Carrier, CarrierOptions } from '../carrier.js';
 import { startDrainTimer } from '../drain-timer.js';
 import type { ClientIdentity, RpcMethod } from '../handler.js';
 import { Connection, type ConnectionOptions } from './connection.js';
-import { ConnectionPacer } from './crowd.js';
+import { ConnectionPacer } from './connection-pacer.js';
 import { FlushQueue } from './flush-queue.js';
 import { MethodTable } from './grpc/method-table.js';
 import { DEFAULT_HTTP2_LIMITS, type Http2Limits } from './limits.js';

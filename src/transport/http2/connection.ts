@@ -4,7 +4,7 @@ import { errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
 import type { TurnQueue } from '../../base/turn-queue.js';
 import type { ClientIdentity } from '../handler.js';
-import type { ConnectionPacer } from './crowd.js';
+import type { ConnectionPacer } from './connection-pacer.js';
 import { FloodGuard } from './flood-guard.js';
 import type { Flushable, FlushQueue } from './flush-queue.js';
 import { FrameReader } from './frame-reader.js';

@@ -142,9 +142,10 @@ test('members without data do not outvote one that was restored with etcdutl', a
   const life = new Life(a.clock, scheduler);
   await cluster.settle(restoreInto('/data', 'a', 0, new ProcessDisk(a.disk, life), life));
   cluster.startAll();
+  // The simulated network may lose a question, which is then asked again after ten seconds.
+  await cluster.until(() => /^b: .* it was restored with etcdutl/m.test(cluster.log.join('\n')));
   await cluster.run(10_000);
   assert.deepEqual([b.server, c.server], [undefined, undefined]);
-  assert.match(cluster.log.join('\n'), /^b: .* it was restored with etcdutl/m);
 });
 
 test('members that lose power at any write of a restore end with the same state', async () => {

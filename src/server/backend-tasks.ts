@@ -1,0 +1,41 @@
+import { errorText } from '../base/errors.js';
+import { SharedWork } from '../base/shared-work.js';
+import { hashBuckets } from './corruption/backend-hash.js';
+import type { MemberCore } from './member-core.js';
+
+type Dependencies = Pick<MemberCore, 'backend' | 'clock' | 'logger' | 'metrics'>;
+
+/** What operators ask of the whole backend. Calls at the same time share one run. */
+export class BackendTasks {
+  readonly #dependencies: Dependencies;
+  readonly #defragmentation = new SharedWork<void>();
+  readonly #hash = new SharedWork<number>();
+
+  constructor(dependencies: Dependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  /** The outcome is also logged, because clients need not wait for it. */
+  defragment(): Promise<void> {
+    const { backend, logger } = this.#dependencies;
+    return this.#defragmentation.run(0, async () => {
+      try {
+        await backend.defragment();
+      } catch (error) {
+        logger.warn('failed to defragment', { error: errorText(error) });
+        throw error;
+      }
+      logger.info('finished defragment', { 'current-db-size-bytes': backend.sizeBytes() });
+    });
+  }
+
+  hash(): Promise<number> {
+    const { backend, clock, metrics } = this.#dependencies;
+    return this.#hash.run(0, async () => {
+      const startMs = clock.nowMs();
+      const hash = await hashBuckets(backend);
+      metrics.hashes.observe((clock.nowMs() - startMs) / 1000);
+      return hash;
+    });
+  }
+}
