@@ -135,7 +135,7 @@ class AccessCheck {
  * Limit of messages that are buffered while the permission check waits for a linearizable read, some
  * milliseconds.
  */
-const MAX_EARLY_MESSAGES = 1000;
+export const MAX_EARLY_MESSAGES = 1000;
 
 /** Buffers the messages of a stream until its caller is checked, then passes them to the real receiver. */
 class BufferingReceiver implements StreamReceiver {

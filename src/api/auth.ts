@@ -58,7 +58,7 @@ const CHANGES = [
 ] as const;
 
 /** Names are keys of etcd's database, which takes no longer ones: no member could make a snapshot for an etcd any more. */
-const MAX_NAME_BYTES = 32_768;
+export const MAX_NAME_BYTES = 32_768;
 
 /** @throws EtcdError RequestTooLarge */
 function checkLength(name: string): void {

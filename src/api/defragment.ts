@@ -6,7 +6,7 @@ import type { ServingState } from './health.js';
 import { unary } from './rpc.js';
 
 /** Long enough for small stores, whose callers look at the new size at once. */
-const MAX_WAIT_MS = 1000;
+export const MAX_WAIT_MS = 1000;
 
 export interface DefragmentDependencies {
   readonly clock: Clock;

@@ -20,19 +20,19 @@ import type { ResponseHeaders } from './response-header.js';
 
 const DEFAULT_DELIMITER = '/';
 const DEFAULT_LIMIT = 100;
-const MAX_LIMIT = 1000;
+export const MAX_LIMIT = 1000;
 /**
  * A page of the history ends after this many bytes of values. Even with one more value of the usual maximum
  * size it stays below 4 MB, the default message limit of gRPC clients.
  */
-const MAX_HISTORY_BYTES = 2 * 1024 * 1024;
+export const MAX_HISTORY_BYTES = 2 * 1024 * 1024;
 /**
  * Keys that one search call examines. This takes some tenths of a second; then the client receives the
  * progress.
  */
-const MAX_EXAMINED_KEYS = 500_000;
+export const MAX_EXAMINED_KEYS = 500_000;
 /** More than anybody types into a search box. */
-const MAX_SEARCH_BYTES = 1024;
+export const MAX_SEARCH_BYTES = 1024;
 const WRITES_WINDOW_MS = 60_000;
 
 const latin1 = (bytes: Buffer): string => bytes.toString('latin1');

@@ -18,11 +18,11 @@ const MESSAGES_PER_TURN = 4;
  * Limit of open snapshots. Each one reads all data before it sends the first byte, keeps files open, and
  * keeps deleted data on disk. With 300 of them the database could open no more files.
  */
-const MAX_OPEN = 4;
+export const MAX_OPEN = 4;
 /** Limit of snapshots that wait for one of these places. */
-const MAX_WAITING = 16;
+export const MAX_WAITING = 16;
 /** If others wait, a client must read what it was sent within this time … */
-const PATIENCE_MS = 10_000;
+export const PATIENCE_MS = 10_000;
 /** … plus this much for each message that it has read: 128 KB/s in the long run. */
 const PATIENCE_PER_MESSAGE_MS = 250;
 const PATIENCE_CHECK_MS = 1000;

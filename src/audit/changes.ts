@@ -12,12 +12,12 @@ import {
  * Longer keys are shortened to this. A key may be as long as a request, and its beginning is enough to
  * identify it.
  */
-const MAX_KEY_BYTES = 1024;
+export const MAX_KEY_BYTES = 1024;
 /**
  * Limit of changes listed for one transaction; further ones are only counted. The server can be configured to
  * allow any number of operations.
  */
-const MAX_CHANGES = 1000;
+export const MAX_CHANGES = 1000;
 const CONDITIONAL = ',"conditional":true';
 
 /** Characters that need no escaping in JSON. */

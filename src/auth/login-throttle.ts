@@ -2,11 +2,11 @@ import type { Clock } from '../base/clock.js';
 import { EtcdError } from '../base/errors.js';
 
 /** After this many wrong passwords in a row, attempts are delayed. Fewer are treated as typing errors. */
-const UNDELAYED_FAILURES = 5;
+export const UNDELAYED_FAILURES = 5;
 const FIRST_PAUSE_MS = 200;
-const MAX_PAUSE_MS = 3000;
+export const MAX_PAUSE_MS = 3000;
 /** Limit of waiting attempts from one source; a client that sends more is guessing. */
-const MAX_WAITING = 10;
+export const MAX_WAITING = 10;
 /** Limit of sources whose failures are remembered. Beyond that, the oldest are forgotten. */
 const MAX_SOURCES = 10_000;
 const FORGET_MS = 10 * 60_000;

@@ -20,13 +20,13 @@ const THREAD_HEAP_MEGABYTES = 64;
 /** One thread for each processor beyond the first, which serves requests; at most four. */
 const MAX_THREADS = Math.max(1, Math.min(4, availableParallelism() - 1));
 /** Limit of waiting tasks. With the usual cost factor, more than this take longer than clients wait. */
-const MAX_WAITING = 100;
+export const MAX_WAITING = 100;
 /** A task that takes longer has a cost factor set by mistake, and would occupy the thread for days. */
-const MAX_TASK_MS = 30_000;
+export const MAX_TASK_MS = 30_000;
 /** Idle threads end after this time. */
 const IDLE_MS = 60_000;
 /** bcrypt ignores all bytes after these, so longer passwords are refused. */
-const MAX_PASSWORD_BYTES = 72;
+export const MAX_PASSWORD_BYTES = 72;
 
 /** A worker thread that handles one task at a time. */
 class Thread {

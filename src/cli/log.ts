@@ -19,7 +19,7 @@ export interface Destination {
 }
 
 /** Lines beyond this buffer are dropped while the output accepts nothing (a full pipe, a slow disk). */
-const MAXIMUM_BUFFER_BYTES = 16 * 1024 * 1024;
+export const MAXIMUM_BUFFER_BYTES = 16 * 1024 * 1024;
 
 /** How long the process waits at its end for its last lines to be written, and for old files to be compressed. */
 const CLOSE_TIMEOUT_MS = 1000;

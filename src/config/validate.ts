@@ -8,7 +8,7 @@ import { parseLogRotation } from './log-rotation.js';
 import { type EtcdUrl, hasHost, toListenUrl } from './urls.js';
 
 export const DEFAULT_NAME = 'default';
-const MAXIMUM_ELECTION_MS = 50000;
+export const MAXIMUM_ELECTION_MS = 50000;
 const MAXIMUM_SAMPLING_RATE = 1_000_000;
 
 const warning = (message: string, fields = {}): Notice => ({ level: 'warn', message, fields });

@@ -4,12 +4,12 @@ import { ConnectionLimit } from '../transport/index.js';
 /**
  * Files reserved for other purposes than accepted connections: the log, the database, outgoing connections.
  */
-const RESERVED_FILES = 150;
+export const RESERVED_FILES = 150;
 /**
  * Of the remaining files, the share reserved for other members; health probes and metrics get the same share.
  */
 const SIDE_SHARE = 1 / 8;
-const MAX_SIDE_CONNECTIONS = 1000;
+export const MAX_SIDE_CONNECTIONS = 1000;
 
 /**
  * Limits of connections for each type of client, so that no type can use up the files of another or of the

@@ -24,7 +24,7 @@ import { PipelinedResponses } from './pipelined-responses.js';
 const TIMEOUTS = { headersTimeout: 10_000, requestTimeout: 0, keepAliveTimeout: 600_000 };
 /** Idle HTTP/2 connections without gRPC are closed after this time. */
 const HTTP2_IDLE_TIMEOUT_MS = 60_000;
-const MAX_PLAIN_HTTP2_STREAMS = 100;
+export const MAX_PLAIN_HTTP2_STREAMS = 100;
 
 /** Handles plain HTTP requests. */
 export interface HttpService {

@@ -5,7 +5,7 @@ import type { Socket } from 'node:net';
  * Requests of one connection that wait for the first one. Node would read more and more as long as none is answered, such
  * as a watch.
  */
-const MAX_WAITING = 100;
+export const MAX_WAITING = 100;
 
 /** How long a client may take to read a complete response, and how much longer for each kilobyte of it. */
 const READ_TIMEOUT_MS = 60_000;

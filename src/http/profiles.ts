@@ -18,7 +18,7 @@ export const PROFILES_PATH = '/debug/pprof';
 /** The same as in Go. */
 const DEFAULT_SECONDS = 30;
 /** The profiler keeps every sample, a thousand per second. */
-const MAX_SECONDS = 300;
+export const MAX_SECONDS = 300;
 /**
  * A client that reads nothing of a heap snapshot for this long is disconnected, because others may wait for
  * the next one.

@@ -21,7 +21,7 @@ const PART_OF_TAKEN_TURN = 1 / 32;
  * Limit of concurrent long reads; others wait. Each one keeps its results in memory, and a client can request
  * the whole store a thousand times in one packet.
  */
-const MAX_UNDER_WAY = 16;
+export const MAX_UNDER_WAY = 16;
 
 /** Runs reads that take more than one turn of the event loop. Only one of them runs in each turn. */
 export class LongReads {

@@ -33,9 +33,9 @@ import { type LogHolds, PeerFormats } from './snapshots/index.js';
  * Limits of the requests that are in progress at the same time: their number and total size. On a slow disk, each byte takes up
  * to four: the log and the store have copies.
  */
-const MAX_WAITING_REQUESTS = 100_000;
-const MAX_WAITING_BYTES = memoryLimitBytes(256 * 1024 * 1024, 1 / 16);
-const MAX_WAITING_READS = 1_000_000;
+export const MAX_WAITING_REQUESTS = 100_000;
+export const MAX_WAITING_BYTES = memoryLimitBytes(256 * 1024 * 1024, 1 / 16);
+export const MAX_WAITING_READS = 1_000_000;
 /** After a start, check every 50 ms, for up to 5 s, whether other members are reachable. */
 const TICK_ADVANCE_ATTEMPTS = 100;
 const TICK_ADVANCE_INTERVAL_MS = 50;

@@ -11,7 +11,7 @@ export interface RequestDetails {
  * Longer keys are shortened to this. A key may be as long as a request, and its beginning is enough to
  * identify it.
  */
-const MAX_KEY_BYTES = 256;
+export const MAX_KEY_BYTES = 256;
 
 const keyText = (key: Buffer | undefined): string => key?.toString('utf8', 0, MAX_KEY_BYTES) ?? '';
 

@@ -5,7 +5,7 @@ import { encodeSpans } from './otlp.js';
 import type { Attributes, Span } from './span.js';
 
 /** Limit of waiting spans; further ones are dropped. With some hundred bytes each, they take a megabyte. */
-const MAX_WAITING = 2048;
+export const MAX_WAITING = 2048;
 const MAX_BATCH = 512;
 /** How long spans are collected before they are sent. */
 const GATHER_MS = 1000;

@@ -63,7 +63,7 @@ const TLS_HANDSHAKE = 0x16;
 /** How long to wait for the first request after the preface if the client may want plain HTTP. */
 const FIRST_REQUEST_TIMEOUT_MS = 50;
 /** A connection without any data is closed after this time. */
-const FIRST_BYTES_TIMEOUT_MS = 60_000;
+export const FIRST_BYTES_TIMEOUT_MS = 60_000;
 /**
  * A machine that vanishes does not close its connections, so the system asks silent clients whether they still exist.
  * etcd begins after 30 s and waits 4 minutes for an answer. With Node, the system waits only 10 s, and an interruption

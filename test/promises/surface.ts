@@ -32,11 +32,11 @@ export async function currentSurface(cleanup: Cleanup): Promise<string[]> {
   return [...new Set(lines)].sort();
 }
 
-const matches = (text: string, pattern: RegExp): string[] =>
+export const matches = (text: string, pattern: RegExp): string[] =>
   [...text.matchAll(pattern)].map(([, found = '']) => found);
 
 /** What a command line prints; undefined if it fails. */
-async function outputOf(line: string): Promise<string | undefined> {
+export async function outputOf(line: string): Promise<string | undefined> {
   const [program = '', ...args] = line.split(' ');
   const path = join(packageRoot, 'bin', program);
   if (!existsSync(path)) return undefined;
@@ -61,38 +61,52 @@ async function listServerFlags(): Promise<string[]> {
   ];
 }
 
-const flagsIn = (help: string, command: string): string[] =>
+export const flagsIn = (help: string, command: string): string[] =>
   [...help.matchAll(/^ {2}(?:(-\w), | {4})(--[\w-]+)/gm)]
     .flatMap(([, short, long]) => [short, long])
     .filter((flag) => flag !== undefined && flag !== '-h' && flag !== '--help')
     .map((flag) => `flag ${command} ${flag}`);
 
-/** A command with its flags, and the commands that its help lists. */
-async function listCommand(command: string): Promise<string[]> {
+export interface HelpPage {
+  readonly command: string;
+  /** Without the flags that all commands have. */
+  readonly help: string;
+}
+
+/** The help of a command, and of the commands that it lists. */
+async function helpPagesOf(command: string): Promise<HelpPage[]> {
   const help = await outputOf(`${command} --help`);
   if (help === undefined || !help.includes(`${command} `)) return [];
-  const lines = [`command ${command}`, ...flagsIn(help.split('Global Flags:')[0] ?? '', command)];
+  const pages = [{ command, help: help.split('Global Flags:')[0] ?? '' }];
   for (const section of matches(help, /^[\w -]*commands:?\n((?: {2}.*\n)+)/gim)) {
     for (const word of matches(section, /^ {2}([a-z][\w-]*)/gm)) {
-      if (word !== 'help') lines.push(...(await listCommand(`${command} ${word}`)));
+      if (word !== 'help') pages.push(...(await helpPagesOf(`${command} ${word}`)));
     }
   }
-  return lines;
+  return pages;
+}
+
+export async function helpPages(): Promise<HelpPage[]> {
+  const pages: HelpPage[] = [];
+  // `kvorum` hands all other commands to these programs.
+  const own = ['kvorum call', 'kvorum status'];
+  for (const command of ['etcdctl', 'etcdutl', 'etcd gateway', 'etcd grpc-proxy', ...own]) {
+    pages.push(...(await helpPagesOf(command)));
+  }
+  return pages;
 }
 
 async function listCommands(): Promise<string[]> {
   const lines = flagsIn((await outputOf('etcdctl options')) ?? '', 'etcdctl');
-  // `kvorum` hands all other commands to these programs.
-  const own = ['kvorum call', 'kvorum status'];
-  for (const command of ['etcdctl', 'etcdutl', 'etcd gateway', 'etcd grpc-proxy', ...own]) {
-    lines.push(...(await listCommand(command)));
+  for (const { command, help } of await helpPages()) {
+    lines.push(`command ${command}`, ...flagsIn(help, command));
   }
   const { bin } = JSON.parse(readFileSync(join(packageRoot, 'package.json'), 'utf8'));
   return [...lines, ...Object.keys(bin).map((name) => `program ${name}`)];
 }
 
 /** The texts of the files below a folder of the package whose names end so. */
-function textsIn(folder: string, ending: string): string[] {
+export function textsIn(folder: string, ending: string): string[] {
   const path = join(packageRoot, folder);
   if (!existsSync(path)) return [];
   return readdirSync(path, { recursive: true, encoding: 'utf8' })

@@ -4,9 +4,9 @@ import { EtcdError } from '../../base/errors.js';
  * Limit of waiting calls. Each new call reads all candidates for the same name, which takes a millisecond
  * with this many.
  */
-const MAX_CALLS = 10_000;
+export const MAX_CALLS = 10_000;
 /** A single address cannot take all of them, so others can still wait for locks. */
-const MAX_OF_ADDRESS = MAX_CALLS / 2;
+export const MAX_OF_ADDRESS = MAX_CALLS / 2;
 
 /** Counts the calls that wait for a lock or for leadership, by the address they come from. */
 export class WaitingCalls {

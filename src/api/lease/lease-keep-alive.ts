@@ -9,7 +9,7 @@ import { KeepAliveMessage, leaseOfKeepAlive } from './keep-alive-message.js';
 /** Limit of concurrent renewals on one stream. */
 const MAX_UNDER_WAY = 16;
 /** Limit of renewals that wait. A client that sends more is not reading the responses. */
-const MAX_QUEUED = 100_000;
+export const MAX_QUEUED = 100_000;
 
 const NO_HEADER = Buffer.alloc(0);
 

@@ -10,7 +10,7 @@ const MAX_VERIFIED = 10_000;
 /** Limit of users whose older tokens are refused. Beyond that, the oldest changes are forgotten. */
 const MAX_CHANGED = 10_000;
 /** Real tokens have a few hundred bytes; longer ones than this are refused unread. */
-const MAX_TOKEN_LENGTH = 8192;
+export const MAX_TOKEN_LENGTH = 8192;
 const SEGMENTS = /^([\w-]+)\.([\w-]+)\.([\w-]+)$/;
 
 /** The content of a token with a valid signature. */

@@ -10,7 +10,7 @@ const SECRET_LETTERS = 16;
 /**
  * Limit of tokens, which take about 300 MB. Beyond that, the tokens that were unused for longest are removed.
  */
-const MAX_TOKENS = 1_000_000;
+export const MAX_TOKENS = 1_000_000;
 /** A token is moved to the end of the map at most this often, so the order may be wrong by this much. */
 const REORDER_MS = 1000;
 

@@ -11,7 +11,7 @@ import { SpareTime } from './spare-time.js';
 import { countUsage, type Usage, type UsageOptions } from './usage.js';
 
 /** Limit of counts that wait for another one to finish. */
-const MAX_WAITING_COUNTS = 32;
+export const MAX_WAITING_COUNTS = 32;
 
 /** While clients write, a count pauses at least this long after each turn. */
 const PAUSE_MS = 1;

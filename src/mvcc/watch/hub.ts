@@ -25,7 +25,7 @@ export interface WatchHubDependencies {
  * How many watchers of one stream catch up at the same time. A slow client pauses its stream repeatedly, and
  * each time all of these watchers have to be removed and added again.
  */
-const MAX_CATCHING_UP = 4096;
+export const MAX_CATCHING_UP = 4096;
 
 /**
  * All watchers. Those that are up to date receive the events of a transaction in the step that ends it. Those

@@ -9,7 +9,7 @@ import type { Watcher } from './watcher.js';
 import { WatcherGroup } from './watcher-group.js';
 
 /** When a response has this many bytes of events, no further revision is added to it. */
-const MAX_BATCH_BYTES = 1 << 20;
+export const MAX_BATCH_BYTES = 1 << 20;
 const WORK_PER_RECORD = 1;
 const WORK_PER_EVENT = 0.25;
 /**
@@ -25,7 +25,7 @@ const EVENTS_PER_TURN = 50_000;
  * of watchers, 8 bytes each. And each different event takes 100 bytes of V8's heap, whatever its size. Beyond the
  * limit, some watchers wait for the next pass; a watcher that needs more than that alone ends.
  */
-const MAX_GATHERED_EVENTS = 2_000_000;
+export const MAX_GATHERED_EVENTS = 2_000_000;
 export interface PassOptions {
   /** Work per turn, in changes. */
   sliceWork: number;

@@ -95,7 +95,7 @@ export function choosePath(
 }
 
 /** Limit of keys that a transaction may visit for its comparisons if they cannot share passes: some 50 ms. */
-const MAX_WALKED_KEYS = 2_000_000;
+export const MAX_WALKED_KEYS = 2_000_000;
 
 /**
  * Whether a transaction compares so many different ranges that it would block all writes for too long. (etcd

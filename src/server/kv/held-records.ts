@@ -3,17 +3,17 @@ import { availableMemoryBytes } from '../../base/process-limits.js';
 import type { RecordList } from '../../mvcc/index.js';
 
 /** Go's math.MaxInt32, the largest message that etcd sends; so reading more is useless. */
-const MAX_ANSWER_BYTES = 2_147_483_647;
+export const MAX_ANSWER_BYTES = 2_147_483_647;
 
 /**
  * Memory limit for the records of all transactions that are being answered: a quarter of the memory available
  * to this process. A transaction of a few hundred bytes can request the whole store a thousand times.
  * Finished responses are passed to the client's connection, which has its own limit.
  */
-const MAX_HELD_BYTES = availableMemoryBytes() / 4;
+export const MAX_HELD_BYTES = availableMemoryBytes() / 4;
 
 /** Limit of the number of these records: the lists take 120 MB, and reading them takes seconds. */
-const MAX_HELD_RECORDS = 10_000_000;
+export const MAX_HELD_RECORDS = 10_000_000;
 
 type Held = Pick<RecordList, 'length' | 'fieldBytes'>;
 const NOTHING: Held = { length: 0, fieldBytes: 0 };

@@ -10,7 +10,7 @@ import type { LeaseTime } from './primary-leases.js';
 
 /** Limit of concurrent requests, and so of connections, to the leader, and of waiting requests. */
 const MAX_CONCURRENT = 16;
-const MAX_QUEUED = 50_000;
+export const MAX_QUEUED = 50_000;
 /** Size limit of the leader's response. A lease may have many keys, but not this many. */
 const MAX_ANSWER_BYTES = 100 * 1024 * 1024;
 const HEADERS = { 'Content-Type': 'application/protobuf' };

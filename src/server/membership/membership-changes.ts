@@ -36,7 +36,7 @@ const READY_SHARE = 0.9;
 const APPLY_TIMEOUT_MS = 1000;
 const APPLY_POLL_MS = 10;
 /** Limit of changes that wait for earlier ones. */
-const MAX_WAITING = 1000;
+export const MAX_WAITING = 1000;
 
 export interface MembershipChangeOptions {
   readonly localId: bigint;

@@ -21,7 +21,7 @@ import type { RequestTimeouts } from './request-timeouts.js';
 export type ProposalCallback = (error: Error | null, result: ApplyResult | undefined) => void;
 
 /** New requests are refused while more committed entries than this are not applied yet. */
-const MAX_UNAPPLIED_ENTRIES = 5000;
+export const MAX_UNAPPLIED_ENTRIES = 5000;
 /**
  * The same limit for revocations of leases, if they are preferred: they delete keys and so reduce the load.
  */

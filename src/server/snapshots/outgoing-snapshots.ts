@@ -13,7 +13,7 @@ import type { LogHolds } from './log-holds.js';
 import type { PeerFormats } from './peer-formats.js';
 
 /** Each snapshot needs a view that keeps deleted records on disk, and reads the whole database. */
-const MAX_CONCURRENT = 2;
+export const MAX_CONCURRENT = 2;
 
 /**
  * Pause after a failure, doubled with each further one. If the other member's disk is full, each attempt costs the

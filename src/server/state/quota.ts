@@ -13,8 +13,8 @@ const KEY_COST_BYTES = 256;
 export const DEFAULT_QUOTA_BYTES = 2_147_483_648;
 
 /** What the program and its smallest caches and queues need beside the index. */
-const RESERVED_MEMORY_BYTES = 160 << 20;
-const LEAST_MEMORY_QUOTA_BYTES = 16 << 20;
+export const RESERVED_MEMORY_BYTES = 160 << 20;
+export const LEAST_MEMORY_QUOTA_BYTES = 16 << 20;
 
 export interface QuotaOptions {
   /** --quota-backend-bytes: 0 means the default, a negative value disables the quota. */

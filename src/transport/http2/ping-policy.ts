@@ -1,5 +1,5 @@
 /** Number of tolerated pings that come too early. After one more, the client is disconnected. */
-const MAX_STRIKES = 2;
+export const MAX_STRIKES = 2;
 /** Minimum interval for clients without calls, which have no reason to ping more often. */
 const IDLE_MIN_TIME_MS = 2 * 60 * 60 * 1000;
 

@@ -40,7 +40,7 @@ export interface TlsAcceptorDependencies {
   readonly names?: NameService;
 }
 
-const HANDSHAKE_TIMEOUT_MS = 10_000;
+export const HANDSHAKE_TIMEOUT_MS = 10_000;
 
 /**
  * The server side of TLS: performs handshakes on the connections passed to it, and accepts clients that meet

@@ -20,7 +20,7 @@ export const systemNameService: NameService = {
 };
 
 /** Limit of the length of certificate chains. */
-const MAX_CHAIN_LENGTH = 16;
+export const MAX_CHAIN_LENGTH = 16;
 
 /**
  * Checks that the certificate is one of the allowed ones, if the options restrict them.

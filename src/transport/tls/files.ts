@@ -9,7 +9,7 @@ const READ_FAILURES: Readonly<Record<string, readonly [string, string]>> = {
 };
 
 /** Size limit of a file; revocation lists may be long. */
-const MAX_FILE_BYTES = 64 * 1024 * 1024;
+export const MAX_FILE_BYTES = 64 * 1024 * 1024;
 
 /**
  * The content of a file.

@@ -1,0 +1,12 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { assertPageHas, partsFromCode } from './page.js';
+
+test('the reference has the flags, library options and limits of the code', () => {
+  assertPageHas(partsFromCode());
+});
+
+test('a limit with another number is noticed', () => {
+  const { limits = '' } = partsFromCode();
+  assert.throws(() => assertPageHas({ limits: limits.replace(/\d/, '$&0') }), /out of date/);
+});

@@ -1,0 +1,80 @@
+/** The generated parts of docs/reference.md. Each stands between `<!-- name -->` and `<!-- end -->`. */
+import './large-machine.js';
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describeGates } from '../../src/config/feature-gates.js';
+import { FLAG_TABLE, type FlagName, SECTIONS } from '../../src/config/flags.js';
+import { repositoryRoot } from '../support/repository.js';
+import { LIMITS } from './limits.js';
+
+export const PAGE_FILE = join(repositoryRoot, 'docs', 'reference.md');
+
+export type Parts = Readonly<Record<string, string>>;
+type Row = readonly string[];
+
+export function table(head: Row, rows: readonly Row[]): string {
+  const line = (cells: Row): string =>
+    `| ${cells.map((cell) => cell.replaceAll('|', '\\|')).join(' | ')} |`;
+  return [line(head), `|${'---|'.repeat(head.length)}`, ...rows.map(line)].join('\n');
+}
+
+export const code = (text: string): string => (text === '' ? '' : `\`${text}\``);
+
+/** The page as it is on disk, with these parts in the place of its own. */
+export function pageWith(parts: Parts): string {
+  let page = readFileSync(PAGE_FILE, 'utf8');
+  for (const [name, text] of Object.entries(parts)) {
+    const place = new RegExp(`<!-- ${name} -->\n[^]*?<!-- end -->`);
+    assert.match(page, place);
+    page = page.replace(place, () => `<!-- ${name} -->\n${text}\n<!-- end -->`);
+  }
+  return page;
+}
+
+export function assertPageHas(parts: Parts): void {
+  const lines = readFileSync(PAGE_FILE, 'utf8').split('\n');
+  const wanted = pageWith(parts).split('\n');
+  const first = wanted.findIndex((line, index) => line !== lines[index]);
+  const advice = `docs/reference.md:${first + 1} is out of date: run "npm run reference"`;
+  assert.equal(first, -1, `${advice}\nis:     ${lines[first]}\nwanted: ${wanted[first]}`);
+}
+
+function flagRow(name: FlagName): Row {
+  const { defaultText, help, notNeeded } = FLAG_TABLE[name];
+  const gates = name === 'feature-gates' ? describeGates() : [];
+  const shortGates = gates.map((gate) => code(gate.replace(/=.*default=(\w+)\)/, '=$1')));
+  const meaning = notNeeded === undefined ? help : `not needed: ${notNeeded}`;
+  return [code(`--${name}`), code(defaultText), `${meaning} ${shortGates.join(' ')}`.trim()];
+}
+
+/** The fields of an interface of src/library, with their comments. */
+function optionRows(file: string, name: string, caller: string): Row[] {
+  const source = readFileSync(join(repositoryRoot, 'src', 'library', file), 'utf8');
+  const body = new RegExp(`^export interface ${name} \\{$([^]*?)^\\}`, 'm').exec(source)?.[1] ?? '';
+  const fields = [...body.matchAll(/\/\*\*([\s\S]*?)\*\/\s*readonly (\w+)/g)];
+  assert.equal(fields.length, body.match(/^ {2}readonly /gm)?.length, `comments in ${name}`);
+  return fields.map(([, comment = '', field = '']) => {
+    const text = comment.replace(/(\s*\n\s*\*?)+\s*/g, ' ').replace(/\{@link (.*?)\}/g, '`$1`');
+    return [code(caller), code(field), text.trim()];
+  });
+}
+
+/** The parts that need no running program. */
+export function partsFromCode(): Parts {
+  return {
+    limits: Object.entries(LIMITS)
+      .map(([topic, rows]) => table([topic, 'limit', 'beyond it'], rows))
+      .join('\n\n'),
+    flags: SECTIONS.map(([title, names]) =>
+      table([title, 'default', 'meaning'], names.map(flagRow)),
+    ).join('\n\n'),
+    library: table(
+      ['function', 'option', 'meaning'],
+      [
+        ...optionRows('server.ts', 'ServerOptions', 'startServer'),
+        ...optionRows('cluster.ts', 'ClusterOptions', 'startCluster'),
+      ],
+    ),
+  };
+}

@@ -1,0 +1,66 @@
+/** The parts of docs/reference.md that the built programs tell. */
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { waitUntil } from '../cluster/support/cluster.js';
+import { flagsIn, type HelpPage, helpPages, outputOf } from '../promises/surface.js';
+import type { Cleanup } from '../support/cleanup.js';
+import { RunningCommand } from '../support/command.js';
+import { temporaryFolder } from '../support/folders.js';
+import { startMember } from '../support/member.js';
+import { freePorts } from '../support/ports.js';
+import { repositoryRoot } from '../support/repository.js';
+import { code, type Parts, table } from './page.js';
+
+const longFlags = (help: string): string =>
+  flagsIn(help, '')
+    .map((line) => line.split(' ').at(-1) ?? '')
+    .filter((flag) => flag.startsWith('--'))
+    .map(code)
+    .join(' ');
+
+/** A help begins with its summary; if not, the list of the command above has it. */
+function summaryOf({ command, help }: HelpPage, pages: readonly HelpPage[]): string {
+  if (!help.startsWith('Usage:')) return help.split('\n')[0] ?? '';
+  const word = command.split(' ').at(-1);
+  const parent = pages.find((page) => `${page.command} ${word}` === command);
+  return new RegExp(`^ {2}${word} +(.*)`, 'm').exec(parent?.help ?? '')?.[1] ?? '';
+}
+
+async function commands(): Promise<string> {
+  const pages = await helpPages();
+  const rows = pages
+    .filter(({ command }) => !pages.some((other) => other.command.startsWith(`${command} `)))
+    .map(({ command, help }) => {
+      const summary = summaryOf({ command, help }, pages);
+      return [code(command), summary.charAt(0).toLowerCase() + summary.slice(1), longFlags(help)];
+    });
+  const common = longFlags((await outputOf('etcdctl options')) ?? '');
+  const head = ['command', 'what it does', 'flags'];
+  return `${table(head, rows)}\n\nEvery command of \`etcdctl\` also takes ${common}.`;
+}
+
+async function metrics(cleanup: Cleanup): Promise<string> {
+  const backupUrl = pathToFileURL(temporaryFolder(cleanup));
+  const flags = ['--metrics=extensive', `--backup-url=${backupUrl}`];
+  const member = await startMember(cleanup, { flags });
+  const [port] = await freePorts(1);
+  const proxy = new RunningCommand(join(repositoryRoot, 'bin', 'etcd'), [
+    ...['grpc-proxy', 'start', `--endpoints=${member.clientAddress}`],
+    `--listen-addr=127.0.0.1:${port}`,
+  ]);
+  cleanup.after(() => proxy.signal('SIGKILL'));
+  const urls = [`${member.clientUrl}/metrics`, `http://127.0.0.1:${port}/proxy/metrics`];
+  const read = () => Promise.all(urls.map(async (url) => (await fetch(url)).text()));
+  await waitUntil('the proxy', () => read().then(Boolean, () => false));
+  const families = (await read())
+    .join('\n')
+    .matchAll(/^# HELP (kvorum_\S+) (.*)\n# TYPE \1 (\w+)/gm);
+  const rows = new Map(
+    [...families].map(([, name = '', help = '', type = '']) => [name, [code(name), type, help]]),
+  );
+  return table(['metric', 'type', 'meaning'], [...rows.values()].sort());
+}
+
+export async function partsFromPrograms(cleanup: Cleanup): Promise<Parts> {
+  return { commands: await commands(), metrics: await metrics(cleanup) };
+}
