@@ -1,6 +1,7 @@
 /** The JSON gateway, called with the token of whoever has logged in. */
 
 const TOKEN = 'kvorum-token';
+const USER = 'kvorum-user';
 
 /** An answer of the server that is an error; `code` is gRPC's. */
 export class GatewayError extends Error {
@@ -41,10 +42,15 @@ export const session = {
   get token(): string | null {
     return sessionStorage.getItem(TOKEN);
   },
-  open(token: string): void {
+  get user(): string | null {
+    return sessionStorage.getItem(USER);
+  },
+  open(user: string, token: string): void {
+    sessionStorage.setItem(USER, user);
     sessionStorage.setItem(TOKEN, token);
   },
   close(): void {
+    sessionStorage.removeItem(USER);
     sessionStorage.removeItem(TOKEN);
   },
 };
@@ -131,5 +137,5 @@ export async function* stream<Answer>(
 export async function logIn(name: string, password: string): Promise<void> {
   session.close();
   const { token } = await call<{ token: string }>('auth/authenticate', { name, password });
-  session.open(token);
+  session.open(name, token);
 }

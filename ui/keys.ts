@@ -1,3 +1,5 @@
+import { escapeInvisible } from '../src/base/invisible.js';
+
 /**
  * A key as the page holds it: one character for each of its bytes, since keys need not be text. `btoa` and `atob`
  * are the way to the gateway and back.
@@ -5,7 +7,7 @@
 export type Key = string;
 
 const encoder = new TextEncoder();
-const decoder = new TextDecoder('utf-8', { fatal: true });
+const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 export const bytesOf = (key: Key): Uint8Array =>
   Uint8Array.from(key, (character) => character.charCodeAt(0));
@@ -16,25 +18,52 @@ export const keyOf = (bytes: Uint8Array): Key => {
   return key;
 };
 
-// biome-ignore lint/suspicious/noControlCharactersInRegex: they are what is looked for
-const CONTROL = /[\0-\x1f\x7f]/g;
-const escaped = (character: string): string =>
-  `\\x${character.charCodeAt(0).toString(16).padStart(2, '0')}`;
+/** A well-formed UTF-8 character beyond ASCII (RFC 3629, section 4), or else one such byte. */
+const BEYOND_ASCII =
+  /(?:[\xc2-\xdf]|\xe0[\xa0-\xbf]|\xed[\x80-\x9f]|(?:[\xe1-\xec\xee\xef]|\xf0[\x90-\xbf]|[\xf1-\xf3][\x80-\xbf]|\xf4[\x80-\x8f])[\x80-\xbf])[\x80-\xbf]|[\x80-\xff]/g;
+const FIRST_KEPT = 0xdc00;
+const KEPT_BYTE = /[\udc80-\udcff]/gu;
 
-/** A key for people: what is no text, or would not show, stands as `\x00`. */
-export function keyText(key: Key): string {
+/** Bytes as text. A byte that is not UTF-8 is kept as half a surrogate pair, which no text has. */
+export function decode(bytes: Uint8Array): string {
   try {
-    return decoder.decode(bytesOf(key)).replace(CONTROL, escaped);
+    return decoder.decode(bytes);
   } catch {
-    return key.replace(/[^\x20-\x7e]/g, escaped);
+    return keyOf(bytes).replace(BEYOND_ASCII, (found) =>
+      found.length > 1
+        ? decoder.decode(bytesOf(found))
+        : String.fromCharCode(FIRST_KEPT + found.charCodeAt(0)),
+    );
   }
 }
 
-/** What somebody has typed; `\x00` stands for a byte. */
+/** The byte that {@link decode} has kept as this character; undefined for real characters. */
+export const byteOf = (character: string): number | undefined =>
+  isText(character) ? undefined : character.charCodeAt(0) - FIRST_KEPT;
+
+/** Whether {@link decode} has found nothing but UTF-8. */
+export const isText = (text: string): boolean => text.search(KEPT_BYTE) === -1;
+
+/** A name for people: what would not be seen stands as `\x00` or `\u202e`, and `\` as `\\`. */
+export function nameText(name: string): string {
+  const text = name
+    .replaceAll('\\', '\\\\')
+    .replace(KEPT_BYTE, (kept) => `\\x${byteOf(kept)?.toString(16)}`)
+    .replace(/^ | $/g, '\\x20');
+  return escapeInvisible(text);
+}
+
+export const keyText = (key: Key): string => nameText(decode(bytesOf(key)));
+
+const ESCAPE = /\\(?:\\|x[0-9a-fA-F]{2}|u[0-9a-fA-F]{4}|U00(?:0[0-9a-fA-F]|10)[0-9a-fA-F]{4})/g;
+
+/** What somebody has typed: the reverse of {@link keyText}. */
 export function parseKey(text: string): Key {
-  return keyOf(encoder.encode(text)).replace(/\\x([0-9a-fA-F]{2})/g, (_, digits: string) =>
-    String.fromCharCode(Number.parseInt(digits, 16)),
-  );
+  return keyOf(encoder.encode(text)).replace(ESCAPE, (found) => {
+    if (found === '\\\\') return '\\';
+    const character = String.fromCodePoint(Number.parseInt(found.slice(2), 16));
+    return found[1] === 'x' ? character : keyOf(encoder.encode(character));
+  });
 }
 
 /** The first key behind all that begin with `prefix`, as a range's end; `\0` is the end of all keys. */

@@ -11,6 +11,7 @@ import { HistoryView } from './views/history.js';
 import { KeysView } from './views/keys.js';
 import { LeasesView } from './views/leases.js';
 import { UsageView } from './views/usage.js';
+import { UsersView } from './views/users.js';
 import { WatchView } from './views/watch.js';
 
 /** The views that one can go to from everywhere. */
@@ -20,6 +21,7 @@ const PLACES = [
   { view: 'keys', name: 'Keys' },
   { view: 'watch', name: 'Live' },
   { view: 'leases', name: 'Leases' },
+  { view: 'users', name: 'Users' },
 ] as const;
 
 function Page() {
@@ -89,6 +91,8 @@ function View({ route }: { readonly route: Route }) {
       return <WatchView prefix={route.key} />;
     case 'leases':
       return <LeasesView />;
+    case 'users':
+      return <UsersView />;
     default:
       return <HealthView />;
   }

@@ -17,6 +17,18 @@ export interface PlotProps {
 
 const HEIGHT = 150;
 const COLORS = ['--line-1', '--line-2', '--line-3'];
+/** The time axis is at least this long. Left to itself, uPlot spreads a single time over years. */
+const MIN_SPAN_SECONDS = 60;
+/** Room for a label of the time axis. */
+const LABEL_WIDTH = 75;
+
+const clockText = (seconds: number): string => new Date(seconds * 1000).toTimeString().slice(0, 8);
+
+/** From the first measurement, or from now while there is none. */
+function timeRange({ data: [times] }: UPlot): UPlot.Range.MinMax {
+  const start = times[0] ?? Date.now() / 1000;
+  return [start, Math.max(times[times.length - 1] ?? start, start + MIN_SPAN_SECONDS)];
+}
 
 /** A plot of some lines over time; the newest values stand above it as text. */
 export function Plot({ title, times, lines, show }: PlotProps) {
@@ -26,8 +38,9 @@ export function Plot({ title, times, lines, show }: PlotProps) {
     const element = place.current;
     if (element === null) return;
     const create = (): void => {
+      const data = plot.current?.data ?? dataOf(times, lines);
       plot.current?.destroy();
-      plot.current = new UPlot(optionsFor(element, lines, show), dataOf(times, lines), element);
+      plot.current = new UPlot(optionsFor(element, lines, show), data, element);
     };
     create();
     const dark = matchMedia('(prefers-color-scheme: dark)');
@@ -79,9 +92,19 @@ function optionsFor(
     height: HEIGHT,
     legend: { show: false },
     cursor: { show: false },
-    scales: { y: { range: (_plot, _least, most) => [0, most > 0 ? most * 1.1 : 1] } },
+    padding: [10, LABEL_WIDTH / 3, 0, 0],
+    scales: {
+      x: { range: timeRange },
+      y: { range: (_plot, _least, most) => [0, most > 0 ? most * 1.1 : 1] },
+    },
     axes: [
-      { ...axis, ticks: { show: false } },
+      {
+        ...axis,
+        size: 32,
+        space: LABEL_WIDTH,
+        ticks: { show: false },
+        values: (_plot, marks) => marks.map(clockText),
+      },
       {
         ...axis,
         size: 64,
@@ -94,7 +117,8 @@ function optionsFor(
       ...lines.map((_line, index) => ({
         stroke: color(COLORS[index] ?? '--text'),
         width: 1.5,
-        points: { show: false },
+        // A single measurement makes no line.
+        points: { show: ({ data: [times] }: UPlot) => times.length === 1 },
       })),
     ],
   };

@@ -1,7 +1,10 @@
 import { useMemo, useState } from 'preact/hooks';
-import { toDocument, type YamlDocument } from '../src/kubernetes/index.js';
+import { layOutJson, toDocument, type YamlDocument } from '../src/kubernetes/index.js';
+import { jsonParts, type Part, yamlParts } from './colours.js';
 import { sizeText } from './figures.js';
-import { bytesOf } from './keys.js';
+import { bytesOf, decode, isText } from './keys.js';
+import { StoredText } from './stored-text.js';
+import { CopyButton, DownloadButton } from './take-away.js';
 
 /** A key with its value, as the gateway gives it. */
 export interface Pair {
@@ -18,6 +21,8 @@ type Form = 'YAML' | 'JSON' | 'text' | 'hex';
 /** Bytes that are shown as hex; nobody reads more of them. */
 const MAX_HEX_BYTES = 16 * 1024;
 const ROW_BYTES = 16;
+/** An object in protobuf begins with `k8s`; all others are JSON. */
+const PROTOBUF_START = 'k'.charCodeAt(0);
 
 /** A value in a form that fits it, and in others on demand. */
 export function Value({ pair }: { readonly pair: Pair }) {
@@ -28,8 +33,14 @@ export function Value({ pair }: { readonly pair: Pair }) {
     () => documentOf(pair, bytes, showsSecrets),
     [pair, bytes, showsSecrets],
   );
-  const forms = formsOf(document);
+  const forms = formsOf(document, bytes);
   const form = chosen !== undefined && forms.includes(chosen) ? chosen : forms[0];
+  const text = useMemo(() => textOf(form, bytes, document), [form, bytes, document]);
+  // The list of live changes draws its values again with every event.
+  const shown = useMemo(
+    () => <StoredText parts={partsOf(form, text)} marksEnd={form === 'text'} />,
+    [form, text],
+  );
   return (
     <div class="value">
       <div class="bar">
@@ -47,19 +58,23 @@ export function Value({ pair }: { readonly pair: Pair }) {
           ))}
         </fieldset>
         <span class="soft">{sizeText(bytes.length)}</span>
+        {isText(text) && (
+          <CopyButton text={() => (form === 'hex' ? hexText(bytes, bytes.length) : text)} />
+        )}
+        {!document.isMasked && <DownloadButton name={atob(pair.key)} bytes={bytes} />}
         {(document.isMasked || showsSecrets) && (
           <button type="button" onClick={() => setShowsSecrets(!showsSecrets)}>
             {showsSecrets ? 'Hide the secret data' : 'Show the secret data'}
           </button>
         )}
       </div>
-      {document.notes.map((note) => (
+      {(form === 'JSON' ? [] : document.notes).map((note) => (
         <p key={note} class="note">
           {note}
         </p>
       ))}
       {/* biome-ignore lint/a11y/noNoninteractiveTabindex: what scrolls has to be reached by keyboard */}
-      <pre tabIndex={0}>{textOf(form, bytes, document)}</pre>
+      <pre tabIndex={0}>{shown}</pre>
     </div>
   );
 }
@@ -76,11 +91,13 @@ export function documentOf(
 }
 
 /** The ways to read a value, the best one first. */
-function formsOf({ is, isMasked }: YamlDocument): readonly Form[] {
+function formsOf({ is, isMasked }: YamlDocument, bytes: Uint8Array): readonly Form[] {
   if (isMasked) return ['YAML'];
   switch (is) {
     case 'object':
-      return ['YAML', 'text', 'hex'];
+      return bytes[0] === PROTOBUF_START
+        ? ['YAML', 'text', 'hex']
+        : ['YAML', 'JSON', 'text', 'hex'];
     case 'json':
       return ['JSON', 'YAML', 'text', 'hex'];
     case 'text':
@@ -93,29 +110,30 @@ function formsOf({ is, isMasked }: YamlDocument): readonly Form[] {
 function textOf(form: Form | undefined, bytes: Uint8Array, document: YamlDocument): string {
   switch (form) {
     case 'hex':
-      return hexText(bytes);
+      return hexText(bytes, MAX_HEX_BYTES);
     case 'text':
-      return new TextDecoder().decode(bytes);
+      return decode(bytes);
     case 'JSON':
-      return laidOut(new TextDecoder().decode(bytes));
+      return jsonText(bytes);
     default:
       return document.text;
   }
 }
 
-/** JSON over several lines; as it is where its numbers would lose digits by that, or it is nested too deeply. */
-function laidOut(json: string): string {
-  if (/\d{16}/.test(json)) return json;
-  try {
-    return JSON.stringify(JSON.parse(json), null, 2);
-  } catch {
-    return json;
-  }
+function partsOf(form: Form | undefined, text: string): readonly Part[] {
+  if (form === 'JSON') return jsonParts(text);
+  return form === 'YAML' ? yamlParts(text) : [{ text }];
+}
+
+/** JSON over several lines; as it is if it is nested too deeply for that. */
+export function jsonText(bytes: Uint8Array): string {
+  const json = decode(bytes);
+  return layOutJson(json) ?? json;
 }
 
 /** Sixteen bytes a line: where, the bytes, and what of them is text. */
-function hexText(bytes: Uint8Array): string {
-  const shown = bytes.subarray(0, MAX_HEX_BYTES);
+function hexText(bytes: Uint8Array, maxBytes: number): string {
+  const shown = bytes.subarray(0, maxBytes);
   const lines: string[] = [];
   for (let at = 0; at < shown.length; at += ROW_BYTES) {
     const row = [...shown.subarray(at, at + ROW_BYTES)];

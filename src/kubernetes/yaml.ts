@@ -156,8 +156,8 @@ function stringText(text: string, column: number): string {
 }
 
 /**
- * Characters that need escaping: those of `base/invisible.ts`, other than line breaks and tabs. They
- * include all that YAML forbids, the byte order mark, and the line ends of YAML 1.1.
+ * Characters that need escaping: those of `base/invisible.ts`, other than line breaks and tabs.
+ * They include all that YAML forbids, the byte order mark, and the line ends of YAML 1.1.
  */
 const UNPRINTABLE = /(?![ \t\n])[\p{C}\p{Z}\p{Default_Ignorable_Code_Point}\u2800\ufffc\u{1d159}]/u;
 

@@ -13,6 +13,10 @@ const READING: ReadonlySet<string> = new Set(
     Maintenance.methods.status,
     Auth.methods.authStatus,
     Auth.methods.authenticate,
+    Auth.methods.userList,
+    Auth.methods.userGet,
+    Auth.methods.roleList,
+    Auth.methods.roleGet,
     ...Object.values(Inspect.methods),
   ].map(({ path }) => path),
 );

@@ -41,7 +41,11 @@ function ask(
 /** What may be called; all else that the gateway has, and what it will have, is refused. */
 const READING = [
   'auth/authenticate',
+  'auth/role/get',
+  'auth/role/list',
   'auth/status',
+  'auth/user/get',
+  'auth/user/list',
   'cluster/member/list',
   'kv/lease/leases',
   'kv/lease/timetolive',

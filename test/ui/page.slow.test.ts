@@ -86,6 +86,28 @@ test('the page shows what a store holds', async (t) => {
     await takePicture('health');
   });
 
+  await t.test('the time axis shows the present from the start', async () => {
+    await tab.click('Leases');
+    await tab.until("!document.querySelector('.plot')");
+    await tab.evaluate(`{
+      const { prototype } = CanvasRenderingContext2D;
+      const { fillText } = prototype;
+      window.labels = [];
+      prototype.fillText = function (text, ...rest) {
+        if (this.textAlign === 'center') labels.push(text);
+        fillText.call(this, text, ...rest);
+      };
+    }`);
+    const openedMs = Date.now();
+    await tab.click('Health');
+    await tab.until("/\\d/.test(document.querySelector('.legend b').innerText) && labels.length");
+    const seconds = Array.from({ length: 120 }, (_, at) => new Date(openedMs + (at - 1) * 1000));
+    const near = seconds.map((time) => time.toTimeString().slice(0, 8));
+    for (const label of (await tab.evaluate('labels')) as string[]) {
+      assert.ok(near.includes(label), label);
+    }
+  });
+
   await t.test('what fills the store: folders that one can go into', async () => {
     await tab.click('Store');
     await tab.shows('Old versions');
@@ -109,6 +131,7 @@ test('the page shows what a store holds', async (t) => {
   await t.test('a Secret is masked until somebody wants to see it', async () => {
     await show(`key/${SECRET}`);
     await tab.shows('password: (masked, 6 bytes)');
+    assert.doesNotMatch(String(await tab.evaluate('document.body.innerText')), /Download/);
     await tab.click('Show the secret data');
     await tab.shows('password: c2VzYW1l');
   });
@@ -179,6 +202,74 @@ test('the page shows what a store holds', async (t) => {
     await tab.until("document.querySelector('.value pre')?.innerText.startsWith('[[[')");
   });
 
+  const texts = (selector: string): Promise<unknown> =>
+    tab.evaluate(`[...document.querySelectorAll('${selector}')].map((one) => one.textContent)`);
+
+  await t.test('invisible characters are seen in keys, values and changes', async () => {
+    for (const name of ['\0', '\\x00', 'a ', 'a\u202eb', '\ufeffa']) {
+      await client.put(`/odd/${name}`, 'plain');
+    }
+    await client.put('/odd/a ', '\ufeffa\u202eb\u009b\0\\x00 \nend\n');
+    await show('key//odd/a%20');
+    await tab.shows('\\ufeffa');
+    await tab.shows('U+202E');
+    const keys = ['\\x00', '\\\\x00', 'a\\x20', 'a\\u202eb', '\\ufeffa'];
+    assert.deepEqual(await texts('.list .code'), keys);
+    const marks = ['U+FEFF', 'U+202E', 'U+009B', 'U+0000', 'U+0020', 'U+000A'];
+    assert.deepEqual(await texts('.value .invisible'), marks);
+    await takePicture('invisible');
+    for (const typed of keys) {
+      await tab.type('input[name=text]', typed);
+      await tab.press('Enter', 13);
+      await tab.until(`((found) => found.length === 1 && found[0].textContent ===
+        ${JSON.stringify(typed)})(document.querySelectorAll('.list .code'))`);
+    }
+    await show('history//odd/a%20');
+    await tab.until("document.querySelector('ins')?.innerText.includes('\\\\u202e')");
+  });
+
+  await t.test('JSON is coloured, copied and downloaded, and never changed', async () => {
+    const stored = '{"b":1.10,"2":1e400,"b":["\u200b",null]}';
+    await client.put('/json', stored.replace('1.10', '1.1'));
+    await client.put('/json', stored);
+    await show('key//json');
+    await tab.shows('"b": 1.10,\n  "2": 1e400,\n  "b": [\n    "U+200B",');
+    assert.deepEqual(await texts('.value .name'), ['"b"', '"2"', '"b"']);
+    assert.deepEqual(await texts('.value .literal'), ['1.10', '1e400', 'null']);
+    await takePicture('json');
+    await tab.evaluate(`
+      navigator.clipboard.writeText = async (text) => { window.copied = text; };
+      URL.createObjectURL = ((create) => (blob) => create(window.saved = blob))(URL.createObjectURL);
+      addEventListener('click', (event) => event.target.download && event.preventDefault());`);
+    await tab.click('Copy');
+    await tab.shows('Copied');
+    assert.equal(String(await tab.evaluate('copied')).replace(/[ \n]/g, ''), stored);
+    await tab.click('Download');
+    assert.equal(await tab.evaluate('saved.text()'), stored);
+    await show('history//json');
+    await tab.until("document.querySelector('ins')?.innerText.includes('\"b\": 1.10,')");
+  });
+
+  await t.test('YAML is coloured; the lines of a long text are not taken for names', async () => {
+    await client.put('/yaml', JSON.stringify({ a: [{ b: 'c: 1\nd: 2', e: 3 }], f: 'g: h' }));
+    await show('key//yaml');
+    await tab.shows('"f": ');
+    await tab.click('YAML');
+    await tab.shows('e: 3');
+    assert.deepEqual(await texts('.value .name'), ['a', 'b', 'e', 'f']);
+    assert.deepEqual(await texts('.value .literal'), ['3']);
+  });
+
+  await t.test('health fits a small phone without a table that scrolls', async () => {
+    await tab.look({ ...PHONE, width: 320 });
+    await show('health');
+    await tab.until("document.querySelectorAll('.plot canvas').length === 3");
+    await tab.until(`[...document.querySelectorAll('header a, .panel, td')].every(
+      (element) => element.getBoundingClientRect().right <= 320)`);
+    await takePicture('phone-health');
+    await tab.look(DESKTOP);
+  });
+
   await t.test('leases, with the keys on them', async () => {
     await tab.click('Leases');
     await tab.shows('/locks/leader');
@@ -213,6 +304,24 @@ test('the page shows what a store holds', async (t) => {
     await tab.shows('You may not read this');
     await tab.click('Log out');
     await tab.shows('This server knows its users');
+  });
+
+  await t.test('root sees all users and roles, others their own', async () => {
+    const namesSeenBy = async (name: string): Promise<unknown> => {
+      await tab.type('input[name=name]', name);
+      await tab.type('input[name=password]', 'sesame');
+      await tab.press('Enter', 13);
+      await tab.shows('read keys that begin with /registry/pods/');
+      await tab.until("document.querySelectorAll('table').length === 2");
+      await takePicture(`users-${name}`);
+      const cells = "[...document.querySelectorAll('td:first-child')]";
+      const names = await tab.evaluate(`${cells}.map((cell) => cell.innerText)`);
+      await tab.click('Log out');
+      return names;
+    };
+    await show('users');
+    assert.deepEqual(await namesSeenBy('reader'), ['reader', 'reader']);
+    assert.deepEqual(await namesSeenBy('root'), ['reader', 'root', 'reader', 'root']);
   });
 
   // Refused requests are what the last step is about, and lost ones the step with the restart.

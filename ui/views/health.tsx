@@ -4,6 +4,7 @@ import { Problem } from '../answers.js';
 import { countText, secondsText, sizeText } from '../figures.js';
 import { call } from '../gateway.js';
 import { HealthLog, type Moment, type Spread } from '../health-log.js';
+import { nameText } from '../keys.js';
 import { Metrics, type Sample } from '../metrics.js';
 import { Plot } from '../plot.js';
 
@@ -107,7 +108,7 @@ function Summary({ health: { status, members } }: { readonly health: Health }) {
   return (
     <dl class="tiles">
       <Tile name="Leader" isBad={status.leader === undefined}>
-        {leader === undefined ? 'none' : (leader.name ?? leader.ID)}
+        {leader === undefined ? 'none' : nameText(leader.name ?? leader.ID)}
         <small>term {status.raftTerm ?? 0}</small>
       </Tile>
       <Tile name="Alarms" isBad={alarms.length > 0}>
@@ -149,7 +150,7 @@ function Members({ health: { status, members, log } }: { readonly health: Health
     <section aria-labelledby="members">
       <h2 id="members">Members</h2>
       <div class="panel scrolls">
-        <table>
+        <table class="members">
           <thead>
             <tr>
               <th>Name</th>
@@ -163,13 +164,15 @@ function Members({ health: { status, members, log } }: { readonly health: Health
             {members.map((member) => (
               <tr key={member.ID}>
                 <td>
-                  {member.name || 'not started'}
+                  {nameText(member.name ?? '') || 'not started'}
                   {member.ID === status.header.member_id && <small> this one</small>}
                 </td>
-                <td>{roleOf(member, status)}</td>
-                <td>{lagText(member, status, log.latest)}</td>
-                <td>{(member.clientURLs ?? []).join(' ')}</td>
-                <td class="code">{hexId(member)}</td>
+                <td data-title="Role">{roleOf(member, status)}</td>
+                <td data-title="Lags by">{lagText(member, status, log.latest)}</td>
+                <td data-title="Clients">{(member.clientURLs ?? []).join(' ')}</td>
+                <td data-title="Id">
+                  <span class="code">{hexId(member)}</span>
+                </td>
               </tr>
             ))}
           </tbody>

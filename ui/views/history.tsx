@@ -1,11 +1,12 @@
 import { useState } from 'preact/hooks';
+import { visibleJson } from '../../src/base/invisible.js';
 import { Answered, useAnswer } from '../answers.js';
 import { Changes } from '../changes.js';
 import { countText, sizeText } from '../figures.js';
 import { type HistoryAnswer, history, type KeyVersion } from '../inspect.js';
 import { bytesOf, type Key, keyText } from '../keys.js';
 import { linkTo, type Route } from '../route.js';
-import { documentOf } from '../value.js';
+import { documentOf, jsonText } from '../value.js';
 
 export function HistoryView({ route: { key, choices } }: { readonly route: Route }) {
   const before = choices.get('before') ?? '0';
@@ -134,8 +135,10 @@ function missingText({ versions = [], complete, ...answer }: HistoryAnswer): str
 function Comparison({ older, newer }: { readonly older: KeyVersion; readonly newer: KeyVersion }) {
   const [showsSecrets, setShowsSecrets] = useState(false);
   const [before, after] = [older, newer].map((version) => {
+    const bytes = bytesOf(atob(version.value ?? ''));
     // Without their revisions, which are always different.
-    return documentOf({}, bytesOf(atob(version.value ?? '')), showsSecrets);
+    const document = documentOf({}, bytes, showsSecrets);
+    return document.is === 'json' ? { ...document, text: visibleJson(jsonText(bytes)) } : document;
   });
   if (before === undefined || after === undefined) return null;
   const isMasked = before.isMasked || after.isMasked;
@@ -151,6 +154,9 @@ function Comparison({ older, newer }: { readonly older: KeyVersion; readonly new
             {showsSecrets ? 'Hide the secret data' : 'Show the secret data'}
           </button>
         </p>
+      )}
+      {before.text === after.text && older.value !== newer.value && (
+        <p class="note">The stored bytes differ in a way that is not shown here.</p>
       )}
       <Changes
         before={older.deleted === true ? '' : before.text}

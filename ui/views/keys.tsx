@@ -117,8 +117,8 @@ function Found({ place, chosen }: ListProps) {
       {({ keys = [], next }) => (
         <>
           <p class="soft">
-            {keys.length === 0 ? 'No key' : keysText(keys.length)} with “{wanted}”
-            {next !== undefined && ' on this page'}. <a href={linkTo('keys', folder)}>Show all</a>
+            {keys.length === 0 ? 'No key' : keysText(keys.length)} with “{keyText(parseKey(wanted))}
+            ”{next !== undefined && ' on this page'}. <a href={linkTo('keys', folder)}>Show all</a>
           </p>
           <ul class="list panel">
             {keys.map((found) => (

@@ -19,7 +19,7 @@ export function alignColumns({ header, rows }: Rows): string {
     .join('');
 }
 
-/** Formats a key for a line of text: unchanged if all of it can be seen, otherwise in Go's quotes. */
+/** A key for a line of text: unchanged if all of it can be seen, otherwise in Go's quotes. */
 export function showKey(key: Buffer): string {
   const text = key.toString();
   const isPlain = isUtf8(key) && !text.startsWith(' ') && !needsQuotes(text);
