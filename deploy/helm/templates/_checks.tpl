@@ -5,6 +5,12 @@
 {{- if not (regexMatch "^[a-z]([a-z0-9-]{0,50}[a-z0-9])?$" $name) -}}
 {{- fail (printf "the name %q must begin with a letter, and have at most 52 letters, digits and dashes: set fullnameOverride" $name) -}}
 {{- end -}}
+{{- if contains "://" .Values.image.repository -}}
+{{- fail "write image.repository without a scheme: registry.example.com/kvorum" -}}
+{{- end -}}
+{{- if regexMatch "[:@][^/]*$" .Values.image.repository -}}
+{{- fail "image.repository ends with a tag or digest: set image.tag to that instead" -}}
+{{- end -}}
 {{- include "kvorum.checkBackup" . -}}
 {{- include "kvorum.checkExtras" . -}}
 {{- include "kvorum.checkInstalled" . -}}
@@ -23,8 +29,14 @@
 {{- if and (not $backup.url) (not $restoreUrl) (or $backup.claimName $backup.credentialsSecretName $backup.encryptionSecretName) -}}
 {{- fail "nothing is backed up without backup.url" -}}
 {{- end -}}
+{{- with $restore.at -}}
+{{- $day := substr 0 10 . -}}
+{{- if ne $day (toDate "2006-01-02" $day | date "2006-01-02") -}}
+{{- fail (printf "restore.at: there is no such day as %s" $day) -}}
+{{- end -}}
+{{- end -}}
 {{- range list $backup.url $restoreUrl -}}
-{{- if and (hasPrefix "file:" .) (not (and $backup.claimName (regexMatch "^file:///backup(/|$)" .))) -}}
+{{- if and (hasPrefix "file:" .) (not (and $backup.claimName (regexMatch "^/backup(/|$)" (trimPrefix "file://" . | clean)))) -}}
 {{- fail (printf "%s is on no volume: set backup.claimName, and use file:///backup or a folder in it" .) -}}
 {{- end -}}
 {{- if and (hasPrefix "s3:" .) (not $backup.credentialsSecretName) -}}
@@ -38,13 +50,33 @@
 {{- range splitList "\n" (include "kvorum.flags" .) -}}
 {{- $own = append $own (first (splitList "=" .)) -}}
 {{- end -}}
+{{- /* For each flag, the value that sets it. The server refuses a flag beside its variable. */ -}}
+{{- $extra := dict -}}
 {{- range .Values.extraArgs -}}
-{{- $flag := first (splitList "=" .) -}}
+{{- $flag := regexFind "^[^=\\s]+" . -}}
+{{- if ne $flag (first (splitList "=" .)) -}}
+{{- fail (printf "extraArgs: write %s=value, without a space" $flag) -}}
+{{- end -}}
+{{- $_ := set $extra $flag "extraArgs" -}}
+{{- end -}}
+{{- range .Values.extraEnv -}}
+{{- if eq .name "POD_NAME" -}}
+{{- fail "extraEnv: the chart sets POD_NAME itself" -}}
+{{- end -}}
+{{- if hasPrefix "ETCD_" .name -}}
+{{- $flag := trimPrefix "ETCD_" .name | lower | replace "_" "-" | printf "--%s" -}}
+{{- if eq (get $extra $flag) "extraArgs" -}}
+{{- fail (printf "extraEnv %s: %s is also in extraArgs" .name $flag) -}}
+{{- end -}}
+{{- $_ := set $extra $flag (printf "extraEnv %s" .name) -}}
+{{- end -}}
+{{- end -}}
+{{- range $flag, $source := $extra -}}
 {{- if has $flag $own -}}
-{{- fail (printf "extraArgs: the chart sets %s itself" $flag) -}}
+{{- fail (printf "%s: the chart sets %s itself" $source $flag) -}}
 {{- end -}}
 {{- if has $flag (list "--config-file" "--wal-dir") -}}
-{{- fail (printf "extraArgs: %s does not work with this chart" $flag) -}}
+{{- fail (printf "%s: %s does not work with this chart" $source $flag) -}}
 {{- end -}}
 {{- end -}}
 {{- range $label, $_ := include "kvorum.selector" . | fromYaml -}}

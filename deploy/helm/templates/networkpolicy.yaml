@@ -2,7 +2,7 @@
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
-  name: {{ include "kvorum.name" . }}
+  name: {{ include "kvorum.name" . | quote }}
   namespace: {{ .Release.Namespace | quote }}
   labels:
     {{- include "kvorum.labels" . | nindent 4 }}

@@ -3,7 +3,7 @@
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: {{ include "kvorum.name" . }}
+  name: {{ include "kvorum.name" . | quote }}
   namespace: {{ .Release.Namespace | quote }}
   labels:
     {{- include "kvorum.labels" . | nindent 4 }}

@@ -2,7 +2,7 @@
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ include "kvorum.name" . }}
+  name: {{ include "kvorum.name" . | quote }}
   namespace: {{ .Release.Namespace | quote }}
   labels:
     {{- include "kvorum.labels" . | nindent 4 }}
