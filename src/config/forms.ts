@@ -8,6 +8,7 @@ import { formatAuthToken, parseAuthToken } from './auth-token.js';
 import type { BackupConfig } from './backup.js';
 import type { AuthTokenConfig, Config, DiscoveryConfig } from './config.js';
 import { defaultConfig } from './load.js';
+import type { ListenUrl } from './urls.js';
 
 /** `Shape` with all but the named fields optional. */
 type Requiring<Shape, Name extends keyof Shape> = Pick<Shape, Name> & Partial<Omit<Shape, Name>>;
@@ -80,12 +81,13 @@ const TEXT_DEFAULTS: TextFields = {
 };
 
 /**
- * The defaults with `given`, in the form that the server uses.
- * @throws TypeError for a misspelled field; StartError for an invalid `authToken`
+ * The defaults with `fields`, in the form that the server uses.
+ * @throws TypeError for a field that is misspelled or of another type; StartError for an invalid `authToken`
  */
-export function completeConfig(given: Partial<AnyConfig> = {}): Config {
+export function completeConfig(fields: Partial<AnyConfig> = {}): Config {
   const defaults = defaultConfig();
-  refuseMisspelled(given, Object.keys({ ...defaults, ...TEXT_DEFAULTS }));
+  checkFields(fields, { ...defaults, ...TEXT_DEFAULTS, authToken: undefined });
+  const given = withoutUndefined(fields);
   const { authToken = 'simple', authTokenTtlSeconds = TEXT_DEFAULTS.authTokenTtlSeconds } = given;
   return Object.freeze({
     ...defaults,
@@ -112,13 +114,46 @@ export function textConfig(given: Partial<AnyConfig> = {}): TextConfig {
   });
 }
 
-/** Other unknown fields pass: a program may keep settings of its own in the same object. */
-function refuseMisspelled(given: object, fields: readonly string[]): void {
-  for (const name of Object.keys(given)) {
-    const meant = fields.includes(name) ? undefined : misspelledName(name, fields);
-    if (meant === undefined) continue;
-    throw new TypeError(
-      `a configuration has no field ${JSON.stringify(name)}. Did you mean ${meant}?`,
-    );
+function withoutUndefined<Shape extends object>(fields: Shape): Partial<Shape> {
+  const entries = Object.entries(fields).filter(([, value]) => value !== undefined);
+  return Object.fromEntries(entries) as Partial<Shape>;
+}
+
+/**
+ * Does for JavaScript what the compiler does for TypeScript: the text 'false' would be true. A
+ * field whose default is undefined may hold anything. Unknown fields pass unless they are
+ * misspelled: a program may keep settings of its own in the same object.
+ */
+function checkFields(given: object, defaults: object, prefix = ''): void {
+  const known = new Map<string, unknown>(Object.entries(defaults));
+  for (const [name, value] of Object.entries(given)) {
+    const path = prefix + name;
+    const meant = known.has(name) ? undefined : misspelledName(name, [...known.keys()]);
+    if (meant !== undefined) {
+      throw new TypeError(
+        `a configuration has no field ${JSON.stringify(path)}. Did you mean ${meant}?`,
+      );
+    }
+    const model = known.get(name);
+    if (value === undefined || model === undefined) continue;
+    const type = typeName(model);
+    if (typeName(value) !== type) throw new TypeError(`${path} must be ${type}`);
+    if (type === 'an object') checkFields(value, model as object, `${path}.`);
+    if (/^listen.*Urls$/.test(path) && !value.every(hasAddress)) {
+      throw new TypeError(`${path} takes objects like ${LISTEN_URL_EXAMPLE}`);
+    }
   }
 }
+
+function typeName(value: unknown): string {
+  if (value === null) return 'null';
+  if (Array.isArray(value)) return 'an array';
+  return typeof value === 'object' ? 'an object' : `a ${typeof value}`;
+}
+
+const LISTEN_URL_EXAMPLE =
+  "{ kind: 'tcp', text: 'http://127.0.0.1:2379', secure: false, address: '127.0.0.1', port: 2379 }";
+
+/** Without an address, Node.js would listen on all of them. */
+const hasAddress = (url: ListenUrl | undefined): boolean =>
+  typeof (url?.kind === 'unix' ? url.path : url?.address) === 'string';

@@ -5,7 +5,7 @@ import type { RunningServer } from '../embed/index.js';
 import { stayAwake } from './awake.js';
 import { type ClusterMember, ThreadedMember } from './member/member.js';
 import { checkOptions, type WithSizes } from './options.js';
-import { clusterOf, FREE_URL, type LogLevel } from './settings.js';
+import { clusterOf, type FlagValues, FREE_URL, type LogLevel } from './settings.js';
 import { makeTemporaryFolder, removeTemporaryFolder } from './temporary-folder.js';
 
 /** Flags that differ between members. */
@@ -69,6 +69,7 @@ export function startCluster(options: WithSizes<ClusterOptions>): Promise<Cluste
 export function startCluster(options?: ClusterOptions): Promise<Cluster>;
 export function startCluster(options: WithSizes<ClusterOptions> = {}): Promise<Cluster> {
   return stayAwake(async () => {
+    refuseDataDir(options);
     checkOptions('startCluster', options, OPTION_NAMES);
     const { members: count = 3, flags, log } = options;
     if (!Number.isInteger(count) || count < 1) {
@@ -92,6 +93,15 @@ export function startCluster(options: WithSizes<ClusterOptions> = {}): Promise<C
     }
     return cluster;
   });
+}
+
+/** The types have no directory, but JavaScript may give one, and expect its data there. */
+function refuseDataDir(options: {
+  readonly dataDir?: unknown;
+  readonly flags?: FlagValues | undefined;
+}): void {
+  if ((options?.dataDir ?? options?.flags?.['data-dir']) === undefined) return;
+  throw new TypeError('startCluster keeps no data: use startServer({ dataDir }) for each member');
 }
 
 /** If most members run, an election takes one or two election timeouts. */

@@ -20,12 +20,27 @@ export type WithSizes<Options extends { readonly flags?: unknown }> = Omit<Optio
  * @throws TypeError
  */
 export function checkOptions(caller: string, options: unknown, known: readonly string[]): void {
-  if (typeof options !== 'object' || options === null || Array.isArray(options)) {
+  if (!isRecord(options)) {
     throw new TypeError(`${caller} takes an object with the options ${known.join(', ')}`);
   }
   for (const [name, value] of Object.entries(options)) {
     if (value === undefined || known.includes(name)) continue;
     throw new TypeError(`${caller} has no option ${JSON.stringify(name)}. ${hintFor(name, known)}`);
+  }
+  const { dataDir, members, flags } = options;
+  if (typeof (dataDir ?? '') !== 'string') throw new TypeError('dataDir must be a string');
+  if (typeof (members ?? 0) !== 'number') throw new TypeError('members must be a number');
+  checkFlags(flags ?? {});
+}
+
+const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>
+  typeof value === 'object' && value !== null && !Array.isArray(value);
+
+function checkFlags(flags: unknown): void {
+  if (!isRecord(flags)) throw new TypeError("flags must be an object: { 'max-txn-ops': 256 }");
+  for (const [name, value] of Object.entries(flags)) {
+    if (name.startsWith('-')) throw new TypeError(`write the flag ${name} without dashes in front`);
+    if (value === null) throw new TypeError(`the flag ${name} is null`);
   }
 }
 

@@ -22,6 +22,54 @@ test('an unknown option is refused, with the nearest right one', async () => {
   await assert.rejects(startCluster({ member: 5 }), /Did you mean members\?$/);
 });
 
+test('an option of another type is refused, and not turned into a text', async () => {
+  const cases: [unknown, RegExp][] = [
+    [{ dataDir: new URL('file:///data') }, /dataDir must be a string$/],
+    [{ flags: ['--name=a'] }, /flags must be an object/],
+    [{ flags: '--name=a' }, /flags must be an object/],
+    [{ flags: { 'data-dir': null } }, /the flag data-dir is null$/],
+    [{ flags: { '--name': 'a' } }, /write the flag --name without dashes in front$/],
+  ];
+  for (const [options, message] of cases) {
+    await assert.rejects(Reflect.apply(startServer, undefined, [options]), message);
+  }
+  // @ts-expect-error As from a variable of the environment.
+  await assert.rejects(startCluster({ members: '3' }), /members must be a number$/);
+});
+
+test('a cluster refuses a directory for its data, which it would not keep', async () => {
+  for (const options of [{ dataDir: 'data' }, { flags: { 'data-dir': 'data' } }]) {
+    await assert.rejects(Reflect.apply(startCluster, undefined, [options]), /keeps no data/);
+  }
+});
+
+test('a field of another type is refused, at any depth, and an undefined one is the default', () => {
+  const { clientTls, dataDir } = defaultConfig();
+  const cases: [unknown, RegExp][] = [
+    [{ quotaBackendBytes: '8Gi' }, /quotaBackendBytes must be a number$/],
+    [{ forceNewCluster: 'false' }, /forceNewCluster must be a boolean$/],
+    [{ hostWhitelist: 'a.example.com' }, /hostWhitelist must be an array$/],
+    [{ clientTls: { ...clientTls, autoTls: 'no' } }, /clientTls.autoTls must be a boolean$/],
+    [{ clientTls: { ...clientTls, trustedCAFile: 'a' } }, /Did you mean trustedCaFile\?$/],
+  ];
+  for (const [given, message] of cases) {
+    assert.throws(() => Reflect.apply(defaultConfig, undefined, [given]), message);
+  }
+  assert.equal(Reflect.apply(defaultConfig, undefined, [{ dataDir: undefined }]).dataDir, dataDir);
+});
+
+test('a listener without an address is refused: it would listen on all of them', () => {
+  const text = 'http://127.0.0.1:1234';
+  const fields = Object.keys(defaultConfig()).filter((name) => name.startsWith('listen'));
+  assert.ok(fields.length >= 5);
+  for (const field of fields) {
+    for (const url of [text, new URL(text), { kind: 'tcp', text, secure: false, port: 1234 }]) {
+      const make = () => Reflect.apply(defaultConfig, undefined, [{ [field]: [url] }]);
+      assert.throws(make, new RegExp(`${field} takes objects like`));
+    }
+  }
+});
+
 test('a misspelled field of a configuration is refused, and a foreign one is not', async () => {
   const config = { ...defaultConfig(), datadir: 'data' };
   assert.throws(() => defaultConfig(config), /Did you mean dataDir\?$/);
