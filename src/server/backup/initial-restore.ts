@@ -63,9 +63,13 @@ export class InitialRestore implements Restorer {
 
   async allowsEmpty(): Promise<boolean> {
     if (!this.#options.isOptional) return false;
-    const { place, hiddenPlace, clock } = this.#dependencies;
+    const { place, hiddenPlace, clock, logger } = this.#dependencies;
     const isEmpty = async (part: Place) => (await readCatalog(part, clock)).length === 0;
-    return await explained(async () => (await isEmpty(place)) && (await isEmpty(hiddenPlace)));
+    const areBothEmpty = async () => (await isEmpty(place)) && (await isEmpty(hiddenPlace));
+    if (!(await explained(areBothEmpty))) return false;
+    // A mistyped prefix looks like a first installation.
+    logger.warn('there is no backup to restore, so this member begins empty', { url: place.url });
+    return true;
   }
 
   restore(dataDir: string, origin: string | undefined): Promise<string> {

@@ -66,3 +66,12 @@ test('a backup that cannot be read is not taken for none', async (t) => {
   await assert.rejects(keysAfter(t, url, optional), /setting of --backup-encryption-key-file/);
   await assert.rejects(keysAfter(t, `${url}/unmounted`, optional), /does not exist/);
 });
+
+test('a member that finds no backup says that it begins empty', async (t) => {
+  const url = `file://${temporaryFolder(t)}`;
+  const flags = [`--initial-restore-url=${url}`, '--initial-restore-optional'];
+  const { output } = await startMember(t, { flags, readyTimeoutMs });
+  const warnings = output.split('\n').filter((line) => line.includes('begins empty'));
+  assert.equal(warnings.length, 1, output);
+  assert.ok(warnings[0]?.includes(url));
+});
