@@ -9,6 +9,7 @@ import type { Cleanup } from '../support/cleanup.js';
 import { temporaryFolder } from '../support/folders.js';
 import { startMember } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
+import { findOnPath, missingProgramNotice } from '../support/programs.js';
 import { repositoryRoot } from '../support/repository.js';
 import { examplesOf, type Step } from './examples.js';
 import { Shell } from './shell.js';
@@ -17,7 +18,7 @@ const FOLDERS = [
   ...['etc/default', 'mnt/backups/etcd', 'mnt/var/lib/etcd', 'programs'],
   ...['var/lib/etcd', 'var/log/etcd'],
 ];
-const PORTS = ['2379', '2380', '12379', '12380'];
+const PORTS = ['2379', '2380', '2381', '12379', '12380'];
 /** The moment that the page restores. */
 const MOMENT = '2026-12-17T09:30:00Z';
 
@@ -29,6 +30,7 @@ ETCD_INITIAL_ADVERTISE_PEER_URLS=http://127.0.0.1:2380
 ETCD_ADVERTISE_CLIENT_URLS=http://127.0.0.1:2379
 ETCD_BACKUP_URL=file:///mnt/backups/etcd
 ETCD_INITIAL_CLUSTER=master1=http://127.0.0.1:2380`;
+const METRICS = '\nETCD_LISTEN_METRICS_URLS=http://127.0.0.1:2381';
 
 const PROGRAMS = {
   chown: '',
@@ -69,16 +71,19 @@ async function createMachine(cleanup: Cleanup): Promise<Machine> {
   const free = await freePorts(PORTS.length);
   const translate = (text: string): string =>
     text
-      .replace(/\b1?23(?:79|80)\b/g, (port) => `${free[PORTS.indexOf(port)]}`)
+      .replace(/\b1?23(?:79|80|81)\b/g, (port) => `${free[PORTS.indexOf(port)]}`)
       .replace(/\/(?:etc|mnt|var)\//g, (folder) => root + folder);
   return { root, translate, shell: new Shell(cleanup, { folder: root, programFolder, translate }) };
 }
 
-const page = examplesOf(readFileSync(join(repositoryRoot, 'docs', 'emergencies.md'), 'utf8'));
+const readPage = (name: string): string => readFileSync(join(repositoryRoot, 'docs', name), 'utf8');
+const page = readPage('emergencies.md');
 
 /** The commands below a heading, block by block. */
-function blocksOf(heading: string): (readonly Step[])[] {
-  const blocks = page.filter((example) => example.heading === heading && !example.obstacle);
+function blocksOf(heading: string, text = page): (readonly Step[])[] {
+  const blocks = examplesOf(text).filter(
+    (example) => example.heading === heading && !example.obstacle,
+  );
   assert.notEqual(blocks.length, 0, heading);
   return blocks.map(({ steps }) => steps);
 }
@@ -108,38 +113,88 @@ test('when the quorum is lost, a survivor goes on alone with all data', async (c
   await type(shell, `grep -c '"force-new-cluster":false' log`, '1');
 });
 
-test('yesterday’s state comes back, in part and as a whole', async (context) => {
-  const { shell, translate } = await createMachine(context);
-  shell.save({ name: 'etc/default/etcd', text: SETTINGS });
-  await type(shell, 'systemctl start etcd');
-  await type(shell, 'kvorum put /shop/apples 3', 'OK');
-  await untilSaved(translate('file:///mnt/backups/etcd'), 2);
-  const moment = new Date().toISOString();
-  // Times in a backup are exact to 0.1 s.
-  await sleep(300);
-  await type(shell, 'kvorum put /shop/apples 0', 'OK');
-  await type(shell, 'kvorum put /other 0', 'OK');
-  const metrics = translate('http://127.0.0.1:2379/metrics');
-  while (!/^kvorum_backup_behind_seconds 0$/m.test(await (await fetch(metrics)).text())) {
-    await sleep(50);
-  }
-  const [some = [], all = []] = blocksOf("Yesterday's state").map((steps) =>
-    steps.map((step) => ({ ...step, command: step.command.replace(MOMENT, moment) })),
-  );
-  for (const step of some) {
-    if (!step.command.includes('make-mirror')) await shell.run(step);
+/** Gives the machine the certificates and users of the page about security. */
+async function startSecured(shell: Shell): Promise<void> {
+  const security = examplesOf(readPage('security.md'));
+  const stepsBelow = (heading: string): Step[] =>
+    security.filter((example) => example.heading === heading).flatMap(({ steps }) => steps);
+  for (const step of [...stepsBelow('TLS'), ...stepsBelow('Users and roles')]) {
+    if (!step.command.startsWith('kvorum --name')) await shell.run(step);
     else {
-      // It goes on until a reader ends it.
-      await type(shell, `${step.command} &`);
-      await type(shell, 'until kvorum get /shop/apples | grep -q 3; do sleep 0.1; done');
+      // The same member as a service.
+      const flags = step.command.matchAll(/--([\w-]*(?:-file|-auth))(?: (\w\S*))?/g);
+      const variables = [...flags].map(
+        ([, name = '', value = 'true']) =>
+          `\nETCD_${name.toUpperCase().replaceAll('-', '_')}=${value}`,
+      );
+      const text = SETTINGS.replaceAll('http:', 'https:') + METRICS + variables.join('');
+      shell.save({ name: 'etc/default/etcd', text });
+      await type(shell, 'systemctl start etcd');
     }
   }
-  await type(shell, 'kvorum get /other --print-value-only', '0');
+  await type(shell, 'kvorum auth status', 'Authentication Status: true', '…');
+}
 
-  await type(shell, 'kvorum put /shop/apples 0', 'OK');
-  for (const step of all) await shell.run(step);
-  await type(shell, 'kvorum get / --prefix', '/shop/apples', '3');
-});
+async function startPlain(shell: Shell): Promise<void> {
+  shell.save({ name: 'etc/default/etcd', text: SETTINGS + METRICS });
+  await type(shell, 'systemctl start etcd');
+}
+
+async function startWithPassword(shell: Shell): Promise<void> {
+  await startPlain(shell);
+  await type(shell, 'kvorum user add root:secret && kvorum auth enable');
+  await type(shell, 'export ETCDCTL_USER=root:secret');
+}
+
+/** The page's commands, changed as its text says. */
+const withoutTls = (text: string): string =>
+  text.replace(/^.*\.crt.*\n/gm, '').replaceAll('https:', 'http:');
+const withPassword = (text: string): string =>
+  withoutTls(text).replace('kvorum make-mirror', '$& --dest-user root:secret');
+
+const SETUPS = [
+  { name: 'with TLS and users', start: startSecured, adapt: (text: string) => text },
+  { name: 'without them', start: startPlain, adapt: withoutTls },
+  { name: 'with a password', start: startWithPassword, adapt: withPassword },
+];
+
+for (const { name, start, adapt } of SETUPS) {
+  const skip = start === startSecured && !findOnPath('openssl') && missingProgramNotice('openssl');
+  test(`yesterday’s state comes back, in part and as a whole, ${name}`, {
+    skip,
+  }, async (context) => {
+    const { shell, translate } = await createMachine(context);
+    await start(shell);
+    await type(shell, 'kvorum put /shop/apples 3', 'OK');
+    const metrics = translate('http://127.0.0.1:2381/metrics');
+    const isSaved = async (): Promise<boolean> =>
+      /^kvorum_backup_behind_seconds 0$/m.test(await (await fetch(metrics)).text());
+    // The page about security has written one key before.
+    await untilSaved(translate('file:///mnt/backups/etcd'), start === startSecured ? 3 : 2);
+    const moment = new Date().toISOString();
+    // Times in a backup are exact to 0.1 s.
+    await sleep(300);
+    await type(shell, 'kvorum put /shop/apples 0', 'OK');
+    await type(shell, 'kvorum put /other 0', 'OK');
+    while (!(await isSaved())) await sleep(50);
+    const text = adapt(page).replaceAll(MOMENT, moment);
+    const [some = [], all = []] = blocksOf("Yesterday's state", text);
+    for (const step of some) {
+      if (!step.command.includes('make-mirror')) await shell.run(step);
+      else {
+        // It goes on until a reader ends it.
+        await type(shell, `${step.command} &`);
+        await type(shell, 'until kvorum get /shop/apples | grep -q 3; do sleep 0.1; done');
+        await type(shell, 'kill $!');
+      }
+    }
+    await type(shell, 'kvorum get /other --print-value-only', '0');
+
+    await type(shell, 'kvorum put /shop/apples 0', 'OK');
+    for (const step of all) await shell.run(step);
+    await type(shell, 'kvorum get / --prefix', '/shop/apples', '3');
+  });
+}
 
 test('making room leaves the data alone, which goes on in another machine', async (context) => {
   const { root, shell } = await createMachine(context);
