@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
 import { KeepAliveMessage, leaseOfKeepAlive } from '../../src/api/lease/keep-alive-message.js';
 import { ResponseHeaders } from '../../src/api/response-header.js';
 import {
@@ -8,6 +7,7 @@ import {
   LeaseKeepAliveResponse,
 } from '../../src/proto/generated/etcdserverpb.js';
 import { bytesOf } from '../../src/transport/index.js';
+import fc from '../support/fast-check.js';
 
 const headers = new ResponseHeaders({ clusterId: 11n, memberId: 2n ** 63n, term: 3 });
 /** Of every length that the varint of an id can have. */

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
 import {
   deleteRangeResponse,
   putResponse,
@@ -24,6 +23,7 @@ import { Event, KeyValue } from '../../src/proto/generated/mvccpb.js';
 import type { Init } from '../../src/proto/wire.js';
 import type { OpResult } from '../../src/server/index.js';
 import { bytesOf, type Message } from '../../src/transport/index.js';
+import fc from '../support/fast-check.js';
 
 const source = { clusterId: 0xcdf818194e3a8c32n, memberId: 10276657743932975437n, term: 2 };
 const headers = new ResponseHeaders(source);

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
 import { checkTxnRequest } from '../../src/api/kv/kv-validation.js';
 import { EtcdError } from '../../src/base/errors.js';
 import { IntervalSet } from '../../src/base/interval-set.js';
 import { type RequestOp, TxnRequest } from '../../src/proto/generated/etcdserverpb.js';
 import type { Init } from '../../src/proto/wire.js';
+import fc from '../support/fast-check.js';
 
 type Op = Init<RequestOp>;
 

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
 import { ResponseHeaders } from '../../src/api/response-header.js';
 import { EventRun } from '../../src/api/watch/event-run.js';
 import { WatchMessage } from '../../src/api/watch/watch-message.js';
@@ -10,6 +9,7 @@ import { systemClock } from '../../src/base/clock.js';
 import { WatchResponse } from '../../src/proto/generated/etcdserverpb.js';
 import { Event } from '../../src/proto/generated/mvccpb.js';
 import { bytesOf, type Message } from '../../src/transport/index.js';
+import fc from '../support/fast-check.js';
 
 const headers = new ResponseHeaders({ clusterId: 11n, memberId: 2n ** 63n, term: 3 });
 const FRAGMENT_LIMIT_BYTES = 1000;

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { compareSync } from 'bcryptjs';
-import fc from 'fast-check';
 import { EtcdError, type EtcdErrorName, isEtcdError } from '../../src/base/errors.js';
 import { AuthUserAddRequest } from '../../src/proto/generated/etcdserverpb.js';
 import { RequestKind } from '../../src/proto/internal-request.js';
+import fc from '../support/fast-check.js';
 import { AuthBench } from './support.js';
 
 /** The request is refused, and no record is another one afterwards. */

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
 import { KeyRanges } from '../../src/auth/key-ranges.js';
+import fc from '../support/fast-check.js';
 
 const range = (key: string, rangeEnd = '') => ({
   key: Buffer.from(key),

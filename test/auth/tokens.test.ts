@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { createHmac, generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
 import { JwtKeyError, jwtSigning, type Login } from '../../src/auth/index.js';
 import { JwtTokens } from '../../src/auth/tokens/jwt-tokens.js';
 import { SimpleTokens } from '../../src/auth/tokens/simple-tokens.js';
 import { seededRandom } from '../../src/base/random.js';
+import fc from '../support/fast-check.js';
 import { ManualClock } from '../support/manual-clock.js';
 
 const NONE = Buffer.alloc(0);

@@ -3,9 +3,11 @@ import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
 import { pathToFileURL } from 'node:url';
+import { Dice } from '../durability/support/dice.js';
 import { EtcdClient } from '../support/etcd-client.js';
 import { temporaryFolder } from '../support/folders.js';
 import { type Member, startMember } from '../support/member.js';
+import { seed } from '../support/seed.js';
 import {
   assertAsKnown,
   assertOfTime,
@@ -17,6 +19,7 @@ import { etcdutl, savedChains } from './saved.js';
 
 const ROUNDS = process.env.KVORUM_TEST_LONG === '1' ? 50 : 2;
 const WRITERS = 8;
+const dice = new Dice(seed);
 
 /** Writes for a random time, then kills the member; everything that clients were told before. */
 async function writeAndKill(member: Member, round: number): Promise<Write[]> {
@@ -25,7 +28,8 @@ async function writeAndKill(member: Member, round: number): Promise<Write[]> {
   const writing = Array.from({ length: WRITERS }, (_, writer) =>
     writeUntilGone(client, `${round}/${writer}`, history),
   );
-  await new Promise((resolve) => setTimeout(resolve, 3000 + Math.random() * 7000));
+  // The moment of the kill is random on purpose.
+  await new Promise((resolve) => setTimeout(resolve, dice.between(3000, 10_000)));
   await member.kill();
   await Promise.all(writing);
   client.close();
@@ -54,6 +58,7 @@ async function restoreAndCompare(
 }
 
 test('what a killed member has left in its backup is what clients know, to the last seconds', async (context) => {
+  context.diagnostic(`again with KVORUM_TEST_SEED=${seed}`);
   const folder = temporaryFolder(context);
   mkdirSync(join(folder, 'backup'));
   const url = pathToFileURL(join(folder, 'backup')).href;
@@ -73,13 +78,11 @@ test('what a killed member has left in its backup is what clients know, to the l
     assert.ok(behindMs <= MAX_BEHIND_MS, `${behindMs} ms behind`);
 
     const [{ base, end } = assert.fail()] = await savedChains(url);
-    const between = (first: number, last: number): number =>
-      first + Math.floor(Math.random() * (last - first + 1));
-    const revision = between(base.revision, end.revision);
+    const revision = dice.between(base.revision, end.revision);
     const byRevision = `--revision=${revision}`;
     assert.equal(await restoreAndCompare(context, url, dataFolder, history, byRevision), revision);
     // Also one at which no member was alive.
-    const unixMs = between(base.unixMs, end.unixMs);
+    const unixMs = dice.between(base.unixMs, end.unixMs);
     const at = `--at=${new Date(unixMs).toISOString()}`;
     assertOfTime(history, await restoreAndCompare(context, url, dataFolder, history, at), unixMs);
   }

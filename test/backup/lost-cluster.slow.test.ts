@@ -5,10 +5,12 @@ import test, { type TestContext } from 'node:test';
 import { openPlace, readCatalog } from '../../src/backup/index.js';
 import { systemClock } from '../../src/base/clock.js';
 import { Maintenance } from '../../src/proto/generated/etcdserverpb.js';
+import { Dice } from '../durability/support/dice.js';
 import { EtcdClient } from '../support/etcd-client.js';
 import { temporaryFolder } from '../support/folders.js';
 import { type Member, startMember } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
+import { seed } from '../support/seed.js';
 import {
   assertAsKnown,
   assertOfTime,
@@ -22,6 +24,7 @@ import { etcdutlWith } from './saved.js';
 const ROUNDS = process.env.KVORUM_TEST_LONG === '1' ? 50 : 1;
 const NAMES = ['a', 'b', 'c'];
 const URL = 's3://backups/cluster';
+const dice = new Dice(seed);
 
 const sleep = (durationMs: number): Promise<void> =>
   new Promise((resolve) => setTimeout(resolve, durationMs));
@@ -67,11 +70,12 @@ async function writeAndKill(
   const writing = clients.map((client, writer) =>
     writeUntilGone(client, `${life}/${writer}`, history),
   );
-  await sleep(6000 + Math.random() * 6000);
+  // The moments of both kills are random on purpose.
+  await sleep(dice.between(6000, 12_000));
   // As long as the whole store is not saved once, all members say that the backup is behind.
   await Promise.any(members.map(untilSaved));
   await killWriter(members, clients);
-  await sleep(Math.random() * 12_000);
+  await sleep(dice.below(12_000));
   await Promise.all(members.map((member) => member.kill()));
   await Promise.all(writing);
   const endMs = Date.now();
@@ -157,6 +161,7 @@ class Cluster {
 }
 
 test('three members are lost with their disks, and restored from a bucket', async (context) => {
+  context.diagnostic(`again with KVORUM_TEST_SEED=${seed}`);
   const environment = await startS3Server(context);
   if (environment === undefined) return;
   const cluster = new Cluster(context, await freePorts(2 * NAMES.length), environment);
@@ -172,7 +177,7 @@ test('three members are lost with their disks, and restored from a bucket', asyn
     assert.ok(behindMs <= MAX_BEHIND_MS, `${behindMs} ms behind`);
 
     const savedMs = await firstSavedMs(environment);
-    const unixMs = savedMs + Math.random() * (endMs - savedMs - behindMs);
+    const unixMs = savedMs + (dice.below(1000) / 1000) * (endMs - savedMs - behindMs);
     const past = await cluster.lookBack(unixMs);
     assertAsKnown(past.kvs, history, past.revision);
     assertOfTime(history, past.revision, unixMs);

@@ -10,6 +10,7 @@ test('a timer of 30 days does not fire at once', async () => {
   const cancel = systemClock.setTimeout(() => {
     hasFired = true;
   }, 30 * DAY_MS);
+  // Node fires a timer that is too long after 1 ms, so before this one.
   await new Promise((resolve) => setTimeout(resolve, 20));
   cancel();
   assert.equal(hasFired, false);

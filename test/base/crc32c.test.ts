@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
 import { crc32c } from '../../src/base/crc32c.js';
+import fc from '../support/fast-check.js';
 
 /** The definition, bit by bit. */
 function crc32cBitwise(bytes: Uint8Array, crc: number): number {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
 import { exponentialBounds, Histogram, OutcomeHistograms } from '../../src/base/metrics.js';
+import fc from '../support/fast-check.js';
 
 test('bounds grow by a factor', () => {
   assert.deepEqual(exponentialBounds(0.001, 2, 4), [0.001, 0.002, 0.004, 0.008]);

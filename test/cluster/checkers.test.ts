@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
 import type { Event } from '../../src/proto/generated/mvccpb.js';
+import fc from '../support/fast-check.js';
 import { checkLinearizability, type TimedOperation } from './support/linearizability.js';
 import type { Answer, Operation, Request, StoredValue } from './support/operations.js';
 import { checkRegisters, type RegisterInput, registerModel } from './support/register.js';

@@ -51,14 +51,20 @@ test('the log of a single member hangs: it says so, reads, ends no lease, and go
   assert.ok(member !== undefined);
   const readiness = async (): Promise<string> =>
     await (await fetch(`http://127.0.0.1:${clientPort}/readyz`)).text();
+  const hungSeconds = async (): Promise<number> => {
+    const metrics = await (await fetch(`http://127.0.0.1:${clientPort}/metrics`)).text();
+    return Number(/^kvorum_disk_wal_hung_seconds (\S+)/m.exec(metrics)?.[1]);
+  };
   await client.put('key', 'before');
   await client.call(Lease.methods.leaseGrant, { id: 7n, ttl: TTL_SECONDS });
   member.hangDisk();
   const write = client.put('key', 'after', { timeoutMs: 30_000 });
   await waitUntil('a word of the disk', async () => (await readiness()).includes('disk hangs'));
-  await delay(TTL_SECONDS * 1000);
-  const metrics = await (await fetch(`http://127.0.0.1:${clientPort}/metrics`)).text();
-  assert.ok(Number(/^kvorum_disk_wal_hung_seconds (\S+)/m.exec(metrics)?.[1]) >= TTL_SECONDS - 1);
+  const noticedMs = performance.now();
+  const endSeconds = (await hungSeconds()) + TTL_SECONDS;
+  await waitUntil('a whole TTL of hanging', async () => (await hungSeconds()) >= endSeconds);
+  const passedSeconds = (performance.now() - noticedMs) / 1000;
+  assert.ok(passedSeconds >= TTL_SECONDS - 1 && (await hungSeconds()) >= passedSeconds - 1);
   assert.equal((await client.get('key'))?.value.toString(), 'before');
   assert.ok((await client.call(Lease.methods.leaseTimeToLive, { id: 7n })).ttl > 0);
   member.recoverDisk();

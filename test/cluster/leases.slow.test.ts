@@ -89,7 +89,7 @@ test('leases: a new leader gives them their time again, and they are renewed thr
   const follower = await cluster.follower();
   await grant(follower, 7n, 10);
   await grant(follower, 8n, 10);
-  await delay(5000);
+  await waitUntil('half of the TTL to pass', async () => (await secondsLeft(follower, 8n)) < 5);
   const renewals = keepAlive(follower);
   await leader.kill();
   // Asked while nobody leads, it is answered as soon as somebody does.
@@ -113,12 +113,13 @@ test('leases: what a leader decided while it handed over does not end them under
   const target = await cluster.follower();
   // A slow machine has six seconds to hand over before the lease ends.
   await grant(target, 7n, 10);
-  await delay(4000);
+  await waitUntil('four seconds to pass', async () => (await secondsLeft(leader, 7n)) < 6);
   // It hands over, and does not hear that this has succeeded; meanwhile the lease ends by its clock.
   for (const { name } of cluster.others(leader)) network.cut(name, leader.name);
   const move = { targetId: target.id };
   const moving = leader.client.call(Maintenance.methods.moveLeader, move).catch(() => {});
   const successor = await cluster.waitForLeader(cluster.others(leader));
+  // The rest of the TTL has to pass at the old leader, which cannot answer while it is cut off.
   await delay(7000);
   const renewals = keepAlive(successor);
   renewals.send(7n);

@@ -15,6 +15,7 @@ test('the member with the highest priority leads whenever it can', async (contex
     (await cluster.waitForLeader()) === member;
   await waitUntil('the preferred member to lead', () => leads());
   // If the next one led at first, it has to see who took over: otherwise it believes that it failed.
+  // It looks by a timer, and gives no sign of having looked.
   await delay(CHECK_PERIOD_MS);
   await preferred?.stop();
   await waitUntil('the next one to lead', () => leads(first));

@@ -7,16 +7,19 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Maintenance } from '../../src/proto/generated/etcdserverpb.js';
+import { Dice } from '../durability/support/dice.js';
 import { RunningCommand } from '../support/command.js';
 import { EtcdClient } from '../support/etcd-client.js';
 import { removeFolder } from '../support/folders.js';
 import { type Member, startMember } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
 import { repositoryRoot } from '../support/repository.js';
+import { seed } from '../support/seed.js';
 
 const ROUNDS = process.env.KVORUM_TEST_LONG === '1' ? 30 : 2;
 const ETCDCTL = join(repositoryRoot, 'bin', 'etcdctl');
 const WRITERS = 4;
+const dice = new Dice(seed);
 const CALL_TIMEOUT_MS = 3000;
 
 async function startThree(context: TestContext): Promise<Member[]> {
@@ -83,13 +86,14 @@ async function replace(context: TestContext, lost: Member, asked: Member): Promi
 }
 
 test(`${ROUNDS} machines are lost under load and replaced, and no write with them`, async (context) => {
+  context.diagnostic(`again with KVORUM_TEST_SEED=${seed}`);
   const members = await startThree(context);
   let isOver = false;
   const writers = Array.from({ length: WRITERS }, (_, index) => new Writer(`w${index}`, members));
   const writing = writers.map((writer) => writer.writeUntil(() => isOver));
   for (let round = 0; round < ROUNDS; round++) {
-    await delay(Math.random() * 1000);
-    const place = Math.floor(Math.random() * members.length);
+    await delay(dice.below(1000));
+    const place = dice.below(members.length);
     const [lost, asked] = [members[place], members[(place + 1) % members.length]];
     assert.ok(lost !== undefined && asked !== undefined);
     await lost.kill();

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { setTimeout as delay } from 'node:timers/promises';
 import { Cluster as ClusterService } from '../../src/proto/generated/etcdserverpb.js';
 import { type CommandResult, RunningCommand, runCommand } from '../support/command.js';
 import { startMember } from '../support/member.js';
@@ -30,7 +29,7 @@ test('a machine that is lost is replaced by one command', async (context) => {
   assert.equal(environment.ETCD_NAME, lost.name);
   // Waiting goes on when the member that is asked restarts.
   await first.kill();
-  await delay(6000);
+  await command.waitForError('waiting for the cluster: context deadline exceeded', 30_000);
   await first.start();
   const replacement = await startMember(context, {
     name: lost.name,

@@ -62,6 +62,7 @@ async function killWhileInstalling(run: ClusterRun, member: ClusterMember): Prom
   // What an earlier attempt left may be enough: then it gets none.
   while (isStarting && unfinishedFilesOf(member).length === 0) await delay(1);
   if (failure !== undefined) throw failure;
+  // The moment of the kill is random on purpose.
   await delay(run.dice.below(run.dice.pick(KILL_WITHIN_MS) ?? 1));
   await member.kill();
   await started;

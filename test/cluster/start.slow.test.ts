@@ -2,7 +2,6 @@ import assert from 'node:assert/strict';
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { setTimeout } from 'node:timers/promises';
 import { systemClock } from '../../src/base/clock.js';
 import { silentLogger } from '../../src/base/logger.js';
 import { Cluster as ClusterService, Maintenance } from '../../src/proto/generated/etcdserverpb.js';
@@ -10,7 +9,7 @@ import { restoreSnapshot } from '../../src/server/restore/index.js';
 import { EtcdClient } from '../support/etcd-client.js';
 import { temporaryFolder } from '../support/folders.js';
 import { startMember } from '../support/member.js';
-import { Cluster } from './support/cluster.js';
+import { Cluster, waitUntil } from './support/cluster.js';
 import { ClusterRun } from './support/run.js';
 
 for (const size of [3, 5]) {
@@ -72,9 +71,14 @@ test('a member whose data is gone does not help to elect one that lacks writes',
     /has already been bootstrapped, and its data is gone/,
   );
   // At first it can ask nobody, then only the one that may not know that it has served.
-  await setTimeout(1500);
+  const reasonsAbout = ({ peerUrl }: typeof stale): string[] =>
+    other.output
+      .split('\n')
+      .filter((line) => line.includes('waiting for other members') && line.includes(peerUrl));
+  await waitUntil('a question to nobody', () => reasonsAbout(stale).length > 0);
   const returning = stale.start();
-  await setTimeout(1500);
+  // If that one does know, its answer ends the start.
+  await waitUntil('its answer', () => reasonsAbout(stale).length > 1 || !other.isServing);
   await one.start();
   await Promise.all([returning, refused]);
   assert.equal((await stale.client.get('key'))?.value.toString(), 'acknowledged');

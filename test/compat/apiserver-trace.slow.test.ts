@@ -3,6 +3,7 @@ import { basename } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { setTimeout } from 'node:timers/promises';
 import { seededRandom } from '../../src/base/random.js';
+import { waitUntil } from '../cluster/support/cluster.js';
 import { GrpcClient, GrpcError } from '../support/grpc.js';
 import { type Member, startMember } from '../support/member.js';
 import { carrierUnderTest } from '../support/programs.js';
@@ -19,8 +20,6 @@ const SEED = Number(process.env.KVORUM_TEST_SEED ?? '1');
 const KILLS = 3;
 const isLong = process.env.KVORUM_TEST_LONG === '1';
 const EVENT_TIMEOUT_MS = 10_000;
-/** A watch that starts in the past may be brought up to date a moment later (etcd: within 100 ms). */
-const CATCH_UP_MS = 500;
 const COMPACTION = 'etcdserverpb.KV/Compact';
 const TRANSACTION = 'etcdserverpb.KV/Txn';
 
@@ -52,6 +51,7 @@ class Replay {
   async killDuring(call: TraceCall): Promise<void> {
     await this.awaitEvents();
     const outcome = this.client.unary(call.method, call.request).catch((error: unknown) => error);
+    // The moment of the kill is random on purpose.
     await setTimeout(this.random.below(3));
     await this.member.kill();
     await outcome;
@@ -79,7 +79,10 @@ class Replay {
   /** A compaction would cancel watches that still read older revisions. */
   private async catchUp(): Promise<void> {
     await this.awaitEvents();
-    await setTimeout(CATCH_UP_MS);
+    await waitUntil('all watches to catch up', async () => {
+      const metrics = await (await fetch(`${this.member.clientUrl}/metrics`)).text();
+      return /^etcd_debugging_mvcc_slow_watcher_total 0$/m.test(metrics);
+    });
   }
 
   private async awaitEvents(): Promise<void> {

@@ -301,6 +301,7 @@ suite('bad input', { timeout: 180_000 }, () => {
         if (index % 3 === 1) return openStream(session, WATCH);
         return openStream(session, PUT, grpcFrame(putRequest('half', 100)).subarray(0, 50));
       });
+      // No condition on purpose: the drops should meet streams in every state.
       await setTimeout(20);
       for (const stream of streams.slice(0, perConnection / 2)) dropStream(stream);
       await setTimeout(5);

@@ -123,6 +123,7 @@ suite('the JSON gateway', { timeout: 60_000 }, () => {
     for (const { request } of watches) request.write('{"create_request":{"key":"YQ=="}}');
     await Promise.all(watches.map((watch) => watch.results(1)));
     const waiting = post('/v3/kv/range', { key: 'YQ==' });
+    // A call that waits gives no sign; one that did not would be answered within this time.
     const early = await Promise.race([waiting, new Promise((wake) => setTimeout(wake, 200))]);
     assert.equal(early, undefined);
     watches[0]?.request.destroy();

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { KV, Watch } from '../../src/proto/generated/etcdserverpb.js';
+import { waitUntil } from '../cluster/support/cluster.js';
 import { EtcdClient } from '../support/etcd-client.js';
 import { startMember } from '../support/member.js';
 import { message, RawClient, requestWith } from '../transport/http2/raw-client.js';
@@ -79,7 +80,10 @@ test('a compaction that rests for an hour is not waited for, and goes on after t
   context.after(() => client.close());
   for (let count = 0; count < 10; count++) await client.put('a', `${count}`);
   await client.call(KV.methods.compact, { revision: 5 });
-  await sleep(300);
+  const metrics = async () => (await fetch(`${member.clientUrl}/metrics`)).text();
+  await waitUntil('the first step of the compaction', async () =>
+    /^etcd_debugging_mvcc_db_compaction_keys_total [1-9]/m.test(await metrics()),
+  );
   assert.deepEqual(await member.stop(), { code: null, signal: 'SIGTERM' });
   await member.start();
   await assert.rejects(client.call(KV.methods.range, { key: Buffer.from('a'), revision: 4 }), {

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import fc from 'fast-check';
 import { formatDuration, parseDurationNanoseconds } from '../../src/base/go/duration.js';
 import { goQuote, INT64, parseGoBoolean, parseGoInteger, UINT64 } from '../../src/base/go/text.js';
+import fc from '../support/fast-check.js';
 
 test('text is quoted as %q does it', () => {
   assert.equal(goQuote('a "b" \\ c'), '"a \\"b\\" \\\\ c"');

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import fc from 'fast-check';
 import { FlagValueError } from '../../src/base/go/text.js';
 import { type EtcdUrl, parseUrls, toListenUrl } from '../../src/config/urls.js';
+import fc from '../support/fast-check.js';
 
 const listen = (text: string) => parseUrls(text).map(toListenUrl);
 

@@ -18,13 +18,13 @@ import { EtcdClient } from '../support/etcd-client.js';
 import { makeTemporaryFolder, removeFolder, temporaryFolder } from '../support/folders.js';
 import { type Member, startMember } from '../support/member.js';
 import { missingProgramNotice, oracleServer } from '../support/programs.js';
+import { seed } from '../support/seed.js';
 import { backendFolder, copyDataFolder, snapFolder, walFolder } from './support/data-folder.js';
 import { Dice } from './support/dice.js';
 import { countKnownContent, type KnownWrite, writeKnownContent } from './support/known-content.js';
 import { memberOn } from './support/members.js';
 import { refusalOf, startOutcome } from './support/start-outcome.js';
 
-const SEED = Number(process.env.KVORUM_TEST_SEED ?? Date.now() % 1_000_000);
 const WRITES = 150;
 
 interface Content {
@@ -42,7 +42,7 @@ async function makeContent(
 ): Promise<Content> {
   const folder = join(temporaryFolder(suite), 'data');
   const member = await startMember(suite, { dataFolder: folder, flags });
-  const writes = await writeKnownContent(member.clientAddress, WRITES, new Dice(SEED));
+  const writes = await writeKnownContent(member.clientAddress, WRITES, new Dice(seed));
   await finish(member);
   await member.kill();
   return { folder, writes };
@@ -91,7 +91,7 @@ function flipBit(path: string, share: number): void {
   writeFileSync(path, bytes);
 }
 
-describe('a backend that is damaged or gone', () => {
+describe(`a backend that is damaged or gone (seed ${seed})`, () => {
   /** The log goes back to the first entry. */
   let wholeLog: Content;
   /** The log was cut, so that a part of the content is in the backend alone. */
@@ -180,10 +180,10 @@ async function requireRefused(member: Member, reason: RegExp): Promise<void> {
   assert.ok(outcome.refusal.includes(member.dataFolder), `no file named: ${outcome.refusal}`);
 }
 
-describe('a data directory that cannot be used', () => {
+describe(`a data directory that cannot be used (seed ${seed})`, () => {
   test('one in use is refused, and its user is not disturbed', async (context) => {
     const first = await startMember(context);
-    const writes = await writeKnownContent(first.clientAddress, 10, new Dice(SEED));
+    const writes = await writeKnownContent(first.clientAddress, 10, new Dice(seed));
     const second = await memberOn(context, first.dataFolder);
     await requireRefused(second, /in use/);
     assert.equal(await countKnownContent(first, writes), 10);
@@ -207,7 +207,7 @@ describe('a data directory that cannot be used', () => {
     const etcd = oracleServer();
     if (etcd === undefined) return context.skip(missingProgramNotice('etcd'));
     const own = await startMember(context);
-    const writes = await writeKnownContent(own.clientAddress, WRITES, new Dice(SEED));
+    const writes = await writeKnownContent(own.clientAddress, WRITES, new Dice(seed));
     await own.kill();
     // Older releases than kvorum's do not know all of its log: they end, and leave their database.
     const strange = await memberOn(context, own.dataFolder, [], etcd);
@@ -216,7 +216,7 @@ describe('a data directory that cannot be used', () => {
       () => false,
     );
     if (served) {
-      const dice = new Dice(SEED);
+      const dice = new Dice(seed);
       writes.push(...(await writeKnownContent(strange.clientAddress, 10, dice, WRITES + 1)));
       await requireRefused(await memberOn(context, own.dataFolder), /used by a running etcd/);
     }
@@ -241,7 +241,7 @@ describe('a data directory that cannot be used', () => {
     if (parent === undefined) return;
     const member = await memberOn(context, join(parent, 'data'));
     await member.start();
-    const writes = await writeKnownContent(member.clientAddress, 10, new Dice(SEED));
+    const writes = await writeKnownContent(member.clientAddress, 10, new Dice(seed));
     await member.kill();
     remount(parent, 'ro,size=100m');
     const outcome = await startOutcome(member);
@@ -262,7 +262,7 @@ describe('a data directory that cannot be used', () => {
   });
 });
 
-describe('a disk that fills up', () => {
+describe(`a disk that fills up (seed ${seed})`, () => {
   for (const [name, sizeMib] of [
     ['in the log', 30],
     ['in the backend or the log', 90],

@@ -3,6 +3,7 @@ import { type TestContext, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { EtcdClient } from '../support/etcd-client.js';
 import { type Member, startMember } from '../support/member.js';
+import { seed } from '../support/seed.js';
 import { Dice } from './support/dice.js';
 import { Observer } from './support/observer.js';
 import { Settlement } from './support/settlement.js';
@@ -11,7 +12,6 @@ import { type Compactions, Workload } from './support/workload.js';
 
 const isLong = process.env.KVORUM_TEST_LONG === '1';
 const KILLS = Number(process.env.KVORUM_TEST_KILLS ?? (isLong ? '60' : '5'));
-const SEED = Number(process.env.KVORUM_TEST_SEED ?? Date.now() % 1_000_000);
 /** The load runs for up to this long before the kill. */
 const LONGEST_LOAD_MS = 2500;
 /** A start takes about half a second; kills fall into all parts of it. */
@@ -27,8 +27,8 @@ const FLAGS = [
 ];
 
 test(`nothing acknowledged is lost in ${KILLS} kills under load`, async (context) => {
-  context.diagnostic(`again with KVORUM_TEST_SEED=${SEED}`);
-  const run = new Run(context, new Dice(SEED), await startMember(context, { flags: FLAGS }));
+  context.diagnostic(`again with KVORUM_TEST_SEED=${seed}`);
+  const run = new Run(context, new Dice(seed), await startMember(context, { flags: FLAGS }));
   await run.verify();
   for (let kill = 1; kill <= KILLS; kill++) {
     await run.loadUntilKilled(kill);
@@ -65,6 +65,7 @@ class Run {
   async loadUntilKilled(kill: number): Promise<void> {
     const workload = new Workload(`t${kill}`, this.member.clientAddress, this.parts());
     const isPurging = kill % PURGING_LOAD_EVERY === 0;
+    // The moment of the kill is random on purpose.
     await delay(isPurging ? PURGING_LOAD_MS : this.dice.between(30, LONGEST_LOAD_MS));
     assert.ok(this.member.isRunning, `the member ended by itself:\n${this.member.output}`);
     await this.member.kill();

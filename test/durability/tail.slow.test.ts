@@ -10,6 +10,7 @@ import { CleanupList } from '../support/cleanup.js';
 import { EtcdClient } from '../support/etcd-client.js';
 import { temporaryFolder } from '../support/folders.js';
 import { type Member, startMember } from '../support/member.js';
+import { seed } from '../support/seed.js';
 import { copyDataFolder, type Frame, framesOf, lastWalFile } from './support/data-folder.js';
 import { Dice } from './support/dice.js';
 import { countKnownContent, type KnownWrite, writeKnownContent } from './support/known-content.js';
@@ -17,7 +18,6 @@ import { memberOn } from './support/members.js';
 import { type StartOutcome, startOutcome } from './support/start-outcome.js';
 
 const isLong = process.env.KVORUM_TEST_LONG === '1';
-const SEED = Number(process.env.KVORUM_TEST_SEED ?? Date.now() % 1_000_000);
 const CASES_OF_A_KIND = Number(process.env.KVORUM_TEST_CASES ?? (isLong ? '12' : '1'));
 const WRITES = 120;
 const SECTOR_BYTES = 512;
@@ -43,7 +43,7 @@ after(() => suite.run());
 async function makeContent(flags: readonly string[], end: 'kill' | 'stop'): Promise<Content> {
   const folder = join(temporaryFolder(suite), 'data');
   const member = await startMember(suite, { dataFolder: folder, flags });
-  const writes = await writeKnownContent(member.clientAddress, WRITES, new Dice(SEED));
+  const writes = await writeKnownContent(member.clientAddress, WRITES, new Dice(seed));
   await member[end]();
   const bytes = readFileSync(lastWalFile(folder));
   const frames = framesOf(bytes);
@@ -132,7 +132,7 @@ const DAMAGED: Readonly<Record<string, Damage>> = {
   },
 };
 
-describe(`a damaged log (again with KVORUM_TEST_SEED=${SEED})`, () => {
+describe(`a damaged log (again with KVORUM_TEST_SEED=${seed})`, () => {
   let onlyInLog: Content;
   let inBackend: Content;
 
@@ -171,7 +171,7 @@ describe(`a damaged log (again with KVORUM_TEST_SEED=${SEED})`, () => {
 
   test('a log that lost everything beside a full backend is refused, again and again', async (context) => {
     const lost: Damage = (path, content) => cut(path, content, 0);
-    const { outcome, member } = await startDamaged(context, inBackend, lost, new Dice(SEED));
+    const { outcome, member } = await startDamaged(context, inBackend, lost, new Dice(seed));
     requireNamesLog(outcome, member);
     requireNamesLog(await startOutcome(member), member);
   });
@@ -179,11 +179,11 @@ describe(`a damaged log (again with KVORUM_TEST_SEED=${SEED})`, () => {
 
 async function forCases(name: string, run: (dice: Dice) => Promise<void>): Promise<void> {
   for (let index = 0; index < CASES_OF_A_KIND; index++) {
-    const seed = SEED + index * 1000 + name.length;
+    const caseSeed = seed + index * 1000 + name.length;
     try {
-      await run(new Dice(seed));
+      await run(new Dice(caseSeed));
     } catch (error) {
-      throw new Error(`case ${index} of "${name}", KVORUM_TEST_SEED=${SEED}`, { cause: error });
+      throw new Error(`case ${index} of "${name}", KVORUM_TEST_SEED=${seed}`, { cause: error });
     }
   }
 }

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import fc from 'fast-check';
 import { parse } from 'yaml';
 import { type DocumentOptions, toDocument } from '../../src/kubernetes/index.js';
 import { messageNames, messageType } from '../../src/kubernetes/message-types.js';
 import { toYaml } from '../../src/kubernetes/yaml.js';
+import fc from '../support/fast-check.js';
 import { readKnown } from './known-objects.js';
 
 const EVERYTHING: DocumentOptions = { showsSecrets: true, showsManagedFields: true };

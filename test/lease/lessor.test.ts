@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
 import type { Clock } from '../../src/base/clock.js';
 import { isEtcdError } from '../../src/base/errors.js';
 import { ExpiryQueue } from '../../src/lease/expiry-queue.js';
 import { Lessor } from '../../src/lease/index.js';
 import { Lease } from '../../src/proto/generated/leasepb.js';
+import fc from '../support/fast-check.js';
 
 /** A clock that stands still until it is told to move. */
 class ManualClock implements Clock {

@@ -4,10 +4,10 @@ import { Dice } from '../durability/support/dice.js';
 import { Observer } from '../durability/support/observer.js';
 import { EtcdClient } from '../support/etcd-client.js';
 import { startMember } from '../support/member.js';
+import { seed } from '../support/seed.js';
 import { ApiserverLoad, type ApiserverLoadOptions } from './support/apiserver-load.js';
 
 const isLong = process.env.KVORUM_TEST_LONG === '1';
-const SEED = Number(process.env.KVORUM_TEST_SEED ?? Date.now() % 1_000_000);
 
 const OPTIONS: ApiserverLoadOptions = isLong
   ? {
@@ -30,7 +30,7 @@ const OPTIONS: ApiserverLoadOptions = isLong
     };
 
 test(`an API server's load on ${OPTIONS.objects} objects: every answer and event is right`, async (context) => {
-  context.diagnostic(`again with KVORUM_TEST_SEED=${SEED}`);
+  context.diagnostic(`again with KVORUM_TEST_SEED=${seed}`);
   const member = await startMember(context, { flags: ['--watch-progress-notify-interval=500ms'] });
   const client = new EtcdClient(member.clientAddress);
   context.after(() => client.close());
@@ -39,7 +39,7 @@ test(`an API server's load on ${OPTIONS.objects} objects: every answer and event
 
   const mayCompact = (revision: number): Promise<void> => observer.reach(revision, 120_000);
   const options = { ...OPTIONS, mayCompact };
-  const load = new ApiserverLoad(member.clientAddress, options, new Dice(SEED));
+  const load = new ApiserverLoad(member.clientAddress, options, new Dice(seed));
   await load.run();
   await load.waitForExpiry(60_000);
   await load.finish();

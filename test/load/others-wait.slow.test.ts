@@ -40,6 +40,7 @@ before(async () => {
 after(() => cleanup.run());
 
 const fill = (): Promise<void> => fillStore(client, KEYS);
+/** The span in which the waits of an idle member are measured. */
 const pause = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 200));
 
 const isWithin = (waits: Waits, quiet: Waits): boolean =>

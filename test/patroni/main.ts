@@ -177,6 +177,7 @@ test('Patroni keeps a primary, whoever is killed', { skip, timeout: 600_000 }, a
   // The members elect another leader; the database must not even notice.
   const killed = await cluster.leader();
   await killed.kill();
+  // Longer than Patroni's TTL of 20 s: a primary that could not renew its key would be gone.
   await sleep(25_000);
   assert.equal(await first.is('primary'), true, first.output);
   assert.ok(isWritten(first, 2));

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import fc from 'fast-check';
 import { encodeVarint64, varintSize, writeVarint } from '../../src/base/varint.js';
 import { AppendStreamDecoder, AppendStreamEncoder } from '../../src/peer/append-stream.js';
 import { FrameTooLargeError, PeerProtocolError } from '../../src/peer/errors.js';
@@ -10,6 +9,7 @@ import { MessageStreamDecoder, MessageStreamEncoder } from '../../src/peer/messa
 import type { StreamDecoder } from '../../src/peer/stream-codec.js';
 import { Message as PlainCodec } from '../../src/proto/generated/raftpb.js';
 import { createMessage, type Entry, type Message, MessageType } from '../../src/raft/index.js';
+import fc from '../support/fast-check.js';
 import { recordedStreams } from './recorded.js';
 
 const number = fc.oneof(fc.nat(300), fc.nat(), fc.integer({ min: 0, max: 2 ** 53 - 2 }));

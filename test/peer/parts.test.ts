@@ -2,7 +2,6 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer, type RequestListener } from 'node:http';
 import { describe, type TestContext, test } from 'node:test';
-import fc from 'fast-check';
 import { systemClock } from '../../src/base/clock.js';
 import { silentLogger } from '../../src/base/logger.js';
 import { orderAppends } from '../../src/peer/inbox.js';
@@ -17,6 +16,7 @@ import { PeerStatus } from '../../src/peer/peer-status.js';
 import { parsePeerUrl, parsePeerUrls, UrlPicker } from '../../src/peer/peer-url.js';
 import { parseVersion } from '../../src/peer/semantic-version.js';
 import { createMessage, MessageType } from '../../src/raft/index.js';
+import fc from '../support/fast-check.js';
 import { ManualClock } from '../support/manual-clock.js';
 import { connections } from './recorded.js';
 

@@ -3,10 +3,10 @@ import { once } from 'node:events';
 import { request as httpRequest } from 'node:http';
 import { connect } from 'node:net';
 import { describe, type TestContext, test } from 'node:test';
-import fc from 'fast-check';
 import { encodeMessage } from '../../src/peer/index.js';
 import { encodeMessageFrame } from '../../src/peer/message-stream.js';
 import { createMessage, type Message, MessageType } from '../../src/raft/index.js';
+import fc from '../support/fast-check.js';
 import { until } from '../support/wait.js';
 import {
   append,

@@ -2,7 +2,6 @@ import assert from 'node:assert/strict';
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
 import protobuf from 'protobufjs';
 import {
   Compare,
@@ -14,6 +13,7 @@ import {
 import { KeyValue } from '../../src/proto/generated/mvccpb.js';
 import { Message } from '../../src/proto/generated/raftpb.js';
 import { ProtoWriter, WireError } from '../../src/proto/wire.js';
+import fc from '../support/fast-check.js';
 import { repositoryRoot } from '../support/repository.js';
 
 const protoFolder = join(repositoryRoot, 'proto');

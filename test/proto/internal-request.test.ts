@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
 import { InternalRaftRequest, PutRequest } from '../../src/proto/generated/etcdserverpb.js';
 import { ClusterVersionSetRequest } from '../../src/proto/generated/membershippb.js';
 import {
@@ -11,6 +10,7 @@ import {
   RequestKind,
 } from '../../src/proto/internal-request.js';
 import { WireError } from '../../src/proto/wire.js';
+import fc from '../support/fast-check.js';
 
 const uint16 = fc.nat(0xffff);
 const uint48 = fc.maxSafeNat().map((value) => value % 2 ** 48);

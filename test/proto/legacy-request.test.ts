@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
 import { PutRequest } from '../../src/proto/generated/etcdserverpb.js';
 import { encodeInternalRequest, RequestKind } from '../../src/proto/internal-request.js';
 import {
@@ -8,6 +7,7 @@ import {
   encodeLegacyPut,
   mayBeLegacyRequest,
 } from '../../src/proto/legacy-request.js';
+import fc from '../support/fast-check.js';
 import { encodeBytesField } from '../support/wire.js';
 
 /** As etcd 3.4 wrote it: id, PUT, path, value, and all other fields with nothing in them. */

@@ -10,6 +10,7 @@ import {
   PeerHashes,
 } from '../../src/server/corruption/index.js';
 import { ManualClock } from '../support/manual-clock.js';
+import { turns } from '../support/wait.js';
 
 const SELF = 1n;
 const own = (hash: number, hashRevision: number, compactRevision = -1): KeyValueHash => ({
@@ -264,7 +265,7 @@ describe('The corruption monitor', () => {
     monitor.start();
     const pass = async (durationMs: number): Promise<void> => {
       clock.advance(durationMs);
-      await new Promise((resolve) => setTimeout(resolve, 0));
+      await turns();
     };
     await pass(6000);
     assert.deepEqual(asked, []);
@@ -290,7 +291,7 @@ describe('The corruption monitor', () => {
     );
     monitor.start();
     clock.advance(2000);
-    await new Promise((resolve) => setTimeout(resolve, 0));
+    await turns();
     assert.deepEqual(asked.sort(), ['http://0 10', 'http://0 5']);
   });
 });

@@ -3,6 +3,7 @@ import type { TestContext } from 'node:test';
 import { Dice } from '../../durability/support/dice.js';
 import { CleanupList } from '../../support/cleanup.js';
 import { etcdVersion, type Program } from '../../support/programs.js';
+import { seed } from '../../support/seed.js';
 import { Cluster, type ClusterOptions, waitUntil } from './cluster.js';
 import { Load, type LoadOptions } from './load.js';
 import { checkRegisters } from './register.js';
@@ -12,8 +13,7 @@ import { readRevisions, Watcher } from './watcher.js';
 
 /** KVORUM_TEST_LONG=1: more rounds and more load. */
 export const isLong = process.env.KVORUM_TEST_LONG === '1';
-/** KVORUM_TEST_SEED repeats the random choices (not the timing) of a run. */
-export const seed = Number(process.env.KVORUM_TEST_SEED ?? Date.now() % 1_000_000);
+export { seed };
 
 const LOAD: LoadOptions = { workers: isLong ? 10 : 6, longestPauseMs: 25 };
 const PROGRESS_WRITES = isLong ? 150 : 30;

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
 import { recordFieldsSize } from '../../../src/api/kv/records-message.js';
 import { GrpcCode } from '../../../src/base/errors.js';
 import { seededRandom } from '../../../src/base/random.js';
@@ -16,6 +15,7 @@ import type { TxnTrace } from '../../../src/server/kv/trace.js';
 import { MemoryStore } from '../../mvcc/memory-store.js';
 import { Model } from '../../mvcc/model.js';
 import { openStore } from '../../mvcc/support.js';
+import fc from '../../support/fast-check.js';
 import { carryOut, expectedAnswer, expectedToHold } from './reference.js';
 import { RandomRequests } from './requests.js';
 

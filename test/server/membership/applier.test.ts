@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
 import { silentLogger } from '../../../src/base/logger.js';
 import type { Cluster, Member, MembershipChange } from '../../../src/membership/index.js';
 import { AppendStreamDecoder } from '../../../src/peer/append-stream.js';
@@ -21,6 +20,7 @@ import { ConfChangeApplier } from '../../../src/server/membership/index.js';
 import { unsavedCluster } from '../../membership/unsaved-cluster.js';
 import { recordedStreams } from '../../peer/recorded.js';
 import { LoneNode } from '../../raft/support/lone-node.js';
+import fc from '../../support/fast-check.js';
 
 const newMember = (id: bigint, isLearner = false, port = id): Member => ({
   id,

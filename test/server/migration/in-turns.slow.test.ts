@@ -59,6 +59,7 @@ describe('etcd and this member in turns', { skip }, () => {
     const client = clientOf(test, last.clientAddress);
     // That its last entry is committed etcd tells its log only with the next one.
     const revision = await client.put('last', 'of etcd');
+    // etcd does not tell which entries its database has on disk.
     await delay(3 * ETCD_COMMIT_MS);
     await last.kill();
 
@@ -116,6 +117,7 @@ function startEtcd(test: TestContext, options: MemberOptions): Promise<Member> {
 
 async function put(test: TestContext, member: Member, key: string, value: string): Promise<void> {
   await clientOf(test, member.clientAddress).put(key, value);
+  // etcd does not tell which entries its database has on disk.
   await delay(3 * ETCD_COMMIT_MS);
   await member.kill();
 }

@@ -16,10 +16,10 @@ import { removeFolder, temporaryFolder } from '../../support/folders.js';
 import { Member, startMember } from '../../support/member.js';
 import { freePorts } from '../../support/ports.js';
 import { missingProgramNotice, oracleServer } from '../../support/programs.js';
+import { seed } from '../../support/seed.js';
 import { fill, killAtWork } from './load.js';
 import { copyData, type Holdings, holdingsAfter, isLong, migrate, TIMEOUT_MS } from './support.js';
 
-const SEED = Number(process.env.KVORUM_TEST_SEED ?? Date.now() % 1_000_000);
 const KILLS = Number(process.env.KVORUM_TEST_KILLS ?? (isLong ? 100 : 1));
 /** So many that most of a start is the conversion. */
 const KEYS = isLong ? 60_000 : 3000;
@@ -36,9 +36,9 @@ const startEtcd = (cleanup: Cleanup, dataFolder: string): Promise<Member> =>
     ...(etcd && { program: etcd }),
   });
 
-describe(`a killed conversion (again with KVORUM_TEST_SEED=${SEED})`, { skip }, () => {
+describe(`a killed conversion (again with KVORUM_TEST_SEED=${seed})`, { skip }, () => {
   const cleanup = new CleanupList();
-  const dice = new Dice(SEED);
+  const dice = new Dice(seed);
   let folder = '';
   let ofEtcd = '';
   let held: Holdings;

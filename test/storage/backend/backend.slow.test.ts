@@ -3,7 +3,6 @@ import assert from 'node:assert/strict';
 import { closeSync, openSync, readdirSync, readFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
-import fc from 'fast-check';
 import { Level } from 'level';
 import { systemClock } from '../../../src/base/clock.js';
 import { silentLogger } from '../../../src/base/logger.js';
@@ -21,6 +20,7 @@ import { decodeNumber, encodeNumber } from '../../../src/storage/backend/numbers
 import { BackendView } from '../../../src/storage/backend/scan.js';
 import { WriteQueue } from '../../../src/storage/backend/write-queue.js';
 import { nodeDisk } from '../../../src/storage/disk.js';
+import fc from '../../support/fast-check.js';
 import { temporaryFolder } from '../../support/folders.js';
 import { applyEntry, findInconsistency, revisionKey } from './entries.js';
 

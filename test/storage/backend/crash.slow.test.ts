@@ -65,6 +65,7 @@ async function runAndKill(path: string, runMs: number): Promise<number> {
     });
   });
   await Promise.race([opened, once(child, 'exit')]);
+  // The kill must not follow any event of the writer: it should hit every step.
   await new Promise((resolve) => setTimeout(resolve, runMs));
   child.kill('SIGKILL');
   if (child.exitCode === null && child.signalCode === null) await once(child, 'exit');

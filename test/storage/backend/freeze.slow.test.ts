@@ -3,7 +3,6 @@ import assert from 'node:assert/strict';
 import { readdirSync, readFileSync, readlinkSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
-import fc from 'fast-check';
 import { systemClock } from '../../../src/base/clock.js';
 import { silentLogger } from '../../../src/base/logger.js';
 import { BUCKET_PREFIXES } from '../../../src/storage/backend/buckets.js';
@@ -19,6 +18,7 @@ import {
 import { BEYOND_LAST_KEY, FIRST_KEY, openLevel } from '../../../src/storage/backend/level-store.js';
 import { ManifestReader } from '../../../src/storage/backend/leveldb/index.js';
 import { type Disk, nodeDisk } from '../../../src/storage/disk.js';
+import fc from '../../support/fast-check.js';
 import { temporaryFolder } from '../../support/folders.js';
 import { revisionKey } from './entries.js';
 

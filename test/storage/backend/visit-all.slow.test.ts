@@ -3,13 +3,13 @@ import assert from 'node:assert/strict';
 import { readdirSync, readFileSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
-import fc from 'fast-check';
 import { systemClock } from '../../../src/base/clock.js';
 import { silentLogger } from '../../../src/base/logger.js';
 import type { BucketName } from '../../../src/storage/backend/index.js';
 import { Backend, BackendCorruptError, BUCKET_NAMES } from '../../../src/storage/backend/index.js';
 import { visitFolder } from '../../../src/storage/backend/table-reader.js';
 import { type Disk, nodeDisk } from '../../../src/storage/disk.js';
+import fc from '../../support/fast-check.js';
 import { temporaryFolder } from '../../support/folders.js';
 import { revisionKey } from './entries.js';
 

@@ -4,9 +4,9 @@
  */
 import assert from 'node:assert/strict';
 import { before, describe, it } from 'node:test';
-import fc from 'fast-check';
 import { BoltCorruptError, BoltFile } from '../../../src/storage/bolt/index.js';
 import { type Meta, writeMeta } from '../../../src/storage/bolt/meta.js';
+import fc from '../../support/fast-check.js';
 import { BytesFile, type Content, fileOf, numberedPairs } from './support.js';
 
 const PAGE_BYTES = 4096;

@@ -3,7 +3,6 @@ import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
 import { BUCKET_NAMES } from '../../../src/storage/backend/index.js';
 import {
   BoltFile,
@@ -13,6 +12,7 @@ import {
   writeBoltFile,
 } from '../../../src/storage/bolt/index.js';
 import { nodeDisk } from '../../../src/storage/disk.js';
+import fc from '../../support/fast-check.js';
 import { temporaryFolder } from '../../support/folders.js';
 import { checkPages } from './page-census.js';
 import {

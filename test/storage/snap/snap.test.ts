@@ -4,7 +4,6 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { gunzipSync } from 'node:zlib';
-import fc from 'fast-check';
 import { silentLogger } from '../../../src/base/logger.js';
 import { nodeDisk } from '../../../src/storage/disk.js';
 import { simpleConfState } from '../../../src/storage/raft-codec.js';
@@ -17,6 +16,7 @@ import {
   SnapFileError,
   Snapshotter,
 } from '../../../src/storage/snap/index.js';
+import fc from '../../support/fast-check.js';
 import { temporaryFolder } from '../../support/folders.js';
 import { testDataPath } from '../../support/repository.js';
 

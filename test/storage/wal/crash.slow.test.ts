@@ -41,6 +41,7 @@ async function runAndKill(directory: string, runMs: number): Promise<number> {
   });
   const closed = once(child, 'close');
   await Promise.race([started, closed]);
+  // The kill must not follow any event of the writer: it should hit every step.
   await new Promise((resolve) => setTimeout(resolve, runMs));
   child.kill('SIGKILL');
   await closed;

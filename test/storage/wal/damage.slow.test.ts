@@ -4,7 +4,6 @@
  */
 import assert from 'node:assert/strict';
 import { before, describe, it } from 'node:test';
-import fc from 'fast-check';
 import { systemClock } from '../../../src/base/clock.js';
 import { silentLogger } from '../../../src/base/logger.js';
 import { seededRandom } from '../../../src/base/random.js';
@@ -21,6 +20,7 @@ import {
   WalCorruptError,
   WalError,
 } from '../../../src/storage/wal/index.js';
+import fc from '../../support/fast-check.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { MemoryDisk } from '../support/memory-disk.js';
 

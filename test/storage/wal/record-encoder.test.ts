@@ -1,7 +1,6 @@
 /** The encoder of the hot path against a plain one, and the wire primitives. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
 import { crc32c } from '../../../src/base/crc32c.js';
 import { varintSize, writeVarint, writeVarint64 } from '../../../src/base/varint.js';
 import { ProtoReader, WireError } from '../../../src/proto/wire.js';
@@ -20,6 +19,7 @@ import {
   RECORD_STATE,
   RecordEncoder,
 } from '../../../src/storage/wal/index.js';
+import fc from '../../support/fast-check.js';
 
 const numbers = fc.oneof(
   fc.integer({ min: 1, max: 300 }),

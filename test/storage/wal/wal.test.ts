@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict';
 import { basename } from 'node:path';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
 import { systemClock } from '../../../src/base/clock.js';
 import { silentLogger } from '../../../src/base/logger.js';
 import { ProtoReader } from '../../../src/proto/wire.js';
@@ -30,6 +29,7 @@ import {
   WalQueueFullError,
   WalSnapshotError,
 } from '../../../src/storage/wal/index.js';
+import fc from '../../support/fast-check.js';
 import { MemoryDisk } from '../support/memory-disk.js';
 
 const METADATA = Buffer.from('metadata');

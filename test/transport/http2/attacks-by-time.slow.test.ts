@@ -163,6 +163,7 @@ describe('time limits', () => {
     const limits = { stalledWriteTimeoutMs: 50 };
     const { client } = await open(context, { limits }, setting(4, 0));
     client.call(1, '1000 10000', requestWith({ ':path': '/test.Echo/Pour' }));
+    // The time limit must pass several times without any effect.
     await new Promise((resolve) => setTimeout(resolve, 300));
     client.send(FrameType.windowUpdate, 0, 0, uint32(20_000_000));
     client.send(FrameType.windowUpdate, 0, 1, uint32(20_000_000));
@@ -252,6 +253,7 @@ describe('graceful drain (RFC 9113 §6.8)', () => {
     await service.witness.until(() => service.witness.late.length === 1);
     service.witness.late[0]?.(Buffer.alloc(100_000));
     const drained = service.carrier.drain(100);
+    // The drain's first 100 ms must pass without any effect.
     await new Promise((resolve) => setTimeout(resolve, 150));
     for (const id of [0, 1]) client.send(FrameType.windowUpdate, 0, id, uint32(1 << 20));
     assert.equal((await client.reply(1)).fields['grpc-status'], '0');

@@ -332,6 +332,7 @@ describe('memory', () => {
       requests.push(frame(FrameType.data, Flag.endStream, id, body));
     });
     client.write(Buffer.concat(requests));
+    // A server that has stopped reading gives no sign; one that had not would be done by then.
     await new Promise((resolve) => setTimeout(resolve, 500));
     assert.ok(client.socket.writableLength > 0, 'the server does not take everything');
     const other = await RawClient.open(service.port);

@@ -7,6 +7,7 @@ import { runInNewContext } from 'node:vm';
 import { CLIENT_PREFACE, FrameType } from '../../../src/transport/http2/protocol.js';
 import { createHttp2Carrier, type RpcMethod } from '../../../src/transport/index.js';
 import { GrpcClient } from '../../support/grpc.js';
+import { seed } from '../../support/seed.js';
 import { Dice } from './fuzz/dice.js';
 import { randomFrames, randomSettings } from './fuzz/random-frames.js';
 import { changedSession, readSessions } from './fuzz/recorded-sessions.js';
@@ -16,7 +17,7 @@ import { CARRIER_OPTIONS, listenFor, strictLogger, testMethods, Witness } from '
 /*
  * Frames made up at random, and what real clients have sent, changed: the server may send such clients
  * away, but it must not crash, hang, grow, keep anything of theirs, or serve others worse.
- * KVORUM_TEST_LONG makes it ten minutes and more; KVORUM_FUZZ_SEED repeats a run.
+ * KVORUM_TEST_LONG makes it ten minutes and more; KVORUM_TEST_SEED repeats a run.
  */
 
 const isLong = process.env.KVORUM_TEST_LONG !== undefined;
@@ -33,7 +34,6 @@ const MAX_RSS_GROWTH_BYTES = isLong ? 100e6 : 200e6;
 const MAX_HEAP_GROWTH_BYTES = isLong ? 15e6 : 40e6;
 /** A well-behaved client waits so long at most. */
 const PATIENCE_MS = 10_000;
-const seed = Number(process.env.KVORUM_FUZZ_SEED ?? Math.floor(Math.random() * 2 ** 32));
 
 setFlagsFromString('--expose-gc');
 const collectGarbage = runInNewContext('gc') as () => void;

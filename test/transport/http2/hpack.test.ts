@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
 import { HpackDecoder, HpackError } from '../../../src/transport/http2/hpack/decoder.js';
 import { encodeInteger, encodeLiteral } from '../../../src/transport/http2/hpack/encoder.js';
 import type { HeaderField } from '../../../src/transport/http2/hpack/header-field.js';
@@ -13,6 +12,7 @@ import {
   STATIC_TABLE,
   STATIC_TABLE_LENGTH,
 } from '../../../src/transport/http2/hpack/static-table.js';
+import fc from '../../support/fast-check.js';
 
 const bytes = (hex: string): Buffer => Buffer.from(hex.replaceAll(' ', ''), 'hex');
 

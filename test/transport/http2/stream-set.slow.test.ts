@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
-import fc from 'fast-check';
 import type { RequestHead } from '../../../src/transport/http2/grpc/request-head.js';
 import { Stream, type StreamHost } from '../../../src/transport/http2/stream.js';
 import { StreamSet } from '../../../src/transport/http2/stream-set.js';
+import fc from '../../support/fast-check.js';
 
 const HEAD: RequestHead = {
   method: undefined,

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
 import type { Clock } from '../../../src/base/clock.js';
 import { Timer, TimerWheel } from '../../../src/transport/http2/timer-wheel.js';
+import fc from '../../support/fast-check.js';
 
 /** A clock that goes when it is told to. */
 class ManualClock implements Clock {

@@ -19,6 +19,7 @@ import { message } from '../raw-client.js';
 import { serveHttp2 } from '../service.js';
 
 const run = promisify(execFile);
+/** How much of a watch is recorded. */
 const WATCH_MS = 500;
 
 /** Passes connections on to a port and keeps what their clients send. */
@@ -57,6 +58,7 @@ async function recordGrpcJs(address: string, options: Record<string, number>): P
   await client.collect('test.Echo/Pour', Buffer.from('5 30000'));
   const cancelled = client.bidirectional('test.Echo/Open');
   cancelled.send(Buffer.from('x'));
+  // The method never answers; the message should be sent before the cancel.
   await sleep(50);
   cancelled.cancel();
   await client.unary('test.Echo/Large', Buffer.from('200000'));
