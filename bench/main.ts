@@ -11,7 +11,7 @@ import { describeMachine } from './machine.js';
 import { profileCore } from './profile/core.js';
 import { profileRows } from './profile/profile-rows.js';
 import { writeIntoReadme } from './readme.js';
-import { type BenchReport, CHART_FOLDER, renderReport } from './report.js';
+import { type BenchReport, CHART_FOLDER, renderReport, renderSummary } from './report.js';
 import { compareRuntimes } from './runtimes.js';
 import { SERVER_FLAGS } from './server.js';
 
@@ -44,7 +44,9 @@ function show(kept: readonly KeptReport[], intoReadme: boolean): void {
   const charts = kept.flatMap(({ path, report }) =>
     writeCharts(report, report.quick ? dirname(path) : CHARTS),
   );
-  const readme = intoReadme ? [writeIntoReadme(markdown)] : [];
+  const readme = intoReadme
+    ? [writeIntoReadme(kept.map(({ report }) => renderSummary(report)).join('\n'))]
+    : [];
   for (const written of [...charts, ...readme]) progress(`written to ${written}`);
 }
 

@@ -37,8 +37,37 @@ const RATIO_COLUMNS: readonly { title: string; names: readonly MeasureName[] }[]
   { title: 'peak memory', names: ['peakMegabytes'] },
 ];
 
+/** What the README leaves out. */
+const DETAILS: readonly MeasureName[] = [
+  ...(['meanUs', 'p50Us', 'megabytesPerSecond', 'peerPortMs', 'restartPeakMegabytes'] as const),
+  ...MEASURE_NAMES.filter((name) => MEASURES[name].better === 'none'),
+];
+
 /** The whole report in Markdown. */
 export function renderReport(report: BenchReport): string {
+  return [
+    ...renderHead(report),
+    ...renderCeilings(report.ceilings),
+    ...(report.titles.etcd === undefined ? [] : renderRatios(report)),
+    ...renderMeasures(report, MEASURE_NAMES),
+    ...renderCurves(report, CHART_FOLDER),
+    ...renderFailures(report),
+  ].join('\n');
+}
+
+/** One table of the main measures, for the README. */
+export function renderSummary(report: BenchReport): string {
+  const names = MEASURE_NAMES.filter((name) => !DETAILS.includes(name));
+  const curves = renderCurves(report, CHART_FOLDER);
+  return [
+    ...renderHead(report),
+    ...renderMeasures(report, names),
+    ...curves,
+    ...renderFailures(report),
+  ].join('\n');
+}
+
+function renderHead(report: BenchReport): string[] {
   const { machine } = report;
   return [
     `Machine: ${machine.cores} × ${machine.cpu}, ${machine.memoryGigabytes} GB; Linux ${machine.kernel}; data on ${machine.disk}.`,
@@ -46,12 +75,7 @@ export function renderReport(report: BenchReport): string {
     `Run: ${report.startedAt}, \`${report.command}\`; up to ${report.rounds} rounds of ${report.secondsPerRound} s; medians.`,
     `Both servers: \`${report.serverFlags.join(' ')}\`.`,
     '',
-    ...renderCeilings(report.ceilings),
-    ...(report.titles.etcd === undefined ? [] : renderRatios(report)),
-    ...renderMeasures(report),
-    ...renderCurves(report, CHART_FOLDER),
-    ...renderFailures(report),
-  ].join('\n');
+  ];
 }
 
 function renderCeilings(ceilings: readonly Ceiling[]): string[] {
@@ -101,7 +125,7 @@ function renderRatios(report: BenchReport): string[] {
   ];
 }
 
-function renderMeasures(report: BenchReport): string[] {
+function renderMeasures(report: BenchReport, wanted: readonly MeasureName[]): string[] {
   const { titles } = report;
   const rows = ownRows(report);
   if (rows.length === 0) return [];
@@ -111,9 +135,7 @@ function renderMeasures(report: BenchReport): string[] {
   ];
   for (const row of rows) {
     const { etcd, kvorum } = row.medians;
-    const names = MEASURE_NAMES.filter(
-      (name) => etcd[name] !== undefined || kvorum[name] !== undefined,
-    );
+    const names = wanted.filter((name) => etcd[name] !== undefined || kvorum[name] !== undefined);
     for (const [index, name] of names.entries()) {
       const ratio = MEASURES[name].better === 'none' ? '' : formatRatio(ratioOf(row, name));
       const title = index === 0 ? row.title : '';

@@ -28,7 +28,7 @@ async function shellInClone(cleanup: Cleanup): Promise<Shell> {
 }
 
 function obstacleTo({ obstacle, steps }: Example): string | false {
-  if (obstacle !== undefined) return obstacle;
+  if (obstacle !== undefined) return `marked as not run: ${obstacle}`;
   const missing = ['curl', 'openssl'].find(
     (name) =>
       steps.some(({ command }) => new RegExp(`\\b${name}\\b`).test(command)) &&

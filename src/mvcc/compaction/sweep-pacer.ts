@@ -29,7 +29,7 @@ export interface SweepPacerDependencies {
 
 /**
  * Slows a sweep down while clients write. With 16×4 puts on two cores, throughput drops to 0.75–0.88 next to
- * a sweep of 77,000 records per second, and to 0.83–0.97 next to one of 25,000 (bench/README.md). Only two
+ * a sweep of 77,000 records per second, and to 0.83–0.97 next to one of 25,000 (the row `compaction`). Only two
  * callers wait for a sweep: the next compaction, which must not be delayed, and the client of a physical
  * compaction, which asked to wait.
  */
