@@ -28,6 +28,7 @@ import {
 import { type Requester, RequestKind } from '../proto/internal-request.js';
 import type { KvorumServer } from '../server/index.js';
 import type { AccessLevel, RpcMethod } from '../transport/index.js';
+import { AUTH_RECORD_BYTES, type AuthAmount, type AuthLimits } from './limits/replicated.js';
 import type { ResponseHeaders } from './response-header.js';
 import { type Reply, unary } from './rpc.js';
 
@@ -66,18 +67,51 @@ function checkLength(name: string): void {
 }
 
 /** The Auth service: users, roles, permissions and logins. */
-export function authMethods(server: KvorumServer, headers: ResponseHeaders): RpcMethod[] {
+export function authMethods(
+  server: KvorumServer,
+  headers: ResponseHeaders,
+  limits: AuthLimits,
+): RpcMethod[] {
   return [
     ...CHANGES.map(([{ path }, kind, codec]) =>
       unary(path, 'admin', (bytes, reply, context) => {
         codec.decode(bytes);
         if (kind === RequestKind.authRoleAdd) checkLength(AuthRoleAddRequest.decode(bytes).name);
-        change(server, headers, kind, bytes, server.callers.of(context), reply);
+        const caller = server.callers.of(context);
+        const done = reserving(limits, addedBy(server.auth, kind, bytes), reply);
+        change(server, headers, kind, bytes, caller, done);
       }),
     ),
-    ...passwordMethods(server, headers),
+    ...passwordMethods(server, headers, limits),
     ...readMethods(server, headers),
   ];
+}
+
+/** What one of {@link CHANGES} adds to the users and roles, at most. */
+function addedBy(auth: AuthState, kind: RequestKind, body: Buffer): Partial<AuthAmount> {
+  switch (kind) {
+    case RequestKind.authRoleAdd: {
+      const exists = auth.role(AuthRoleAddRequest.decode(body).name) !== undefined;
+      return exists ? {} : { roles: 1, bytes: body.length };
+    }
+    case RequestKind.authUserGrantRole:
+    case RequestKind.authRoleGrantPermission:
+      return { bytes: body.length };
+    default:
+      return {};
+  }
+}
+
+/**
+ * Reserves room until the reply that is returned is called.
+ * @throws RpcError at a limit
+ */
+function reserving(limits: AuthLimits, added: Partial<AuthAmount>, reply: Reply): Reply {
+  const release = limits.reserve(added);
+  return (...result) => {
+    release();
+    reply(...result);
+  };
 }
 
 /** Handles a method that changes something and returns only a header. */
@@ -96,7 +130,11 @@ function change(
 }
 
 /** This member hashes passwords before it proposes them, so the log and other members never see one. */
-function passwordMethods(server: KvorumServer, headers: ResponseHeaders): RpcMethod[] {
+function passwordMethods(
+  server: KvorumServer,
+  headers: ResponseHeaders,
+  limits: AuthLimits,
+): RpcMethod[] {
   return [
     unary(methods.authenticate.path, 'open', (bytes, reply, { client }) => {
       const { name, password } = AuthenticateRequest.decode(bytes);
@@ -110,26 +148,31 @@ function passwordMethods(server: KvorumServer, headers: ResponseHeaders): RpcMet
       const request = AuthUserAddRequest.decode(bytes);
       checkLength(request.name);
       const caller = server.callers.of(context);
+      const added = { users: 1, bytes: Buffer.byteLength(request.name) + AUTH_RECORD_BYTES };
+      const done = reserving(limits, server.auth.hasUser(request.name) ? {} : added, reply);
       const fields =
         request.options?.noPassword === true
           ? Promise.resolve({ password: '', hashedPassword: '' })
           : server.logins.passwordFields(request.password);
       fields.then((secret) => {
         const body = AuthUserAddRequest.encode({ ...request, ...secret });
-        change(server, headers, RequestKind.authUserAdd, body, caller, reply);
-      }, reply);
+        change(server, headers, RequestKind.authUserAdd, body, caller, done);
+      }, done);
     }),
     unary(methods.userChangePassword.path, 'admin', (bytes, reply, context) => {
       const request = AuthUserChangePasswordRequest.decode(bytes);
       const caller = server.callers.of(context);
+      // An ordinary password can be changed at the limit too.
+      const { length } = request.hashedPassword;
+      const done = reserving(limits, length > AUTH_RECORD_BYTES ? { bytes: length } : {}, reply);
       const fields =
         request.password === ''
           ? Promise.resolve({ password: '', hashedPassword: request.hashedPassword })
           : server.logins.passwordFields(request.password);
       fields.then((secret) => {
         const body = AuthUserChangePasswordRequest.encode({ name: request.name, ...secret });
-        change(server, headers, RequestKind.authUserChangePassword, body, caller, reply);
-      }, reply);
+        change(server, headers, RequestKind.authUserChangePassword, body, caller, done);
+      }, done);
     }),
   ];
 }

@@ -1,3 +1,4 @@
+import { type ClientLimits, DEFAULT_CLIENT_LIMITS } from '../base/client-limits.js';
 import type { Clock } from '../base/clock.js';
 import type { KvorumServer } from '../server/index.js';
 import type { RpcMethod } from '../transport/index.js';
@@ -11,6 +12,7 @@ import { kvMethods } from './kv/kv.js';
 import { LeaderWatch } from './leader-watch.js';
 import { gateLearner } from './learner-gate.js';
 import { leaseMethods } from './lease/lease.js';
+import { createLimits } from './limits/limits.js';
 import { maintenanceMethods } from './maintenance.js';
 import { withPrecedence } from './precedence.js';
 import { ResponseHeaders } from './response-header.js';
@@ -32,6 +34,7 @@ export interface CallObservers {
 export interface RpcDependencies {
   readonly observers?: CallObservers;
   readonly clock: Clock;
+  readonly clientLimits?: Partial<ClientLimits> | undefined;
   /** The absolute path of the audit log, if that is a file. */
   readonly auditLogPath?: string | undefined;
 }
@@ -44,7 +47,7 @@ export interface RpcService {
 
 export function createRpcService(
   server: KvorumServer,
-  { clock, auditLogPath = '', observers = {} }: RpcDependencies,
+  { clock, clientLimits, auditLogPath = '', observers = {} }: RpcDependencies,
 ): RpcService {
   const headers = new ResponseHeaders(server);
   const { electionTicks, tickMs } = server.options;
@@ -52,14 +55,15 @@ export function createRpcService(
   const watch = new LeaderWatch({ clock, hasLeader, electionTimeoutMs: electionTicks * tickMs });
   watch.start();
   const serving = new ServingState();
+  const limits = createLimits(server, { ...DEFAULT_CLIENT_LIMITS, ...clientLimits });
   const methods = [
     ...kvMethods(server, headers, clock),
-    ...watchMethods(server, headers, clock),
-    ...leaseMethods(server, headers, server.leases.requests, clock),
+    ...watchMethods(server, headers, clock, limits.watches),
+    ...leaseMethods(server, headers, server.leases.requests, clock, limits.leases),
     ...clusterMethods(server, headers),
     ...maintenanceMethods(server, headers, { clock, serving }),
-    ...concurrencyMethods(server, headers),
-    ...authMethods(server, headers),
+    ...concurrencyMethods(server, headers, limits),
+    ...authMethods(server, headers, limits.auth),
     ...inspectMethods(server, headers, auditLogPath),
     ...healthMethods(serving),
   ];

@@ -1,3 +1,4 @@
+import type { ClientLimits } from '../base/client-limits.js';
 import { asError } from '../base/errors.js';
 import { parseDurationNanoseconds } from '../base/go/duration.js';
 import { goQuote } from '../base/go/text.js';
@@ -177,6 +178,7 @@ export function buildConfig(values: FlagValues): Config {
     discovery: discovery(values),
     quotaBackendBytes: values['quota-backend-bytes'] || 2 * GIBIBYTE,
     quotaMemoryBytes: values['quota-memory-bytes'],
+    clientLimits: clientLimits(values),
     backendCacheBytes: values['backend-cache-bytes'],
     grpcTransport: values['experimental-grpc-transport'] === 'native' ? 'native' : 'grpc-js',
     backendBatchIntervalMs: values['backend-batch-interval'] || 100,
@@ -226,4 +228,18 @@ export function buildConfig(values: FlagValues): Config {
     },
   };
   return deepFreeze(config);
+}
+
+function clientLimits(values: FlagValues): ClientLimits {
+  return {
+    maxWatches: values['max-watches'],
+    maxWatchBytes: values['max-watch-bytes'],
+    maxWaitingLocks: values['max-waiting-locks'],
+    maxWaitingLockBytes: values['max-waiting-lock-bytes'],
+    maxClientPercent: values['max-client-percent'],
+    maxLeases: values['max-leases'],
+    maxUsers: values['max-users'],
+    maxRoles: values['max-roles'],
+    maxAuthBytes: values['max-auth-bytes'],
+  };
 }

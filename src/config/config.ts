@@ -1,3 +1,4 @@
+import type { ClientLimits } from '../base/client-limits.js';
 import type { BackupConfig } from './backup.js';
 import type { FeatureGate } from './feature-gates.js';
 import type { InitialRestoreConfig } from './initial-restore.js';
@@ -122,6 +123,8 @@ export interface Config {
   readonly quotaBackendBytes: number;
   /** Memory limit of the key index; absent or 0: by the machine's memory; negative: no limit. */
   readonly quotaMemoryBytes?: number;
+  /** Limits of watches, leases, users, roles and waiting locks; absent ones have their defaults. */
+  readonly clientLimits?: Partial<ClientLimits>;
   readonly backendCacheBytes: number;
   readonly backendBatchIntervalMs: number;
   readonly backendBatchLimit: number;

@@ -1,3 +1,4 @@
+import { DEFAULT_CLIENT_LIMITS } from '../base/client-limits.js';
 import { memoryLimitBytes } from '../base/process-limits.js';
 import {
   choice,
@@ -72,6 +73,48 @@ const MEMBER = {
   'max-txn-ops': unsigned(128, 'limit of operations in one transaction'),
   'max-request-bytes': size(unsigned(1572864, 'largest request accepted')),
   'max-concurrent-streams': unsigned32(4294967295, 'limit of concurrent streams per connection'),
+  'max-watches': unsigned64(
+    DEFAULT_CLIENT_LIMITS.maxWatches,
+    'limit of watches on this member, 0 for none (not in etcd)',
+  ),
+  'max-watch-bytes': size(
+    unsigned64(
+      DEFAULT_CLIENT_LIMITS.maxWatchBytes,
+      'limit of memory for watches, 0 for none (not in etcd)',
+    ),
+  ),
+  'max-waiting-locks': unsigned64(
+    DEFAULT_CLIENT_LIMITS.maxWaitingLocks,
+    'limit of calls that wait for a lock or an election, 0 for none (not in etcd)',
+  ),
+  'max-waiting-lock-bytes': size(
+    unsigned64(
+      DEFAULT_CLIENT_LIMITS.maxWaitingLockBytes,
+      'limit of the names and values of waiting locks, 0 for none (not in etcd)',
+    ),
+  ),
+  'max-client-percent': unsigned64(
+    DEFAULT_CLIENT_LIMITS.maxClientPercent,
+    "limit of one client's share of watches and waiting locks, 0 for none (not in etcd)",
+  ),
+  'max-leases': unsigned64(
+    DEFAULT_CLIENT_LIMITS.maxLeases,
+    'limit of leases, 0 for none (not in etcd)',
+  ),
+  'max-users': unsigned64(
+    DEFAULT_CLIENT_LIMITS.maxUsers,
+    'limit of users, 0 for none (not in etcd)',
+  ),
+  'max-roles': unsigned64(
+    DEFAULT_CLIENT_LIMITS.maxRoles,
+    'limit of roles, 0 for none (not in etcd)',
+  ),
+  'max-auth-bytes': size(
+    unsigned64(
+      DEFAULT_CLIENT_LIMITS.maxAuthBytes,
+      'limit of the size of all users and roles, 0 for none (not in etcd)',
+    ),
+  ),
   'experimental-grpc-transport': choice(
     ['native', 'grpc-js'],
     'gRPC implementation: native or grpc-js, the reference (not in etcd)',

@@ -82,13 +82,14 @@ export async function createClientService(
 /** The methods with metrics, and with traces and an audit log if those are enabled. */
 function observedMethods(
   server: KvorumServer,
-  { auditLog }: Config,
+  { auditLog, clientLimits }: Config,
   { clock, http, tracer, writeAudit }: ServeDependencies,
 ): RpcService {
   const isFile = !['', 'stdout', 'stderr', 'systemd/journal'].includes(auditLog);
   const audit = writeAudit && new AuditLog({ clock, callers: server.callers, write: writeAudit });
   return createRpcService(server, {
     clock,
+    clientLimits,
     auditLogPath: isFile ? resolve(auditLog) : undefined,
     observers: {
       count: (methods) => http.countCalls(methods),

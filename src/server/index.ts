@@ -3,6 +3,7 @@ export { requestName } from './apply/request-name.js';
 export { DataDirectoryError } from './bootstrap/data-directory.js';
 export { comparesTooMuch } from './kv/compare.js';
 export {
+  checkRevision,
   hasRevisionFilters,
   isDefaultOrdering,
   rangeOptionsOf,
@@ -16,4 +17,4 @@ export { KvorumServer } from './server.js';
 export { DatabaseSnapshot } from './snapshots/database-snapshot.js';
 export { type Alarms, AlarmType } from './state/alarms.js';
 export { leaseGrantCost, putCost, txnCost } from './state/quota.js';
-export { announcedVersion } from './state/releases.js';
+export { announcedVersion, isKnownAt } from './state/releases.js';

@@ -2,7 +2,6 @@
 import './large-machine.js';
 import * as accessLevels from '../../src/api/access-levels.js';
 import * as auth from '../../src/api/auth.js';
-import * as waitingCalls from '../../src/api/concurrency/waiting-calls.js';
 import * as defragment from '../../src/api/defragment.js';
 import * as inspect from '../../src/api/inspect.js';
 import * as leaseKeepAlive from '../../src/api/lease/lease-keep-alive.js';
@@ -12,6 +11,7 @@ import * as loginThrottle from '../../src/auth/login-throttle.js';
 import * as passwordWork from '../../src/auth/password-work.js';
 import * as jwtTokens from '../../src/auth/tokens/jwt-tokens.js';
 import * as simpleTokens from '../../src/auth/tokens/simple-tokens.js';
+import { WATCH_BYTES } from '../../src/base/client-limits.js';
 import { availableMemoryBytes } from '../../src/base/process-limits.js';
 import * as quotaRule from '../../src/base/quota-rule.js';
 import * as log from '../../src/cli/log.js';
@@ -117,6 +117,17 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
     ],
   ],
   'Watches, leases and locks': [
+    ['watches, `--max-watches`', count(flag('max-watches')), '`too many watches`'],
+    [
+      `their keys and ${size(WATCH_BYTES)} for each, \`--max-watch-bytes\`; at most 1/8 of the memory`,
+      size(flag('max-watch-bytes')),
+      '`too many watches`',
+    ],
+    [
+      'leases, `--max-leases`; at most one for 4 KiB of the memory',
+      count(flag('max-leases')),
+      '`too many leases`',
+    ],
     [
       'events of the past in one response',
       size(pass.MAX_BATCH_BYTES),
@@ -146,10 +157,30 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
       count(leaseForwarding.MAX_QUEUED),
       'refused',
     ],
-    ['calls that wait for a lock or an election', count(waitingCalls.MAX_CALLS), 'refused'],
-    ['those of one address', count(waitingCalls.MAX_OF_ADDRESS), 'refused'],
+    [
+      'calls that wait for a lock or an election, `--max-waiting-locks`',
+      count(flag('max-waiting-locks')),
+      '`too many requests`',
+    ],
+    [
+      'their names and values, `--max-waiting-lock-bytes`; at most 1/64 of the memory',
+      size(flag('max-waiting-lock-bytes')),
+      '`too many requests`',
+    ],
+    [
+      'share of one connection in the watches, and of one address in those calls, `--max-client-percent`',
+      `${flag('max-client-percent')}%`,
+      'the same errors',
+    ],
   ],
   'Users and quotas': [
+    ['users, `--max-users`', count(flag('max-users')), '`too many users`'],
+    ['roles, `--max-roles`', count(flag('max-roles')), '`too many roles`'],
+    [
+      'their records, `--max-auth-bytes`; at most 1/32 of the memory',
+      size(flag('max-auth-bytes')),
+      '`users and roles are too large`',
+    ],
     ['name of a user or a role', size(auth.MAX_NAME_BYTES), 'refused'],
     ['password', size(passwordWork.MAX_PASSWORD_BYTES), 'refused'],
     ['passwords that wait to be hashed or checked', count(passwordWork.MAX_WAITING), 'refused'],

@@ -18,6 +18,7 @@ import {
 } from '../../server/index.js';
 import type { CallContext } from '../../transport/index.js';
 import { checkDeleteRangeRequest, checkTxnRequest } from '../kv/kv-validation.js';
+import type { LeaseLimit } from '../limits/replicated.js';
 import type { Line } from './line.js';
 
 /** Time to live of the lease that is created for a lock or candidate whose client did not supply one. */
@@ -84,13 +85,14 @@ export class CallerRequests {
   /**
    * Returns the given lease, or creates one if there is none. The server does not keep the new lease alive.
    */
-  async leaseOrNew(lease: bigint): Promise<bigint> {
+  async leaseOrNew(lease: bigint, limit: LeaseLimit): Promise<bigint> {
     if (lease !== 0n) return lease;
     withInnerErrors(() => this.#server.access.checkKnown(this.#requester));
     await this.#makeRoom(leaseGrantCost, () => {});
     const id = this.#server.newLeaseId();
     const body = LeaseGrantRequest.encode({ ttl: OWN_LEASE_SECONDS, id });
-    await this.#propose(RequestKind.leaseGrant, body);
+    const release = withInnerErrors(() => limit.reserve(id));
+    await this.#propose(RequestKind.leaseGrant, body).finally(release);
     return id;
   }
 

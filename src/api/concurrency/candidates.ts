@@ -1,5 +1,6 @@
 import { KeyValue } from '../../proto/generated/mvccpb.js';
 import type { KvorumServer } from '../../server/index.js';
+import type { Limits } from '../limits/limits.js';
 import {
   CallerRequests,
   type ExpectedKey,
@@ -9,7 +10,6 @@ import {
 import type { Caller } from './cancellable-call.js';
 import { KeyDeletions } from './key-deletions.js';
 import { Line } from './line.js';
-import { WaitingCalls } from './waiting-calls.js';
 
 export interface CandidateRequest {
   readonly name: Buffer;
@@ -64,9 +64,10 @@ export class Candidates {
   readonly #server: KvorumServer;
   readonly #deletions: KeyDeletions;
   readonly #keys = new Map<string, SharedKey>();
-  readonly #calls = new WaitingCalls();
+  readonly #limits: Limits;
 
-  constructor(server: KvorumServer) {
+  constructor(server: KvorumServer, limits: Limits) {
+    this.#limits = limits;
     this.#server = server;
     this.#deletions = new KeyDeletions(server.store);
   }
@@ -80,10 +81,12 @@ export class Candidates {
     caller: Caller,
     entered?: (candidate: Candidate, requests: CallerRequests) => Promise<void>,
   ): Promise<Winner> {
-    const end = withInnerErrors(() => this.#calls.begin(caller.client?.address));
+    const { waitingCalls, leases } = this.#limits;
+    const sizeBytes = request.name.length + request.value.length;
+    const end = withInnerErrors(() => waitingCalls.take(caller.client?.address ?? '', sizeBytes));
     try {
       const requests = new CallerRequests(this.#server, caller);
-      const lease = await requests.leaseOrNew(request.lease);
+      const lease = await requests.leaseOrNew(request.lease, leases);
       const line = new Line(this.#server.store, request.name);
       return await this.#sharing(line.keyOf(lease), async (shared) => {
         const waitingCall = { caller, requests, line, shared };

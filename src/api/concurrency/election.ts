@@ -13,6 +13,7 @@ import {
 } from '../../proto/generated/v3electionpb.js';
 import type { KvorumServer } from '../../server/index.js';
 import type { RpcMethod } from '../../transport/index.js';
+import type { Limits } from '../limits/limits.js';
 import type { ResponseHeaders } from '../response-header.js';
 import { CallerRequests, innerError } from './caller-requests.js';
 import { asyncUnary, type CancellableHandler, cancellableUnary } from './cancellable-call.js';
@@ -28,14 +29,15 @@ export function electionMethods(
   server: KvorumServer,
   candidates: Candidates,
   headers: ResponseHeaders,
+  { watches, leases }: Limits,
 ): RpcMethod[] {
   const { campaign, proclaim, leader, observe, resign } = Election.methods;
   return [
-    cancellableUnary(campaign.path, campaignHandler(candidates, headers)),
+    cancellableUnary(campaign.path, campaignHandler(candidates, headers, leases)),
     asyncUnary(proclaim.path, async (bytes, call) => {
       const request = ProclaimRequest.decode(bytes);
       const requests = new CallerRequests(server, call);
-      const revision = await proclaimValue(requests, given(request.leader), request.value);
+      const revision = await proclaimValue(requests, given(request.leader), request.value, leases);
       return ProclaimResponse.encode({ header: headers.message(revision) });
     }),
     asyncUnary(leader.path, async (bytes, call) => {
@@ -55,7 +57,7 @@ export function electionMethods(
       kind: 'server',
       path: observe.path,
       accessLevel: 'byKey',
-      open: (call) => new ObserveCall(server, headers, call),
+      open: (call) => new ObserveCall(server, headers, watches, call),
     },
     asyncUnary(resign.path, async (bytes, call) => {
       const { key, rev } = given(ResignRequest.decode(bytes).leader);
@@ -68,14 +70,18 @@ export function electionMethods(
 }
 
 /** The header has the revision of the campaign's first request, however long it took to win, as in etcd. */
-function campaignHandler(candidates: Candidates, headers: ResponseHeaders): CancellableHandler {
+function campaignHandler(
+  candidates: Candidates,
+  headers: ResponseHeaders,
+  leases: Limits['leases'],
+): CancellableHandler {
   return async (bytes, caller) => {
     const request = CampaignRequest.decode(bytes);
     const { name, value } = request;
     const { candidate } = await candidates.compete(request, caller, async (entered, requests) => {
       const { known, key, createRevision: rev, lease } = entered;
       if (known === undefined || known.value.equals(value)) return;
-      await proclaimValue(requests, { name, key, rev, lease }, value);
+      await proclaimValue(requests, { name, key, rev, lease }, value, leases);
     });
     const { revision, key, createRevision: rev, lease } = candidate;
     const leader = { name, key, rev, lease };
@@ -88,10 +94,11 @@ async function proclaimValue(
   requests: CallerRequests,
   { key, rev, lease: givenLease }: LeaderKey,
   value: Buffer,
+  limit: Limits['leases'],
 ): Promise<number> {
   // Revision 0 stands for a key that does not exist; no leader has it.
   if (key.length > 0 && rev === 0) throw innerError(new Error('election: not leader'));
-  const lease = await requests.leaseOrNew(givenLease);
+  const lease = await requests.leaseOrNew(givenLease, limit);
   const { succeeded, revision } = await requests.txn({ key, createRevision: rev }, [
     { requestPut: { key, value, lease } },
   ]);

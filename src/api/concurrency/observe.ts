@@ -1,8 +1,10 @@
+import { WATCH_BYTES } from '../../base/client-limits.js';
 import type { WatchSink, WatchStream } from '../../mvcc/index.js';
 import { Event, Event_EventType as EventType, KeyValue } from '../../proto/generated/mvccpb.js';
 import { LeaderRequest, LeaderResponse } from '../../proto/generated/v3electionpb.js';
 import type { KvorumServer } from '../../server/index.js';
 import type { StreamCall, StreamReceiver } from '../../transport/index.js';
+import type { Limits } from '../limits/limits.js';
 import type { ResponseHeaders } from '../response-header.js';
 import { toStreamError } from '../rpc.js';
 import { CallerRequests } from './caller-requests.js';
@@ -19,6 +21,8 @@ export class ObserveCall implements StreamReceiver, WatchSink {
   readonly #headers: ResponseHeaders;
   readonly #call: StreamCall;
   readonly #stream: WatchStream;
+  readonly #watches: Limits['watches'];
+  #release: (() => void) | undefined;
   #requests: CallerRequests | undefined;
   #line: Line;
   #watchId = NO_WATCH;
@@ -26,9 +30,15 @@ export class ObserveCall implements StreamReceiver, WatchSink {
   #hasLeader = false;
   #isClosed = false;
 
-  constructor(server: KvorumServer, headers: ResponseHeaders, call: StreamCall) {
+  constructor(
+    server: KvorumServer,
+    headers: ResponseHeaders,
+    watches: Limits['watches'],
+    call: StreamCall,
+  ) {
     this.#server = server;
     this.#headers = headers;
+    this.#watches = watches;
     this.#call = call;
     this.#line = new Line(server.store, Buffer.alloc(0));
     this.#stream = server.store.openWatchStream(this);
@@ -36,6 +46,9 @@ export class ObserveCall implements StreamReceiver, WatchSink {
 
   message(bytes: Buffer): void {
     void this.#guarded(async () => {
+      // The name is kept in the request and at both ends of the range.
+      const sizeBytes = WATCH_BYTES + 3 * bytes.length;
+      this.#release ??= this.#watches.take(this.#call.client ?? this.#call, sizeBytes);
       this.#line = new Line(this.#server.store, LeaderRequest.decode(bytes).name);
       this.#requests = new CallerRequests(this.#server, this.#call);
       await this.#requests.upToDate();
@@ -52,6 +65,8 @@ export class ObserveCall implements StreamReceiver, WatchSink {
   closed(): void {
     this.#isClosed = true;
     this.#stream.close();
+    this.#release?.();
+    this.#release = undefined;
   }
 
   // WatchSink: called while an entry is applied.

@@ -32,6 +32,7 @@ import {
   checkRangeRequest,
   checkTxnRequest,
 } from './kv-validation.js';
+import { checkForOlderMembers } from './older-members.js';
 import { checkRangeRead, checkTxn, refuseIfRightsChange } from './permitted-read.js';
 import { rangeStreamMethod } from './range-stream.js';
 
@@ -158,14 +159,30 @@ class KvHandlers {
     if (comparesTooMuch(server.store, request)) refuseAs('TooManyOps');
     const isTooLarge = keepsTooMuch(server.store, request);
     if (isTooLarge === false) {
-      this.#proposeTxn(bytes, responder, context);
+      this.#checkAndProposeTxn(request, bytes, responder, context);
       return;
     }
     Promise.resolve(isTooLarge)
       .then((refuses) => {
         if (refuses) refuseAs('RequestTooLarge');
-        this.#proposeTxn(bytes, responder, context);
+        this.#checkAndProposeTxn(request, bytes, responder, context);
       })
+      .catch((error: unknown) => refuse(responder, error));
+  }
+
+  #checkAndProposeTxn(
+    request: TxnRequest,
+    bytes: Buffer,
+    responder: Responder,
+    context: CallContext,
+  ): void {
+    const checked = checkForOlderMembers(this.#server, request, context);
+    if (checked === undefined) {
+      this.#proposeTxn(bytes, responder, context);
+      return;
+    }
+    checked
+      .then(() => this.#proposeTxn(bytes, responder, context))
       .catch((error: unknown) => refuse(responder, error));
   }
 

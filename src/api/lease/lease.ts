@@ -16,6 +16,7 @@ import { RequestKind } from '../../proto/internal-request.js';
 import { type KvorumServer, leaseGrantCost } from '../../server/index.js';
 import type { LeaseRequests, LeaseTime } from '../../server/leases/index.js';
 import type { CallContext, RpcMethod } from '../../transport/index.js';
+import type { LeaseLimit } from '../limits/replicated.js';
 import type { ResponseHeaders } from '../response-header.js';
 import { type Reply, unary } from '../rpc.js';
 import { KeepAliveFlood } from './keep-alive-flood.js';
@@ -47,6 +48,7 @@ export function leaseMethods(
   headers: ResponseHeaders,
   leases: LeaseService,
   clock: Clock,
+  limit: LeaseLimit,
 ): RpcMethod[] {
   const { auth, access, callers, lessor, store } = server;
   const renewalAccess = new RenewalAccess({ auth, access, leases: lessor, store });
@@ -54,7 +56,7 @@ export function leaseMethods(
   const { leaseGrant, leaseRevoke, leaseKeepAlive, leaseTimeToLive, leaseLeases } = Lease.methods;
   return [
     unary(leaseGrant.path, 'authenticated', (bytes, reply, context) =>
-      handleGrant(server, headers, bytes, reply, context),
+      handleGrant(server, headers, limit, bytes, reply, context),
     ),
     unary(leaseRevoke.path, 'authenticated', (bytes, reply, context) =>
       handleRevoke(server, headers, bytes, reply, context),
@@ -111,6 +113,7 @@ function checkAllLeases(server: KvorumServer, context: CallContext): void {
 function handleGrant(
   server: KvorumServer,
   headers: ResponseHeaders,
+  limit: LeaseLimit,
   bytes: Buffer,
   reply: Reply,
   context: CallContext,
@@ -128,7 +131,10 @@ function handleGrant(
   const ttl = Math.max(request.ttl, server.lessor.minTtlSeconds);
   const isComplete = id === request.id && ttl === request.ttl;
   const body = isComplete ? bytes : LeaseGrantRequest.encode({ ...request, id, ttl });
-  server.propose(RequestKind.leaseGrant, body, server.callers.of(context), (error, result) => {
+  const caller = server.callers.of(context);
+  const release = limit.reserve(id);
+  server.propose(RequestKind.leaseGrant, body, caller, (error, result) => {
+    release();
     if (result?.kind !== 'leaseGrant') {
       reply(error ?? new Error('a lease was granted with an unexpected result'));
       return;

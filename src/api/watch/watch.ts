@@ -1,3 +1,4 @@
+import { WATCH_BYTES } from '../../base/client-limits.js';
 import type { Clock } from '../../base/clock.js';
 import { EtcdError } from '../../base/errors.js';
 import type { WatchSink, WatchStream } from '../../mvcc/index.js';
@@ -9,6 +10,7 @@ import {
 } from '../../proto/generated/etcdserverpb.js';
 import type { KvorumServer } from '../../server/index.js';
 import type { Message, RpcMethod, StreamCall, StreamReceiver } from '../../transport/index.js';
+import type { Limits } from '../limits/limits.js';
 import type { ResponseHeaders } from '../response-header.js';
 import { toStreamError } from '../rpc.js';
 import { WatchOutbox, WatchTurn } from './watch-outbox.js';
@@ -23,6 +25,7 @@ export function watchMethods(
   server: KvorumServer,
   headers: ResponseHeaders,
   clock: Clock,
+  allowance: Limits['watches'],
 ): RpcMethod[] {
   const turn = new WatchTurn(clock);
   const open = new Set<WatchCall>();
@@ -38,7 +41,7 @@ export function watchMethods(
       path: Watch.methods.watch.path,
       accessLevel: 'byKey',
       open(call) {
-        const receiver = new WatchCall(server, headers, turn, call, closed);
+        const receiver = new WatchCall(server, headers, turn, allowance, call, closed);
         open.add(receiver);
         return receiver;
       },
@@ -54,6 +57,10 @@ class WatchCall implements StreamReceiver, WatchSink {
   readonly #stream: WatchStream;
   readonly #outbox: WatchOutbox;
   readonly #rights: WatchRights;
+  readonly #allowance: Limits['watches'];
+  readonly #connection: object;
+  /** What each watch takes of the allowance, until it is cancelled. */
+  readonly #sizesBytes = new Map<bigint, number>();
   readonly #onClosed: (call: WatchCall) => void;
   #isClosed = false;
 
@@ -61,11 +68,14 @@ class WatchCall implements StreamReceiver, WatchSink {
     server: KvorumServer,
     headers: ResponseHeaders,
     turn: WatchTurn,
+    allowance: Limits['watches'],
     call: StreamCall,
     onClosed: (call: WatchCall) => void,
   ) {
     this.#server = server;
     this.#rights = new WatchRights(server, call);
+    this.#allowance = allowance;
+    this.#connection = call.client ?? call;
     this.#onClosed = onClosed;
     this.#headers = headers;
     this.#call = call;
@@ -100,6 +110,8 @@ class WatchCall implements StreamReceiver, WatchSink {
     this.#isClosed = true;
     this.#onClosed(this);
     this.#stream.close();
+    for (const size of this.#sizesBytes.values()) this.#allowance.remove(this.#connection, size);
+    this.#sizesBytes.clear();
   }
 
   #create(request: WatchCreateRequest): void {
@@ -116,7 +128,9 @@ class WatchCall implements StreamReceiver, WatchSink {
     // An empty key stands for the first possible key.
     const start = request.key.length === 0 ? '\0' : request.key.toString('latin1');
     const end = request.rangeEnd.toString('latin1');
-    const refusal = this.#rights.refusalOf(start, end);
+    const sizeBytes = WATCH_BYTES + start.length + end.length;
+    const refusal =
+      this.#rights.refusalOf(start, end) ?? this.#allowance.refusalOf(this.#connection, sizeBytes);
     if (refusal !== undefined) {
       const { revision } = this.#server.store;
       const answer = { watchId: -1n, revision, created: true, canceled: true };
@@ -135,6 +149,10 @@ class WatchCall implements StreamReceiver, WatchSink {
       fragment: request.fragment,
     });
     const canceled = cancelReason !== '';
+    if (!canceled) {
+      this.#sizesBytes.set(watchId, sizeBytes);
+      this.#allowance.add(this.#connection, sizeBytes);
+    }
     this.#respond({ watchId, revision, created: true, canceled, cancelReason });
   }
 
@@ -143,7 +161,7 @@ class WatchCall implements StreamReceiver, WatchSink {
     if (this.#isClosed || this.#rights.coversAllKeys) return;
     for (const { id, start, end } of [...this.#stream.watched()]) {
       const cancelReason = this.#rights.refusalToContinue(start, end);
-      if (cancelReason === undefined || !this.#stream.cancel(id)) continue;
+      if (cancelReason === undefined || !this.#remove(id)) continue;
       this.#outbox.forget(id);
       const { revision } = this.#server.store;
       this.#respond({ watchId: id, revision, canceled: true, cancelReason });
@@ -151,9 +169,18 @@ class WatchCall implements StreamReceiver, WatchSink {
   }
 
   #cancel(watchId: bigint): void {
-    if (!this.#stream.cancel(watchId)) return;
+    if (!this.#remove(watchId)) return;
     this.#outbox.forget(watchId);
     this.#respond({ watchId, revision: this.#server.store.revision, canceled: true });
+  }
+
+  /** Returns false if there is no such watch. */
+  #remove(watchId: bigint): boolean {
+    const sizeBytes = this.#sizesBytes.get(watchId);
+    if (sizeBytes === undefined) return false;
+    this.#sizesBytes.delete(watchId);
+    this.#allowance.remove(this.#connection, sizeBytes);
+    return this.#stream.cancel(watchId);
   }
 
   events(
@@ -177,7 +204,7 @@ class WatchCall implements StreamReceiver, WatchSink {
 
   /** The watch ends: it would go on without these events. */
   #sendingFailed(watchId: bigint): void {
-    if (this.#stream.cancel(watchId)) this.failed(watchId);
+    if (this.#remove(watchId)) this.failed(watchId);
   }
 
   failed(watchId: bigint): void {

@@ -38,6 +38,8 @@ const KNOWN_SINCE = {
   storageVersion: release(6),
   /** Unusual encodings of requests are read like usual ones. */
   unusualEncodings: release(7),
+  /** Every member checks the ranges of a transaction, not only the one that has the client. */
+  rangesOfTransactions: release(7),
   /**
    * Snapshots without a list of members: no `.snap` files, and no data in Raft's messages. Only members before
    * 3.7 read the list, but a cluster at version 3.7 can still be downgraded to 3.6.
