@@ -36,9 +36,10 @@ const ALLOWED = {
   'mvcc/compaction/thread-sweep.ts': ['threads'],
   'auth/password-thread.ts': ['randomness', 'threads'],
   'auth/password-work.ts': ['threads'],
-  // Salts, and a service on the network: a simulated place is a folder without a key.
-  'backup/encrypted-place.ts': ['randomness'],
-  'backup/s3-place.ts': ['timers'],
+  // Salts, and a service on the network: a simulated backup is a folder without a key.
+  'backup/storage/encrypted.ts': ['randomness'],
+  'backup/storage/s3/http.ts': ['network'],
+  'backup/storage/s3/settings.ts': ['network'],
   // A program that works on the files of a member that does not run.
   'server/restore/defragment.ts': ['disk'],
 };

@@ -6,7 +6,7 @@ import { type BaseImage, BaseWriter } from './base-writer.js';
 import { identifiesHistory, KnownPieces } from './known-pieces.js';
 import { encodeLogPart } from './log-piece.js';
 import { namedPiece, type Position } from './pieces.js';
-import type { Place } from './place.js';
+import type { BackupStorage } from './storage/storage.js';
 import { Timeline } from './timeline.js';
 
 /** Interval at which the store's position is recorded. Moments can be distinguished with this precision. */
@@ -33,7 +33,7 @@ const CONFIRM_INTERVAL_MS = 3000;
 const UNCONFIRMED_MS = 10_000;
 /** How far back to search for an entry that identifies a new history. */
 const TELLING_ENTRIES = 100;
-/** Pause between attempts while the place is unavailable. */
+/** Pause between attempts while the storage is unavailable. */
 const RETRY_MS = 2000;
 const WARN_INTERVAL_MS = 60_000;
 /** Unsaved entries are kept in memory for at most this long; later they are read from disk. */
@@ -77,7 +77,7 @@ export interface BackupSource {
 }
 
 export interface BackupDependencies {
-  readonly place: Place;
+  readonly storage: BackupStorage;
   readonly source: BackupSource;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -88,11 +88,11 @@ export interface BackupDependencies {
  * in between, so that every moment can be restored.
  *
  * All members run this without coordination. Entries are the same on all members, so saving one twice does no harm. The
- * first follower writes entries that are two seconds old. The others check the place when these should have been
+ * first follower writes entries that are two seconds old. The others check the storage when these should have been
  * written, and write what is missing. The first one checks, too: entries that it saved again after a pause would get wrong
  * times.
  *
- * No request waits for the backup. While the place is unavailable, entries stay in the log and are saved later. If the
+ * No request waits for the backup. While the storage is unavailable, entries stay in the log and are saved later. If the
  * log was truncated in the meantime, the backup continues with a new base, and the moments in between cannot be
  * restored.
  */
@@ -106,7 +106,7 @@ export class Backup {
   /** When it was last asked that and had. */
   #confirmedMs = Number.NEGATIVE_INFINITY;
   /**
-   * All entries up to this one are in the backup or can no longer be saved; undefined until the place has been checked.
+   * All entries up to this one are in the backup or can no longer be saved; undefined until the storage has been checked.
    */
   #saved: Position | undefined;
   #savedIn = '';
@@ -171,6 +171,7 @@ export class Backup {
     this.#release?.();
     // A write may not come back. Nobody reads the base for it any more.
     await this.#bases.closeImage();
+    this.#dependencies.storage.close?.();
   }
 
   /** For how long there have been writes that cannot be restored from the backup, as far as this member knows. */
@@ -189,7 +190,7 @@ export class Backup {
     return nowMs - (this.#baselessSinceMs ?? nowMs);
   }
 
-  /** The error of the last attempt to use the place; undefined if it succeeded. */
+  /** The error of the last attempt to use the storage; undefined if it succeeded. */
   get failure(): string | undefined {
     return this.#failure ?? this.#bases.failure;
   }
@@ -267,28 +268,28 @@ export class Backup {
 
   /** Returns whether the work succeeded. Failures are logged from time to time, and the caller tries again. */
   async #attempt(work: () => Promise<void>): Promise<boolean> {
-    const { logger, place } = this.#dependencies;
+    const { logger, storage } = this.#dependencies;
     try {
       await work();
-      if (this.#failure !== undefined) logger.info('the backup goes on', { url: place.url });
+      if (this.#failure !== undefined) logger.info('the backup goes on', { url: storage.url });
       this.#failure = undefined;
       return true;
     } catch (error) {
       this.#failures++;
-      // When the place is back, all members need time to notice it.
+      // When the storage is back, all members need time to notice it.
       this.#leftSinceMs = undefined;
       this.#failure = errorText(error);
-      this.#warn('the backup waits: its place cannot be used', { error: this.#failure });
+      this.#warn('the backup waits: its storage cannot be used', { error: this.#failure });
       return false;
     }
   }
 
   #warn(message: string, fields: LogFields): void {
-    const { clock, logger, place } = this.#dependencies;
+    const { clock, logger, storage } = this.#dependencies;
     if (clock.nowMs() < this.#quietUntilMs) return;
     this.#quietUntilMs = clock.nowMs() + WARN_INTERVAL_MS;
     const behind = `${Math.round(this.behindMs / 1000)}s`;
-    logger.warn(message, { url: place.url, behind, ...fields });
+    logger.warn(message, { url: storage.url, behind, ...fields });
   }
 
   async #turn(): Promise<void> {
@@ -352,7 +353,7 @@ export class Backup {
 
   /** Starts a new history, unless another member has just done so, or the old one is this member's after all. */
   async #begin(): Promise<boolean> {
-    const { source, clock, logger, place } = this.#dependencies;
+    const { source, clock, logger, storage } = this.#dependencies;
     const { history } = this.#known;
     // Restores use the newest history, so it must not start with the old state of a disconnected member.
     if (!(await source.isCurrent())) return false;
@@ -361,7 +362,7 @@ export class Backup {
     if (ownership === 'own' || this.#known.history !== history) return false;
     const { last } = this.#known;
     if (ownership === 'other' && this.#saved !== undefined) {
-      const fields = { url: place.url, advice: 'give each cluster a place of its own' };
+      const fields = { url: storage.url, advice: 'give each cluster a storage of its own' };
       logger.warn('another cluster with the same id is saved there, too', fields);
     }
     const { index, revision } = source.position;
@@ -370,8 +371,8 @@ export class Backup {
       logger.warn(
         'what follows the end of the backup is no longer in the log, so a new backup begins',
         {
-          ...{ url: place.url, 'last-saved-index': last.index, 'first-index': first },
-          advice: 'if another cluster uses this place, too, give each one of its own',
+          ...{ url: storage.url, 'last-saved-index': last.index, 'first-index': first },
+          advice: 'if another cluster uses this storage, too, give each one of its own',
         },
       );
       this.#lostFrom = last.index + 1;
@@ -435,7 +436,7 @@ export class Backup {
    * times have occurred twice.
    */
   async #writeLog(saved: Position, lastIndex: number): Promise<boolean> {
-    const { place, source } = this.#dependencies;
+    const { storage, source } = this.#dependencies;
     const first = saved.index + 1;
     const end = Math.min(lastIndex, this.#timeline.lastBeforeSetBack(first) ?? lastIndex);
     const entries = await source.entries(first, end, LOG_BYTES);
@@ -454,7 +455,7 @@ export class Backup {
       ...{ kind: 'log', cluster, history, folder },
       ...{ first, index, revision, unixMs, sizeBytes },
     });
-    await place.write(piece.name, file, sizeBytes);
+    await storage.write(piece.name, file, sizeBytes);
     this.#logBytes += sizeBytes;
     this.#lostFrom = undefined;
     this.#known.add(piece);
@@ -463,7 +464,7 @@ export class Backup {
   }
 
   /**
-   * Handles entries that are no longer in this member's log, because the place was unavailable for too long or the member
+   * Handles entries that are no longer in this member's log, because the storage was unavailable for too long or the member
    * received a snapshot. Other members may still have them and get time to save them. False if it has to wait.
    */
   async #skip(firstIndex: number): Promise<boolean> {
@@ -479,7 +480,7 @@ export class Backup {
       this.#savedUpTo(last);
       return false;
     }
-    // The age of the entries does not count: after an outage, all members need time to notice that the place is back.
+    // The age of the entries does not count: after an outage, all members need time to notice that the storage is back.
     this.#leftSinceMs ??= clock.nowMs();
     if (!source.isAlone && clock.nowMs() - this.#leftSinceMs < UNKNOWN_MS) return false;
     const position = { ...source.position, unixMs: clock.unixMs() };

@@ -2,21 +2,21 @@ import { createHash } from 'node:crypto';
 import { DIGEST_BYTES } from './base-writer.js';
 import { BackupError } from './errors.js';
 import type { Piece } from './pieces.js';
-import type { Place } from './place.js';
+import type { BackupStorage } from './storage/storage.js';
 
 /**
  * Yields the blocks of a base file, which ends with its digest.
  * @throws BackupError after the last block if the file is damaged
  */
 export async function* readBaseFile(
-  place: Place,
+  storage: BackupStorage,
   { name, sizeBytes }: Piece,
 ): AsyncGenerator<Buffer> {
   const contentBytes = sizeBytes - DIGEST_BYTES;
   const digest = createHash('sha256');
   const expected: Buffer[] = [];
   let position = 0;
-  for await (const block of place.read(name)) {
+  for await (const block of storage.read(name)) {
     const count = Math.min(block.length, Math.max(0, contentBytes - position));
     digest.update(block.subarray(0, count));
     if (count < block.length) expected.push(block.subarray(count));

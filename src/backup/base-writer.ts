@@ -5,7 +5,7 @@ import type { Logger } from '../base/logger.js';
 import { expiredFiles, type RetentionOptions } from './expired.js';
 import type { KnownPieces } from './known-pieces.js';
 import { namedPiece } from './pieces.js';
-import type { Place } from './place.js';
+import type { BackupStorage } from './storage/storage.js';
 
 /** The size of the SHA-256 digest behind the database, as in the files of `etcdctl snapshot save`. */
 export const DIGEST_BYTES = 32;
@@ -19,7 +19,7 @@ const MIN_LOG_BYTES = 64 << 20;
 const FIRST_RETRY_MS = 2000;
 const MAX_RETRY_MS = 30_000;
 /**
- * If the place takes nothing for this long, the base is given up: while it is open, no space is freed in the store. On a
+ * If the storage takes nothing for this long, the base is given up: while it is open, no space is freed in the store. On a
  * slow line, a part of 16 MiB takes minutes. Also the interval at which that is checked.
  */
 const STALL_MS = 600_000;
@@ -36,7 +36,7 @@ export interface BaseImage {
 }
 
 export interface BaseWriterDependencies {
-  readonly place: Place;
+  readonly storage: BackupStorage;
   readonly source: { readonly cluster: string; openBase(): Promise<BaseImage> };
   readonly known: KnownPieces;
   readonly clock: Clock;
@@ -50,7 +50,7 @@ export class BaseWriter {
   readonly #stopping = new AbortController();
   #saving: Promise<void> | undefined;
   #image: BaseImage | undefined;
-  /** When the place last took something of the base. */
+  /** When the storage last took something of the base. */
   #takenMs = 0;
   #notBeforeMs = Number.NEGATIVE_INFINITY;
   /** Doubled after each failure in a row. */
@@ -68,7 +68,7 @@ export class BaseWriter {
 
   /** Starts saving a base if the last one is too old or the log has grown too much, or deletes expired files. */
   saveIfDue(): void {
-    const { clock, logger, place } = this.#dependencies;
+    const { clock, logger, storage } = this.#dependencies;
     if (this.#saving !== undefined || this.#stopping.signal.aborted) return;
     if (clock.nowMs() < this.#notBeforeMs) return;
     const isDue = this.#isDue();
@@ -84,7 +84,7 @@ export class BaseWriter {
         this.failure = errorText(error);
         this.#notBeforeMs = clock.nowMs() + this.#retryMs;
         this.#retryMs = Math.min(2 * this.#retryMs, MAX_RETRY_MS);
-        const fields = { url: place.url, error: this.failure };
+        const fields = { url: storage.url, error: this.failure };
         const what = isDue ? 'save the whole store' : 'remove its old parts';
         logger.warn(`the backup could not ${what}`, fields);
       })
@@ -116,7 +116,7 @@ export class BaseWriter {
   }
 
   async #save(): Promise<void> {
-    const { place, source, known, clock, logger } = this.#dependencies;
+    const { storage, source, known, clock, logger } = this.#dependencies;
     const { history } = known;
     const startMs = clock.nowMs();
     const image = await source.openBase();
@@ -130,7 +130,7 @@ export class BaseWriter {
         ...{ kind: 'base', cluster: source.cluster, history, folder: index, first: index },
         ...{ index, revision, unixMs, sizeBytes: image.sizeBytes + DIGEST_BYTES },
       });
-      await place.write(piece.name, this.#fileOf(image), piece.sizeBytes);
+      await storage.write(piece.name, this.#fileOf(image), piece.sizeBytes);
       this.writtenBytes += piece.sizeBytes;
       // From now on, logs are written to its folder.
       if (known.history === history) known.add(piece);
@@ -146,10 +146,10 @@ export class BaseWriter {
   }
 
   #giveUpIfStalled(image: BaseImage): void {
-    const { clock, logger, place } = this.#dependencies;
+    const { clock, logger, storage } = this.#dependencies;
     if (this.#image !== image || clock.nowMs() - this.#takenMs < STALL_MS) return;
     this.#image = undefined;
-    logger.warn('the backup gives up a base: its place takes nothing more', { url: place.url });
+    logger.warn('the backup gives up a base: its storage takes nothing more', { url: storage.url });
     void image.close();
   }
 
@@ -164,7 +164,7 @@ export class BaseWriter {
     let writtenBytes = 0;
     const mustGoOn = (): void => {
       signal.throwIfAborted();
-      if (this.#image !== image) throw new Error('the place took nothing for too long');
+      if (this.#image !== image) throw new Error('the storage took nothing for too long');
       this.#takenMs = clock.nowMs();
     };
     for await (const block of image.blocks()) {
@@ -186,12 +186,12 @@ export class BaseWriter {
 
   /** Removes files that are no longer needed, until a new base is due: removing millions can take hours. */
   async #removeOld(): Promise<void> {
-    const { place, source, clock, logger } = this.#dependencies;
+    const { storage, source, clock, logger } = this.#dependencies;
     let files = 0;
     if (this.#options.retentionMs > 0) {
-      for await (const names of expiredFiles(place, source.cluster, clock, this.#options)) {
+      for await (const names of expiredFiles(storage, source.cluster, clock, this.#options)) {
         this.#stopping.signal.throwIfAborted();
-        await place.remove(names);
+        await storage.remove(names);
         files += names.length;
         // The rest is removed after that base.
         if (this.#isDue()) break;

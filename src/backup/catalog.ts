@@ -3,7 +3,7 @@ import type { Clock } from '../base/clock.js';
 import { BackupError } from './errors.js';
 import { LogList } from './log-list.js';
 import { type Piece, type Position, parsePiece } from './pieces.js';
-import type { Place } from './place.js';
+import type { BackupStorage } from './storage/storage.js';
 
 /** Names that are examined in one turn of the event loop; this takes less than a millisecond. */
 const NAMES_PER_TURN = 500;
@@ -29,15 +29,15 @@ export interface Chain {
   readonly logBytes: number;
 }
 
-/** The pieces in a folder of a place; see {@link Place.list}. */
+/** The pieces in a folder of a storage; see {@link BackupStorage.list}. */
 export async function* listPieces(
-  place: Place,
+  storage: BackupStorage,
   clock: Pick<Clock, 'setImmediate'>,
   folder = '',
   after = '',
 ): AsyncGenerator<Piece> {
   let count = 0;
-  for await (const name of place.list(folder, after)) {
+  for await (const name of storage.list(folder, after)) {
     const piece = parsePiece(name);
     if (piece !== undefined) yield piece;
     if (++count % NAMES_PER_TURN === 0) {
@@ -47,16 +47,16 @@ export async function* listPieces(
 }
 
 /**
- * The bases in a folder of a place, ascending. Most logs are skipped: a folder can have tens of thousands, of which S3
+ * The bases in a folder of a storage, ascending. Most logs are skipped: a folder can have tens of thousands, of which S3
  * lists a thousand in a call.
  */
 export async function* listBases(
-  place: Place,
+  storage: BackupStorage,
   clock: Pick<Clock, 'setImmediate'>,
   folder = '',
 ): AsyncGenerator<Piece> {
   for (let after: string | undefined = ''; after !== undefined; ) {
-    const pieces = listPieces(place, clock, folder, after);
+    const pieces = listPieces(storage, clock, folder, after);
     after = undefined;
     let logs = 0;
     for await (const piece of pieces) {
@@ -70,14 +70,14 @@ export async function* listBases(
   }
 }
 
-/** All histories of a place, the oldest first. */
+/** All histories of a storage, the oldest first. */
 export async function readCatalog(
-  place: Place,
+  storage: BackupStorage,
   clock: Pick<Clock, 'setImmediate'>,
   folder = '',
 ): Promise<History[]> {
   const histories = new Map<string, History & { bases: Piece[]; logs: LogList }>();
-  for await (const piece of listPieces(place, clock, folder)) {
+  for await (const piece of listPieces(storage, clock, folder)) {
     const { cluster, history: name } = piece;
     const key = `${name}/${cluster}`;
     const history = histories.get(key) ?? { cluster, name, bases: [], logs: new LogList(piece) };

@@ -5,3 +5,6 @@ export class BackupError extends Error {
 
 /** A file of a backup does not hold what was written into it. */
 export class DamageError extends BackupError {}
+
+/** A file of a backup is gone, although its storage is available. */
+export class MissingFileError extends DamageError {}

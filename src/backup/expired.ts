@@ -1,7 +1,7 @@
 import type { Clock } from '../base/clock.js';
 import { listBases, listPieces } from './catalog.js';
 import type { Piece } from './pieces.js';
-import type { Place } from './place.js';
+import type { BackupStorage } from './storage/storage.js';
 
 /** Files that are removed together. */
 const FILES_AT_ONCE = 500;
@@ -20,17 +20,17 @@ export interface RetentionOptions {
  * The caller can stop after any group: restores need none of these files, and the next call finds the rest.
  */
 export async function* expiredFiles(
-  place: Place,
+  storage: BackupStorage,
   cluster: string,
   clock: Pick<Clock, 'setImmediate'>,
   options: RetentionOptions,
 ): AsyncGenerator<readonly string[]> {
   const bases: Piece[] = [];
-  for await (const base of listBases(place, clock, cluster)) bases.push(base);
+  for await (const base of listBases(storage, clock, cluster)) bases.push(base);
   const kept = lastBaseBefore(bases, options);
   if (kept === undefined) return;
   let names: string[] = [];
-  for await (const piece of listPieces(place, clock, cluster)) {
+  for await (const piece of listPieces(storage, clock, cluster)) {
     if (piece.history > kept.history) break;
     if (piece.history === kept.history) {
       if (piece.folder > kept.folder) break;
@@ -79,8 +79,8 @@ function longestAscending(bases: readonly Piece[]): Step | undefined {
   const ends: Step[] = [];
   for (const base of bases) {
     // Most bases follow the last one.
-    const place = ends.findLastIndex((end) => end.base.unixMs <= base.unixMs);
-    ends[place + 1] = { base, before: ends[place] };
+    const slot = ends.findLastIndex((end) => end.base.unixMs <= base.unixMs);
+    ends[slot + 1] = { base, before: ends[slot] };
   }
   return ends.at(-1);
 }

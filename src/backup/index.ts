@@ -2,10 +2,10 @@
  * Continuous backups: what they consist of, writing and reading them.
  *
  * ```ts
- * const backup = new Backup(options, { place: openPlace('file:///backups'), source, clock, logger });
+ * const backup = new Backup(options, { storage: openStorage('file:///backups'), source, clock, logger });
  * backup.start();
  * …
- * const { base, logs } = await planRestore(place, await readCatalog(place, clock), { unixMs });
+ * const { base, logs } = await planRestore(storage, await readCatalog(storage, clock), { unixMs });
  * ```
  */
 export { Backup, type BackupOptions, type BackupSource } from './backup.js';
@@ -20,7 +20,6 @@ export {
   piecesOf,
   readCatalog,
 } from './catalog.js';
-export { readKey } from './encrypted-place.js';
 export { BackupError } from './errors.js';
 export { type LogPart, readLogPart } from './log-piece.js';
 export {
@@ -29,6 +28,8 @@ export {
   type RestorePlan,
 } from './moment.js';
 export type { Piece, Position } from './pieces.js';
-export type { Place } from './place.js';
-export { openPlace } from './places.js';
+export { readKey } from './storage/encrypted.js';
+export { openStorage } from './storage/open.js';
+export type { ConditionalRecords, Replacement, VersionedRecord } from './storage/records.js';
+export type { BackupStorage } from './storage/storage.js';
 export { type Findings, findDamage } from './verify.js';

@@ -5,7 +5,7 @@ import { listPieces } from './catalog.js';
 import { DamageError } from './errors.js';
 import { readLogPart } from './log-piece.js';
 import { type Piece, parseTimeName, timeName } from './pieces.js';
-import type { Place } from './place.js';
+import type { BackupStorage } from './storage/storage.js';
 
 /**
  * Limit of log files that are searched for an entry that shows to which history of the cluster they belong.
@@ -26,7 +26,7 @@ export type OwnEntry = (index: number) => Promise<Entry | undefined>;
 export type Ownership = 'own' | 'other' | 'unknown';
 
 export interface KnownPiecesDependencies {
-  readonly place: Place;
+  readonly storage: BackupStorage;
   /** The cluster of this member. */
   readonly cluster: string;
   readonly clock: Pick<Clock, 'setImmediate'>;
@@ -105,8 +105,8 @@ export class KnownPieces {
 
   /** Lists the files written since the last call, and determines to which history they belong. */
   async look(ownEntry: OwnEntry): Promise<Ownership> {
-    const { place, cluster, clock } = this.#dependencies;
-    const list = listPieces(place, clock, cluster, this.#newestName);
+    const { storage, cluster, clock } = this.#dependencies;
+    const list = listPieces(storage, clock, cluster, this.#newestName);
     for await (const piece of list) this.add(piece);
     if (this.#isOwn) return 'own';
     const ownership = this.history === '' ? 'other' : await this.#compare(ownEntry);
@@ -134,8 +134,8 @@ export class KnownPieces {
   async #compare(ownEntry: OwnEntry): Promise<Ownership> {
     for (const piece of this.#logs.toReversed()) {
       if ((await ownEntry(piece.index)) === undefined) return 'unknown';
-      const part = await readLogPart(this.#dependencies.place, piece).catch((error: unknown) => {
-        // The place may be unavailable, or encrypted with another key.
+      const part = await readLogPart(this.#dependencies.storage, piece).catch((error: unknown) => {
+        // The storage may be unavailable, or encrypted with another key.
         if (!(error instanceof DamageError)) throw error;
         this.#forget(piece, error);
       });

@@ -56,27 +56,27 @@ export class LogList implements Iterable<Piece> {
     if (this.#length % LOGS_PER_BLOCK === 0) {
       this.#blocks.push(new Float64Array(LOGS_PER_BLOCK * NUMBERS));
     }
-    let place = this.#length++;
-    for (; place > 0; place--) {
-      const before = this.#logAt(place - 1);
+    let slot = this.#length++;
+    for (; slot > 0; slot--) {
+      const before = this.#logAt(slot - 1);
       if ((before.first - log.first || before.index - log.index) <= 0) break;
-      this.#put(place, before);
+      this.#put(slot, before);
     }
-    this.#put(place, log);
+    this.#put(slot, log);
   }
 
   *[Symbol.iterator](): Generator<Piece, undefined> {
-    for (let place = 0; place < this.#length; place++) yield this.#logAt(place);
+    for (let slot = 0; slot < this.#length; slot++) yield this.#logAt(slot);
   }
 
-  #logAt(place: number): Piece {
-    const block = this.#blocks[Math.floor(place / LOGS_PER_BLOCK)] as Float64Array;
-    return new ListedLog(this.#of, block, (place % LOGS_PER_BLOCK) * NUMBERS);
+  #logAt(slot: number): Piece {
+    const block = this.#blocks[Math.floor(slot / LOGS_PER_BLOCK)] as Float64Array;
+    return new ListedLog(this.#of, block, (slot % LOGS_PER_BLOCK) * NUMBERS);
   }
 
-  #put(place: number, { folder, first, index, revision, unixMs, sizeBytes }: Piece): void {
-    const block = this.#blocks[Math.floor(place / LOGS_PER_BLOCK)];
+  #put(slot: number, { folder, first, index, revision, unixMs, sizeBytes }: Piece): void {
+    const block = this.#blocks[Math.floor(slot / LOGS_PER_BLOCK)];
     const numbers = [folder, first, index, revision, unixMs, sizeBytes];
-    block?.set(numbers, (place % LOGS_PER_BLOCK) * NUMBERS);
+    block?.set(numbers, (slot % LOGS_PER_BLOCK) * NUMBERS);
   }
 }

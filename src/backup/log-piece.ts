@@ -5,7 +5,7 @@ import { errorText } from '../base/errors.js';
 import { type Entry, EntryType } from '../raft/index.js';
 import { DamageError } from './errors.js';
 import type { Piece, Position } from './pieces.js';
-import type { Place } from './place.js';
+import type { BackupStorage } from './storage/storage.js';
 
 /** Entries of the Raft log, and when they were applied. */
 export interface LogPart {
@@ -96,9 +96,9 @@ function* inBlocks(parts: Iterable<Uint8Array>): Generator<Buffer> {
 }
 
 /** @throws DamageError if the file is damaged, or not what its name says */
-export async function readLogPart(place: Place, piece: Piece): Promise<LogPart> {
+export async function readLogPart(storage: BackupStorage, piece: Piece): Promise<LogPart> {
   const blocks: Buffer[] = [];
-  for await (const block of place.read(piece.name)) blocks.push(block);
+  for await (const block of storage.read(piece.name)) blocks.push(block);
   const file = Buffer.concat(blocks);
   let bytes: Buffer;
   try {

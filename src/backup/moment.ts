@@ -10,7 +10,7 @@ import {
 import { BackupError } from './errors.js';
 import { type LogPart, readLogPart } from './log-piece.js';
 import { MAX_CLOCK_DIFFERENCE_MS, type Piece, type Position } from './pieces.js';
-import type { Place } from './place.js';
+import type { BackupStorage } from './storage/storage.js';
 
 /** The requested moment; by default the newest one. */
 export interface Moment {
@@ -57,7 +57,7 @@ const nearest = (positions: readonly Position[]): Position | undefined =>
  * @throws BackupError if the moment cannot be restored
  */
 export async function planRestore(
-  place: Place,
+  storage: BackupStorage,
   histories: readonly History[],
   { unixMs = Number.POSITIVE_INFINITY, revision, expectedRevision }: Moment,
 ): Promise<RestorePlan> {
@@ -65,7 +65,7 @@ export async function planRestore(
     throw new BackupError('the backup does not have a base yet');
   }
   if (revision !== undefined) return planToRevision(histories, revision);
-  return planToTime(place, histories, unixMs, expectedRevision);
+  return planToTime(storage, histories, unixMs, expectedRevision);
 }
 
 /**
@@ -73,7 +73,7 @@ export async function planRestore(
  * with later times.
  */
 async function planToTime(
-  place: Place,
+  storage: BackupStorage,
   histories: readonly History[],
   unixMs: number,
   expectedRevision: number | undefined,
@@ -89,12 +89,12 @@ async function planToTime(
     if (after === undefined || piece.first < after.first) after = piece;
     if (piece.kind === 'log' && piece.first <= known.index + 1) next.push(piece);
   }
-  const parts = await Promise.all(next.map((log) => readLogPart(place, log)));
+  const parts = await Promise.all(next.map((log) => readLogPart(storage, log)));
   const marks = parts.flatMap((part) => part.marks);
   const last = farthest<Position>([known, ...marks], isBefore) ?? known;
   if (last.revision !== expectedRevision) {
     const newest = { ...last, history };
-    const ends = [...(await endsBeforeReturns(place, histories, known, newest, unixMs)), newest];
+    const ends = [...(await endsBeforeReturns(storage, histories, known, newest, unixMs)), newest];
     const end =
       ends.findLast(({ revision }) => revision === expectedRevision) ?? onlyEnd(ends, unixMs);
     if (end !== newest)
@@ -107,7 +107,7 @@ async function planToTime(
   if (Number.isFinite(unixMs) && unixMs - last.unixMs > MAX_UNTIMED_MS)
     checkTimed(last, next, parts);
   const isLate = after === undefined && Number.isFinite(unixMs) && last.unixMs < unixMs;
-  const nextUnixMs = isLate ? await continuedAt(place, histories, history, last) : undefined;
+  const nextUnixMs = isLate ? await continuedAt(storage, histories, history, last) : undefined;
   return { ...filesTo(histories, history, last), last, isLate, nextUnixMs };
 }
 
@@ -116,21 +116,21 @@ async function planToTime(
  * @throws BackupError if writes in between are known to be missing, because the backup was away for too long
  */
 async function continuedAt(
-  place: Place,
+  storage: BackupStorage,
   histories: readonly History[],
   history: History,
   last: Position,
 ): Promise<number | undefined> {
   const [log] = histories[histories.indexOf(history) + 1]?.logs ?? [];
   const base = baseAfter(histories, history, last);
-  if (log !== undefined && (await isBehindLoss(place, log))) throw withoutWrites(last, base);
+  if (log !== undefined && (await isBehindLoss(storage, log))) throw withoutWrites(last, base);
   return (base ?? log)?.unixMs;
 }
 
 /** Whether a log tells that entries before it were lost. A log that cannot be read tells nothing. */
-async function isBehindLoss(place: Place, log: Piece): Promise<boolean> {
+async function isBehindLoss(storage: BackupStorage, log: Piece): Promise<boolean> {
   try {
-    return (await readLogPart(place, log)).lostFrom !== undefined;
+    return (await readLogPart(storage, log)).lostFrom !== undefined;
   } catch (error) {
     if (error instanceof BackupError) return false;
     throw error;
@@ -197,7 +197,7 @@ function onlyEnd(ends: readonly End[], unixMs: number): End {
  * @throws BackupError if the time occurred twice, but the first state is not known
  */
 async function endsBeforeReturns(
-  place: Place,
+  storage: BackupStorage,
   histories: readonly History[],
   known: Piece,
   newest: End,
@@ -211,7 +211,7 @@ async function endsBeforeReturns(
     const isOlder = history !== newest.history;
     const pieces = piecesUpTo(history, isOlder ? afterOlder : known);
     for (const log of logsBeforeReturns(pieces, unixMs)) {
-      const end = await endBefore(place, history, log, unixMs);
+      const end = await endBefore(storage, history, log, unixMs);
       if (end !== undefined) ends.push({ ...end, history });
       else if (!isOlder) throw occurredTwice(unixMs, known, newest);
     }
@@ -247,12 +247,12 @@ function* logsBeforeReturns(pieces: Iterable<Piece>, unixMs: number): Generator<
 
 /** The last position at a time, of those up to a log. */
 async function endBefore(
-  place: Place,
+  storage: BackupStorage,
   history: History,
   log: Piece,
   unixMs: number,
 ): Promise<Position | undefined> {
-  const { marks } = await readLogPart(place, log);
+  const { marks } = await readLogPart(storage, log);
   return (
     farthest<Position>([...marks, log], (end) => end.unixMs <= unixMs) ??
     farthest(piecesOf(history), (piece) => piece.unixMs <= unixMs && piece.index < log.first)

@@ -1,6 +1,6 @@
 import { MAX_CLOCK_DIFFERENCE_MS, type Position } from './pieces.js';
 
-/** Enough for 25 minutes at ten marks per second. If the place is unavailable for longer, marks are removed evenly. */
+/** Enough for 25 minutes at ten marks per second. If the storage is unavailable for longer, marks are removed evenly. */
 const MAX_MARKS = 16_384;
 /** After a day, the remaining marks are about 6 seconds apart, after a week 50: at most 1/7000 of that time. */
 const KEPT_MARKS = MAX_MARKS * 0.9;
@@ -33,9 +33,9 @@ export class Timeline {
 
   /** The last entry, from `first` on, before the clock was set back; undefined if it was not. */
   lastBeforeSetBack(first: number): number | undefined {
-    const isFollowedByEarlier = (mark: Mark, place: number, marks: readonly Mark[]): boolean =>
+    const isFollowedByEarlier = (mark: Mark, slot: number, marks: readonly Mark[]): boolean =>
       mark.index >= first &&
-      mark.unixMs - (marks[place + 1] ?? mark).unixMs > MAX_CLOCK_DIFFERENCE_MS;
+      mark.unixMs - (marks[slot + 1] ?? mark).unixMs > MAX_CLOCK_DIFFERENCE_MS;
     return this.#marks.find(isFollowedByEarlier)?.index;
   }
 
@@ -79,9 +79,9 @@ export class Timeline {
   #thin(): void {
     for (let periodMs = MIN_PERIOD_MS; this.#marks.length > KEPT_MARKS; periodMs *= 2) {
       const periodOf = ({ notedMs }: Mark): number => Math.floor(notedMs / periodMs);
-      this.#marks = this.#marks.filter((mark, place, marks) => {
-        const before = marks[place - 1];
-        const isNewest = place === marks.length - 1;
+      this.#marks = this.#marks.filter((mark, slot, marks) => {
+        const before = marks[slot - 1];
+        const isNewest = slot === marks.length - 1;
         return before === undefined || isNewest || periodOf(mark) !== periodOf(before);
       });
     }

@@ -6,7 +6,7 @@ import { chainsOf, farthest, type History, piecesOf } from './catalog.js';
 import { BackupError } from './errors.js';
 import { readLogPart } from './log-piece.js';
 import type { Piece } from './pieces.js';
-import type { Place } from './place.js';
+import type { BackupStorage } from './storage/storage.js';
 
 const timeText = (unixMs: number): string => new Date(unixMs).toISOString();
 
@@ -14,13 +14,13 @@ const timeText = (unixMs: number): string => new Date(unixMs).toISOString();
 export interface Findings {
   /** Damaged and deleted files. */
   readonly damage: string[];
-  /** Periods that were never saved, because the place was unavailable for too long. */
+  /** Periods that were never saved, because the storage was unavailable for too long. */
   readonly outages: string[];
 }
 
 /** Reads all files and calls `onRead` for each. */
 export async function findDamage(
-  place: Place,
+  storage: BackupStorage,
   histories: readonly History[],
   dependencies: {
     readonly clock: Pick<Clock, 'setImmediate'>;
@@ -33,9 +33,9 @@ export async function findDamage(
     const lostFrom = new Map<number, number>();
     for (const piece of piecesOf(history)) {
       try {
-        if (piece.kind === 'base') for await (const _ of readBaseFile(place, piece));
+        if (piece.kind === 'base') for await (const _ of readBaseFile(storage, piece));
         else {
-          const lost = (await readLogPart(place, piece)).lostFrom;
+          const lost = (await readLogPart(storage, piece)).lostFrom;
           if (lost !== undefined) lostFrom.set(piece.first, lost);
         }
       } catch (error) {

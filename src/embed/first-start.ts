@@ -1,4 +1,4 @@
-import { BackupError, openPlace, readKey } from '../backup/index.js';
+import { BackupError, openStorage, readKey } from '../backup/index.js';
 import type { Clock } from '../base/clock.js';
 import type { Logger } from '../base/logger.js';
 import { type Config, startFailed } from '../config/index.js';
@@ -29,12 +29,12 @@ export async function firstStartDependencies(
     const { url } = initialRestore;
     const { encryptionKeyFile } = backup;
     const key = encryptionKeyFile === '' ? undefined : await readKey(encryptionKeyFile);
-    const place = await openPlace(url, process.env, key);
+    const storage = await openStorage(url, process.env, key);
     // Reading the names does not need the right key.
-    const hiddenPlace = await openPlace(url, process.env, key ? undefined : Buffer.alloc(0));
+    const hiddenStorage = await openStorage(url, process.env, key ? undefined : Buffer.alloc(0));
     const restorer = new InitialRestore(
       { ...options, ...initialRestore },
-      { place, hiddenPlace, disk: nodeDisk, clock, logger },
+      { storage, hiddenStorage, disk: nodeDisk, clock, logger },
     );
     return { announcer, restorer };
   } catch (error) {

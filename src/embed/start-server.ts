@@ -1,4 +1,4 @@
-import type { Place } from '../backup/index.js';
+import type { BackupStorage } from '../backup/index.js';
 import { type Clock, systemClock } from '../base/clock.js';
 import { type Logger, silentLogger } from '../base/logger.js';
 import { maxOpenFiles } from '../base/process-limits.js';
@@ -8,7 +8,7 @@ import { discoverCluster, type Resolver, systemResolver } from '../discovery/ind
 import { MemberHttp } from '../http/index.js';
 import { HttpPeerNetwork, NodePeerConnector } from '../peer/index.js';
 import { KvorumServer } from '../server/index.js';
-import { backupPlace, startBackup } from './backup.js';
+import { backupStorage, startBackup } from './backup.js';
 import type { ServeDependencies } from './client-service.js';
 import { createClientService } from './client-service.js';
 import { connectionBudget } from './connection-budget.js';
@@ -77,7 +77,7 @@ export async function startServer(
   if (config.auditLog !== '' && writeAudit === undefined) {
     throw startFailed('--audit-log needs the dependency writeAudit');
   }
-  const place = await backupPlace(config);
+  const storage = await backupStorage(config);
   const limits = connectionBudget(maxOpenFiles());
   const peerTls = tlsOptions('peer', config, tools);
   const clientTls = tlsOptions('client', config, tools);
@@ -99,7 +99,7 @@ export async function startServer(
     await closeAll(sockets);
     throw error;
   }
-  return await serve(config, { server, sockets, place }, { logger, clock, random, writeAudit });
+  return await serve(config, { server, sockets, storage }, { logger, clock, random, writeAudit });
 }
 
 /** A member with open sockets and data that does not serve anybody yet. */
@@ -107,13 +107,13 @@ interface OpenedMember {
   readonly server: KvorumServer;
   readonly sockets: Sockets;
   /** Where continuous backups are stored, if anywhere. */
-  readonly place: Place | undefined;
+  readonly storage: BackupStorage | undefined;
 }
 
 /** The second half of {@link startServer}. */
 async function serve(
   config: Config,
-  { server, sockets, place }: OpenedMember,
+  { server, sockets, storage }: OpenedMember,
   dependencies: Pick<StartDependencies, 'logger' | 'clock' | 'random' | 'writeAudit'>,
 ): Promise<RunningServer> {
   const { logger, clock, random, writeAudit } = dependencies;
@@ -129,7 +129,7 @@ async function serve(
   sockets.peers.servePeers(server);
   await server.start();
   // 5. Start backups and probes, which work without a quorum.
-  const backup = place && startBackup(place, config, { server, clock, logger });
+  const backup = storage && startBackup(storage, config, { server, clock, logger });
   void server.stopped.then(() => backup?.stop());
   const http = new MemberHttp(httpOptions(config), {
     ...{ server, backup, clock },

@@ -2,30 +2,35 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 import { BaseWriter } from '../../src/backup/base-writer.js';
 import { listBases } from '../../src/backup/catalog.js';
-import { EncryptedPlace } from '../../src/backup/encrypted-place.js';
 import { expiredFiles } from '../../src/backup/expired.js';
-import { type Place, planRestore, type RestorePlan, readCatalog } from '../../src/backup/index.js';
+import {
+  type BackupStorage,
+  planRestore,
+  type RestorePlan,
+  readCatalog,
+} from '../../src/backup/index.js';
 import { KnownPieces } from '../../src/backup/known-pieces.js';
 import { namedPiece, parsePiece } from '../../src/backup/pieces.js';
+import { EncryptedStorage } from '../../src/backup/storage/encrypted.js';
 import { systemClock } from '../../src/base/clock.js';
 import { silentLogger } from '../../src/base/logger.js';
 import { until } from '../support/wait.js';
 import { HOUR_MS, midnightMs, positionAt, savedHours } from './saved-hours.js';
-import { MemoryPlace } from './saved-member.js';
+import { MemoryStorage } from './saved-member.js';
 
 const BASE_INTERVAL_MS = 2 * HOUR_MS;
 
-async function expired(place: Place, retentionMs: number): Promise<string[]> {
+async function expired(storage: BackupStorage, retentionMs: number): Promise<string[]> {
   const options = { retentionMs, baseIntervalMs: BASE_INTERVAL_MS };
   const all: string[] = [];
-  for await (const names of expiredFiles(place, 'c1', systemClock, options)) all.push(...names);
+  for await (const names of expiredFiles(storage, 'c1', systemClock, options)) all.push(...names);
   return all;
 }
 
 async function removedAfter(hours: number): Promise<string[]> {
-  const place = new MemoryPlace();
-  await savedHours(place, hours);
-  const removed = (await expired(place, 1.5 * HOUR_MS)).map(parsePiece);
+  const storage = new MemoryStorage();
+  await savedHours(storage, hours);
+  const removed = (await expired(storage, 1.5 * HOUR_MS)).map(parsePiece);
   return removed.map((piece) => `${piece?.kind} ${piece?.index}`).sort();
 }
 
@@ -38,25 +43,25 @@ test('only what no moment within the retention needs is removed', async () => {
 });
 
 test('a member removes what has expired after its start', async () => {
-  const place = new MemoryPlace();
-  await savedHours(place, 10);
+  const storage = new MemoryStorage();
+  await savedHours(storage, 10);
   const clock = { ...systemClock, unixMs: () => midnightMs + 9 * HOUR_MS };
-  const known = new KnownPieces({ place, cluster: 'c1', clock, logger: silentLogger });
+  const known = new KnownPieces({ storage, cluster: 'c1', clock, logger: silentLogger });
   await known.look(async () => undefined);
   const openBase = (): never => assert.fail('no base is due');
   const writer = new BaseWriter(
     { baseIntervalMs: BASE_INTERVAL_MS, retentionMs: 1.5 * HOUR_MS },
-    { place, source: { cluster: 'c1', openBase }, known, clock, logger: silentLogger },
+    { storage, source: { cluster: 'c1', openBase }, known, clock, logger: silentLogger },
   );
-  const { size } = place.files;
+  const { size } = storage.files;
   writer.saveIfDue();
-  await until(() => place.files.size === size - 6);
+  await until(() => storage.files.size === size - 6);
   await writer.stop();
   assert.equal(writer.failure, undefined);
 });
 
 test('bases are found behind many logs, also if their files are encrypted', async () => {
-  const files = new MemoryPlace();
+  const files = new MemoryStorage();
   const at = { cluster: 'c1', history: '20261217T000000.000Z', sizeBytes: 0 };
   const save = (kind: 'base' | 'log', folder: number, index: number): void => {
     const { name } = namedPiece({ ...at, ...positionAt(index), kind, folder, first: index });
@@ -67,13 +72,13 @@ test('bases are found behind many logs, also if their files are encrypted', asyn
     for (let index = folder + 1; index <= folder + 1500; index++) save('log', folder, index);
   }
   const found: number[] = [];
-  const place = new EncryptedPlace(files, Buffer.alloc(32));
-  for await (const { index } of listBases(place, systemClock)) found.push(index);
+  const storage = new EncryptedStorage(files, Buffer.alloc(32));
+  for await (const { index } of listBases(storage, systemClock)) found.push(index);
   assert.deepEqual(found, [0, 1500]);
 });
 
 test('a clock that is wrong after each start deletes nothing that is needed', async () => {
-  const place = new MemoryPlace();
+  const storage = new MemoryStorage();
   const at = {
     kind: 'base',
     cluster: 'c1',
@@ -86,14 +91,14 @@ test('a clock that is wrong after each start deletes nothing that is needed', as
       ...{ folder: index, first: index, index, revision: index },
       unixMs,
     });
-    place.files.set(name, Buffer.alloc(0));
+    storage.files.set(name, Buffer.alloc(0));
   };
   for (let hour = 0; hour < 40; hour++) {
     // The machine has no battery: its clock is right only when it has asked others.
     save(hour * 60, Date.parse('2015-01-01T00:00:00Z') + ((hour * 7) % 5) * 1000);
     save(hour * 60 + 1, midnightMs + hour * HOUR_MS);
   }
-  const hours = (await expired(place, 10 * HOUR_MS)).map(
+  const hours = (await expired(storage, 10 * HOUR_MS)).map(
     (name) => (parsePiece(name)?.index ?? 0) / 60,
   );
   assert.ok(hours.length > 0);
@@ -113,7 +118,10 @@ function numbersFrom(seed: number): (limit: number) => number {
  * The files of one or several histories without their content, written by members that now and then save entries again, or
  * know a new base too late. For some of the time, their clock is wrong. Returns the right time of each revision.
  */
-function savedByChance(place: MemoryPlace, below: (limit: number) => number): Map<number, number> {
+function savedByChance(
+  storage: MemoryStorage,
+  below: (limit: number) => number,
+): Map<number, number> {
   const savedMs = new Map<number, number>();
   const wrongMs = [0, HOUR_MS, -HOUR_MS, 24 * HOUR_MS, 1e12, -1e12][below(6)] ?? 0;
   const wrongFrom = below(200);
@@ -137,7 +145,7 @@ function savedByChance(place: MemoryPlace, below: (limit: number) => number): Ma
       unixMs: unixMs + (isWrong ? wrongMs : 0),
       sizeBytes: 0,
     });
-    place.files.set(name, Buffer.alloc(0));
+    storage.files.set(name, Buffer.alloc(0));
   }
   return savedMs;
 }
@@ -146,21 +154,21 @@ test('every moment within the retention can still be restored, also if a clock w
   let removed = 0;
   for (let seed = 1; seed <= 20; seed++) {
     const below = numbersFrom(seed);
-    const place = new MemoryPlace();
-    const savedMs = savedByChance(place, below);
+    const storage = new MemoryStorage();
+    const savedMs = savedByChance(storage, below);
     const retentionMs = (1 + below(9)) * HOUR_MS;
     const revisions = [...savedMs.keys()];
     const sinceMs = Math.max(...savedMs.values()) - retentionMs;
     const oldest = revisions.findLast((revision) => (savedMs.get(revision) ?? 0) <= sinceMs) ?? 0;
     const needed = [oldest, Math.max(...revisions)];
-    const ways = async (): Promise<RestorePlan[]> => {
-      const histories = await readCatalog(place, systemClock);
-      return Promise.all(needed.map((revision) => planRestore(place, histories, { revision })));
+    const plans = async (): Promise<RestorePlan[]> => {
+      const histories = await readCatalog(storage, systemClock);
+      return Promise.all(needed.map((revision) => planRestore(storage, histories, { revision })));
     };
-    const before = await ways();
-    const names = await expired(place, retentionMs);
-    await place.remove(names);
-    assert.deepEqual(await ways(), before, `seed ${seed}`);
+    const before = await plans();
+    const names = await expired(storage, retentionMs);
+    await storage.remove(names);
+    assert.deepEqual(await plans(), before, `seed ${seed}`);
     removed += names.length;
   }
   assert.ok(removed > 800, `${removed}`);

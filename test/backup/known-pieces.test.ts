@@ -5,7 +5,7 @@ import { systemClock } from '../../src/base/clock.js';
 import { silentLogger } from '../../src/base/logger.js';
 import { type Entry, EntryType } from '../../src/raft/index.js';
 import { saveBase, saveLog } from './saved-hours.js';
-import { MemoryPlace } from './saved-member.js';
+import { MemoryStorage } from './saved-member.js';
 
 const ownEntry = async (index: number): Promise<Entry> => {
   return { type: EntryType.normal, term: 1, index, data: Buffer.from(`${index}`) };
@@ -14,16 +14,16 @@ const ownEntry = async (index: number): Promise<Entry> => {
 test('the log before a damaged one tells whose history it is, unless there is a base behind it', async () => {
   const ownerships: string[] = [];
   for (const baseIndex of [20, 25]) {
-    const place = new MemoryPlace();
-    await saveLog(place, 1, 20);
-    await saveBase(place, baseIndex);
-    const { name } = await saveLog(place, 21, 30);
-    place.files.set(name, Buffer.alloc(100));
+    const storage = new MemoryStorage();
+    await saveLog(storage, 1, 20);
+    await saveBase(storage, baseIndex);
+    const { name } = await saveLog(storage, 21, 30);
+    storage.files.set(name, Buffer.alloc(100));
     const known = new KnownPieces({
-      ...{ place, cluster: 'c1', clock: systemClock, logger: silentLogger },
+      ...{ storage, cluster: 'c1', clock: systemClock, logger: silentLogger },
     });
     ownerships.push(await known.look(ownEntry), await known.look(ownEntry));
-    await saveLog(place, 31, 40);
+    await saveLog(storage, 31, 40);
     ownerships.push(await known.look(ownEntry));
   }
   // Only the next log tells whether the base is of the same life.

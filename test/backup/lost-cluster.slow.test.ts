@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
-import { openPlace, readCatalog } from '../../src/backup/index.js';
+import { openStorage, readCatalog } from '../../src/backup/index.js';
 import { systemClock } from '../../src/base/clock.js';
 import { Maintenance } from '../../src/proto/generated/etcdserverpb.js';
 import { Dice } from '../durability/support/dice.js';
@@ -56,7 +56,7 @@ async function untilSaved({ clientPort }: Member): Promise<void> {
 
 /** When the whole store was saved for the first time in the newest life. */
 async function firstSavedMs(environment: Readonly<Record<string, string>>): Promise<number> {
-  const histories = await readCatalog(await openPlace(URL, environment), systemClock);
+  const histories = await readCatalog(await openStorage(URL, environment), systemClock);
   return histories.at(-1)?.bases[0]?.unixMs ?? assert.fail('nothing was saved');
 }
 
@@ -100,11 +100,11 @@ class Cluster {
 
   start(): Promise<Member[]> {
     return Promise.all(
-      NAMES.map((name, place) =>
+      NAMES.map((name, slot) =>
         startMember(this.#context, {
           ...{ name, dataFolder: join(this.#folder, name) },
-          peerPort: this.#ports[place] ?? 0,
-          clientPort: this.#ports[NAMES.length + place] ?? 0,
+          peerPort: this.#ports[slot] ?? 0,
+          clientPort: this.#ports[NAMES.length + slot] ?? 0,
           environment: this.#environment,
           flags: [`--initial-cluster=${this.#members}`, `--backup-url=${URL}`],
         }),
@@ -120,15 +120,15 @@ class Cluster {
   async restore(): Promise<number> {
     let sameState: string[] = [];
     let revision = 0;
-    for (const [place, name] of NAMES.entries()) {
-      const peerUrl = `http://127.0.0.1:${this.#ports[place]}`;
+    for (const [slot, name] of NAMES.entries()) {
+      const peerUrl = `http://127.0.0.1:${this.#ports[slot]}`;
       const member = [`--name=${name}`, `--initial-advertise-peer-urls=${peerUrl}`];
       const output = await this.#restoreTo(
         ...[name, ...sameState, ...member, `--initial-cluster=${this.#members}`],
       );
       sameState = /restore the other members with (.+)/.exec(output)?.[1]?.split(' ') ?? [];
       const restored = Number(/holds revision (\d+)/.exec(output)?.[1]);
-      assert.ok(place === 0 || restored === revision, 'the members are of one moment');
+      assert.ok(slot === 0 || restored === revision, 'the members are of one moment');
       revision = restored;
     }
     return revision;
@@ -148,7 +148,7 @@ class Cluster {
   }
 
   get #members(): string {
-    return NAMES.map((name, place) => `${name}=http://127.0.0.1:${this.#ports[place]}`).join();
+    return NAMES.map((name, slot) => `${name}=http://127.0.0.1:${this.#ports[slot]}`).join();
   }
 
   async #restoreTo(folder: string, ...flags: string[]): Promise<string> {

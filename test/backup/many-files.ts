@@ -1,6 +1,6 @@
 import { parentPort, workerData } from 'node:worker_threads';
 import { expiredFiles } from '../../src/backup/expired.js';
-import { chainsOf, type Place, planRestore, readCatalog } from '../../src/backup/index.js';
+import { type BackupStorage, chainsOf, planRestore, readCatalog } from '../../src/backup/index.js';
 import { namedPiece } from '../../src/backup/pieces.js';
 import { systemClock } from '../../src/base/clock.js';
 import { positionAt } from './saved-hours.js';
@@ -33,7 +33,7 @@ const refuse = (): never => {
   throw new Error('only the names are there');
 };
 
-const place: Place = {
+const storage: BackupStorage = {
   url: 'names:',
   async *list(_, after = '') {
     for (const name of namesAfter(after)) {
@@ -57,13 +57,13 @@ async function countExpired() {
   const baseIntervalMs = LOGS * 60_000;
   // One more interval is kept, so the first three folders have expired.
   const options = { baseIntervalMs, retentionMs: (FOLDERS - 5) * baseIntervalMs };
-  for await (const group of expiredFiles(place, 'c1', clock, options)) files += group.length;
+  for await (const group of expiredFiles(storage, 'c1', clock, options)) files += group.length;
   return { files, namesInOneTurn };
 }
 
 async function findWay() {
-  const histories = await readCatalog(place, clock);
-  const { base, logs } = await planRestore(place, histories, { revision: 2.5 * LOGS });
+  const histories = await readCatalog(storage, clock);
+  const { base, logs } = await planRestore(storage, histories, { revision: 2.5 * LOGS });
   const ends = histories.flatMap(chainsOf).map(({ end }) => end.index);
   return { base: base.index, logs: logs.length, ends };
 }

@@ -3,14 +3,14 @@ import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
 import { pathToFileURL } from 'node:url';
-import { openPlace } from '../../src/backup/index.js';
+import { openStorage } from '../../src/backup/index.js';
 import { namedPiece } from '../../src/backup/pieces.js';
 import { EtcdClient } from '../support/etcd-client.js';
 import { temporaryFolder } from '../support/folders.js';
 import { startMember } from '../support/member.js';
 import { etcdutl, savedChains, untilSaved } from './saved.js';
 
-const MEMBERS = ['a', 'b', 'c'].map((name, place) => `${name}=http://127.0.0.1:${place + 1}`);
+const MEMBERS = ['a', 'b', 'c'].map((name, storage) => `${name}=http://127.0.0.1:${storage + 1}`);
 
 /** Saves a log as a restored cluster does that already runs, up to a revision. */
 async function saveRestoredLife(url: string, revision: number): Promise<void> {
@@ -19,7 +19,7 @@ async function saveRestoredLife(url: string, revision: number): Promise<void> {
   const piece = { kind: 'log', cluster, history: '20991217T000000.000Z', folder: 0 } as const;
   const position = { first: 4, index: 9, revision, unixMs: Date.parse('2099-12-17') };
   const { name } = namedPiece({ ...piece, ...position, sizeBytes: 0 });
-  await (await openPlace(url, {})).write(name, [], 0);
+  await (await openStorage(url, {})).write(name, [], 0);
 }
 
 /** A folder with the backup of a member that has written twice and is gone. */
@@ -52,8 +52,8 @@ test('no revision is used again, and all members get the same ones', async (cont
   const { folder, url } = await savedLife(context);
   const restore = (name: string, ...flags: string[]) =>
     etcdutl('backup', 'restore', url, `--data-dir=${join(folder, name)}`, ...flags);
-  const restoreOfThree = (place: number, ...flags: string[]) => {
-    const [name = '', peerUrl = ''] = MEMBERS[place]?.split('=') ?? [];
+  const restoreOfThree = (storage: number, ...flags: string[]) => {
+    const [name = '', peerUrl = ''] = MEMBERS[storage]?.split('=') ?? [];
     const own = [`--name=${name}`, `--initial-advertise-peer-urls=${peerUrl}`];
     return restore(name, ...own, `--initial-cluster=${MEMBERS.join()}`, ...flags);
   };

@@ -1,12 +1,27 @@
 import { spawn } from 'node:child_process';
+import { devNull } from 'node:os';
 import type { TestContext } from 'node:test';
-import { AwsClient } from 'aws4fetch';
+import { S3 } from '@aws-sdk/client-s3';
 import { makeTemporaryFolder, removeFolder } from '../support/folders.js';
 import { freePorts } from '../support/ports.js';
 import { requireProgram } from '../support/programs.js';
 
 const accessKeyId = 'somebody';
 const secretAccessKey = 'some secret';
+
+/** Switches off the sources of credentials that a test does not set up itself. */
+export const NO_CREDENTIALS = {
+  AWS_EC2_METADATA_DISABLED: 'true',
+  AWS_CONFIG_FILE: devNull,
+  AWS_SHARED_CREDENTIALS_FILE: devNull,
+};
+
+/** The SDK itself, to prepare a bucket or look into it. */
+export function sdkAt(endpoint: string): S3 {
+  process.env.AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED = 'true';
+  const credentials = { accessKeyId, secretAccessKey };
+  return new S3({ endpoint, credentials, region: 'us-east-1', forcePathStyle: true });
+}
 
 /**
  * Starts an S3 server with the bucket `backups`; returns the variables that lead there. Undefined after the test was
@@ -34,19 +49,18 @@ export async function startS3Server(
     removeFolder(folder);
   });
   const endpoint = `http://127.0.0.1:${port}`;
-  const client = new AwsClient({
-    accessKeyId,
-    secretAccessKey,
-    service: 's3',
-    region: 'us-east-1',
-  });
+  const client = sdkAt(endpoint);
   const createBucket = () =>
-    client.fetch(`${endpoint}/backups`, { method: 'PUT' }).catch(() => undefined);
-  while (!(await createBucket())?.ok) {
+    client.createBucket({ Bucket: 'backups' }).then(
+      () => true,
+      (error: Error) => error.name === 'BucketAlreadyOwnedByYou',
+    );
+  while (!(await createBucket())) {
     if (server.exitCode !== null) throw new Error('the S3 server does not start');
     await new Promise((resolve) => setTimeout(resolve, 50));
   }
   return {
+    ...NO_CREDENTIALS,
     AWS_ENDPOINT_URL: endpoint,
     AWS_ACCESS_KEY_ID: accessKeyId,
     AWS_SECRET_ACCESS_KEY: secretAccessKey,

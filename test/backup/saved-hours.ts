@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import type { Place } from '../../src/backup/index.js';
+import type { BackupStorage } from '../../src/backup/index.js';
 import { encodeLogPart } from '../../src/backup/log-piece.js';
 import { namedPiece, type Piece, type Position } from '../../src/backup/pieces.js';
 import { EntryType } from '../../src/raft/index.js';
@@ -15,7 +15,7 @@ export const positionAt = (index: number): Position => {
 
 /** Saves a base of a store without any content: only the digest. */
 export async function saveBase(
-  place: Place,
+  storage: BackupStorage,
   index: number,
   history = FIRST_HISTORY,
   unixMs = positionAt(index).unixMs,
@@ -30,13 +30,13 @@ export async function saveBase(
     first: index,
   } as const;
   const named = namedPiece({ ...piece, ...position, sizeBytes: digest.length });
-  await place.write(named.name, [digest], digest.length);
+  await storage.write(named.name, [digest], digest.length);
   return named;
 }
 
 /** Saves the log from one entry to another, with the times at which the member that wrote it had applied them. */
 export async function saveLog(
-  place: Place,
+  storage: BackupStorage,
   first: number,
   last: number,
   timeOf: (index: number) => number = (index) => positionAt(index).unixMs,
@@ -54,15 +54,19 @@ export async function saveLog(
   const piece = { kind: 'log', cluster: 'c1', history, folder: 0, first } as const;
   const position = { ...positionAt(last), unixMs: timeOf(last) };
   const named = namedPiece({ ...piece, ...position, sizeBytes: part.length });
-  await place.write(named.name, [part], part.length);
+  await storage.write(named.name, [part], part.length);
   return named;
 }
 
 /** A base each two hours, and a log for each hour. */
-export async function savedHours(place: Place, hours: number, missingHour?: number): Promise<void> {
+export async function savedHours(
+  storage: BackupStorage,
+  hours: number,
+  missingHour?: number,
+): Promise<void> {
   for (let hour = 0; hour < hours; hour++) {
     const index = hour * 60;
-    if (hour % 2 === 0) await saveBase(place, index);
-    if (hour !== missingHour) await saveLog(place, index + 1, index + 60);
+    if (hour % 2 === 0) await saveBase(storage, index);
+    if (hour !== missingHour) await saveLog(storage, index + 1, index + 60);
   }
 }

@@ -3,8 +3,8 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import {
   Backup,
   type BackupSource,
+  type BackupStorage,
   chainsOf,
-  type Place,
   readCatalog,
 } from '../../src/backup/index.js';
 import type { Position } from '../../src/backup/pieces.js';
@@ -14,8 +14,8 @@ import { type Entry, EntryType } from '../../src/raft/index.js';
 import { ManualClock } from '../support/manual-clock.js';
 import { compressionEnded } from './compression.js';
 
-/** A place in memory, which can be away. */
-export class MemoryPlace implements Place {
+/** A storage in memory, which can be away. */
+export class MemoryStorage implements BackupStorage {
   readonly url = 'memory:';
   readonly files = new Map<string, Buffer>();
   isAway = false;
@@ -43,13 +43,13 @@ export class MemoryPlace implements Place {
     // S3 has to be told before.
     assert.equal(Buffer.concat(blocks).length, sizeBytes);
     this.#mustBeThere();
-    if (!this.takesBases && name.endsWith('.db')) throw new Error('the place is full');
+    if (!this.takesBases && name.endsWith('.db')) throw new Error('the storage is full');
     this.files.set(name, Buffer.concat(blocks));
   }
 
   async *read(name: string): AsyncGenerator<Buffer> {
     this.#mustBeThere();
-    if (this.failingReads-- > 0) throw new Error('the place is busy');
+    if (this.failingReads-- > 0) throw new Error('the storage is busy');
     const file = this.files.get(name);
     if (file === undefined) throw new Error(`there is no ${name}`);
     yield file;
@@ -60,7 +60,7 @@ export class MemoryPlace implements Place {
   }
 
   #mustBeThere(): void {
-    if (this.isAway) throw new Error('the place is away');
+    if (this.isAway) throw new Error('the storage is away');
   }
 }
 
@@ -113,7 +113,7 @@ export class SavedMember implements BackupSource {
   #applied: Pick<Position, 'index' | 'revision'> | undefined;
 
   constructor(
-    place: Place,
+    storage: BackupStorage,
     log: SharedLog,
     rank = 0,
     isAlone = true,
@@ -125,7 +125,7 @@ export class SavedMember implements BackupSource {
     this.isAlone = isAlone;
     this.backup = new Backup(
       { baseIntervalMs: 3_600_000, retentionMs: 0 },
-      { place, source: this, clock: this.clock, logger: silentLogger },
+      { storage, source: this, clock: this.clock, logger: silentLogger },
     );
     this.backup.start();
   }
@@ -193,8 +193,8 @@ export async function live(
 }
 
 /** What can be restored, as ranges of entries, by history. */
-export async function savedRanges(place: Place): Promise<string[]> {
-  const histories = await readCatalog(place, systemClock);
+export async function savedRanges(storage: BackupStorage): Promise<string[]> {
+  const histories = await readCatalog(storage, systemClock);
   return histories.map((history) =>
     chainsOf(history)
       .map(({ base, end }) => `${base.index}-${end.index}`)

@@ -2,14 +2,14 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 import { Timeline } from '../../src/backup/timeline.js';
 
-test('after a day without the place, all its times are known to some seconds', () => {
+test('after a day without the storage, all its times are known to some seconds', () => {
   const timeline = new Timeline();
   const daySeconds = 86_400;
   for (let index = 0; index <= daySeconds; index++) {
     timeline.add({ index, revision: index, unixMs: index * 1000 }, index * 1000);
   }
   const marks = timeline.upTo(daySeconds);
-  const seconds = marks.map(({ index }, place) => index - (marks[place - 1]?.index ?? 0));
+  const seconds = marks.map(({ index }, storage) => index - (marks[storage - 1]?.index ?? 0));
   assert.ok(Math.max(...seconds) <= 15, `${Math.max(...seconds)} s between two marks`);
   assert.ok(marks.length < 20_000, `${marks.length} marks`);
   assert.deepEqual([marks[0]?.index, marks.at(-1)?.index], [0, daySeconds]);

@@ -3,7 +3,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
 import { pathToFileURL } from 'node:url';
-import { openPlace } from '../../src/backup/index.js';
+import { openStorage } from '../../src/backup/index.js';
 import { chooseCluster, openBackup } from '../../src/cli/etcdutl/backup-parts.js';
 import { temporaryFolder } from '../support/folders.js';
 import { etcdutl } from './saved.js';
@@ -19,10 +19,10 @@ async function savedWithKeyLater(context: TestContext) {
   const url = pathToFileURL(join(folder, 'backup')).href;
   const keyPath = join(folder, 'key');
   writeFileSync(keyPath, KEY.toString('hex'));
-  const plain = await openPlace(url, {});
+  const plain = await openStorage(url, {});
   await saveBase(plain, 0);
   await saveLog(plain, 1, 20);
-  const encrypted = await openPlace(url, {}, KEY);
+  const encrypted = await openStorage(url, {}, KEY);
   await saveBase(encrypted, 21, LATER);
   await saveLog(encrypted, 22, 40, undefined, LATER);
   return { url, keyPath };
@@ -61,12 +61,12 @@ test('a restore asks for the key, or for none, only if the requested state needs
   }
 });
 
-test('an encrypted cluster in the same place does not hide another one', async (context) => {
+test('an encrypted cluster in the same storage does not hide another one', async (context) => {
   const { url } = await savedWithKeyLater(context);
-  const place = await openPlace(url, {});
-  const piece = await saveBase(place, 0);
+  const storage = await openStorage(url, {});
+  const piece = await saveBase(storage, 0);
   const other = piece.name.replace('c1/', 'c2/');
-  await place.write(other, place.read(piece.name), piece.sizeBytes);
+  await storage.write(other, storage.read(piece.name), piece.sizeBytes);
   const opened = await openBackup(url, '');
   assert.throws(() => chooseCluster(opened, '', {}), /several clusters are saved there/);
   assert.deepEqual(

@@ -1,45 +1,50 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { type Findings, findDamage, type Place, readCatalog } from '../../src/backup/index.js';
+import {
+  type BackupStorage,
+  type Findings,
+  findDamage,
+  readCatalog,
+} from '../../src/backup/index.js';
 import { systemClock } from '../../src/base/clock.js';
 import { saveBase, saveLog } from './saved-hours.js';
-import { MemoryPlace } from './saved-member.js';
+import { MemoryStorage } from './saved-member.js';
 
-async function check(place: Place): Promise<Findings> {
-  const histories = await readCatalog(place, systemClock);
-  return findDamage(place, histories, { clock: systemClock, onRead: () => {} });
+async function check(storage: BackupStorage): Promise<Findings> {
+  const histories = await readCatalog(storage, systemClock);
+  return findDamage(storage, histories, { clock: systemClock, onRead: () => {} });
 }
 
 /** A base and twenty entries, then an outage up to entry 40. */
-async function savedWithOutage(lostFrom: number): Promise<Place> {
-  const place = new MemoryPlace();
-  await saveBase(place, 0);
-  await saveLog(place, 1, 20);
-  await saveLog(place, 41, 60, undefined, undefined, lostFrom);
-  return place;
+async function savedWithOutage(lostFrom: number): Promise<BackupStorage> {
+  const storage = new MemoryStorage();
+  await saveBase(storage, 0);
+  await saveLog(storage, 1, 20);
+  await saveLog(storage, 41, 60, undefined, undefined, lostFrom);
+  return storage;
 }
 
 test('a backup is not whole while there is no base after an outage', async () => {
-  const place = await savedWithOutage(21);
-  const { damage } = await check(place);
+  const storage = await savedWithOutage(21);
+  const { damage } = await check(storage);
   assert.match(
     damage.join(),
     /: entries 21 to 40 were never saved, and without a new base nothing after/,
   );
-  await saveBase(place, 50);
-  const { damage: noDamage, outages } = await check(place);
+  await saveBase(storage, 50);
+  const { damage: noDamage, outages } = await check(storage);
   assert.deepEqual(noDamage, []);
   assert.match(outages.join(), /: entries 21 to 40 were never saved$/);
 });
 
 test('an outage after which the members were restarted is named, too', async () => {
-  const place = new MemoryPlace();
+  const storage = new MemoryStorage();
   const later = '20261217T010000.000Z';
-  await saveBase(place, 0);
-  await saveLog(place, 1, 20);
-  await saveLog(place, 41, 60, undefined, later, 21);
-  await saveBase(place, 50, later);
-  const { damage, outages } = await check(place);
+  await saveBase(storage, 0);
+  await saveLog(storage, 1, 20);
+  await saveLog(storage, 41, 60, undefined, later, 21);
+  await saveBase(storage, 50, later);
+  const { damage, outages } = await check(storage);
   assert.deepEqual(damage, []);
   assert.match(
     outages.join(),
@@ -48,9 +53,9 @@ test('an outage after which the members were restarted is named, too', async () 
 });
 
 test('logs that were deleted just before an outage are missing', async () => {
-  const place = await savedWithOutage(31);
-  await saveBase(place, 50);
-  const { damage, outages } = await check(place);
+  const storage = await savedWithOutage(31);
+  await saveBase(storage, 50);
+  const { damage, outages } = await check(storage);
   assert.match(damage.join(), /^entries 21 to 30 are missing behind /);
   assert.match(outages.join(), /: entries 31 to 40 were never saved$/);
 });

@@ -1,12 +1,12 @@
 import {
   BackupError,
+  type BackupStorage,
   type History,
   hasPiece,
   historiesOf,
   type Moment,
-  openPlace,
+  openStorage,
   type Piece,
-  type Place,
   piecesOf,
   readCatalog,
   readKey,
@@ -20,9 +20,9 @@ export const KEY_OPTION = textOption(
   'the key, if the backup is encrypted',
 );
 
-/** A place can hold an encrypted part of a backup beside one that is not. A command reads one of the two. */
+/** A storage can hold an encrypted part of a backup beside one that is not. A command reads one of the two. */
 export interface OpenBackup {
-  readonly place: Place;
+  readonly storage: BackupStorage;
   /** All that can be read with the given key, or without one. */
   readonly histories: readonly History[];
   /** The other part, of which only the names can be read. */
@@ -37,11 +37,11 @@ export interface OpenBackup {
  */
 export async function openBackup(url: string, keyPath: string): Promise<OpenBackup> {
   const key = keyPath === '' ? undefined : await readKey(keyPath);
-  const place = await openPlace(url, process.env, key);
+  const storage = await openStorage(url, process.env, key);
   // Reading the names does not need the right key.
-  const other = await openPlace(url, process.env, key ? undefined : Buffer.alloc(0));
+  const other = await openStorage(url, process.env, key ? undefined : Buffer.alloc(0));
   const [histories, hidden] = await Promise.all([
-    readCatalog(place, systemClock),
+    readCatalog(storage, systemClock),
     readCatalog(other, systemClock),
   ]);
   const whyHidden = key
@@ -50,7 +50,7 @@ export async function openBackup(url: string, keyPath: string): Promise<OpenBack
   if (histories.length === 0 && hidden.length > 0) {
     throw new BackupError(`the backup ${whyHidden}`);
   }
-  return { place, histories, hidden, whyHidden };
+  return { storage, histories, hidden, whyHidden };
 }
 
 /** Whether the newest state of a cluster is in the hidden part. */

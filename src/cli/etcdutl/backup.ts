@@ -108,8 +108,8 @@ const verify: Command<UtlContext> = {
     let files = 0;
     let bytes = 0;
     let lastMs = 0;
-    const { place, histories, hidden, whyHidden } = opened;
-    const { damage, outages } = await findDamage(place, histories, {
+    const { storage, histories, hidden, whyHidden } = opened;
+    const { damage, outages } = await findDamage(storage, histories, {
       clock: systemClock,
       onRead({ sizeBytes, unixMs }) {
         files++;
@@ -206,7 +206,7 @@ const restore: Command<UtlContext> = {
       revisionBump: options.isGiven('bump-revision') ? options.integer('bump-revision') : undefined,
     };
     const restored = await forOwnersOf(request, () =>
-      restoreBackup(opened.place, request, { clock: systemClock, logger }),
+      restoreBackup(opened.storage, request, { clock: systemClock, logger }),
     );
     const { revision, unixMs, isLate } = restored;
     terminal.write(`${dataDir} holds revision ${revision}, of ${timeText(unixMs)}\n`);

@@ -1,9 +1,9 @@
 import {
   BackupError,
+  type BackupStorage,
   type History,
   hasPiece,
   type Moment,
-  type Place,
   piecesOf,
   planRestore,
   readCatalog,
@@ -28,9 +28,9 @@ export interface InitialRestoreOptions extends FoundingOptions {
 }
 
 export interface InitialRestoreDependencies {
-  readonly place: Place;
-  /** The same location with encryption if `place` is without, and the reverse. Only for names. */
-  readonly hiddenPlace: Place;
+  readonly storage: BackupStorage;
+  /** The same location with encryption if `storage` is without, and the reverse. Only for names. */
+  readonly hiddenStorage: BackupStorage;
   readonly disk: Disk;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -63,12 +63,12 @@ export class InitialRestore implements Restorer {
 
   async allowsEmpty(): Promise<boolean> {
     if (!this.#options.isOptional) return false;
-    const { place, hiddenPlace, clock, logger } = this.#dependencies;
-    const isEmpty = async (part: Place) => (await readCatalog(part, clock)).length === 0;
-    const areBothEmpty = async () => (await isEmpty(place)) && (await isEmpty(hiddenPlace));
+    const { storage, hiddenStorage, clock, logger } = this.#dependencies;
+    const isEmpty = async (part: BackupStorage) => (await readCatalog(part, clock)).length === 0;
+    const areBothEmpty = async () => (await isEmpty(storage)) && (await isEmpty(hiddenStorage));
     if (!(await explained(areBothEmpty))) return false;
     // A mistyped prefix looks like a first installation.
-    logger.warn('there is no backup to restore, so this member begins empty', { url: place.url });
+    logger.warn('there is no backup to restore, so this member begins empty', { url: storage.url });
     return true;
   }
 
@@ -77,13 +77,13 @@ export class InitialRestore implements Restorer {
   }
 
   async #restore(dataDir: string, origin: string | undefined): Promise<string> {
-    const { place, clock, logger } = this.#dependencies;
-    const all = await readCatalog(place, clock);
+    const { storage, clock, logger } = this.#dependencies;
+    const all = await readCatalog(storage, clock);
     const choice = origin === undefined ? await this.#choose(all) : choiceOf(origin);
     const { cluster, moment, revisionBump } = choice;
     const histories = all.filter((history) => history.cluster === cluster);
     const { unixMs, index, revision } = await restoreBackup(
-      place,
+      storage,
       { ...this.#options, dataDir, walDir: '', moment, histories, newestRevision: 0, revisionBump },
       this.#dependencies,
     );
@@ -93,15 +93,15 @@ export class InitialRestore implements Restorer {
       throw new BackupError(`another member has restored ${origin}, but this one ${restored}`);
     }
     logger.info('restored a backup for the first start', {
-      ...{ url: place.url, cluster, time: new Date(unixMs).toISOString() },
+      ...{ url: storage.url, cluster, time: new Date(unixMs).toISOString() },
       ...{ revision, 'bump-revision': revisionBump },
     });
     return restored;
   }
 
   async #choose(readable: readonly History[]): Promise<Choice> {
-    const { place, hiddenPlace, clock } = this.#dependencies;
-    const hidden = await readCatalog(hiddenPlace, clock);
+    const { storage, hiddenStorage, clock } = this.#dependencies;
+    const hidden = await readCatalog(hiddenStorage, clock);
     const all = [...readable, ...hidden].sort((a, b) => (a.name < b.name ? -1 : 1));
     const ownCluster = formatId(foundingOf(this.#options).clusterId);
     const cluster = this.#chooseCluster(all, ownCluster);
@@ -113,7 +113,7 @@ export class InitialRestore implements Restorer {
         'the state to restore was saved with another setting of --backup-encryption-key-file',
       );
     }
-    const { base } = await planRestore(place, readable.filter(isChosen), moment);
+    const { base } = await planRestore(storage, readable.filter(isChosen), moment);
     let newestRevision = 0;
     for (const history of all) {
       // Clients may also have seen the revisions of this cluster's earlier lives.
@@ -133,7 +133,7 @@ export class InitialRestore implements Restorer {
     const [first] = saved;
     if (first === undefined) {
       throw new BackupError(
-        `there is no backup at ${this.#dependencies.place.url}; to begin without data then, set ` +
+        `there is no backup at ${this.#dependencies.storage.url}; to begin without data then, set ` +
           '--initial-restore-optional',
       );
     }

@@ -42,13 +42,13 @@ export class MemberBackupSource implements BackupSource {
   get rank(): number {
     const { state, log } = this.#data;
     const { driver } = this.#dependencies;
-    const placeOf = (id: bigint, isLearner: boolean): number =>
+    const groupOf = (id: bigint, isLearner: boolean): number =>
       isLearner ? 2 : Number(id === driver.leader);
     const members = state.cluster.members();
-    const own = placeOf(log.memberId, state.cluster.isLearner(log.memberId));
+    const own = groupOf(log.memberId, state.cluster.isLearner(log.memberId));
     return members.filter(({ id, isLearner }) => {
-      const place = placeOf(id, isLearner);
-      return place < own || (place === own && id < log.memberId);
+      const group = groupOf(id, isLearner);
+      return group < own || (group === own && id < log.memberId);
     }).length;
   }
 
@@ -73,7 +73,7 @@ export class MemberBackupSource implements BackupSource {
     if (inMemory !== undefined) return inMemory;
     const evicted = await this.#evicted(first, last, limitBytes);
     if (evicted.length > 0) return evicted;
-    // After a start, or a long time in which the place was away.
+    // After a start, or a long time in which the storage was away.
     const read = await readEntries(disk, walFolder, { first, last, limitBytes });
     return read?.map(asEntry);
   }

@@ -1,10 +1,10 @@
 import { join } from 'node:path';
 import {
   BackupError,
+  type BackupStorage,
   type History,
   type Moment,
   type Piece,
-  type Place,
   type Position,
   planRestore,
   type RestorePlan,
@@ -29,7 +29,7 @@ import { chooseRevisionBump } from './revision-bump.js';
 export interface BackupRestoreOptions
   extends Omit<RestoreOptions, 'snapshotPath' | 'skipHashCheck' | 'revisionBump'> {
   readonly moment: Moment;
-  /** Those of one cluster in the place. */
+  /** Those of one cluster in the storage. */
   readonly histories: readonly History[];
   /** The newest revision that the cluster is known to have had. */
   readonly newestRevision: number;
@@ -51,10 +51,10 @@ export interface Restored extends Position, Pick<RestorePlan, 'isLate' | 'nextUn
  * 3. What comes of it is restored as a snapshot is.
  *
  * Tells what was restored.
- * @throws BackupError, RestoreError, or the error of the disk or place
+ * @throws BackupError, RestoreError, or the error of the disk or storage
  */
 export async function restoreBackup(
-  place: Place,
+  storage: BackupStorage,
   options: BackupRestoreOptions,
   dependencies: RestoreDependencies,
 ): Promise<Restored> {
@@ -63,7 +63,7 @@ export async function restoreBackup(
   const { dataDir, walDir, histories, newestRevision, initialMembers, moment } = options;
   const cluster = foundingOf(options);
   await checkRestoreTargets(dataDir, walDir, disk);
-  const plan = await planRestore(place, histories, moment);
+  const plan = await planRestore(storage, histories, moment);
   const { revisionBump = chooseRevisionBump(plan.base.revision, newestRevision, initialMembers) } =
     options;
   return NewMember.build(options, disk, async (member) => {
@@ -71,8 +71,8 @@ export async function restoreBackup(
     await makeFolder(work, disk);
     const snapshotPath = join(work, 'state.db');
     logger.info('reading the last base before that moment', { name: plan.base.name });
-    await download(place, plan.base, snapshotPath, disk);
-    const position = await replayTo(moment, snapshotPath, plan, { ...tools, place });
+    await download(storage, plan.base, snapshotPath, disk);
+    const position = await replayTo(moment, snapshotPath, plan, { ...tools, storage });
     const { expectedRevision = position.revision } = moment;
     if (position.revision !== expectedRevision) {
       throw new BackupError(
@@ -94,10 +94,15 @@ export async function restoreBackup(
   });
 }
 
-async function download(place: Place, base: Piece, path: string, disk: Disk): Promise<void> {
+async function download(
+  storage: BackupStorage,
+  base: Piece,
+  path: string,
+  disk: Disk,
+): Promise<void> {
   const file = await disk.open(path, 'create');
   try {
-    await writeBlocks(file, readBaseFile(place, base));
+    await writeBlocks(file, readBaseFile(storage, base));
   } finally {
     await file.close();
   }
@@ -108,9 +113,9 @@ async function replayTo(
   moment: Moment,
   path: string,
   { base, logs, last }: RestorePlan,
-  tools: ReplayDependencies & { readonly place: Place },
+  tools: ReplayDependencies & { readonly storage: BackupStorage },
 ): Promise<Position> {
-  const { place, disk, logger } = tools;
+  const { storage, disk, logger } = tools;
   const backendPath = `${path}.backend`;
   await convertDatabase(path, backendPath, { index: base.index, term: 0 }, tools);
   await disk.removeTree(path);
@@ -121,7 +126,7 @@ async function replayTo(
     let { unixMs } = last ?? base;
     logger.info('applying the log', { files: logs.length, from: base.revision });
     for (const log of logs) {
-      const { entries, marks } = await readLogPart(place, log);
+      const { entries, marks } = await readLogPart(storage, log);
       for (const entry of entries) {
         if (entry.index > lastIndex || replay.revision >= lastRevision) break;
         await replay.apply(entry);

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { chainsOf, openPlace, readCatalog, readKey } from '../../../src/backup/index.js';
+import { chainsOf, openStorage, readCatalog, readKey } from '../../../src/backup/index.js';
 import { systemClock } from '../../../src/base/clock.js';
 import { waitUntil } from '../../cluster/support/cluster.js';
 import type { Cleanup } from '../../support/cleanup.js';
@@ -18,7 +18,7 @@ async function save(t: Cleanup, url: string, keys: readonly string[], keyFile = 
   const flags = [`--backup-url=${url}`, `--backup-encryption-key-file=${keyFile}`];
   const member = await startMember(t, { flags, readyTimeoutMs });
   const client = new EtcdClient(member.clientAddress);
-  const place = await openPlace(url, {}, keyFile === '' ? undefined : await readKey(keyFile));
+  const place = await openStorage(url, {}, keyFile === '' ? undefined : await readKey(keyFile));
   const cluster = (await client.range('')).header?.clusterId.toString(16) ?? '';
   const times: string[] = [];
   for (const key of keys) {

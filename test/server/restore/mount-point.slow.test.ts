@@ -4,7 +4,7 @@ import { cpSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'nod
 import { dirname, join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
-import { openPlace, readCatalog } from '../../../src/backup/index.js';
+import { openStorage, readCatalog } from '../../../src/backup/index.js';
 import { systemClock } from '../../../src/base/clock.js';
 import { silentLogger } from '../../../src/base/logger.js';
 import { restoreBackup } from '../../../src/server/backup/index.js';
@@ -46,7 +46,7 @@ const fromSnapshot: Command = (dataDir, disk, walDir = '') =>
   );
 
 const fromBackup: Command = async (dataDir, disk, walDir = '') => {
-  const place = await openPlace(backupUrl, {});
+  const place = await openStorage(backupUrl, {});
   const histories = await readCatalog(place, systemClock);
   const wanted = { histories, moment: { revision: 2 }, newestRevision: 2 };
   return restoreBackup(place, { ...FOUNDING, ...wanted, dataDir, walDir }, toolsWith(disk));

@@ -1,9 +1,9 @@
 import { dirname, join } from 'node:path';
-import { type Disk, type DiskFile, hasCode } from '../storage/disk.js';
-import { makeFolder } from '../storage/make-folder.js';
-import { writeBlocks } from '../storage/write-blocks.js';
-import { BackupError } from './errors.js';
-import type { FileContent, Place } from './place.js';
+import { type Disk, type DiskFile, hasCode } from '../../storage/disk.js';
+import { makeFolder } from '../../storage/make-folder.js';
+import { writeBlocks } from '../../storage/write-blocks.js';
+import { BackupError, MissingFileError } from '../errors.js';
+import type { BackupStorage, FileContent } from './storage.js';
 
 /** Parts of a name: cluster, history, folder and file. */
 const NAME_PARTS = 4;
@@ -12,7 +12,7 @@ const PART_SUFFIX = '.part';
 const READ_BYTES = 1 << 20;
 
 /** A backup in a folder, for example on a network file system. */
-export class FilePlace implements Place {
+export class FolderStorage implements BackupStorage {
   readonly url: string;
   readonly #root: string;
   readonly #disk: Disk;
@@ -51,7 +51,11 @@ export class FilePlace implements Place {
   }
 
   async *read(name: string): AsyncGenerator<Buffer> {
-    const file = await this.#disk.open(join(this.#root, name), 'read');
+    const file = await this.#disk.open(join(this.#root, name), 'read').catch(async (error) => {
+      if (!hasCode(error, 'ENOENT')) throw error;
+      await this.#mustBeThere();
+      throw new MissingFileError(`${name} is missing`);
+    });
     try {
       for (let position = 0; ; ) {
         const block = Buffer.allocUnsafe(READ_BYTES);

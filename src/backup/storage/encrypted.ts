@@ -1,10 +1,10 @@
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from 'node:crypto';
-import { errorText } from '../base/errors.js';
-import { nodeDisk, readWholeFile } from '../storage/disk.js';
-import { BackupError, DamageError } from './errors.js';
-import type { FileContent, Place } from './place.js';
+import { errorText } from '../../base/errors.js';
+import { nodeDisk, readWholeFile } from '../../storage/disk.js';
+import { BackupError, DamageError } from '../errors.js';
+import type { BackupStorage, FileContent } from './storage.js';
 
-/** The suffix of encrypted files; a place can also contain older, unencrypted ones. */
+/** The suffix of encrypted files; a storage can also contain older, unencrypted ones. */
 const SUFFIX = '.enc';
 const ALGORITHM = 'aes-256-gcm';
 const KEY_BYTES = 32;
@@ -32,23 +32,25 @@ export async function readKey(path: string): Promise<Buffer> {
 }
 
 /**
- * Encrypts the files of another place. A file consists of a salt, a check value for the key, and frames encrypted with
+ * Encrypts the files of another storage. A file consists of a salt, a check value for the key, and frames encrypted with
  * AES-256-GCM. The key of each file is derived from the salt and its name, and the nonce of a frame contains its number and
  * whether it is the last one. So files that were renamed, truncated or reordered are rejected. Names and sizes are visible.
  */
-export class EncryptedPlace implements Place {
+export class EncryptedStorage implements BackupStorage {
   readonly url: string;
-  readonly #place: Place;
+  readonly records: BackupStorage['records'];
+  readonly #storage: BackupStorage;
   readonly #key: Buffer;
 
-  constructor(place: Place, key: Buffer) {
-    this.url = place.url;
-    this.#place = place;
+  constructor(storage: BackupStorage, key: Buffer) {
+    this.url = storage.url;
+    this.records = storage.records;
+    this.#storage = storage;
     this.#key = key;
   }
 
   async *list(folder: string, after = ''): AsyncGenerator<string> {
-    for await (const name of this.#place.list(folder, after === '' ? '' : after + SUFFIX)) {
+    for await (const name of this.#storage.list(folder, after === '' ? '' : after + SUFFIX)) {
       if (name.endsWith(SUFFIX)) yield name.slice(0, -SUFFIX.length);
     }
   }
@@ -56,11 +58,11 @@ export class EncryptedPlace implements Place {
   write(name: string, content: FileContent, sizeBytes: number): Promise<void> {
     const frames = Math.max(1, Math.ceil(sizeBytes / FRAME_BYTES));
     const encryptedBytes = HEAD_BYTES + sizeBytes + frames * TAG_BYTES;
-    return this.#place.write(name + SUFFIX, this.#encrypt(name, content), encryptedBytes);
+    return this.#storage.write(name + SUFFIX, this.#encrypt(name, content), encryptedBytes);
   }
 
   async *read(name: string): AsyncGenerator<Buffer> {
-    const frames = framesOf(this.#place.read(name + SUFFIX), HEAD_BYTES, FRAME_BYTES + TAG_BYTES);
+    const frames = framesOf(this.#storage.read(name + SUFFIX), HEAD_BYTES, FRAME_BYTES + TAG_BYTES);
     const { value: head } = await frames.next();
     const salt = head?.bytes.subarray(0, SALT_BYTES) ?? Buffer.alloc(0);
     const damaged = (): DamageError =>
@@ -86,7 +88,11 @@ export class EncryptedPlace implements Place {
   }
 
   remove(names: readonly string[]): Promise<void> {
-    return this.#place.remove(names.map((name) => name + SUFFIX));
+    return this.#storage.remove(names.map((name) => name + SUFFIX));
+  }
+
+  close(): void {
+    this.#storage.close?.();
   }
 
   async *#encrypt(name: string, content: FileContent): AsyncGenerator<Buffer> {
