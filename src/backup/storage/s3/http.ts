@@ -1,4 +1,4 @@
-import { Agent as HttpAgent, type IncomingMessage } from 'node:http';
+import { type ClientRequest, Agent as HttpAgent } from 'node:http';
 import { Agent as HttpsAgent } from 'node:https';
 import { Readable } from 'node:stream';
 import { createSecureContext, type SecureContext } from 'node:tls';
@@ -92,10 +92,10 @@ export class S3Http {
       }
       const handler = this.#handlerFor(request);
       const { response } = await handler.handle(request, { abortSignal: ending.signal });
-      const { socket }: IncomingMessage = response.body;
-      response.body = new WholeBody(await collect(response.body, onProgress));
+      const { req: sent }: { req: ClientRequest } = response.body;
       // MinIO closes the connection after it has refused a write, without saying so.
-      if (response.statusCode >= 400 && request.method === 'PUT') socket.destroy();
+      if (response.statusCode >= 400 && request.method === 'PUT') sent.shouldKeepAlive = false;
+      response.body = new WholeBody(await collect(response.body, onProgress));
       return { response };
     } catch (error) {
       throw ending.signal.aborted ? ending.signal.reason : error;
