@@ -1,8 +1,5 @@
-import { readFileSync } from 'node:fs';
-import { createSecureContext, type SecureContext } from 'node:tls';
 import {
   type CallOptions,
-  type ChannelCredentials,
   Client,
   credentials,
   Metadata,
@@ -11,8 +8,9 @@ import {
 } from '@grpc/grpc-js';
 import { prefixEnd } from '../base/prefix-end.js';
 import type { DiscoveryConfig } from '../config/index.js';
+import { DialerCredentials } from '../transport/grpc-js-credentials.js';
 import { declaredMethod } from '../transport/grpc-js-services.js';
-import { checkServerName, indicatedName, systemAuthorities } from '../transport/index.js';
+import { readTlsClient, type TlsClient, tlsDialer } from '../transport/index.js';
 import type { Registry, RegistryEntry, RegistryListing } from './registry.js';
 
 const RANGE = '/etcdserverpb.KV/Range';
@@ -64,17 +62,13 @@ export class RegistryClient implements Registry {
       'grpc.keepalive_time_ms': Math.max(config.keepaliveTimeMs, MIN_KEEPALIVE_TIME_MS),
       'grpc.keepalive_timeout_ms': config.keepaliveTimeoutMs,
     };
-    let context: SecureContext | undefined;
+    let tls: TlsClient | undefined;
     this.#clients = config.endpoints.map((endpoint) => {
       const { target, isSecure } = parseEndpoint(endpoint, usesTls(config));
       if (!isSecure) return new Client(target, credentials.createInsecure(), options);
-      context ??= contextOf(config);
-      const name = config.serverName || hostOf(target);
-      return new Client(target, secureCredentials(config, context, name), {
-        ...options,
-        // As for the proxy's connections: not an address.
-        'grpc.ssl_target_name_override': indicatedName(name) || 'localhost',
-      });
+      tls ??= tlsClientOf(config);
+      const dial = tlsDialer(tls, { host: config.serverName || hostOf(target) });
+      return new Client(target, new DialerCredentials(dial), options);
     });
   }
 
@@ -239,25 +233,9 @@ function hostOf(target: string): string {
   return target.replace(/:\d*$/, '').replace(/^\[|\]$/g, '');
 }
 
-function contextOf({ certFile, keyFile, trustedCaFile }: DiscoveryConfig): SecureContext {
-  return createSecureContext({
-    ca: trustedCaFile === '' ? systemAuthorities() : readFileSync(trustedCaFile),
-    // The file may name an authority without the one that has issued its certificate.
-    allowPartialTrustChain: true,
-    ...(certFile === '' ? {} : { cert: readFileSync(certFile) }),
-    ...(keyFile === '' ? {} : { key: readFileSync(keyFile) }),
-  });
-}
-
-function secureCredentials(
-  { insecureSkipTlsVerify }: DiscoveryConfig,
-  context: SecureContext,
-  name: string,
-): ChannelCredentials {
-  return credentials.createFromSecureContext(context, {
-    rejectUnauthorized: !insecureSkipTlsVerify,
-    checkServerIdentity: (_, certificate) => checkServerName(name, certificate),
-  });
+function tlsClientOf(config: DiscoveryConfig): TlsClient {
+  const { certFile, keyFile, trustedCaFile: caFile, insecureSkipTlsVerify } = config;
+  return readTlsClient({ certFile, keyFile, caFile, skipsVerification: insecureSkipTlsVerify });
 }
 
 /** `--discovery-user` may also contain the password. */

@@ -110,7 +110,7 @@ export function connectTls(tls: TlsOptions, dependencies: TlsDependencies): Peer
     connector ??= connect();
     const { host, port, socketPath } = url;
     const address = socketPath === undefined ? { host, port } : { path: socketPath };
-    return connector.connectOptions(nameOf(url), address);
+    return { dial: connector.dialer(nameOf(url), address) };
   };
 }
 

@@ -1,17 +1,17 @@
 import { lookup } from 'node:dns/promises';
 import { type ClientRequest, Agent as HttpAgent, request as httpRequest } from 'node:http';
-import { Agent as HttpsAgent, request as httpsRequest } from 'node:https';
+import { type AgentOptions, Agent as HttpsAgent, request as httpsRequest } from 'node:https';
 import { isIP } from 'node:net';
-import type { ConnectionOptions } from 'node:tls';
+import { type ConnectionOptions, connect, type TLSSocket } from 'node:tls';
 import { systemClock } from '../base/clock.js';
 import { NameLookup } from './name-lookup.js';
 import type { PeerUrl } from './peer-url.js';
 
 /** The TLS options of connections to `https` and `unixs` URLs. */
-export type PeerTlsOptions = Pick<
-  ConnectionOptions,
-  'secureContext' | 'rejectUnauthorized' | 'servername' | 'checkServerIdentity'
->;
+export interface PeerTlsOptions {
+  /** Opens the connection and checks the server; by default `tls.connect`. */
+  readonly dial?: (options: ConnectionOptions) => TLSSocket;
+}
 
 /** Returns the options for the next connection to a URL. Certificates may change while the server runs. */
 export type PeerTls = (url: PeerUrl) => PeerTlsOptions;
@@ -62,10 +62,9 @@ export class NodePeerConnector implements PeerConnector {
     const { url, method, path, headers, reuseConnection } = request;
     const options = { ...this.#targetOf(url), method, path, headers };
     if (url.isSecure) {
-      // Do not resume TLS sessions: that skips the check of the certificate.
-      const settings = { keepAlive: true, timeout: IDLE_TIMEOUT_MS, maxCachedSessions: 0 };
-      if (reuseConnection) this.#httpsAgent ??= new HttpsAgent(settings);
-      const agent = reuseConnection ? this.#httpsAgent : false;
+      const settings = { keepAlive: true, timeout: IDLE_TIMEOUT_MS };
+      if (reuseConnection) this.#httpsAgent ??= dialingAgent(settings);
+      const agent = reuseConnection ? this.#httpsAgent : dialingAgent({});
       const secure = httpsRequest({ ...options, ...this.#tls(url), agent });
       return secure.on('error', (error) => explainClosedConnection(secure, error));
     }
@@ -91,9 +90,17 @@ export class NodePeerConnector implements PeerConnector {
   }
 }
 
+/** An agent that connects with the `dial` of each request. It resumes no sessions, which would skip the check. */
+function dialingAgent(options: AgentOptions): HttpsAgent {
+  return Object.assign(new HttpsAgent(options), {
+    createConnection: ({ dial = connect, ...target }: ConnectionOptions & PeerTlsOptions) =>
+      dial(target),
+  });
+}
+
 /**
- * Adds the likely reason to an error. A kvorum member that refuses a certificate because of its names or its
- * revocation can only close the connection after the handshake, because Node cannot send the TLS alert for
+ * Adds the likely reason to an error. A kvorum member that refuses a certificate can
+ * only close the connection after the handshake, because Node cannot send the TLS alert for
  * it.
  */
 function explainClosedConnection({ reusedSocket }: ClientRequest, error: Error): void {

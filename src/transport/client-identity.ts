@@ -1,7 +1,6 @@
 import type { Socket } from 'node:net';
-import { TLSSocket } from 'node:tls';
 import type { ClientIdentity } from './handler.js';
-import { commonName } from './tls/index.js';
+import { commonName, verifiedCertificate } from './tls/index.js';
 
 /**
  * The client's identity according to its connection. `certificatesNameUsers`: the common name of a verified
@@ -9,8 +8,7 @@ import { commonName } from './tls/index.js';
  */
 export function clientIdentity(socket: Socket, certificatesNameUsers: boolean): ClientIdentity {
   const address = socket.remoteAddress ?? '';
-  const isShown = certificatesNameUsers && socket instanceof TLSSocket && socket.authorized;
-  const certificate = isShown ? socket.getPeerX509Certificate() : undefined;
+  const certificate = certificatesNameUsers ? verifiedCertificate(socket) : undefined;
   const name = certificate === undefined ? undefined : commonName(certificate);
   return { address, commonName: name };
 }

@@ -1,5 +1,4 @@
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'node:test';
@@ -8,6 +7,7 @@ import { dialTls } from '../../src/cli/etcdctl/grpc/tls-socket.js';
 import { tlsSettings } from '../../src/cli/etcdctl/tls.js';
 import { loadConfig, StartError } from '../../src/config/index.js';
 import { startServer } from '../../src/embed/index.js';
+import { secured } from '../../src/transport/tls/dialer.js';
 import { CertificateAuthority, requireOpenssl } from '../support/certificates.js';
 import { type CommandResult, runCommand } from '../support/command.js';
 import { temporaryFolder } from '../support/folders.js';
@@ -128,7 +128,7 @@ test('our etcdctl goes by the names in a certificate as Go does', async (t) => {
     assert.ok(settings !== undefined);
     const socket = dialTls({ host: '127.0.0.1', port }, settings);
     t.after(() => socket.destroy());
-    await once(socket, 'secureConnect');
+    await secured(socket);
   };
   await dial('etcd-0.etcd');
   await dial('etcd-0.etcd.');
@@ -229,11 +229,11 @@ test('what does not fit is told at the start, and nothing is changed', async (t)
     ],
     [
       [...secure, `--cert-file=${certFile}`, `--key-file=${other.keyFile}`],
-      'tls: private key does not match public key',
+      `tls: private key does not match public key (${other.keyFile}, ${certFile})`,
     ],
     [
       [...secure, `--cert-file=${garbage}`, `--key-file=${keyFile}`],
-      'tls: failed to find any PEM data in certificate input',
+      `tls: failed to find any PEM data in certificate input (${garbage})`,
     ],
     [[...secure, ...pair, '--trusted-ca-file=/absent'], 'open /absent: no such file or directory'],
     [[...secure, ...pair, `--client-crl-file=${garbage}`], `x509: malformed crl (${garbage})`],
@@ -248,7 +248,7 @@ test('what does not fit is told at the start, and nothing is changed', async (t)
     ],
     [
       [...peer, `--peer-cert-file=${certFile}`, `--peer-key-file=${other.keyFile}`],
-      'tls: private key does not match public key',
+      `tls: private key does not match public key (${other.keyFile}, ${certFile})`,
     ],
     [
       [...secure, '--auto-tls', '--self-signed-cert-validity=0'],

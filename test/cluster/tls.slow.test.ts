@@ -52,7 +52,7 @@ test('a member with a foreign certificate stays alone, and the others say why', 
   t.after(() => outcast);
   await Promise.all([first.process.start(), second.process.start()]);
   await expectReplication([first, second]);
-  const failure = 'self-signed certificate in certificate chain';
+  const failure = 'x509: certificate signed by unknown authority';
   await waitFor(() => [first, third].every(({ process }) => process.output.includes(failure)));
 
   // With the right certificate it is one of them, without any restart.

@@ -44,7 +44,7 @@ import * as http2 from '../../src/transport/http2/limits.js';
 import * as pingPolicy from '../../src/transport/http2/ping-policy.js';
 import * as listener from '../../src/transport/listener.js';
 import * as acceptor from '../../src/transport/tls/acceptor.js';
-import * as certificateRules from '../../src/transport/tls/certificate-rules.js';
+import * as chain from '../../src/transport/tls/chain.js';
 import * as tlsFiles from '../../src/transport/tls/files.js';
 
 const count = (value: number): string => value.toLocaleString('en-US');
@@ -211,7 +211,7 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
     ],
     ['time for the first bytes', time(listener.FIRST_BYTES_TIMEOUT_MS), 'closed'],
     ['time for a TLS handshake', time(acceptor.HANDSHAKE_TIMEOUT_MS), 'closed'],
-    ['certificates in a chain', count(certificateRules.MAX_CHAIN_LENGTH), 'refused'],
+    ['issuers tried for a certificate', count(chain.MAX_SIGNATURE_CHECKS), 'refused'],
     ['file of certificates, keys or revocations', size(tlsFiles.MAX_FILE_BYTES), 'refused'],
     ['time for the HTTP/2 preface', time(http2.DEFAULT_HTTP2_LIMITS.prefaceTimeoutMs), 'closed'],
     ['headers of a gRPC call', size(http2.DEFAULT_HTTP2_LIMITS.maxHeaderListBytes), 'refused'],

@@ -1,11 +1,12 @@
 import assert from 'node:assert/strict';
 import { createPrivateKey, X509Certificate } from 'node:crypto';
+import { once } from 'node:events';
 import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { createServer as createHttpsServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
-import { connect, type TLSSocket } from 'node:tls';
+import type { TLSSocket } from 'node:tls';
 import { systemClock } from '../../src/base/clock.js';
 import { silentLogger } from '../../src/base/logger.js';
 import { readAuthorities } from '../../src/transport/tls/authorities.js';
@@ -23,7 +24,7 @@ import {
 } from '../support/certificates.js';
 import { temporaryFolder } from '../support/folders.js';
 import { ManualClock } from '../support/manual-clock.js';
-import { PLAIN } from './tls-server.js';
+import { dialWith, PLAIN } from './tls-server.js';
 
 const DEPENDENCIES = { clock: systemClock, logger: silentLogger };
 const YEAR_MS = 365 * 24 * 3600 * 1000;
@@ -91,21 +92,23 @@ test('an authority counts also if a space follows the first line of its certific
   const [first, second] = [CertificateAuthority.create(t), CertificateAuthority.create(t)];
   const text = readFileSync(first.caFile, 'utf8').replace('-----\n', '----- \n');
   writeFileSync(first.caFile, text + readFileSync(second.caFile, 'utf8'));
-  assert.equal(readAuthorities(first.caFile).at(Date.now()).forServers.length, 2);
+  assert.equal(readAuthorities(first.caFile).forHandshakes.length, 2);
 });
 
-test('an authority without its issuer is marked as trusted only while it is valid', (t) => {
+test('an authority without its issuer is trusted only while it is valid, also for a known server', async (t) => {
   if (!requireOpenssl(t)) return;
-  const root = CertificateAuthority.create(t);
-  const [department] = root.createIntermediate(t, 'department');
-  const authorities = readAuthorities(department.caFile);
-  const isMarkedIn = (hours: number): boolean => {
-    const { forServers } = authorities.at(Date.now() + hours * 3_600_000);
-    return forServers.every((pem) => pem.includes('TRUSTED'));
-  };
-  assert.deepEqual([-2, 0, 23, 25, 23].map(isMarkedIn), [false, true, true, false, true]);
-  const nowMs = Date.now();
-  assert.equal(authorities.at(nowMs), authorities.at(nowMs + 1000));
+  const [department] = CertificateAuthority.create(t).createIntermediate(t, 'department');
+  const port = await serve(t, department.issue('member', { endsInHours: 48 }));
+  let hours = 0;
+  const clock = { ...systemClock, unixMs: () => Date.now() + hours * 3_600_000 };
+  const options = { ...PLAIN, trustedCaFile: department.caFile };
+  const connector = new TlsConnector(options, { ...DEPENDENCIES, clock });
+  const outcomes: boolean[] = [];
+  for (hours of [-2, 0, 23, 25, 23]) {
+    const attempt = dial(t, port, connector, 'localhost');
+    outcomes.push(await attempt.then(Boolean, () => false));
+  }
+  assert.deepEqual(outcomes, [false, true, true, false, true]);
 });
 
 test('a damaged revocation list is refused, never half read', (t) => {
@@ -208,13 +211,20 @@ test('a certificate is for those hosts for which it is in Go', (t) => {
   }
 });
 
-test('a server is told its name without a final dot, and no address', () => {
+test('a server is told its name without a final dot, and no address', async (t) => {
+  if (!requireOpenssl(t)) return;
+  const { certFile, keyFile } = CertificateAuthority.create(t).issue('member');
+  const server = createHttpsServer({ cert: readFileSync(certFile), key: readFileSync(keyFile) });
+  t.after(() => server.close());
+  await once(server.listen(0, '127.0.0.1'), 'listening');
   const connector = new TlsConnector({ ...PLAIN, isSelfSigned: true }, DEPENDENCIES);
-  const told = (host: string) => connector.connectOptions(host).servername;
-  assert.deepEqual(['etcd-0.etcd.', 'm1', '10.0.0.1', '::1'].map(told), [
-    ...['etcd-0.etcd', 'm1'],
-    ...['', ''],
-  ]);
+  const told: unknown[] = [];
+  for (const host of ['etcd-0.etcd.', 'm1', '10.0.0.1', '::1']) {
+    const dialed = dial(t, (server.address() as AddressInfo).port, connector, host);
+    const [[socket]] = await Promise.all([once(server, 'secureConnection'), dialed]);
+    told.push(socket.servername);
+  }
+  assert.deepEqual(told, ['etcd-0.etcd', 'm1', false, false]);
 });
 
 test('an outgoing connection shows the client certificate, and trusts only what it is told', async (t) => {
@@ -284,10 +294,5 @@ function dial(
   connector: TlsConnector,
   host: string | undefined,
 ): Promise<TLSSocket> {
-  return new Promise((resolve, reject) => {
-    const socket = connect({ host: '127.0.0.1', port, ...connector.connectOptions(host) });
-    t.after(() => socket.destroy());
-    socket.once('secureConnect', () => resolve(socket));
-    socket.once('error', reject);
-  });
+  return dialWith(t, port, connector.dialer(host));
 }

@@ -11,6 +11,7 @@ import { temporaryFolder } from '../support/folders.js';
 import { ManualClock } from '../support/manual-clock.js';
 import {
   dial,
+  dialWith,
   echo,
   exchange,
   LogLines,
@@ -55,7 +56,7 @@ test('renewed certificates, keys and authorities are taken up; open connections 
   assert.deepEqual(
     warnings.map(({ error }) => error),
     [
-      'tls: private key does not match public key',
+      `tls: private key does not match public key (${files.keyFile}, ${files.certFile})`,
       `open ${place('server.crt')}: no such file or directory`,
     ],
   );
@@ -113,7 +114,7 @@ test('a member shows others its renewed certificate, also if the file of authori
   const connector = new TlsConnector(tls, { clock: systemClock, logger: new LogLines() });
   rmSync(tls.trustedCaFile);
   const { certFile } = authority.issue('member');
-  const socket = await dial(t, port, connector.connectOptions('localhost'));
+  const socket = await dialWith(t, port, connector.dialer('localhost'));
   const { serialNumber } = new X509Certificate(readFileSync(certFile));
   assert.equal(socket.getX509Certificate()?.serialNumber, serialNumber);
 });

@@ -8,6 +8,7 @@ import type { ConnectionLimit } from '../../src/transport/connection-limit.js';
 import { type Listener, listen, sortConnection } from '../../src/transport/listener.js';
 import { TlsAcceptor, type TlsAcceptorOptions } from '../../src/transport/tls/acceptor.js';
 import type { NameService } from '../../src/transport/tls/certificate-rules.js';
+import { type Dialer, secured } from '../../src/transport/tls/dialer.js';
 import type { TlsOptions } from '../../src/transport/tls/options.js';
 import { CertificateAuthority, type CertificateFiles } from '../support/certificates.js';
 
@@ -155,6 +156,13 @@ export function dial(t: TestContext, port: number, options: ConnectionOptions): 
     socket.once('error', reject);
     socket.once('close', () => reject(new Error('closed')));
   });
+}
+
+/** The same with one of our own clients. */
+export function dialWith(t: TestContext, port: number, dialer: Dialer): Promise<TLSSocket> {
+  const socket = dialer({ host: '127.0.0.1', port });
+  t.after(() => socket.destroy());
+  return secured(socket);
 }
 
 export function plain(t: TestContext, port: number): Socket {

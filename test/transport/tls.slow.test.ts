@@ -19,6 +19,7 @@ import {
 import {
   acceptor,
   dial,
+  dialWith,
   echo,
   exchange,
   LogLines,
@@ -300,8 +301,8 @@ test('a server whose certificate is refused for its name logs it as if Go had re
     const address = { host: '127.0.0.1', port };
     // Its second attempt causes no further line.
     for (let attempt = 0; attempt < 2; attempt++) {
-      const options = connector.connectOptions(address.host, address);
-      await assert.rejects(dial(t, port, options), /client certificate authentication failed/);
+      const dialer = connector.dialer(address.host, address);
+      await assert.rejects(dialWith(t, port, dialer), /client certificate authentication failed/);
     }
     const { message, error } = await server.line();
     assert.equal(message, 'rejected connection on peer endpoint');
@@ -423,13 +424,19 @@ test('files that do not serve are refused at once, in the words of etcd', (t) =>
     [{ keyFile }, `KeyFile and CertFile must both be present[key: ${keyFile}, cert: ]`],
     [{ certFile: absent, keyFile }, `open ${absent}: no such file or directory`],
     [{ certFile: authority.folder, keyFile }, `read ${authority.folder}: is a directory`],
-    [{ certFile: garbage, keyFile }, 'tls: failed to find any PEM data in certificate input'],
-    [{ certFile, keyFile: garbage }, 'tls: failed to find any PEM data in key input'],
-    [{ certFile, keyFile: other.keyFile }, 'tls: private key does not match public key'],
+    [
+      { certFile: garbage, keyFile },
+      `tls: failed to find any PEM data in certificate input (${garbage})`,
+    ],
+    [{ certFile, keyFile: garbage }, `tls: failed to find any PEM data in key input (${garbage})`],
+    [
+      { certFile, keyFile: other.keyFile },
+      `tls: private key does not match public key (${other.keyFile}, ${certFile})`,
+    ],
     [
       { certFile: keyFile, keyFile: certFile },
       'tls: failed to find certificate PEM data in certificate input, ' +
-        'but did find a private key; PEM inputs may have been switched',
+        `but did find a private key; PEM inputs may have been switched (${keyFile})`,
     ],
     [
       { ...good, clientCertFile: certFile },

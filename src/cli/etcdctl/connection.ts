@@ -36,11 +36,7 @@ const DEFAULT_MAXIMUM_RECEIVE_BYTES = 2 ** 31 - 1;
 const RETRY_PAUSE_MS = 25;
 const NO_MESSAGE =
   'cardinality violation: received no response message from non-server-streaming RPC';
-const DEFAULT_TLS: TlsSettings = {
-  context: undefined,
-  rejectUnauthorized: true,
-  serverName: undefined,
-};
+const DEFAULT_TLS: TlsSettings = { client: undefined, serverName: undefined };
 
 /** A stream both ways: requests are written, answers are iterated over. */
 export interface DuplexCall<Request, Response> extends AsyncIterable<Response> {

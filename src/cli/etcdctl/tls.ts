@@ -1,9 +1,6 @@
-import { readFileSync } from 'node:fs';
-import { createSecureContext, type SecureContextOptions } from 'node:tls';
-import { asError } from '../../base/errors.js';
-import { systemAuthorities } from '../../transport/tls/system-authorities.js';
+import { type ClientFiles, readTlsClient, type TlsClient } from '../../transport/tls/dialer.js';
+import { TlsError } from '../../transport/tls/errors.js';
 import { CommandError, EXIT } from '../framework/exit.js';
-import { openErrorText } from './file-errors.js';
 import type { TlsSettings } from './grpc/tls-socket.js';
 
 export interface TlsOptions {
@@ -25,43 +22,16 @@ export function tlsSettings(options: TlsOptions): TlsSettings | undefined {
   const { certFile, keyFile, caFile, serverName, insecureSkipVerify } = options;
   const hasFiles = certFile !== '' || keyFile !== '' || caFile !== '' || serverName !== '';
   if (!hasFiles && options.insecureTransport && !insecureSkipVerify) return undefined;
-  if ((certFile === '') !== (keyFile === '')) {
-    const files = `[key: ${keyFile}, cert: ${certFile}]`;
-    throw badArguments(`KeyFile and CertFile must both be present${files}`);
-  }
-  // Like the original etcdctl, trust the authorities in the file also if others have issued their certificates.
-  const material: SecureContextOptions = { allowPartialTrustChain: true };
-  if (certFile !== '') material.cert = read(certFile);
-  if (keyFile !== '') material.key = read(keyFile);
-  material.ca = caFile === '' ? systemAuthorities() : read(caFile);
   return {
-    context: hasFiles ? contextOf(material, certFile, caFile) : undefined,
-    rejectUnauthorized: !insecureSkipVerify,
+    client: readClient({ certFile, keyFile, caFile, skipsVerification: insecureSkipVerify }),
     serverName: serverName === '' ? undefined : serverName,
   };
 }
 
-const badArguments = (message: string): CommandError =>
-  new CommandError(EXIT.badArguments, message);
-
-function contextOf(material: SecureContextOptions, certFile: string, caFile: string) {
+function readClient(files: ClientFiles): TlsClient {
   try {
-    return createSecureContext(material);
+    return readTlsClient(files);
   } catch (error) {
-    const code = error instanceof Error && 'code' in error ? String(error.code) : '';
-    if (code === 'ERR_OSSL_X509_KEY_VALUES_MISMATCH') {
-      throw badArguments('tls: private key does not match public key');
-    }
-    const files = [certFile, caFile].filter((path) => path !== '').join(', ');
-    const reason = asError(error).message;
-    throw badArguments(`tls: failed to read the certificates or the key in ${files}: ${reason}`);
-  }
-}
-
-function read(path: string): Buffer {
-  try {
-    return readFileSync(path);
-  } catch (error) {
-    throw badArguments(openErrorText(path, error));
+    throw error instanceof TlsError ? new CommandError(EXIT.badArguments, error.message) : error;
   }
 }

@@ -1,4 +1,5 @@
 import { Client, connectivityState, credentials } from '@grpc/grpc-js';
+import { DialerCredentials } from '../../transport/grpc-js-credentials.js';
 import type { TlsConnector } from '../../transport/index.js';
 
 export interface EndpointOptions {
@@ -48,7 +49,6 @@ export class Endpoint {
   #calls = 0;
   /** The client that will replace it, while it connects. */
   #nextClient: Client | undefined;
-  #context: object | undefined;
   #isClosed = false;
   isReady = false;
 
@@ -99,15 +99,8 @@ export class Endpoint {
 
   #connect(): Client {
     const { keepaliveTimeMs, keepaliveTimeoutMs } = this.#options;
-    const connection = this.tls?.connectOptions(this.#host);
-    this.#context = connection?.secureContext;
-    const channel =
-      connection === undefined
-        ? credentials.createInsecure()
-        : credentials.createFromSecureContext(connection.secureContext, {
-            rejectUnauthorized: connection.rejectUnauthorized,
-            checkServerIdentity: connection.checkServerIdentity,
-          });
+    const dial = this.tls?.dialer(this.#host);
+    const channel = dial === undefined ? credentials.createInsecure() : new DialerCredentials(dial);
     return new Client(this.#target, channel, {
       // The proxy itself limits the size of requests.
       'grpc.max_send_message_length': -1,
@@ -121,9 +114,6 @@ export class Endpoint {
       'grpc.use_local_subchannel_pool': 1,
       // Like etcd's clients, ignore proxy settings in the environment: they are for web traffic.
       'grpc.enable_http_proxy': 0,
-      // grpc-js would use the host as the TLS server name even if it is an IP address, which is not allowed and which
-      // Node 26 refuses. The certificate's names are still checked against the address.
-      'grpc.ssl_target_name_override': connection?.servername || 'localhost',
       ...(keepaliveTimeMs > 0
         ? {
             'grpc.keepalive_time_ms': Math.max(keepaliveTimeMs, MIN_KEEPALIVE_TIME_MS),
@@ -137,21 +127,10 @@ export class Endpoint {
   /** Keeps the connection open and tracks its state. */
   #follow(): void {
     if (this.#isClosed) return;
-    let channel = this.#client.getChannel();
-    let state = channel.getConnectivityState(true);
+    const channel = this.#client.getChannel();
+    const state = channel.getConnectivityState(true);
     this.isReady = state === connectivityState.READY;
     if (this.isReady) this.#onReady();
-    else if (this.#hasNewCertificate()) {
-      this.#client.close();
-      this.#client = this.#connect();
-      channel = this.#client.getChannel();
-      state = channel.getConnectivityState(true);
-    }
     channel.watchConnectivityState(state, Number.POSITIVE_INFINITY, () => this.#follow());
-  }
-
-  /** Whether the certificate files have changed, so that a new connection is needed to use them. */
-  #hasNewCertificate(): boolean {
-    return this.tls?.connectOptions(this.#host).secureContext !== this.#context;
   }
 }

@@ -96,9 +96,10 @@ function getFrom(endpoint: Endpoint, path: string, take: (answer: IncomingMessag
   if (url.startsWith('unix:'))
     return getHttp({ socketPath: url.slice('unix:'.length), path }, take);
   if (tls === undefined) return getHttp(`${url}${path}`, take);
-  const { hostname } = new URL(url);
+  const { hostname, port } = new URL(url);
   const host = hostname.replace(/^\[|\]$/g, '');
-  return getHttps(`${url}${path}`, { ...tls.connectOptions(host), agent: false }, take);
+  const createConnection = () => tls.dialer(host)({ host, port: Number(port || 443) });
+  return getHttps(`${url}${path}`, { createConnection }, take);
 }
 
 /** The cluster is healthy if a member answers a read, even if it answers "permission denied". */

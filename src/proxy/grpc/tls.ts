@@ -1,10 +1,9 @@
-import { X509Certificate } from 'node:crypto';
-import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Clock } from '../../base/clock.js';
 import type { Logger } from '../../base/logger.js';
 import {
   commonName,
+  readKeyPair,
   selfSignedFiles,
   TlsConnector,
   TlsError,
@@ -92,7 +91,7 @@ export interface MemberConnectors {
 /** @throws TlsError */
 export function memberTls(settings: MemberTls, dependencies: TlsDependencies): MemberConnectors {
   const { certFile, keyFile, trustedCaFile, skipVerify } = settings;
-  if (certFile !== '') refuseCommonName(certFile);
+  if (certFile !== '' && keyFile !== '') refuseCommonName(certFile, keyFile);
   if (skipVerify) {
     const message = 'the certificates of members are not verified; use this only for tests';
     dependencies.logger.warn(message, { flag: '--insecure-skip-tls-verify' });
@@ -107,14 +106,8 @@ export function memberTls(settings: MemberTls, dependencies: TlsDependencies): M
  * With `--client-cert-auth`, members use the certificate's common name as the user name. All clients of the
  * proxy would act as that user.
  */
-function refuseCommonName(certFile: string): void {
-  let name: string;
-  try {
-    name = commonName(new X509Certificate(readFileSync(certFile)));
-  } catch {
-    // The connector reports what is wrong with the file.
-    return;
-  }
+function refuseCommonName(certFile: string, keyFile: string): void {
+  const name = commonName(readKeyPair(certFile, keyFile).leaf);
   if (name === '') return;
   throw new TlsError(`cert has non empty Common Name (${name}): ${certFile}`);
 }

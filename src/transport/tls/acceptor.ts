@@ -1,9 +1,15 @@
 import type { X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
-import { createServer, type Server, TLSSocket } from 'node:tls';
+import {
+  createSecureContext,
+  type SecureContext,
+  TLSSocket,
+  type TLSSocketOptions,
+} from 'node:tls';
 import type { Clock } from '../../base/clock.js';
 import { LimitedLog } from '../../base/limited-log.js';
-import type { Logger } from '../../base/logger.js';
+import type { LogFields, Logger } from '../../base/logger.js';
+import { ifWellFormed, parseX509 } from './certificate.js';
 import {
   checkAddress,
   checkAllowed,
@@ -13,12 +19,14 @@ import {
 } from './certificate-rules.js';
 import { type Credentials, checkCiphers, ReloadingContext, serverContext } from './contexts.js';
 import { TlsError } from './errors.js';
-import { handshakeErrorText, verificationErrorText } from './handshake-errors.js';
+import { handshakeErrorText } from './handshake-errors.js';
 import { readKeyPair } from './key-pair.js';
-import { certificateNames } from './names.js';
+import { certificateNames, commonName } from './names.js';
 import { checkTlsOptions, requiresClientCertificates, type TlsOptions } from './options.js';
 import { Reloading } from './reloading.js';
 import { type RevokedSerials, readRevocationList } from './revocation-list.js';
+import { readSystemAuthorities } from './system-authorities.js';
+import { sentCertificates, Verifier } from './verifier.js';
 
 export interface TlsAcceptorOptions {
   readonly tls: TlsOptions;
@@ -42,6 +50,28 @@ export interface TlsAcceptorDependencies {
 
 export const HANDSHAKE_TIMEOUT_MS = 10_000;
 
+/** What handshakes need of the files. */
+interface Context {
+  readonly secureContext: SecureContext;
+  /** Undefined: clients are not asked for certificates. */
+  readonly verifier: Verifier | undefined;
+}
+
+/** A connection that is not admitted yet. */
+interface Applicant {
+  readonly socket: TLSSocket;
+  /** Kept here, because a closed socket no longer tells them. Unix sockets have none. */
+  readonly address: string | undefined;
+  readonly port: number | undefined;
+  speaksHttp1: boolean;
+}
+
+const verifiedLeaves = new WeakMap<Socket, X509Certificate>();
+
+/** The certificate of a client, if it was asked for one and has been admitted with it. */
+export const verifiedCertificate = (socket: Socket): X509Certificate | undefined =>
+  verifiedLeaves.get(socket);
+
 /**
  * The server side of TLS: performs handshakes on the connections passed to it, and accepts clients that meet
  * the rules. Changed files with certificates, authorities and revocation lists are reloaded automatically;
@@ -49,28 +79,28 @@ export const HANDSHAKE_TIMEOUT_MS = 10_000;
  */
 export class TlsAcceptor {
   readonly #options: TlsAcceptorOptions;
-  readonly #take: (socket: TLSSocket) => void;
+  readonly #take: TlsAcceptorDependencies['take'];
+  readonly #clock: Clock;
   readonly #names: NameService;
   readonly #log: LimitedLog;
-  /** A TLS server that never listens itself. */
-  readonly #server: ReloadingContext<Server>;
+  readonly #context: ReloadingContext<Context>;
   readonly #revoked: Reloading<RevokedSerials> | undefined;
-  readonly #plaintextClients = new WeakSet<TLSSocket>();
 
   /** @throws TlsError if the files cannot be used */
   constructor(options: TlsAcceptorOptions, dependencies: TlsAcceptorDependencies) {
     const { clock, logger, take, names = systemNameService } = dependencies;
     const { tls } = options;
     this.#options = options;
-    this.#take = (socket) => take(socket, this.#plaintextClients.has(socket));
+    this.#take = take;
+    this.#clock = clock;
     this.#names = names;
     this.#log = new LimitedLog({ clock, logger });
     checkTlsOptions(tls);
     checkCiphers(tls);
     warnAboutExpiry(tls, dependencies);
     const label = `${options.endpoint} TLS files`;
-    const create = (credentials: Credentials): Server => this.#createServer(credentials);
-    this.#server = new ReloadingContext({ tls, own: tls, label, create }, { clock, logger });
+    const create = (credentials: Credentials): Context => this.#createContext(credentials);
+    this.#context = new ReloadingContext({ tls, own: tls, label, create }, { clock, logger });
     const { revocationListFile: list } = tls;
     if (list !== '') {
       const load = (): RevokedSerials => readRevocationList(list);
@@ -79,98 +109,106 @@ export class TlsAcceptor {
   }
 
   /** Performs the handshake on a connection whose data is unread, or was put back. */
-  accept(socket: Socket): void {
-    this.#server.current.emit('connection', socket);
-  }
-
-  #createServer(credentials: Credentials): Server {
-    const { tls, protocols, handshakeTimeoutMs = HANDSHAKE_TIMEOUT_MS } = this.#options;
-    const plaintextClients = this.#plaintextClients;
-    const demands = requiresClientCertificates(tls);
-    const server = createServer({
-      ...serverContext(tls, credentials),
-      requestCert: demands,
-      // Without this option, the handshake would succeed for a client without a certificate.
-      rejectUnauthorized: demands,
-      ALPNCallback(this: unknown, { protocols: offered }) {
-        if (this instanceof TLSSocket && offered.includes('http/1.1')) plaintextClients.add(this);
+  accept(plain: Socket): void {
+    const { protocols, handshakeTimeoutMs = HANDSHAKE_TIMEOUT_MS } = this.#options;
+    const { secureContext, verifier } = this.#context.current;
+    const remote = { address: addressOf(plain), port: plain.remotePort };
+    const socket = serverSocket(plain, {
+      secureContext,
+      requestCert: verifier !== undefined,
+      // Without a `tls.Server`, this refuses only clients that show no certificate at all.
+      rejectUnauthorized: verifier !== undefined,
+      ALPNCallback: ({ protocols: offered }) => {
+        applicant.speaksHttp1 = offered.includes('http/1.1');
         return protocols.find((protocol) => offered.includes(protocol));
       },
-      handshakeTimeout: handshakeTimeoutMs,
-      noDelay: true,
     });
-    server.on('secureConnection', (socket) => this.#admit(socket));
-    server.on('tlsClientError', (error, socket) => {
-      const { authorizationError } = socket;
-      if (authorizationError) this.#reject(socket, verificationErrorText(`${authorizationError}`));
-      else this.#reject(socket, handshakeErrorText(error));
+    const applicant: Applicant = { socket, ...remote, speaksHttp1: false };
+    let isOver = false;
+    const end = (failure?: string): void => {
+      if (isOver) return;
+      isOver = true;
+      cancelTimer();
+      if (failure === undefined) this.#admit(applicant, verifier);
+      else this.#reject(applicant, failure);
+    };
+    const cancelTimer = this.#clock.setTimeout(
+      () => end('handshake timeout: i/o timeout'),
+      handshakeTimeoutMs,
+    );
+    socket.once('secure', () => end());
+    socket.once('close', () => end('EOF'));
+    // It stays, because the next owner of the socket may not listen for errors yet.
+    socket.on('error', (error) => {
+      end(handshakeErrorText(error));
+      socket.destroy();
     });
-    return server;
   }
 
-  #admit(socket: TLSSocket): void {
-    // The next owner of the socket may not listen for errors yet.
-    socket.on('error', () => socket.destroy());
-    const leaf = socket.getPeerX509Certificate();
-    if (
-      requiresClientCertificates(this.#options.tls) &&
-      (leaf === undefined || !socket.authorized)
-    ) {
-      // The handshake already refuses these clients; this is an additional safeguard.
-      this.#reject(socket, verificationErrorText('UNTRUSTED'));
-      return;
-    }
-    if (leaf === undefined) {
-      this.#take(socket);
-      return;
-    }
+  #createContext(credentials: Credentials): Context {
+    const { tls } = this.#options;
+    const secureContext = createSecureContext(serverContext(tls, credentials));
+    if (!requiresClientCertificates(tls)) return { secureContext, verifier: undefined };
+    const authorities = credentials.authorities ?? readSystemAuthorities();
+    return { secureContext, verifier: new Verifier(authorities, 'client', this.#clock) };
+  }
+
+  #admit(applicant: Applicant, verifier: Verifier | undefined): void {
+    const { socket, address } = applicant;
+    let leaf: X509Certificate | undefined;
     try {
-      checkAllowed(leaf, this.#options.tls);
-      if (this.#revoked !== undefined) checkRevocation(leaf, this.#revoked.current);
+      leaf = verifier && this.#check(socket, verifier);
     } catch (error) {
-      this.#refuse(socket, error);
+      this.#refuse(applicant, error);
       return;
     }
-    // Unix sockets have no address.
-    const address = addressOf(socket);
-    if (!this.#options.checksAddress || address === undefined) {
-      this.#take(socket);
-      return;
+    const take = (): void => {
+      if (socket.destroyed) return;
+      if (leaf !== undefined) verifiedLeaves.set(socket, leaf);
+      this.#take(socket, applicant.speaksHttp1);
+    };
+    if (leaf === undefined || !this.#options.checksAddress || address === undefined) take();
+    else
+      checkAddress(leaf, address, this.#names).then(take, (error) =>
+        this.#refuse(applicant, error),
+      );
+  }
+
+  /** The client's certificate. Throws unless it meets the rules. */
+  #check(socket: TLSSocket, verifier: Verifier): X509Certificate {
+    const [{ x509: leaf }, ...issuers] = verifier.verify(socket);
+    checkAllowed(leaf, this.#options.tls);
+    if (this.#revoked !== undefined) {
+      // As in etcd, a trusted authority counts only if it was sent: its serial number is from another series.
+      const intermediates = issuers.slice(0, -1).map(({ x509 }) => x509);
+      checkRevocation([leaf, ...sentCertificates(socket), ...intermediates], this.#revoked.current);
     }
-    checkAddress(leaf, address, this.#names).then(
-      () => {
-        if (!socket.destroyed) this.#take(socket);
-      },
-      (error: unknown) => this.#refuse(socket, error),
-    );
+    return leaf;
   }
 
   /**
    * Node cannot send the TLS alert that Go sends, because the handshake is over. Other members are told by HTTP, so that
    * their logs name the reason, too; {@link TlsConnector} tells servers that it refuses.
    */
-  #refuse(socket: TLSSocket, error: unknown): void {
+  #refuse(applicant: Applicant, error: unknown): void {
+    const { socket } = applicant;
     const reason = error instanceof TlsError ? error.message : String(error);
-    const leaf = socket.getPeerX509Certificate();
     const isPeer = this.#options.endpoint === 'peer';
-    this.#reject(socket, reason, leaf, isPeer ? () => endWith(socket, REFUSAL) : undefined);
+    const end = isPeer ? () => endWith(socket, REFUSAL, this.#clock) : undefined;
+    this.#reject(applicant, reason, describeCertificate(socket), end);
   }
 
   #reject(
-    socket: TLSSocket,
+    { socket, address = '', port }: Applicant,
     reason: string,
-    leaf?: X509Certificate,
+    certificate: LogFields = {},
     end: () => void = () => socket.destroy(),
   ): void {
-    const names = leaf === undefined ? undefined : certificateNames(leaf);
-    const address = addressOf(socket) ?? '';
     const host = address.includes(':') ? `[${address}]` : address;
     const fields = {
-      'remote-addr': address === '' ? '' : `${host}:${socket.remotePort}`,
+      'remote-addr': address === '' ? '' : `${host}:${port}`,
       'server-name': serverName(socket),
-      ...(names === undefined
-        ? {}
-        : { 'ip-addresses': names.ipAddresses, 'dns-names': names.dnsNames }),
+      ...certificate,
       error: reason,
     };
     end();
@@ -181,6 +219,32 @@ export class TlsAcceptor {
   }
 }
 
+/**
+ * A `tls.Server` either closes the connections whose certificates OpenSSL dislikes, or does not tell
+ * clients without one that it is required. So this does the two things that it does to its sockets.
+ */
+function serverSocket(plain: Socket, options: TLSSocketOptions): TLSSocket {
+  const socket: TLSSocket & { _releaseControl?: () => void; secureConnecting?: boolean } =
+    new TLSSocket(plain, { ...options, isServer: true });
+  // Otherwise errors after the handshake would be swallowed.
+  socket._releaseControl?.();
+  // Otherwise Node's HTTP/2 would wait for the handshake forever.
+  socket.once('secure', () => {
+    socket.secureConnecting = false;
+  });
+  return socket;
+}
+
+/** Who a refused client claims to be, for the log. */
+function describeCertificate(socket: TLSSocket): LogFields {
+  const [fields = {}] = ifWellFormed(() => {
+    const leaf = parseX509(socket.getPeerCertificate().raw);
+    const { ipAddresses, dnsNames } = certificateNames(leaf);
+    return { 'common-name': commonName(leaf), 'ip-addresses': ipAddresses, 'dns-names': dnsNames };
+  });
+  return fields;
+}
+
 const REFUSAL_TEXT = 'remote error: tls: bad certificate\n';
 /** Not 403: a member that gets it for a Raft message takes it as its removal from the cluster, and stops for good. */
 const REFUSAL = `HTTP/1.1 401 Unauthorized\r\nConnection: close\r\nContent-Length: ${REFUSAL_TEXT.length}\r\n\r\n${REFUSAL_TEXT}`;
@@ -188,8 +252,11 @@ const REFUSAL = `HTTP/1.1 401 Unauthorized\r\nConnection: close\r\nContent-Lengt
 const REFUSAL_TIMEOUT_MS = 1000;
 
 /** Sends a last text. What the client sends meanwhile is discarded: unread data would reset the connection. */
-function endWith(socket: TLSSocket, text: string): void {
-  socket.setTimeout(REFUSAL_TIMEOUT_MS, () => socket.destroy());
+function endWith(socket: TLSSocket, text: string, clock: Clock): void {
+  socket.once(
+    'close',
+    clock.setTimeout(() => socket.destroy(), REFUSAL_TIMEOUT_MS),
+  );
   socket.resume();
   socket.end(text);
 }
@@ -210,7 +277,7 @@ function warnAboutExpiry(tls: TlsOptions, { clock, logger }: TlsAcceptorDependen
  * The remote address of a connection. IPv4 addresses are returned as such, even on sockets for both IPv4 and
  * IPv6.
  */
-function addressOf(socket: TLSSocket): string | undefined {
+function addressOf(socket: Socket): string | undefined {
   return socket.remoteAddress?.replace(/^::ffff:(?=\d+\.)/, '');
 }
 

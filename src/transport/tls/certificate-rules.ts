@@ -1,6 +1,7 @@
 import type { X509Certificate } from 'node:crypto';
 import { lookup as dnsLookup, reverse as dnsReverse } from 'node:dns/promises';
 import { errorText } from '../../base/errors.js';
+import { serialOf } from './certificate.js';
 import { TlsError } from './errors.js';
 import { certificateNames, commonName, isForHost } from './names.js';
 import type { TlsOptions } from './options.js';
@@ -19,9 +20,6 @@ export const systemNameService: NameService = {
   lookup: async (name) => (await dnsLookup(name, { all: true })).map((found) => found.address),
 };
 
-/** Limit of the length of certificate chains. */
-export const MAX_CHAIN_LENGTH = 16;
-
 /**
  * Checks that the certificate is one of the allowed ones, if the options restrict them.
  * @throws TlsError
@@ -38,18 +36,16 @@ export function checkAllowed(
 }
 
 /**
- * Checks that neither the certificate nor any of its issuers is revoked.
+ * Checks that none of the certificates is revoked.
  * @throws TlsError
  */
-export function checkRevocation(leaf: X509Certificate, revoked: RevokedSerials): void {
-  let certificate: X509Certificate | undefined = leaf;
-  for (let depth = 0; certificate !== undefined && depth < MAX_CHAIN_LENGTH; depth++) {
-    const serial = certificate.serialNumber.toLowerCase();
-    if (revoked.has(BigInt(`0x${serial}`))) {
-      throw new TlsError(`transport: certificate serial ${serial} revoked`);
-    }
-    certificate = certificate.issuerCertificate;
-  }
+export function checkRevocation(
+  certificates: readonly X509Certificate[],
+  revoked: RevokedSerials,
+): void {
+  const found = certificates.find((certificate) => revoked.has(serialOf(certificate)));
+  if (found === undefined) return;
+  throw new TlsError(`transport: certificate serial ${found.serialNumber.toLowerCase()} revoked`);
 }
 
 /**
@@ -65,7 +61,7 @@ export async function checkAddress(
 ): Promise<void> {
   const { dnsNames, ipAddresses } = certificateNames(leaf);
   if (ipAddresses.length > 0) {
-    if (leaf.checkIP(remoteAddress) !== undefined) return;
+    if (isForHost(leaf, remoteAddress)) return;
     if (dnsNames.length === 0) {
       const valid = ipAddresses.join(', ');
       throw new TlsError(`x509: certificate is valid for ${valid}, not ${remoteAddress}`);

@@ -1,13 +1,11 @@
 import { constants } from 'node:crypto';
 import { createSecureContext, type SecureContextOptions } from 'node:tls';
-import type { Clock } from '../../base/clock.js';
-import { type Authorities, readAuthorities, type TrustedAuthorities } from './authorities.js';
+import { type Authorities, readAuthorities } from './authorities.js';
 import { opensslCiphers } from './cipher-suites.js';
 import { TlsError } from './errors.js';
 import { type KeyPair, readKeyPair } from './key-pair.js';
 import { requiresClientCertificates, type TlsOptions } from './options.js';
 import { Reloading, type ReloadingDependencies } from './reloading.js';
-import { systemAuthorities } from './system-authorities.js';
 
 /**
  * Checks that at least one cipher can be used: OpenSSL no longer supports some that Go knows.
@@ -24,7 +22,7 @@ export function checkCiphers(tls: TlsOptions): void {
 /** The content of the files for handshakes. Undefined: there is no such file. */
 export interface Credentials {
   readonly keyPair: KeyPair | undefined;
-  readonly authorities: TrustedAuthorities | undefined;
+  readonly authorities: Authorities | undefined;
 }
 
 /** The settings that both sides use. */
@@ -37,13 +35,6 @@ function commonContext(tls: TlsOptions, keyPair: KeyPair | undefined): SecureCon
   };
 }
 
-/** The authorities that must have issued the certificate of the other side. */
-function trusted(tls: TlsOptions, authorities: readonly string[] | undefined): (Buffer | string)[] {
-  if (authorities !== undefined) return [...authorities];
-  // Otherwise Node would use a list of its own, without the authorities that a company has added to its machines.
-  return tls.isSelfSigned ? [] : systemAuthorities();
-}
-
 /** The options for the TLS handshakes of a server. */
 export function serverContext(
   tls: TlsOptions,
@@ -53,7 +44,9 @@ export function serverContext(
   const tickets = requiresClientCertificates(tls) ? constants.SSL_OP_NO_TICKET : 0;
   return {
     ...commonContext(tls, keyPair),
-    ...(requiresClientCertificates(tls) ? { ca: trusted(tls, authorities?.forServers) } : {}),
+    ca: authorities?.forHandshakes ?? [],
+    // Without it, OpenSSL ends the handshake of a client that tries to resume a session.
+    sessionIdContext: 'kvorum',
     honorCipherOrder: true,
     // etcd's clients never renegotiate, and Go's server refuses it too.
     secureOptions: constants.SSL_OP_NO_RENEGOTIATION | tickets,
@@ -68,12 +61,7 @@ export function clientContext(
   tls: TlsOptions,
   { keyPair, authorities }: Credentials,
 ): SecureContextOptions {
-  return {
-    ...commonContext(tls, keyPair),
-    ca: trusted(tls, authorities?.forClients),
-    // As in Go, the file may also contain the server's own certificate instead of its authority.
-    allowPartialTrustChain: true,
-  };
+  return { ...commonContext(tls, keyPair), ca: authorities?.forHandshakes ?? [] };
 }
 
 /** The certificate for connections that this side opens; empty if there is none. */
@@ -98,7 +86,6 @@ export interface ReloadingContextOptions<Context> {
 export class ReloadingContext<Context> {
   readonly #keyPair: Reloading<KeyPair> | undefined;
   readonly #authorities: Reloading<Authorities> | undefined;
-  readonly #clock: Clock;
   readonly #create: (credentials: Credentials) => Context;
   #credentials: Credentials;
   #context: Context;
@@ -108,7 +95,7 @@ export class ReloadingContext<Context> {
     const { tls, own, label, create } = options;
     const { certFile, keyFile } = own;
     if (certFile !== '') {
-      const load = (): KeyPair => usableKeyPair(tls, readKeyPair(certFile, keyFile));
+      const load = (): KeyPair => readKeyPair(certFile, keyFile);
       this.#keyPair = new Reloading({ paths: [certFile, keyFile], load, label }, dependencies);
     }
     const { trustedCaFile } = tls;
@@ -116,7 +103,6 @@ export class ReloadingContext<Context> {
       const load = (): Authorities => readAuthorities(trustedCaFile);
       this.#authorities = new Reloading({ paths: [trustedCaFile], load, label }, dependencies);
     }
-    this.#clock = dependencies.clock;
     this.#create = create;
     this.#credentials = this.#load();
     this.#context = create(this.#credentials);
@@ -134,13 +120,7 @@ export class ReloadingContext<Context> {
   }
 
   #load(): Credentials {
-    const authorities = this.#authorities?.current.at(this.#clock.unixMs());
+    const authorities = this.#authorities?.current;
     return { keyPair: this.#keyPair?.current, authorities };
   }
-}
-
-/** Throws if OpenSSL refuses the pair, for example because its key is short: then the former one has to stay. */
-function usableKeyPair(tls: TlsOptions, keyPair: KeyPair): KeyPair {
-  createSecureContext(commonContext(tls, keyPair));
-  return keyPair;
 }

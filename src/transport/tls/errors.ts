@@ -5,3 +5,12 @@ export class TlsError extends Error {
     this.name = 'TlsError';
   }
 }
+
+/** Adds the file that is at fault to the errors of `read`, which Go's wording leaves out. */
+export function inFile<Result>(path: string, read: () => Result): Result {
+  try {
+    return read();
+  } catch (error) {
+    throw error instanceof TlsError ? new TlsError(`${error.message} (${path})`) : error;
+  }
+}

@@ -1,7 +1,6 @@
 /** The errors of handshakes in the wording of Go's TLS, for which people search the logs. */
 const WORDS: Readonly<Record<string, string>> = {
   ECONNRESET: 'EOF',
-  ERR_TLS_HANDSHAKE_TIMEOUT: 'handshake timeout: i/o timeout',
   ERR_SSL_HTTP_REQUEST: 'tls: first record does not look like a TLS handshake',
   ERR_SSL_HTTPS_PROXY_REQUEST: 'tls: first record does not look like a TLS handshake',
   ERR_SSL_WRONG_VERSION_NUMBER: 'tls: first record does not look like a TLS handshake',
@@ -24,14 +23,6 @@ const ALERTS: Readonly<Record<string, string>> = {
   PROTOCOL_VERSION: 'protocol version not supported',
 };
 
-/** The reasons why a certificate is invalid, by OpenSSL's code. */
-const VERIFICATION: Readonly<Record<string, string>> = {
-  CERT_HAS_EXPIRED: 'certificate has expired or is not yet valid',
-  CERT_NOT_YET_VALID: 'certificate has expired or is not yet valid',
-  INVALID_PURPOSE: 'certificate specifies an incompatible key usage',
-};
-const UNKNOWN_AUTHORITY = 'certificate signed by unknown authority';
-
 /** Why a handshake failed; `EOF` if the other side closed the connection. */
 export function handshakeErrorText(error: Error & { code?: string; reason?: string }): string {
   const { code = '' } = error;
@@ -40,11 +31,4 @@ export function handshakeErrorText(error: Error & { code?: string; reason?: stri
     return `remote error: tls: ${ALERTS[alert] ?? alert.toLowerCase().replaceAll('_', ' ')}`;
   }
   return WORDS[code] ?? error.reason ?? error.message;
-}
-
-/** The text for OpenSSL's verification error, for example `CERT_HAS_EXPIRED`. */
-export function verificationErrorText(code: string): string {
-  const isUnknown = /UNABLE_TO|SELF_SIGNED|UNTRUSTED/.test(code);
-  const reason = VERIFICATION[code] ?? (isUnknown ? UNKNOWN_AUTHORITY : code.toLowerCase());
-  return `tls: failed to verify certificate: x509: ${reason}`;
 }

@@ -1,10 +1,13 @@
-export { TlsAcceptor, type TlsAcceptorDependencies, type TlsAcceptorOptions } from './acceptor.js';
 export {
-  type TlsConnectOptions,
-  TlsConnector,
-  type TlsConnectorDependencies,
-} from './connector.js';
+  TlsAcceptor,
+  type TlsAcceptorDependencies,
+  type TlsAcceptorOptions,
+  verifiedCertificate,
+} from './acceptor.js';
+export { TlsConnector, type TlsConnectorDependencies } from './connector.js';
+export { type Dialer, readTlsClient, type TlsClient, tlsDialer } from './dialer.js';
 export { TlsError } from './errors.js';
+export { readKeyPair } from './key-pair.js';
 export { checkServerName, commonName, indicatedName } from './names.js';
 export { hasNoCertificate, requiresClientCertificates, type TlsOptions } from './options.js';
 export { type SelfSignedFiles, type SelfSignedOptions, selfSignedFiles } from './self-signed.js';

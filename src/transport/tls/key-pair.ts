@@ -1,7 +1,9 @@
-import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
-import { TlsError } from './errors.js';
+import { createPrivateKey, type KeyObject, type X509Certificate } from 'node:crypto';
+import { createSecureContext } from 'node:tls';
+import { parseX509 } from './certificate.js';
+import { inFile, TlsError } from './errors.js';
 import { readTlsFile } from './files.js';
-import { pemBlocks } from './pem.js';
+import { pemBlocks, pemText } from './pem.js';
 
 /** A certificate with its issuers, and its key, in PEM format. */
 export interface KeyPair {
@@ -17,21 +19,36 @@ export interface KeyPair {
 export function readKeyPair(certFile: string, keyFile: string): KeyPair {
   const certBytes = readTlsFile(certFile);
   const keyBytes = readTlsFile(keyFile);
-  const [leaf, cert] = parseCertificates(certBytes);
-  const key = findKey(keyBytes);
-  const privateKey = parseKey(key);
+  const chain = inFile(certFile, () => parseCertificates(certBytes));
+  const privateKey = inFile(keyFile, () => parseKey(keyBytes));
+  const [leaf] = chain;
   if (!leaf.checkPrivateKey(privateKey)) {
-    throw new TlsError('tls: private key does not match public key');
+    throw new TlsError(`tls: private key does not match public key (${keyFile}, ${certFile})`);
   }
-  return { cert, key, leaf };
+  // Written anew, because OpenSSL reads fewer layouts than Go.
+  const cert = chain.map(({ raw }) => pemText('CERTIFICATE', raw)).join('');
+  const keyPair = { cert, key: String(privateKey.export({ format: 'pem', type: 'pkcs8' })), leaf };
+  checkUsable(keyPair, certFile);
+  return keyPair;
 }
 
-function parseCertificates(file: Buffer): [X509Certificate, string] {
+/** OpenSSL refuses a short key or a weak signature. After a renewal, the former pair has to stay. */
+function checkUsable({ cert, key }: KeyPair, certFile: string): void {
+  try {
+    createSecureContext({ cert, key, ca: [] });
+  } catch (error) {
+    const { reason, message } = error as Error & { reason?: string };
+    throw new TlsError(`tls: cannot use the certificate: ${reason ?? message} (${certFile})`);
+  }
+}
+
+function parseCertificates(file: Buffer): [X509Certificate, ...X509Certificate[]] {
   const blocks = pemBlocks(file);
-  const certificates = blocks.filter((block) => block.label === 'CERTIFICATE');
-  const [first] = certificates;
-  if (first === undefined) throw new TlsError(missing('certificate', 'CERTIFICATE', blocks));
-  return [parseCertificate(first.der), certificates.map((block) => block.text).join('')];
+  const [leaf, ...issuers] = blocks
+    .filter(({ label }) => label === 'CERTIFICATE')
+    .map(({ der }) => parseX509(der));
+  if (leaf === undefined) throw new TlsError(missing('certificate', 'CERTIFICATE', blocks));
+  return [leaf, ...issuers];
 }
 
 function missing(what: string, label: string, blocks: readonly { label: string }[]): string {
@@ -51,16 +68,8 @@ function missing(what: string, label: string, blocks: readonly { label: string }
   return `tls: failed to find ${label} in ${what} input ${skipped}`;
 }
 
-/** @throws TlsError */
-export function parseCertificate(der: Buffer): X509Certificate {
-  try {
-    return new X509Certificate(der);
-  } catch {
-    throw new TlsError('x509: malformed certificate');
-  }
-}
-
-function findKey(file: Buffer): string {
+/** As in Go, the label does not have to name the format of the key. */
+function parseKey(file: Buffer): KeyObject {
   const blocks = pemBlocks(file);
   const found = blocks.find(
     ({ label }) => label === 'PRIVATE KEY' || label.endsWith(' PRIVATE KEY'),
@@ -68,13 +77,13 @@ function findKey(file: Buffer): string {
   if (found === undefined) {
     throw new TlsError(missing('key', 'PEM block with type ending in "PRIVATE KEY"', blocks));
   }
-  return found.text;
-}
-
-function parseKey(pem: string): KeyObject {
-  try {
-    return createPrivateKey(pem);
-  } catch {
-    throw new TlsError('tls: failed to parse private key');
+  for (const type of ['pkcs8', 'pkcs1', 'sec1'] as const) {
+    try {
+      return createPrivateKey({ key: found.der, format: 'der', type });
+    } catch {
+      // It has another format, or none.
+    }
   }
+  const isEncrypted = [found.label, ...found.headers].some((text) => text.includes('ENCRYPTED'));
+  throw new TlsError(`tls: failed to parse private key${isEncrypted ? ': it is encrypted' : ''}`);
 }

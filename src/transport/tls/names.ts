@@ -1,4 +1,4 @@
-import { X509Certificate } from 'node:crypto';
+import type { X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import { TlsError } from './errors.js';
 
@@ -43,11 +43,17 @@ const HOST_NAME = /^[a-z0-9_][a-z0-9_-]*(\.[a-z0-9_][a-z0-9_-]*)*$/;
 export function isForHost(certificate: X509Certificate, host: string): boolean {
   // The zone of a link-local address (`fe80::1%eth0`) means something only on this machine.
   const address = host.replace(/^\[(.*)\]$/, '$1').replace(/%.*$/, '');
-  if (isIP(address) !== 0) return certificate.checkIP(address) !== undefined;
+  if (isIP(address) !== 0) return spellingsOf(address).some((ip) => certificate.checkIP(ip));
   const name = host.toLowerCase();
   return certificateNames(certificate).dnsNames.some((pattern) =>
     matches(pattern.toLowerCase(), name),
   );
+}
+
+/** To Go, an address of IPv4 is the same as its form in IPv6. */
+function spellingsOf(address: string): string[] {
+  const short = address.replace(/^::ffff:(?=\d+\.)/i, '');
+  return isIP(short) === 4 ? [short, `::ffff:${short}`] : [address];
 }
 
 function matches(pattern: string, host: string): boolean {
@@ -72,11 +78,7 @@ export function indicatedName(host: string): string {
  * Replaces Node's `tls.checkServerIdentity`, whose rules differ from Go's: the reason in Go's wording if a server's
  * certificate is not valid for its host.
  */
-export function checkServerName(
-  host: string,
-  { raw }: { readonly raw: Buffer },
-): TlsError | undefined {
-  const certificate = new X509Certificate(raw);
+export function checkServerName(host: string, certificate: X509Certificate): TlsError | undefined {
   if (isForHost(certificate, host)) return undefined;
   const { dnsNames, ipAddresses } = certificateNames(certificate);
   const names = [...dnsNames, ...ipAddresses].join(', ');

@@ -1,3 +1,4 @@
+import { DerReader, Tag } from './der.js';
 import { TlsError } from './errors.js';
 import { readTlsFile } from './files.js';
 import { pemBlocks } from './pem.js';
@@ -5,12 +6,8 @@ import { pemBlocks } from './pem.js';
 /** The serial numbers of revoked certificates. */
 export type RevokedSerials = ReadonlySet<bigint>;
 
-const INTEGER = 0x02;
-const SEQUENCE = 0x30;
-const TIMES = [0x17, 0x18];
+const TIMES: readonly number[] = [Tag.utcTime, Tag.generalizedTime];
 const EXTENSIONS = 0xa0;
-/** Instead of a tag, where there is no further element. */
-const END = -1;
 
 /**
  * Reads a certificate revocation list (RFC 5280 §5), in DER format as in etcd, or in PEM format, which most
@@ -36,54 +33,15 @@ export function readRevocationList(path: string): RevokedSerials {
  * waits meanwhile. The library that reads certificates elsewhere refuses lists of more than about 3,000 entries.
  */
 function addSerials(der: Buffer, serials: Set<bigint>): void {
-  const list = new DerReader(der).read(SEQUENCE).read(SEQUENCE);
-  if (list.nextTag === INTEGER) list.read(INTEGER); // version
-  list.read(SEQUENCE); // signature
-  list.read(SEQUENCE); // issuer
+  const list = new DerReader(der).read(Tag.sequence).read(Tag.sequence);
+  if (list.nextTag === Tag.integer) list.read(Tag.integer); // version
+  list.read(Tag.sequence); // signature
+  list.read(Tag.sequence); // issuer
   // thisUpdate, and nextUpdate, which may be missing
   while (TIMES.includes(list.nextTag)) list.read(list.nextTag);
   // An authority that has revoked nobody omits the entries.
-  if (list.nextTag === END || list.nextTag === EXTENSIONS) return;
-  const entries = list.read(SEQUENCE);
-  while (entries.nextTag !== END) serials.add(entries.read(SEQUENCE).read(INTEGER).unsigned);
-}
-
-/** Reads one element after the other of a text in DER format (X.690 §8.1). */
-class DerReader {
-  readonly #bytes: Buffer;
-  readonly #end: number;
-  #position: number;
-
-  constructor(bytes: Buffer, start = 0, end = bytes.length) {
-    this.#bytes = bytes;
-    this.#position = start;
-    this.#end = end;
-  }
-
-  /** The tag of the next element, or {@link END}. */
-  get nextTag(): number {
-    return this.#position < this.#end ? this.#bytes.readUInt8(this.#position) : END;
-  }
-
-  /** The content, as a number of any length that is not negative. */
-  get unsigned(): bigint {
-    return BigInt(`0x${this.#bytes.toString('hex', this.#position, this.#end)}`);
-  }
-
-  /** The content of the next element. Throws if it has another tag or is not complete. */
-  read(tag: number): DerReader {
-    if (this.nextTag !== tag) throw new RangeError(`expected the tag ${tag}`);
-    const bytes = this.#bytes;
-    let start = this.#position + 2;
-    let length = bytes.readUInt8(start - 1);
-    if (length >= 0x80) {
-      // This is the number of bytes that contain the length.
-      const count = length & 0x7f;
-      length = bytes.readUIntBE(start, count);
-      start += count;
-    }
-    this.#position = start + length;
-    if (this.#position > this.#end) throw new RangeError('incomplete element');
-    return new DerReader(bytes, start, this.#position);
-  }
+  if (list.nextTag === Tag.end || list.nextTag === EXTENSIONS) return;
+  const entries = list.read(Tag.sequence);
+  while (entries.nextTag !== Tag.end)
+    serials.add(entries.read(Tag.sequence).read(Tag.integer).unsigned);
 }

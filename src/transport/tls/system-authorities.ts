@@ -1,5 +1,9 @@
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
+import { delimiter, join } from 'node:path';
 import { rootCertificates } from 'node:tls';
+import { Authorities } from './authorities.js';
+import { readTlsFile } from './files.js';
+import { pemBlocks } from './pem.js';
 
 /** Where distributions keep what their programs trust, in the order in which Go's programs look. */
 const FILES = [
@@ -10,6 +14,8 @@ const FILES = [
   '/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem',
   '/etc/ssl/cert.pem',
 ];
+/** Pods often get an authority as one more file in these. */
+const FOLDERS = ['/etc/ssl/certs', '/etc/pki/tls/certs'];
 
 /**
  * The certificates of the authorities that this machine trusts, as etcd's own etcdctl uses them: a company's own are
@@ -23,6 +29,32 @@ export function systemAuthorities(environment = process.env): (Buffer | string)[
     ...(ofSystem === undefined ? rootCertificates : [ofSystem]),
     ...(additional === undefined ? [] : [additional]),
   ];
+}
+
+/**
+ * {@link systemAuthorities}, and those in the system's folders or `SSL_CERT_DIR`. Unlike in Go,
+ * `SSL_CERT_FILE` alone replaces the folders too: who sets it means to trust nobody else.
+ */
+export function readSystemAuthorities(environment = process.env): Authorities {
+  const { SSL_CERT_FILE: file, SSL_CERT_DIR: chosen } = environment;
+  const folders = chosen ? chosen.split(delimiter) : file ? [] : FOLDERS;
+  const blocks = [...systemAuthorities(environment), ...folders.flatMap(readFolder)]
+    .flatMap((text) => pemBlocks(Buffer.from(text)))
+    .filter(({ label }) => label === 'CERTIFICATE');
+  return new Authorities(blocks.map(({ der }) => der));
+}
+
+function readFolder(folder: string): Buffer[] {
+  const orNothing = <Item>(read: () => Item[]): Item[] => {
+    try {
+      return read();
+    } catch {
+      return [];
+    }
+  };
+  return orNothing(() => readdirSync(folder)).flatMap((name) =>
+    orNothing(() => [readTlsFile(join(folder, name))]),
+  );
 }
 
 function readFirst(paths: readonly string[]): Buffer | undefined {

@@ -1,8 +1,7 @@
-import { readFileSync } from 'node:fs';
 import { get as getPlain } from 'node:http';
 import { get as getSecure } from 'node:https';
 import { asError } from '../../../base/errors.js';
-import { checkServerName } from '../../../transport/tls/names.js';
+import { readTlsClient, tlsDialer } from '../../../transport/tls/dialer.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
 import type { Session } from '../session.js';
 
@@ -34,20 +33,19 @@ export async function residentBytes(
 function fetchMetrics(endpoint: string, { options }: Session): Promise<string> {
   const hasScheme = /^https?:\/\//.test(endpoint);
   const url = `${hasScheme ? endpoint : `http://${endpoint}`}/metrics`;
-  const file = (name: string) => {
-    const path = options.text(name);
-    return path === '' ? {} : { [name === 'cacert' ? 'ca' : name]: readFileSync(path) };
-  };
-  const rejectUnauthorized = !options.boolean('insecure-skip-tls-verify');
-  const files = { ...file('cert'), ...file('key'), ...file('cacert') };
-  const tls = {
-    ...files,
-    rejectUnauthorized,
-    allowPartialTrustChain: true,
-    checkServerIdentity: checkServerName,
+  const createConnection = () => {
+    const client = readTlsClient({
+      certFile: options.text('cert'),
+      keyFile: options.text('key'),
+      caFile: options.text('cacert'),
+      skipsVerification: options.boolean('insecure-skip-tls-verify'),
+    });
+    const { hostname, port } = new URL(url);
+    const host = hostname.replace(/^\[|\]$/g, '');
+    return tlsDialer(client, { host })({ host, port: Number(port || 443) });
   };
   return new Promise((resolve, reject) => {
-    const request = url.startsWith('https:') ? getSecure(url, tls) : getPlain(url);
+    const request = url.startsWith('https:') ? getSecure(url, { createConnection }) : getPlain(url);
     request.on('error', reject);
     request.on('response', (response) => {
       let body = '';

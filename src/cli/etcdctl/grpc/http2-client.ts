@@ -75,9 +75,15 @@ export class Http2Client implements FrameSink {
       // The server has hung up; an answer that tells why may be unread. What `close` says follows.
       if (error.code !== 'EPIPE' && error.code !== 'ECONNRESET') this.close(error);
     });
+    let earlyLossText = 'the server closed the connection';
+    // kvorum cannot send an alert about a certificate that it refuses.
+    socket.once('secureConnect', () => {
+      earlyLossText +=
+        ' after the TLS handshake: it may refuse the certificate of --cert; see its log';
+    });
     socket.on('close', () => {
       const wasOpen = this.#settle === undefined;
-      this.close(new Error(wasOpen ? this.#lossText : 'the server closed the connection'));
+      this.close(new Error(wasOpen ? this.#lossText : earlyLossText));
     });
     socket.write(CLIENT_PREFACE);
     const settings = writeSettings([

@@ -1,12 +1,10 @@
 import { isIP, type NetConnectOpts } from 'node:net';
-import { connect, createSecureContext, type SecureContext, type TLSSocket } from 'node:tls';
-import { checkServerName, indicatedName } from '../../../transport/tls/names.js';
-import { systemAuthorities } from '../../../transport/tls/system-authorities.js';
+import type { TLSSocket } from 'node:tls';
+import { readTlsClient, type TlsClient, tlsDialer } from '../../../transport/tls/dialer.js';
 
 export interface TlsSettings {
-  /** Undefined: what the system trusts. */
-  readonly context: SecureContext | undefined;
-  readonly rejectUnauthorized: boolean;
+  /** Undefined: no certificate of our own, and trust in what the system trusts. */
+  readonly client: TlsClient | undefined;
   /** The name that the server's certificate must have; undefined: the endpoint's host. */
   readonly serverName: string | undefined;
   /** The user has not asked for TLS: a server without it is called without it. */
@@ -21,26 +19,23 @@ export interface TlsSettings {
 const COMPILED_AT_ONCE_LENGTH = 1000;
 isIP('x'.repeat(COMPILED_AT_ONCE_LENGTH));
 
-/** Made once: connections may be tried again and again. */
-let systemContext: SecureContext | undefined;
+const NO_FILES = { certFile: '', keyFile: '', caFile: '' };
 
-function trustSystem(): SecureContext {
-  systemContext ??= createSecureContext({ ca: systemAuthorities() });
-  return systemContext;
+/** Made once: connections may be tried again and again. */
+let systemClient: TlsClient | undefined;
+
+function trustSystem(): TlsClient {
+  systemClient ??= readTlsClient({ ...NO_FILES, skipsVerification: false });
+  return systemClient;
 }
 
+export const trustAnyone = (): TlsSettings => ({
+  client: readTlsClient({ ...NO_FILES, skipsVerification: true }),
+  serverName: undefined,
+});
+
 /** Connects over TLS, for HTTP/2. */
-export function dialTls(target: NetConnectOpts, settings: TlsSettings): TLSSocket {
-  const { rejectUnauthorized, serverName } = settings;
-  const host = 'host' in target ? target.host : undefined;
-  const name = serverName ?? host ?? 'localhost';
-  return connect({
-    ...target,
-    rejectUnauthorized,
-    minVersion: 'TLSv1.2',
-    ALPNProtocols: ['h2'],
-    secureContext: settings.context ?? trustSystem(),
-    servername: indicatedName(name),
-    checkServerIdentity: (_, certificate) => checkServerName(name, certificate),
-  });
+export function dialTls(target: NetConnectOpts, { client, serverName }: TlsSettings): TLSSocket {
+  const host = serverName ?? ('host' in target ? target.host : undefined) ?? 'localhost';
+  return tlsDialer(client ?? trustSystem(), { host })({ ...target, ALPNProtocols: ['h2'] });
 }

@@ -24,9 +24,8 @@ export class WrongTransportError extends CallError {
 
 /** Whether the server answers to the start of TLS. Nothing else is sent, so nothing is verified. */
 export async function speaksTls(target: NetConnectOpts, timeoutMs: number): Promise<boolean> {
-  const { dialTls } = await import('./tls-socket.js');
-  const anyone = { context: undefined, rejectUnauthorized: false, serverName: undefined };
-  const socket = dialTls(target, anyone);
+  const { dialTls, trustAnyone } = await import('./tls-socket.js');
+  const socket = dialTls(target, trustAnyone());
   const timer = setTimeout(() => socket.destroy(), timeoutMs);
   try {
     return await new Promise((resolve) => {

@@ -1,0 +1,132 @@
+import type { Authorities } from './authorities.js';
+import type { Certificate } from './certificate.js';
+import { TlsError } from './errors.js';
+import { nameViolation } from './name-constraints.js';
+import { hasValidPolicies } from './policies.js';
+
+/** What the owner of a certificate wants to be. */
+export type Role = 'client' | 'server';
+
+/** The extended usages clientAuth, serverAuth and anyExtendedKeyUsage. */
+const USAGES = { client: '2b06010505070302', server: '2b06010505070301', any: '551d2500' };
+
+/** Go's limit of the issuers that are tried. It also limits the length of a chain. */
+export const MAX_SIGNATURE_CHECKS = 100;
+
+const UNKNOWN_AUTHORITY = 'certificate signed by unknown authority';
+
+export interface ChainRequest {
+  readonly leaf: Certificate;
+  /** The certificates that came with the leaf, in any order. They are not trusted. */
+  readonly intermediates: readonly Certificate[];
+  readonly authorities: Pick<Authorities, 'named'>;
+  readonly role: Role;
+  readonly unixMs: number;
+}
+
+/**
+ * A chain from a certificate up to a trusted one, by the rules of Go's crypto/x509. Unlike OpenSSL,
+ * Go ignores the leaf's key usage, Netscape's types and the identifiers of keys, trusts each
+ * certificate of the file whoever has issued it, and tries every way up.
+ * @throws TlsError in Go's wording
+ */
+export function findChain(request: ChainRequest): readonly Certificate[] {
+  const { leaf, authorities, unixMs } = request;
+  const search = new ChainSearch(request);
+  const flaw = leaf.key === undefined ? 'unsupported type or size of key' : flawOf(leaf, unixMs);
+  if (flaw !== undefined) throw new TlsError(`x509: ${flaw}`);
+  const isTrusted = authorities
+    .named(leaf.subject)
+    .some(({ x509 }) => x509.raw.equals(leaf.x509.raw));
+  const chain = isTrusted ? search.accept([leaf]) : search.extend([leaf], leaf);
+  if (chain === undefined) throw new TlsError(`x509: ${search.failure}`);
+  return chain;
+}
+
+/** A search in depth, which keeps the most telling reason for a failure. */
+class ChainSearch {
+  readonly #request: ChainRequest;
+  #checksLeft = MAX_SIGNATURE_CHECKS;
+  #chainFlaw: string | undefined;
+  #issuerFlaw: string | undefined;
+
+  constructor(request: ChainRequest) {
+    this.#request = request;
+  }
+
+  get failure(): string {
+    return this.#chainFlaw ?? this.#issuerFlaw ?? UNKNOWN_AUTHORITY;
+  }
+
+  /** Continues a chain, whose last certificate is `top`, up to a trusted one. */
+  extend(chain: readonly Certificate[], top: Certificate): readonly Certificate[] | undefined {
+    const { authorities, intermediates } = this.#request;
+    for (const authority of authorities.named(top.issuer)) {
+      const found = this.#hasIssued(authority, chain, top) && this.accept([...chain, authority]);
+      if (found) return found;
+    }
+    for (const issuer of intermediates) {
+      // A certificate of version 1 cannot say that it is an authority, so it has to be trusted.
+      if (issuer.subject !== top.issuer || issuer.isAuthority !== true) continue;
+      const found = this.#hasIssued(issuer, chain, top) && this.extend([...chain, issuer], issuer);
+      if (found) return found;
+    }
+    return undefined;
+  }
+
+  /** A complete chain, if the rules for it as a whole hold. */
+  accept(chain: readonly Certificate[]): readonly Certificate[] | undefined {
+    const flaw = chainFlawOf(chain, this.#request.role);
+    this.#chainFlaw ??= flaw;
+    return flaw === undefined ? chain : undefined;
+  }
+
+  #hasIssued(issuer: Certificate, chain: readonly Certificate[], top: Certificate): boolean {
+    if (this.#checksLeft-- <= 0 || chain.some((member) => isSame(member, issuer))) return false;
+    const doubt = signatureFlawOf(issuer, top);
+    const flaw =
+      doubt === undefined
+        ? (flawOf(issuer, this.#request.unixMs) ?? lengthFlawOf(issuer, chain))
+        : `${UNKNOWN_AUTHORITY} (possibly because ${doubt})`;
+    if (flaw === undefined) return true;
+    this.#issuerFlaw ??= `${flaw}: authority ${JSON.stringify(issuer.x509.subject ?? '')}`;
+    return false;
+  }
+}
+
+/** A leaf may share subject and key with its authority, if their alternative names differ. */
+function isSame(one: Certificate, other: Certificate): boolean {
+  if (one.subject !== other.subject || one.encodedKey !== other.encodedKey) return false;
+  return one.x509.subjectAltName === other.x509.subjectAltName;
+}
+
+function flawOf(certificate: Certificate, unixMs: number): string | undefined {
+  if (certificate.hasUnhandledCritical === true) return 'unhandled critical extension';
+  const isValid = certificate.notBeforeMs <= unixMs && unixMs <= certificate.notAfterMs;
+  return isValid ? undefined : 'certificate has expired or is not yet valid';
+}
+
+function signatureFlawOf(issuer: Certificate, issued: Certificate): string | undefined {
+  const { isAuthority = issuer.version < 3, maySignCertificates = true, key } = issuer;
+  if (!isAuthority || !maySignCertificates) return 'its issuer may not sign certificates';
+  if (key === undefined) return 'its issuer has an unsupported type or size of key';
+  if (!issued.hasSecureSignature) return 'its signature has an insecure or unsupported algorithm';
+  return issued.x509.verify(key) ? undefined : 'it was signed with another key';
+}
+
+function lengthFlawOf(issuer: Certificate, below: readonly Certificate[]): string | undefined {
+  const isAllowed = below.length - 1 <= (issuer.maxPathLength ?? Infinity);
+  return isAllowed ? undefined : 'too many intermediates for path length constraint';
+}
+
+function chainFlawOf(chain: readonly Certificate[], role: Role): string | undefined {
+  const allowsRole = ({ extendedUsages = [] }: Certificate): boolean =>
+    extendedUsages.length === 0 ||
+    extendedUsages.some((usage) => usage === USAGES[role] || usage === USAGES.any);
+  if (!chain.every(allowsRole)) return 'certificate specifies an incompatible key usage';
+  const violation = nameViolation(chain);
+  if (violation !== undefined) {
+    return `a root or intermediate certificate is not authorized to sign for this name: ${violation}`;
+  }
+  return hasValidPolicies(chain) ? undefined : 'no valid chains built: invalid policies';
+}
