@@ -10,6 +10,7 @@ import type { ClientIdentity, RpcMethod } from '../handler.js';
 import { Connection, type ConnectionOptions } from './connection.js';
 import { ConnectionPacer } from './connection-pacer.js';
 import { FlushQueue } from './flush-queue.js';
+import { Compressor } from './grpc/compressor.js';
 import { MethodTable } from './grpc/method-table.js';
 import { DEFAULT_HTTP2_LIMITS, type Http2Limits } from './limits.js';
 import { MemoryBudget } from './memory-budget.js';
@@ -54,6 +55,7 @@ class SocketCarrier implements Carrier {
   readonly #pacer: ConnectionPacer;
   readonly #largeOutput: TurnQueue;
   readonly #longAnswers: TurnQueue;
+  readonly #compressor: Compressor;
   readonly #memory: MemoryBudget;
   readonly #connections = new Set<Connection>();
   #isClosed = false;
@@ -73,6 +75,7 @@ class SocketCarrier implements Carrier {
     this.#logger = dependencies.logger ?? silentLogger;
     const clock = this.#clock;
     this.#pacer = new ConnectionPacer(clock);
+    this.#compressor = new Compressor(clock);
     this.#largeOutput = new TurnQueue({ clock });
     this.#longAnswers = new TurnQueue({ clock, fairShare: dependencies.fairShare });
     this.#deadlines = new TimerWheel({ tickMs: DEADLINE_TICK_MS }, { clock });
@@ -97,6 +100,7 @@ class SocketCarrier implements Carrier {
       pacer: this.#pacer,
       largeOutput: this.#largeOutput,
       longAnswers: this.#longAnswers,
+      compressor: this.#compressor,
       memory: this.#memory,
       onClosed: (closed) => this.#closed(closed),
     });

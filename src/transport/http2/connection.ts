@@ -8,6 +8,7 @@ import type { ConnectionPacer } from './connection-pacer.js';
 import { FloodGuard } from './flood-guard.js';
 import type { Flushable, FlushQueue } from './flush-queue.js';
 import { FrameReader } from './frame-reader.js';
+import type { Compressor } from './grpc/compressor.js';
 import type { MethodTable } from './grpc/method-table.js';
 import type { Http2Limits } from './limits.js';
 import { type MemoryBudget, MemoryShare } from './memory-budget.js';
@@ -49,6 +50,7 @@ export interface ConnectionDependencies {
    * do not, or watchers would fall behind; a large event that comes while its connection waits here leaves with the next part.
    */
   readonly longAnswers: TurnQueue;
+  readonly compressor: Compressor;
   /** The memory limit for the data of all clients. */
   readonly memory: MemoryBudget;
   readonly onClosed: (connection: Connection) => void;
@@ -119,7 +121,12 @@ export class Connection implements Flushable {
     this.#dependencies = dependencies;
     this.#output = new Output(socket, () => this.#onWritten());
     this.#memory = new MemoryShare(dependencies.memory);
-    this.#sender = new Sender(limits, { output: this.#output, memory: this.#memory });
+    this.#sender = new Sender(limits, {
+      output: this.#output,
+      memory: this.#memory,
+      compressor: dependencies.compressor,
+      flushSoon: () => this.#flushSoon(),
+    });
     const nowMs = (): number => clock.nowMs();
     const guard = new FloodGuard(limits, this.#sender, nowMs);
     this.#streams = new StreamTable(options, {

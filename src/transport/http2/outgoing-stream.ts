@@ -1,9 +1,12 @@
 import type { Message } from '../handler.js';
+import type { Compression } from './grpc/compressor.js';
 
 /** The sending half of a stream, which the connection's Sender manages. */
 export abstract class OutgoingStream {
   readonly id: number;
   readonly contentSubtype: string;
+  /** The client compresses, and is answered in kind. */
+  readonly usesGzip: boolean;
   /** Can become negative if the client reduces its windows (RFC 9113 §6.9.2). */
   sendWindow: number;
   isHeadSent = false;
@@ -12,6 +15,8 @@ export abstract class OutgoingStream {
   queueAt = 0;
   /** How much of the first message, including its prefix, has been sent. */
   messageOffset = 0;
+  /** The first message is compressed when its turn comes: undefined before that. */
+  compression: Compression | 'done' | undefined = undefined;
   /** Size of the queue, including prefixes. */
   queuedBytes = 0;
   /** The trailers that end the stream when the queue is empty. */
@@ -27,7 +32,8 @@ export abstract class OutgoingStream {
   /** Number of bytes of a long queue that were sent since the last check of `SlowReaders`. */
   readBytes = 0;
 
-  constructor(id: number, contentSubtype: string, sendWindow: number) {
+  constructor(id: number, contentSubtype: string, sendWindow: number, usesGzip = false) {
+    this.usesGzip = usesGzip;
     this.id = id;
     this.contentSubtype = contentSubtype;
     this.sendWindow = sendWindow;

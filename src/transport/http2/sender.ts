@@ -1,6 +1,13 @@
 import type { RpcError } from '../../base/errors.js';
 import type { Message } from '../handler.js';
-import { headBlock, OK_TRAILERS, trailersBlock, trailersOnlyBlock } from './grpc/blocks.js';
+import {
+  GZIP_ENCODING,
+  headBlock,
+  OK_TRAILERS,
+  trailersBlock,
+  trailersOnlyBlock,
+} from './grpc/blocks.js';
+import { type Compressor, MIN_COMPRESSED_BYTES } from './grpc/compressor.js';
 import { PREFIX_BYTES } from './grpc/partial-message.js';
 import { EMPTY_TABLE_UPDATE } from './hpack/encoder.js';
 import type { Http2Limits } from './limits.js';
@@ -56,6 +63,9 @@ export type SenderLimits = Pick<
 export interface SenderDependencies {
   readonly output: Output;
   readonly memory: MemoryShare;
+  readonly compressor: Compressor;
+  /** A message has become ready to be sent, in a turn of its own. */
+  readonly flushSoon: () => void;
 }
 
 /**
@@ -65,6 +75,8 @@ export interface SenderDependencies {
 export class Sender {
   readonly #output: Output;
   readonly #memory: MemoryShare;
+  readonly #compressor: Compressor;
+  readonly #flushSoon: () => void;
   readonly #limits: SenderLimits;
   #window = DEFAULT_WINDOW_BYTES;
   #maxFrameBytes = DEFAULT_MAX_FRAME_BYTES;
@@ -89,7 +101,9 @@ export class Sender {
   /** Number of DATA and HEADERS frames sent. Each allows the client some window updates and a ping. */
   framesSent = 0;
 
-  constructor(limits: SenderLimits, { output, memory }: SenderDependencies) {
+  constructor(limits: SenderLimits, { output, memory, compressor, flushSoon }: SenderDependencies) {
+    this.#compressor = compressor;
+    this.#flushSoon = flushSoon;
     this.#output = output;
     this.#memory = memory;
     this.#limits = limits;
@@ -104,6 +118,7 @@ export class Sender {
       length > this.#window ||
       length > stream.sendWindow ||
       stream.contentSubtype !== '' ||
+      stream.usesGzip ||
       this.#table === 'to be given up' ||
       output.pendingBytes >= HIGH_WATER_BYTES
     ) {
@@ -146,6 +161,7 @@ export class Sender {
     const length = PREFIX_BYTES + message.length;
     if (
       stream.queuedBytes === 0 &&
+      !needsCompression(stream, message) &&
       length <= COPY_LIMIT_BYTES &&
       length <= this.#window &&
       length <= stream.sendWindow &&
@@ -203,6 +219,8 @@ export class Sender {
     stream.queueAt = 0;
     stream.messageOffset = 0;
     stream.trailers = undefined;
+    if (typeof stream.compression === 'object') this.#compressor.cancel(stream.compression);
+    stream.compression = undefined;
     this.#endWait(stream);
     if (stream.isReady) this.#dropReady();
   }
@@ -293,6 +311,10 @@ export class Sender {
     const room = Math.min(this.#window, stream.sendWindow, this.#maxFrameBytes);
     // Without a window, the stream becomes ready again with its next WINDOW_UPDATE.
     if (room <= 0) return;
+    if (needsCompression(stream, message) && stream.compression !== 'done') {
+      if (stream.compression === undefined) this.#compress(stream, message);
+      return;
+    }
     const length = Math.min(total - offset, room);
     this.#window -= length;
     stream.sendWindow -= length;
@@ -301,11 +323,12 @@ export class Sender {
     this.unqueuedBytes += length;
     if (stream.awaitsDrain) stream.readBytes += length;
     this.framesSent += 1;
-    this.#sendPart(stream.id, message, offset, offset + length);
+    this.#sendPart(stream, message, offset, offset + length);
     if (offset + length < total) {
       stream.messageOffset = offset + length;
     } else {
       stream.messageOffset = 0;
+      stream.compression = undefined;
       this.#shiftQueue(stream);
     }
     if (stream.queuedBytes > 0) this.#makeReady(stream);
@@ -313,6 +336,31 @@ export class Sender {
     if (stream.awaitsDrain && stream.queuedBytes <= this.#limits.streamQueueBytes / 2) {
       this.#endWait(stream);
       stream.onDrained();
+    }
+  }
+
+  /** Replaces the first message of the queue by its compressed form. Until then the stream is not ready. */
+  #compress(stream: OutgoingStream, message: Message): void {
+    const done = (compressed: Buffer | undefined): void => {
+      if (compressed === undefined || stream.queue === undefined) stream.giveUp();
+      else {
+        stream.queue[stream.queueAt] = compressed;
+        stream.compression = 'done';
+        const savedBytes = message.length - compressed.length;
+        stream.queuedBytes -= savedBytes;
+        this.queuedBytes -= savedBytes;
+        // A client that has little to read is not slow.
+        this.unqueuedBytes += savedBytes;
+        stream.readBytes += savedBytes;
+        this.#makeReady(stream);
+      }
+      this.#flushSoon();
+    };
+    const compressed = this.#compressor.compressNow(message);
+    if (compressed !== undefined) done(compressed);
+    else {
+      stream.compression = { message, done };
+      this.#compressor.add(stream.compression);
     }
   }
 
@@ -338,12 +386,13 @@ export class Sender {
   }
 
   /** Writes a DATA frame with the part `[from, to)` of a message and its prefix. */
-  #sendPart(streamId: number, message: Message, from: number, to: number): void {
+  #sendPart(stream: OutgoingStream, message: Message, from: number, to: number): void {
     const output = this.#output;
-    output.frameHeader(to - from, FrameType.data, 0, streamId);
+    output.frameHeader(to - from, FrameType.data, 0, stream.id);
     if (from < PREFIX_BYTES) {
       const prefix = Buffer.alloc(PREFIX_BYTES);
       putPrefix(prefix, 0, message.length);
+      if (stream.compression === 'done') prefix[0] = 1;
       output.append(prefix.subarray(from, Math.min(to, PREFIX_BYTES)));
     }
     if (to <= PREFIX_BYTES) return;
@@ -369,7 +418,9 @@ export class Sender {
 
   #sendHead(stream: OutgoingStream): void {
     stream.isHeadSent = true;
-    this.#headers(stream.id, headBlock(stream.contentSubtype), Flag.endHeaders);
+    const head = headBlock(stream.contentSubtype);
+    const block = stream.usesGzip ? Buffer.concat([head, GZIP_ENCODING]) : head;
+    this.#headers(stream.id, block, Flag.endHeaders);
   }
 
   #sendTrailers(stream: OutgoingStream, block: Buffer): void {
@@ -403,6 +454,9 @@ export class Sender {
     }
   }
 }
+
+const needsCompression = (stream: OutgoingStream, message: Message): boolean =>
+  stream.usesGzip && message.length >= MIN_COMPRESSED_BYTES;
 
 /** Writes the stream id into a prepared frame at `at`. */
 function putStreamId(target: Buffer, at: number, id: number): void {

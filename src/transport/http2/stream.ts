@@ -77,7 +77,7 @@ export class Stream extends OutgoingStream implements Responder, StreamCall, Tim
   #receiver: StreamReceiver | undefined = undefined;
 
   constructor(id: number, head: RequestHead, opening: StreamOpening, host: StreamHost) {
-    super(id, head.contentSubtype, opening.windows.send);
+    super(id, head.contentSubtype, opening.windows.send, head.encoding === 'gzip');
     this.head = head;
     this.openedAtMs = opening.nowMs;
     this.receiveWindow = opening.windows.receive;

@@ -3,6 +3,8 @@ import { Socket } from 'node:net';
 import { describe, it, type TestContext } from 'node:test';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
+import { systemClock } from '../../../src/base/clock.js';
+import { Compressor } from '../../../src/transport/http2/grpc/compressor.js';
 import { MemoryBudget, MemoryShare } from '../../../src/transport/http2/memory-budget.js';
 import { OutgoingStream } from '../../../src/transport/http2/outgoing-stream.js';
 import { Output } from '../../../src/transport/http2/output.js';
@@ -108,7 +110,12 @@ describe('responses within the client’s windows (RFC 9113 §5.2, §6.9)', () =
     const output = new Output(new Socket(), () => {});
     const limits = { streamQueueBytes: 1000, maxQueuedResponseBytes: 1000, minReadBytes: 1000 };
     const memory = new MemoryShare(new MemoryBudget(1e9));
-    const sender = new Sender(limits, { output, memory });
+    const sender = new Sender(limits, {
+      output,
+      memory,
+      compressor: new Compressor(systemClock),
+      flushSoon: () => {},
+    });
     const streams: WeakRef<OutgoingStream>[] = [];
     for (let id = 1; id <= 100_000; id += 2) {
       const stream = new (class extends OutgoingStream {

@@ -39,6 +39,7 @@ const refused = (httpStatus: number, status: number, text: string) => ({
   ':status': String(httpStatus),
 });
 const OK = trailersOnly(0, '');
+const OK_WITH_GZIP = { ...OK, 'grpc-encoding': 'gzip' };
 const CHAT = { ':path': '/test.Echo/Chat' };
 const POUR = { ':path': '/test.Echo/Pour' };
 const NO_DECOMPRESSOR = {
@@ -69,9 +70,9 @@ const CASES: readonly Case[] = [
     name: 'gzip',
     headers: { 'grpc-encoding': 'gzip' },
     body: message(gzipSync('hi'), 1),
-    expect: OK,
+    expect: OK_WITH_GZIP,
   },
-  { name: 'gzip that is not used', headers: { 'grpc-encoding': 'gzip' }, expect: OK },
+  { name: 'gzip that is not used', headers: { 'grpc-encoding': 'gzip' }, expect: OK_WITH_GZIP },
   { name: 'identity', headers: { 'grpc-encoding': 'identity' }, expect: OK },
   {
     name: 'an unknown encoding',

@@ -25,6 +25,9 @@ export function headBlock(contentSubtype: string): Buffer {
   return block;
 }
 
+/** Follows {@link headBlock} if messages may be compressed. */
+export const GZIP_ENCODING = encodeLiteral('grpc-encoding', 'gzip');
+
 /** The trailers of a successful call. */
 export const OK_TRAILERS = Buffer.concat([
   encodeLiteral('grpc-status', '0'),

@@ -1,0 +1,151 @@
+import { createGzip, type Gzip, gzipSync } from 'node:zlib';
+import type { Clock } from '../../../base/clock.js';
+import { bytesOf, type Message } from '../../handler.js';
+
+/** Shorter messages are sent as they are, which each message may be: they fit a packet anyway. */
+export const MIN_COMPRESSED_BYTES = 1024;
+/** Longer messages are compressed in the thread pool. */
+const MAX_SHORT_BYTES = 32 * 1024;
+/** How much of the short ones is compressed in one turn of the event loop: about 2 ms. */
+const TURN_BYTES = 64 * 1024;
+/** Setting zlib up costs as much as compressing this. */
+const SETUP_BYTES = 2 * 1024;
+/** Long messages take turns, with a part of this size each. */
+const PART_BYTES = 256 * 1024;
+/** Limit of the messages of several parts that are begun; zlib needs 256 KiB for each. */
+const MAX_BEGUN = 16;
+
+/** A message that waits for its compression. */
+export interface Compression {
+  readonly message: Message;
+  /** Gets the result in a later turn; undefined if zlib has failed. */
+  readonly done: (compressed: Buffer | undefined) => void;
+}
+
+interface Progress {
+  readonly gzip: Gzip;
+  readonly output: Buffer[];
+  offset: number;
+}
+
+/**
+ * Compresses the responses of all connections with gzip, without holding up the event loop. It uses
+ * one thread of the pool at a time, because the log and LevelDB need the others. Each stream has at
+ * most one message here.
+ */
+export class Compressor {
+  readonly #clock: Pick<Clock, 'setImmediate'>;
+  readonly #short = new Set<Compression>();
+  /** In the order of their turns. */
+  readonly #long = new Set<Compression>();
+  /** Long ones that wait until fewer are begun. */
+  readonly #postponed = new Set<Compression>();
+  readonly #begun = new Map<Compression, Progress>();
+  #bytesInTurn = 0;
+  #isPoolBusy = false;
+
+  constructor(clock: Pick<Clock, 'setImmediate'>) {
+    this.#clock = clock;
+  }
+
+  /** The result at once, if the message is short and this turn has time left. */
+  compressNow(message: Message): Buffer | undefined {
+    if (message.length > MAX_SHORT_BYTES || this.#bytesInTurn >= TURN_BYTES) return undefined;
+    if (this.#bytesInTurn === 0) this.#clock.setImmediate(() => this.#beginTurn());
+    this.#bytesInTurn += SETUP_BYTES + message.length;
+    return gzipSync(bytesOf(message));
+  }
+
+  /** For a message that `compressNow` has not taken. */
+  add(compression: Compression): void {
+    (compression.message.length > MAX_SHORT_BYTES ? this.#long : this.#short).add(compression);
+    this.#nextPart();
+  }
+
+  /** Its `done` will not be called. */
+  cancel(compression: Compression): void {
+    for (const waiting of [this.#short, this.#long, this.#postponed]) waiting.delete(compression);
+    this.#release(compression);
+    this.#nextPart();
+  }
+
+  #beginTurn(): void {
+    this.#bytesInTurn = 0;
+    for (const compression of this.#short) {
+      const compressed = this.compressNow(compression.message);
+      if (compressed === undefined) return;
+      this.#short.delete(compression);
+      compression.done(compressed);
+    }
+  }
+
+  #nextPart(): void {
+    const [next] = this.#postponed;
+    if (next !== undefined && this.#begun.size < MAX_BEGUN) {
+      this.#postponed.delete(next);
+      this.#long.add(next);
+    }
+    for (const compression of this.#long) {
+      if (this.#isPoolBusy) return;
+      this.#long.delete(compression);
+      const mayBegin = this.#begun.size < MAX_BEGUN || compression.message.length <= PART_BYTES;
+      if (!mayBegin && !this.#begun.has(compression)) {
+        this.#postponed.add(compression);
+        continue;
+      }
+      this.#isPoolBusy = true;
+      void this.#compressPart(compression).then(() => {
+        this.#isPoolBusy = false;
+        this.#nextPart();
+      });
+    }
+  }
+
+  async #compressPart(compression: Compression): Promise<void> {
+    const { message, done } = compression;
+    const progress = this.#begun.get(compression) ?? begin();
+    this.#begun.set(compression, progress);
+    const isWritten = await writePart(progress, message).catch(() => false);
+    if (!this.#begun.has(compression)) return;
+    if (isWritten && progress.offset < message.length) {
+      this.#long.add(compression);
+      return;
+    }
+    this.#release(compression);
+    done(isWritten ? Buffer.concat(progress.output) : undefined);
+  }
+
+  #release(compression: Compression): void {
+    this.#begun.get(compression)?.gzip.destroy();
+    this.#begun.delete(compression);
+  }
+}
+
+function begin(): Progress {
+  const output: Buffer[] = [];
+  const gzip = createGzip({ chunkSize: 64 * 1024 });
+  // An error is followed by `close`, for which `writePart` listens.
+  gzip.on('data', (bytes: Buffer) => output.push(bytes)).on('error', () => {});
+  return { gzip, output, offset: 0 };
+}
+
+/** Resolves with whether zlib has taken the next part; after the last one, with whether all has come out. */
+function writePart(progress: Progress, message: Message): Promise<boolean> {
+  return new Promise((resolve) => {
+    const { gzip, offset } = progress;
+    const count = Math.min(PART_BYTES, message.length - offset);
+    const part = Buffer.isBuffer(message)
+      ? message.subarray(offset, offset + count)
+      : bytesOf({ length: count, read: (target, at) => message.read(target, at, count) });
+    progress.offset += count;
+    const onClose = (): void => resolve(gzip.readableEnded);
+    gzip.once('close', onClose);
+    if (progress.offset === message.length) gzip.end(part);
+    else {
+      gzip.write(part, (error) => {
+        gzip.off('close', onClose);
+        resolve(!error);
+      });
+    }
+  });
+}
