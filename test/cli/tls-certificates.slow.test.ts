@@ -17,6 +17,7 @@ import {
   Usage,
   usages,
 } from '../compat/tls/certificate-forms.js';
+import { answers } from '../compat/tls/judges.js';
 import { hex, keysOf, pem } from '../compat/tls/mint.js';
 import { runCommand } from '../support/command.js';
 import { temporaryFolder } from '../support/folders.js';
@@ -179,6 +180,19 @@ test('a certificate that contains a trusted one as text is not taken for it', as
   set(Id.unknown, Buffer.from(`\n${formOf('', planOf('ours')).cert}`))(plan.leaf);
   await assert.rejects(exchange(t, port, { ...formOf('', plan), rejectUnauthorized: false }));
   assert.match((await server.line()).error, /signed by unknown authority$/);
+});
+
+test('authorities that name each other as issuers do not hold a member up', async (t) => {
+  const plan = planOf('ours', 1);
+  const [, department = plan.root] = plan.chain;
+  const twin = { ...plan.root, issuer: department };
+  set(Id.keyUsage, hex('03020780'))(twin);
+  plan.trusted = [twin, department, plan.root];
+  const form = formOf('', plan);
+  const own = issue(t, undefined, 'server');
+  writeFileSync(own.caFile, form.trusted);
+  const { endpoint } = await serve(t, own);
+  assert.equal(await answers(Number(new URL(endpoint).port), form), true);
 });
 
 test('the system trusts the authorities in the folders of SSL_CERT_DIR', async (t) => {

@@ -63,15 +63,35 @@ export function readAuthorities(caFile: string): Authorities {
   );
 }
 
-/** Node would follow authorities that have signed each other forever, when it lists a chain. */
+/**
+ * When Node lists a chain, it follows the issuers among these up to one that has issued itself, and
+ * forever if they name each other. It does not ask whether they may sign, so only names count here.
+ */
 function withoutCircles(certificates: readonly X509Certificate[]): X509Certificate[] {
-  const issuersOf = (issued: X509Certificate): X509Certificate[] =>
-    issued.checkIssued(issued)
-      ? []
-      : certificates.filter((issuer) => issuer !== issued && issued.checkIssued(issuer));
+  const issuers = new Map<X509Certificate, X509Certificate[]>();
+  const subjects = certificates.map(({ subject }) => roughly(subject));
+  for (const issued of certificates) {
+    if (issued.checkIssued(issued)) continue;
+    const name = roughly(issued.issuer);
+    issuers.set(
+      issued,
+      certificates.filter((other, at) => other !== issued && subjects[at] === name),
+    );
+  }
+  const issuersOf = (issued: X509Certificate): X509Certificate[] => issuers.get(issued) ?? [];
   return certificates.filter((certificate) => {
     const above = new Set(issuersOf(certificate));
     for (const issuer of above) for (const next of issuersOf(issuer)) above.add(next);
     return !above.has(certificate);
   });
+}
+
+/** The same for all names that OpenSSL takes for equal: it ignores case, spaces and some order. */
+function roughly(name = ''): string {
+  const words =
+    name
+      .toLowerCase()
+      .replace(/\\0[9a-d]/g, ' ')
+      .match(/[a-z0-9]+/g) ?? [];
+  return words.sort().join(' ');
 }
