@@ -120,8 +120,10 @@ async function compare(t: TestContext, path: string, release: '3.4' | 'newer'): 
         runOwn(line, format, ours),
         stock.run(line, format, line.isWrite ? theirs : ours),
       ]);
-      const run = { ...own, line: line.args.join(' '), format };
-      const expected = release === 'newer' ? own : asOldRelease(run);
+      // On purpose, we add the cause to this error.
+      const plain = { ...own, stderr: own.stderr.replace(/^(Error: EOF): .*/, '$1') };
+      const run = { ...plain, line: line.args.join(' '), format };
+      const expected = release === 'newer' ? plain : asOldRelease(run);
       if (expected === undefined) {
         leftOut++;
         continue;

@@ -87,14 +87,14 @@ test('a script passes a password with or without a line break, and an empty one 
     (await run(`user passwd a --interactive=false --user=root:root`, 'second word')).code,
     0,
   );
-  await logIn('a', 'second');
+  await logIn('a', 'second word');
   // Who asks for something is asked for the password in the same way, and before anything else is read.
-  assert.equal((await run('user get a --user=a', ' second ')).code, 0);
+  assert.equal((await run('user get a --user=a', ' second word ')).code, 0);
   const put = await run('txn --user=root', 'root\n\nput k v\n\n\n');
   assert.equal(put.stdout.toString(), 'Password: \nSUCCESS\n\nOK\n');
   const watched = await run('watch -i --user=root', 'root\nunknown\n');
   assert.match(watched.stderr, /^Invalid command unknown /);
-  const denied = await run('watch k --user=a:second -w json', '');
+  const denied = await run('watch k --user=b:typed -w json', '');
   assert.match(denied.stderr, /^watch was canceled \(.*etcdserver: permission denied\)\n/);
   assert.match(denied.stdout.toString(), /^{"Header":{},.*"Canceled":true,.*"CancelReason":""}\n$/);
 });

@@ -23,8 +23,8 @@ export function scanWord(text: string): { spaces: string; word: string; rest: st
 
 /**
  * The words and quoted texts of a line. etcdctl finds them with a regular expression, whose `\s` in Go is none but these
- * five.
+ * five. A quote that is not closed is a word of its own.
  */
 export function findWords(line: string): readonly string[] {
-  return line.match(/"(?:[^"\\]|\\[^\n])*"|'[^']*'|[^'"\t\n\f\r ][^\t\n\f\r ]*/g) ?? [];
+  return line.match(/"(?:[^"\\]|\\[^\n])*"|'[^']*'|[^'"\t\n\f\r ][^\t\n\f\r ]*|['"]/g) ?? [];
 }

@@ -75,9 +75,13 @@ export function scanQuoted(given: string): { value: Buffer; rest: string } | und
 /**
  * Splits a line of `txn` or `watch -i` into words. Words with spaces can be in 'single' or "double" quotes;
  * the latter support Go's escapes.
+ * @throws CommandError for a quote that is not closed, or an invalid escape
  */
 export function splitWords(line: string): string[] {
   return findWords(line).map((word) => {
+    if (word === '"' || word === "'") {
+      throw new CommandError(EXIT.invalidInput, `a quote is not closed: ${line}`);
+    }
     if (word.startsWith("'")) return word.slice(1, -1);
     if (!word.startsWith('"')) return word;
     const quoted = scanQuoted(word);

@@ -35,6 +35,11 @@ export class LineReader {
     }
   }
 
+  /** What has arrived beyond the lines that were returned. Does not wait for more. */
+  get unread(): string {
+    return textOfBytes(Buffer.concat([...this.#begun, this.#rest]));
+  }
+
   /** Like {@link next}, but the last line needs no line break. */
   async nextOrRest(): Promise<string | undefined> {
     const line = await this.next();

@@ -1,7 +1,8 @@
+import { StringDecoder } from 'node:string_decoder';
 import { ReadStream } from 'node:tty';
 import { CommandError, EXIT } from '../framework/exit.js';
 import type { Terminal } from '../framework/terminal.js';
-import { scanWord, trimSpaces } from './go-spaces.js';
+import { trimSpaces } from './go-spaces.js';
 import { inputLines } from './lines.js';
 
 /**
@@ -24,14 +25,14 @@ export async function askPassword(
 }
 
 /**
- * The first word of an input line; scripts pass passwords in this way. An empty line is an empty password, as for
- * etcdctl, but no input at all is an accident.
+ * An input line without the spaces around it; scripts pass passwords in this way. An empty line is
+ * an empty password, as for etcdctl, but no input at all is an accident.
  * @throws CommandError at the end of the input
  */
-export async function readPasswordWord(terminal: Terminal): Promise<string> {
+export async function readPasswordLine(terminal: Terminal): Promise<string> {
   const line = await inputLines(terminal).nextOrRest();
   if (line === undefined) throw new CommandError(EXIT.badArguments, 'empty password');
-  return scanWord(line).word;
+  return trimSpaces(line);
 }
 
 const BACKSPACES = ['\x7f', '\b'];
@@ -39,15 +40,16 @@ const BACKSPACES = ['\x7f', '\b'];
 /** @throws CommandError for Ctrl-C */
 async function readHidden(tty: ReadStream, terminal: Terminal): Promise<string> {
   tty.setRawMode(true);
+  const decoder = new StringDecoder();
   let password = '';
   try {
     for await (const chunk of tty.iterator({ destroyOnReturn: false })) {
-      for (const character of String(chunk)) {
+      for (const character of decoder.write(chunk)) {
         if (character === '\r' || character === '\n') return password;
         if (character === '\x03') throw new CommandError(EXIT.interrupted, 'interrupted');
         if (character === '\x04') throw new CommandError(EXIT.badArguments, 'EOF');
         password = BACKSPACES.includes(character)
-          ? password.slice(0, -1)
+          ? [...password].slice(0, -1).join('')
           : `${password}${character}`;
       }
     }

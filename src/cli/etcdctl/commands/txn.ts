@@ -33,13 +33,13 @@ const RESULTS: Readonly<Record<string, Compare_CompareResult>> = {
 /** Parses the rest of a line after `target(`: `"key") > "value"`. */
 function scanComparison(
   text: string,
-): { key: Buffer; operator: string; value: Buffer } | undefined {
+): { key: Buffer; operator: string; value: Buffer; rest: string } | undefined {
   const key = scanQuoted(text);
   if (!key?.rest.startsWith(')')) return undefined;
   const { spaces, word: operator, rest } = scanWord(key.rest.slice(1));
   const value = scanQuoted(rest);
   if (spaces === '' || value === undefined) return undefined;
-  return { key: key.value, operator, value: value.value };
+  return { key: key.value, operator, value: value.value, rest: value.rest };
 }
 
 /** A 64-bit number: decimal, or hex for a lease. */
@@ -68,7 +68,12 @@ export function parseCompare(line: string): Init<Compare> {
       `malformed comparison: ${line}; got ${target}(${goQuote('')})  ${goQuote('')}`,
     );
   }
-  const { key, operator, value } = scanned;
+  const { key, operator, value, rest } = scanned;
+  if (!/^(?:#.*)?$/.test(trimSpaces(rest))) {
+    throw invalidInput(
+      `malformed comparison: ${line} (text after the value; write one comparison a line)`,
+    );
+  }
   const result = RESULTS[operator];
   if (result === undefined) throw invalidInput(`malformed comparison: ${line} (unknown operator)`);
   const number = (): number => toSafeNumber(parseNumber(line, value, 'decimal'));
@@ -113,11 +118,15 @@ export async function parseOperation(line: string): Promise<Init<RequestOp>> {
   if (rest.length === 0) throw invalidInput(`invalid txn compare request: ${line}`);
   const parse = (command: Command): Invocation => {
     try {
-      return parseArguments(rest, command.options);
+      const invocation = parseArguments(rest, command.options);
+      if (invocation.arguments.length <= 2) return invocation;
     } catch (error) {
       if (error instanceof UsageError) throw invalidInput(`invalid txn request: ${line}`);
       throw error;
     }
+    throw invalidInput(
+      `invalid txn request: ${line} (too many words; put text with spaces in quotes)`,
+    );
   };
   // etcdctl reads these words like commands, which may be shortened.
   switch (resolveName(OPERATIONS, name)) {
@@ -132,7 +141,9 @@ export async function parseOperation(line: string): Promise<Init<RequestOp>> {
   }
 }
 
-/** Reads lines up to an empty one. */
+const SECTIONS = 'conditions, success requests and failure requests each end with an empty line';
+
+/** Reads lines up to an empty one. Input that ends before may have been cut off, and does not run. */
 async function readSection<Item>(
   reader: LineReader,
   parse: (line: string) => Item | Promise<Item>,
@@ -140,7 +151,7 @@ async function readSection<Item>(
   const items: Item[] = [];
   for (;;) {
     const line = await reader.next();
-    if (line === undefined) throw invalidInput('EOF');
+    if (line === undefined) throw invalidInput(`EOF: ${SECTIONS}`);
     const trimmed = trimSpaces(line);
     if (trimmed === '') return items;
     items.push(await parse(trimmed));
@@ -163,6 +174,8 @@ async function runTxn(session: Session, invocation: Invocation): Promise<void> {
   const success = await readSection(reader, parseOperation);
   prompt('failure requests (get, put, del):');
   const failure = await readSection(reader, parseOperation);
+  const [further = ''] = trimSpaces(reader.unread).split('\n');
+  if (further !== '') throw invalidInput(`text after the transaction: ${further} (${SECTIONS})`);
   const response = await connection.unary(TXN, { compare, success, failure });
   session.print({ kind: 'txn', response });
 }

@@ -13,7 +13,7 @@ import {
 import type { Command, CommandGroup, Invocation } from '../command.js';
 import { omitEmpty } from '../output/go-json.js';
 import { plainResult } from '../output/plain.js';
-import { askPassword, readPasswordWord } from '../passwords.js';
+import { askPassword, readPasswordLine } from '../passwords.js';
 import type { Session } from '../session.js';
 import { roleResult } from './role.js';
 
@@ -44,7 +44,7 @@ function userAndRole(invocation: Invocation, complaint: string): { user: string;
 /** @throws CommandError if no password is given, or the two inputs differ */
 async function newPassword(session: Session, invocation: Invocation, name: string) {
   const { terminal } = session;
-  if (!invocation.options.boolean('interactive')) return readPasswordWord(terminal);
+  if (!invocation.options.boolean('interactive')) return readPasswordLine(terminal);
   const password = await askPassword(terminal, `Password of ${name}: `);
   if (password === '') throw badArguments('empty password');
   const prompt = `Type password of ${name} again for confirmation: `;
