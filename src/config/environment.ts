@@ -23,11 +23,13 @@ function loggable(flagName: string, value: string): string {
 
 /**
  * Sets flags that are not on the command line from ETCD_* variables.
- * @throws StartError exit code 1 if a value is invalid, or the flag was given too
+ * @throws StartError exit code 1 if a value is invalid, or the flag was given another
  */
 export function applyEnvironment(environment: Environment, flags: FlagSet): Notice[] {
   const notices: Notice[] = [];
-  const fromCommandLine = new Map([...flags.given].map((name) => [variableName(name), name]));
+  const fromCommandLine = new Map(
+    [...flags.texts].map(([name, text]) => [variableName(name), text]),
+  );
   const used = new Set<string>();
   let invalid: StartError | undefined;
   if (environment.ETCD_VERSION) {
@@ -61,7 +63,10 @@ export function applyEnvironment(environment: Environment, flags: FlagSet): Noti
   return notices;
 }
 
-/** A variable whose flag was given is an error, even if it is empty; an unknown variable causes a warning. */
+/**
+ * A variable that differs from its flag is an error, even if it is empty; old systemd units pass
+ * variables on as flags. An unknown variable causes a warning.
+ */
 function checkLeftovers(
   environment: Environment,
   used: ReadonlySet<string>,
@@ -70,6 +75,7 @@ function checkLeftovers(
   const notices: Notice[] = [];
   for (const [variable, value] of Object.entries(environment)) {
     if (value === undefined || used.has(variable)) continue;
+    if (fromCommandLine.get(variable) === value) continue;
     if (fromCommandLine.has(variable)) {
       const line = {
         level: 'fatal',

@@ -1,10 +1,12 @@
 import { FlagValueError } from '../base/go/text.js';
 import { SIZE_EXAMPLES } from '../base/sizes.js';
-import { misspelledName } from '../base/spelling.js';
+import { nearestName } from '../base/spelling.js';
 import { adviceOf, invalidConfig, type Notice, StartError } from './errors.js';
 import type { FlagSet } from './flag-set.js';
 import { FLAG_NAMES, FLAG_TABLE, type FlagName, isFlagName } from './flags.js';
 import { findLegacyFlag } from './legacy-flags.js';
+import { compareText } from './urls.js';
+import { parseYaml, type YamlEntry, type YamlMapping, type YamlValue } from './yaml.js';
 
 /** Keys of nested sections in a configuration file, with their flags. */
 const NESTED: Readonly<Record<string, Readonly<Record<string, FlagName>>>> = {
@@ -64,76 +66,80 @@ const NESTED: Readonly<Record<string, Readonly<Record<string, FlagName>>>> = {
  */
 const NOT_TOP_LEVEL: ReadonlySet<string> = new Set([
   ...Object.values(NESTED).flatMap((keys) => Object.values(keys)),
-  ...['config-file', 'version', 'discovery-fallback', 'client-crl-file', 'peer-crl-file'],
+  ...['config-file', 'version', 'client-crl-file', 'peer-crl-file'],
   ...['raft-read-timeout', 'raft-write-timeout'],
 ]);
 
-function typeName(value: unknown): string {
+function typeName(value: YamlValue): string {
   if (Array.isArray(value)) return 'array';
   if (typeof value === 'boolean') return 'bool';
   if (typeof value === 'bigint' || typeof value === 'number') return `number ${value}`;
   return typeof value === 'string' ? 'string' : 'object';
 }
 
-function wrongType(value: unknown, target: string, advice?: string): StartError {
-  const reason = `json: cannot unmarshal ${typeName(value)} into ${target}`;
+function wrongType({ value, line }: YamlEntry, target: string, advice?: string): StartError {
+  const reason = `json: cannot unmarshal ${typeName(value)} into ${target} (line ${line})`;
   return invalidConfig(`error unmarshaling JSON: while decoding JSON: ${reason}`, advice);
 }
 
 /**
- * Parses YAML (including JSON) as etcd does: YAML 1.1, exact integers, and the last of two equal keys wins.
- * @throws StartError exit code 1
- */
-async function parseYaml(text: string): Promise<unknown> {
-  // Loaded only if there is a file, because loading the parser takes time.
-  const { parseDocument } = await import('yaml');
-  const document = parseDocument(text, {
-    version: '1.1',
-    uniqueKeys: false,
-    intAsBigInt: true,
-    // Keep dates as strings.
-    customTags: (tags) =>
-      tags.filter((tag) => typeof tag === 'string' || tag.tag !== 'tag:yaml.org,2002:timestamp'),
-  });
-  const error = document.errors[0];
-  if (error !== undefined) {
-    const line = error.linePos?.[0].line ?? 1;
-    const cause = error.message.split(/ at line|\n/)[0];
-    throw invalidConfig(`error converting YAML to JSON: yaml: line ${line}: ${cause}`);
-  }
-  return document.toJS({ maxAliasCount: 100 });
-}
-
-type Mapping = Readonly<Record<string, unknown>>;
-
-function isMapping(value: unknown): value is Mapping {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
-}
-
-/**
- * Sets `flags` from the text of a configuration file. Unknown keys are ignored, and null keeps the default.
- * @returns a warning for each key that looks like a misspelling
+ * Sets `flags` from the text of a configuration file. Null keeps the default.
+ * @returns a warning for everything in the file that has no effect
  * @throws StartError exit code 1
  */
 export async function applyFile(text: string, flags: FlagSet): Promise<Notice[]> {
-  const root = await parseYaml(text);
-  if (root === null || root === undefined) return [];
-  if (!isMapping(root)) throw wrongType(root, 'Go value of type embed.configYAML');
-  if ('peer-transport-security' in root && root['peer-transport-security'] === null) {
-    throw invalidConfig('invalid peer-transport-security');
+  const { root, unreadLine } = await parseYaml(text);
+  const notices = applySection('', { value: root, line: 1 }, flags);
+  if (root === null) notices.push(warning('the configuration file has no settings', {}));
+  if (unreadLine !== undefined) {
+    const message = 'only the first document of the configuration file is read';
+    notices.push(warning(message, { line: unreadLine, advice: 'Remove the --- above this line.' }));
   }
-  for (const [key, value] of Object.entries(root)) {
-    const name = key.toLowerCase();
-    if (name in NESTED) applyNested(name, value, flags);
-    else if (isFlagName(name) && !NOT_TOP_LEVEL.has(name)) applyValue(name, name, value, flags);
-    else if (!isFlagName(name)) applyLegacy(name, value, flags);
-  }
-  return misspelledKeys(root, '');
+  return notices;
 }
 
-/** The keys that a section has; '' is the top level. */
+const warning = (message: string, fields: Notice['fields']): Notice => ({
+  level: 'warn',
+  message,
+  fields,
+});
+
+const pathOf = (section: string, name: string): string =>
+  section === '' ? name : `${section}.${name}`;
+
+/** `section` is '' for the top level. */
+function applySection(section: string, entry: YamlEntry, flags: FlagSet): Notice[] {
+  if (entry.value === null) return [];
+  if (!(entry.value instanceof Map)) {
+    const target = section === '' ? 'value of type embed.configYAML' : `struct field ${section}`;
+    throw wrongType(entry, `Go ${target}`, 'Write one "key: value" in each line.');
+  }
+  const notices: Notice[] = [];
+  for (const [key, item] of inOrderOfEtcd(entry.value)) {
+    const name = key.toLowerCase();
+    const path = pathOf(section, name);
+    const flag = flagOf(section, name);
+    if (flag !== undefined) applyValue(path, flag, item, flags);
+    else if (Object.hasOwn(NESTED, path)) notices.push(...applySection(path, item, flags));
+    else if (section === '' && findLegacyFlag(name)) applyLegacy(name, item, flags);
+    else notices.push(unknownKey(section, key, item.line));
+  }
+  return notices.sort((one, other) => Number(one.fields.line) - Number(other.fields.line));
+}
+
+/** Of `name` and `Name`, the former wins wherever it stands. */
+const inOrderOfEtcd = (mapping: YamlMapping) =>
+  [...mapping].sort(([one], [other]) => compareText(one, other));
+
+function flagOf(section: string, name: string): FlagName | undefined {
+  if (section === '') return isFlagName(name) && !NOT_TOP_LEVEL.has(name) ? name : undefined;
+  const keys = NESTED[section] ?? {};
+  return Object.hasOwn(keys, name) ? keys[name] : undefined;
+}
+
+/** The keys that a section has. */
 function keysOf(section: string): string[] {
-  const prefix = section === '' ? '' : `${section}.`;
+  const prefix = pathOf(section, '');
   const inner = Object.keys(NESTED)
     .filter((name) => name.startsWith(prefix))
     .map((name) => name.slice(prefix.length));
@@ -144,80 +150,78 @@ function keysOf(section: string): string[] {
   return [...own, ...inner.filter((name) => !name.includes('.'))];
 }
 
-function misspelledKeys(mapping: Mapping, section: string): Notice[] {
-  const known = keysOf(section);
-  const pathOf = (name: string): string => (section === '' ? name : `${section}.${name}`);
-  return Object.entries(mapping).flatMap(([key, value]): Notice[] => {
-    const name = key.toLowerCase();
-    if (known.includes(name)) {
-      return pathOf(name) in NESTED && isMapping(value) ? misspelledKeys(value, pathOf(name)) : [];
-    }
-    const near = misspelledName(name, known);
-    const meant = nestedKeyOf(name) ?? (near === undefined ? undefined : pathOf(near));
-    if (meant === undefined || findLegacyFlag(name) !== undefined) return [];
-    const fields = { key: pathOf(key), advice: `Did you mean ${meant}?` };
-    return [{ level: 'warn', message: 'unknown key in the configuration file is ignored', fields }];
-  });
+function unknownKey(section: string, key: string, line: number): Notice {
+  const advice = adviceForKey(section, key.toLowerCase());
+  const fields = { key: pathOf(section, key), line, ...(advice === undefined ? {} : { advice }) };
+  return warning('unknown key in the configuration file is ignored', fields);
 }
 
-/** The key of a flag that a file has in a section: `cert-file` at the top level has no effect. */
-function nestedKeyOf(flag: string): string | undefined {
-  for (const [section, keys] of Object.entries(NESTED)) {
-    const key = Object.keys(keys).find((name) => keys[name] === flag);
-    if (key !== undefined) return `${section}.${key}`;
+function adviceForKey(section: string, name: string): string | undefined {
+  // `cert-file` at the top level has no effect, nor has `peer-cert-file` anywhere.
+  for (const [home, keys] of Object.entries(NESTED)) {
+    const key = Object.keys(keys).find((known) => keys[known] === name);
+    if (key !== undefined) return `Did you mean ${home}.${key}?`;
   }
-  return undefined;
-}
-
-function applyNested(section: string, value: unknown, flags: FlagSet): void {
-  if (value === null || value === undefined) return;
-  if (!isMapping(value)) throw wrongType(value, `Go struct field ${section}`);
-  for (const [key, item] of Object.entries(value)) {
-    const name = key.toLowerCase();
-    const target = NESTED[section]?.[name];
-    if (target !== undefined) applyValue(`${section}.${name}`, target, item, flags);
-    else if (`${section}.${name}` in NESTED) applyNested(`${section}.${name}`, item, flags);
-  }
+  if (NOT_TOP_LEVEL.has(name)) return `A file cannot set --${name}.`;
+  if (isFlagName(name)) return `Did you mean ${name}, without indentation?`;
+  const near = nearestName(name, keysOf(section));
+  return near === undefined ? undefined : `Did you mean ${pathOf(section, near)}?`;
 }
 
 function applyValue<Name extends FlagName>(
   key: string,
   name: Name,
-  value: unknown,
+  entry: YamlEntry,
   flags: FlagSet,
 ): void {
-  if (value === null || value === undefined) return;
+  if (entry.value === null) return;
   const flag = FLAG_TABLE[name];
   try {
-    const parsed = flag.fromFile(value, flags.values[name]);
+    const parsed = flag.fromFile(entry.value, flags.values[name]);
     if (parsed === undefined) {
-      const advice = flag.kind === 'size' ? SIZE_EXAMPLES : undefined;
-      throw wrongType(value, `Go struct field ${key} of type ${flag.fileType}`, advice);
+      const target = `Go struct field ${key} of type ${flag.fileType}`;
+      throw wrongType(entry, target, adviceForType(flag, entry.value));
     }
     flags.setValue(name, parsed);
   } catch (error) {
     if (!(error instanceof FlagValueError)) throw error;
-    throw refusedValue(name, error);
+    throw refusedValue(name, error, entry.line);
   }
 }
 
+function adviceForType(flag: { kind: string; fileType: string }, value: YamlValue) {
+  if (flag.kind === 'size') return SIZE_EXAMPLES;
+  if (flag.kind === 'duration') return 'A duration has a unit: 500ms, 5s, 1h30m.';
+  if (flag.fileType === '[]string') return 'Write a list of texts: ["a", "b"].';
+  if (flag.fileType !== 'string') return undefined;
+  return Array.isArray(value) ? 'Write one text: "a,b".' : 'Put the value in quotes.';
+}
+
 /** etcd prints an invalid URL list as plain text, and other invalid values as a failed validation. */
-function refusedValue(name: string, error: FlagValueError): StartError {
-  if (!name.includes('urls')) return invalidConfig(error.message, adviceOf(error));
-  const text = `unexpected error setting up ${name}: ${error.message}`;
+function refusedValue(name: string, error: FlagValueError, line: number): StartError {
+  const reason = `${error.message} (line ${line})`;
+  if (!name.includes('urls')) return invalidConfig(reason, adviceOf(error));
+  const text = `unexpected error setting up ${name}: ${reason}`;
   return new StartError(text, 1, { text: `${text}\n` });
 }
 
-/** Keys of older releases; they accept only simple values. */
-function applyLegacy(name: string, value: unknown, flags: FlagSet): void {
-  if (!name.startsWith('experimental-') || flags.lookup(name) === undefined) return;
-  if (value === null || typeof value === 'object') return;
-  // In a file, durations are integer nanoseconds; everywhere else they use Go's notation.
-  const inNanoseconds = typeof value === 'bigint' && /-(?:time|interval|duration)$/.test(name);
+/** Keys of older releases are read like their flags. */
+function applyLegacy(name: string, { value, line }: YamlEntry, flags: FlagSet): void {
+  if (value === null || value === '' || value instanceof Map) return;
+  let text = String(value);
+  // In a file, a number for a duration means nanoseconds.
+  if (
+    typeof value === 'bigint' &&
+    /^experimental-.*-(?:time|timeout|interval|duration)$/.test(name)
+  ) {
+    text += 'ns';
+  }
+  // Without quotes, these two words are booleans.
+  if (name === 'proxy' && typeof value === 'boolean') text = value ? 'on' : 'off';
   try {
-    flags.set(name, inNanoseconds ? `${value}ns` : String(value));
+    flags.set(name, text);
   } catch (error) {
     if (!(error instanceof FlagValueError)) throw error;
-    throw invalidConfig(`${name}: ${error.message}`);
+    throw invalidConfig(`${name}: ${error.message} (line ${line})`);
   }
 }

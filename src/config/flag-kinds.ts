@@ -100,7 +100,7 @@ export function toggle(defaultValue: boolean, help: string): Flag<boolean> {
 
 /** Integers in a YAML file arrive as bigint (`3`) or number (`3.0`). */
 function integerFromFile(value: unknown, range: IntegerRange): number | undefined {
-  if (typeof value !== 'bigint' && !Number.isSafeInteger(value)) return undefined;
+  if (typeof value !== 'bigint' && !Number.isInteger(value)) return undefined;
   const whole = BigInt(value as bigint | number);
   return whole >= range.minimum && whole <= range.maximum ? Number(whole) : undefined;
 }
@@ -160,17 +160,37 @@ export function unsigned32(defaultValue: number, help: string): Flag<number> {
   });
 }
 
+function millisecondsOf(text: string): number | undefined {
+  try {
+    return Number(parseDurationNanoseconds(text)) / 1e6;
+  } catch {
+    return undefined;
+  }
+}
+
+/** Lets a flag that counts units of time also take a duration of whole units, such as `5s`. */
+export function timeIn(unitMs: number, inner: Flag<number>): Flag<number> {
+  const unitsOf = (given: string): number | undefined => {
+    const units = (millisecondsOf(given) ?? Number.NaN) / unitMs;
+    return Number.isInteger(units) && units > 0 ? units : undefined;
+  };
+  return {
+    ...inner,
+    parse: (given, previous) => unitsOf(given) ?? inner.parse(given, previous),
+    fromFile: (value, previous) =>
+      typeof value === 'string' ? unitsOf(value) : inner.fromFile(value, previous),
+  };
+}
+
 /**
- * A duration: Go notation on the command line, integer nanoseconds in a file, and milliseconds (possibly with
- * a fraction) in the configuration. `defaultText` is the default in Go notation.
+ * A duration: Go notation, in a file also integer nanoseconds, and milliseconds (possibly with a
+ * fraction) in the configuration. `defaultText` is the default in Go notation.
  */
 export function duration(defaultText: string, help: string): DurationFlag {
   const parse = (given: string): number => {
-    try {
-      return Number(parseDurationNanoseconds(given)) / 1e6;
-    } catch {
-      throw new FlagValueError('parse error');
-    }
+    const durationMs = millisecondsOf(given);
+    if (durationMs === undefined) throw new FlagValueError('parse error');
+    return durationMs;
   };
   const shape = flag({
     kind: 'duration',
@@ -180,6 +200,7 @@ export function duration(defaultText: string, help: string): DurationFlag {
     help,
     parse,
     fromFile(value) {
+      if (typeof value === 'string') return millisecondsOf(value);
       const nanoseconds = integerFromFile(value, INT64);
       return nanoseconds === undefined ? undefined : nanoseconds / 1e6;
     },
@@ -227,9 +248,16 @@ export function choices(valid: readonly string[], help: string): Flag<readonly s
   });
 }
 
-function stringsFromFile(value: unknown): readonly string[] | undefined {
+/** Older releases have one text where newer ones have a list. An empty list keeps the default. */
+function stringsFromFile(
+  value: unknown,
+  previous: readonly string[],
+): readonly string[] | undefined {
+  if (typeof value === 'string') return value === '' ? previous : value.split(',');
   if (!Array.isArray(value)) return undefined;
-  return value.every((item) => typeof item === 'string') ? value : undefined;
+  if (value.length === 0) return previous;
+  const items = value.map((item: unknown) => item ?? '');
+  return items.every((item) => typeof item === 'string') ? items : undefined;
 }
 
 /** Comma-separated words in the order given; a list in a file. */

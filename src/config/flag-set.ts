@@ -2,7 +2,7 @@ import { FlagValueError, parseGoBoolean } from '../base/go/text.js';
 import type { Notice } from './errors.js';
 import { invalidConfig } from './errors.js';
 import { FLAG_NAMES, FLAG_TABLE, type FlagName, type FlagValues, isFlagName } from './flags.js';
-import { findLegacyFlag, type LegacyFlag } from './legacy-flags.js';
+import { findLegacyFlag, LEGACY_VALUES, type LegacyFlag } from './legacy-flags.js';
 
 function defaults(): FlagValues {
   const entries = FLAG_NAMES.map((name) => [name, FLAG_TABLE[name].defaultValue]);
@@ -15,7 +15,8 @@ export class FlagSet {
   readonly values: FlagValues = defaults();
   /** Flags that were given, including names of older releases. */
   readonly given = new Set<string>();
-  readonly #legacyTexts = new Map<string, string>();
+  /** The last text of each flag that was given as text. */
+  readonly texts = new Map<string, string>();
 
   /** Whether a flag is boolean and needs no value; undefined if the flag is unknown. */
   lookup(name: string): { isBoolean: boolean } | undefined {
@@ -31,12 +32,9 @@ export class FlagSet {
    * @throws FlagValueError
    */
   set(name: string, text: string): void {
-    if (isFlagName(name)) {
-      this.#assign(name, text);
-    } else {
-      checkLegacy(name, text);
-      this.#legacyTexts.set(name, text);
-    }
+    if (isFlagName(name)) this.#assign(name, text);
+    else checkLegacy(name, text);
+    this.texts.set(name, text);
     this.given.add(name);
   }
 
@@ -49,13 +47,24 @@ export class FlagSet {
   /**
    * Copies values given under old names to the current flags, unless those were given too. Returns the
    * warnings for the log.
-   * @throws StartError if a removed feature was requested
+   * @throws StartError if a removed way to start was requested, unless the member has started before
    */
-  applyLegacyValues(): Notice[] {
+  applyLegacyValues(hasData: () => boolean = () => false): Notice[] {
     const notices: Notice[] = [];
-    for (const [name, text] of this.#legacyTexts) {
-      const legacy = findLegacyFlag(name) as LegacyFlag;
-      if (legacy.kind === 'ignored') continue;
+    for (const [name, value] of LEGACY_VALUES) {
+      if (this.values[name] !== value) continue;
+      this.values[name] = FLAG_TABLE[name].defaultValue;
+      const fields = { flag: name, value, use: this.values[name] };
+      notices.push({ level: 'warn', message: 'value of an older release is replaced', fields });
+    }
+    for (const [name, text] of this.texts) {
+      const legacy = findLegacyFlag(name);
+      if (legacy === undefined || legacy.kind === 'ignored') continue;
+      const required = legacy.kind === 'removed' ? legacy.requiredValue : undefined;
+      if (required !== undefined && text !== required && !hasData()) {
+        throw invalidConfig(`--${name} is no longer supported`);
+      }
+      if (name === 'debug' && parseGoBoolean(text) === true) this.values['log-level'] = 'debug';
       notices.push(deprecation(name, legacy));
       if (legacy.kind === 'renamed' && !this.given.has(legacy.target)) {
         this.#assign(legacy.target, text);
@@ -81,12 +90,7 @@ function checkLegacy(name: string, text: string): void {
   if (legacy?.kind === 'gate' && parseGoBoolean(text) === undefined) {
     throw new FlagValueError('parse error');
   }
-  if (legacy?.kind === 'removed') {
-    const value: unknown = legacy.flag.parse(text, legacy.flag.defaultValue as never);
-    if (legacy.requiredValue !== undefined && value !== legacy.requiredValue) {
-      throw invalidConfig(`--${name} is no longer supported`);
-    }
-  }
+  if (legacy?.kind === 'removed') legacy.flag.parse(text, legacy.flag.defaultValue as never);
 }
 
 function parseOnly<Name extends FlagName>(name: Name, text: string): void {

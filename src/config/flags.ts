@@ -12,6 +12,7 @@ import {
   signed64,
   size,
   text,
+  timeIn,
   toggle,
   uniqueList,
   uniqueWordList,
@@ -26,7 +27,7 @@ const LOCAL_CLIENT = 'http://localhost:2379';
 const ROTATION =
   '{"maxsize": 100, "maxage": 0, "maxbackups": 0, "localtime": false, "compress": false}';
 const V2_STAGES = [
-  ...['write-only', 'write-only-skip-check'],
+  ...['not-yet', 'write-only', 'write-only-skip-check'],
   ...['write-only-drop-data', 'gone'],
 ] as const;
 
@@ -37,8 +38,8 @@ const MEMBER = {
   'wal-dir': text('', 'folder of the write-ahead log, if separate from the data'),
   'snapshot-count': unsigned64(10000, 'applied entries between two snapshots'),
   'snapshot-catchup-entries': unsigned64(5000, 'entries kept after a snapshot for slow followers'),
-  'heartbeat-interval': unsigned(100, 'milliseconds between heartbeats of the leader'),
-  'election-timeout': unsigned(1000, 'milliseconds without a leader before an election'),
+  'heartbeat-interval': timeIn(1, unsigned(100, 'milliseconds between heartbeats of the leader')),
+  'election-timeout': timeIn(1, unsigned(1000, 'milliseconds without a leader before an election')),
   'initial-election-tick-advance': toggle(true, 'shorten the first election after a start'),
   'listen-peer-urls': urls(LOCAL_PEER, 'where to listen for other members'),
   'listen-client-urls': urls(LOCAL_CLIENT, 'where to listen for clients'),
@@ -218,7 +219,7 @@ const SECURITY = {
 const AUTHENTICATION = {
   'auth-token': text('simple', 'kind of token: simple, or jwt with its options'),
   'bcrypt-cost': unsigned(10, 'cost of hashing a password, 4 to 31'),
-  'auth-token-ttl': unsigned(300, 'lifetime of a simple token in seconds'),
+  'auth-token-ttl': timeIn(1000, unsigned(300, 'lifetime of a simple token in seconds')),
 };
 
 const MONITORING = {

@@ -37,6 +37,7 @@ export { describeFlags, USAGE } from './help.js';
 export { LEGACY_NAMES } from './legacy-flags.js';
 export {
   defaultConfig,
+  hasLog,
   type LaunchRequest,
   type LoadDependencies,
   loadConfig,

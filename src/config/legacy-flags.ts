@@ -7,7 +7,7 @@ import type { FlagName } from './flags.js';
  * - `ignored`: accepts any value and has no effect (older than 3.5);
  * - `renamed`: the old `experimental-` name of a flag;
  * - `gate`: a boolean flag that has become a feature gate;
- * - `removed`: belongs to a removed feature; refused if it would change the server's behaviour.
+ * - `removed`: belongs to a removed feature; refused if it would change how a new member starts.
  */
 export type LegacyFlag =
   | { readonly kind: 'ignored' }
@@ -82,7 +82,7 @@ const LEGACY: Readonly<Record<string, LegacyFlag>> = {
   debug: removed(toggle(false, GONE)),
   'log-package-levels': removed(text('', GONE)),
   'enable-v2': removed(toggle(false, GONE)),
-  'experimental-enable-v2v3': refused(text('', GONE)),
+  'experimental-enable-v2v3': removed(text('', GONE)),
   'experimental-wait-cluster-ready-timeout': removed(duration('5s', GONE)),
   discovery: refused(text('', GONE)),
   'discovery-proxy': removed(text('', GONE)),
@@ -93,6 +93,13 @@ const LEGACY: Readonly<Record<string, LegacyFlag>> = {
   'proxy-refresh-interval': removed(unsigned(30000, GONE)),
   'proxy-write-timeout': removed(unsigned(5000, GONE)),
 };
+
+/** Values that older releases took for flags that still exist. The default is used instead. */
+export const LEGACY_VALUES = [
+  ['logger', 'capnslog'],
+  ['discovery-fallback', 'proxy'],
+  ['auto-compaction-mode', ''],
+] as const;
 
 export const LEGACY_NAMES: readonly string[] = Object.keys(LEGACY);
 

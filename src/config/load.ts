@@ -1,4 +1,6 @@
+import { existsSync, readdirSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { asError } from '../base/errors.js';
 import { goQuote } from '../base/go/text.js';
 import { buildConfig } from './build.js';
@@ -13,19 +15,27 @@ import { FlagSet } from './flag-set.js';
 import { FLAG_NAMES, FLAG_TABLE, type FlagValues } from './flags.js';
 import { parseUrls } from './urls.js';
 import { DEFAULT_NAME, validate } from './validate.js';
+import { decodeFile } from './yaml-text.js';
 
 export interface LoadDependencies {
   /** @throws an error with a `code` if the file cannot be read */
   readonly readTextFile: (path: string) => Promise<string>;
   /** The machine's own address; undefined if unknown. */
   readonly detectDefaultHost: () => string | undefined;
+  /** Whether a folder has a write-ahead log; if absent, none has. */
+  readonly hasLog?: (walDir: string) => boolean;
 }
 
 /** The real file system and network. */
 export const systemDependencies: LoadDependencies = {
-  readTextFile: (path) => readFile(path, 'utf8'),
+  readTextFile: async (path) => decodeFile(await readFile(path)),
   detectDefaultHost,
+  hasLog,
 };
+
+export function hasLog(walDir: string): boolean {
+  return existsSync(walDir) && readdirSync(walDir).some((name) => name.endsWith('.wal'));
+}
 
 /** What the user requested. `notices` must be logged before anything else. */
 export type LaunchRequest =
@@ -54,10 +64,10 @@ export async function loadConfig(
   const file = flags.values['config-file'] || environment.ETCD_CONFIG_FILE || '';
   if (file === '') return start(flags, applyEnvironment(environment, flags), 'flags', dependencies);
   const fromFile = new FlagSet();
-  const misspelled = await applyFile(await readConfigFile(file, dependencies), fromFile);
+  const ignored = await applyFile(await readConfigFile(file, dependencies), fromFile);
   // Zero is allowed in a file, but not as a flag.
   fromFile.values['self-signed-cert-validity'] ||= 1;
-  return start(fromFile, [fileNotice(file), ...misspelled], 'file', dependencies);
+  return start(fromFile, [fileNotice(file), ...ignored], 'file', dependencies);
 }
 
 function fileNotice(path: string): Notice {
@@ -87,8 +97,10 @@ function start(
 ): LaunchRequest {
   const notices = [...gathered];
   try {
-    notices.push(...flags.applyLegacyValues());
     const { values, given } = flags;
+    const dataDir = values['data-dir'] || `${values.name}.etcd`;
+    const walDir = values['wal-dir'] || join(dataDir, 'member', 'wal');
+    notices.push(...flags.applyLegacyValues(() => dependencies.hasLog?.(walDir) === true));
     const discovers =
       values['discovery-srv'] !== '' ||
       values['discovery-srv-name'] !== '' ||

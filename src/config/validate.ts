@@ -74,7 +74,6 @@ export const LOG_LEVELS: Readonly<Record<string, 'debug' | 'info' | 'warn' | 'er
 
 function checkLogging(values: FlagValues): void {
   const { logger } = values;
-  if (logger === 'capnslog') throw invalidConfig('--logger=capnslog is removed in v3.5');
   if (logger !== 'zap') throw invalidConfig(`unknown logger option ${goQuote(logger)}`);
   const outputs = values['log-outputs'];
   if (outputs.length > 1 && outputs.includes('default')) {
@@ -151,10 +150,6 @@ function checkBootstrap(values: FlagValues): void {
   if (endpoints.some((endpoint) => endpoint.trim() === '')) {
     throw invalidConfig('--discovery-endpoints must not contain empty endpoints');
   }
-  if (values['discovery-fallback'] === 'proxy') {
-    const rule = `--discovery-fallback can't be configured as "proxy"`;
-    throw invalidConfig(`v2 proxy is deprecated, and ${rule}`);
-  }
 }
 
 function checkTiming(values: FlagValues): void {
@@ -175,7 +170,6 @@ function checkTiming(values: FlagValues): void {
 
 function checkAutoCompaction(values: FlagValues): void {
   const mode = values['auto-compaction-mode'];
-  if (mode === '') throw invalidConfig('undefined auto-compaction-mode');
   if (mode !== 'periodic' && mode !== 'revision') {
     const advice = didYouMean(mode, ['periodic', 'revision']);
     throw invalidConfig(`unknown auto-compaction-mode ${goQuote(mode)}`, advice);

@@ -142,8 +142,8 @@ test('a command line that does not parse ends with usage and exit code 2', async
       'invalid value "99999999999999999999" for flag -max-wals: value out of range',
     ],
     [
-      ['--heartbeat-interval=50ms'],
-      'invalid value "50ms" for flag -heartbeat-interval: parse error',
+      ['--heartbeat-interval=50us'],
+      'invalid value "50us" for flag -heartbeat-interval: parse error',
     ],
     [
       ['--max-concurrent-streams=abc'],
@@ -158,8 +158,8 @@ test('a command line that does not parse ends with usage and exit code 2', async
       'invalid value "x" for flag -initial-cluster-state: invalid value',
     ],
     [
-      ['--v2-deprecation=not-yet'],
-      'invalid value "not-yet" for flag -v2-deprecation: invalid value "not-yet"',
+      ['--v2-deprecation=never'],
+      'invalid value "never" for flag -v2-deprecation: invalid value "never"',
     ],
     [
       ['--feature-gates=X=true'],
@@ -309,7 +309,7 @@ test('a password in a variable does not get into the log', async () => {
   assert.doesNotMatch(JSON.stringify(notices), /secret/);
 });
 
-test('a flag and its variable together end the program, be the variable empty', async () => {
+test('a flag and a variable that differs end the program, be the variable empty', async () => {
   for (const value of ['b', '']) {
     const error = await failure(load(['--name=a'], { ETCD_NAME: value }));
     assert.equal(error.exitCode, 1);
@@ -393,9 +393,9 @@ test('an empty file and JSON are files, too', async () => {
 test('wrong types in a file are errors', async () => {
   const texts = [
     ...['name: 123', 'snapshot-count: -1', 'snapshot-count: 1.5', 'pre-vote: "true"'],
-    ...['warning-apply-duration: 5s', 'log-outputs: stderr', 'log-outputs: [1]', '- a', 'foo: [1'],
+    ...['warning-apply-duration: 5x', 'log-outputs: {a: b}', 'log-outputs: [1]', '- a', 'foo: [1'],
     ...['max-concurrent-streams: 4294967296', 'peer-transport-security: 1', 'feature-gates: X'],
-    ...['peer-transport-security:', 'client-transport-security: {auto-tls: 1}'],
+    ...['peer-transport-security: []', 'client-transport-security: {auto-tls: 1}'],
     ...['initial-cluster-state: x', 'name: 1\nname: 2'],
   ];
   for (const text of texts) {
@@ -406,7 +406,7 @@ test('wrong types in a file are errors', async () => {
   }
   const error = await failure(fromFile('listen-client-urls: foo'));
   assert.deepEqual(error.report, {
-    text: 'unexpected error setting up listen-client-urls: URL scheme must be http, https, unix, or unixs: foo\n',
+    text: 'unexpected error setting up listen-client-urls: URL scheme must be http, https, unix, or unixs: foo (line 1)\n',
   });
 });
 
