@@ -26,7 +26,7 @@ const ALLOWED = {
   'storage/disk.ts': ['disk'],
   'storage/file-locks.ts': ['disk'],
   'peer/connector.ts': ['network'],
-  'peer/network.ts': ['network'],
+  'base/system-names.ts': ['disk', 'network'],
   // The limits that the operating system sets to this process.
   'base/process-limits.ts': ['disk'],
   // Where keys lie in a table of hashes, which nobody sees.

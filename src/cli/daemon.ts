@@ -9,13 +9,14 @@ import {
   type Config,
   dataRefused,
   describeSettings,
+  hasLog,
   invalidConfig,
   type LaunchRequest,
   type Notice,
   StartError,
   startFailed,
-  verifyBootstrap,
 } from '../config/index.js';
+import { verifyFounder } from '../discovery/own-urls.js';
 import { adviceFor } from './advice.js';
 import { openAuditLog } from './audit-file.js';
 import { traceHeaders } from './header-trace.js';
@@ -114,7 +115,7 @@ function logNotices(logger: DaemonLogger, notices: readonly Notice[]): void {
 }
 
 async function serve(config: Config, log: DaemonLogger, reporter: UserReporter): Promise<void> {
-  checkDataDirectory(config, log);
+  await checkDataDirectory(config, log);
   limitHeapGrowth();
   traceHeaders(process.env, writeMessage);
   const audit = openAuditLog(config, log);
@@ -144,7 +145,7 @@ async function loadServer(): Promise<StartServer> {
 }
 
 /** A data directory with a log needs no bootstrap settings; a new one needs valid ones. */
-function checkDataDirectory(config: Config, logger: DaemonLogger): void {
+async function checkDataDirectory(config: Config, logger: DaemonLogger): Promise<void> {
   const { dataDir } = config;
   const names = existsSync(dataDir) ? readdirSync(dataDir) : [];
   const hasMember = names.includes('member');
@@ -164,11 +165,8 @@ function checkDataDirectory(config: Config, logger: DaemonLogger): void {
     ? 'server has already been initialized'
     : 'Initialize and start etcd server';
   logger.info(message, fields);
-  if (!hasLog(config.walDir || join(dataDir, 'member', 'wal'))) verifyBootstrap(config);
-}
-
-function hasLog(walDir: string): boolean {
-  return existsSync(walDir) && readdirSync(walDir).some((name) => name.endsWith('.wal'));
+  if (hasLog(config.walDir || join(dataDir, 'member', 'wal'))) return;
+  await verifyFounder(config, { clock: systemClock, logger });
 }
 
 let stopping = false;

@@ -64,6 +64,40 @@ function checkAuthority(input: string, authority: string): void {
   if (illegal) throw parseFailure(input, `invalid character ${goQuote(illegal[0])} in host name`);
 }
 
+function unescaped(text: string): Buffer {
+  const bytes = Buffer.from(text).toString('latin1');
+  const byteOf = (_: string, hex: string): string => String.fromCharCode(Number.parseInt(hex, 16));
+  return Buffer.from(bytes.replace(/%([0-9a-f]{2})/gi, byteOf), 'latin1');
+}
+
+/** Escapes every byte that is not a letter, a digit, one of `-_.~` or in `kept`. */
+function escaped(text: string, kept: string): string {
+  return unescaped(text)
+    .toString('latin1')
+    .replace(/[^\w.~-]/g, (byte) => {
+      const hex = Buffer.from(byte, 'latin1').toString('hex').toUpperCase();
+      return kept.includes(byte) ? byte : `%${hex}`;
+    });
+}
+
+/** What follows the scheme, as Go prints it. The ids of members are made from this text. */
+function respelled(rest: string): string {
+  const [, authority, path = '', query = '', fragment = ''] =
+    /^(?:\/\/([^/?#]*))?([^?#]*)([^#]*)#?(.*)$/.exec(rest) ?? [];
+  // A path or fragment stays as it is if all of it is valid.
+  const valid = (text: string, kept: string): string =>
+    /^[\w.~!$&'()*+,;=:@[\]%/?-]*$/.test(text) ? text : escaped(text, kept);
+  const shownPath = path.startsWith('/') ? valid(path, '$&+,/:;=@') : path;
+  const tail = shownPath + query + (fragment && `#${valid(fragment, '$&+,/:;=?@!()*')}`);
+  if (authority === undefined || authority + path === '') return tail;
+  const [, user, password, host = ''] = /^(?:([^:]*)(?::(.*))?@)?([^@]*)$/.exec(authority) ?? [];
+  const login = [user, password].flatMap((part) =>
+    part === undefined ? [] : escaped(part, '$&+,;='),
+  );
+  const shownHost = escaped(host, `!$&'()*+,;=:[]<>"`);
+  return `//${login.join(':')}${user === undefined ? '' : '@'}${shownHost}${tail}`;
+}
+
 /** Parses one URL, with the checks and error texts of etcd's types.NewURLs. */
 function parseUrl(untrimmed: string): EtcdUrl {
   const input = untrimmed.trim();
@@ -85,7 +119,7 @@ function parseUrl(untrimmed: string): EtcdUrl {
   const path = afterAuthority.startsWith('/') ? (/^[^?#]*/.exec(afterAuthority)?.[0] ?? '') : '';
   const badEscape = /%(?![0-9a-fA-F]{2}).{0,2}/.exec(path);
   if (badEscape) throw parseFailure(input, `invalid URL escape ${goQuote(badEscape[0])}`);
-  const url = { text: `${scheme}:${rest}`, host, path };
+  const url = { text: `${scheme}:${respelled(rest)}`, host, path: unescaped(path).toString() };
   if (scheme === 'unix' || scheme === 'unixs') return { ...url, scheme };
   if (scheme !== 'http' && scheme !== 'https') {
     throw new FlagValueError(`URL scheme must be http, https, unix, or unixs: ${input}`);

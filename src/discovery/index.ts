@@ -1,8 +1,9 @@
-import { getServers, lookup, resolveSrv } from 'node:dns/promises';
+import { getServers } from 'node:dns/promises';
 import { join } from 'node:path';
 import type { Clock } from '../base/clock.js';
 import { errorText } from '../base/errors.js';
 import type { Logger } from '../base/logger.js';
+import { systemNames } from '../base/system-names.js';
 import {
   type Config,
   formatInitialCluster,
@@ -26,9 +27,11 @@ export interface DiscoveryDependencies {
 
 /** This machine's DNS resolver; its errors have etcd's texts. */
 export const systemResolver: Resolver = {
-  resolveSrv: (name) => resolveSrv(name).catch((error) => failLookup(name, error)),
+  resolveSrv: (name) => systemNames.resolveSrv(name).catch((error) => failLookup(name, error)),
   async lookup(host) {
-    const { address } = await lookup(host).catch((error) => failLookup(host, error));
+    const [address = host] = await systemNames
+      .addresses(host)
+      .catch((error) => failLookup(host, error));
     return address;
   },
 };

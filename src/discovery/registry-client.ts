@@ -6,6 +6,7 @@ import {
   type ServiceError,
   status,
 } from '@grpc/grpc-js';
+import { proxyOption, splitEndpoint } from '../base/go/endpoint.js';
 import { prefixEnd } from '../base/prefix-end.js';
 import type { DiscoveryConfig } from '../config/index.js';
 import { DialerCredentials } from '../transport/grpc-js-credentials.js';
@@ -58,13 +59,14 @@ export class RegistryClient implements Registry {
   /** Does not connect yet. Throws if a certificate cannot be read. */
   constructor(config: DiscoveryConfig) {
     this.#config = config;
-    const options = {
+    const keepalive = {
       'grpc.keepalive_time_ms': Math.max(config.keepaliveTimeMs, MIN_KEEPALIVE_TIME_MS),
       'grpc.keepalive_timeout_ms': config.keepaliveTimeoutMs,
     };
     let tls: TlsClient | undefined;
     this.#clients = config.endpoints.map((endpoint) => {
       const { target, isSecure } = parseEndpoint(endpoint, usesTls(config));
+      const options = { ...keepalive, ...proxyOption(target, process.env) };
       if (!isSecure) return new Client(target, credentials.createInsecure(), options);
       tls ??= tlsClientOf(config);
       const dial = tlsDialer(tls, { host: config.serverName || hostOf(target) });
@@ -214,10 +216,8 @@ function parseEndpoint(
   endpoint: string,
   isSecureByDefault: boolean,
 ): { target: string; isSecure: boolean } {
-  const [, scheme, rest = endpoint] = /^(https?|unixs?):\/\/(.*)$/.exec(endpoint) ?? [];
-  if (scheme === undefined) return { target: rest, isSecure: isSecureByDefault };
-  const target = scheme.startsWith('unix') ? `unix:${rest}` : rest.replace(/\/.*$/, '');
-  return { target, isSecure: scheme.endsWith('s') };
+  const { address, isUnix, isSecure = isSecureByDefault } = splitEndpoint(endpoint.trim());
+  return { target: isUnix ? `unix:${address}` : address, isSecure };
 }
 
 /** Whether TLS is used for endpoints whose text does not say it. */

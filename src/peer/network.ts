@@ -1,5 +1,5 @@
-import { lookup } from 'node:dns/promises';
 import type { Clock } from '../base/clock.js';
+import { systemNames } from '../base/system-names.js';
 import type { PeerConnector } from './connector.js';
 import type { PeerTransportDependencies, PeerTransportOptions } from './options.js';
 import { RequestScope } from './request-scope.js';
@@ -58,6 +58,7 @@ export class HttpPeerNetwork implements PeerNetwork {
   }
 
   async addressOf(host: string): Promise<string> {
-    return (await lookup(host)).address;
+    const [address = host] = await systemNames.addresses(host);
+    return address;
   }
 }

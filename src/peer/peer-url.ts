@@ -18,7 +18,7 @@ export interface PeerUrl {
  * @throws PeerUrlError
  */
 export function parsePeerUrl(text: string): PeerUrl {
-  const match = /^(https?|unixs?):\/\/([^/?#]*)([^?#]*)$/.exec(text.trim());
+  const match = /^(https?|unixs?):\/\/([^/?#]*)([^?#]*)(?:[?#].*)?$/.exec(text.trim());
   const [, scheme = '', authority = '', path = ''] = match ?? [];
   const isSecure = scheme === 'https' || scheme === 'unixs';
   if (scheme.startsWith('unix')) {
@@ -26,12 +26,20 @@ export function parsePeerUrl(text: string): PeerUrl {
     if (socketPath === '') throw new PeerUrlError(`no socket in the peer URL ${text}`);
     return { text, isSecure, host: '', port: 0, socketPath };
   }
-  const host = /^(?:\[([0-9A-Fa-f:.%]+)\]|([\w.-]+)):(\d{1,5})$/.exec(authority);
+  const host = /^(?:.*@)?(?:\[([0-9A-Fa-f:.]+(?:%[\w.-]+)?)\]|([\w.-]+)):(\d{1,5})$/.exec(
+    authority,
+  );
   const port = Number(host?.[3]);
   if (host === null || port === 0 || port > 65535 || path.replace(/\/$/, '') !== '') {
     throw new PeerUrlError(`not a peer URL: ${text}`);
   }
-  return { text, isSecure, host: host[1] ?? host[2] ?? '', port, socketPath: undefined };
+  return {
+    text,
+    isSecure,
+    host: host[1]?.replace('%25', '%') ?? host[2] ?? '',
+    port,
+    socketPath: undefined,
+  };
 }
 
 /**

@@ -1,4 +1,5 @@
 import { Client, credentials, type ServiceError, status } from '@grpc/grpc-js';
+import { proxyOption } from '../base/go/endpoint.js';
 import { EXPORT_PATH } from './otlp.js';
 import { type Collector, CollectorUnreachableError } from './span-queue.js';
 
@@ -21,8 +22,9 @@ export class GrpcCollector implements Collector {
 
   send(request: Buffer): Promise<void> {
     return new Promise((resolve, reject) => {
+      const proxy = proxyOption(this.#address, process.env);
       // Throws for an invalid address.
-      this.#client ??= new Client(this.#address, credentials.createInsecure());
+      this.#client ??= new Client(this.#address, credentials.createInsecure(), proxy);
       const options = { deadline: Date.now() + TIMEOUT_MS };
       const answered = (error: ServiceError | null): void => {
         if (error === null) resolve();

@@ -25,6 +25,7 @@ describe('peer URLs', () => {
     const { host, port, isSecure } = parsePeerUrl('https://[::1]:2380');
     assert.deepEqual({ host, port, isSecure }, { host: '::1', port: 2380, isSecure: true });
     assert.equal(parsePeerUrl('http://node-1.local:80').host, 'node-1.local');
+    assert.equal(parsePeerUrl('http://u:p@[fe80::1%25eth0]:80?a').host, 'fe80::1%eth0');
     assert.equal(parsePeerUrl('unix://localhost:2380').socketPath, 'localhost:2380');
     assert.equal(parsePeerUrl('unix:///run/etcd.sock').socketPath, '/run/etcd.sock');
   });

@@ -1,5 +1,5 @@
-import { resolveSrv } from 'node:dns/promises';
 import { goQuote } from '../../base/go/text.js';
+import { systemNames } from '../../base/system-names.js';
 import { lookUpClientEndpoints } from '../../discovery/srv-lookup.js';
 
 export interface DiscoveryOptions {
@@ -19,7 +19,7 @@ export async function discoverEndpoints(
   { domain, serviceName, insecure }: DiscoveryOptions,
   onIgnored: (line: string) => void,
 ): Promise<string[]> {
-  const found = await lookUpClientEndpoints({ resolveSrv }, domain, serviceName);
+  const found = await lookUpClientEndpoints(systemNames, domain, serviceName);
   const endpoints = found.map(({ url }) => url);
   if (insecure) return endpoints;
   return endpoints.filter((endpoint) => {

@@ -196,7 +196,7 @@ const restore: Command<UtlContext> = {
     const name = options.text('name');
     const dataDir = options.text('data-dir') || `${name}.etcd`;
     const moment = wantedMoment(invocation);
-    const members = initialMembers(invocation);
+    const members = await initialMembers(invocation, logger);
     const request = {
       ...{ dataDir, name, moment },
       ...chooseCluster(opened, options.text('cluster'), moment),

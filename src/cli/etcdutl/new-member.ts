@@ -1,6 +1,8 @@
-import { verifyBootstrap } from '../../config/bootstrap.js';
+import { systemClock } from '../../base/clock.js';
+import type { Logger } from '../../base/logger.js';
 import { StartError } from '../../config/errors.js';
 import { defaultConfig } from '../../config/index.js';
+import { verifyFounder } from '../../discovery/own-urls.js';
 import type { Invocation } from '../framework/command.js';
 import { CommandError, EXIT } from '../framework/exit.js';
 import { type OptionSpec, textOption } from '../framework/options.js';
@@ -18,15 +20,15 @@ export const MEMBER_OPTIONS: readonly OptionSpec[] = [
 ];
 
 /** The members of the new cluster, checked in the same way as when a member starts. */
-export function initialMembers({ options }: Invocation) {
+export async function initialMembers({ options }: Invocation, logger: Logger) {
   try {
-    const cluster = verifyBootstrap({
-      ...defaultConfig(),
+    const config = defaultConfig({
       name: options.text('name'),
       initialCluster: options.text('initial-cluster'),
       initialClusterState: 'new',
       initialAdvertisePeerUrls: options.text('initial-advertise-peer-urls').split(','),
     });
+    const cluster = await verifyFounder(config, { clock: systemClock, logger });
     return [...cluster].map(([name, peerUrls]) => ({ name, peerUrls }));
   } catch (error) {
     if (error instanceof StartError) throw new CommandError(EXIT.error, error.message);

@@ -47,7 +47,7 @@ async function runRestore({ logger, terminal }: UtlContext, invocation: Invocati
     throw badArguments('--mark-compacted required if --revision-bump > 0');
   }
   const name = options.text('name');
-  const members = initialMembers(invocation);
+  const members = await initialMembers(invocation, logger);
   mustExist(snapshotPath, 'open');
   const progress = new ProgressBar(terminal, 'Restoring the snapshot');
   const onProgress = (copiedBytes: number, fileBytes: number): void =>

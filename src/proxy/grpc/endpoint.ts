@@ -1,4 +1,5 @@
 import { Client, connectivityState, credentials } from '@grpc/grpc-js';
+import { splitEndpoint } from '../../base/go/endpoint.js';
 import { DialerCredentials } from '../../transport/grpc-js-credentials.js';
 import type { TlsConnector } from '../../transport/index.js';
 
@@ -53,13 +54,10 @@ export class Endpoint {
   isReady = false;
 
   constructor(options: EndpointOptions, { tls, defaultTls, onReady }: EndpointDependencies) {
-    const [, scheme, rest = options.text] =
-      /^(https?|unixs?):(?:\/\/)?(.*)$/.exec(options.text) ?? [];
-    const isUnix = scheme?.startsWith('unix') === true;
-    if (scheme === undefined) this.tls = tls;
-    else this.tls = scheme.endsWith('s') ? (tls ?? defaultTls) : undefined;
-    const address = isUnix ? rest : rest.replace(/\/.*$/, '');
-    this.#target = isUnix ? `unix:${rest}` : `dns:${address}`;
+    const { address, isUnix, isSecure } = splitEndpoint(options.text);
+    if (isSecure === undefined) this.tls = tls;
+    else this.tls = isSecure ? (tls ?? defaultTls) : undefined;
+    this.#target = `${isUnix ? 'unix' : 'dns'}:${address}`;
     this.#host = isUnix ? undefined : address.replace(/:\d*$/, '').replace(/^\[|\]$/g, '');
     this.url = isUnix ? this.#target : `${this.tls === undefined ? 'http' : 'https'}://${address}`;
     this.#options = options;

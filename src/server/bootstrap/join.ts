@@ -204,7 +204,7 @@ async function withAddress(text: string, queries: Names): Promise<string> {
     const address = await queries.addressOf(host.replace(/^\[|\]$/g, ''));
     return scheme + address + rest;
   } catch {
-    return text;
+    return scheme + host.toLowerCase() + rest;
   }
 }
 

@@ -1,3 +1,5 @@
+import { splitEndpoint } from '../../../base/go/endpoint.js';
+
 /** The address of a server. */
 export type Address =
   | { readonly kind: 'tcp'; readonly host: string; readonly port: number }
@@ -13,13 +15,10 @@ const DEFAULT_PORT = 80;
 
 /** Parses `http://h:p`, `https://h:p`, `unix:path`, `unixs://path`, `h:p`. */
 export function parseEndpoint(endpoint: string): Endpoint {
-  const match = /^(https?|unixs?):(?:\/\/)?(.*)$/.exec(endpoint);
-  const scheme = match?.[1];
-  const rest = match?.[2] ?? endpoint;
-  const secure = scheme === undefined ? undefined : scheme.endsWith('s');
-  if (scheme?.startsWith('unix')) return { address: { kind: 'unix', path: rest }, secure };
+  const { address: text, isUnix, isSecure: secure } = splitEndpoint(endpoint);
+  if (isUnix) return { address: { kind: 'unix', path: text }, secure };
   const [, host = '', port] =
-    /^(?:\[([^\]]*)\])(?::(\d+))?/.exec(rest) ?? /^([^/]*?)(?::(\d+))?(?:\/.*)?$/.exec(rest) ?? [];
+    /^\[([^\]]*)\](?::(\d+))?/.exec(text) ?? /^(.*?)(?::(\d+))?$/.exec(text) ?? [];
   const address = { kind: 'tcp' as const, host, port: Number(port ?? DEFAULT_PORT) };
   return { address, secure };
 }
