@@ -9,13 +9,13 @@ import {
   type Config,
   dataRefused,
   describeSettings,
-  hasLog,
   invalidConfig,
   type LaunchRequest,
   type Notice,
   StartError,
   startFailed,
 } from '../config/index.js';
+import { hasLog } from '../config/load.js';
 import { verifyFounder } from '../discovery/own-urls.js';
 import { adviceFor } from './advice.js';
 import { openAuditLog } from './audit-file.js';

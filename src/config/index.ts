@@ -37,7 +37,6 @@ export { describeFlags, USAGE } from './help.js';
 export { LEGACY_NAMES } from './legacy-flags.js';
 export {
   defaultConfig,
-  hasLog,
   type LaunchRequest,
   type LoadDependencies,
   loadConfig,
