@@ -152,7 +152,7 @@ function plainValue(text: string): YamlValue {
   if (!/^[-+.\d]/.test(text)) return text;
   const digits = text.replace(text.startsWith('.') ? /(?<=\d)_(?=\d)/g : /_/g, '');
   try {
-    return parseGoInteger(digits, INTEGERS);
+    return parseGoInteger(digits.replace(/^0b([-+])/, '$10b'), INTEGERS);
   } catch {
     return FLOAT.test(digits) && Number.isFinite(Number(digits)) ? Number(digits) : text;
   }

@@ -66,6 +66,8 @@ test('a file that etcd reads gives the same settings', options, async (t) => {
     const error = errorOf(etcd, `--config-file=${path}`);
     const ours = await ourError(`--config-file=${path}`);
     if (/converting YAML/.test(error)) return undefined;
+    // On purpose: the name of a tag has no brackets or commas.
+    if (/converting YAML/.test(ours) && /!\S*[,[\]]/.test(text)) return undefined;
     // On purpose: etcd drops in silence what follows the brace that closes the settings.
     if (/at node end/.test(ours) && /}[^{]*}/.test(text) && !/x:|<</.test(text)) return undefined;
     return {
