@@ -50,7 +50,11 @@ function violationOf(
 
 /** Tells whether a name lies within a constraint of its kind; undefined if it is malformed. */
 function matcherOf({ kind, bytes }: GeneralName): ((base: Buffer) => boolean) | undefined {
-  if (kind === NameKind.address) return (base) => isInNetwork(bytes, base);
+  if (kind === NameKind.address) {
+    // An address of IPv4 in the form of IPv6 would be valid for a host, and escape its constraints.
+    const isMapped = /^0{20}ffff.{8}$/.test(bytes.toString('hex'));
+    return isMapped ? undefined : (base) => isInNetwork(bytes, base);
+  }
   const text = bytes.toString('latin1');
   if (kind === NameKind.email) {
     const mailbox = mailboxOf(text);

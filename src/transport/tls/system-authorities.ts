@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync } from 'node:fs';
+import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { rootCertificates } from 'node:tls';
 import { Authorities } from './authorities.js';
@@ -52,9 +52,14 @@ function readFolder(folder: string): Buffer[] {
       return [];
     }
   };
-  return orNothing(() => readdirSync(folder)).flatMap((name) =>
-    orNothing(() => [readTlsFile(join(folder, name))]),
-  );
+  const names = orNothing(() => readdirSync(folder));
+  // Half of them are links to the others, named by OpenSSL's hashes.
+  const isRepeated = (path: string): boolean =>
+    /\.\d$/.test(path) && orNothing(() => [readlinkSync(path)]).some((to) => names.includes(to));
+  return names
+    .map((name) => join(folder, name))
+    .filter((path) => !isRepeated(path))
+    .flatMap((path) => orNothing(() => [readTlsFile(path)]));
 }
 
 function readFirst(paths: readonly string[]): Buffer | undefined {

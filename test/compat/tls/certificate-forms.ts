@@ -341,8 +341,11 @@ export function randomForm(dice: Dice, name: string, hasNewGo: boolean): Form {
       return { trait, draft, text: `${plan.chain.indexOf(draft)}: ${trait}` };
     });
     if (!hasNewGo && chosen.some(({ needsNewGo }) => needsNewGo)) continue;
-    // New releases refuse it below any constraint: see docs/compatibility.md.
-    if (hasNewGo && chosen.some((trait) => trait.name === 'leaf for urn:a')) continue;
+    const has = (pattern: RegExp): boolean => chosen.some((trait) => pattern.test(trait.name));
+    // These two differ on purpose: see docs/compatibility.md.
+    if ((hasNewGo && has(/urn:a/)) || (has(/::ffff/) && has(/^excludes .*\//))) continue;
+    // The tests' own client does not show a certificate whose signature the server has not listed.
+    if (has(/^trusted|in turn/) && has(/ed448|sha1$|sha224|PSS/)) continue;
     const spoiled = titles
       .filter(({ trait }) => UNREADABLE.test(trait))
       .map(({ trait, draft }) => (trait.startsWith('issuer') ? draft.issuer : draft));
