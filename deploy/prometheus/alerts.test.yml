@@ -178,3 +178,36 @@ tests:
             exp_annotations:
               summary: The disk of the log is slow.
               description: At a one in a hundred fsyncs of the log takes 1.0183111111111112 s or longer.
+
+  - name: a backup that is damaged after ten minutes, and not replaced
+    interval: 1m
+    input_series:
+      - series: kvorum_backup_damage_found_total{job="etcd", instance="a"}
+        values: 0x9 1x40
+      - series: kvorum_backup_restorable_timestamp_seconds{job="etcd", instance="a"}
+        values: 0+60x9 0x40
+    alert_rule_test:
+      - eval_time: 9m
+        alertname: kvorumBackupDamaged
+        exp_alerts: []
+      - eval_time: 12m
+        alertname: kvorumBackupDamaged
+        exp_alerts:
+          - exp_labels: {job: etcd, severity: warning}
+            exp_annotations:
+              summary: Files of the backup were missing or damaged.
+              description: >-
+                The members of etcd replace them with a new base, but earlier moments may be lost.
+                `etcdutl backup verify` tells which.
+      - eval_time: 20m
+        alertname: kvorumBackupNotRestorable
+        exp_alerts: []
+      - eval_time: 40m
+        alertname: kvorumBackupNotRestorable
+        exp_alerts:
+          - exp_labels: {job: etcd, severity: critical}
+            exp_annotations:
+              summary: No recent moment is known to be restorable.
+              description: >-
+                No member of etcd has found a whole backup of the last 15 minutes. Their logs and
+                `/readyz?verbose` tell why.

@@ -256,6 +256,27 @@ groups:
             Only {{ $value | humanizePercentage }} of the store of {{ $labels.instance }} is in use.
             The member gives the rest back by itself; `etcdctl defrag` does it at once.
 
+      - alert: kvorumBackupDamaged
+        expr: sum by (job) (increase(kvorum_backup_damage_found_total[1h])) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: Files of the backup were missing or damaged.
+          description: >-
+            The members of {{ $labels.job }} replace them with a new base, but earlier moments may
+            be lost. `etcdutl backup verify` tells which.
+
+      - alert: kvorumBackupNotRestorable
+        expr: time() - max by (job) (kvorum_backup_restorable_timestamp_seconds) > 900
+        for: 15m
+        labels:
+          severity: critical
+        annotations:
+          summary: No recent moment is known to be restorable.
+          description: >-
+            No member of {{ $labels.job }} has found a whole backup of the last 15 minutes. Their
+            logs and `/readyz?verbose` tell why.
+
       - alert: kvorumBackupBehind
         expr: max by (job) (kvorum_backup_behind_seconds) > 60
         for: 5m

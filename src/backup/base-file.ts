@@ -1,12 +1,12 @@
 import { createHash } from 'node:crypto';
 import { DIGEST_BYTES } from './base-writer.js';
-import { BackupError } from './errors.js';
+import { DamageError } from './errors.js';
 import type { Piece } from './pieces.js';
 import type { BackupStorage } from './storage/storage.js';
 
 /**
  * Yields the blocks of a base file, which ends with its digest.
- * @throws BackupError after the last block if the file is damaged
+ * @throws DamageError after the last block if the file is damaged
  */
 export async function* readBaseFile(
   storage: BackupStorage,
@@ -24,9 +24,9 @@ export async function* readBaseFile(
     yield block;
   }
   if (position !== sizeBytes) {
-    throw new BackupError(`${name} is damaged: it has ${position} bytes`);
+    throw new DamageError(`${name} is damaged: it has ${position} bytes`);
   }
   if (!digest.digest().equals(Buffer.concat(expected))) {
-    throw new BackupError(`${name} is damaged: its SHA-256 is another`);
+    throw new DamageError(`${name} is damaged: its SHA-256 is another`);
   }
 }

@@ -5,6 +5,7 @@ import type { Logger } from '../base/logger.js';
 import { expiredFiles, type RetentionOptions } from './expired.js';
 import type { KnownPieces } from './known-pieces.js';
 import { namedPiece } from './pieces.js';
+import type { BackupSource, BaseImage } from './source.js';
 import type { BackupStorage } from './storage/storage.js';
 
 /** The size of the SHA-256 digest behind the database, as in the files of `etcdctl snapshot save`. */
@@ -14,30 +15,22 @@ const WRITE_BYTES = 1 << 18;
  * Speed limit for writing a base, so that disk, network and processor stay free for clients. 30 GB take eight minutes.
  */
 const BYTES_PER_MS = 64_000;
-/** A new base is saved when the logs are larger than the last one, but not before they reach this size. */
-const MIN_LOG_BYTES = 64 << 20;
+/** A new base is saved when the segments are larger than the last one, but not before they reach this size. */
+const MIN_SEGMENT_BYTES = 64 << 20;
 const FIRST_RETRY_MS = 2000;
 const MAX_RETRY_MS = 30_000;
+/** A storage that damages every base gets the next one after a pause, which doubles up to an hour. */
+const FIRST_REPAIR_PAUSE_MS = 10_000;
+const MAX_REPAIR_PAUSE_MS = 3_600_000;
 /**
  * If the storage takes nothing for this long, the base is given up: while it is open, no space is freed in the store. On a
  * slow line, a part of 16 MiB takes minutes. Also the interval at which that is checked.
  */
 const STALL_MS = 600_000;
 
-/** The store as a database file of etcd, as it was after one entry. */
-export interface BaseImage {
-  readonly index: number;
-  /** Its revision, or a slightly later one. */
-  readonly revision: number;
-  readonly unixMs: number;
-  readonly sizeBytes: number;
-  blocks(): AsyncIterable<Buffer>;
-  close(): Promise<void>;
-}
-
 export interface BaseWriterDependencies {
   readonly storage: BackupStorage;
-  readonly source: { readonly cluster: string; openBase(): Promise<BaseImage> };
+  readonly source: Pick<BackupSource, 'cluster' | 'openBase'>;
   readonly known: KnownPieces;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -57,6 +50,8 @@ export class BaseWriter {
   #retryMs = FIRST_RETRY_MS;
   /** True at the start, because an earlier process may have been interrupted while deleting files. */
   #mustRemove = true;
+  /** When a base last replaced damage, and how long after that the next one may. */
+  #repair = { savedMs: Number.NEGATIVE_INFINITY, pauseMs: 0 };
   failure: string | undefined;
   failures = 0;
   writtenBytes = 0;
@@ -106,13 +101,14 @@ export class BaseWriter {
 
   #isDue(): boolean {
     const { clock, known } = this.#dependencies;
-    const { base, needsBase, logBytes, lastLog } = known;
-    if (base === undefined || needsBase) return true;
+    const { base, lacksBase, damage, segmentBytes, lastSegment } = known;
+    if (base === undefined || lacksBase) return true;
+    if (damage !== undefined) return clock.nowMs() >= this.#repair.savedMs + this.#repair.pauseMs;
     // Nothing was written since then: another base would be the same.
-    if (lastLog === undefined || lastLog.index <= base.index) return false;
+    if (lastSegment === undefined || lastSegment.index <= base.index) return false;
     // If the base is from the future, the clock was wrong when it was saved.
     const isOld = Math.abs(clock.unixMs() - base.unixMs) >= this.#options.baseIntervalMs;
-    return isOld || logBytes > Math.max(base.sizeBytes, MIN_LOG_BYTES);
+    return isOld || segmentBytes > Math.max(base.sizeBytes, MIN_SEGMENT_BYTES);
   }
 
   async #save(): Promise<void> {
@@ -125,14 +121,20 @@ export class BaseWriter {
     const cancelWatch = clock.setInterval(() => this.#giveUpIfStalled(image), STALL_MS);
     try {
       this.#stopping.signal.throwIfAborted();
-      const { index, revision, unixMs } = image;
+      const { index, revision } = image;
+      // Restores use the last base of an index, whatever the clock of a damaged one said.
+      const unixMs = Math.max(
+        image.unixMs,
+        known.base?.index === index ? known.base.unixMs + 1 : 0,
+      );
       const piece = namedPiece({
         ...{ kind: 'base', cluster: source.cluster, history, folder: index, first: index },
         ...{ index, revision, unixMs, sizeBytes: image.sizeBytes + DIGEST_BYTES },
       });
       await storage.write(piece.name, this.#fileOf(image), piece.sizeBytes);
       this.writtenBytes += piece.sizeBytes;
-      // From now on, logs are written to its folder.
+      if (known.damage !== undefined) this.#noteRepair();
+      // From now on, segments are written to its folder.
       if (known.history === history) known.add(piece);
       const took = `${((clock.nowMs() - startMs) / 1000).toFixed(1)}s`;
       const fields = { name: piece.name, revision, bytes: piece.sizeBytes, took };
@@ -143,6 +145,13 @@ export class BaseWriter {
       await image.close();
     }
     this.#mustRemove = true;
+  }
+
+  #noteRepair(): void {
+    const savedMs = this.#dependencies.clock.nowMs();
+    const isAgain = savedMs - this.#repair.savedMs < 2 * MAX_REPAIR_PAUSE_MS;
+    const pauseMs = isAgain ? 2 * this.#repair.pauseMs : FIRST_REPAIR_PAUSE_MS;
+    this.#repair = { savedMs, pauseMs: Math.min(pauseMs, MAX_REPAIR_PAUSE_MS) };
   }
 
   #giveUpIfStalled(image: BaseImage): void {

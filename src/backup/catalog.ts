@@ -1,14 +1,14 @@
 import { dirname } from 'node:path';
 import type { Clock } from '../base/clock.js';
 import { BackupError } from './errors.js';
-import { LogList } from './log-list.js';
 import { type Piece, type Position, parsePiece } from './pieces.js';
+import { SegmentList } from './segment-list.js';
 import type { BackupStorage } from './storage/storage.js';
 
 /** Names that are examined in one turn of the event loop; this takes less than a millisecond. */
 const NAMES_PER_TURN = 500;
-/** Logs that are listed before the rest of their folder is skipped. */
-const LISTED_LOGS = 1000;
+/** Segments that are listed before the rest of their folder is skipped. */
+const LISTED_SEGMENTS = 1000;
 
 /** The saved files of one history of a cluster. A restored cluster starts a new history. */
 export interface History {
@@ -17,29 +17,40 @@ export interface History {
   /** Ascending by index. */
   readonly bases: readonly Piece[];
   /** Ascending by first entry; they may overlap where one member took over from another. */
-  readonly logs: Iterable<Piece>;
+  readonly segments: Iterable<Piece>;
 }
 
-/** A base, and the logs that follow it without a gap. */
+/** A base, and the segments that follow it without a gap. */
 export interface Chain {
   readonly base: Piece;
   /** The last position that can be restored from them. */
   readonly end: Position;
-  /** Total size of the logs. */
-  readonly logBytes: number;
+  /** Total size of the segments. */
+  readonly segmentBytes: number;
 }
 
 /** The pieces in a folder of a storage; see {@link BackupStorage.list}. */
-export async function* listPieces(
+export function listPieces(
   storage: BackupStorage,
   clock: Pick<Clock, 'setImmediate'>,
   folder = '',
   after = '',
 ): AsyncGenerator<Piece> {
+  return listParsed(storage, clock, parsePiece, folder, after);
+}
+
+/** The files whose names `parse` knows. */
+export async function* listParsed<File>(
+  storage: BackupStorage,
+  clock: Pick<Clock, 'setImmediate'>,
+  parse: (name: string) => File | undefined,
+  folder: string,
+  after = '',
+): AsyncGenerator<File> {
   let count = 0;
   for await (const name of storage.list(folder, after)) {
-    const piece = parsePiece(name);
-    if (piece !== undefined) yield piece;
+    const file = parse(name);
+    if (file !== undefined) yield file;
     if (++count % NAMES_PER_TURN === 0) {
       await new Promise<void>((resolve) => clock.setImmediate(resolve));
     }
@@ -47,7 +58,7 @@ export async function* listPieces(
 }
 
 /**
- * The bases in a folder of a storage, ascending. Most logs are skipped: a folder can have tens of thousands, of which S3
+ * The bases in a folder of a storage, ascending. Most segments are skipped: a folder can have tens of thousands, of which S3
  * lists a thousand in a call.
  */
 export async function* listBases(
@@ -58,11 +69,11 @@ export async function* listBases(
   for (let after: string | undefined = ''; after !== undefined; ) {
     const pieces = listPieces(storage, clock, folder, after);
     after = undefined;
-    let logs = 0;
+    let segments = 0;
     for await (const piece of pieces) {
       if (piece.kind === 'base') yield piece;
-      else if (++logs === LISTED_LOGS) {
-        // The name of the base, `snapshot-…`, comes after all logs of the folder.
+      else if (++segments === LISTED_SEGMENTS) {
+        // The name of the base, `snapshot-…`, comes after all segments of the folder.
         after = `${dirname(piece.name)}/s`;
         break;
       }
@@ -76,24 +87,29 @@ export async function readCatalog(
   clock: Pick<Clock, 'setImmediate'>,
   folder = '',
 ): Promise<History[]> {
-  const histories = new Map<string, History & { bases: Piece[]; logs: LogList }>();
+  const histories = new Map<string, History & { bases: Piece[]; segments: SegmentList }>();
   for await (const piece of listPieces(storage, clock, folder)) {
     const { cluster, history: name } = piece;
     const key = `${name}/${cluster}`;
-    const history = histories.get(key) ?? { cluster, name, bases: [], logs: new LogList(piece) };
+    const history = histories.get(key) ?? {
+      cluster,
+      name,
+      bases: [],
+      segments: new SegmentList(piece),
+    };
     histories.set(key, history);
     if (piece.kind === 'base') history.bases.push(piece);
-    else history.logs.add(piece);
+    else history.segments.add(piece);
   }
   const sorted = [...histories].sort(([a], [b]) => (a < b ? -1 : 1));
   for (const [, { bases }] of sorted) bases.sort((a, b) => a.index - b.index);
   return sorted.map(([, history]) => history);
 }
 
-/** The bases and logs of a history. There can be millions, so do not turn them into an array. */
-export function* piecesOf({ bases, logs }: History): Generator<Piece> {
+/** The bases and segments of a history. There can be millions, so do not turn them into an array. */
+export function* piecesOf({ bases, segments }: History): Generator<Piece> {
   yield* bases;
-  yield* logs;
+  yield* segments;
 }
 
 /** The position with the highest index of those that meet a condition. */
@@ -108,7 +124,7 @@ export function farthest<Found extends Position>(
   return best;
 }
 
-/** The first base that meets a condition; if there is none, the first log. */
+/** The first base that meets a condition; if there is none, the first segment. */
 export function findPiece(
   history: History,
   condition: (piece: Piece) => boolean,
@@ -133,25 +149,28 @@ export function historiesOf(histories: readonly History[], cluster: string): rea
   throw new BackupError(`several clusters are saved there: choose one of ${[...clusters].join()}`);
 }
 
-/** The logs that follow a base without a gap. */
-export function* logsAfter({ logs }: History, base: Piece): Generator<Piece> {
+/** The segments that follow a base without a gap. */
+export function* segmentsAfter(
+  { segments }: Pick<History, 'segments'>,
+  base: Pick<Position, 'index'>,
+): Generator<Piece> {
   let last = base.index;
-  for (const log of logs) {
-    if (log.index <= last) continue;
-    if (log.first > last + 1) return;
-    yield log;
-    last = log.index;
+  for (const segment of segments) {
+    if (segment.index <= last) continue;
+    if (segment.first > last + 1) return;
+    yield segment;
+    last = segment.index;
   }
 }
 
 function chainFrom(history: History, base: Piece): Chain {
   let end = base;
-  let logBytes = 0;
-  for (const log of logsAfter(history, base)) {
-    end = log;
-    logBytes += log.sizeBytes;
+  let segmentBytes = 0;
+  for (const segment of segmentsAfter(history, base)) {
+    end = segment;
+    segmentBytes += segment.sizeBytes;
   }
-  return { base, end, logBytes };
+  return { base, end, segmentBytes };
 }
 
 /** All chains of a history. Between two chains, entries are missing. */

@@ -1,6 +1,7 @@
 import type { Clock } from '../base/clock.js';
-import { listBases, listPieces } from './catalog.js';
-import type { Piece } from './pieces.js';
+import { listBases, listParsed } from './catalog.js';
+import { parseHashName } from './hash-record.js';
+import { type Piece, parsePiece } from './pieces.js';
 import type { BackupStorage } from './storage/storage.js';
 
 /** Files that are removed together. */
@@ -30,11 +31,13 @@ export async function* expiredFiles(
   const kept = lastBaseBefore(bases, options);
   if (kept === undefined) return;
   let names: string[] = [];
-  for await (const piece of listPieces(storage, clock, cluster)) {
+  const parse = (name: string) => parsePiece(name) ?? parseHashName(name);
+  for await (const piece of listParsed(storage, clock, parse, cluster)) {
     if (piece.history > kept.history) break;
     if (piece.history === kept.history) {
       if (piece.folder > kept.folder) break;
-      if (piece.index > kept.index || piece.name === kept.name) continue;
+      const isHashOfKept = !('kind' in piece) && piece.folder === kept.folder;
+      if (piece.index > kept.index || piece.name === kept.name || isHashOfKept) continue;
     }
     names.push(piece.name);
     if (names.length < FILES_AT_ONCE) continue;

@@ -5,29 +5,33 @@
  * const backup = new Backup(options, { storage: openStorage('file:///backups'), source, clock, logger });
  * backup.start();
  * …
- * const { base, logs } = await planRestore(storage, await readCatalog(storage, clock), { unixMs });
+ * const { base, segments } = await planRestore(storage, await readCatalog(storage, clock), { unixMs });
  * ```
  */
-export { Backup, type BackupOptions, type BackupSource } from './backup.js';
+export { Backup, type BackupOptions } from './backup.js';
 export { readBaseFile } from './base-file.js';
-export type { BaseImage } from './base-writer.js';
 export {
   type Chain,
   chainsOf,
+  farthest,
   type History,
   hasPiece,
   historiesOf,
+  listPieces,
   piecesOf,
   readCatalog,
+  segmentsAfter,
 } from './catalog.js';
-export { BackupError } from './errors.js';
-export { type LogPart, readLogPart } from './log-piece.js';
+export { BackupError, DamageError } from './errors.js';
+export { type HashRecord, readNewestHash } from './hash-record.js';
+export type { Piece, Position } from './pieces.js';
 export {
   type Moment,
   planRestore,
   type RestorePlan,
-} from './moment.js';
-export type { Piece, Position } from './pieces.js';
+} from './restore-plan.js';
+export { readSegment, type Segment } from './segment.js';
+export type { BackupSource, BaseImage, StoreHash } from './source.js';
 export { readKey } from './storage/encrypted.js';
 export { openStorage } from './storage/open.js';
 export type { ConditionalRecords, Replacement, VersionedRecord } from './storage/records.js';

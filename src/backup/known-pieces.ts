@@ -3,20 +3,20 @@ import type { Logger } from '../base/logger.js';
 import { type Entry, EntryType } from '../raft/index.js';
 import { listPieces } from './catalog.js';
 import { DamageError } from './errors.js';
-import { readLogPart } from './log-piece.js';
 import { type Piece, parseTimeName, timeName } from './pieces.js';
+import { readSegment } from './segment.js';
 import type { BackupStorage } from './storage/storage.js';
 
 /**
- * Limit of log files that are searched for an entry that shows to which history of the cluster they belong.
+ * Limit of segments that are searched for an entry that shows to which history of the cluster they belong.
  */
-const COMPARED_LOGS = 16;
+const COMPARED_SEGMENTS = 16;
 
 /** Two histories can have equal entries without content, but not equal requests, whose ids contain the time. */
 export const identifiesHistory = ({ type, data }: Entry): boolean =>
   type === EntryType.normal && data.length > 0;
 
-/** Returns an entry of this member's log; undefined if the log does not contain it. */
+/** Returns an entry of this member's log; undefined if the segment does not contain it. */
 export type OwnEntry = (index: number) => Promise<Entry | undefined>;
 
 /**
@@ -24,6 +24,14 @@ export type OwnEntry = (index: number) => Promise<Entry | undefined>;
  * entries and this member's log do not overlap.
  */
 export type Ownership = 'own' | 'other' | 'unknown';
+
+/** What keeps the newest state from being restored. */
+export interface Damage {
+  readonly kind: 'missing' | 'unreadable';
+  readonly text: string;
+  /** A new base from this entry on replaces what is lost. */
+  readonly index: number;
+}
 
 export interface KnownPiecesDependencies {
   readonly storage: BackupStorage;
@@ -37,9 +45,9 @@ export interface KnownPiecesDependencies {
 export class KnownPieces {
   readonly #dependencies: KnownPiecesDependencies;
   #isOwn = false;
-  /** The latest log files, ascending. */
-  #logs: Piece[] = [];
-  /** The first entry after the last gap in the logs. */
+  /** The latest segments, ascending. */
+  #segments: Piece[] = [];
+  /** The first entry after the last gap in the segments. */
   #gapEnd = 0;
   /** The name of the last known file. */
   #newestName = '';
@@ -48,27 +56,34 @@ export class KnownPieces {
   folder = 0;
   /** The newest base in the history. */
   base: Piece | undefined;
-  /** Total size of the logs since that base. */
-  logBytes = 0;
-  /** The last log before damaged ones, whose entries must be saved again. */
+  /** Total size of the segments since that base. */
+  segmentBytes = 0;
+  /** The last segment before damaged ones, whose entries must be saved again. */
   beforeDamage: Piece | undefined;
+  /** Until a new base replaces it. */
+  damage: Damage | undefined;
 
   constructor(dependencies: KnownPiecesDependencies) {
     this.#dependencies = dependencies;
   }
 
-  get lastLog(): Piece | undefined {
-    return this.#logs.at(-1);
+  get lastSegment(): Piece | undefined {
+    return this.#segments.at(-1);
   }
 
   /** The piece with the latest position. */
   get last(): Piece | undefined {
-    const { lastLog, base } = this;
-    return (lastLog?.index ?? -1) < (base?.index ?? -1) ? base : lastLog;
+    const { lastSegment, base } = this;
+    return (lastSegment?.index ?? -1) < (base?.index ?? -1) ? base : lastSegment;
   }
 
-  /** Whether the newest logs do not follow a base, so that they cannot be used until there is a new one. */
+  /** Whether the newest segments do not follow a base, so that they cannot be used until there is a new one. */
   get needsBase(): boolean {
+    return this.lacksBase || this.damage !== undefined;
+  }
+
+  /** Whether that is because none was saved for them, not because of damage. */
+  get lacksBase(): boolean {
     return this.base === undefined || this.base.index + 1 < this.#gapEnd;
   }
 
@@ -90,21 +105,19 @@ export class KnownPieces {
     if (piece.history > this.history) this.#enter(piece.history);
     this.folder = Math.max(this.folder, piece.folder);
     if (piece.kind === 'base') {
-      if (piece.index <= (this.base?.index ?? -1)) return;
-      this.base = piece;
-      this.logBytes = 0;
+      this.#addBase(piece);
       return;
     }
     this.#newestName = piece.name;
-    this.logBytes += piece.sizeBytes;
+    this.segmentBytes += piece.sizeBytes;
     if (piece.first > (this.last?.index ?? piece.first) + 1) this.#gapEnd = piece.first;
-    if (piece.index > (this.#logs.at(-1)?.index ?? 0)) {
-      this.#logs = [...this.#logs.slice(1 - COMPARED_LOGS), piece];
+    if (piece.index > (this.#segments.at(-1)?.index ?? 0)) {
+      this.#segments = [...this.#segments.slice(1 - COMPARED_SEGMENTS), piece];
     }
   }
 
   /** Lists the files written since the last call, and determines to which history they belong. */
-  async look(ownEntry: OwnEntry): Promise<Ownership> {
+  async refresh(ownEntry: OwnEntry): Promise<Ownership> {
     const { storage, cluster, clock } = this.#dependencies;
     const list = listPieces(storage, clock, cluster, this.#newestName);
     for await (const piece of list) this.add(piece);
@@ -114,27 +127,36 @@ export class KnownPieces {
     return ownership;
   }
 
+  /** In an idle cluster, the replacement of a damaged base has the same index, and a later time. */
+  #addBase(base: Piece): void {
+    if (base.name <= (this.base?.name ?? '')) return;
+    this.base = base;
+    this.segmentBytes = 0;
+    if (base.index >= (this.damage?.index ?? 0)) this.damage = undefined;
+  }
+
   #enter(history: string): void {
     this.history = history;
     this.#newestName = `${this.#dependencies.cluster}/${history}`;
     this.#isOwn = false;
-    this.#logs = [];
+    this.#segments = [];
     this.#gapEnd = 0;
     this.folder = 0;
     this.base = undefined;
-    this.logBytes = 0;
+    this.segmentBytes = 0;
     this.beforeDamage = undefined;
+    this.damage = undefined;
   }
 
   /**
-   * Compares the newest entry that identifies a history. Damaged logs are skipped. Others never
-   * are, even if they cannot be read now: if the member's disk was put back, only the newest log
+   * Compares the newest entry that identifies a history. Damaged segments are skipped. Others never
+   * are, even if they cannot be read now: if the member's disk was put back, only the newest segment
    * may differ from its own.
    */
   async #compare(ownEntry: OwnEntry): Promise<Ownership> {
-    for (const piece of this.#logs.toReversed()) {
+    for (const piece of this.#segments.toReversed()) {
       if ((await ownEntry(piece.index)) === undefined) return 'unknown';
-      const part = await readLogPart(this.#dependencies.storage, piece).catch((error: unknown) => {
+      const part = await readSegment(this.#dependencies.storage, piece).catch((error: unknown) => {
         // The storage may be unavailable, or encrypted with another key.
         if (!(error instanceof DamageError)) throw error;
         this.#forget(piece, error);
@@ -145,18 +167,18 @@ export class KnownPieces {
       if (own === undefined) return 'unknown';
       const isSame = own.term === saved.term && Buffer.compare(own.data, saved.data) === 0;
       if (!isSame) return 'other';
-      // The damaged logs can be ignored, but a later base may belong to another history.
+      // The damaged segments can be ignored, but a later base may belong to another history.
       const isBeforeDamage = piece.index <= (this.beforeDamage?.index ?? -1);
       return isBeforeDamage && (this.base?.index ?? -1) > piece.index ? 'unknown' : 'own';
     }
     return 'unknown';
   }
 
-  /** Makes the member save the entries of a damaged log again, and then a base, which restores can use instead. */
-  #forget(log: Piece, error: DamageError): void {
-    this.beforeDamage = this.#logs.findLast(({ index }) => index < log.index);
-    this.#logs = this.#logs.filter((other) => other !== log);
-    this.#gapEnd = Math.max(this.#gapEnd, log.index + 1);
+  /** Makes the member save the entries of a damaged segment again, and then a base, which restores can use instead. */
+  #forget(segment: Piece, error: DamageError): void {
+    this.beforeDamage = this.#segments.findLast(({ index }) => index < segment.index);
+    this.#segments = this.#segments.filter((other) => other !== segment);
+    this.#gapEnd = Math.max(this.#gapEnd, segment.index + 1);
     const message = 'the backup has a damaged file: what it held is saved again';
     this.#dependencies.logger.warn(message, { error: error.message });
   }

@@ -5,13 +5,14 @@
  * ```
  * <cluster>/<history>/<index>/log-<first index>-<last index>-r<revision>-<time>-<bytes>.gz
  * <cluster>/<history>/<index>/snapshot-<index>-r<revision>-<time>-<bytes>.db
+ * <cluster>/<history>/<index>/hash-<index>.json
  * ```
  *
- * A log contains entries of the Raft log. A base contains the whole store after one of them, in the format of
+ * A segment contains entries of the Raft log. A base contains the whole store after one of them, in the format of
  * `etcdctl snapshot save`. A new history starts when a cluster is restored, because the same indexes and
  * revisions then occur again with other content. Its folders keep the lists of files short; each starts with
- * a base. Sorted by name, a base comes after the logs of its folder, so a listing of all files after the last
- * log also contains a new base.
+ * a base. Sorted by name, a base comes after the segments of its folder, so a listing of all files after the last
+ * segment also contains a new base. Restores do not need hashes (`hash-record.ts`).
  */
 
 /** Clocks that differ by less are not worth a question. */
@@ -28,13 +29,13 @@ export interface Position {
 
 /** One file. Its position is the one after everything it contains. */
 export interface Piece extends Position {
-  readonly kind: 'log' | 'base';
+  readonly kind: 'segment' | 'base';
   readonly name: string;
   readonly cluster: string;
   readonly history: string;
   /** The index in the name of its folder. */
   readonly folder: number;
-  /** For a log, its first entry; for a base, its index. */
+  /** For a segment, its first entry; for a base, its index. */
   readonly first: number;
   readonly sizeBytes: number;
 }
@@ -43,7 +44,7 @@ const NAME =
   /^([0-9a-f]+)\/([0-9TZ.]+)\/(\d{16})\/(?:log-(\d{16})|snapshot)-(\d{16})-r(\d+)-([0-9TZ.]+)-(\d+)\.(?:gz|db)$/;
 const TIME = /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d\.\d{3})Z$/;
 
-const sortable = (index: number): string => String(index).padStart(16, '0');
+export const sortable = (index: number): string => String(index).padStart(16, '0');
 
 /** Formats a time for use in a name: `20261217T093000.123Z`. */
 export function timeName(unixMs: number): string {
@@ -58,8 +59,8 @@ export function parseTimeName(text: string): number {
 /** Adds the name to a piece. */
 export function namedPiece(piece: Omit<Piece, 'name'>): Piece {
   const { cluster, history, folder, kind, first, index, revision, unixMs, sizeBytes } = piece;
-  const range = kind === 'log' ? `log-${sortable(first)}` : 'snapshot';
-  const end = kind === 'log' ? 'gz' : 'db';
+  const range = kind === 'segment' ? `log-${sortable(first)}` : 'snapshot';
+  const end = kind === 'segment' ? 'gz' : 'db';
   const position = `${sortable(index)}-r${revision}-${timeName(unixMs)}`;
   const file = `${range}-${position}-${sizeBytes}.${end}`;
   return { ...piece, name: `${cluster}/${history}/${sortable(folder)}/${file}` };
@@ -72,7 +73,7 @@ export function parsePiece(name: string): Piece | undefined {
   const unixMs = parseTimeName(time);
   if (matched === undefined || Number.isNaN(unixMs)) return undefined;
   return {
-    kind: first === undefined ? 'base' : 'log',
+    kind: first === undefined ? 'base' : 'segment',
     name,
     cluster,
     history,

@@ -4,8 +4,8 @@ import { errorText } from '../base/errors.js';
 import { readBaseFile } from './base-file.js';
 import { chainsOf, farthest, type History, piecesOf } from './catalog.js';
 import { BackupError } from './errors.js';
-import { readLogPart } from './log-piece.js';
 import type { Piece } from './pieces.js';
+import { readSegment } from './segment.js';
 import type { BackupStorage } from './storage/storage.js';
 
 const timeText = (unixMs: number): string => new Date(unixMs).toISOString();
@@ -35,7 +35,7 @@ export async function findDamage(
       try {
         if (piece.kind === 'base') for await (const _ of readBaseFile(storage, piece));
         else {
-          const lost = (await readLogPart(storage, piece)).lostFrom;
+          const lost = (await readSegment(storage, piece)).lostFrom;
           if (lost !== undefined) lostFrom.set(piece.first, lost);
         }
       } catch (error) {
@@ -67,9 +67,9 @@ function findUseless(histories: readonly History[], { damage, outages }: Finding
   }
 }
 
-/** What the logs of a history tell about outages. */
+/** What the segments of a history tell about outages. */
 interface Outages {
-  /** For the first entry of each log written after an outage: the first one that was never saved. */
+  /** For the first entry of each segment written after an outage: the first one that was never saved. */
   readonly lostFrom: ReadonlyMap<number, number>;
   /** Whether the history has the newest state of its cluster. */
   readonly areOfNewest: boolean;
@@ -82,7 +82,7 @@ function findGapBefore(
   outages: Outages,
   findings: Findings,
 ): void {
-  const [next] = history.logs;
+  const [next] = history.segments;
   // A restored cluster did not lose anything: its entries are others.
   if (next === undefined || !outages.lostFrom.has(next.first)) return;
   const before = histories
@@ -97,11 +97,11 @@ function findGapBefore(
 /** Finds entries that are missing between the saved ones. */
 function findGaps(history: History, outages: Outages, findings: Findings): void {
   let last = history.bases[0];
-  for (const log of history.logs) {
-    if (last !== undefined && log.first > last.index + 1) {
-      explainGap(history, { last, next: log }, outages, findings);
+  for (const segment of history.segments) {
+    if (last !== undefined && segment.first > last.index + 1) {
+      explainGap(history, { last, next: segment }, outages, findings);
     }
-    if (log.index > (last?.index ?? -1)) last = log;
+    if (segment.index > (last?.index ?? -1)) last = segment;
   }
   findings.damage.push(...missingBases(history));
 }
@@ -129,19 +129,19 @@ function explainGap(
 }
 
 /**
- * Finds folders whose base is missing and whose logs do not follow an older base either. Logs before the first base, and
+ * Finds folders whose base is missing and whose segments do not follow an older base either. Segments before the first base, and
  * between an outage and the next base, never had one.
  */
 function missingBases(history: History): string[] {
   const chains = chainsOf(history);
   const indexes = new Set(history.bases.map(({ index }) => index));
   const folders = new Set<string>();
-  for (const log of history.logs) {
-    if (log.folder === 0 || indexes.has(log.folder)) continue;
+  for (const segment of history.segments) {
+    if (segment.folder === 0 || indexes.has(segment.folder)) continue;
     const isInChain = chains.some(
-      ({ base, end }) => log.index > base.index && log.index <= end.index,
+      ({ base, end }) => segment.index > base.index && segment.index <= end.index,
     );
-    if (!isInChain) folders.add(dirname(log.name));
+    if (!isInChain) folders.add(dirname(segment.name));
   }
   return [...folders].map((folder) => `${folder} cannot be used: its snapshot is missing`);
 }

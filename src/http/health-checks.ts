@@ -11,7 +11,18 @@ export type HealthSource = Pick<
   'alarms' | 'isLearner' | 'linearizableRead' | 'metrics' | 'store'
 >;
 
-/** Rejects with the reason if the check fails. If it resolves to a text, that is shown too. */
+type BackupHealth = Pick<Backup, 'behindMs' | 'failure' | 'damage' | 'hasBase'>;
+
+/** The result of a check that has found a problem, but must not make the member unready. */
+class Warning {
+  readonly text: string;
+
+  constructor(text: string) {
+    this.text = text;
+  }
+}
+
+/** Rejects with the reason if the check fails. A text or {@link Warning} as its result is shown. */
 export type HealthCheck = () => Promise<unknown>;
 
 /** The results of one check in one group. */
@@ -47,11 +58,11 @@ export function livenessChecks(server: HealthSource): Record<string, HealthCheck
 /** Whether clients should use this member. */
 export function readinessChecks(
   server: HealthSource,
-  backup?: Pick<Backup, 'behindMs' | 'failure'>,
+  backup?: BackupHealth,
 ): Record<string, HealthCheck> {
   return {
     // Only informative: a member without a working backup is still ready.
-    ...(backup && { backup: async () => backupText(backup) }),
+    ...(backup && { backup: async () => backupResult(backup) }),
     data_corruption: async () => {
       if (server.alarms.isRaised(AlarmType.corrupt)) throw new Error('alarm activated: CORRUPT');
     },
@@ -72,9 +83,13 @@ export function readinessChecks(
   };
 }
 
-function backupText({ behindMs, failure }: Pick<Backup, 'behindMs' | 'failure'>): string {
+function backupResult({ behindMs, failure, damage, hasBase }: BackupHealth): string | Warning {
   const behind = `${(behindMs / 1000).toFixed(1)} s behind`;
-  return failure === undefined ? behind : `${behind}; its location cannot be used: ${failure}`;
+  const problems: string[] = [];
+  if (damage !== undefined) problems.push(`it cannot be restored: ${damage}`);
+  else if (!hasBase) problems.push('it has no base yet');
+  if (failure !== undefined) problems.push(`its location cannot be used: ${failure}`);
+  return problems.length === 0 ? behind : new Warning([behind, ...problems].join('; '));
 }
 
 interface MutableResults {
@@ -169,6 +184,7 @@ export class HealthChecks {
     };
     try {
       const message = await this.#checks[name]?.();
+      if (message instanceof Warning) return note(true, `[+]${name} warning: ${message.text}\n`);
       return note(true, `[+]${name} ok${typeof message === 'string' ? `: ${message}` : ''}\n`);
     } catch (error) {
       const cause = errorText(error);

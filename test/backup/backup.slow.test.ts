@@ -6,7 +6,7 @@ import {
   type History,
   planRestore,
   readCatalog,
-  readLogPart,
+  readSegment,
 } from '../../src/backup/index.js';
 import { EncryptedStorage } from '../../src/backup/storage/encrypted.js';
 import { systemClock } from '../../src/base/clock.js';
@@ -15,18 +15,18 @@ import { live, MemoryStorage, SavedMember, SharedLog, savedRanges } from './save
 
 const check = { clock: systemClock, onRead: () => {} };
 
-/** The lives of the cluster whose entries each history has. */
-async function savedLives(storage: BackupStorage): Promise<string[]> {
-  const lives: string[] = [];
-  for (const { logs } of await readCatalog(storage, systemClock)) {
+/** The origins of the cluster whose entries each history has. */
+async function savedOrigins(storage: BackupStorage): Promise<string[]> {
+  const origins: string[] = [];
+  for (const { segments } of await readCatalog(storage, systemClock)) {
     const found = new Set<string>();
-    for (const piece of logs) {
-      const { entries } = await readLogPart(storage, piece);
+    for (const piece of segments) {
+      const { entries } = await readSegment(storage, piece);
       for (const { data } of entries) found.add(Buffer.from(data).toString().slice(0, 1));
     }
-    lives.push([...found].join(''));
+    origins.push([...found].join(''));
   }
-  return lives;
+  return origins;
 }
 
 /** The last entries at the times that are named when a time is refused. */
@@ -59,8 +59,8 @@ test('every write is saved within seconds, behind one whole store', async () => 
   assert.equal(member.backup.behindMs, 0);
   const [history] = await readCatalog(storage, systemClock);
   const contents: string[] = [];
-  for (const piece of history?.logs ?? []) {
-    const { entries, marks } = await readLogPart(storage, piece);
+  for (const piece of history?.segments ?? []) {
+    const { entries, marks } = await readSegment(storage, piece);
     for (const { data } of entries) contents.push(Buffer.from(data).toString());
     assert.equal(marks.at(-1)?.index, piece.index);
   }
@@ -122,8 +122,8 @@ test('what a member has no longer in its log is not missing if another one has s
   first.firstIndex = log.entries.length;
   await live([first, second], 10_000, () => log.write());
   const [history] = await readCatalog(storage, systemClock);
-  for (const piece of history?.logs ?? []) {
-    assert.equal((await readLogPart(storage, piece)).lostFrom, undefined);
+  for (const piece of history?.segments ?? []) {
+    assert.equal((await readSegment(storage, piece)).lostFrom, undefined);
   }
   assert.equal(first.bases + second.bases, 1);
 });
@@ -279,7 +279,7 @@ test('what was written while nobody looked at the clock counts as of when somebo
   log.write(1000);
   await live([later], 10_000);
   const [history] = await readCatalog(storage, systemClock);
-  const unseen = [...(history?.logs ?? [])].filter(({ index }) => index > 50);
+  const unseen = [...(history?.segments ?? [])].filter(({ index }) => index > 50);
   assert.ok(unseen.length >= 10);
   assert.ok(unseen.every(({ unixMs }) => unixMs >= startMs));
 });
@@ -346,14 +346,14 @@ test('a disk that was put back begins a new history, also if the storage fails o
   const log = new SharedLog('a');
   await live([new SavedMember(storage, log)], 10_000, () => log.write());
   const [history] = await readCatalog(storage, systemClock);
-  const newest = [...(history?.logs ?? [])].at(-1) ?? assert.fail();
+  const newest = [...(history?.segments ?? [])].at(-1) ?? assert.fail();
   // Only the newest log tells that there was something else.
   const back = new SharedLog('b');
   back.entries.push(...log.entries.slice(0, newest.first));
   back.write(50);
   storage.failingReads = 1;
   await live([new SavedMember(storage, back)], 5000, () => back.write());
-  assert.deepEqual(await savedLives(storage), ['a', 'b']);
+  assert.deepEqual(await savedOrigins(storage), ['a', 'b']);
 });
 
 test('a member begins a new history if nothing can be read of the old one', async () => {
@@ -450,7 +450,7 @@ test('a cluster is not saved again and again if its last write came between a lo
   assert.ok(member.bases <= bases + 1, `${member.bases - bases} whole stores`);
 });
 
-test('no entry is missing between the logs before a base and those after it', async () => {
+test('no entry is missing between the segments before a base and those after it', async () => {
   const storage = new MemoryStorage();
   const log = new SharedLog('a');
   const member = new SavedMember(storage, log, 1, false);
@@ -482,7 +482,7 @@ test('no entry of a cluster of one is missing, whenever the base is saved', asyn
 
 test('a cluster does not write into the history of another one that has begun there', async () => {
   const storage = new MemoryStorage();
-  const [old, restored] = ['a', 'b'].map((life) => new SharedLog(life));
+  const [old, restored] = ['a', 'b'].map((origin) => new SharedLog(origin));
   assert.ok(old !== undefined && restored !== undefined);
   const member = new SavedMember(storage, old, 0, false);
   await live([member], 5000, () => old.write());
@@ -490,7 +490,7 @@ test('a cluster does not write into the history of another one that has begun th
   next.clock.aheadMs = 60_000;
   await live([next], 5000, () => restored.write());
   await live([member, next], 60_000, () => old.write());
-  for (const lives of await savedLives(storage)) assert.equal(lives.length, 1, lives);
+  for (const origins of await savedOrigins(storage)) assert.equal(origins.length, 1, origins);
 });
 
 test('a base for which the storage takes nothing more is closed, and saved later', async () => {

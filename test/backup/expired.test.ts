@@ -37,7 +37,7 @@ async function removedAfter(hours: number): Promise<string[]> {
 test('only what no moment within the retention needs is removed', async () => {
   // The newest base is of eight o'clock, and one interval more than the retention is kept.
   assert.deepEqual(await removedAfter(10), [
-    ...['base 0', 'base 120', 'log 120', 'log 180', 'log 240', 'log 60'],
+    ...['base 0', 'base 120', 'segment 120', 'segment 180', 'segment 240', 'segment 60'],
   ]);
   assert.deepEqual(await removedAfter(2), []);
 });
@@ -47,7 +47,7 @@ test('a member removes what has expired after its start', async () => {
   await savedHours(storage, 10);
   const clock = { ...systemClock, unixMs: () => midnightMs + 9 * HOUR_MS };
   const known = new KnownPieces({ storage, cluster: 'c1', clock, logger: silentLogger });
-  await known.look(async () => undefined);
+  await known.refresh(async () => undefined);
   const openBase = (): never => assert.fail('no base is due');
   const writer = new BaseWriter(
     { baseIntervalMs: BASE_INTERVAL_MS, retentionMs: 1.5 * HOUR_MS },
@@ -60,16 +60,16 @@ test('a member removes what has expired after its start', async () => {
   assert.equal(writer.failure, undefined);
 });
 
-test('bases are found behind many logs, also if their files are encrypted', async () => {
+test('bases are found behind many segments, also if their files are encrypted', async () => {
   const files = new MemoryStorage();
   const at = { cluster: 'c1', history: '20261217T000000.000Z', sizeBytes: 0 };
-  const save = (kind: 'base' | 'log', folder: number, index: number): void => {
+  const save = (kind: 'base' | 'segment', folder: number, index: number): void => {
     const { name } = namedPiece({ ...at, ...positionAt(index), kind, folder, first: index });
     files.files.set(`${name}.enc`, Buffer.alloc(0));
   };
   for (const folder of [0, 1500]) {
     save('base', folder, folder);
-    for (let index = folder + 1; index <= folder + 1500; index++) save('log', folder, index);
+    for (let index = folder + 1; index <= folder + 1500; index++) save('segment', folder, index);
   }
   const found: number[] = [];
   const storage = new EncryptedStorage(files, Buffer.alloc(32));
@@ -139,7 +139,7 @@ function savedByChance(
     if (!savedMs.has(index)) savedMs.set(index, unixMs);
     const isWrong = step >= wrongFrom && step < wrongTo;
     const { name } = namedPiece({
-      ...{ kind: isBase ? 'base' : 'log', cluster: 'c1', first, index, revision: index },
+      ...{ kind: isBase ? 'base' : 'segment', cluster: 'c1', first, index, revision: index },
       history: `2026121${Math.floor(step / 80)}T000000.000Z`,
       folder: isBase || below(9) > 0 ? folder : olderFolder,
       unixMs: unixMs + (isWrong ? wrongMs : 0),

@@ -4,7 +4,7 @@ import { KnownPieces } from '../../src/backup/known-pieces.js';
 import { systemClock } from '../../src/base/clock.js';
 import { silentLogger } from '../../src/base/logger.js';
 import { type Entry, EntryType } from '../../src/raft/index.js';
-import { saveBase, saveLog } from './saved-hours.js';
+import { saveBase, saveSegment } from './saved-hours.js';
 import { MemoryStorage } from './saved-member.js';
 
 const ownEntry = async (index: number): Promise<Entry> => {
@@ -15,17 +15,17 @@ test('the log before a damaged one tells whose history it is, unless there is a 
   const ownerships: string[] = [];
   for (const baseIndex of [20, 25]) {
     const storage = new MemoryStorage();
-    await saveLog(storage, 1, 20);
+    await saveSegment(storage, 1, 20);
     await saveBase(storage, baseIndex);
-    const { name } = await saveLog(storage, 21, 30);
+    const { name } = await saveSegment(storage, 21, 30);
     storage.files.set(name, Buffer.alloc(100));
     const known = new KnownPieces({
       ...{ storage, cluster: 'c1', clock: systemClock, logger: silentLogger },
     });
-    ownerships.push(await known.look(ownEntry), await known.look(ownEntry));
-    await saveLog(storage, 31, 40);
-    ownerships.push(await known.look(ownEntry));
+    ownerships.push(await known.refresh(ownEntry), await known.refresh(ownEntry));
+    await saveSegment(storage, 31, 40);
+    ownerships.push(await known.refresh(ownEntry));
   }
-  // Only the next log tells whether the base is of the same life.
+  // Only the next log tells whether the base is of the same history.
   assert.deepEqual(ownerships, ['own', 'own', 'own', 'unknown', 'unknown', 'own']);
 });

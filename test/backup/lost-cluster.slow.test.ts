@@ -54,7 +54,7 @@ async function untilSaved({ clientPort }: Member): Promise<void> {
   }
 }
 
-/** When the whole store was saved for the first time in the newest life. */
+/** When the whole store was saved for the first time in the newest history. */
 async function firstSavedMs(environment: Readonly<Record<string, string>>): Promise<number> {
   const histories = await readCatalog(await openStorage(URL, environment), systemClock);
   return histories.at(-1)?.bases[0]?.unixMs ?? assert.fail('nothing was saved');
@@ -63,12 +63,12 @@ async function firstSavedMs(environment: Readonly<Record<string, string>>): Prom
 /** Writes for a random time and kills all members, one of them earlier. Returns when the last one ended. */
 async function writeAndKill(
   members: readonly Member[],
-  life: number,
+  round: number,
   history: Write[],
 ): Promise<number> {
   const clients = members.map((member) => new EtcdClient(member.clientAddress));
   const writing = clients.map((client, writer) =>
-    writeUntilGone(client, `${life}/${writer}`, history),
+    writeUntilGone(client, `${round}/${writer}`, history),
   );
   // The moments of both kills are random on purpose.
   await sleep(dice.between(6000, 12_000));
@@ -166,14 +166,14 @@ test('three members are lost with their disks, and restored from a bucket', asyn
   if (environment === undefined) return;
   const cluster = new Cluster(context, await freePorts(2 * NAMES.length), environment);
   let history: Write[] = [];
-  for (let life = 0; life < ROUNDS; life++) {
-    const endMs = await writeAndKill(await cluster.start(), life, history);
+  for (let round = 0; round < ROUNDS; round++) {
+    const endMs = await writeAndKill(await cluster.start(), round, history);
     cluster.loseDisks();
 
     const revision = await cluster.restore();
     const lost = history.filter((write) => (write.revision ?? 0) > revision);
     const behindMs = Math.max(0, ...lost.map(({ atMs }) => endMs - atMs));
-    context.diagnostic(`life ${life}: ${history.length} writes, ${behindMs} ms behind`);
+    context.diagnostic(`round ${round}: ${history.length} writes, ${behindMs} ms behind`);
     assert.ok(behindMs <= MAX_BEHIND_MS, `${behindMs} ms behind`);
 
     const savedMs = await firstSavedMs(environment);

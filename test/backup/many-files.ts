@@ -19,7 +19,7 @@ function* namesAfter(after: string): Generator<string> {
     if (base <= after) continue;
     for (let index = folder + 1; index <= folder + LOGS; index++) {
       const log = { ...at, ...positionAt(index), first: index };
-      const { name } = namedPiece({ ...log, kind: 'log' });
+      const { name } = namedPiece({ ...log, kind: 'segment' });
       if (name > after) yield name;
     }
     yield base;
@@ -63,9 +63,9 @@ async function countExpired() {
 
 async function findWay() {
   const histories = await readCatalog(storage, clock);
-  const { base, logs } = await planRestore(storage, histories, { revision: 2.5 * LOGS });
+  const { base, segments } = await planRestore(storage, histories, { revision: 2.5 * LOGS });
   const ends = histories.flatMap(chainsOf).map(({ end }) => end.index);
-  return { base: base.index, logs: logs.length, ends };
+  return { base: base.index, segments: segments.length, ends };
 }
 
 parentPort?.postMessage(await (workerData === 'expired' ? countExpired() : findWay()));

@@ -16,7 +16,7 @@ const MEMBERS = ['a', 'b', 'c'].map((name, storage) => `${name}=http://127.0.0.1
 async function saveRestoredLife(url: string, revision: number): Promise<void> {
   const [chain] = await savedChains(url);
   const { cluster } = chain?.base ?? assert.fail();
-  const piece = { kind: 'log', cluster, history: '20991217T000000.000Z', folder: 0 } as const;
+  const piece = { kind: 'segment', cluster, history: '20991217T000000.000Z', folder: 0 } as const;
   const position = { first: 4, index: 9, revision, unixMs: Date.parse('2099-12-17') };
   const { name } = namedPiece({ ...piece, ...position, sizeBytes: 0 });
   await (await openStorage(url, {})).write(name, [], 0);

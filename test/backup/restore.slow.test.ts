@@ -2,21 +2,15 @@ import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import test, { type TestContext } from 'node:test';
+import test from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { Auth, KV, Lease, Maintenance } from '../../src/proto/generated/etcdserverpb.js';
-import { EtcdClient } from '../support/etcd-client.js';
+import type { EtcdClient } from '../support/etcd-client.js';
 import { temporaryFolder } from '../support/folders.js';
-import { type Member, startMember } from '../support/member.js';
-import { etcdutl, untilSaved } from './saved.js';
+import { startMember } from '../support/member.js';
+import { connect, etcdutl, untilSaved } from './saved.js';
 
 const bytes = (text: string): Buffer => Buffer.from(text);
-
-function connect(context: TestContext, member: Member): EtcdClient {
-  const client = new EtcdClient(member.clientAddress);
-  context.after(() => client.close());
-  return client;
-}
 
 /** Everything that a store has in it at a revision. */
 async function contentOf(client: EtcdClient, revision: number) {
@@ -101,9 +95,9 @@ test('what is damaged or missing is found and named', async (context) => {
   assert.equal(range.lastRevision, 5);
 
   const names = readdirSync(root, { recursive: true, encoding: 'utf8' }).sort();
-  const logs = names.filter((name) => name.endsWith('.gz'));
+  const segments = names.filter((name) => name.endsWith('.gz'));
   const [base = ''] = names.filter((name) => name.endsWith('.db'));
-  const [damaged = '', missing = ''] = logs.slice(-3);
+  const [damaged = '', missing = ''] = segments.slice(-3);
   for (const name of [damaged, base]) {
     const content = readFileSync(join(root, name));
     content.writeUInt8(content.readUInt8(content.length >> 1) ^ 1, content.length >> 1);

@@ -19,8 +19,12 @@ export const NO_CREDENTIALS = {
 /** The SDK itself, to prepare a bucket or look into it. */
 export function sdkAt(endpoint: string): S3 {
   process.env.AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED = 'true';
-  const credentials = { accessKeyId, secretAccessKey };
-  return new S3({ endpoint, credentials, region: 'us-east-1', forcePathStyle: true });
+  return new S3({
+    endpoint,
+    credentials: { accessKeyId, secretAccessKey },
+    region: 'us-east-1',
+    forcePathStyle: true,
+  });
 }
 
 /**

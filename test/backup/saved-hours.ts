@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import type { BackupStorage } from '../../src/backup/index.js';
-import { encodeLogPart } from '../../src/backup/log-piece.js';
 import { namedPiece, type Piece, type Position } from '../../src/backup/pieces.js';
+import { encodeSegment } from '../../src/backup/segment.js';
 import { EntryType } from '../../src/raft/index.js';
 
 export const HOUR_MS = 3_600_000;
@@ -35,7 +35,7 @@ export async function saveBase(
 }
 
 /** Saves the log from one entry to another, with the times at which the member that wrote it had applied them. */
-export async function saveLog(
+export async function saveSegment(
   storage: BackupStorage,
   first: number,
   last: number,
@@ -49,9 +49,9 @@ export async function saveLog(
   });
   const marks = indexes.map((index) => ({ ...positionAt(index), unixMs: timeOf(index) }));
   const part = Buffer.concat(
-    await encodeLogPart({ entries, marks, lostFrom }, { cluster: 'c1', history }),
+    await encodeSegment({ entries, marks, lostFrom }, { cluster: 'c1', history }),
   );
-  const piece = { kind: 'log', cluster: 'c1', history, folder: 0, first } as const;
+  const piece = { kind: 'segment', cluster: 'c1', history, folder: 0, first } as const;
   const position = { ...positionAt(last), unixMs: timeOf(last) };
   const named = namedPiece({ ...piece, ...position, sizeBytes: part.length });
   await storage.write(named.name, [part], part.length);
@@ -67,6 +67,6 @@ export async function savedHours(
   for (let hour = 0; hour < hours; hour++) {
     const index = hour * 60;
     if (hour % 2 === 0) await saveBase(storage, index);
-    if (hour !== missingHour) await saveLog(storage, index + 1, index + 60);
+    if (hour !== missingHour) await saveSegment(storage, index + 1, index + 60);
   }
 }

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { MissingFileError } from '../../src/backup/errors.js';
 import {
   Backup,
   type BackupSource,
@@ -51,7 +52,7 @@ export class MemoryStorage implements BackupStorage {
     this.#mustBeThere();
     if (this.failingReads-- > 0) throw new Error('the storage is busy');
     const file = this.files.get(name);
-    if (file === undefined) throw new Error(`there is no ${name}`);
+    if (file === undefined) throw new MissingFileError(`${name} is missing`);
     yield file;
   }
 
@@ -69,17 +70,17 @@ export class SharedLog {
   readonly entries: Entry[] = [];
   /** The revision after all entries. */
   revision = 1;
-  readonly #life: string;
+  readonly #origin: string;
 
-  /** Two lives of a cluster have other content at the same places. */
-  constructor(life: string) {
-    this.#life = life;
+  /** Two histories of a cluster have other content at the same indexes. */
+  constructor(origin: string) {
+    this.#origin = origin;
   }
 
   write(count = 1): void {
     for (let left = count; left > 0; left--) {
       const index = this.entries.length + 1;
-      const data = Buffer.from(`${this.#life} ${index}`);
+      const data = Buffer.from(`${this.#origin} ${index}`);
       this.entries.push({ type: EntryType.normal, term: 1, index, data });
       this.revision++;
     }
@@ -155,6 +156,11 @@ export class SavedMember implements BackupSource {
   async isCurrent(): Promise<boolean> {
     if (this.isUpToDate) this.#applied = undefined;
     return this.isUpToDate;
+  }
+
+  async hash() {
+    const { revision } = this.position;
+    return { hash: revision * 7, hashRevision: revision, compactRevision: -1 };
   }
 
   hold(): () => void {

@@ -1,7 +1,12 @@
+import assert from 'node:assert/strict';
+import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Chain, chainsOf, openStorage, readCatalog } from '../../src/backup/index.js';
 import { systemClock } from '../../src/base/clock.js';
+import type { Cleanup } from '../support/cleanup.js';
 import { type CommandResult, runCommand } from '../support/command.js';
+import { EtcdClient } from '../support/etcd-client.js';
+import type { Member } from '../support/member.js';
 import { repositoryRoot } from '../support/repository.js';
 
 type Variables = Readonly<Record<string, string>>;
@@ -11,17 +16,65 @@ export async function savedChains(url: string, key?: Buffer): Promise<Chain[]> {
   return (await readCatalog(await openStorage(url, {}, key), systemClock)).flatMap(chainsOf);
 }
 
-/** Waits until a revision can be restored. A base can have slightly less than its name says, so only logs count. */
-export async function untilSaved(url: string, revision: number, key?: Buffer): Promise<void> {
+/** Waits until a revision can be restored. A base can have slightly less than its name says, so only segments count. */
+export async function untilSaved(
+  url: string,
+  revision: number,
+  key?: Buffer,
+  variables: NodeJS.ProcessEnv = {},
+): Promise<void> {
+  const storage = await openStorage(url, variables, key);
   for (;;) {
-    const histories = await readCatalog(await openStorage(url, {}, key), systemClock);
+    const histories = await readCatalog(storage, systemClock);
     const isSaved = histories.some((history) => {
       const lastIndex = chainsOf(history).at(-1)?.end.index ?? -1;
-      return [...history.logs].some((log) => log.revision >= revision && log.index <= lastIndex);
+      return [...history.segments].some(
+        (log) => log.revision >= revision && log.index <= lastIndex,
+      );
     });
     if (isSaved) return;
     await new Promise((resolve) => setTimeout(resolve, 100));
   }
+}
+
+/** Asks again and again until there is a result; fails after a minute. */
+export async function eventually<Result>(
+  what: string,
+  ask: () => Promise<Result | undefined | false> | Result | undefined | false,
+): Promise<Result> {
+  for (const endMs = performance.now() + 60_000; performance.now() < endMs; ) {
+    const result = await ask();
+    if (result !== undefined && result !== false) return result;
+    await new Promise((resolve) => setTimeout(resolve, 100));
+  }
+  throw new Error(`the test has waited in vain for ${what}`);
+}
+
+/** Waits until the backup's line of `/readyz?verbose` matches. */
+export async function untilHealth({ clientUrl }: Member, pattern: RegExp): Promise<void> {
+  let text = '';
+  await eventually(String(pattern), async () => {
+    text = await (await fetch(`${clientUrl}/readyz/backup?verbose`)).text();
+    return pattern.test(text);
+  }).catch((error: Error) => assert.fail(`${error.message}: ${text}`));
+}
+
+/** The value of `kvorum_backup_<name>`. */
+export async function backupMetric({ clientUrl }: Member, name: string): Promise<number> {
+  const text = await (await fetch(`${clientUrl}/metrics`)).text();
+  return Number(new RegExp(`^kvorum_backup_${name} (\\S+)`, 'm').exec(text)?.[1]);
+}
+
+/** The revision that a standby has; 0 before it has a store. */
+export function followedRevision(dataDir: string): number {
+  const path = join(dataDir, 'standby', 'state.json');
+  return existsSync(path) ? JSON.parse(readFileSync(path, 'utf8')).revision : 0;
+}
+
+export function connect(cleanup: Cleanup, member: Member): EtcdClient {
+  const client = new EtcdClient(member.clientAddress);
+  cleanup.after(() => client.close());
+  return client;
 }
 
 export function etcdutl(...args: string[]): Promise<CommandResult> {

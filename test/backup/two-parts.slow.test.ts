@@ -7,7 +7,7 @@ import { openStorage } from '../../src/backup/index.js';
 import { chooseCluster, openBackup } from '../../src/cli/etcdutl/backup-parts.js';
 import { temporaryFolder } from '../support/folders.js';
 import { etcdutl } from './saved.js';
-import { positionAt, saveBase, saveLog } from './saved-hours.js';
+import { positionAt, saveBase, saveSegment } from './saved-hours.js';
 
 const KEY = Buffer.alloc(32, 7);
 const LATER = '20261217T002000.000Z';
@@ -21,10 +21,10 @@ async function savedWithKeyLater(context: TestContext) {
   writeFileSync(keyPath, KEY.toString('hex'));
   const plain = await openStorage(url, {});
   await saveBase(plain, 0);
-  await saveLog(plain, 1, 20);
+  await saveSegment(plain, 1, 20);
   const encrypted = await openStorage(url, {}, KEY);
   await saveBase(encrypted, 21, LATER);
-  await saveLog(encrypted, 22, 40, undefined, LATER);
+  await saveSegment(encrypted, 22, 40, undefined, LATER);
   return { url, keyPath };
 }
 

@@ -7,7 +7,7 @@ import {
   readCatalog,
 } from '../../src/backup/index.js';
 import { systemClock } from '../../src/base/clock.js';
-import { saveBase, saveLog } from './saved-hours.js';
+import { saveBase, saveSegment } from './saved-hours.js';
 import { MemoryStorage } from './saved-member.js';
 
 async function check(storage: BackupStorage): Promise<Findings> {
@@ -19,8 +19,8 @@ async function check(storage: BackupStorage): Promise<Findings> {
 async function savedWithOutage(lostFrom: number): Promise<BackupStorage> {
   const storage = new MemoryStorage();
   await saveBase(storage, 0);
-  await saveLog(storage, 1, 20);
-  await saveLog(storage, 41, 60, undefined, undefined, lostFrom);
+  await saveSegment(storage, 1, 20);
+  await saveSegment(storage, 41, 60, undefined, undefined, lostFrom);
   return storage;
 }
 
@@ -41,8 +41,8 @@ test('an outage after which the members were restarted is named, too', async () 
   const storage = new MemoryStorage();
   const later = '20261217T010000.000Z';
   await saveBase(storage, 0);
-  await saveLog(storage, 1, 20);
-  await saveLog(storage, 41, 60, undefined, later, 21);
+  await saveSegment(storage, 1, 20);
+  await saveSegment(storage, 41, 60, undefined, later, 21);
   await saveBase(storage, 50, later);
   const { damage, outages } = await check(storage);
   assert.deepEqual(damage, []);
@@ -52,7 +52,7 @@ test('an outage after which the members were restarted is named, too', async () 
   );
 });
 
-test('logs that were deleted just before an outage are missing', async () => {
+test('segments that were deleted just before an outage are missing', async () => {
   const storage = await savedWithOutage(31);
   await saveBase(storage, 50);
   const { damage, outages } = await check(storage);

@@ -12,13 +12,62 @@ import {
   readKey,
 } from '../../backup/index.js';
 import { systemClock } from '../../base/clock.js';
-import { textOption } from '../framework/options.js';
+import { UsageError } from '../framework/arguments.js';
+import type { Invocation } from '../framework/command.js';
+import { CommandError, EXIT } from '../framework/exit.js';
+import { type OptionSpec, textOption } from '../framework/options.js';
 
 export const KEY_OPTION = textOption(
   'backup-encryption-key-file',
   '',
   'the key, if the backup is encrypted',
 );
+
+export const CLUSTER_OPTION = textOption(
+  'cluster',
+  '',
+  'which one, if several are saved there, as "backup list" shows it',
+);
+
+export const BUMP_OPTION: OptionSpec = {
+  name: 'bump-revision',
+  kind: 'unsigned',
+  defaultText: '0',
+  help: 'go on so many revisions later; by default so many that no client sees one twice; 0 keeps the history',
+};
+
+export const timeText = (unixMs: number): string => new Date(unixMs).toISOString();
+
+export function onlyUrl({ arguments: given }: Invocation): string {
+  const [url] = given;
+  if (url === undefined || given.length > 1) {
+    throw new UsageError(`accepts 1 arg(s), received ${given.length}`);
+  }
+  return url;
+}
+
+/** Ends a command with the message of a BackupError. */
+export async function explained(work: () => Promise<void>): Promise<void> {
+  try {
+    await work();
+  } catch (error) {
+    if (error instanceof BackupError) throw new CommandError(EXIT.error, error.message);
+    throw error;
+  }
+}
+
+/** The storage as the key shows it, and the other part of it. */
+export async function openParts(
+  url: string,
+  keyPath: string,
+): Promise<{ readonly storage: BackupStorage; readonly hiddenStorage: BackupStorage }> {
+  const key = keyPath === '' ? undefined : await readKey(keyPath);
+  return {
+    storage: await openStorage(url, process.env, key),
+    // Reading the names does not need the right key.
+    hiddenStorage: await openStorage(url, process.env, key ? undefined : Buffer.alloc(0)),
+  };
+}
 
 /** A storage can hold an encrypted part of a backup beside one that is not. A command reads one of the two. */
 export interface OpenBackup {
@@ -36,15 +85,12 @@ export interface OpenBackup {
  * @throws BackupError if only the other part exists
  */
 export async function openBackup(url: string, keyPath: string): Promise<OpenBackup> {
-  const key = keyPath === '' ? undefined : await readKey(keyPath);
-  const storage = await openStorage(url, process.env, key);
-  // Reading the names does not need the right key.
-  const other = await openStorage(url, process.env, key ? undefined : Buffer.alloc(0));
+  const { storage, hiddenStorage } = await openParts(url, keyPath);
   const [histories, hidden] = await Promise.all([
     readCatalog(storage, systemClock),
-    readCatalog(other, systemClock),
+    readCatalog(hiddenStorage, systemClock),
   ]);
-  const whyHidden = key
+  const whyHidden = keyPath
     ? `is not encrypted: omit --${KEY_OPTION.name}`
     : `is encrypted: set its key with --${KEY_OPTION.name}`;
   if (histories.length === 0 && hidden.length > 0) {

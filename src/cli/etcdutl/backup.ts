@@ -1,10 +1,4 @@
-import {
-  BackupError,
-  chainsOf,
-  findDamage,
-  type History,
-  type Moment,
-} from '../../backup/index.js';
+import { chainsOf, findDamage, type History, type Moment } from '../../backup/index.js';
 import { systemClock } from '../../base/clock.js';
 import { type Restored, restoreBackup } from '../../server/backup/index.js';
 import { alignColumns } from '../etcdctl/output/columns.js';
@@ -14,48 +8,43 @@ import { draw } from '../etcdctl/output/table.js';
 import { UsageError } from '../framework/arguments.js';
 import type { Command, CommandGroup, Invocation } from '../framework/command.js';
 import { CommandError, EXIT } from '../framework/exit.js';
-import { type OptionSpec, textOption } from '../framework/options.js';
+import { booleanOption, type OptionSpec, textOption } from '../framework/options.js';
 import {
+  BUMP_OPTION,
+  CLUSTER_OPTION,
   chooseCluster,
+  explained,
   isNewestHidden,
   KEY_OPTION,
   type OpenBackup,
+  onlyUrl,
   openBackup,
+  timeText,
 } from './backup-parts.js';
+import { rehearse } from './backup-rehearsal.js';
+import { follow, promote } from './backup-standby.js';
 import type { UtlContext } from './context.js';
 import { initialMembers, MEMBER_OPTIONS } from './new-member.js';
 import { forOwnersOf } from './owner.js';
-
-const timeText = (unixMs: number): string => new Date(unixMs).toISOString();
-
-function onlyUrl({ arguments: given }: Invocation): string {
-  const [url] = given;
-  if (url === undefined || given.length > 1) {
-    throw new UsageError(`accepts 1 arg(s), received ${given.length}`);
-  }
-  return url;
-}
 
 /** Runs a command on the backup location given as its argument. */
 function onBackup(
   run: (backup: OpenBackup, context: UtlContext, invocation: Invocation) => Promise<void>,
 ): Command<UtlContext>['run'] {
-  return async (context, invocation) => {
-    const url = onlyUrl(invocation);
-    try {
-      const opened = await openBackup(url, invocation.options.text(KEY_OPTION.name));
+  return (context, invocation) =>
+    explained(async () => {
+      const opened = await openBackup(
+        onlyUrl(invocation),
+        invocation.options.text(KEY_OPTION.name),
+      );
       await run(opened, context, invocation);
-    } catch (error) {
-      if (error instanceof BackupError) throw new CommandError(EXIT.error, error.message);
-      throw error;
-    }
-  };
+    });
 }
 
 /** A period without a gap, in which every moment can be restored. */
 function rangesOf(histories: readonly History[]) {
   return histories.flatMap((history) =>
-    chainsOf(history).map(({ base, logBytes, end }) => {
+    chainsOf(history).map(({ base, segmentBytes, end }) => {
       const bases = history.bases.filter(({ index }) => index >= base.index && index <= end.index);
       return {
         cluster: history.cluster,
@@ -68,7 +57,7 @@ function rangesOf(histories: readonly History[]) {
           time: timeText(unixMs),
           size: sizeBytes,
         })),
-        size: bases.reduce((sum, { sizeBytes }) => sum + sizeBytes, logBytes),
+        size: bases.reduce((sum, { sizeBytes }) => sum + sizeBytes, segmentBytes),
       };
     }),
   );
@@ -103,8 +92,16 @@ const list: Command<UtlContext> = {
 const verify: Command<UtlContext> = {
   usage: 'backup verify <url>',
   summary: 'Reads everything, and names what is damaged or missing',
-  options: [KEY_OPTION],
-  run: onBackup(async (opened, { terminal }) => {
+  options: [
+    KEY_OPTION,
+    booleanOption(
+      'restore',
+      "also restore the newest state, and compare it with the member's hash",
+    ),
+    textOption('temp-dir', '', "where --restore puts its files; by default the system's folder"),
+  ],
+  run: onBackup(async (opened, context, { options }) => {
+    const { terminal } = context;
     let files = 0;
     let bytes = 0;
     let lastMs = 0;
@@ -120,6 +117,7 @@ const verify: Command<UtlContext> = {
     for (const outage of outages) terminal.write(`note: ${outage}\n`);
     for (const problem of damage) terminal.write(`${problem}\n`);
     const read = `${files} files, ${formatBytes(bytes)}`;
+    if (options.boolean('restore')) await rehearse(opened, options.text('temp-dir'), context);
     if (damage.length > 0) {
       throw new CommandError(EXIT.error, `the backup is not whole (${read})`);
     }
@@ -177,13 +175,8 @@ const RESTORE_OPTIONS: readonly OptionSpec[] = [
     defaultText: '0',
     help: 'the last revision to restore; with --at: the one that the store must have had then',
   },
-  textOption('cluster', '', 'which one, if several are saved there, as "backup list" shows it'),
-  {
-    name: 'bump-revision',
-    kind: 'unsigned',
-    defaultText: '0',
-    help: 'go on so many revisions later; by default so many that no client sees one twice; 0 keeps the history',
-  },
+  CLUSTER_OPTION,
+  BUMP_OPTION,
   ...MEMBER_OPTIONS,
 ];
 
@@ -220,5 +213,5 @@ const restore: Command<UtlContext> = {
 export const backup: CommandGroup<UtlContext> = {
   summary: 'Shows, checks and restores what --backup-url has saved',
   options: [],
-  commands: { list, restore, verify },
+  commands: { follow, list, promote, restore, verify },
 };

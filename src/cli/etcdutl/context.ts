@@ -4,7 +4,8 @@ import type { Terminal } from '../framework/terminal.js';
 
 /** The environment of `etcdutl` commands. */
 export interface UtlContext {
-  readonly terminal: Pick<Terminal, 'write' | 'writeError' | 'showsProgress'>;
+  readonly terminal: Pick<Terminal, 'write' | 'writeError' | 'showsProgress'> &
+    Partial<Pick<Terminal, 'onInterrupt'>>;
   readonly options: OptionValues;
   /** Writes to stderr. */
   readonly logger: Logger;

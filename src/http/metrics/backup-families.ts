@@ -15,6 +15,21 @@ export function backupFamilies(backup: Backup | undefined): Family[] {
       'Time of the last backup of the whole store; 0 if unknown.',
       () => (backup.baseUnixMs ?? 0) / 1000,
     ),
+    gauge(
+      'kvorum_backup_restorable_timestamp_seconds',
+      'Newest moment for which this member has found all files, and no damage; 0 if there is none.',
+      () => (backup.restorableUnixMs ?? 0) / 1000,
+    ),
+    gauge(
+      'kvorum_backup_damaged',
+      'Whether files of the newest state are missing or damaged, and not replaced yet.',
+      () => Number(backup.damage !== undefined),
+    ),
+    counter(
+      'kvorum_backup_damage_found_total',
+      'Number of times that this member has found files missing or damaged.',
+      () => backup.damageCount,
+    ),
     counter(
       'kvorum_backup_written_bytes_total',
       'Bytes written to the backup by this member.',

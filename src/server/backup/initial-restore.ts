@@ -116,7 +116,7 @@ export class InitialRestore implements Restorer {
     const { base } = await planRestore(storage, readable.filter(isChosen), moment);
     let newestRevision = 0;
     for (const history of all) {
-      // Clients may also have seen the revisions of this cluster's earlier lives.
+      // Clients may also have seen the revisions of this cluster's earlier histories.
       if (!isChosen(history) && history.cluster !== ownCluster) continue;
       for (const { revision } of piecesOf(history)) {
         newestRevision = Math.max(newestRevision, revision);

@@ -1,4 +1,4 @@
-import type { BackupSource, BaseImage, Position } from '../../backup/index.js';
+import type { BackupSource, BaseImage, Position, StoreHash } from '../../backup/index.js';
 import type { Clock } from '../../base/clock.js';
 import { formatId } from '../../membership/index.js';
 import { type Entry, entriesSizeBytes } from '../../raft/index.js';
@@ -104,6 +104,10 @@ export class MemberBackupSource implements BackupSource {
       () => true,
       () => false,
     );
+  }
+
+  hash(): Promise<StoreHash> {
+    return this.#data.state.store.hashByRevision(0);
   }
 
   async openBase(): Promise<BaseImage> {

@@ -1,4 +1,5 @@
-import type { Clock } from '../../base/clock.js';
+import type { StoreHash } from '../../backup/index.js';
+import { type Clock, sleep } from '../../base/clock.js';
 import type { Logger } from '../../base/logger.js';
 import { systemRandom } from '../../base/random.js';
 import { EMPTY_CONF_STATE, type Entry } from '../../raft/index.js';
@@ -10,6 +11,8 @@ import { ConfChangeApplier } from '../membership/index.js';
 import { MemberMetrics } from '../metrics.js';
 import { DatabaseSnapshot } from '../snapshots/database-snapshot.js';
 import { type MemberState, restoreState, type StateOptions } from '../state/state.js';
+
+const CHECKPOINT_POLL_MS = 10;
 
 /** During a replay nobody reads the state, and leases end only by log entries. */
 const OPTIONS: StateOptions = {
@@ -72,12 +75,19 @@ export class Replay {
   }
 
   /** Opens the backend in a folder. */
-  static async open(path: string, dependencies: ReplayDependencies): Promise<Replay> {
+  static async open(
+    path: string,
+    dependencies: ReplayDependencies,
+    options: Pick<StateOptions, 'checkpointDueBytes'> = {},
+  ): Promise<Replay> {
     const { disk, clock, logger } = dependencies;
     const backend = await Backend.open({ path }, { disk, clock, logger });
     try {
       const tools = { clock, logger, random: systemRandom };
-      return new Replay(await restoreState(OPTIONS, tools, backend, 0n), dependencies);
+      return new Replay(
+        await restoreState({ ...OPTIONS, ...options }, tools, backend, 0n),
+        dependencies,
+      );
     } catch (error) {
       await backend.close();
       throw error;
@@ -92,6 +102,28 @@ export class Replay {
   /** The newest revision. */
   get revision(): number {
     return this.#state.store.revision;
+  }
+
+  get compactedRevision(): number {
+    return this.#state.store.compactedRevision;
+  }
+
+  hash(): Promise<StoreHash> {
+    return this.#state.store.hashByRevision(0);
+  }
+
+  /** Makes all applied entries durable. */
+  sync(): Promise<void> {
+    return this.#state.backend.sync();
+  }
+
+  /** Waits until a checkpoint of the index has been written, or has failed. One must be due. */
+  async whenCheckpointed(): Promise<void> {
+    for (;;) {
+      const { checkpoints, failedCheckpoints } = this.#state.store.upkeepCounts;
+      if (checkpoints + failedCheckpoints > 0) return;
+      await sleep(this.#dependencies.clock, CHECKPOINT_POLL_MS);
+    }
   }
 
   /** Applies the next entry; skips it if the state already contains it. */

@@ -9,9 +9,9 @@ import {
   planRestore,
   type RestorePlan,
   readBaseFile,
-  readLogPart,
+  readSegment,
 } from '../../backup/index.js';
-import { type Disk, nodeDisk } from '../../storage/disk.js';
+import { nodeDisk } from '../../storage/disk.js';
 import { makeFolder } from '../../storage/make-folder.js';
 import { writeBlocks } from '../../storage/write-blocks.js';
 import { foundingOf } from '../bootstrap/founding.js';
@@ -35,6 +35,15 @@ export interface BackupRestoreOptions
   readonly newestRevision: number;
   /** By default, revisions continue after all that clients can have seen. */
   readonly revisionBump: number | undefined;
+  readonly observer?: ReplayObserver;
+}
+
+/** Sees the states that a restore passes. What it throws ends the restore. */
+export interface ReplayObserver {
+  /** Called for the base, and after each entry. */
+  reached(replay: Replay): Promise<void> | undefined;
+  /** Called for the state that is restored. */
+  ended(replay: Replay): Promise<void>;
 }
 
 /** What was restored. */
@@ -71,8 +80,7 @@ export async function restoreBackup(
     await makeFolder(work, disk);
     const snapshotPath = join(work, 'state.db');
     logger.info('reading the last base before that moment', { name: plan.base.name });
-    await download(storage, plan.base, snapshotPath, disk);
-    const position = await replayTo(moment, snapshotPath, plan, { ...tools, storage });
+    const position = await replayTo(options, snapshotPath, plan, { ...tools, storage });
     const { expectedRevision = position.revision } = moment;
     if (position.revision !== expectedRevision) {
       throw new BackupError(
@@ -94,42 +102,50 @@ export async function restoreBackup(
   });
 }
 
-async function download(
-  storage: BackupStorage,
+/**
+ * Makes a backend of a base. Its file lies beside that for a while.
+ * @throws DamageError
+ */
+export async function unpackBase(
   base: Piece,
-  path: string,
-  disk: Disk,
+  backendPath: string,
+  tools: ReplayDependencies & { readonly storage: BackupStorage },
 ): Promise<void> {
+  const { storage, disk } = tools;
+  const path = `${backendPath}.db`;
   const file = await disk.open(path, 'create');
   try {
     await writeBlocks(file, readBaseFile(storage, base));
   } finally {
     await file.close();
   }
+  await convertDatabase(path, backendPath, { index: base.index, term: 0 }, tools);
+  await disk.removeTree(path);
 }
 
-/** Puts what the state at `path` became in its place. */
+/** Writes the state at the end of a plan as a database file. */
 async function replayTo(
-  moment: Moment,
+  { moment, observer }: BackupRestoreOptions,
   path: string,
-  { base, logs, last }: RestorePlan,
+  { base, segments, last }: RestorePlan,
   tools: ReplayDependencies & { readonly storage: BackupStorage },
 ): Promise<Position> {
   const { storage, disk, logger } = tools;
   const backendPath = `${path}.backend`;
-  await convertDatabase(path, backendPath, { index: base.index, term: 0 }, tools);
-  await disk.removeTree(path);
+  await unpackBase(base, backendPath, tools);
   const replay = await Replay.open(backendPath, tools);
   const { revision: lastRevision = Number.POSITIVE_INFINITY } = moment;
   const lastIndex = last?.index ?? Number.POSITIVE_INFINITY;
   try {
     let { unixMs } = last ?? base;
-    logger.info('applying the log', { files: logs.length, from: base.revision });
-    for (const log of logs) {
-      const { entries, marks } = await readLogPart(storage, log);
+    logger.info('applying the log', { files: segments.length, from: base.revision });
+    await observer?.reached(replay);
+    for (const segment of segments) {
+      const { entries, marks } = await readSegment(storage, segment);
       for (const entry of entries) {
         if (entry.index > lastIndex || replay.revision >= lastRevision) break;
         await replay.apply(entry);
+        await observer?.reached(replay);
       }
       if (last === undefined)
         unixMs = marks.find(({ index }) => index >= replay.index)?.unixMs ?? unixMs;
@@ -138,6 +154,7 @@ async function replayTo(
     const isThere = last === undefined ? revision === moment.revision : index === last.index;
     if (!isThere)
       throw new BackupError(`the backup does not lead there: it ends with revision ${revision}`);
+    await observer?.ended(replay);
     await replay.writeTo(path);
     return { index, revision, unixMs };
   } finally {

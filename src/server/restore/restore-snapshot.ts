@@ -46,8 +46,8 @@ export interface RestoreDependencies {
   readonly onProgress?: (copiedBytes: number, fileBytes: number) => void;
 }
 
-const SCHEDULED_COMPACTION_KEY = Buffer.from('scheduledCompactRev');
-const CLUSTER_VERSION_KEY = Buffer.from('clusterVersion');
+export const SCHEDULED_COMPACTION_KEY = Buffer.from('scheduledCompactRev');
+export const CLUSTER_VERSION_KEY = Buffer.from('clusterVersion');
 
 /** Buckets and keys that are created for the new cluster instead of being copied. */
 const NEW_BUCKETS: ReadonlySet<string> = new Set([Bucket.members, Bucket.membersRemoved]);
@@ -180,7 +180,7 @@ async function copyBuckets(
 }
 
 /** Only the member itself clears its NOSPACE alarm. Alarms of old members would block writes forever. */
-function isLeftAlarm(key: Buffer, { members }: Founding): boolean {
+export function isLeftAlarm(key: Buffer, { members }: Founding): boolean {
   const { memberId, alarm } = AlarmMember.decode(key);
   return alarm === AlarmType.noSpace && members.every(({ id }) => id !== memberId);
 }

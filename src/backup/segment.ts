@@ -8,7 +8,7 @@ import type { Piece, Position } from './pieces.js';
 import type { BackupStorage } from './storage/storage.js';
 
 /** Entries of the Raft log, and when they were applied. */
-export interface LogPart {
+export interface Segment {
   readonly entries: readonly Entry[];
   /** Ascending. At each time everything up to that entry was applied, and nothing after it. */
   readonly marks: readonly Position[];
@@ -39,12 +39,12 @@ const originOf = ({ cluster, history }: Pick<Piece, 'cluster' | 'history'>): Buf
   Buffer.from(`${cluster}/${history}`);
 
 /**
- * Encodes a part of the log as the blocks of a file: records with a fixed header, some followed by data. gzip's checksum
+ * Encodes a segment as the blocks of a file: records with a fixed header, some followed by data. gzip's checksum
  * covers everything. Compression runs outside the main thread: a megabyte of a Kubernetes cluster's writes takes about 10 ms
  * and shrinks to a fifth.
  */
-export async function encodeLogPart(
-  part: LogPart,
+export async function encodeSegment(
+  part: Segment,
   of: Pick<Piece, 'cluster' | 'history'>,
 ): Promise<Buffer[]> {
   const file: Buffer[] = [];
@@ -57,7 +57,7 @@ export async function encodeLogPart(
 
 /** The headers and the data of all records, in order. */
 function* recordsOf(
-  { entries, marks, lostFrom = 0, timedFrom }: LogPart,
+  { entries, marks, lostFrom = 0, timedFrom }: Segment,
   origin: Buffer,
 ): Generator<Uint8Array> {
   // 0 means that it is unknown.
@@ -96,7 +96,7 @@ function* inBlocks(parts: Iterable<Uint8Array>): Generator<Buffer> {
 }
 
 /** @throws DamageError if the file is damaged, or not what its name says */
-export async function readLogPart(storage: BackupStorage, piece: Piece): Promise<LogPart> {
+export async function readSegment(storage: BackupStorage, piece: Piece): Promise<Segment> {
   const blocks: Buffer[] = [];
   for await (const block of storage.read(piece.name)) blocks.push(block);
   const file = Buffer.concat(blocks);
@@ -122,7 +122,7 @@ export async function readLogPart(storage: BackupStorage, piece: Piece): Promise
   return part;
 }
 
-function parse(bytes: Buffer): (LogPart & { readonly origin?: Buffer | undefined }) | undefined {
+function parse(bytes: Buffer): (Segment & { readonly origin?: Buffer | undefined }) | undefined {
   const entries: Entry[] = [];
   const marks: Position[] = [];
   let origin: Buffer | undefined;

@@ -6,26 +6,33 @@ import {
   type Moment,
   planRestore,
   readCatalog,
-  readLogPart,
+  readSegment,
 } from '../../src/backup/index.js';
 import { namedPiece, parsePiece } from '../../src/backup/pieces.js';
 import { systemClock } from '../../src/base/clock.js';
-import { HOUR_MS, midnightMs, positionAt, saveBase, savedHours, saveLog } from './saved-hours.js';
+import {
+  HOUR_MS,
+  midnightMs,
+  positionAt,
+  saveBase,
+  savedHours,
+  saveSegment,
+} from './saved-hours.js';
 import { MemoryStorage } from './saved-member.js';
 
 const LATER = '20261217T030000.000Z';
 
 const timeText = (unixMs: number): string => new Date(unixMs).toISOString().slice(11, 16);
 
-/** The base, the logs and the last entry that lead to a moment, or why none do. */
+/** The base, the segments and the last entry that lead to a moment, or why none do. */
 async function way(storage: BackupStorage, moment: Moment): Promise<string> {
   try {
     const found = await planRestore(storage, await readCatalog(storage, systemClock), moment);
-    const logs = found.logs.map(({ first, index }) => `${first}-${index}`);
+    const segments = found.segments.map(({ first, index }) => `${first}-${index}`);
     const last = found.last === undefined ? [] : [`to ${found.last.index}`];
     const next = found.nextUnixMs === undefined ? [] : [`until ${timeText(found.nextUnixMs)}`];
     const late = found.isLate ? ['late', ...next] : [];
-    return [found.base.index, ...logs, ...last, ...late].join(' ');
+    return [found.base.index, ...segments, ...last, ...late].join(' ');
   } catch (error) {
     return (error as Error).message;
   }
@@ -33,7 +40,7 @@ async function way(storage: BackupStorage, moment: Moment): Promise<string> {
 
 const at = (hours: number): Moment => ({ unixMs: midnightMs + hours * HOUR_MS });
 
-test('a moment is led to by the nearest base, and the logs up to the one that passes it', async () => {
+test('a moment is led to by the nearest base, and the segments up to the one that passes it', async () => {
   const storage = new MemoryStorage();
   await savedHours(storage, 6);
   assert.equal(await way(storage, at(2.5)), '120 121-180 to 150');
@@ -77,15 +84,15 @@ test('the newest state is never an older one because something is missing', asyn
 test('a member that was cut off, and saves the log again with later times, moves no moment', async () => {
   const storage = new MemoryStorage();
   await saveBase(storage, 0);
-  for (const first of [1, 21, 41]) await saveLog(storage, first, first + 19);
-  await saveLog(storage, 1, 60, () => midnightMs + 2 * HOUR_MS);
+  for (const first of [1, 21, 41]) await saveSegment(storage, first, first + 19);
+  await saveSegment(storage, 1, 60, () => midnightMs + 2 * HOUR_MS);
   assert.match(await way(storage, { unixMs: positionAt(30).unixMs }), / to 30$/);
 });
 
 test('writes made while the first base was begun can be restored by their time', async () => {
   const storage = new MemoryStorage();
   await saveBase(storage, 0, undefined, positionAt(21).unixMs);
-  await saveLog(storage, 1, 20);
+  await saveSegment(storage, 1, 20);
   assert.equal(await way(storage, {}), '0 1-20 to 20');
   assert.equal(await way(storage, { unixMs: positionAt(20).unixMs }), '0 1-20 to 20');
 });
@@ -93,10 +100,10 @@ test('writes made while the first base was begun can be restored by their time',
 test('a time that occurred twice is refused, and both revisions are named', async () => {
   const storage = new MemoryStorage();
   await saveBase(storage, 0);
-  await saveLog(storage, 1, 20);
-  await saveLog(storage, 21, 40, (index) => positionAt(index).unixMs + HOUR_MS);
-  await saveLog(storage, 41, 50);
-  await saveLog(storage, 51, 60);
+  await saveSegment(storage, 1, 20);
+  await saveSegment(storage, 21, 40, (index) => positionAt(index).unixMs + HOUR_MS);
+  await saveSegment(storage, 41, 50);
+  await saveSegment(storage, 51, 60);
   const refusal = await way(storage, { unixMs: positionAt(55).unixMs });
   assert.match(refusal, /first with revision 21 at .*T00:20.*, then with revision 56 at .*T00:55/);
   assert.match(await way(storage, { unixMs: positionAt(15).unixMs }), / to 15$/);
@@ -106,9 +113,9 @@ test('a time that occurred twice is refused, and both revisions are named', asyn
 test('the revision chooses between the states of such a time', async () => {
   const storage = new MemoryStorage();
   await saveBase(storage, 0);
-  await saveLog(storage, 1, 20);
-  await saveLog(storage, 21, 40, (index) => positionAt(index).unixMs + HOUR_MS);
-  await saveLog(storage, 41, 60);
+  await saveSegment(storage, 1, 20);
+  await saveSegment(storage, 21, 40, (index) => positionAt(index).unixMs + HOUR_MS);
+  await saveSegment(storage, 41, 60);
   const { unixMs } = positionAt(60);
   assert.match(await way(storage, { unixMs, expectedRevision: 61 }), / to 60$/);
   assert.match(await way(storage, { unixMs, expectedRevision: 21 }), / to 20$/);
@@ -118,10 +125,10 @@ test('the revision chooses between the states of such a time', async () => {
 test('a time at which a log ended is refused as well if it occurred again', async () => {
   const storage = new MemoryStorage();
   await saveBase(storage, 0);
-  await saveLog(storage, 1, 60);
+  await saveSegment(storage, 1, 60);
   const timeOf = (index: number): number => positionAt(index).unixMs - HOUR_MS;
-  await saveLog(storage, 61, 90, timeOf);
-  await saveLog(storage, 91, 180, timeOf);
+  await saveSegment(storage, 61, 90, timeOf);
+  await saveSegment(storage, 91, 180, timeOf);
   const moment = { unixMs: positionAt(60).unixMs };
   assert.match(
     await way(storage, moment),
@@ -136,7 +143,7 @@ async function savedAndRestored(behindMs: number): Promise<BackupStorage> {
   await savedHours(storage, 2);
   const timeOf = (index: number): number => positionAt(index).unixMs - behindMs;
   await saveBase(storage, 180, LATER, timeOf(180));
-  await saveLog(storage, 181, 300, timeOf, LATER);
+  await saveSegment(storage, 181, 300, timeOf, LATER);
   return storage;
 }
 
@@ -165,10 +172,10 @@ test('but not if that clock was behind by years', async () => {
 test('of writes that were lost in an outage, the times are named before and after which there is a state', async () => {
   const storage = new MemoryStorage();
   await saveBase(storage, 0);
-  await saveLog(storage, 1, 20);
-  await saveLog(storage, 41, 45, undefined, undefined, 21);
+  await saveSegment(storage, 1, 20);
+  await saveSegment(storage, 41, 45, undefined, undefined, 21);
   assert.match(await way(storage, at(0.5)), /writes after \S+T00:20:00.000Z are missing/);
-  await saveLog(storage, 46, 60);
+  await saveSegment(storage, 46, 60);
   await saveBase(storage, 50);
   assert.match(await way(storage, at(0.5)), /between \S+T00:20:00.000Z and \S+T00:50:00.000Z are/);
   assert.equal(await way(storage, { unixMs: positionAt(20).unixMs }), '0 1-20 to 20');
@@ -178,10 +185,10 @@ test('of writes that were lost in an outage, the times are named before and afte
 test('a time before a cluster was saved again gives the last state before, and tells until when writes may be missing', async () => {
   const storage = new MemoryStorage();
   await savedHours(storage, 2);
-  await saveLog(storage, 180, 185, undefined, LATER);
+  await saveSegment(storage, 180, 185, undefined, LATER);
   assert.equal(await way(storage, at(2.5)), '0 1-60 61-120 to 120 late until 03:05');
   await saveBase(storage, 190, LATER);
-  await saveLog(storage, 186, 240, undefined, LATER);
+  await saveSegment(storage, 186, 240, undefined, LATER);
   assert.equal(await way(storage, at(2.5)), '0 1-60 61-120 to 120 late until 03:10');
   assert.equal(await way(storage, at(5)), '190 186-240 to 240 late');
 });
@@ -189,9 +196,9 @@ test('a time before a cluster was saved again gives the last state before, and t
 test('an outage is reported even if the log that records it is damaged or gone', async () => {
   const storage = new MemoryStorage();
   await savedHours(storage, 2);
-  const { name } = await saveLog(storage, 180, 185, undefined, LATER, 121);
+  const { name } = await saveSegment(storage, 180, 185, undefined, LATER, 121);
   await saveBase(storage, 190, LATER);
-  await saveLog(storage, 186, 240, undefined, LATER);
+  await saveSegment(storage, 186, 240, undefined, LATER);
   assert.match(
     await way(storage, at(2.5)),
     /writes between \S+T02:00:00.000Z and \S+T03:10:00.000Z/,
@@ -212,7 +219,7 @@ test('a log with a wrong time makes no time doubtful that others tell exactly', 
       const backMs = hour < 60 ? 0 : 2 * HOUR_MS;
       const first = hour * 60 + 1;
       const timeOf = (index: number): number => positionAt(index).unixMs + aheadMs - backMs;
-      await saveLog(storage, first, first + 59, timeOf);
+      await saveSegment(storage, first, first + 59, timeOf);
     }
     assert.match(await way(storage, at(10.5)), / to 630$/);
     assert.match(await way(storage, at(55.5)), / to 3330$/);
@@ -226,7 +233,7 @@ test('a log with a wrong time makes no time doubtful that others tell exactly', 
 test('a new history without a whole store hides neither its writes nor what was before', async () => {
   const storage = new MemoryStorage();
   await savedHours(storage, 2);
-  await saveLog(storage, 121, 130, undefined, '20261217T020000.000Z');
+  await saveSegment(storage, 121, 130, undefined, '20261217T020000.000Z');
   const refusal = await way(storage, {});
   assert.match(
     refusal,
@@ -239,7 +246,7 @@ test('a new history without a whole store hides neither its writes nor what was 
 test('a log of an early build is read, but does not tell when its first writes were made', async () => {
   const storage = new MemoryStorage();
   await saveBase(storage, 0);
-  const piece = await saveLog(storage, 1, 60);
+  const piece = await saveSegment(storage, 1, 60);
   const records = gunzipSync(storage.files.get(piece.name) ?? assert.fail());
   // The first record, of the log's origin, did not exist.
   const originBytes = 25 + `${piece.cluster}/${piece.history}`.length;
@@ -254,7 +261,7 @@ test('a log of an early build is read, but does not tell when its first writes w
 
 test('a log under the name of another time, index, history or size is refused', async () => {
   const storage = new MemoryStorage();
-  const { name } = await saveLog(storage, 1, 60);
+  const { name } = await saveSegment(storage, 1, 60);
   const content = storage.files.get(name) ?? assert.fail();
   const others = [
     name.replace('T010000.000Z', 'T010000.001Z'),
@@ -265,7 +272,7 @@ test('a log under the name of another time, index, history or size is refused', 
   for (const other of others) {
     const piece = parsePiece(other) ?? assert.fail();
     storage.files.set(other, content);
-    await assert.rejects(readLogPart(storage, piece), /does not hold what its name says/);
+    await assert.rejects(readSegment(storage, piece), /does not hold what its name says/);
   }
-  await readLogPart(storage, parsePiece(name) ?? assert.fail());
+  await readSegment(storage, parsePiece(name) ?? assert.fail());
 });

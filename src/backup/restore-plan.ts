@@ -4,12 +4,12 @@ import {
   findPiece,
   type History,
   hasPiece,
-  logsAfter,
   piecesOf,
+  segmentsAfter,
 } from './catalog.js';
 import { BackupError } from './errors.js';
-import { type LogPart, readLogPart } from './log-piece.js';
 import { MAX_CLOCK_DIFFERENCE_MS, type Piece, type Position } from './pieces.js';
+import { readSegment, type Segment } from './segment.js';
 import type { BackupStorage } from './storage/storage.js';
 
 /** The requested moment; by default the newest one. */
@@ -20,10 +20,10 @@ export interface Moment {
   readonly expectedRevision?: number | undefined;
 }
 
-/** The files needed to restore a moment: the logs are applied to the base up to an entry or a revision. */
+/** The files needed to restore a moment: the segments are applied to the base up to an entry or a revision. */
 export interface RestorePlan {
   readonly base: Piece;
-  readonly logs: readonly Piece[];
+  readonly segments: readonly Piece[];
   /** The last entry before the moment; undefined if a revision was requested. */
   readonly last: Pick<Position, 'index' | 'unixMs'> | undefined;
   /** The moment is later than the last saved write. */
@@ -87,9 +87,9 @@ async function planToTime(
   for (const piece of piecesOf(history)) {
     if (piece.index <= known.index) continue;
     if (after === undefined || piece.first < after.first) after = piece;
-    if (piece.kind === 'log' && piece.first <= known.index + 1) next.push(piece);
+    if (piece.kind === 'segment' && piece.first <= known.index + 1) next.push(piece);
   }
-  const parts = await Promise.all(next.map((log) => readLogPart(storage, log)));
+  const parts = await Promise.all(next.map((segment) => readSegment(storage, segment)));
   const marks = parts.flatMap((part) => part.marks);
   const last = farthest<Position>([known, ...marks], isBefore) ?? known;
   if (last.revision !== expectedRevision) {
@@ -121,23 +121,24 @@ async function continuedAt(
   history: History,
   last: Position,
 ): Promise<number | undefined> {
-  const [log] = histories[histories.indexOf(history) + 1]?.logs ?? [];
+  const [segment] = histories[histories.indexOf(history) + 1]?.segments ?? [];
   const base = baseAfter(histories, history, last);
-  if (log !== undefined && (await isBehindLoss(storage, log))) throw withoutWrites(last, base);
-  return (base ?? log)?.unixMs;
+  if (segment !== undefined && (await isBehindLoss(storage, segment)))
+    throw withoutWrites(last, base);
+  return (base ?? segment)?.unixMs;
 }
 
-/** Whether a log tells that entries before it were lost. A log that cannot be read tells nothing. */
-async function isBehindLoss(storage: BackupStorage, log: Piece): Promise<boolean> {
+/** Whether a segment tells that entries before it were lost. A segment that cannot be read tells nothing. */
+async function isBehindLoss(storage: BackupStorage, segment: Piece): Promise<boolean> {
   try {
-    return (await readLogPart(storage, log)).lostFrom !== undefined;
+    return (await readSegment(storage, segment)).lostFrom !== undefined;
   } catch (error) {
     if (error instanceof BackupError) return false;
     throw error;
   }
 }
 
-/** The next base in a history or after it. Logs in front of it cannot be restored if there is a gap before them. */
+/** The next base in a history or after it. Segments in front of it cannot be restored if there is a gap before them. */
 function baseAfter(
   histories: readonly History[],
   history: History,
@@ -166,14 +167,14 @@ function filesTo(
   histories: readonly History[],
   history: History,
   end: Position,
-): Pick<RestorePlan, 'base' | 'logs'> {
+): Pick<RestorePlan, 'base' | 'segments'> {
   const base = history.bases.findLast(({ index }) => index <= end.index);
   const isThere = base?.index === end.index;
-  const logs = isThere ? [] : logsTo(history, base, ({ index }) => index >= end.index);
-  if (base === undefined || logs === undefined) {
+  const segments = isThere ? [] : segmentsTo(history, base, ({ index }) => index >= end.index);
+  if (base === undefined || segments === undefined) {
     throw notLedTo(histories, { history: history.name, index: end.index, unixMs: end.unixMs });
   }
-  return { base, logs };
+  return { base, segments };
 }
 
 /**
@@ -210,8 +211,8 @@ async function endsBeforeReturns(
   for (const history of histories.slice(0, histories.indexOf(newest.history) + 1)) {
     const isOlder = history !== newest.history;
     const pieces = piecesUpTo(history, isOlder ? afterOlder : known);
-    for (const log of logsBeforeReturns(pieces, unixMs)) {
-      const end = await endBefore(storage, history, log, unixMs);
+    for (const segment of segmentsBeforeReturns(pieces, unixMs)) {
+      const end = await endBefore(storage, history, segment, unixMs);
       if (end !== undefined) ends.push({ ...end, history });
       else if (!isOlder) throw occurredTwice(unixMs, known, newest);
     }
@@ -220,19 +221,19 @@ async function endsBeforeReturns(
 }
 
 /**
- * Finds returns to a time: pieces that were written before it, although earlier logs were written after it. There are some
+ * Finds returns to a time: pieces that were written before it, although earlier segments were written after it. There are some
  * if a clock was set back, or if the next member that wrote had a clock that was behind. Yields the first of those earlier
- * logs for each return. A piece of exactly that time counts as both.
+ * segments for each return. A piece of exactly that time counts as both.
  */
-function* logsBeforeReturns(pieces: Iterable<Piece>, unixMs: number): Generator<Piece> {
-  // Of the later logs that end before the current piece, which can be millions, only the first and the newest time count.
+function* segmentsBeforeReturns(pieces: Iterable<Piece>, unixMs: number): Generator<Piece> {
+  // Of the later segments that end before the current piece, which can be millions, only the first and the newest time count.
   let ended: { readonly first: Piece; readonly newestMs: number } | undefined;
   let others: Piece[] = [];
   for (const piece of pieces) {
-    for (const log of others) {
-      if (log.index >= piece.first) continue;
-      const newestMs = Math.max(ended?.newestMs ?? 0, log.unixMs);
-      ended = { first: ended?.first ?? log, newestMs };
+    for (const segment of others) {
+      if (segment.index >= piece.first) continue;
+      const newestMs = Math.max(ended?.newestMs ?? 0, segment.unixMs);
+      ended = { first: ended?.first ?? segment, newestMs };
     }
     others = others.filter(({ index }) => index >= piece.first);
     if (piece.unixMs <= unixMs) {
@@ -245,49 +246,49 @@ function* logsBeforeReturns(pieces: Iterable<Piece>, unixMs: number): Generator<
   }
 }
 
-/** The last position at a time, of those up to a log. */
+/** The last position at a time, of those up to a segment. */
 async function endBefore(
   storage: BackupStorage,
   history: History,
-  log: Piece,
+  segment: Piece,
   unixMs: number,
 ): Promise<Position | undefined> {
-  const { marks } = await readLogPart(storage, log);
+  const { marks } = await readSegment(storage, segment);
   return (
-    farthest<Position>([...marks, log], (end) => end.unixMs <= unixMs) ??
-    farthest(piecesOf(history), (piece) => piece.unixMs <= unixMs && piece.index < log.first)
+    farthest<Position>([...marks, segment], (end) => end.unixMs <= unixMs) ??
+    farthest(piecesOf(history), (piece) => piece.unixMs <= unixMs && piece.index < segment.first)
   );
 }
 
-/** The logs that begin up to a piece, and then that piece. */
+/** The segments that begin up to a piece, and then that piece. */
 function* piecesUpTo(history: History, last: Piece): Generator<Piece> {
-  for (const log of history.logs) {
-    if (log.first > last.index) break;
-    yield log;
+  for (const segment of history.segments) {
+    if (segment.first > last.index) break;
+    yield segment;
   }
   yield last;
 }
 
-/** The logs that lead from a base to a position; undefined if some are missing. */
-function logsTo(
+/** The segments that lead from a base to a position; undefined if some are missing. */
+function segmentsTo(
   history: History,
   base: Piece | undefined,
   isReached: (position: Position) => boolean,
 ): Piece[] | undefined {
   if (base === undefined) return undefined;
-  const logs: Piece[] = [];
-  for (const log of logsAfter(history, base)) {
-    logs.push(log);
-    if (isReached(log)) return logs;
+  const segments: Piece[] = [];
+  for (const segment of segmentsAfter(history, base)) {
+    segments.push(segment);
+    if (isReached(segment)) return segments;
   }
-  return logs.length === 0 && isReached(base) ? logs : undefined;
+  return segments.length === 0 && isReached(base) ? segments : undefined;
 }
 
 /**
  * Checks that what follows a position was written later than requested, and not just recorded later.
  * @throws BackupError if nobody knows
  */
-function checkTimed(last: Position, logs: readonly Piece[], parts: readonly LogPart[]): void {
+function checkTimed(last: Position, segments: readonly Piece[], parts: readonly Segment[]): void {
   const isLater = ({ index }: Pick<Position, 'index'>): boolean => index > last.index;
   const following = parts.filter(({ entries }) => entries.some(isLater));
   if (
@@ -299,7 +300,7 @@ function checkTimed(last: Position, logs: readonly Piece[], parts: readonly LogP
   const next = nearest(marks);
   // The members were restarted, but clients had not written anything.
   if (next?.revision === last.revision) return;
-  const after = nearest([...marks, ...logs.filter(isLater)]) as Position;
+  const after = nearest([...marks, ...segments.filter(isLater)]) as Position;
   throw new BackupError(
     `the backup does not tell which writes between ${timeText(last.unixMs)} and ${timeText(after.unixMs)} had been made ` +
       `by then, because nobody recorded their times: use one of these two times with --at, or a revision with --revision`,
@@ -336,10 +337,10 @@ function planToRevision(histories: readonly History[], revision: number): Restor
       hasPiece(some, (piece) => piece.revision >= revision),
   );
   const base = history?.bases.findLast((some) => some.revision <= revision);
-  // The base may not have its last revision yet, so the next log is always needed.
-  const logs = history && logsTo(history, base, (piece) => piece.revision >= revision);
-  if (base === undefined || logs === undefined) throw withoutRevision(histories, revision);
-  return { base, logs, last: undefined, isLate: false };
+  // The base may not have its last revision yet, so the next segment is always needed.
+  const segments = history && segmentsTo(history, base, (piece) => piece.revision >= revision);
+  if (base === undefined || segments === undefined) throw withoutRevision(histories, revision);
+  return { base, segments, last: undefined, isLate: false };
 }
 
 function occurredTwice(unixMs: number, first: Position, second: Position): BackupError {

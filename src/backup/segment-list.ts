@@ -1,13 +1,13 @@
 import { namedPiece, type Piece } from './pieces.js';
 
-/** The numbers that are stored for each log. */
+/** The numbers that are stored for each segment. */
 const NUMBERS = 6;
-/** Logs whose numbers are stored together; this takes 768 kB. */
-const LOGS_PER_BLOCK = 1 << 14;
+/** Segments whose numbers are stored together; this takes 768 kB. */
+const SEGMENTS_PER_BLOCK = 1 << 14;
 
-/** A log whose name is assembled only when it is read. */
-class ListedLog implements Piece {
-  readonly kind = 'log';
+/** A segment whose name is assembled only when it is read. */
+class ListedSegment implements Piece {
+  readonly kind = 'segment';
   readonly cluster: string;
   readonly history: string;
   readonly folder: number;
@@ -39,10 +39,10 @@ class ListedLog implements Piece {
 }
 
 /**
- * The logs of a history, ascending by first entry. A year can have 15 million, so only the numbers in their names are
+ * The segments of a history, ascending by first entry. A year can have 15 million, so only the numbers in their names are
  * stored: 48 bytes for each, outside of the heap, instead of about 770. Do not turn the whole list into an array.
  */
-export class LogList implements Iterable<Piece> {
+export class SegmentList implements Iterable<Piece> {
   readonly #of: Pick<Piece, 'cluster' | 'history'>;
   readonly #blocks: Float64Array[] = [];
   #length = 0;
@@ -51,32 +51,32 @@ export class LogList implements Iterable<Piece> {
     this.#of = of;
   }
 
-  /** Adds a log. That is fast if few others come after it, as in the order of their names. */
-  add(log: Piece): void {
-    if (this.#length % LOGS_PER_BLOCK === 0) {
-      this.#blocks.push(new Float64Array(LOGS_PER_BLOCK * NUMBERS));
+  /** Adds a segment. That is fast if few others come after it, as in the order of their names. */
+  add(segment: Piece): void {
+    if (this.#length % SEGMENTS_PER_BLOCK === 0) {
+      this.#blocks.push(new Float64Array(SEGMENTS_PER_BLOCK * NUMBERS));
     }
     let slot = this.#length++;
     for (; slot > 0; slot--) {
-      const before = this.#logAt(slot - 1);
-      if ((before.first - log.first || before.index - log.index) <= 0) break;
+      const before = this.#segmentAt(slot - 1);
+      if ((before.first - segment.first || before.index - segment.index) <= 0) break;
       this.#put(slot, before);
     }
-    this.#put(slot, log);
+    this.#put(slot, segment);
   }
 
   *[Symbol.iterator](): Generator<Piece, undefined> {
-    for (let slot = 0; slot < this.#length; slot++) yield this.#logAt(slot);
+    for (let slot = 0; slot < this.#length; slot++) yield this.#segmentAt(slot);
   }
 
-  #logAt(slot: number): Piece {
-    const block = this.#blocks[Math.floor(slot / LOGS_PER_BLOCK)] as Float64Array;
-    return new ListedLog(this.#of, block, (slot % LOGS_PER_BLOCK) * NUMBERS);
+  #segmentAt(slot: number): Piece {
+    const block = this.#blocks[Math.floor(slot / SEGMENTS_PER_BLOCK)] as Float64Array;
+    return new ListedSegment(this.#of, block, (slot % SEGMENTS_PER_BLOCK) * NUMBERS);
   }
 
   #put(slot: number, { folder, first, index, revision, unixMs, sizeBytes }: Piece): void {
-    const block = this.#blocks[Math.floor(slot / LOGS_PER_BLOCK)];
+    const block = this.#blocks[Math.floor(slot / SEGMENTS_PER_BLOCK)];
     const numbers = [folder, first, index, revision, unixMs, sizeBytes];
-    block?.set(numbers, (slot % LOGS_PER_BLOCK) * NUMBERS);
+    block?.set(numbers, (slot % SEGMENTS_PER_BLOCK) * NUMBERS);
   }
 }

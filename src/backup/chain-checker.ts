@@ -1,0 +1,199 @@
+import { errorText } from '../base/errors.js';
+import { readBaseFile } from './base-file.js';
+import { listPieces, segmentsAfter } from './catalog.js';
+import { DamageError } from './errors.js';
+import { writeHash } from './hash-record.js';
+import type { Damage } from './known-pieces.js';
+import { PeriodicJob } from './periodic-job.js';
+import type { Piece } from './pieces.js';
+import { readSegment } from './segment.js';
+import { SegmentList } from './segment-list.js';
+import type { SegmentWriterDependencies } from './segment-writer.js';
+
+/** Rest between two listings. A busy day's 43,000 segments, 43 calls of S3, add 86 s. */
+const LIST_REST_MS = 10_000;
+const LIST_REST_MS_PER_FILE = 2;
+const MAX_LIST_RETRY_MS = 4000;
+/** The pace of reading back: an eighth of that of writing a base, and 20 files a second. */
+const READ_BYTES_PER_MS = 8000;
+const READ_MS_PER_FILE = 50;
+/** Rest between two readings. Buckets charge for both: on average 50 kB or one file a second. */
+const READ_REST_MS = 15_000;
+const READ_REST_BYTES_PER_MS = 50;
+const READ_REST_MS_PER_FILE = 1000;
+const MAX_READ_REST_MS = 86_400_000;
+/** Each attempt reads the base from its start. */
+const MAX_READ_RETRY_MS = 600_000;
+
+/** The files that a restore of the newest state reads, as they were listed. */
+interface ListedChain {
+  readonly base: Piece;
+  readonly segments: SegmentList;
+  /** The last piece that follows the base without a gap. */
+  readonly end: Piece;
+  readonly files: number;
+}
+
+/**
+ * Checks again and again that the newest state could be restored. A write that has succeeded proves
+ * little: disks are replaced, lifecycle rules delete, bits flip.
+ *
+ * - Every member **lists** the chain from the newest base to the newest segment that it knows.
+ * - One member also **reads** it **back**, and records a hash of its store for rehearsals.
+ *
+ * What is missing or damaged becomes `KnownPieces.damage`, which makes a new base due.
+ */
+export class ChainChecker {
+  readonly #dependencies: SegmentWriterDependencies;
+  readonly #listing: PeriodicJob;
+  readonly #reading: PeriodicJob;
+  /** No file of the chain had a name up to this one, so listings begin after it. */
+  #startAfter = '';
+  /** Of the last listing that found it whole. */
+  #chain: ListedChain | undefined;
+  /** The bases with which each job last began, and the last hash. A new base is checked at once. */
+  readonly #done = { listed: '', read: '', hashed: '' };
+  /** The newest moment for which all files were found, and none damaged. */
+  restorableUnixMs: number | undefined;
+  damageCount = 0;
+
+  constructor(dependencies: SegmentWriterDependencies) {
+    this.#dependencies = dependencies;
+    this.#listing = new PeriodicJob(MAX_LIST_RETRY_MS, dependencies.clock);
+    this.#reading = new PeriodicJob(MAX_READ_RETRY_MS, dependencies.clock);
+  }
+
+  get failure(): string | undefined {
+    return this.#listing.failure ?? this.#reading.failure;
+  }
+
+  get failures(): number {
+    return this.#listing.failures + this.#reading.failures;
+  }
+
+  /** Starts the checks that are due. Call it only while the newest history is this member's. */
+  checkIfDue(readsBack: boolean): void {
+    const { base, last, lacksBase, damage } = this.#dependencies.known;
+    if (base === undefined || last === undefined || lacksBase) return;
+    this.#listing.startIfDue(
+      () => this.#checkPresence(base, last),
+      this.#done.listed !== base.name,
+    );
+    const chain = this.#chain;
+    // An error of a member that no longer reads back would never be cleared.
+    if (!readsBack) this.#reading.failure = undefined;
+    if (!readsBack || chain?.base !== base || damage !== undefined) return;
+    if (this.#listing.failure !== undefined) return;
+    this.#reading.startIfDue(() => this.#readBack(chain), this.#done.read !== base.name);
+  }
+
+  stop(): void {
+    this.#listing.stop();
+    this.#reading.stop();
+  }
+
+  /** Both pieces were stored before the listing begins, so it must show them. */
+  async #checkPresence(base: Piece, last: Piece): Promise<number> {
+    const { source, known, recorder, clock, logger, storage } = this.#dependencies;
+    this.#done.listed = base.name;
+    const isAllSaved = recorder.isCaughtUp && last.index >= source.position.index;
+    const startUnixMs = clock.unixMs();
+    let chain = await this.#list(base, this.#startAfter);
+    // A member that was behind may have written into an earlier folder.
+    if ((chain?.end.index ?? -1) < last.index) chain = await this.#list(base, '');
+    if (known.base !== base) return 0;
+    if (chain === undefined) {
+      this.#report({ kind: 'missing', text: `${base.name} is missing`, index: base.index });
+    } else if (chain.end.index < last.index) {
+      const text = `the segment after ${chain.end.name} is missing`;
+      this.#report({ kind: 'missing', text, index: last.index });
+    } else {
+      this.#chain = chain;
+      if (known.damage?.kind === 'missing') {
+        known.damage = undefined;
+        logger.info('the missing files of the backup are back', { url: storage.url });
+      }
+      if (!known.needsBase) this.restorableUnixMs = isAllSaved ? startUnixMs : chain.end.unixMs;
+    }
+    return LIST_REST_MS + (chain?.files ?? 0) * LIST_REST_MS_PER_FILE;
+  }
+
+  /** Undefined if the base is not there. */
+  async #list(base: Piece, after: string): Promise<ListedChain | undefined> {
+    const { storage, clock } = this.#dependencies;
+    const segments = new SegmentList(base);
+    let hasBase = false;
+    let files = 0;
+    const folder = `${base.cluster}/${base.history}`;
+    this.#startAfter = after;
+    for await (const piece of listPieces(storage, clock, folder, after)) {
+      this.#listing.throwIfStopped();
+      if (piece.name === base.name) hasBase = true;
+      else if (piece.kind === 'segment' && piece.index > base.index) segments.add(piece);
+      else {
+        if (files === 0) this.#startAfter = piece.name;
+        continue;
+      }
+      files++;
+    }
+    let end = base;
+    for (const segment of segmentsAfter({ segments }, base)) end = segment;
+    return hasBase ? { base, segments, end, files } : undefined;
+  }
+
+  async #readBack(chain: ListedChain): Promise<number> {
+    const { storage, known } = this.#dependencies;
+    const { base } = chain;
+    this.#done.read = base.name;
+    await this.#recordHash(base);
+    let piece = base;
+    let readBytes = base.sizeBytes;
+    try {
+      for await (const block of readBaseFile(storage, base)) {
+        await this.#reading.pause(block.length / READ_BYTES_PER_MS);
+        if (known.base !== base) return 0;
+      }
+      for (piece of segmentsAfter(chain, base)) {
+        await readSegment(storage, piece);
+        readBytes += piece.sizeBytes;
+        await this.#reading.pause(Math.max(READ_MS_PER_FILE, piece.sizeBytes / READ_BYTES_PER_MS));
+        if (known.base !== base) return 0;
+      }
+    } catch (error) {
+      if (!(error instanceof DamageError)) throw error;
+      // A file that is listed but cannot be read is not back with the next listing.
+      const damage: Damage = { kind: 'unreadable', text: error.message, index: piece.index };
+      if (known.base === base) this.#report(damage);
+      return 0;
+    }
+    const restMs = readBytes / READ_REST_BYTES_PER_MS + chain.files * READ_REST_MS_PER_FILE;
+    return Math.min(READ_REST_MS + restMs, MAX_READ_REST_MS);
+  }
+
+  async #recordHash(base: Piece): Promise<void> {
+    const { storage, source, logger } = this.#dependencies;
+    const { index, revision } = source.position;
+    const state = `${base.name} ${revision}`;
+    if (index < base.index || state === this.#done.hashed) return;
+    try {
+      const hash = await source.hash();
+      this.#reading.throwIfStopped();
+      await writeHash(storage, base, { ...hash, index: source.position.index });
+      this.#done.hashed = state;
+    } catch (error) {
+      this.#reading.throwIfStopped();
+      // Restores do not need it.
+      logger.warn('the backup could not record a hash of the store', { error: errorText(error) });
+    }
+  }
+
+  #report(damage: Damage): void {
+    const { known, logger, storage } = this.#dependencies;
+    this.restorableUnixMs = undefined;
+    if (known.damage !== undefined) return;
+    known.damage = damage;
+    this.damageCount++;
+    const fields = { url: storage.url, error: damage.text };
+    logger.error('the backup cannot be restored until a new base is saved', fields);
+  }
+}

@@ -1,0 +1,72 @@
+/** Hashes of the live store, saved so that a rehearsal of a restore can be compared with them. */
+
+import { dirname } from 'node:path';
+import { DamageError } from './errors.js';
+import { type Piece, sortable } from './pieces.js';
+import type { StoreHash } from './source.js';
+import type { BackupStorage } from './storage/storage.js';
+
+const NAME = /^[0-9a-f]+\/([0-9TZ.]+)\/(\d{16})\/hash-(\d{16})\.json$/;
+/** A record has a tenth of this. */
+const MAX_RECORD_BYTES = 1024;
+
+/** The store had this hash after some entry between the base of its folder and `index`. */
+export interface HashRecord extends StoreHash {
+  readonly index: number;
+}
+
+type HashFile = Pick<Piece, 'name' | 'history' | 'folder' | 'index'>;
+
+/** Undefined if it is another file. */
+export function parseHashName(name: string): HashFile | undefined {
+  const [, history, folder, index] = NAME.exec(name) ?? [];
+  if (history === undefined) return undefined;
+  return { name, history, folder: Number(folder), index: Number(index) };
+}
+
+export async function writeHash(
+  storage: BackupStorage,
+  base: Piece,
+  { index, hash, hashRevision, compactRevision }: HashRecord,
+): Promise<void> {
+  const bytes = Buffer.from(`${JSON.stringify({ hash, hashRevision, compactRevision })}\n`);
+  await storage.write(`${dirname(base.name)}/hash-${sortable(index)}.json`, [bytes], bytes.length);
+}
+
+/**
+ * The newest hash between a base and an entry; undefined if none was recorded.
+ * @throws DamageError
+ */
+export async function readNewestHash(
+  storage: BackupStorage,
+  base: Piece,
+  lastIndex: number,
+): Promise<HashRecord | undefined> {
+  const folder = dirname(base.name);
+  let newest: HashFile | undefined;
+  for await (const name of storage.list(folder)) {
+    // Hashes come before the segments.
+    if (name > `${folder}/i`) break;
+    const file = parseHashName(name);
+    if (file !== undefined && file.index <= lastIndex) newest = file;
+  }
+  if (newest === undefined) return undefined;
+  let text = '';
+  for await (const block of storage.read(newest.name)) {
+    text += block.toString();
+    if (text.length > MAX_RECORD_BYTES) break;
+  }
+  const hash = parseHash(text);
+  if (hash === undefined) throw new DamageError(`${newest.name} is damaged`);
+  return { ...hash, index: newest.index };
+}
+
+function parseHash(text: string): StoreHash | undefined {
+  try {
+    const { hash, hashRevision, compactRevision }: StoreHash = JSON.parse(text);
+    const isValid = [hash, hashRevision, compactRevision].every(Number.isInteger);
+    return isValid ? { hash, hashRevision, compactRevision } : undefined;
+  } catch {
+    return undefined;
+  }
+}

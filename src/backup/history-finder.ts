@@ -1,0 +1,136 @@
+import { identifiesHistory, type OwnEntry } from './known-pieces.js';
+import type { Position } from './pieces.js';
+import {
+  OTHERS_SAVE_MS,
+  type SegmentWriter,
+  type SegmentWriterDependencies,
+} from './segment-writer.js';
+import { entryAt } from './source.js';
+
+/** How far back to search for an entry that identifies a new history. */
+const SEARCHED_ENTRIES = 100;
+
+export interface HistoryFinderDependencies extends SegmentWriterDependencies {
+  readonly segments: SegmentWriter;
+}
+
+/** Finds where the member's log continues the backup: at the end of its history, or in a new one. */
+export class HistoryFinder {
+  readonly #dependencies: HistoryFinderDependencies;
+  readonly #ownEntry: OwnEntry;
+  /** A history that may not belong to this member's log, and since when it has not grown. */
+  #unknown = { name: '', sinceMs: 0 };
+  /** When the storage was last listed. */
+  listedMs = Number.NEGATIVE_INFINITY;
+
+  constructor(dependencies: HistoryFinderDependencies) {
+    this.#dependencies = dependencies;
+    this.#ownEntry = (index) => entryAt(dependencies.source, index);
+  }
+
+  /**
+   * Lists what other members have written, and tells the segment writer where to continue. Returns
+   * false if this member must wait before it writes. Only the first member begins a history before
+   * its entries are `patienceMs` old.
+   */
+  async find(patienceMs: number): Promise<boolean> {
+    const { source, known, recorder, segments, clock } = this.#dependencies;
+    recorder.mark();
+    const ownership = await known.refresh(this.#ownEntry);
+    this.listedMs = clock.nowMs();
+    if (ownership === 'own') {
+      const { beforeDamage } = known;
+      const end = beforeDamage ?? (await this.#findEnd());
+      if (end !== undefined) segments.continueAfter(end);
+      // Other members do not know of the damage. They soon write on behind it.
+      if (beforeDamage !== undefined) await segments.writeAll();
+      known.beforeDamage = undefined;
+      return true;
+    }
+    const isUndecided = ownership === 'unknown' && !(await this.#checkAheadOfCluster());
+    if (isUndecided && this.#mayOverlapSoon()) return false;
+    if (source.rank > 0 && recorder.unsavedMs < patienceMs) return false;
+    return this.#beginHistory();
+  }
+
+  /**
+   * The piece after which the next segment begins. That is the last segment even if there is a
+   * newer base: without the entries in between, no moment between the two could be restored. The
+   * base, if this member's log no longer has them.
+   */
+  async #findEnd(): Promise<Position | undefined> {
+    const { known, source } = this.#dependencies;
+    const { last, lastSegment } = known;
+    if (lastSegment === undefined || lastSegment === last) return last;
+    const next = lastSegment.index + 1;
+    const isThere = next > source.position.index || (await this.#ownEntry(next)) !== undefined;
+    return isThere ? lastSegment : last;
+  }
+
+  /** False if another member has just begun one, or the old one is this member's after all. */
+  async #beginHistory(): Promise<boolean> {
+    const { source, known, segments, clock, logger } = this.#dependencies;
+    const { url } = this.#dependencies.storage;
+    const { history } = known;
+    // Restores use the newest history, so it must not start with the state of a cut-off member.
+    if (!(await source.isCurrent())) return false;
+    // After a power failure, the member had to apply the saved entries again to compare them.
+    const ownership = await known.refresh(this.#ownEntry);
+    if (ownership === 'own' || known.history !== history) return false;
+    const { last } = known;
+    if (ownership === 'other' && segments.hasPosition) {
+      const fields = { url, advice: 'give each cluster a URL of its own' };
+      logger.warn('another cluster with the same id is saved there, too', fields);
+    }
+    const { index, revision } = source.position;
+    const first = await this.#findIdentifyingEntry(index);
+    const hasGap = ownership === 'unknown' && last !== undefined && last.index < first - 1;
+    if (hasGap) {
+      logger.warn(
+        'what follows the end of the backup is no longer in the log, so a new backup begins',
+        {
+          ...{ url, 'last-saved-index': last.index, 'first-index': first },
+          advice: 'if another cluster uses this URL, too, give each one of its own',
+        },
+      );
+    }
+    const unixMs = clock.unixMs();
+    known.begin(unixMs);
+    const lostFrom = hasGap ? last.index + 1 : undefined;
+    await segments.begin({ index: first - 1, revision, unixMs }, lostFrom);
+    return true;
+  }
+
+  /** The last entry that identifies this member's log; if there is none, the next one. */
+  async #findIdentifyingEntry(last: number): Promise<number> {
+    for (let index = last; index > last - SEARCHED_ENTRIES; index--) {
+      const entry = await this.#ownEntry(index);
+      if (entry === undefined) break;
+      if (identifiesHistory(entry)) return index;
+    }
+    return last + 1;
+  }
+
+  /** Whether the history has more entries than this cluster has committed, as after a restore. */
+  async #checkAheadOfCluster(): Promise<boolean> {
+    const { source, known } = this.#dependencies;
+    const { last } = known;
+    const isAhead = (): boolean => last !== undefined && last.index > source.position.index;
+    return isAhead() && (await source.isCurrent()) && isAhead();
+  }
+
+  /** Whether it is worth waiting for the history and this member's log to share an entry. */
+  #mayOverlapSoon(): boolean {
+    const { source, known, recorder, clock } = this.#dependencies;
+    if (source.isAlone) return false;
+    const { last, history } = known;
+    const name = last?.name ?? history;
+    if (name !== this.#unknown.name) this.#unknown = { name, sinceMs: clock.nowMs() };
+    if (source.position.index === last?.index) {
+      // Nothing has changed since. The next entry will show whether the history is this member's.
+      recorder.timeline.saved(last.index);
+      return true;
+    }
+    return clock.nowMs() - this.#unknown.sinceMs < OTHERS_SAVE_MS * (source.rank + 1);
+  }
+}

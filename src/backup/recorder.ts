@@ -1,0 +1,74 @@
+import type { Clock } from '../base/clock.js';
+import type { BackupSource } from './source.js';
+import { Timeline } from './timeline.js';
+
+/** Interval at which a member confirms that it has applied all that its cluster has committed. */
+const CONFIRM_INTERVAL_MS = 3000;
+/** If that fails for this long, its times are too late. Restores accept a state that is 10 s older. */
+const UNCONFIRMED_MS = 10_000;
+
+export interface RecorderDependencies {
+  readonly source: Pick<BackupSource, 'position' | 'earlier' | 'isAlone' | 'isCurrent'>;
+  readonly clock: Pick<Clock, 'nowMs' | 'unixMs'>;
+}
+
+/** Records when the member applies entries, and whether those are the times of their writes. */
+export class Recorder {
+  readonly timeline = new Timeline();
+  readonly #dependencies: RecorderDependencies;
+  /** Whether the member is being asked if it has caught up. */
+  #isAsking = false;
+  /** When it was last asked that and had. */
+  #confirmedMs = Number.NEGATIVE_INFINITY;
+
+  constructor(dependencies: RecorderDependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  /** The age of the oldest unsaved entry, independent of changes to the system time. */
+  get unsavedMs(): number {
+    const nowMs = this.#dependencies.clock.nowMs();
+    return nowMs - (this.timeline.oldestMs ?? nowMs);
+  }
+
+  /** Whether the member applies entries when they are written: not while cut off or catching up. */
+  get isCaughtUp(): boolean {
+    return this.timeline.timedFrom !== Number.POSITIVE_INFINITY;
+  }
+
+  /** Records that nothing has changed between the last write and the start. */
+  start(): void {
+    const { clock, source } = this.#dependencies;
+    const { earlier, position } = source;
+    if (earlier === undefined) return;
+    // If the store is behind the log, the revision is not known yet.
+    const revision = position.index === earlier.index ? position.revision : 0;
+    this.timeline.add({ ...earlier, revision }, clock.nowMs());
+    if (source.isAlone) this.timeline.caughtUp(earlier.index);
+  }
+
+  /** Records the current position. */
+  mark(): void {
+    const { source, clock } = this.#dependencies;
+    this.timeline.add({ ...source.position, unixMs: clock.unixMs() }, clock.nowMs());
+    this.#confirmIfDue();
+  }
+
+  #confirmIfDue(): void {
+    const { source, clock } = this.#dependencies;
+    const askedMs = clock.nowMs();
+    // Nobody else writes anything.
+    if (source.isAlone && this.isCaughtUp) this.#confirmedMs = askedMs;
+    const sinceMs = askedMs - this.#confirmedMs;
+    if (sinceMs > UNCONFIRMED_MS) this.timeline.fellBehind();
+    if (this.#isAsking || (this.isCaughtUp && sinceMs < CONFIRM_INTERVAL_MS)) return;
+    this.#isAsking = true;
+    void source.isCurrent().then((isCurrent) => {
+      this.#isAsking = false;
+      // A late answer only tells what was committed when the member was asked.
+      if (!isCurrent || clock.nowMs() - askedMs > UNCONFIRMED_MS) return;
+      this.#confirmedMs = askedMs;
+      if (!this.isCaughtUp) this.timeline.caughtUp(source.position.index);
+    });
+  }
+}

@@ -1,0 +1,165 @@
+import type { Clock } from '../base/clock.js';
+import type { Logger } from '../base/logger.js';
+import type { KnownPieces } from './known-pieces.js';
+import { namedPiece, type Position } from './pieces.js';
+import type { Recorder } from './recorder.js';
+import { encodeSegment } from './segment.js';
+import { type BackupSource, entryAt } from './source.js';
+import type { BackupStorage } from './storage/storage.js';
+
+/** Maximum size of a segment, unless one entry is larger. It is in memory while it is written. */
+const SEGMENT_BYTES = 4 << 20;
+/** How long to wait for other members to save entries that this member does not have. */
+export const OTHERS_SAVE_MS = 15_000;
+
+export interface SegmentWriterDependencies {
+  readonly storage: BackupStorage;
+  readonly source: BackupSource;
+  readonly known: KnownPieces;
+  readonly recorder: Recorder;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/** Saves the entries of the member's log, from where the history ends. */
+export class SegmentWriter {
+  readonly #dependencies: SegmentWriterDependencies;
+  /** All entries up to this one are in that history, or can no longer be saved. */
+  #saved: { readonly position: Position; readonly history: string } | undefined;
+  #release: (() => void) | undefined;
+  /** The first entry that was lost before it was saved; reset by the next segment. */
+  #lostFrom: number | undefined;
+  /** Since when others have had time to save the next entries, which this member has lost. */
+  #leftSinceMs: number | undefined;
+  /** This member wrote the newest segments, so it saves the bases too. */
+  isWriter = false;
+  writtenBytes = 0;
+
+  constructor(dependencies: SegmentWriterDependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  /** Whether it has found its position in some history. */
+  get hasPosition(): boolean {
+    return this.#saved !== undefined;
+  }
+
+  /** Whether that is the newest history. Another cluster may have begun one of its own. */
+  get isInNewestHistory(): boolean {
+    return this.#saved?.history === this.#dependencies.known.history;
+  }
+
+  /** Continues after what another member, or an earlier process, has saved. */
+  continueAfter(end: Position): void {
+    // Entries that were saved in another history must be saved in this one too.
+    if (this.isInNewestHistory && end.index <= (this.#saved?.position.index ?? -1)) return;
+    this.#savedUpTo(end);
+    this.isWriter = false;
+  }
+
+  /** Writes the first segment of a new history, which identifies it for the other members. */
+  async begin(before: Position, lostFrom: number | undefined): Promise<void> {
+    this.#lostFrom = lostFrom ?? this.#lostFrom;
+    this.#savedUpTo(before);
+    this.isWriter = true;
+    await this.writeAll();
+  }
+
+  /** Saves all that the member has applied, unless it has to wait for others. */
+  async writeAll(): Promise<void> {
+    const { recorder, source } = this.#dependencies;
+    // This records the exact end of the last segment.
+    recorder.mark();
+    const { index } = source.position;
+    while (this.#saved !== undefined && this.#saved.position.index < index) {
+      if (!(await this.#writeOne(this.#saved.position, index))) return;
+      this.isWriter = true;
+    }
+  }
+
+  /** When the storage is back, all members need time to notice it. */
+  storageFailed(): void {
+    this.#leftSinceMs = undefined;
+  }
+
+  /** Lets unsaved entries leave the memory; they will be read from disk. */
+  releaseEntries(): void {
+    this.#release?.();
+  }
+
+  /**
+   * Writes the entries after a position, up to an entry or the size limit. False if it must wait.
+   *
+   * If the clock was set back, the segment ends there. Its name tells only the time of its end, by
+   * which restores find out that times have occurred twice.
+   */
+  async #writeOne(saved: Position, lastIndex: number): Promise<boolean> {
+    const { storage, source, known } = this.#dependencies;
+    const { timeline } = this.#dependencies.recorder;
+    const first = saved.index + 1;
+    const end = Math.min(lastIndex, timeline.lastBeforeSetBack(first) ?? lastIndex);
+    const entries = await source.entries(first, end, SEGMENT_BYTES);
+    const index = entries?.at(-1)?.index;
+    if (entries === undefined || index === undefined) return this.#skip(first);
+    const marks = timeline.upTo(index);
+    const unixMs = timeline.timeOf(index) ?? saved.unixMs;
+    const revision = Math.max(saved.revision, marks.at(-1)?.revision ?? 0);
+    const { history, folder } = known;
+    const { cluster } = source;
+    const segment = { entries, marks, lostFrom: this.#lostFrom, timedFrom: timeline.timedFrom };
+    const file = await encodeSegment(segment, { cluster, history });
+    const sizeBytes = file.reduce((sum, block) => sum + block.length, 0);
+    const piece = namedPiece({
+      ...{ kind: 'segment', cluster, history, folder },
+      ...{ first, index, revision, unixMs, sizeBytes },
+    });
+    await storage.write(piece.name, file, sizeBytes);
+    this.writtenBytes += sizeBytes;
+    this.#lostFrom = undefined;
+    known.add(piece);
+    this.#savedUpTo(piece);
+    return true;
+  }
+
+  /**
+   * Handles entries that are no longer in this member's log, because the storage was unavailable
+   * for too long or the member received a snapshot. Other members may still have them and get time
+   * to save them. False if it has to wait.
+   */
+  async #skip(firstIndex: number): Promise<boolean> {
+    const { source, known, recorder, clock, logger } = this.#dependencies;
+    const ownership = await known.refresh((index) => entryAt(source, index));
+    const { last } = known;
+    if (ownership !== 'own') {
+      // The next turn determines which history that is.
+      this.#saved = undefined;
+      return false;
+    }
+    if (last !== undefined && last.index >= firstIndex) {
+      this.#savedUpTo(last);
+      return false;
+    }
+    // The age of the entries does not count: see `storageFailed`.
+    this.#leftSinceMs ??= clock.nowMs();
+    if (!source.isAlone && clock.nowMs() - this.#leftSinceMs < OTHERS_SAVE_MS) return false;
+    const position = { ...source.position, unixMs: clock.unixMs() };
+    logger.warn('the backup has a gap: the log no longer has what was to be saved next', {
+      ...{ 'first-index': firstIndex, 'last-index': position.index },
+      behind: `${Math.round(recorder.unsavedMs / 1000)}s`,
+    });
+    this.#lostFrom ??= firstIndex;
+    known.skipTo(position.index + 1);
+    this.#savedUpTo(position);
+    return true;
+  }
+
+  #savedUpTo(position: Position): void {
+    const { source, known, recorder } = this.#dependencies;
+    const release = this.#release;
+    this.#saved = { position, history: known.history };
+    this.#leftSinceMs = undefined;
+    this.#release = source.hold(position.index);
+    release?.();
+    recorder.timeline.saved(position.index);
+  }
+}

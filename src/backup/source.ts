@@ -1,0 +1,56 @@
+import type { Entry } from '../raft/index.js';
+import type { Position } from './pieces.js';
+
+/** The store as a database file of etcd, as it was after one entry. */
+export interface BaseImage {
+  readonly index: number;
+  /** Its revision, or a slightly later one. */
+  readonly revision: number;
+  readonly unixMs: number;
+  readonly sizeBytes: number;
+  blocks(): AsyncIterable<Buffer>;
+  close(): Promise<void>;
+}
+
+/** What `etcdctl endpoint hashkv` shows: a checksum of all versions of all keys. */
+export interface StoreHash {
+  readonly hash: number;
+  readonly hashRevision: number;
+  readonly compactRevision: number;
+}
+
+/** The member whose cluster is saved. */
+export interface BackupSource {
+  /** The cluster's id. */
+  readonly cluster: string;
+  /**
+   * The number of members that should write the backup before this one does: 0 for the first
+   * follower, the highest for the leader.
+   */
+  readonly rank: number;
+  readonly isAlone: boolean;
+  /** The last applied entry, and the newest revision. */
+  readonly position: Omit<Position, 'unixMs'>;
+  /** The last entry in its log when it started, and when that was written. */
+  readonly earlier?: Pick<Position, 'index' | 'unixMs'> | undefined;
+  /**
+   * Returns applied entries of its log: as many as fit into the limit, but at least one. Undefined
+   * if the log no longer contains the first.
+   */
+  entries(first: number, last: number, limitBytes: number): Promise<readonly Entry[] | undefined>;
+  /** Keeps the entries after `index` in memory, until the function that is returned is called. */
+  hold(index: number): () => void;
+  openBase(): Promise<BaseImage>;
+  /** The hash of the newest state. */
+  hash(): Promise<StoreHash>;
+  /** Whether it has applied all that its cluster has committed; false if that is not confirmed. */
+  isCurrent(): Promise<boolean>;
+}
+
+/** An entry of the member's log; undefined if the log does not contain it. */
+export async function entryAt(
+  source: Pick<BackupSource, 'entries'>,
+  index: number,
+): Promise<Entry | undefined> {
+  return (await source.entries(index, index, 0))?.[0];
+}

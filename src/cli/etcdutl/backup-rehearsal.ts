@@ -1,0 +1,48 @@
+import { rmSync } from 'node:fs';
+import { mkdtemp } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { systemClock } from '../../base/clock.js';
+import { rehearseRestore } from '../../server/backup/index.js';
+import { nodeDisk } from '../../storage/disk.js';
+import { EXIT } from '../framework/exit.js';
+import { type OpenBackup, timeText } from './backup-parts.js';
+import type { UtlContext } from './context.js';
+
+/**
+ * Restores the newest state of each cluster in a temporary folder, for `backup verify --restore`.
+ * @throws BackupError
+ */
+export async function rehearse(
+  { storage, histories: all }: OpenBackup,
+  tempDir: string,
+  { terminal, logger }: UtlContext,
+): Promise<void> {
+  for (const cluster of new Set(all.map((history) => history.cluster))) {
+    const histories = all.filter((history) => history.cluster === cluster);
+    const dataDir = await mkdtemp(join(tempDir || tmpdir(), 'kvorum-rehearsal-'));
+    const remove = (): void => rmSync(dataDir, { recursive: true, force: true, maxRetries: 3 });
+    // The folder has the whole store, without encryption.
+    const stopListening = terminal.onInterrupt?.(() => {
+      remove();
+      process.exit(EXIT.interrupted);
+    });
+    try {
+      const tools = { disk: nodeDisk, clock: systemClock, logger };
+      const { revision, unixMs, matched } = await rehearseRestore(
+        storage,
+        { histories, dataDir },
+        tools,
+      );
+      terminal.write(`cluster ${cluster}: restored revision ${revision}, of ${timeText(unixMs)}\n`);
+      terminal.write(
+        matched === undefined
+          ? 'note: no member has recorded a hash since the last base, so none was compared\n'
+          : `its hash at revision ${matched.hashRevision} is the member's: ${matched.hash}\n`,
+      );
+    } finally {
+      stopListening?.();
+      remove();
+    }
+  }
+}

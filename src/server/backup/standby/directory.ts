@@ -1,0 +1,165 @@
+import { join } from 'node:path';
+import { BackupError, type Position } from '../../../backup/index.js';
+import { Backend, BackendLockedError } from '../../../storage/backend/index.js';
+import { readWholeFile } from '../../../storage/disk.js';
+import { makeFolder } from '../../../storage/make-folder.js';
+import { writeBlocks } from '../../../storage/write-blocks.js';
+import { UNFINISHED_MEMBER } from '../../bootstrap/data-directory.js';
+import { isVacant } from '../../restore/new-member.js';
+import type { ReplayDependencies } from '../replay.js';
+
+const MAX_STATE_BYTES = 1 << 16;
+/** A request to take over that is older was left by a command that was killed. */
+const REQUEST_MS = 30_000;
+
+/** What a standby holds. Its position is durable; the store may be further. */
+export interface StandbyState extends Position {
+  readonly cluster: string;
+  readonly history: string;
+  /** The folder with the store, which is named after the base that it was made of. */
+  readonly store: string;
+  /** The name of the last applied segment, after which listings begin; '' for the whole cluster. */
+  readonly cursor: string;
+  /** The newest revision in any file of the cluster. */
+  readonly newestRevision: number;
+  /** Set once a promotion has begun to change the store, which cannot follow any more then. */
+  readonly revisionBump?: number;
+}
+
+/**
+ * The data directory of a standby:
+ *
+ * ```
+ * member.part/          keeps a member from starting here without data
+ * standby/lock/         an empty LevelDB, whose lock is held by the command that uses the store
+ * standby/state.json    see StandbyState
+ * standby/<store>/      has `backend`, and becomes `member`
+ * standby/promote       asks the follower to release the lock
+ * member/promoted       tells a follower that it is done
+ * ```
+ */
+export class StandbyDirectory {
+  readonly dataDir: string;
+  readonly folder: string;
+  readonly #dependencies: ReplayDependencies;
+
+  constructor(dataDir: string, dependencies: ReplayDependencies) {
+    this.dataDir = dataDir;
+    this.folder = join(dataDir, 'standby');
+    this.#dependencies = dependencies;
+  }
+
+  backendOf({ store }: Pick<StandbyState, 'store'>): string {
+    return join(this.folder, store, 'backend');
+  }
+
+  /** @throws BackupError if the directory has other content */
+  async checkUsable(): Promise<void> {
+    const { disk } = this.#dependencies;
+    const isUsable =
+      !(await disk.exists(join(this.dataDir, 'member'))) &&
+      ((await disk.exists(this.folder)) ||
+        (await isVacant({ dataDir: this.dataDir, walDir: '' }, disk)));
+    if (isUsable) return;
+    throw new BackupError(`data-dir ${JSON.stringify(this.dataDir)} is not empty, and no standby`);
+  }
+
+  async create(): Promise<void> {
+    await makeFolder(join(this.dataDir, UNFINISHED_MEMBER), this.#dependencies.disk);
+    await makeFolder(this.folder, this.#dependencies.disk);
+  }
+
+  /** Returns the function that releases the lock; undefined if another process has it. */
+  async lock(): Promise<(() => Promise<void>) | undefined> {
+    try {
+      const lock = await Backend.open({ path: join(this.folder, 'lock') }, this.#dependencies);
+      return () => lock.close();
+    } catch (error) {
+      if (error instanceof BackendLockedError) return undefined;
+      throw error;
+    }
+  }
+
+  /** Undefined if the standby has no store yet. */
+  async readState(): Promise<StandbyState | undefined> {
+    const { disk } = this.#dependencies;
+    const path = join(this.folder, 'state.json');
+    if (!(await disk.exists(path))) return undefined;
+    const state = parseState(Buffer.from(await readWholeFile(disk, path, MAX_STATE_BYTES)));
+    if (state !== undefined) return state;
+    throw new BackupError(`${path} is damaged: empty the directory, and follow the backup again`);
+  }
+
+  async writeState(state: StandbyState): Promise<void> {
+    const { disk } = this.#dependencies;
+    const path = join(this.folder, 'state.json');
+    await this.#write(`${path}.part`, `${JSON.stringify(state, undefined, 2)}\n`);
+    await disk.rename(`${path}.part`, path);
+    await disk.syncDirectory(this.folder);
+  }
+
+  /** Removes the stores that were replaced or never completed. */
+  async removeStoresExcept(store: string | undefined): Promise<void> {
+    const { disk } = this.#dependencies;
+    for (const name of await disk.readDirectory(this.folder)) {
+      if (name.startsWith('store-') && name !== store)
+        await disk.removeTree(join(this.folder, name));
+    }
+  }
+
+  async requestPromotion(): Promise<void> {
+    await this.#write(join(this.folder, 'promote'), '');
+  }
+
+  async withdrawRequest(): Promise<void> {
+    await this.#dependencies.disk.removeTree(join(this.folder, 'promote'));
+  }
+
+  async checkRequested(): Promise<boolean> {
+    const { disk, clock } = this.#dependencies;
+    const writtenMs = await disk.writtenUnixMs(join(this.folder, 'promote')).catch(() => undefined);
+    return writtenMs !== undefined && Math.abs(clock.unixMs() - writtenMs) < REQUEST_MS;
+  }
+
+  checkPromoted(): Promise<boolean> {
+    return this.#dependencies.disk.exists(join(this.dataDir, 'member', 'promoted'));
+  }
+
+  /** One rename makes the store a member. */
+  async becomeMember({ store }: StandbyState): Promise<void> {
+    const { disk } = this.#dependencies;
+    await this.#write(join(this.folder, store, 'promoted'), '');
+    await disk.syncDirectory(join(this.folder, store));
+    await disk.rename(join(this.folder, store), join(this.dataDir, 'member'));
+    await disk.syncDirectory(this.dataDir);
+  }
+
+  /** Removes all that only a standby needs. */
+  async remove(): Promise<void> {
+    await this.#dependencies.disk.removeTree(this.folder);
+    await this.#dependencies.disk.removeTree(join(this.dataDir, UNFINISHED_MEMBER));
+  }
+
+  async #write(path: string, text: string): Promise<void> {
+    const file = await this.#dependencies.disk.open(path, 'create');
+    try {
+      await writeBlocks(file, [Buffer.from(text)]);
+    } finally {
+      await file.close();
+    }
+  }
+}
+
+function parseState(bytes: Buffer): StandbyState | undefined {
+  try {
+    const state: StandbyState = JSON.parse(bytes.toString());
+    const { index, revision, unixMs, newestRevision, cluster, history, cursor, store } = state;
+    const isValid =
+      [index, revision, unixMs, newestRevision].every(Number.isFinite) &&
+      [cluster, history, cursor].every((text) => typeof text === 'string') &&
+      /^store-[\w.-]+$/.test(store);
+    return isValid ? state : undefined;
+  } catch {
+    return undefined;
+  }
+}

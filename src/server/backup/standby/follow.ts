@@ -1,0 +1,113 @@
+import { BackupError } from '../../../backup/index.js';
+import { sleep } from '../../../base/clock.js';
+import { errorText } from '../../../base/errors.js';
+import { StandbyDirectory } from './directory.js';
+import { type Limit, Standby, type StandbyDependencies, StandbyStoreError } from './standby.js';
+
+/** Interval of listings. Members write a segment every two seconds. */
+const POLL_MS = 1000;
+/** Interval of checks whether a promotion has begun or ended. */
+const WATCH_MS = 100;
+/** A base can be ahead of the segments for some seconds, and a new history is without one. */
+const STUCK_MS = 5000;
+/** Reading all names is expensive, so the pause between two attempts doubles up to this. */
+const MAX_STUCK_MS = 60_000;
+const REPORT_INTERVAL_MS = 60_000;
+
+export interface FollowOptions {
+  readonly dataDir: string;
+  /** The cluster that the user has named; '' if none. */
+  readonly cluster: string;
+  /** Chooses the cluster of a new standby, or throws. Nothing is created before. */
+  readonly chooseCluster: () => Promise<string>;
+  readonly signal: AbortSignal;
+}
+
+/**
+ * Keeps a data directory seconds behind a backup, and waits out all failures of the backup.
+ * Resolves to true when the directory has been promoted, and to false when the signal is aborted.
+ * @throws BackupError if the directory cannot be used, StandbyStoreError
+ */
+export async function followBackup(
+  options: FollowOptions,
+  dependencies: StandbyDependencies,
+): Promise<boolean> {
+  const { dataDir, signal } = options;
+  const directory = new StandbyDirectory(dataDir, dependencies);
+  if (await directory.checkPromoted()) return true;
+  await directory.checkUsable();
+  const cluster = (await directory.readState())?.cluster ?? (await options.chooseCluster());
+  if (options.cluster !== '' && options.cluster !== cluster) {
+    throw new BackupError(`${dataDir} follows cluster ${cluster}, not ${options.cluster}`);
+  }
+  await directory.create();
+  const checkInterrupted = async () => signal.aborted || (await directory.checkRequested());
+  const checkPromoting = async () => (await directory.readState())?.revisionBump !== undefined;
+  if (await checkPromoting()) {
+    dependencies.logger.warn('a promotion has begun: if it was interrupted, run it again');
+  }
+  for (let isFirst = true; !signal.aborted; isFirst = false) {
+    // A promotion removes the files that are read here, after it has made the member.
+    const isBusy = (await checkInterrupted()) || (await checkPromoting().catch(() => true));
+    if (await directory.checkPromoted()) return true;
+    const unlock = isBusy ? undefined : await directory.lock();
+    if (unlock === undefined) {
+      if (isFirst && !isBusy) throw new BackupError(`another process uses the standby ${dataDir}`);
+      await sleep(dependencies.clock, WATCH_MS);
+      continue;
+    }
+    try {
+      if (await checkPromoting()) continue;
+      const standby = await Standby.open(cluster, directory, dependencies);
+      await keepUp(standby, { checkInterrupted }, dependencies).finally(() => standby.close());
+    } finally {
+      await unlock();
+    }
+  }
+  return false;
+}
+
+/** Runs until it is interrupted. */
+async function keepUp(
+  standby: Standby,
+  limit: Required<Pick<Limit, 'checkInterrupted'>>,
+  { clock, logger }: StandbyDependencies,
+): Promise<void> {
+  let resynchronizeMs = clock.nowMs();
+  let stuckMs = STUCK_MS;
+  let report = { text: '', dueMs: 0 };
+  /** Logs each change of the situation, and otherwise once a minute. */
+  const isReportDue = (text: string): boolean => {
+    if (text === report.text && clock.nowMs() < report.dueMs) return false;
+    report = { text, dueMs: clock.nowMs() + REPORT_INTERVAL_MS };
+    return true;
+  };
+  let hiddenCheckMs = clock.nowMs();
+  while (!(await limit.checkInterrupted())) {
+    try {
+      if (await standby.applyNext(limit)) {
+        stuckMs = STUCK_MS;
+        resynchronizeMs = clock.nowMs() + stuckMs;
+        if (clock.nowMs() >= hiddenCheckMs) {
+          await standby.checkNotHidden();
+          hiddenCheckMs = clock.nowMs() + REPORT_INTERVAL_MS;
+        }
+        const { history = '', revision, unixMs = 0 } = standby.state ?? {};
+        const fields = { revision, time: new Date(unixMs).toISOString() };
+        if (isReportDue(history)) logger.info('the standby has all that is saved', fields);
+      } else if (clock.nowMs() >= resynchronizeMs && !(await limit.checkInterrupted())) {
+        resynchronizeMs = clock.nowMs() + stuckMs;
+        stuckMs = Math.min(2 * stuckMs, MAX_STUCK_MS);
+        await standby.resynchronize(limit);
+      }
+    } catch (error) {
+      if (error instanceof StandbyStoreError) throw error;
+      const fields = { error: errorText(error), revision: standby.state?.revision };
+      const isStopping = await limit.checkInterrupted();
+      if (!isStopping && isReportDue(fields.error)) logger.warn('the standby waits', fields);
+    }
+    for (let left = POLL_MS; left > 0 && !(await limit.checkInterrupted()); left -= WATCH_MS) {
+      await sleep(clock, WATCH_MS);
+    }
+  }
+}

@@ -1,0 +1,189 @@
+import { join } from 'node:path';
+import { BackupError, listPieces, type Position } from '../../../backup/index.js';
+import { sleep } from '../../../base/clock.js';
+import { errorText } from '../../../base/errors.js';
+import { type Founding, type FoundingOptions, foundingOf } from '../../bootstrap/founding.js';
+import { LOST_AND_FOUND, type Targets } from '../../restore/new-member.js';
+import { chooseRevisionBump } from '../revision-bump.js';
+import { StandbyDirectory, type StandbyState } from './directory.js';
+import { refoundStore } from './refound.js';
+import { Standby, type StandbyDependencies, StandbyStoreError } from './standby.js';
+
+/** A cluster that writes saves a segment every two seconds; if its writer has failed, after four. */
+const QUIET_MS = 5000;
+const LIST_INTERVAL_MS = 500;
+const LOCK_INTERVAL_MS = 50;
+
+/** The last entry of a promoted standby. All members of a new cluster need the same. */
+export type StandbyPosition = Pick<StandbyState, 'history' | 'index'>;
+
+export interface PromoteOptions extends Targets, FoundingOptions {
+  /** Also if the cluster still writes, or the backup's newest state cannot be reached. */
+  readonly isForced: boolean;
+  /** That of the member that was promoted first; undefined for the newest. */
+  readonly position: StandbyPosition | undefined;
+  /** By default, revisions continue after all that clients can have seen. */
+  readonly revisionBump: number | undefined;
+  /** How long to wait for the follower; 0 for no limit. */
+  readonly timeoutMs: number;
+  /** Gives a folder to the user of the follower and the member, before either uses it again. */
+  readonly handOver: (folder: string) => Promise<void>;
+}
+
+export interface Promoted extends Position, StandbyPosition {
+  readonly revisionBump: number;
+}
+
+/**
+ * Makes a standby the data directory of a new cluster's member, without copying its store.
+ *
+ * 1. The backup is watched for some seconds: the old cluster must not write any more.
+ * 2. The follower releases the directory, and the last segments are applied.
+ * 3. `state.json` notes the promotion. If it fails before this, the follower goes on; after this,
+ *    only another promotion can complete it.
+ * 4. The store gets its new revision and members, and a log (`refound.ts`).
+ * 5. A rename makes it the member.
+ *
+ * @throws BackupError if it is refused
+ */
+export async function promoteStandby(
+  options: PromoteOptions,
+  dependencies: StandbyDependencies,
+): Promise<Promoted> {
+  const directory = new StandbyDirectory(options.dataDir, dependencies);
+  const cluster = foundingOf(options);
+  const seen = await readState(directory);
+  await checkWalDir(options, dependencies);
+  const mustWatch = !options.isForced && !options.position && seen.revisionBump === undefined;
+  if (mustWatch) await checkQuiet(seen, dependencies).catch(withAdvice);
+  const unlock = await takeLock(directory, options, dependencies);
+  let promoted: Promoted;
+  try {
+    promoted = await promoteLocked(directory, cluster, options, dependencies);
+  } finally {
+    await unlock();
+    await options.handOver(directory.folder);
+    await directory.withdrawRequest();
+  }
+  await directory.remove();
+  return promoted;
+}
+
+async function promoteLocked(
+  directory: StandbyDirectory,
+  cluster: Founding,
+  options: PromoteOptions,
+  dependencies: StandbyDependencies,
+): Promise<Promoted> {
+  let state = await readState(directory);
+  const isResumed = state.revisionBump !== undefined;
+  if (!isResumed) state = await catchUp(state.cluster, directory, options, dependencies);
+  const { history, index, revision, unixMs, newestRevision } = state;
+  const { position = state } = options;
+  if (position.history !== history || position.index !== index) {
+    throw new BackupError(
+      `this standby is at ${history}/${index}, not at --position. Promote the one that is ` +
+        'furthest first, or add this member to the new cluster without data',
+    );
+  }
+  const revisionBump =
+    state.revisionBump ??
+    options.revisionBump ??
+    chooseRevisionBump(revision, newestRevision, options.initialMembers);
+  if (revisionBump !== (options.revisionBump ?? revisionBump)) {
+    throw new BackupError(`an interrupted promotion has used --bump-revision=${revisionBump}`);
+  }
+  await directory.writeState({ ...state, revisionBump });
+  const folder = join(directory.folder, state.store);
+  const { walDir } = options;
+  await refoundStore({ folder, walDir, cluster, revision, revisionBump, isResumed }, dependencies);
+  for (const path of walDir === '' ? [folder] : [folder, walDir]) await options.handOver(path);
+  await directory.becomeMember(state);
+  return { history, index, revision, unixMs, revisionBump };
+}
+
+async function readState(directory: StandbyDirectory): Promise<StandbyState> {
+  const { dataDir } = directory;
+  if (await directory.checkPromoted()) throw new BackupError(`${dataDir} is promoted already`);
+  await directory.checkUsable();
+  const state = await directory.readState();
+  if (state !== undefined) return state;
+  throw new BackupError(`${dataDir} has no store of "backup follow": use "backup restore"`);
+}
+
+async function checkWalDir({ walDir }: Targets, { disk }: StandbyDependencies): Promise<void> {
+  if (walDir === '' || !(await disk.exists(walDir))) return;
+  if ((await disk.readDirectory(walDir)).every((name) => name === LOST_AND_FOUND)) return;
+  throw new BackupError(`wal-dir ${JSON.stringify(walDir)} is not empty`);
+}
+
+/** Compares no clocks: it watches for a new file. */
+async function checkQuiet(
+  { cluster, cursor }: StandbyState,
+  { storage, hiddenStorage, clock, logger }: StandbyDependencies,
+): Promise<void> {
+  const countFiles = async (): Promise<string> => {
+    let count = 0;
+    let last = '';
+    for (const part of [storage, hiddenStorage]) {
+      for await (const { name } of listPieces(part, clock, cluster, cursor)) {
+        count++;
+        last = name;
+      }
+    }
+    return `${count} ${last}`;
+  };
+  logger.info('watching whether the cluster still writes', { seconds: QUIET_MS / 1000 });
+  const before = await countFiles();
+  for (const endMs = clock.nowMs() + QUIET_MS; clock.nowMs() < endMs; ) {
+    await sleep(clock, LIST_INTERVAL_MS);
+    if ((await countFiles()) === before) continue;
+    throw new BackupError(`cluster ${cluster} still writes to the backup: stop it first`);
+  }
+}
+
+function withAdvice(error: unknown): never {
+  if (error instanceof StandbyStoreError) throw error;
+  throw new BackupError(`${errorText(error)}. To take over anyway, add --force`, { cause: error });
+}
+
+async function takeLock(
+  directory: StandbyDirectory,
+  { timeoutMs, handOver }: PromoteOptions,
+  { clock }: StandbyDependencies,
+): Promise<() => Promise<void>> {
+  const endMs = timeoutMs === 0 ? Number.POSITIVE_INFINITY : clock.nowMs() + timeoutMs;
+  do {
+    await directory.requestPromotion();
+    const unlock = await directory.lock();
+    if (unlock !== undefined) return unlock;
+    await sleep(clock, LOCK_INTERVAL_MS);
+  } while (clock.nowMs() < endMs);
+  await handOver(directory.folder);
+  await directory.withdrawRequest();
+  throw new BackupError(`"backup follow" does not release ${directory.dataDir}: stop it first`);
+}
+
+/** Applies the last segments, and returns the state after them. */
+async function catchUp(
+  cluster: string,
+  directory: StandbyDirectory,
+  { isForced, position }: PromoteOptions,
+  dependencies: StandbyDependencies,
+): Promise<StandbyState> {
+  const standby = await Standby.open(cluster, directory, dependencies);
+  const limit = position === undefined ? {} : { index: position.index };
+  const isThere = (): boolean => (standby.state?.index ?? 0) >= (position?.index ?? Infinity);
+  try {
+    if (!isThere()) {
+      if (!(await standby.applyNext(limit)) && !isThere()) await standby.resynchronize(limit);
+      if (position === undefined) await standby.checkNotHidden();
+    }
+  } catch (error) {
+    if (!isForced || error instanceof StandbyStoreError) withAdvice(error);
+    dependencies.logger.warn('the standby may lack saved writes', { error: errorText(error) });
+  } finally {
+    await standby.close();
+  }
+  return standby.state ?? readState(directory);
+}

@@ -1,0 +1,79 @@
+import assert from 'node:assert/strict';
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, test } from 'node:test';
+import { pathToFileURL } from 'node:url';
+import { KV, Maintenance } from '../../src/proto/generated/etcdserverpb.js';
+import { temporaryFolder } from '../support/folders.js';
+import { startMember } from '../support/member.js';
+import { backupMetric, connect, etcdutl, eventually, untilHealth, untilSaved } from './saved.js';
+
+const filesIn = (folder: string, part: string): string[] =>
+  readdirSync(folder, { recursive: true, encoding: 'utf8' })
+    .filter((name) => name.includes(part) && !name.endsWith('.part'))
+    .map((name) => join(folder, name))
+    .sort();
+
+describe('a real member checks its backup', { concurrency: true }, () => {
+  test('an emptied folder is reported, and filled again', async (t) => {
+    const folder = temporaryFolder(t);
+    const url = pathToFileURL(folder).href;
+    const member = await startMember(t, { flags: [`--backup-url=${url}`] });
+    const revision = await connect(t, member).put('a', 'b');
+    await untilSaved(url, revision);
+    await eventually('the first hash', () => filesIn(folder, '/hash-').length > 0);
+    const lostMs = Date.now();
+    for (const name of readdirSync(folder)) rmSync(join(folder, name), { recursive: true });
+    await eventually(
+      'the damage',
+      async () => (await backupMetric(member, 'damage_found_total')) > 0,
+    );
+    assert.match(member.output, /"error".*the backup cannot be restored.*is missing/);
+    await eventually(
+      'a restorable moment',
+      async () => (await backupMetric(member, 'restorable_timestamp_seconds')) * 1000 > lostMs,
+    );
+    await untilHealth(member, /backup ok: 0\.0 s behind\n/);
+    const { stdout, exitCode } = await etcdutl('backup', 'verify', url, '--restore');
+    assert.match(stdout, new RegExp(`restored revision ${revision},`));
+    assert.equal(exitCode, 0);
+  });
+
+  test('a rehearsal replays the segments to the hash that the member has recorded', async (t) => {
+    const folder = temporaryFolder(t);
+    const url = pathToFileURL(folder).href;
+    const member = await startMember(t, { flags: [`--backup-url=${url}`] });
+    const client = connect(t, member);
+    await eventually('the first hash', () => filesIn(folder, '/hash-').length > 0);
+    for (let count = 0; count < 30; count++) await client.put(`key ${count % 7}`, `${count}`);
+    const revision = await client.delete('key 1').then(() => client.put('last', 'word'));
+    await client.call(KV.methods.compact, { revision: 20, physical: true });
+    const { hash } = await client.call(Maintenance.methods.hashKv, {});
+    // A start checks the backup at once.
+    await member.stop();
+    await member.start();
+    const path = await eventually('the next hash', () =>
+      filesIn(folder, '/hash-').find((file) => readFileSync(file, 'utf8').includes(`:${hash},`)),
+    );
+    await untilSaved(url, await connect(t, member).put('later', 'word'));
+    await member.kill();
+    const temporary = temporaryFolder(t);
+    const rehearse = () => etcdutl('backup', 'verify', url, '--restore', `--temp-dir=${temporary}`);
+
+    const right = await rehearse();
+    assert.match(
+      right.stdout,
+      new RegExp(`hash at revision ${revision} is the member's: ${hash}\n`),
+    );
+    assert.equal(right.exitCode, 0, right.stderr);
+
+    writeFileSync(path, readFileSync(path, 'utf8').replace(`:${hash},`, ':1,'));
+    const wrong = await rehearse();
+    assert.match(wrong.stderr, new RegExp(`has hash ${hash} .* but the member had hash 1\n`));
+    assert.equal(wrong.exitCode, 1);
+
+    for (const file of filesIn(folder, '/hash-')) rmSync(file);
+    assert.match((await rehearse()).stdout, /note: no member has recorded a hash/);
+    assert.deepEqual(readdirSync(temporary), []);
+  });
+});

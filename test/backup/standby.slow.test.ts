@@ -1,0 +1,193 @@
+import assert from 'node:assert/strict';
+import { readdirSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, type TestContext, test } from 'node:test';
+import { pathToFileURL } from 'node:url';
+import { Cluster, KV, Lease, Maintenance } from '../../src/proto/generated/etcdserverpb.js';
+import { RunningCommand } from '../support/command.js';
+import { temporaryFolder } from '../support/folders.js';
+import { startMember } from '../support/member.js';
+import { freePorts } from '../support/ports.js';
+import { repositoryRoot } from '../support/repository.js';
+import { assertAsKnown, MAX_BEHIND_MS, type Write, writeUntilGone } from './known-writes.js';
+import { connect, etcdutl, eventually, followedRevision, untilSaved } from './saved.js';
+
+const BUMP = 1_000_000_000;
+
+function follow(t: TestContext, url: string, dataDir: string): RunningCommand {
+  const argv = [join(repositoryRoot, 'bin/kvorum'), 'backup', 'follow', url, '--data-dir', dataDir];
+  const follower = new RunningCommand(process.execPath, argv);
+  t.after(() => follower.signal('SIGKILL'));
+  return follower;
+}
+
+const statePath = (dataDir: string): string => join(dataDir, 'standby', 'state.json');
+const stateOf = (dataDir: string) => JSON.parse(readFileSync(statePath(dataDir), 'utf8'));
+
+async function untilFollowed(dataDir: string, revision: number): Promise<void> {
+  const isThere = () => followedRevision(dataDir) >= revision;
+  await eventually(`revision ${revision} in the standby`, isThere);
+}
+
+const promote = (url: string, dataDir: string, ...flags: string[]) =>
+  etcdutl('backup', 'promote', url, `--data-dir=${dataDir}`, ...flags);
+
+/** A member that has saved one write. */
+async function startSaved(t: TestContext) {
+  const folder = temporaryFolder(t);
+  const url = pathToFileURL(folder).href;
+  const member = await startMember(t, { flags: [`--backup-url=${url}`] });
+  const client = connect(t, member);
+  await untilSaved(url, await client.put('first', 'word'));
+  return { folder, url, member, client };
+}
+
+describe('a standby', { concurrency: 3 }, () => {
+  test('takes over from a member that is lost under load, but not before', async (t) => {
+    const { url, member, client } = await startSaved(t);
+    await client.call(Lease.methods.leaseGrant, { ttl: 600, id: 7n });
+    const dataFolder = temporaryFolder(t);
+    const history: Write[] = [];
+    const writing = writeUntilGone(client, 'load', history);
+    const follower = follow(t, url, dataFolder);
+    await untilFollowed(dataFolder, 10);
+    await client.call(KV.methods.compact, { revision: 5 });
+
+    const refused = await promote(url, dataFolder);
+    assert.match(refused.stderr, /still writes to the backup: stop it first.* add --force/);
+    await untilFollowed(dataFolder, history.at(-1)?.revision ?? assert.fail());
+    await member.kill();
+    await writing;
+    const lostMs = Date.now();
+
+    const { stdout, stderr } = await promote(url, dataFolder);
+    const revision = Number(/holds revision (\d+)/.exec(stdout)?.[1] ?? assert.fail(stderr));
+    assert.equal((await follower.end()).exitCode, 0);
+    assert.deepEqual(readdirSync(dataFolder), ['member']);
+    const firstLost = history.find((write) => (write.revision ?? 0) > revision);
+    assert.ok(lostMs - (firstLost?.atMs ?? lostMs) <= MAX_BEHIND_MS);
+
+    const promoted = await startMember(t, { dataFolder });
+    assert.doesNotMatch(promoted.output, /reading all records/);
+    const next = connect(t, promoted);
+    assertAsKnown((await next.range('load')).kvs, history, revision);
+    assert.equal(await next.put('on', 'it goes'), revision + BUMP + 1);
+    await assert.rejects(
+      next.call(KV.methods.range, { key: Buffer.from('a'), revision }),
+      /compacted/,
+    );
+    assert.equal((await next.call(Lease.methods.leaseLeases, {})).leases[0]?.id, 7n);
+    assert.equal((await next.call(Cluster.methods.memberList, {})).members.length, 1);
+    assert.match((await promote(url, dataFolder)).stderr, /is promoted already/);
+  });
+
+  test('of each member reaches the position of the first, although the old cluster goes on', async (t) => {
+    const { url, client } = await startSaved(t);
+    const ports = await freePorts(2);
+    const urls = ports.map((port) => `http://127.0.0.1:${port}`);
+    const cluster = `--initial-cluster=m0=${urls[0]},m1=${urls[1]}`;
+    const folders = [temporaryFolder(t), temporaryFolder(t)] as const;
+    const promoteMember = (number: 0 | 1, ...flags: string[]) => {
+      const peer = `--initial-advertise-peer-urls=${urls[number]}`;
+      return promote(url, folders[number], cluster, `--name=m${number}`, peer, ...flags);
+    };
+    const [, behind] = folders.map((folder) => follow(t, url, folder));
+    await untilFollowed(folders[1], 2);
+    behind?.signal('SIGKILL');
+    await untilFollowed(folders[0], await client.put('second', 'word'));
+    const { stdout, stderr } = await promoteMember(0, '--force');
+    const same = /promote the other members with (.+)/.exec(stdout)?.[1] ?? assert.fail(stderr);
+    await untilSaved(url, await client.put('third', 'word'));
+    assert.match((await promoteMember(1, ...same.split(' '))).stdout, /holds revision 3,/);
+
+    const members = await Promise.all(
+      folders.map((dataFolder, number) =>
+        startMember(t, {
+          name: `m${number}`,
+          dataFolder,
+          peerPort: ports[number] ?? 0,
+          flags: [cluster],
+        }),
+      ),
+    );
+    const hashes = new Set<number>();
+    for (const next of members.map((member) => connect(t, member))) {
+      assert.deepEqual(
+        (await next.range('')).kvs.map(({ key }) => String(key)),
+        ['first', 'second'],
+      );
+      hashes.add((await next.call(Maintenance.methods.hashKv, {})).hash);
+    }
+    assert.equal(hashes.size, 1);
+  });
+
+  test('follows a restored cluster, and can be forced when the backup is gone', async (t) => {
+    const { folder, url, member, client } = await startSaved(t);
+    const dataFolder = temporaryFolder(t);
+    const follower = follow(t, url, dataFolder);
+    await untilFollowed(dataFolder, await client.put('undone', 'word'));
+    const second = await etcdutl('backup', 'follow', url, `--data-dir=${dataFolder}`);
+    assert.match(second.stderr, /another process uses the standby/);
+    await member.kill();
+    rmSync(member.dataFolder, { recursive: true });
+    const restored = await etcdutl(
+      ...['backup', 'restore', url, '--revision=2', `--data-dir=${member.dataFolder}`],
+      ...[
+        `--initial-cluster=default=${member.peerUrl}`,
+        `--initial-advertise-peer-urls=${member.peerUrl}`,
+      ],
+    );
+    assert.equal(restored.exitCode, 0, restored.stderr);
+    await member.start();
+    const revision = await connect(t, member).put('restored', 'word');
+    await untilFollowed(dataFolder, revision);
+    await member.kill();
+    follower.signal('SIGTERM');
+    assert.equal((await follower.end()).exitCode, 5);
+    await assert.rejects(startMember(t, { dataFolder }), /member\.part/);
+
+    renameSync(folder, join(temporaryFolder(t), 'gone'));
+    assert.match((await promote(url, dataFolder)).stderr, /does not exist.* add --force/);
+    assert.equal((await promote(url, dataFolder, '--force')).exitCode, 0);
+    const next = connect(t, await startMember(t, { dataFolder }));
+    assert.deepEqual(
+      (await next.range('')).kvs.map(({ key }) => String(key)),
+      ['first', 'restored'],
+    );
+    assert.equal(await next.put('on', 'it goes'), revision + BUMP + 1);
+  });
+
+  test('is not promoted past a damaged segment unless forced, and a failed promotion is repeated', async (t) => {
+    const { folder, url, member, client } = await startSaved(t);
+    const dataFolder = temporaryFolder(t);
+    const follower = follow(t, url, dataFolder);
+    await untilFollowed(dataFolder, 2);
+    follower.signal('SIGKILL');
+    await untilSaved(url, await client.put('lost', 'word'));
+    await member.kill();
+    const names = readdirSync(folder, { recursive: true, encoding: 'utf8' }).sort();
+    writeFileSync(join(folder, names.findLast((name) => name.includes('/log-')) ?? ''), 'damaged');
+    assert.match((await promote(url, dataFolder)).stderr, /missing or damaged.* add --force/);
+
+    // The log is written last, and this link leads nowhere.
+    const walDir = join(temporaryFolder(t), 'wal');
+    symlinkSync(join(walDir, '..', 'not', 'mounted'), walDir);
+    const failed = await promote(url, dataFolder, '--force', `--wal-dir=${walDir}`);
+    assert.deepEqual([failed.exitCode, stateOf(dataFolder).revisionBump], [1, BUMP]);
+    assert.match((await promote(url, dataFolder)).stdout, /holds revision 2,/);
+    const next = connect(t, await startMember(t, { dataFolder }));
+    assert.equal(await next.put('on', 'it goes'), 2 + BUMP + 1);
+  });
+
+  test('needs a backup and a directory of its own', async (t) => {
+    const url = pathToFileURL(temporaryFolder(t)).href;
+    const dataDir = temporaryFolder(t);
+    const refusal = async () =>
+      (await etcdutl('backup', 'follow', url, '--data-dir', dataDir)).stderr;
+    assert.match(await refusal(), /there is no backup to follow/);
+    assert.match((await promote(url, dataDir)).stderr, /has no store of "backup follow"/);
+    assert.deepEqual(readdirSync(dataDir), []);
+    writeFileSync(join(dataDir, 'other'), '');
+    assert.match(await refusal(), /is not empty, and no standby/);
+  });
+});
