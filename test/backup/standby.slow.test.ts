@@ -1,5 +1,13 @@
 import assert from 'node:assert/strict';
-import { readdirSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
@@ -148,6 +156,8 @@ describe('a standby', { concurrency: 3 }, () => {
 
     renameSync(folder, join(temporaryFolder(t), 'gone'));
     assert.match((await promote(url, dataFolder)).stderr, /does not exist.* add --force/);
+    mkdirSync(folder);
+    assert.match((await promote(url, dataFolder)).stderr, /no files of the history.* add --force/);
     assert.equal((await promote(url, dataFolder, '--force')).exitCode, 0);
     const next = connect(t, await startMember(t, { dataFolder }));
     assert.deepEqual(

@@ -7,8 +7,8 @@ import { bytesOf, etagOf, payloadOf } from './objects.js';
 const CONFLICT_CODES = ['PreconditionFailed', 'ConditionalRequestConflict', 'NoSuchKey'];
 
 /**
- * Records as objects, whose versions are their ETags. A service without conditional writes may
- * ignore the conditions: before relying on one, check that a wrong version is a conflict.
+ * Records as objects, whose versions are their ETags. A service may ignore the conditions, as
+ * rclone does: before relying on one, check that a wrong version is a conflict.
  * MinIO ignores the version of a record that was deleted, and creates it again.
  */
 export class S3Records implements ConditionalRecords {

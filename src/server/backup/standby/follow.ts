@@ -58,7 +58,7 @@ export async function followBackup(
     }
     try {
       if (await checkPromoting()) continue;
-      const standby = await Standby.open(cluster, directory, dependencies);
+      const standby = await Standby.open(cluster, directory, { ...dependencies, signal });
       await keepUp(standby, { checkInterrupted }, dependencies).finally(() => standby.close());
     } finally {
       await unlock();
@@ -82,15 +82,15 @@ async function keepUp(
     report = { text, dueMs: clock.nowMs() + REPORT_INTERVAL_MS };
     return true;
   };
-  let hiddenCheckMs = clock.nowMs();
+  let storageCheckMs = clock.nowMs();
   while (!(await limit.checkInterrupted())) {
     try {
       if (await standby.applyNext(limit)) {
         stuckMs = STUCK_MS;
         resynchronizeMs = clock.nowMs() + stuckMs;
-        if (clock.nowMs() >= hiddenCheckMs) {
-          await standby.checkNotHidden();
-          hiddenCheckMs = clock.nowMs() + REPORT_INTERVAL_MS;
+        if (clock.nowMs() >= storageCheckMs) {
+          await standby.checkRightStorage();
+          storageCheckMs = clock.nowMs() + REPORT_INTERVAL_MS;
         }
         const { history = '', revision, unixMs = 0 } = standby.state ?? {};
         const fields = { revision, time: new Date(unixMs).toISOString() };

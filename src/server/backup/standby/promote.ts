@@ -177,7 +177,7 @@ async function catchUp(
   try {
     if (!isThere()) {
       if (!(await standby.applyNext(limit)) && !isThere()) await standby.resynchronize(limit);
-      if (position === undefined) await standby.checkNotHidden();
+      if (position === undefined) await standby.checkRightStorage();
     }
   } catch (error) {
     if (!isForced || error instanceof StandbyStoreError) withAdvice(error);

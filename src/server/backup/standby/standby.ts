@@ -25,6 +25,8 @@ export interface StandbyDependencies extends ReplayDependencies {
   readonly storage: BackupStorage;
   /** The same location with encryption if `storage` is without, and the reverse. Only for names. */
   readonly hiddenStorage: BackupStorage;
+  /** Cancels the making of a store. */
+  readonly signal?: AbortSignal;
 }
 
 /** The standby's own store has failed. Unlike a failure of the backup, this does not pass. */
@@ -51,7 +53,7 @@ export class Standby {
   readonly #cluster: string;
   readonly #directory: StandbyDirectory;
   readonly #dependencies: StandbyDependencies;
-  readonly #damaged = new Set<string>();
+  readonly #damaged = new Map<string, Piece['kind']>();
   #replay: Replay | undefined;
   /** Undefined until there is a store. */
   state: StandbyState | undefined;
@@ -105,10 +107,12 @@ export class Standby {
   /** @throws BackupError if the store cannot reach the newest state of the backup */
   async resynchronize(limit: Limit = {}): Promise<void> {
     const { storage, clock } = this.#dependencies;
+    // A segment may have been put back. Bases are too large to be tried again.
+    for (const [name, kind] of this.#damaged) if (kind === 'segment') this.#damaged.delete(name);
     const histories = await readCatalog(storage, clock, this.#cluster);
     const newest = histories.at(-1);
     if (newest === undefined || newest.name < (this.state?.history ?? '')) {
-      throw new BackupError(`${storage.url} has no files of the history that the standby follows`);
+      throw this.#withoutHistory();
     }
     let newestRevision = this.state?.newestRevision ?? 0;
     for (const history of histories) {
@@ -137,20 +141,34 @@ export class Standby {
     }
   }
 
-  /** @throws BackupError if the cluster has gone on with or without encryption, unseen */
-  async checkNotHidden(): Promise<void> {
-    const { hiddenStorage, clock } = this.#dependencies;
-    const after = `${this.#cluster}/${this.state?.history ?? ''}/~`;
-    for await (const _ of listPieces(hiddenStorage, clock, this.#cluster, after)) {
+  /**
+   * No new files may also mean that they go elsewhere.
+   * @throws BackupError if the URL has none of this history, or the cluster has gone on with
+   * another setting of encryption
+   */
+  async checkRightStorage(): Promise<void> {
+    const { storage, hiddenStorage, clock } = this.#dependencies;
+    const history = `${this.#cluster}/${this.state?.history ?? ''}`;
+    const hasPieceAfter = async (part: BackupStorage, after: string): Promise<boolean> => {
+      for await (const _ of listPieces(part, clock, this.#cluster, after)) return true;
+      return false;
+    };
+    if (await hasPieceAfter(hiddenStorage, `${history}/~`)) {
       throw new BackupError(
         'the newest state was saved with another setting of --backup-encryption-key-file',
       );
     }
+    if (!(await hasPieceAfter(storage, history))) throw this.#withoutHistory();
   }
 
   async close(): Promise<void> {
     await this.#replay?.close();
     this.#replay = undefined;
+  }
+
+  #withoutHistory(): BackupError {
+    const { url } = this.#dependencies.storage;
+    return new BackupError(`${url} has no files of the history that the standby follows`);
   }
 
   /** Returns the last entry that the store has of this history; -1 if it is of another one. */
@@ -230,9 +248,9 @@ export class Standby {
   }
 
   /** Throws any other error again. */
-  #noteDamage({ name }: Piece, error: unknown): undefined {
+  #noteDamage({ name, kind }: Piece, error: unknown): undefined {
     if (!(error instanceof DamageError) || this.#damaged.size >= MAX_DAMAGED) throw error;
-    this.#damaged.add(name);
+    this.#damaged.set(name, kind);
     this.#dependencies.logger.warn('the backup has a damaged file', { error: error.message });
     return undefined;
   }
