@@ -2,11 +2,15 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { WATCH_BYTES } from '../../src/base/client-limits.js';
-import { Auth, Lease } from '../../src/proto/generated/etcdserverpb.js';
+import { Auth, KV, Lease } from '../../src/proto/generated/etcdserverpb.js';
 import { Election } from '../../src/proto/generated/v3electionpb.js';
 import { Lock } from '../../src/proto/generated/v3lockpb.js';
-import { EtcdClient, type WatchStream } from '../support/etcd-client.js';
+import { waitUntil } from '../cluster/support/cluster.js';
+import { EtcdClient, prefixEnd, type WatchStream } from '../support/etcd-client.js';
 import { type MemberOptions, preloading, startMember } from '../support/member.js';
+
+/** The defaults of the limits by number take minutes to reach. */
+const isLong = process.env.KVORUM_TEST_LONG === '1';
 
 /** Starts a member as in a container of 256 MiB. Each call of the result opens a connection. */
 async function start(t: TestContext, options: MemberOptions): Promise<() => EtcdClient> {
@@ -53,7 +57,7 @@ test('watches are limited for a connection and for the member, until some end', 
   await third.waitForEvents(2);
 });
 
-for (const keyBytes of [20, 500_000]) {
+for (const keyBytes of [isLong ? 20 : 5000, 500_000]) {
   test(`watches with keys of ${keyBytes} bytes fit into a small container`, async (t) => {
     const connect = await start(t, {});
     const fitting = Math.floor((16 << 20) / (WATCH_BYTES + keyBytes));
@@ -135,8 +139,6 @@ async function fill(reason: RegExp, call: (index: number) => Promise<unknown>, a
 }
 
 test('a small container holds leases, users, roles and locks at their limits', async (t) => {
-  // The defaults for the numbers take a minute to reach.
-  const isLong = process.env.KVORUM_TEST_LONG === '1';
   const [leases, names, locks] = isLong ? [65_536, 20_000, 5000] : [500, 200, 50];
   const smaller = { leases, users: names, roles: names, 'waiting-locks': 2 * locks };
   const flags = isLong ? [] : Object.entries(smaller).map(([of, most]) => `--max-${of}=${most}`);
@@ -159,8 +161,17 @@ test('a small container holds leases, users, roles and locks at their limits', a
     const lock = (lease: number) =>
       client.call(Lock.methods.lock, { name, lease: BigInt(lease) }, { timeoutMs: 300_000 });
     await lock(1);
-    const calls = Array.from({ length: waiting + 1 }, (_, index) => lock(index + 2));
-    await assert.rejects(Promise.race(calls), reason);
+    const key = name.subarray(0, 1);
+    const range = { key, rangeEnd: prefixEnd(key), countOnly: true };
+    const calls: Promise<unknown>[] = [];
+    while (calls.length < waiting) {
+      const batch = Math.min(100, waiting - calls.length);
+      for (let sent = 0; sent < batch; sent++) calls.push(lock(calls.length + 2).catch(String));
+      await waitUntil('the candidates', async () => {
+        return (await client.call(KV.methods.range, range)).count === calls.length + 1;
+      });
+    }
+    await assert.rejects(lock(waiting + 2), reason);
     await client.put('a', 'v');
   };
   await overfill(Buffer.alloc(200_000, 'n'), 10, /--max-waiting-lock-bytes=4194304/);
