@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
+import { expiredFiles } from '../../src/backup/expired.js';
+import { writeHash } from '../../src/backup/hash-record.js';
 import {
   type BackupStorage,
   planRestore,
@@ -9,6 +11,7 @@ import {
   readSegment,
 } from '../../src/backup/index.js';
 import { systemClock } from '../../src/base/clock.js';
+import { HOUR_MS, saveBase } from './saved-hours.js';
 import { live, MemoryStorage, SavedMember, SharedLog } from './saved-member.js';
 
 /** Reads all that a restore of the newest state reads; returns its last entry. */
@@ -113,4 +116,20 @@ test('the hash of the store is recorded again after it has changed', async () =>
   assert.equal((await readNewestHash(storage, base, 70))?.hashRevision, log.revision);
   assert.ok(((await readNewestHash(storage, base, 69))?.hashRevision ?? Infinity) < log.revision);
   assert.equal([...storage.files.keys()].filter((name) => name.includes('/hash-')).length, 2);
+});
+
+test('hashes expire with their bases', async () => {
+  const storage = new MemoryStorage();
+  const hash = { hash: 1, hashRevision: 1, compactRevision: -1 };
+  for (const index of [0, 60, 120, 180]) {
+    await writeHash(storage, await saveBase(storage, index), { ...hash, index });
+  }
+  const options = { baseIntervalMs: HOUR_MS, retentionMs: HOUR_MS };
+  for await (const names of expiredFiles(storage, 'c1', systemClock, options)) {
+    await storage.remove(names);
+  }
+  const left = [...storage.files.keys()].map((name) =>
+    /\/(\w+)-0*(\d+)/.exec(name)?.slice(1).join(' '),
+  );
+  assert.equal(left.join(), 'snapshot 60,hash 60,snapshot 120,hash 120,snapshot 180,hash 180');
 });

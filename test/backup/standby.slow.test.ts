@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import {
+  existsSync,
   mkdirSync,
   readdirSync,
   readFileSync,
@@ -39,6 +40,11 @@ async function untilFollowed(dataDir: string, revision: number): Promise<void> {
 
 const promote = (url: string, dataDir: string, ...flags: string[]) =>
   etcdutl('backup', 'promote', url, `--data-dir=${dataDir}`, ...flags);
+
+function newestSegment(folder: string): string {
+  const names = readdirSync(folder, { recursive: true, encoding: 'utf8' }).sort();
+  return join(folder, names.findLast((name) => name.endsWith('.gz')) ?? assert.fail());
+}
 
 /** A member that has saved one write. */
 async function startSaved(t: TestContext) {
@@ -175,8 +181,7 @@ describe('a standby', { concurrency: 3 }, () => {
     follower.signal('SIGKILL');
     await untilSaved(url, await client.put('lost', 'word'));
     await member.kill();
-    const names = readdirSync(folder, { recursive: true, encoding: 'utf8' }).sort();
-    writeFileSync(join(folder, names.findLast((name) => name.includes('/log-')) ?? ''), 'damaged');
+    writeFileSync(newestSegment(folder), 'damaged');
     assert.match((await promote(url, dataFolder)).stderr, /missing or damaged.* add --force/);
 
     // The log is written last, and this link leads nowhere.
@@ -187,6 +192,21 @@ describe('a standby', { concurrency: 3 }, () => {
     assert.match((await promote(url, dataFolder)).stdout, /holds revision 2,/);
     const next = connect(t, await startMember(t, { dataFolder }));
     assert.equal(await next.put('on', 'it goes'), 2 + BUMP + 1);
+  });
+
+  test('gets past a lost segment with the base that replaces it', async (t) => {
+    const { folder, url, client } = await startSaved(t);
+    const dataFolder = temporaryFolder(t);
+    const stopped = follow(t, url, dataFolder);
+    await untilFollowed(dataFolder, 2);
+    stopped.signal('SIGKILL');
+    await stopped.end();
+    const { store } = stateOf(dataFolder);
+    await untilSaved(url, await client.put('second', 'word'));
+    rmSync(newestSegment(folder));
+    follow(t, url, dataFolder);
+    await untilFollowed(dataFolder, await client.put('third', 'word'));
+    await eventually('the old store to go', () => !existsSync(join(dataFolder, 'standby', store)));
   });
 
   test('needs a backup and a directory of its own', async (t) => {

@@ -103,6 +103,9 @@ export class Workshop {
     assert.deepEqual(await kvorum('put', 'greeting', 'hello'), { stdout: 'OK\n', stderr: '' });
     assert.deepEqual(await kvorum('get', 'greeting'), { stdout: 'greeting\nhello\n', stderr: '' });
     await member.stop();
+    // The AWS SDK is outside the bundles. This refusal comes after it is loaded, without a call.
+    const listing = this.run(this.folder, command, 'backup', 'list', 's3://bucket?key');
+    await assert.rejects(listing, /credentials belong in AWS_ACCESS_KEY_ID/);
   }
 
   /** `startServer()` serves a put and a get in a program that lies in `folder`. */
