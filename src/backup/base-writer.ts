@@ -8,23 +8,32 @@ import { namedPiece } from './pieces.js';
 import type { BackupSource, BaseImage } from './source.js';
 import type { BackupStorage } from './storage/storage.js';
 
-/** The size of the SHA-256 digest behind the database, as in the files of `etcdctl snapshot save`. */
+/**
+ * The size of the SHA-256 digest behind the database, as in the files of `etcdctl snapshot save`.
+ */
 export const DIGEST_BYTES = 32;
 const WRITE_BYTES = 1 << 18;
 /**
- * Speed limit for writing a base, so that disk, network and processor stay free for clients. 30 GB take eight minutes.
+ * Speed limit for writing a base, so that disk, network and processor stay free for clients. 30 GB
+ * take eight minutes.
  */
 const BYTES_PER_MS = 64_000;
-/** A new base is saved when the segments are larger than the last one, but not before they reach this size. */
+/**
+ * A new base is saved when the segments are larger than the last one, but not before they reach
+ * this size.
+ */
 const MIN_SEGMENT_BYTES = 64 << 20;
 const FIRST_RETRY_MS = 2000;
 const MAX_RETRY_MS = 30_000;
-/** A storage that damages every base gets the next one after a pause, which doubles up to an hour. */
+/**
+ * A storage that damages every base gets the next one after a pause, which doubles up to an hour.
+ */
 const FIRST_REPAIR_PAUSE_MS = 10_000;
 const MAX_REPAIR_PAUSE_MS = 3_600_000;
 /**
- * If the storage takes nothing for this long, the base is given up: while it is open, no space is freed in the store. On a
- * slow line, a part of 16 MiB takes minutes. Also the interval at which that is checked.
+ * If the storage takes nothing for this long, the base is given up: while it is open, no space is
+ * freed in the store. On a slow line, a part of 16 MiB takes minutes. Also the interval at which
+ * that is checked.
  */
 const STALL_MS = 600_000;
 
@@ -48,7 +57,9 @@ export class BaseWriter {
   #notBeforeMs = Number.NEGATIVE_INFINITY;
   /** Doubled after each failure in a row. */
   #retryMs = FIRST_RETRY_MS;
-  /** True at the start, because an earlier process may have been interrupted while deleting files. */
+  /**
+   * True at the start, because an earlier process may have been interrupted while deleting files.
+   */
   #mustRemove = true;
   /** When a base last replaced damage, and how long after that the next one may. */
   #repair = { savedMs: Number.NEGATIVE_INFINITY, pauseMs: 0 };
@@ -61,7 +72,10 @@ export class BaseWriter {
     this.#dependencies = dependencies;
   }
 
-  /** Starts saving a base if the last one is too old or the log has grown too much, or deletes expired files. */
+  /**
+   * Starts saving a base if the last one is too old or the log has grown too much, or deletes
+   * expired files.
+   */
   saveIfDue(): void {
     const { clock, logger, storage } = this.#dependencies;
     if (this.#saving !== undefined || this.#stopping.signal.aborted) return;
@@ -193,7 +207,10 @@ export class BaseWriter {
     yield Buffer.concat([...blocks, digest.digest()]);
   }
 
-  /** Removes files that are no longer needed, until a new base is due: removing millions can take hours. */
+  /**
+   * Removes files that are no longer needed, until a new base is due: removing millions can take
+   * hours.
+   */
   async #removeOld(): Promise<void> {
     const { storage, source, clock, logger } = this.#dependencies;
     let files = 0;

@@ -58,8 +58,8 @@ export async function* listParsed<File>(
 }
 
 /**
- * The bases in a folder of a storage, ascending. Most segments are skipped: a folder can have tens of thousands, of which S3
- * lists a thousand in a call.
+ * The bases in a folder of a storage, ascending. Most segments are skipped: a folder can have tens
+ * of thousands, of which S3 lists a thousand in a call.
  */
 export async function* listBases(
   storage: BackupStorage,
@@ -106,7 +106,9 @@ export async function readCatalog(
   return sorted.map(([, history]) => history);
 }
 
-/** The bases and segments of a history. There can be millions, so do not turn them into an array. */
+/**
+ * The bases and segments of a history. There can be millions, so do not turn them into an array.
+ */
 export function* piecesOf({ bases, segments }: History): Generator<Piece> {
   yield* bases;
   yield* segments;

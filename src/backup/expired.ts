@@ -14,11 +14,12 @@ export interface RetentionOptions {
 }
 
 /**
- * Yields the files of a cluster that are not needed to restore any moment within the retention time, in groups to be
- * removed together: everything that the last base before that time replaces. There can be millions, so only the bases
- * are kept in memory.
+ * Yields the files of a cluster that are not needed to restore any moment within the retention
+ * time, in groups to be removed together: everything that the last base before that time replaces.
+ * There can be millions, so only the bases are kept in memory.
  *
- * The caller can stop after any group: restores need none of these files, and the next call finds the rest.
+ * The caller can stop after any group: restores need none of these files, and the next call finds
+ * the rest.
  */
 export async function* expiredFiles(
   storage: BackupStorage,
@@ -56,10 +57,11 @@ interface Step {
 /**
  * Returns the last base before the retention time; undefined if there is none.
  *
- * Any clock may be wrong, so no time is trusted by itself: the times between bases are added up, and none counts for more
- * than the interval at which bases are saved. So if a clock is wrong for a while, everything before seems at most one
- * interval older than it is. That much more is kept. A clock that is wrong after each start would count each time, so bases
- * whose times do not fit the others are left out.
+ * Any clock may be wrong, so no time is trusted by itself: the times between bases are added up,
+ * and none counts for more than the interval at which bases are saved. So if a clock is wrong for a
+ * while, everything before seems at most one interval older than it is. That much more is kept. A
+ * clock that is wrong after each start would count each time, so bases whose times do not fit the
+ * others are left out.
  */
 function lastBaseBefore(
   bases: readonly Piece[],

@@ -14,7 +14,9 @@ export interface HistoryFinderDependencies extends SegmentWriterDependencies {
   readonly segments: SegmentWriter;
 }
 
-/** Finds where the member's log continues the backup: at the end of its history, or in a new one. */
+/**
+ * Finds where the member's log continues the backup: at the end of its history, or in a new one.
+ */
 export class HistoryFinder {
   readonly #dependencies: HistoryFinderDependencies;
   readonly #ownEntry: OwnEntry;

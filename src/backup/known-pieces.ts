@@ -8,20 +8,24 @@ import { readSegment } from './segment.js';
 import type { BackupStorage } from './storage/storage.js';
 
 /**
- * Limit of segments that are searched for an entry that shows to which history of the cluster they belong.
+ * Limit of segments that are searched for an entry that shows to which history of the cluster they
+ * belong.
  */
 const COMPARED_SEGMENTS = 16;
 
-/** Two histories can have equal entries without content, but not equal requests, whose ids contain the time. */
+/**
+ * Two histories can have equal entries without content, but not equal requests, whose ids contain
+ * the time.
+ */
 export const identifiesHistory = ({ type, data }: Entry): boolean =>
   type === EntryType.normal && data.length > 0;
 
-/** Returns an entry of this member's log; undefined if the segment does not contain it. */
+/** Returns an entry of this member's log; undefined if the log does not contain it. */
 export type OwnEntry = (index: number) => Promise<Entry | undefined>;
 
 /**
- * To which history a backup belongs: to that of this member's log, to another one, or unknown because its
- * entries and this member's log do not overlap.
+ * To which history a backup belongs: to that of this member's log, to another one, or unknown
+ * because its entries and this member's log do not overlap.
  */
 export type Ownership = 'own' | 'other' | 'unknown';
 
@@ -41,7 +45,10 @@ export interface KnownPiecesDependencies {
   readonly logger: Logger;
 }
 
-/** What a member knows about the newest history of its cluster in the backup, whichever member writes it. */
+/**
+ * What a member knows about the newest history of its cluster in the backup, whichever member
+ * writes it.
+ */
 export class KnownPieces {
   readonly #dependencies: KnownPiecesDependencies;
   #isOwn = false;
@@ -77,7 +84,10 @@ export class KnownPieces {
     return (lastSegment?.index ?? -1) < (base?.index ?? -1) ? base : lastSegment;
   }
 
-  /** Whether the newest segments do not follow a base, so that they cannot be used until there is a new one. */
+  /**
+   * Whether the newest segments do not follow a base, so that they cannot be used until there is a
+   * new one.
+   */
   get needsBase(): boolean {
     return this.lacksBase || this.damage !== undefined;
   }
@@ -87,7 +97,10 @@ export class KnownPieces {
     return this.base === undefined || this.base.index + 1 < this.#gapEnd;
   }
 
-  /** Starts a new history for this member's log. Its name sorts after the previous one, whatever the clocks say. */
+  /**
+   * Starts a new history for this member's log. Its name sorts after the previous one, whatever the
+   * clocks say.
+   */
   begin(unixMs: number): void {
     const lastMs = this.history === '' ? 0 : parseTimeName(this.history);
     this.#enter(timeName(Math.max(unixMs, lastMs + 1)));
@@ -150,8 +163,8 @@ export class KnownPieces {
 
   /**
    * Compares the newest entry that identifies a history. Damaged segments are skipped. Others never
-   * are, even if they cannot be read now: if the member's disk was put back, only the newest segment
-   * may differ from its own.
+   * are, even if they cannot be read now: if the member's disk was put back, only the newest
+   * segment may differ from its own.
    */
   async #compare(ownEntry: OwnEntry): Promise<Ownership> {
     for (const piece of this.#segments.toReversed()) {
@@ -174,7 +187,10 @@ export class KnownPieces {
     return 'unknown';
   }
 
-  /** Makes the member save the entries of a damaged segment again, and then a base, which restores can use instead. */
+  /**
+   * Makes the member save the entries of a damaged segment again, and then a base, which restores
+   * can use instead.
+   */
   #forget(segment: Piece, error: DamageError): void {
     this.beforeDamage = this.#segments.findLast(({ index }) => index < segment.index);
     this.#segments = this.#segments.filter((other) => other !== segment);

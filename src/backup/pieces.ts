@@ -1,6 +1,6 @@
 /**
- * The files of a backup. Their names contain all data that is needed to find them, so there is no index file
- * that could be lost:
+ * The files of a backup. Their names contain all data that is needed to find them, so there is no
+ * index file that could be lost:
  *
  * ```
  * <cluster>/<history>/<index>/log-<first index>-<last index>-r<revision>-<time>-<bytes>.gz
@@ -8,11 +8,12 @@
  * <cluster>/<history>/<index>/hash-<index>.json
  * ```
  *
- * A segment contains entries of the Raft log. A base contains the whole store after one of them, in the format of
- * `etcdctl snapshot save`. A new history starts when a cluster is restored, because the same indexes and
- * revisions then occur again with other content. Its folders keep the lists of files short; each starts with
- * a base. Sorted by name, a base comes after the segments of its folder, so a listing of all files after the last
- * segment also contains a new base. Restores do not need hashes (`hash-record.ts`).
+ * A segment contains entries of the Raft log. A base contains the whole store after one of them, in
+ * the format of `etcdctl snapshot save`. A new history starts when a cluster is restored, because
+ * the same indexes and revisions then occur again with other content. Its folders keep the lists of
+ * files short; each starts with a base. Sorted by name, a base comes after the segments of its
+ * folder, so a listing of all files after the last segment also contains a new base. Restores do
+ * not need hashes (`hash-record.ts`).
  */
 
 /** Clocks that differ by less are not worth a question. */

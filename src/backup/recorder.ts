@@ -4,7 +4,9 @@ import { Timeline } from './timeline.js';
 
 /** Interval at which a member confirms that it has applied all that its cluster has committed. */
 const CONFIRM_INTERVAL_MS = 3000;
-/** If that fails for this long, its times are too late. Restores accept a state that is 10 s older. */
+/**
+ * If that fails for this long, its times are too late. Restores accept a state that is 10 s older.
+ */
 const UNCONFIRMED_MS = 10_000;
 
 export interface RecorderDependencies {

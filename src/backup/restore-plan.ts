@@ -16,11 +16,17 @@ import type { BackupStorage } from './storage/storage.js';
 export interface Moment {
   readonly unixMs?: number | undefined;
   readonly revision?: number | undefined;
-  /** The revision that the store must have had at that time. If the time occurred twice, this chooses the state. */
+  /**
+   * The revision that the store must have had at that time. If the time occurred twice, this
+   * chooses the state.
+   */
   readonly expectedRevision?: number | undefined;
 }
 
-/** The files needed to restore a moment: the segments are applied to the base up to an entry or a revision. */
+/**
+ * The files needed to restore a moment: the segments are applied to the base up to an entry or a
+ * revision.
+ */
 export interface RestorePlan {
   readonly base: Piece;
   readonly segments: readonly Piece[];
@@ -29,8 +35,8 @@ export interface RestorePlan {
   /** The moment is later than the last saved write. */
   readonly isLate: boolean;
   /**
-   * When the backup continues after that with a new history. The cluster may have been restored in the meantime, and
-   * written to without a backup.
+   * When the backup continues after that with a new history. The cluster may have been restored in
+   * the meantime, and written to without a backup.
    */
   readonly nextUnixMs?: number | undefined;
 }
@@ -40,7 +46,10 @@ interface End extends Position {
   readonly history: History;
 }
 
-/** A restored state may be older than requested by this much, if a restarted member no longer knew the exact times. */
+/**
+ * A restored state may be older than requested by this much, if a restarted member no longer knew
+ * the exact times.
+ */
 const MAX_UNTIMED_MS = 10_000;
 
 const DAY_MS = 86_400_000;
@@ -53,7 +62,8 @@ const nearest = (positions: readonly Position[]): Position | undefined =>
   [...positions].sort((a, b) => a.index - b.index)[0];
 
 /**
- * Finds the files needed to restore a moment. If some are missing, it fails instead of using an earlier moment.
+ * Finds the files needed to restore a moment. If some are missing, it fails instead of using an
+ * earlier moment.
  * @throws BackupError if the moment cannot be restored
  */
 export async function planRestore(
@@ -69,8 +79,8 @@ export async function planRestore(
 }
 
 /**
- * Finds the last entry that any member had applied at that time. A member that was disconnected saves the same entries
- * with later times.
+ * Finds the last entry that any member had applied at that time. A member that was disconnected
+ * saves the same entries with later times.
  */
 async function planToTime(
   storage: BackupStorage,
@@ -113,7 +123,8 @@ async function planToTime(
 
 /**
  * Returns when the backup continues after the end of a history; undefined if it does not.
- * @throws BackupError if writes in between are known to be missing, because the backup was away for too long
+ * @throws BackupError if writes in between are known to be missing, because the backup was away for
+ * too long
  */
 async function continuedAt(
   storage: BackupStorage,
@@ -128,7 +139,10 @@ async function continuedAt(
   return (base ?? segment)?.unixMs;
 }
 
-/** Whether a segment tells that entries before it were lost. A segment that cannot be read tells nothing. */
+/**
+ * Whether a segment tells that entries before it were lost. A segment that cannot be read tells
+ * nothing.
+ */
 async function isBehindLoss(storage: BackupStorage, segment: Piece): Promise<boolean> {
   try {
     return (await readSegment(storage, segment)).lostFrom !== undefined;
@@ -138,7 +152,10 @@ async function isBehindLoss(storage: BackupStorage, segment: Piece): Promise<boo
   }
 }
 
-/** The next base in a history or after it. Segments in front of it cannot be restored if there is a gap before them. */
+/**
+ * The next base in a history or after it. Segments in front of it cannot be restored if there is a
+ * gap before them.
+ */
 function baseAfter(
   histories: readonly History[],
   history: History,
@@ -178,9 +195,9 @@ function filesTo(
 }
 
 /**
- * Chooses between several states at one time, which exist if a clock was behind or set back. If one is at most 10 s
- * older than that time, those more than a day older are ignored. `ends` are in
- * the order in which the store had them.
+ * Chooses between several states at one time, which exist if a clock was behind or set back. If one
+ * is at most 10 s older than that time, those more than a day older are ignored. `ends` are in the
+ * order in which the store had them.
  * @throws BackupError if several are left
  */
 function onlyEnd(ends: readonly End[], unixMs: number): End {
@@ -193,8 +210,8 @@ function onlyEnd(ends: readonly End[], unixMs: number): End {
 }
 
 /**
- * The states at a time that came before the newest one, because clocks returned to that time: in the same history, or in
- * older ones, if a restored cluster had a clock that was behind.
+ * The states at a time that came before the newest one, because clocks returned to that time: in
+ * the same history, or in older ones, if a restored cluster had a clock that was behind.
  * @throws BackupError if the time occurred twice, but the first state is not known
  */
 async function endsBeforeReturns(
@@ -206,7 +223,8 @@ async function endsBeforeReturns(
 ): Promise<End[]> {
   const ends: End[] = [];
   const begin = findPiece(newest.history, (piece) => piece.unixMs <= unixMs) ?? known;
-  // A restored cluster uses the same indexes again, but all that it writes comes after the older histories.
+  // A restored cluster uses the same indexes again, but all that it writes comes after the older
+  // histories.
   const afterOlder = { ...begin, first: Infinity, index: Infinity };
   for (const history of histories.slice(0, histories.indexOf(newest.history) + 1)) {
     const isOlder = history !== newest.history;
@@ -221,12 +239,14 @@ async function endsBeforeReturns(
 }
 
 /**
- * Finds returns to a time: pieces that were written before it, although earlier segments were written after it. There are some
- * if a clock was set back, or if the next member that wrote had a clock that was behind. Yields the first of those earlier
- * segments for each return. A piece of exactly that time counts as both.
+ * Finds returns to a time: pieces that were written before it, although earlier segments were
+ * written after it. There are some if a clock was set back, or if the next member that wrote had a
+ * clock that was behind. Yields the first of those earlier segments for each return. A piece of
+ * exactly that time counts as both.
  */
 function* segmentsBeforeReturns(pieces: Iterable<Piece>, unixMs: number): Generator<Piece> {
-  // Of the later segments that end before the current piece, which can be millions, only the first and the newest time count.
+  // Of the later segments that end before the current piece, which can be millions, only the first
+  // and the newest time count.
   let ended: { readonly first: Piece; readonly newestMs: number } | undefined;
   let others: Piece[] = [];
   for (const piece of pieces) {
@@ -285,7 +305,8 @@ function segmentsTo(
 }
 
 /**
- * Checks that what follows a position was written later than requested, and not just recorded later.
+ * Checks that what follows a position was written later than requested, and not just recorded
+ * later.
  * @throws BackupError if nobody knows
  */
 function checkTimed(last: Position, segments: readonly Piece[], parts: readonly Segment[]): void {
@@ -307,13 +328,16 @@ function checkTimed(last: Position, segments: readonly Piece[], parts: readonly 
   );
 }
 
-/** The newest history at a time; if it had no base yet, an older one that was still being written. */
+/**
+ * The newest history at a time; if it had no base yet, an older one that was still being written.
+ */
 function historyAt(histories: readonly History[], unixMs: number): History {
   const isBefore = (position: Position): boolean => position.unixMs <= unixMs;
   const begun = histories.filter((history) => hasPiece(history, isBefore));
   const newest = begun.at(-1);
   if (newest === undefined) throw beginsLater(histories);
-  // Only the index of a base is exact: its time is when it was certainly complete, and writes may have been made meanwhile.
+  // Only the index of a base is exact: its time is when it was certainly complete, and writes may
+  // have been made meanwhile.
   const hasBase = (history: History): boolean => {
     const known = farthest(piecesOf(history), isBefore) as Piece;
     return history.bases.some(({ index }) => index <= known.index);

@@ -12,12 +12,15 @@ export interface Segment {
   readonly entries: readonly Entry[];
   /** Ascending. At each time everything up to that entry was applied, and nothing after it. */
   readonly marks: readonly Position[];
-  /** The first entry that was lost before this part, because the member's log was truncated too early. */
+  /**
+   * The first entry that was lost before this part, because the member's log was truncated too
+   * early.
+   */
   readonly lostFrom?: number | undefined;
   /**
-   * The writing member has recorded times since this entry. Earlier ones can have been written long before the next
-   * mark, because the member was restarted before it could save them. Undefined if nobody knows, as in files of early
-   * builds.
+   * The writing member has recorded times since this entry. Earlier ones can have been written long
+   * before the next mark, because the member was restarted before it could save them. Undefined if
+   * nobody knows, as in files of early builds.
    */
   readonly timedFrom?: number | undefined;
 }
@@ -28,8 +31,9 @@ const ORIGIN = 0xfe;
 /** The size of a record's header: its kind and three numbers. */
 const HEAD_BYTES = 1 + 3 * 8;
 /**
- * A file is assembled and compressed in blocks, each in its own turn. Copying megabytes at once would hold up all writes, and with
- * much smaller blocks the backup of a busy member would fall behind.
+ * A file is assembled and compressed in blocks, each in its own turn. Copying megabytes at once
+ * would hold up all writes, and with much smaller blocks the backup of a busy member would fall
+ * behind.
  */
 const BLOCK_BYTES = 256 << 10;
 
@@ -39,9 +43,9 @@ const originOf = ({ cluster, history }: Pick<Piece, 'cluster' | 'history'>): Buf
   Buffer.from(`${cluster}/${history}`);
 
 /**
- * Encodes a segment as the blocks of a file: records with a fixed header, some followed by data. gzip's checksum
- * covers everything. Compression runs outside the main thread: a megabyte of a Kubernetes cluster's writes takes about 10 ms
- * and shrinks to a fifth.
+ * Encodes a segment as the blocks of a file: records with a fixed header, some followed by data.
+ * gzip's checksum covers everything. Compression runs outside the main thread: a megabyte of a
+ * Kubernetes cluster's writes takes about 10 ms and shrinks to a fifth.
  */
 export async function encodeSegment(
   part: Segment,

@@ -1,8 +1,14 @@
 import { MAX_CLOCK_DIFFERENCE_MS, type Position } from './pieces.js';
 
-/** Enough for 25 minutes at ten marks per second. If the storage is unavailable for longer, marks are removed evenly. */
+/**
+ * Enough for 25 minutes at ten marks per second. If the storage is unavailable for longer, marks
+ * are removed evenly.
+ */
 const MAX_MARKS = 16_384;
-/** After a day, the remaining marks are about 6 seconds apart, after a week 50: at most 1/7000 of that time. */
+/**
+ * After a day, the remaining marks are about 6 seconds apart, after a week 50: at most 1/7000 of
+ * that time.
+ */
 const KEPT_MARKS = MAX_MARKS * 0.9;
 /** The shortest period of which only one mark is kept. */
 const MIN_PERIOD_MS = 200;
@@ -24,8 +30,9 @@ export class Timeline {
   }
 
   /**
-   * Entries after this one were recorded when they were written. Earlier ones may have been written before the member
-   * started, or while it was cut off or catching up. Infinite until it has caught up.
+   * Entries after this one were recorded when they were written. Earlier ones may have been written
+   * before the member started, or while it was cut off or catching up. Infinite until it has caught
+   * up.
    */
   get timedFrom(): number {
     return this.#timedFrom;
@@ -73,8 +80,8 @@ export class Timeline {
   }
 
   /**
-   * Keeps the newest mark, and the first one of each period. A longer period consists of two shorter ones, so however
-   * often this runs, old marks do not become rarer than new ones.
+   * Keeps the newest mark, and the first one of each period. A longer period consists of two
+   * shorter ones, so however often this runs, old marks do not become rarer than new ones.
    */
   #thin(): void {
     for (let periodMs = MIN_PERIOD_MS; this.#marks.length > KEPT_MARKS; periodMs *= 2) {

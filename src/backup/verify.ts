@@ -58,7 +58,10 @@ export async function findDamage(
 const isNewest = (history: History, histories: readonly History[]): boolean =>
   histories.findLast(({ cluster }) => cluster === history.cluster) === history;
 
-/** A history without a base cannot be restored. That is damage only for the newest one; others were replaced. */
+/**
+ * A history without a base cannot be restored. That is damage only for the newest one; others were
+ * replaced.
+ */
 function findUseless(histories: readonly History[], { damage, outages }: Findings): void {
   for (const history of histories) {
     if (history.bases.length > 0) continue;
@@ -69,13 +72,19 @@ function findUseless(histories: readonly History[], { damage, outages }: Finding
 
 /** What the segments of a history tell about outages. */
 interface Outages {
-  /** For the first entry of each segment written after an outage: the first one that was never saved. */
+  /**
+   * For the first entry of each segment written after an outage: the first one that was never
+   * saved.
+   */
   readonly lostFrom: ReadonlyMap<number, number>;
   /** Whether the history has the newest state of its cluster. */
   readonly areOfNewest: boolean;
 }
 
-/** Finds entries that are missing since the last history: an outage may have ended with a restart of the members. */
+/**
+ * Finds entries that are missing since the last history: an outage may have ended with a restart of
+ * the members.
+ */
 function findGapBefore(
   history: History,
   histories: readonly History[],
@@ -106,7 +115,9 @@ function findGaps(history: History, outages: Outages, findings: Findings): void 
   findings.damage.push(...missingBases(history));
 }
 
-/** An outage is damage only if no base follows it, because then the newest state cannot be restored. */
+/**
+ * An outage is damage only if no base follows it, because then the newest state cannot be restored.
+ */
 function explainGap(
   { bases }: History,
   { last, next }: { readonly last: Piece; readonly next: Piece },
@@ -129,8 +140,8 @@ function explainGap(
 }
 
 /**
- * Finds folders whose base is missing and whose segments do not follow an older base either. Segments before the first base, and
- * between an outage and the next base, never had one.
+ * Finds folders whose base is missing and whose segments do not follow an older base either.
+ * Segments before the first base, and between an outage and the next base, never had one.
  */
 function missingBases(history: History): string[] {
   const chains = chainsOf(history);

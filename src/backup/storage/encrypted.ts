@@ -32,9 +32,10 @@ export async function readKey(path: string): Promise<Buffer> {
 }
 
 /**
- * Encrypts the files of another storage. A file consists of a salt, a check value for the key, and frames encrypted with
- * AES-256-GCM. The key of each file is derived from the salt and its name, and the nonce of a frame contains its number and
- * whether it is the last one. So files that were renamed, truncated or reordered are rejected. Names and sizes are visible.
+ * Encrypts the files of another storage. A file consists of a salt, a check value for the key, and
+ * frames encrypted with AES-256-GCM. The key of each file is derived from the salt and its name,
+ * and the nonce of a frame contains its number and whether it is the last one. So files that were
+ * renamed, truncated or reordered are rejected. Names and sizes are visible.
  */
 export class EncryptedStorage implements BackupStorage {
   readonly url: string;
@@ -118,7 +119,9 @@ function nonceOf(number: number, isLast: boolean): Buffer {
   return nonce;
 }
 
-/** Splits the content into frames. The first one has its own size, and the last one can be smaller. */
+/**
+ * Splits the content into frames. The first one has its own size, and the last one can be smaller.
+ */
 async function* framesOf(
   content: FileContent,
   firstBytes: number,

@@ -7,7 +7,10 @@ import type { BackupStorage, FileContent } from './storage.js';
 
 /** Parts of a name: cluster, history, folder and file. */
 const NAME_PARTS = 4;
-/** The suffix of files that are being written. If the process dies, its file remains until the folder is removed. */
+/**
+ * The suffix of files that are being written. If the process dies, its file remains until the
+ * folder is removed.
+ */
 const PART_SUFFIX = '.part';
 const READ_BYTES = 1 << 20;
 

@@ -7,7 +7,8 @@ import { FolderStorage } from './folder.js';
 import type { BackupStorage } from './storage.js';
 
 /**
- * Opens the storage at a URL: `file:///path` or `s3://bucket/prefix`. With a key, only encrypted files are visible.
+ * Opens the storage at a URL: `file:///path` or `s3://bucket/prefix`. With a key, only encrypted
+ * files are visible.
  * @throws BackupError for any other kind of URL
  */
 export async function openStorage(

@@ -38,7 +38,10 @@ export class MemberBackupSource implements BackupSource {
     return this.#data.state.cluster.members().length === 1;
   }
 
-  /** Followers by their ids, then the leader, who has enough to do, then learners, who have to catch up. */
+  /**
+   * Followers by their ids, then the leader, who has enough to do, then learners, who have to catch
+   * up.
+   */
   get rank(): number {
     const { state, log } = this.#data;
     const { driver } = this.#dependencies;

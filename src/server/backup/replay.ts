@@ -30,8 +30,8 @@ export interface ReplayDependencies {
 }
 
 /**
- * The state of a cluster without a running member. Log entries are applied with the same code as in a member,
- * so the result is the same.
+ * The state of a cluster without a running member. Log entries are applied with the same code as in
+ * a member, so the result is the same.
  *
  * ```ts
  * const replay = await Replay.open(backendFolder, dependencies);
@@ -57,7 +57,8 @@ export class Replay {
         confChanges: new ConfChangeApplier(
           { localId: 0n },
           {
-            // Configuration changes have no effect on Raft here: the restored cluster gets new members.
+            // Configuration changes have no effect on Raft here: the restored cluster gets new
+            // members.
             node: { applyConfChange: () => EMPTY_CONF_STATE },
             cluster: state.cluster,
             connections: { addPeer: nothing, updatePeer: nothing, removePeer: nothing },

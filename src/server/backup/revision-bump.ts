@@ -1,15 +1,19 @@
 import { BackupError } from '../../backup/index.js';
 import type { InitialMember } from '../options.js';
 
-/** Revisions jump by a multiple of this. The cluster cannot have written half as many since the last saved one. */
+/**
+ * Revisions jump by a multiple of this. The cluster cannot have written half as many since the last
+ * saved one.
+ */
 const STEP = 1_000_000_000;
 
 /**
- * Chooses how far revisions jump after a restore, so that clients never see one twice. One step is enough, unless the
- * cluster was restored before and has written later revisions since.
+ * Chooses how far revisions jump after a restore, so that clients never see one twice. One step is
+ * enough, unless the cluster was restored before and has written later revisions since.
  *
- * All members need the same jump. When the last one is restored, the others may already be writing to the same backup,
- * which looks like a cluster that was restored before. So with several members, only the user can choose.
+ * All members need the same jump. When the last one is restored, the others may already be writing
+ * to the same backup, which looks like a cluster that was restored before. So with several members,
+ * only the user can choose.
  * @throws BackupError if the user has to
  */
 export function chooseRevisionBump(

@@ -16,7 +16,9 @@ export const payloadOf = (bytes: Buffer): Payload => ({
   ContentMD5: createHash('md5').update(bytes).digest('base64'),
 });
 
-/** Splits the content into at least one part. Each block is hashed as it comes, to keep turns short. */
+/**
+ * Splits the content into at least one part. Each block is hashed as it comes, to keep turns short.
+ */
 export async function* partsOf(content: FileContent, partBytes: number): AsyncGenerator<Payload> {
   let blocks: Buffer[] = [];
   let waitingBytes = 0;

@@ -99,7 +99,9 @@ function decodeEscapes(path: string): string {
   });
 }
 
-/** Keys in variables come before a profile, as for the AWS CLI. The SDK would prefer the profile. */
+/**
+ * Keys in variables come before a profile, as for the AWS CLI. The SDK would prefer the profile.
+ */
 function keysOf(variables: NodeJS.ProcessEnv): Keys | undefined {
   const { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey } = variables;
   const sessionToken = variables.AWS_SESSION_TOKEN;

@@ -9,7 +9,9 @@ import { StandbyDirectory, type StandbyState } from './directory.js';
 import { refoundStore } from './refound.js';
 import { Standby, type StandbyDependencies, StandbyStoreError } from './standby.js';
 
-/** A cluster that writes saves a segment every two seconds; if its writer has failed, after four. */
+/**
+ * A cluster that writes saves a segment every two seconds; if its writer has failed, after four.
+ */
 const QUIET_MS = 5000;
 const LIST_INTERVAL_MS = 500;
 const LOCK_INTERVAL_MS = 50;
