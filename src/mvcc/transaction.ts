@@ -14,6 +14,9 @@ import type { RangeOptions, RangeResult, WriteTransaction } from './types.js';
  */
 const MAX_LISTED_CHANGES = 100_000;
 
+/** The check runs in one turn, which 100,000 changes would stretch to 300 ms. */
+const MAX_CHECKED_CHANGES = 1000;
+
 const extended = (span: KeySpan, { key }: Pick<KeyChange, 'key'>): KeySpan =>
   key >= span.first && key <= span.last
     ? span
@@ -122,10 +125,10 @@ export class Transaction implements WriteTransaction {
     return readRange(this.space, options, this.revision);
   }
 
-  /** A costly check: the index says of each changed key what its last record says. */
+  /** A costly check: the index says of the keys changed last what their last records say. */
   checkAgainstIndex(): void {
     for (const { key, main, record } of new Map(
-      this.log.map((change) => [change.key, change]),
+      this.log.slice(-MAX_CHECKED_CHANGES).map((change) => [change.key, change]),
     ).values()) {
       const entry = this.space.tree.get(key);
       invariant(entry?.modRevision === main, 'a changed key is in the index');

@@ -183,6 +183,34 @@ test('a compaction reads nothing, and a checkpoint from before it learns what it
   await run.stop();
 });
 
+test('a deleted key that returns with a lease during a checkpoint is attached once', async (t) => {
+  const path = join(temporaryFolder(t), 'store');
+  const model = new Model();
+  const filling = await start(path, model, NEVER);
+  filling.write(...Array.from({ length: 40 }, (_, n) => put(`k${n}`)));
+  filling.write(remove('k1', 'k2'));
+  filling.write(put('other'));
+  await filling.stop();
+  const { revision } = model;
+  const writing = await start(path, model, 10_000);
+  const file = writing.backend.checkpoint;
+  const { write } = file;
+  file.write = (blocks) => {
+    writing.write(put('k1', 7n));
+    return write.call(file, blocks);
+  };
+  await writing.checkpointed();
+  await writing.compact(revision);
+  const { heapBytes, memoryBytes } = writing.store.indexMemory;
+  await writing.stop();
+  const run = await start(path, model, NEVER);
+  assert.equal(run.reads.atStart, 1);
+  await run.assertAsModel();
+  assert.equal(run.store.indexMemory.heapBytes, heapBytes);
+  assert.equal(run.store.indexMemory.memoryBytes, memoryBytes);
+  await run.stop();
+});
+
 test('a key whose deletion was compacted after the checkpoint does not come back', async (t) => {
   const { path, model } = await checkpointedStore(t);
   const old = readFileSync(fileIn(path));

@@ -20,7 +20,7 @@ test('CI runs on the oldest Node.js that the package allows, and on that of the 
   const read = (path: string): string => readFileSync(join(repositoryRoot, path), 'utf8');
   const { node } = parse(read('.github/workflows/ci.yml')).jobs.check.strategy.matrix;
   const oldest = /\d+/.exec(JSON.parse(read('package.json')).engines.node)?.[0];
-  const ofImage = /\bnode:(\d+)/.exec(read('Dockerfile'))?.[1];
+  const ofImage = /^ARG NODE_VERSION=(\d+)/m.exec(read('Dockerfile'))?.[1];
   assert.equal(node[0], Number(oldest));
   assert.ok(node.includes(Number(ofImage)));
 });

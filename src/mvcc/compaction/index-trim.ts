@@ -28,7 +28,11 @@ export function* trimIndex(
     for (let at = 0; at < count; at++) dropped?.add(entry.mainAt(at), entry.sizedAt(at));
     const isGone = count > entry.olderCount;
     entry.dropOldest(isGone ? count - 1 : count);
-    if (isGone) tree.remove(entry.key);
+    if (isGone) {
+      // In a checkpoint, a deleted key can have the lease of a later put (`checkpoint/format.ts`).
+      entry.forgetLease();
+      tree.remove(entry.key);
+    }
     // A long history takes several turns.
     if (count === deadCount) row++;
     work += 1 + count + (isGone ? VERSIONS_PER_REMOVAL : 0);

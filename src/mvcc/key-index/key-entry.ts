@@ -155,6 +155,11 @@ export class KeyEntry {
     if (lease !== 0n || chunk.leases !== undefined) this.#setLease(lease);
   }
 
+  /** Call it before the row is freed. */
+  forgetLease(): void {
+    if (this.lease !== 0n) this.#setLease(0n);
+  }
+
   #setLease(lease: bigint): void {
     const chunk = this.#chunk;
     const change = Number(lease !== 0n) - Number(this.lease !== 0n);
