@@ -1,7 +1,6 @@
 /** The terminal and the audit log show what is stored: nothing hides, and nothing is rewritten. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import fc from 'fast-check';
 import { parse } from 'yaml';
 import { keyText, quoted } from '../../src/audit/changes.js';
 import { showKey } from '../../src/cli/etcdctl/output/columns.js';
@@ -9,6 +8,7 @@ import type { Result } from '../../src/cli/etcdctl/output/result.js';
 import { toYaml } from '../../src/cli/etcdctl/output/yaml.js';
 import { differenceOf, showValue } from '../../src/cli/etcdctl/value-text.js';
 import type { KeyVersion } from '../../src/proto/generated/kvorumpb.js';
+import fc from '../support/fast-check.js';
 
 /** Controls, direction marks, joiners, other spaces, fillers, selectors, tags and private use. */
 const HIDDEN = [

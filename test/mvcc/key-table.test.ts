@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
 import { seededRandom } from '../../src/base/random.js';
 import { KeyRows } from '../../src/mvcc/key-index/key-rows.js';
 import { KeyTable } from '../../src/mvcc/key-index/key-table.js';
+import fc from '../support/fast-check.js';
 
 test('a table finds what a Map would find, after any additions and removals', () => {
   const property = fc.property(fc.nat(), fc.integer({ min: 10, max: 5000 }), (seed, steps) => {

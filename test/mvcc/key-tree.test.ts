@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
 import { seededRandom } from '../../src/base/random.js';
 import type { KeyEntry } from '../../src/mvcc/key-index/key-entry.js';
 import { KeyTree } from '../../src/mvcc/key-index/key-tree.js';
+import fc from '../support/fast-check.js';
 import { assertTreeRules, keysOf } from './tree-rules.js';
 
 const ADDRESS = 2 ** 32;

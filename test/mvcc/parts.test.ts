@@ -2,7 +2,6 @@
 
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
 import { stripRecordValue } from '../../src/mvcc/index.js';
 import { KeyEntry } from '../../src/mvcc/key-index/key-entry.js';
 import { KeyRows } from '../../src/mvcc/key-index/key-rows.js';
@@ -24,6 +23,7 @@ import { ValueLog } from '../../src/mvcc/value-log.js';
 import { encodeDeleteEvent, encodePutEvent } from '../../src/mvcc/watch/event-encoding.js';
 import { IntervalTree } from '../../src/mvcc/watch/interval-tree.js';
 import { Event, Event_EventType, KeyValue } from '../../src/proto/generated/mvccpb.js';
+import fc from '../support/fast-check.js';
 
 const revision = fc.oneof(fc.nat(300), fc.maxSafeNat());
 const fields = fc.record({

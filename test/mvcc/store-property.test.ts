@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
 import { type Random, seededRandom } from '../../src/base/random.js';
 import {
   CompactedError,
@@ -10,6 +9,7 @@ import {
 } from '../../src/mvcc/index.js';
 import { KeyValue } from '../../src/proto/generated/mvccpb.js';
 import { Bucket } from '../../src/storage/backend/index.js';
+import fc from '../support/fast-check.js';
 import { MemoryStore } from './memory-store.js';
 import { Model, type ModelOperation } from './model.js';
 import { finish, LeaseTable, openStore, readInTurns } from './support.js';

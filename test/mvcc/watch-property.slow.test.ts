@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
-import fc from 'fast-check';
 import { type Random, seededRandom } from '../../src/base/random.js';
 import type { MvccStore, WatchRequest, WatchSink, WatchStream } from '../../src/mvcc/index.js';
 import { Event } from '../../src/proto/generated/mvccpb.js';
+import fc from '../support/fast-check.js';
 import { turns, until } from '../support/wait.js';
 import { MemoryStore } from './memory-store.js';
 import { Model, type ModelOperation } from './model.js';

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
 import { systemClock } from '../../src/base/clock.js';
 import { silentLogger } from '../../src/base/logger.js';
 import { MvccStore, type WatchSink } from '../../src/mvcc/index.js';
 import { mainOfRevisionKey } from '../../src/mvcc/revision-key.js';
 import { Event } from '../../src/proto/generated/mvccpb.js';
 import type { Bucket } from '../../src/storage/backend/index.js';
+import fc from '../support/fast-check.js';
 import { turns, until } from '../support/wait.js';
 import { MemoryStore } from './memory-store.js';
 import {

@@ -1,5 +1,5 @@
 import { test } from 'node:test';
-import fc from 'fast-check';
+import fc from '../support/fast-check.js';
 import { Chaos, type ChaosPlan } from './support/chaos.js';
 
 /**

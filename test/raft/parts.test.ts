@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
 import { changeMembership, type Membership } from '../../src/raft/confchange/changer.js';
 import { restoreMembership } from '../../src/raft/confchange/restore.js';
 import {
@@ -21,6 +20,7 @@ import { jointVoteResult } from '../../src/raft/quorum/joint.js';
 import { majorityIndex, VoteResult } from '../../src/raft/quorum/majority.js';
 import { EMPTY_CONFIGURATION, toConfState } from '../../src/raft/tracker/configuration.js';
 import { Inflights } from '../../src/raft/tracker/inflights.js';
+import fc from '../support/fast-check.js';
 import { bytes } from './support/lone-node.js';
 
 const hex = (data: Uint8Array): string => Buffer.from(data).toString('hex');

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
 import { silentLogger } from '../../src/base/logger.js';
 import {
   CompactedError,
@@ -13,6 +12,7 @@ import {
 } from '../../src/raft/index.js';
 import { RaftLog } from '../../src/raft/log/raft-log.js';
 import { UnstableLog } from '../../src/raft/log/unstable.js';
+import fc from '../support/fast-check.js';
 import { bytes, entry } from './support/lone-node.js';
 
 const CONF = { voters: [1n], learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };

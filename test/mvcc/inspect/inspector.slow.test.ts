@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
 import { type Random, seededRandom } from '../../../src/base/random.js';
 import { ALL_KEYS, type KeyInterval, type MvccStore } from '../../../src/mvcc/index.js';
+import fc from '../../support/fast-check.js';
 import { transact } from '../history.js';
 import { MemoryStore } from '../memory-store.js';
 import { Model, type ModelOperation } from '../model.js';
