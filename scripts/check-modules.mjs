@@ -54,7 +54,15 @@ const MODULES = {
 /** The folders and files of src/server, from the bottom up: each imports only those before it. */
 const SERVER_ORDER = [
   ...['options', 'metrics', 'kv', 'state', 'bootstrap', 'replication', 'own-requests'],
-  ...['snapshots', 'restore', 'migration', 'member-data', 'member-snapshots', 'peer-link'],
+  ...[
+    'snapshots',
+    'restore',
+    'migration',
+    'repair',
+    'member-data',
+    'member-snapshots',
+    'peer-link',
+  ],
   ...['version', 'membership', 'apply', 'backup', 'replica', 'member-core', 'leases', 'logins'],
   ...['corruption', 'auto-compaction', 'tenant-quotas', 'space-alarm', 'revision-times'],
   ...['cluster-services', 'member-services', 'backend-tasks', 'server', 'index'],

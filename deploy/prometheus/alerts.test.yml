@@ -135,6 +135,32 @@ tests:
                 Member 8e9e05c52164694d of etcd has raised the alarm CORRUPT. The guide tells what to do:
                 docs/operations.md, "Alarms".
 
+  - name: a store that is repaired, and one that hangs
+    interval: 1m
+    input_series:
+      - series: kvorum_store_repairs_total{job="etcd", instance="a"}
+        values: 0 0 1 1
+      - series: kvorum_disk_backend_hung_seconds{job="etcd", instance="b"}
+        values: 0 6 17 0
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: etcdStoreDamaged
+        exp_alerts: []
+      - eval_time: 2m
+        alertname: etcdStoreDamaged
+        exp_alerts:
+          - exp_labels: {job: etcd, instance: a, severity: warning}
+            exp_annotations:
+              summary: A store was damaged.
+              description: The store of a is being repaired, or was within the last hour. Check its disk.
+      - eval_time: 2m
+        alertname: etcdStoreDiskHangs
+        exp_alerts:
+          - exp_labels: {job: etcd, instance: b, severity: critical}
+            exp_annotations:
+              summary: The disk of the store hangs.
+              description: A write to the store of b has not come back for 17 s.
+
   - name: a disk that hangs
     interval: 1m
     input_series:

@@ -169,6 +169,24 @@ groups:
           description: >-
             At {{ $labels.instance }} one in a hundred fsyncs of the log takes {{ $value }} s or longer.
 
+      - alert: etcdStoreDamaged
+        expr: >-
+          kvorum_store_damaged{job=~".*etcd.*"} > 0
+          or increase(kvorum_store_repairs_total{job=~".*etcd.*"}[1h]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: A store was damaged.
+          description: The store of {{ $labels.instance }} is being repaired, or was within the last hour. Check its disk.
+
+      - alert: etcdStoreDiskHangs
+        expr: kvorum_disk_backend_hung_seconds{job=~".*etcd.*"} > 10
+        labels:
+          severity: critical
+        annotations:
+          summary: The disk of the store hangs.
+          description: A write to the store of {{ $labels.instance }} has not come back for {{ $value }} s.
+
       - alert: etcdLogDiskHangs
         expr: kvorum_disk_wal_hung_seconds{job=~".*etcd.*"} > 10
         labels:

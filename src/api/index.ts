@@ -52,7 +52,12 @@ export function createRpcService(
   const headers = new ResponseHeaders(server);
   const { electionTicks, tickMs } = server.options;
   const hasLeader = (): boolean => server.leaderId !== 0n;
-  const watch = new LeaderWatch({ clock, hasLeader, electionTimeoutMs: electionTicks * tickMs });
+  const watch = new LeaderWatch({
+    clock,
+    hasLeader,
+    hasRecentLeader: () => server.hasRecentLeader,
+    electionTimeoutMs: electionTicks * tickMs,
+  });
   watch.start();
   const serving = new ServingState();
   const limits = createLimits(server, { ...DEFAULT_CLIENT_LIMITS, ...clientLimits });

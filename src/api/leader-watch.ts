@@ -11,6 +11,8 @@ const PATIENCE_ELECTION_TIMEOUTS = 3;
 export interface LeaderWatchDependencies {
   readonly clock: Clock;
   readonly hasLeader: () => boolean;
+  /** Whether it has one, or has heard one within an election timeout. */
+  readonly hasRecentLeader: () => boolean;
   readonly electionTimeoutMs: number;
 }
 
@@ -40,6 +42,14 @@ export class LeaderWatch {
   /** Whether this member knows a leader. */
   get hasLeader(): boolean {
     return this.#dependencies.hasLeader();
+  }
+
+  /**
+   * An etcd believes in a dead leader for an election timeout, while this member gives it up at once. The
+   * watchers who come from that leader must not be refused for it: an API server would list everything anew.
+   */
+  get admitsStreams(): boolean {
+    return this.#dependencies.hasRecentLeader();
   }
 
   /** Adds a call that requires a leader. */

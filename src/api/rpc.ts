@@ -1,13 +1,14 @@
 import { EtcdError, errorText, GrpcCode, RpcError } from '../base/errors.js';
 import {
   CompactedError,
+  CorruptStoreError,
   FutureRevisionError,
   StoreClosedError,
   StoreReloadingError,
 } from '../mvcc/index.js';
 import { Health } from '../proto/generated/grpc_health_v1.js';
 import { WireError } from '../proto/wire.js';
-import { BackendReplacedError } from '../server/index.js';
+import { BackendReplacedError, damageBehind } from '../server/index.js';
 import type {
   AccessLevel,
   CallContext,
@@ -26,12 +27,14 @@ export function toRpcError(error: unknown): RpcError {
   if (error instanceof RpcError) return error;
   if (error instanceof CompactedError) return new EtcdError('Compacted');
   if (error instanceof FutureRevisionError) return new EtcdError('FutureRev');
-  // The member is installing a snapshot or stopping. Another member, or this one later, can answer.
+  // The member is installing a snapshot, stopping, or damaged. Another member, or this one later, can answer.
   const isTemporary =
     error instanceof StoreReloadingError ||
     error instanceof StoreClosedError ||
-    error instanceof BackendReplacedError;
-  if (isTemporary) return new RpcError(GrpcCode.unavailable, error.message);
+    error instanceof BackendReplacedError ||
+    error instanceof CorruptStoreError ||
+    damageBehind(error) !== undefined;
+  if (isTemporary) return new RpcError(GrpcCode.unavailable, errorText(error));
   if (error instanceof WireError) {
     return new RpcError(GrpcCode.internal, `grpc: error unmarshalling request: ${error.message}`);
   }
@@ -138,8 +141,9 @@ function withLeader(
     open(call) {
       const receiver = method.open(call);
       if (call.metadata('hasleader') !== 'true') return receiver;
-      if (!hasLeader()) call.end(new EtcdError('NoLeader'));
-      else if (method.isUnaryForClients !== true) return watched(receiver, call, watch);
+      const isUnary = method.isUnaryForClients === true;
+      if (!(isUnary ? hasLeader() : watch.admitsStreams)) call.end(new EtcdError('NoLeader'));
+      else if (!isUnary) return watched(receiver, call, watch);
       return receiver;
     },
   };

@@ -187,6 +187,8 @@ export function buildConfig(values: FlagValues): Config {
     compactionBatchLimit: values['compaction-batch-limit'] || 1000,
     compactionSleepIntervalMs: values['compaction-sleep-interval'] || 10,
     autoCompaction: autoCompaction(values),
+    stateCheckIntervalMs: values['state-check-interval'],
+    scrubIntervalMs: values['scrub-interval'],
     corruptCheckTimeMs: values['corrupt-check-time'],
     compactHashCheckTimeMs: values['compact-hash-check-time'],
     maxTxnOps: values['max-txn-ops'],

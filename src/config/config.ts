@@ -133,6 +133,10 @@ export interface Config {
   readonly compactionBatchLimit: number;
   readonly compactionSleepIntervalMs: number;
   readonly autoCompaction: AutoCompaction;
+  /** The shortest time between two comparisons of the members' keys; absent: 5 minutes; 0: never. */
+  readonly stateCheckIntervalMs?: number;
+  /** The time between two checks of all checksums of the store; absent: a day; 0: never. */
+  readonly scrubIntervalMs?: number;
   readonly corruptCheckTimeMs: number;
   readonly compactHashCheckTimeMs: number;
 

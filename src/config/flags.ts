@@ -276,6 +276,14 @@ const TRACING = {
 };
 
 const FEATURES = {
+  'scrub-interval': duration(
+    '24h',
+    "pause between checks of the store's checksums, 0 for never (not in etcd)",
+  ),
+  'state-check-interval': duration(
+    '5m',
+    'shortest pause between comparisons that repair a member, 0 for never (not in etcd)',
+  ),
   'corrupt-check-time': duration(
     '0s',
     'interval between comparisons of the data with peers, 0 for never',

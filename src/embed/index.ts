@@ -1,7 +1,9 @@
 /** `kvorum/embed`: a member with its whole configuration and its dependencies. */
+
 import { type Clock, systemClock } from '../base/clock.js';
 import { type AnyConfig, type Config, completeConfig, type ParsedConfig } from '../config/index.js';
-import * as member from './start-server.js';
+import { startServer as startRepairing } from './restarts.js';
+import type * as member from './start-server.js';
 
 export { completeConfig as defaultConfig, type ParsedConfig as Config } from '../config/index.js';
 export type { BoundUrls, RunningServer } from './start-server.js';
@@ -30,7 +32,7 @@ export async function startServer(
   config: AnyConfig,
   { clock = systemClock, settle = (same) => same, ...others }: GivenDependencies = {},
 ): Promise<member.RunningServer> {
-  return await member.startServer(completeConfig(config), {
+  return await startRepairing(completeConfig(config), {
     ...others,
     clock: completeClock(clock),
     settle: async (given, bound) => completeConfig(await settle(given, bound)),

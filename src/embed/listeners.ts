@@ -77,6 +77,7 @@ export interface BindDependencies {
   readonly isBackground?: boolean;
   /** Whether health probes are answered here, even while the member is starting. */
   readonly answersProbes?: boolean;
+  readonly isRepairing?: () => boolean;
   /** Creates the function that performs TLS handshakes; `take` receives the accepted connections. */
   readonly acceptTls?:
     | ((take: (socket: Socket, speaksHttp1: boolean) => void) => { accept(socket: Socket): void })
@@ -94,8 +95,8 @@ export class Listeners {
   readonly #limit: ConnectionLimit | undefined;
   #answerers: Answerers | undefined;
 
-  private constructor({ answersProbes = false, clock, limit }: BindDependencies) {
-    this.#probes = answersProbes ? new ProbesWhileStarting(clock) : undefined;
+  private constructor({ answersProbes = false, isRepairing, clock, limit }: BindDependencies) {
+    this.#probes = answersProbes ? new ProbesWhileStarting(clock, isRepairing) : undefined;
     this.#limit = limit;
   }
 

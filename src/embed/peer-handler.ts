@@ -18,6 +18,8 @@ export function peerHandlerOf(
     },
     promote: (id) => server.membershipChanges.promoteLocally(id),
     replace: (request) => server.replacements.replace(request),
+    donor: server.donor,
+    checkState: (revision) => server.stateCheck.checkSelf(revision),
     get standing() {
       return server.standing;
     },

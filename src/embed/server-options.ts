@@ -6,6 +6,10 @@ import { authOptions } from './auth-options.js';
 
 const MEBIBYTE = 2 ** 20;
 
+/** The defaults of the flags, for a program whose configuration lacks these fields. */
+const DEFAULT_STATE_CHECK_MS = 5 * 60_000;
+const DEFAULT_SCRUB_MS = 24 * 60 * 60_000;
+
 /** The settings for src/server. */
 export function serverOptions(config: Config, logger: Logger): ServerOptions {
   const initialMembers = [...parseInitialCluster(config.initialCluster)].map(
@@ -51,6 +55,9 @@ export function serverOptions(config: Config, logger: Logger): ServerOptions {
     warningApplyDurationMs: config.warningApplyDurationMs,
     downgradeCheckTimeMs: config.downgradeCheckTimeMs,
     initialCorruptCheck: config.featureGates.InitialCorruptCheck,
+    stateCheckIntervalMs: config.stateCheckIntervalMs ?? DEFAULT_STATE_CHECK_MS,
+    scrubIntervalMs: config.scrubIntervalMs ?? DEFAULT_SCRUB_MS,
+    backupUrl: config.backup.url,
     corruptCheckTimeMs: config.corruptCheckTimeMs,
     compactHashCheckTimeMs: config.featureGates.CompactHashCheck
       ? config.compactHashCheckTimeMs

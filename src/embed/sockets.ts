@@ -25,6 +25,7 @@ export interface SocketDependencies {
   readonly clientTls: TlsOptions;
   /** Open sockets do not keep the process alive. */
   readonly isBackground: boolean;
+  readonly isRepairing: () => boolean;
 }
 
 /**
@@ -32,7 +33,7 @@ export interface SocketDependencies {
  * @throws StartError
  */
 export async function bindAll(config: Config, dependencies: SocketDependencies): Promise<Sockets> {
-  const { clock, logger, limits, peerTls, clientTls, isBackground } = dependencies;
+  const { clock, logger, limits, peerTls, clientTls, isBackground, isRepairing } = dependencies;
   const bound: Listeners[] = [];
   const bind = async (
     side: TlsSide | 'metrics',
@@ -40,7 +41,7 @@ export async function bindAll(config: Config, dependencies: SocketDependencies):
   ): Promise<Listeners> => {
     const tls = side === 'peer' ? peerTls : clientTls;
     const listeners = await Listeners.bind(urls, {
-      ...{ clock, logger, isBackground, limit: limits[side] },
+      ...{ clock, logger, isBackground, isRepairing, limit: limits[side] },
       acceptTls: acceptTls(side, urls, tls, config, { clock, logger }),
       sharesPorts: config.socketReusePort,
       answersProbes: side !== 'peer',
@@ -61,6 +62,26 @@ export async function bindAll(config: Config, dependencies: SocketDependencies):
     await Promise.all(bound.map((listeners) => listeners.close()));
     throw error;
   }
+}
+
+/** The configuration with which the same ports are opened again, also those that the system has chosen. */
+export function withBoundPorts(config: Config, sockets: Sockets): Config {
+  const fixed = (urls: readonly ListenUrl[], { served }: Listeners): ListenUrl[] => {
+    const chosen = served
+      .flatMap(({ address, isUnix }) => (isUnix ? [] : Number(address.split(':').at(-1))))
+      .filter((port) => !urls.some((url) => url.kind === 'tcp' && url.port === port));
+    return urls.map((url) =>
+      url.kind === 'tcp' && url.port === 0 ? { ...url, port: chosen.shift() ?? 0 } : url,
+    );
+  };
+  return {
+    ...config,
+    listenPeerUrls: fixed(config.listenPeerUrls, sockets.peers),
+    listenClientUrls: fixed(config.listenClientUrls, sockets.clients),
+    listenClientHttpUrls: fixed(config.listenClientHttpUrls, sockets.httpClients),
+    listenMetricsUrls: fixed(config.listenMetricsUrls, sockets.metrics),
+    listenUiUrls: fixed(config.listenUiUrls, sockets.page),
+  };
 }
 
 /** Ends all calls and connections. */

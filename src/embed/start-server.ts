@@ -7,7 +7,7 @@ import { type Config, startFailed } from '../config/index.js';
 import { discoverCluster, type Resolver, systemResolver } from '../discovery/index.js';
 import { MemberHttp } from '../http/index.js';
 import { HttpPeerNetwork, NodePeerConnector } from '../peer/index.js';
-import { KvorumServer } from '../server/index.js';
+import { KvorumServer, type Repairs } from '../server/index.js';
 import { backupStorage, startBackup } from './backup.js';
 import type { ServeDependencies } from './client-service.js';
 import { createClientService } from './client-service.js';
@@ -20,7 +20,7 @@ import type { ServedAddress } from './listeners.js';
 import { answerMachineFlags, localAddress } from './machine.js';
 import { dangerOfPage, openPage } from './page.js';
 import { httpOptions, serverOptions } from './server-options.js';
-import { bindAll, closeAll, type Sockets, servedUrl } from './sockets.js';
+import { bindAll, closeAll, type Sockets, servedUrl, withBoundPorts } from './sockets.js';
 import { connectTls, tlsOptions } from './tls.js';
 
 export interface StartDependencies {
@@ -59,13 +59,19 @@ export interface RunningServer {
   readonly stopped: Promise<void>;
 }
 
-/**
- * Starts a member: opens the sockets and the data, and resolves when it serves clients. If an address or the
- * data directory cannot be used, it rejects and leaves nothing open.
- */
-export async function startServer(
+/** What the starts of a member in one process share. */
+export interface MemberRun {
+  readonly repairs: Repairs;
+  /** The configuration for the sockets, and for the member, as the first start has completed them. */
+  listening?: Config;
+  settled?: Config;
+}
+
+/** One start of a member; see `startServer` in restarts.ts. */
+export async function startMember(
   config: Config,
-  dependencies: Partial<StartDependencies> = {},
+  dependencies: Partial<StartDependencies>,
+  run: MemberRun,
 ): Promise<RunningServer> {
   const { logger = silentLogger, clock = systemClock, random = systemRandom } = dependencies;
   const { resolver = systemResolver, isBackground = false } = dependencies;
@@ -84,22 +90,44 @@ export async function startServer(
   const connector = new NodePeerConnector(connectTls(peerTls, tools), localAddress(config, log));
   const network = new HttpPeerNetwork(connector);
   // 2. Open the sockets. A taken address ends the start before the data is touched.
-  const sockets = await bindAll(config, { ...tools, limits, peerTls, clientTls, isBackground });
+  const { repairs } = run;
+  const sockets = await bindAll(run.listening ?? config, {
+    ...{ ...tools, limits, peerTls, clientTls, isBackground },
+    isRepairing: () => repairs.isUnderWay,
+  });
+  run.listening ??= withBoundPorts(config, sockets);
   let server: KvorumServer;
   try {
     // 3. Find the other members, and open the data directory.
     const clientUrls = sockets.clients.served.map(servedUrl);
     const peerUrls = sockets.peers.served.map(servedUrl);
-    const settled = await settle(config, { clientUrls, peerUrls });
-    const discovered = await discoverCluster(settled, { ...tools, resolver });
-    const options = serverOptions(discovered, log);
+    run.settled ??= await discoverCluster(await settle(config, { clientUrls, peerUrls }), {
+      ...tools,
+      resolver,
+    });
+    const options = serverOptions(run.settled, log);
     const first = await firstStartDependencies(config, options, { ...tools, peers: sockets.peers });
-    server = await KvorumServer.open(options, { logger, clock, random, network, ...first });
+    server = await KvorumServer.open(options, {
+      logger,
+      clock,
+      random,
+      network,
+      repairs,
+      ...first,
+    });
   } catch (error) {
     await closeAll(sockets);
     throw error;
   }
-  return await serve(config, { server, sockets, storage }, { logger, clock, random, writeAudit });
+  // A start after a repair may wait for a leader when the stop comes.
+  const stop = (): void => void server.stop();
+  if (repairs.signal.aborted) stop();
+  repairs.signal.addEventListener('abort', stop);
+  try {
+    return await serve(config, { server, sockets, storage }, { logger, clock, random, writeAudit });
+  } finally {
+    repairs.signal.removeEventListener('abort', stop);
+  }
 }
 
 /** A member with open sockets and data that does not serve anybody yet. */
@@ -110,7 +138,7 @@ interface OpenedMember {
   readonly storage: BackupStorage | undefined;
 }
 
-/** The second half of {@link startServer}. */
+/** The second half of {@link startMember}. */
 async function serve(
   config: Config,
   { server, sockets, storage }: OpenedMember,

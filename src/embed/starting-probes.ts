@@ -1,4 +1,4 @@
-import type { Server } from 'node:http';
+import type { RequestListener, Server } from 'node:http';
 import type { Http2Server } from 'node:http2';
 import type { Socket } from 'node:net';
 import type { Clock } from '../base/clock.js';
@@ -12,11 +12,15 @@ const PATIENCE_MS = 500;
 /** Answers health checks while the member is starting. All other connections wait. */
 export class ProbesWhileStarting {
   readonly #clock: Clock;
+  readonly #isRepairing: () => boolean;
+  readonly #handler: RequestListener = (request, response) =>
+    answerWhileStarting(request, response, this.#isRepairing());
   #http1: Server | undefined;
   #http2: Http2Server | undefined;
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, isRepairing: () => boolean = () => false) {
     this.#clock = clock;
+    this.#isRepairing = isRepairing;
   }
 
   /**
@@ -28,7 +32,7 @@ export class ProbesWhileStarting {
     if (protocol === 'http2') return;
     const cancel = this.#clock.setTimeout(() => {
       socket.removeListener('close', cancel);
-      if (protocol === 'http1' && !beginsWithProbe(socket)) return;
+      if (protocol === 'http1' && !beginsWithProbe(socket, this.#isRepairing())) return;
       if (!claim()) return;
       if (protocol === 'http1') this.#serverOfHttp1().emit('connection', socket);
       else this.#serverOfHttp2().emit('connection', socket);
@@ -42,13 +46,13 @@ export class ProbesWhileStarting {
   }
 
   #serverOfHttp1(): Server {
-    this.#http1 ??= createHttp1Server({ handler: answerWhileStarting });
+    this.#http1 ??= createHttp1Server({ handler: this.#handler });
     return this.#http1;
   }
 
   #serverOfHttp2(): Http2Server {
     if (this.#http2 === undefined) {
-      this.#http2 = createPlainHttp2Server({ handler: answerWhileStarting });
+      this.#http2 = createPlainHttp2Server({ handler: this.#handler });
       // Close the connection after this request, so that the next one can reach the member itself.
       this.#http2.on('session', (session) => session.once('stream', () => session.close()));
     }
@@ -56,9 +60,9 @@ export class ProbesWhileStarting {
   }
 }
 
-function beginsWithProbe(socket: Socket): boolean {
+function beginsWithProbe(socket: Socket, isRepairing: boolean): boolean {
   const first: Buffer | null = socket.read();
   if (first === null) return false;
   socket.unshift(first);
-  return isProbe(first);
+  return isProbe(first, isRepairing);
 }

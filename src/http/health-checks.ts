@@ -68,12 +68,15 @@ export function readinessChecks(
     },
     serializable_read: () => readAnything(server, true),
     linearizable_read: async () => {
-      // While the log hangs, this member cannot apply the writes of others, so linearizable reads would not
+      // While a disk hangs, this member cannot apply the writes of others, so linearizable reads would not
       // finish.
-      const { logHungMs } = server.metrics;
-      if (logHungMs > 0) {
-        const seconds = (logHungMs / 1000).toFixed(1);
-        throw new Error(`the disk hangs: a write to the log has been waiting for ${seconds} s`);
+      const { logHungMs, storeHungMs } = server.metrics;
+      if (logHungMs + storeHungMs > 0) {
+        const seconds = ((logHungMs || storeHungMs) / 1000).toFixed(1);
+        const target = logHungMs > 0 ? 'log' : 'store';
+        throw new Error(
+          `the disk hangs: a write to the ${target} has been waiting for ${seconds} s`,
+        );
       }
       await readAnything(server, false);
     },

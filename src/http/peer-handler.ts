@@ -2,9 +2,15 @@ import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http
 import { errorText } from '../base/errors.js';
 import { type Cluster, encodeMember, type Member } from '../membership/index.js';
 import {
+  decodePieceRequest,
   decodeReplacementRequest,
+  decodeStateRequest,
   encodeStanding,
+  encodeStateOffer,
+  PeerRequestError,
   type ReplacementRequest,
+  STATE_PATH,
+  STATE_PIECE_PATH,
   type Standing,
 } from '../peer/index.js';
 import type { PeerAnswer } from '../server/leases/index.js';
@@ -13,6 +19,7 @@ import {
   ReplacementRefusedError,
   ReplacementsDisabledError,
 } from '../server/membership/index.js';
+import type { StateDonor } from '../server/repair/index.js';
 import { refuseOtherMethods, sendText, versionText } from './answers.js';
 import { withBody } from './peer-body.js';
 import { hashAnswer, type OwnHash, parseHashRequest } from './peer-hashkv.js';
@@ -39,6 +46,10 @@ export interface PeerServices {
    * membership too, access to the peer port is the permission.
    */
   replace(request: ReplacementRequest): Promise<readonly Member[]>;
+  /** Sends the whole state. Here too, access to the peer port is the permission. */
+  readonly donor: Pick<StateDonor, 'offer' | 'piece'>;
+  /** Begins to compare this member's keys with those of the others. */
+  checkState(revision: number): void;
   readonly standing: Standing;
   /** The hash at a revision; 0 means the current one. */
   hashKv(revision: number): Promise<OwnHash>;
@@ -80,6 +91,12 @@ export function createPeerHandler(server: PeerSource, services: PeerServices): R
     ['/kvorum/reachable-members', kvorumAnswerer(() => idsText(services.reachableMembers()))],
     [STANDING_PATH, kvorumAnswerer(() => encodeStanding(services.standing))],
     ['/kvorum/replace-member', replaceAnswerer(services)],
+    [
+      STATE_PATH,
+      postAnswerer((body) => services.donor.offer(decodeStateRequest(body)).then(encodeStateOffer)),
+    ],
+    [STATE_PIECE_PATH, postAnswerer((body) => services.donor.piece(decodePieceRequest(body)))],
+    ['/kvorum/check-state', postAnswerer((body) => checkState(services, body))],
     ['/leases', leaseAnswerer((body) => leases.keepAlive(body))],
     ['/leases/internal', leaseAnswerer((body) => leases.timeToLive(body))],
   ]);
@@ -141,6 +158,29 @@ function replaceAnswerer(services: PeerServices): Answer {
       );
     });
   };
+}
+
+/** Answers a POST with bytes. A PeerRequestError tells the status of a refusal. */
+function postAnswerer(answer: (body: Buffer) => Promise<Buffer>): Answer {
+  return (request, response) => {
+    if (request.method !== 'POST') request.resume();
+    if (refuseOtherMethods(request, response, 'POST')) return;
+    withBody(request, response, async (body) => {
+      try {
+        sendBody(response, 200, 'application/octet-stream', await answer(body));
+      } catch (error) {
+        const status = error instanceof PeerRequestError ? error.status : undefined;
+        sendText(response, status ?? 500, `${errorText(error)}\n`);
+      }
+    });
+  };
+}
+
+async function checkState(services: PeerServices, body: Buffer): Promise<Buffer> {
+  const revision = parseHashRequest(body) ?? 0;
+  if (revision <= 0) throw new PeerRequestError('invalid revision', 400);
+  services.checkState(revision);
+  return Buffer.alloc(0);
 }
 
 function replacementStatus(error: unknown): number {

@@ -3,9 +3,19 @@ import { refuseOtherMethods, sendText } from './answers.js';
 
 const PROBE = /^GET \/(?:health|livez|readyz)[/? ]/;
 
-/** Whether the first bytes of an HTTP/1.1 connection are a health probe. */
-export function isProbe(first: Buffer): boolean {
-  return PROBE.test(first.toString('latin1', 0, 'GET /health?'.length));
+const SCRAPE = /^GET \/metrics[? ]/;
+const REPAIR_TEXT = '[-]data_corruption failed: the store is damaged, and is being repaired\n';
+
+/** The only metric of a member whose store is being repaired; that of one which runs is 0. */
+export const DAMAGED_METRIC = {
+  name: 'kvorum_store_damaged',
+  help: '1 while the store is damaged and is being repaired.',
+} as const;
+
+/** Whether the first bytes of an HTTP/1.1 connection are a health probe, or ask for the metric of a repair. */
+export function isProbe(first: Buffer, isRepairing = false): boolean {
+  const text = first.toString('latin1', 0, 'GET /metrics?'.length);
+  return PROBE.test(text) || (isRepairing && SCRAPE.test(text));
 }
 
 /**
@@ -13,7 +23,11 @@ export function isProbe(first: Buffer): boolean {
  * store. The process is alive but not ready. If it were restarted now, it would have to start from the
  * beginning.
  */
-export function answerWhileStarting(request: IncomingMessage, response: ServerResponse): void {
+export function answerWhileStarting(
+  request: IncomingMessage,
+  response: ServerResponse,
+  isRepairing = false,
+): void {
   request.resume();
   if (request.httpVersionMajor === 1) response.setHeader('Connection', 'close');
   if (refuseOtherMethods(request, response)) return;
@@ -23,6 +37,16 @@ export function answerWhileStarting(request: IncomingMessage, response: ServerRe
   else if (path === '/health') {
     const isAlive = new URLSearchParams(rest.join('?')).get('serializable') === 'true';
     const health = isAlive ? 'true' : 'false';
-    sendText(response, isAlive ? 200 : 503, `${JSON.stringify({ health, reason: 'STARTING' })}\n`);
-  } else sendText(response, 503, '[-]started failed: the member is still starting\n');
+    const reason = isRepairing ? 'REPAIRING' : 'STARTING';
+    sendText(response, isAlive ? 200 : 503, `${JSON.stringify({ health, reason })}\n`);
+  } else if (isRepairing && path === '/metrics') {
+    const { name, help } = DAMAGED_METRIC;
+    sendText(response, 200, `# HELP ${name} ${help}\n# TYPE ${name} gauge\n${name} 1\n`);
+  } else {
+    sendText(
+      response,
+      503,
+      isRepairing ? REPAIR_TEXT : '[-]started failed: the member is still starting\n',
+    );
+  }
 }

@@ -7,6 +7,7 @@ import type { LeafNode } from './key-index/key-tree-nodes.js';
 import type { KeySpace } from './key-space.js';
 import { type KeepTest, KeyValueHasher } from './key-value-hasher.js';
 import { readRecordKey } from './record.js';
+import { RevisionGaps } from './revision-gaps.js';
 import { encodeMainRevision, isTombstoneCode } from './revision-key.js';
 import type { RevisionPins } from './revision-pins.js';
 import type { KeyValueHash, RecordStore } from './types.js';
@@ -97,10 +98,13 @@ export class Hashes {
     const keepRevision = anyKept ? revision : compactRevision;
     const hasher = new KeyValueHasher(compactRevision, revision, keptAt(space, keepRevision));
     const range = { lt: encodeMainRevision(Math.max(revision, 0) + 1) };
+    const gaps = new RevisionGaps(0);
     for await (const batch of store.scan(Bucket.key, range)) {
+      if (gaps.isIn(batch, compactRevision)) await store.checkComplete?.();
       if (space.epoch !== epoch) throw new StoreClosedError();
       for (const [key, record] of batch) hasher.add(key, record);
     }
+    if (gaps.isAtEnd(revision + 1, compactRevision)) await store.checkComplete?.();
     return withKeys(hasher.result(), anyKept);
   }
 

@@ -159,9 +159,11 @@ export class Records {
     const record = this.store.getSync(Bucket.key, encodeRevisionKey(main, code));
     this.fetches += 1 + Math.floor((record?.length ?? 0) / BYTES_PER_FETCH);
     if (record !== undefined) return record;
-    throw new CorruptStoreError(
+    const damage = new CorruptStoreError(
       `mvcc: the record store has no record of revision ${main}.${Math.floor(code / 2)}`,
     );
+    this.store.reportDamage?.(damage);
+    throw damage;
   }
 
   private noteRecent(main: number, code: number, address: number): void {

@@ -7,6 +7,7 @@ import { CorruptStoreError } from './errors.js';
 import { ROWS_PER_CHUNK } from './key-index/key-rows.js';
 import type { KeySpace } from './key-space.js';
 import { emptyMeta, readMetaInto } from './record.js';
+import { RevisionGaps } from './revision-gaps.js';
 import {
   codeOfRevisionKey,
   encodeMainRevision,
@@ -78,12 +79,14 @@ export async function restoreKeySpace(
   const { records: store, leases, clock } = dependencies;
   const { scheduled = -1, finished = -1 } = new CompactionMarks(store);
   const checkpointRevision = await useCheckpoint(space, { scheduled, finished }, dependencies);
-  const restorer = new RecordRestorer(space, checkpointRevision !== undefined);
+  const restorer = new RecordRestorer(space, checkpointRevision, Math.max(scheduled, finished));
   if (checkpointRevision === undefined) {
     await store.visitAll(Bucket.key, restorer.visit);
     for (const _ of space.tree.finishLoad(false)) await nextTurn(clock);
   } else {
     await store.visitAll(Bucket.key, restorer.visit, encodeMainRevision(checkpointRevision + 1));
+    // The store counts its records by itself only when all are read.
+    if (restorer.hasGap) await store.checkComplete?.();
   }
   space.compactedRevision = finished;
   // The newest revisions may have been deletions that a compaction has removed.
@@ -122,11 +125,16 @@ class RecordRestorer {
 
   /** The tree comes from a checkpoint, so it is kept in order; otherwise it is built at the end. */
   private readonly isBuilt: boolean;
+  private readonly gaps: RevisionGaps;
+  private readonly compactedRevision: number;
   readBytes = 0;
+  hasGap = false;
 
-  constructor(space: KeySpace, isBuilt: boolean) {
+  constructor(space: KeySpace, checkpointRevision: number | undefined, compactedRevision: number) {
     this.space = space;
-    this.isBuilt = isBuilt;
+    this.isBuilt = checkpointRevision !== undefined;
+    this.gaps = new RevisionGaps((checkpointRevision ?? 0) + 1);
+    this.compactedRevision = compactedRevision;
   }
 
   /** A RecordVisitor. Throws {@link CorruptStoreError}. */
@@ -137,6 +145,7 @@ class RecordRestorer {
     const { space, meta } = this;
     const main = mainOfRevisionKey(key);
     const code = codeOfRevisionKey(key);
+    if (this.gaps.isBefore(main, code, this.compactedRevision)) this.hasGap = true;
     const address = space.records.adopt(main, code, source, start, end);
     readMetaInto(meta, source, start, end);
     const name = source.toString('latin1', meta.keyOffset, meta.keyOffset + meta.keyLength);

@@ -52,6 +52,10 @@ export interface RecordStore {
    * thread. Resolves to the folder. Stores without table files do not have this method.
    */
   writeTables?(): Promise<string>;
+  /** Hears that a record is missing or wrong, after which nothing must be read from the store. */
+  reportDamage?(damage: Error): void;
+  /** Counts the records, and rejects if any has vanished. Only the first call that passes reads them. */
+  checkComplete?(): Promise<void>;
   /** A store without these two gets no checkpoints, and its space is not reclaimed. */
   readonly checkpoint?: CheckpointStore;
   readonly space?: StoreSpace;

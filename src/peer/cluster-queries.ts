@@ -205,13 +205,18 @@ export class ClusterQueries {
    * The hash of the data of the member at `url` at a revision; 0 means its newest one.
    * @throws PeerRequestError (with status and body if it refused), PeerUrlError, or the system's error
    */
-  async hashKv(url: string, clusterId: bigint, revision: number): Promise<MemberHash> {
+  async hashKv(
+    url: string,
+    clusterId: bigint,
+    revision: number,
+    timeoutMs = this.#timeoutMs,
+  ): Promise<MemberHash> {
     const headers = {
       'Content-Type': 'application/json',
       'X-Etcd-Cluster-ID': clusterId.toString(16),
     };
     const body = Buffer.from(JSON.stringify(revision === 0 ? {} : { revision }));
-    const request = { method: 'GET', path: '/members/hashkv', headers, body } as const;
+    const request = { method: 'GET', path: '/members/hashkv', headers, body, timeoutMs } as const;
     const answer = expectOk(await this.exchange(url, request));
     const fields = objectFields(parseJson(answer.body.toString('utf8')));
     const header = objectFields(fields.get('header') ?? {});
@@ -221,6 +226,15 @@ export class ClusterQueries {
       compactRevision: integerField(fields, 'compact_revision'),
       currentRevision: integerField(header, 'revision'),
     };
+  }
+
+  /**
+   * Asks the member at `url` to compare its keys at a revision with those of the others.
+   * @throws PeerRequestError, PeerUrlError, or the system's error
+   */
+  async askToCheck(url: string, revision: number): Promise<void> {
+    const body = Buffer.from(JSON.stringify({ revision }));
+    expectOk(await this.exchange(url, { method: 'POST', path: '/kvorum/check-state', body }));
   }
 
   /**

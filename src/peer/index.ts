@@ -48,4 +48,16 @@ export type { Answer } from './request-scope.js';
 export { compareMinor, parseVersion, type SemanticVersion } from './semantic-version.js';
 export { PEER_SERVER_OPTIONS } from './server-options.js';
 export { encodeStanding, type Standing } from './standing.js';
+export {
+  decodePieceRequest,
+  decodeStateRequest,
+  encodeStateOffer,
+  fetchState,
+  type PieceRequest,
+  STATE_PATH,
+  STATE_PIECE_PATH,
+  STATE_REFUSAL,
+  type StateOffer,
+  type StateRequest,
+} from './state-transfer.js';
 export { type PeerStatistics, PeerTransport } from './transport.js';

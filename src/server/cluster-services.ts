@@ -1,5 +1,10 @@
 import { type AutoCompactor, createAutoCompactor } from './auto-compaction/index.js';
-import { CorruptionChecker, CorruptionMonitor, PeerHashes } from './corruption/index.js';
+import {
+  CorruptionChecker,
+  CorruptionMonitor,
+  PeerHashes,
+  StateCheck,
+} from './corruption/index.js';
 import type { MemberCore } from './member-core.js';
 import {
   Leadership,
@@ -9,6 +14,7 @@ import {
   Replacements,
 } from './membership/index.js';
 import { requestTimeoutMs, type ServerOptions } from './options.js';
+import { StateDonor } from './repair/index.js';
 import { Downgrades, VersionMonitor } from './version/index.js';
 
 /**
@@ -22,6 +28,8 @@ export class ClusterServices {
   readonly versions: VersionMonitor;
   readonly downgrades: Downgrades;
   readonly corruption: CorruptionChecker;
+  readonly stateCheck: StateCheck;
+  readonly donor: StateDonor;
   readonly #corruptionMonitor: CorruptionMonitor;
   readonly #forwarder: PromotionForwarder;
   readonly #preferredLeader: PreferredLeader;
@@ -51,10 +59,11 @@ export class ClusterServices {
     this.versions = new VersionMonitor({ localId, downgradeCheckTimeMs }, core);
     this.downgrades = new Downgrades(core);
     this.#autoCompactor = createAutoCompactor(options.autoCompaction, core);
-    this.corruption = new CorruptionChecker(
-      { memberId: localId },
-      { ...core, peerHashes: new PeerHashes({ localId }, core) },
-    );
+    const peerHashes = new PeerHashes({ localId }, core);
+    this.corruption = new CorruptionChecker({ memberId: localId }, { ...core, peerHashes });
+    const { stateCheckIntervalMs: intervalMs = 0 } = options;
+    this.stateCheck = new StateCheck({ memberId: localId, intervalMs }, { ...core, peerHashes });
+    this.donor = new StateDonor({ ...core, logger: core.logger.child('server/repair') });
     this.#corruptionMonitor = new CorruptionMonitor(options, { ...core, checker: this.corruption });
   }
 
@@ -64,6 +73,7 @@ export class ClusterServices {
     this.versions.start();
     this.#autoCompactor?.start();
     this.#corruptionMonitor.start();
+    this.stateCheck.start();
   }
 
   stop(): void {
@@ -72,6 +82,8 @@ export class ClusterServices {
     this.versions.stop();
     this.#autoCompactor?.stop();
     this.#corruptionMonitor.stop();
+    this.stateCheck.stop();
+    this.donor.stop();
     this.membership.stop();
     this.#forwarder.stop();
   }

@@ -1,4 +1,4 @@
-export { BackendReplacedError } from '../storage/backend/index.js';
+export { BackendReplacedError, damageBehind } from '../storage/backend/index.js';
 export { requestName } from './apply/request-name.js';
 export { DataDirectoryError } from './bootstrap/data-directory.js';
 export { comparesTooMuch } from './kv/compare.js';
@@ -12,7 +12,7 @@ export {
 export { isReadOnlyTxn, isSerializableTxn, readTxn } from './kv/read-txn.js';
 export type * from './kv/results.js';
 export type { MemberMetrics } from './metrics.js';
-export type { InitialMember, ServerDependencies, ServerOptions } from './options.js';
+export type { InitialMember, Repairs, ServerDependencies, ServerOptions } from './options.js';
 export { KvorumServer } from './server.js';
 export { DatabaseSnapshot } from './snapshots/database-snapshot.js';
 export { type Alarms, AlarmType } from './state/alarms.js';

@@ -3,12 +3,13 @@ import { errorText } from '../base/errors.js';
 import type { Logger } from '../base/logger.js';
 import type { Cluster } from '../membership/index.js';
 import { CorruptStoreError } from '../mvcc/index.js';
-import { type Backend, BackendCorruptError } from '../storage/backend/index.js';
+import { type Backend, BackendCorruptError, damageBehind } from '../storage/backend/index.js';
 import type { Disk } from '../storage/disk.js';
 import { Snapshotter } from '../storage/snap/index.js';
 import { nodeDisk, WalError, WalFailedError, walExists } from '../storage/wal/index.js';
 import {
   DataDirectoryError,
+  type MemberFolders,
   prepareDataDirectory,
   REPLACE_MEMBER,
 } from './bootstrap/data-directory.js';
@@ -26,6 +27,7 @@ import {
   takeOverEtcdData,
 } from './migration/take-over.js';
 import type { ServerDependencies, ServerOptions } from './options.js';
+import { replaceAdvice, restoreAdvice, StoreRepair } from './repair/index.js';
 import {
   type RecoveryDependencies,
   recoverStagedBackend,
@@ -53,39 +55,60 @@ export type MemberDataDependencies = ServerDependencies & {
   readonly failed: (error: Error) => void;
 };
 
+/** A start gives up after so many repairs, each of which has left a damaged store. */
+const MAX_REPAIRS = 3;
+
 /**
- * Opens the data directory: the backend, the log, and the state stored in the backend. If the data cannot be
- * used, it closes everything and throws; DataDirectoryError means that the data is damaged or incomplete.
+ * Opens the data directory: the backend, the log, and the state stored in the backend. A damaged backend is
+ * repaired first. If the data cannot be used, it closes everything and throws; DataDirectoryError means
+ * that the data is damaged or incomplete.
  */
 export async function openMemberData(
   options: ServerOptions,
   dependencies: MemberDataDependencies,
 ): Promise<MemberData> {
+  const { logger, repairs, disk = nodeDisk } = dependencies;
+  const folders = await prepareDataDirectory(options.dataDir, options.walDir, { disk, logger });
   try {
-    return await openAll(options, dependencies);
+    for (let repairsLeft = MAX_REPAIRS; ; repairsLeft--) {
+      // Until the data is open, a failure belongs to this attempt.
+      const early: Error[] = [];
+      let failed = (error: Error): void => void early.push(error);
+      try {
+        const data = await openAll(options, folders, { ...dependencies, failed: (e) => failed(e) });
+        failed = dependencies.failed;
+        early.forEach(failed);
+        if (repairs !== undefined) repairs.isUnderWay = false;
+        return data;
+      } catch (error) {
+        const damage = storeDamage(error);
+        if (damage === undefined || repairsLeft === 0) throw error;
+        await new StoreRepair(options, folders, { ...dependencies, disk }).run(damage);
+      }
+    }
   } catch (error) {
     if (error instanceof RestoredAside) {
-      await takeRestored(options.dataDir, dependencies.disk ?? nodeDisk);
+      await takeRestored(options.dataDir, disk);
       // With this flag, every member would go on alone with the restored data.
       return await openMemberData({ ...options, forceNewCluster: false }, dependencies);
     }
-    const isDataDamaged =
-      (error instanceof WalError && !(error instanceof WalFailedError)) ||
-      error instanceof BackendCorruptError ||
-      error instanceof CorruptStoreError;
-    if (!isDataDamaged) throw error;
-    throw new DataDirectoryError(`${error.message}; ${REPLACE_MEMBER}`, { cause: error });
+    const isLogDamaged = error instanceof WalError && !(error instanceof WalFailedError);
+    if (!isLogDamaged && storeDamage(error) === undefined) throw error;
+    const advice = [replaceAdvice(options), restoreAdvice(options)];
+    throw new DataDirectoryError([errorText(error), ...advice].join('; '), { cause: error });
   }
 }
 
+const storeDamage = (error: unknown): Error | undefined =>
+  error instanceof CorruptStoreError ? error : damageBehind(error);
+
 async function openAll(
   options: ServerOptions,
+  { walFolder, snapFolder, etcdDatabase }: MemberFolders,
   dependencies: MemberDataDependencies,
 ): Promise<MemberData> {
   const { clock, logger, random, disk = nodeDisk } = dependencies;
-  const { dataDir, walDir } = options;
-  const folders = await prepareDataDirectory(dataDir, walDir, { disk, logger });
-  const { walFolder, snapFolder, etcdDatabase } = folders;
+  const { dataDir } = options;
   const metrics = new MemberMetrics();
   const snapshotter = new Snapshotter(
     { directory: snapFolder, maxSnapshots: options.maxSnapshots },
@@ -202,7 +225,7 @@ async function defragmentIfWorthwhile(
   logger.info('defragmented', { 'current-db-size-bytes': backend.sizeBytes() });
 }
 
-/** Throws DataDirectoryError if the backend does not belong to the log; see {@link logMismatch}. */
+/** Throws if the backend does not belong to the log; see {@link logMismatch}. */
 function checkConsistency(
   { storage, snapshotIndex }: RaftLog,
   backend: Backend,
@@ -215,9 +238,9 @@ function checkConsistency(
     termOf: (index) => storage.term(index),
   });
   if (mismatch === undefined) return;
-  throw new DataDirectoryError(
-    `${positionText(backend, dataDir)}, but the log ${walFolder} ${mismatch}; ${FIND_LOG}`,
-  );
+  const text = `${positionText(backend, dataDir)}, but the log ${walFolder} ${mismatch}`;
+  if (backend.consistentIndex < snapshotIndex) throw new BackendCorruptError(text);
+  throw new DataDirectoryError(`${text}; ${FIND_LOG}`);
 }
 
 /**

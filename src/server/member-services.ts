@@ -1,4 +1,5 @@
 import { ClusterServices } from './cluster-services.js';
+import { Scrub } from './corruption/index.js';
 import { MemberLeases } from './leases/index.js';
 import { Logins } from './logins.js';
 import type { MemberCore } from './member-core.js';
@@ -23,6 +24,7 @@ export class MemberServices {
   readonly logins: Logins;
   readonly revisionTimes: RevisionTimes;
   readonly tenantQuotas: TenantQuotas;
+  readonly scrub: Scrub;
   /** See `KvorumServer.ready`. */
   readonly ready: Promise<void>;
   #isStopped = false;
@@ -43,6 +45,7 @@ export class MemberServices {
     this.logins = new Logins(options, core);
     this.revisionTimes = new RevisionTimes(core);
     this.tenantQuotas = new TenantQuotas(core);
+    this.scrub = new Scrub(options.scrubIntervalMs ?? 0, core);
     this.ready = new Promise((resolve) => void this.#tellWhenReady(resolve));
   }
 
@@ -55,6 +58,7 @@ export class MemberServices {
     replica.start();
     this.publisher.start();
     this.revisionTimes.start();
+    this.scrub.start();
     // 3. Those for whom the entries that this member had missed must not count as new ones.
     void this.ready.then(() => {
       this.space.caughtUp();
@@ -71,6 +75,7 @@ export class MemberServices {
     this.logins.stop();
     this.revisionTimes.stop();
     this.tenantQuotas.stop();
+    this.scrub.stop();
   }
 
   async #tellWhenReady(tell: () => void): Promise<void> {

@@ -32,6 +32,8 @@ export class MemberMetrics {
   readonly applies = new OutcomeHistograms<RequestKind>(APPLY_BOUNDS);
   /** How long the current write to the log has been blocked; 0 if the disk works. */
   logHungMs = 0;
+  /** The same for the store. */
+  storeHungMs = 0;
   walWrittenBytes = 0;
   readonly walWrites = new Histogram(DISK_BOUNDS);
   readonly walSyncs = new Histogram(DISK_BOUNDS);

@@ -93,6 +93,12 @@ export interface ServerOptions {
   readonly initialCorruptCheck: boolean;
   /** How often the leader compares the data of all members; 0: never. */
   readonly corruptCheckTimeMs: number;
+  /** The shortest time between the comparisons that lead to a repair; absent or 0: never. */
+  readonly stateCheckIntervalMs?: number;
+  /** The time between two checks of all checksums of the store; absent or 0: never. */
+  readonly scrubIntervalMs?: number;
+  /** Where continuous backups are, for the advice if the data is lost. */
+  readonly backupUrl?: string;
   /** How often it compares the hashes of compactions; 0: never. */
   readonly compactHashCheckTimeMs: number;
   /** Regularly write the remaining time of long leases to the log. */
@@ -119,6 +125,16 @@ export interface ServerDependencies {
   readonly announcer?: { announce(standing: Standing): void };
   /** Provides the data with which a new cluster begins. */
   readonly restorer?: Restorer;
+  readonly repairs?: Repairs;
+}
+
+/** The repairs of a member's store. It outlives the member, which is opened anew for each one. */
+export interface Repairs {
+  /** From the moment when damage is found until the data is open again. */
+  isUnderWay: boolean;
+  completed: number;
+  /** Ends a repair. */
+  readonly signal: AbortSignal;
 }
 
 /** A backup to restore at the first start. Its methods throw BootstrapError. */

@@ -27,6 +27,7 @@ import { Proposals } from './replication/proposals.js';
 import { type DriverOwner, RaftDriver } from './replication/raft-driver.js';
 import { RequestIds } from './replication/request-id.js';
 import { RequestTimeouts } from './replication/request-timeouts.js';
+import { StoreWatch } from './replication/store-watch.js';
 import { type LogHolds, PeerFormats } from './snapshots/index.js';
 
 /**
@@ -81,6 +82,7 @@ export class Replica implements DriverOwner, ApplyObserver {
   readonly #electionTimeoutMs: number;
   readonly #snapshots: MemberSnapshots;
   readonly #leaderLoss: LeaderLoss;
+  readonly #storeWatch: StoreWatch;
   readonly #heartbeatWatch: HeartbeatWatch;
   readonly #applyLoop: ApplyLoop;
   /** The last term in which this member became leader and took over. */
@@ -130,6 +132,10 @@ export class Replica implements DriverOwner, ApplyObserver {
     this.logWatch = new LogWatch(
       { memberId, tickMs, electionTicks },
       { clock, logger: this.#logger, wal, lessor, cluster, metrics, driver },
+    );
+    this.#storeWatch = new StoreWatch(
+      { memberId, tickMs, electionTicks },
+      { clock, logger: this.#logger, backend, cluster, metrics, driver },
     );
     this.#heartbeatWatch = new HeartbeatWatch(
       { tickMs },
@@ -220,6 +226,7 @@ export class Replica implements DriverOwner, ApplyObserver {
     this.#snapshots.start();
     this.driver.start();
     this.logWatch.start();
+    this.#storeWatch.start();
     this.#heartbeatWatch.start();
     this.#campaignIfAlone();
     if (this.#options.initialElectionTickAdvance) this.#advanceTicks();
@@ -230,6 +237,7 @@ export class Replica implements DriverOwner, ApplyObserver {
     this.#isStopped = true;
     this.#leaderLoss.stop();
     this.logWatch.stop();
+    this.#storeWatch.stop();
     this.#heartbeatWatch.stop();
     this.proposals.stop();
     this.reads.stop();

@@ -9,11 +9,12 @@ import type { Cluster } from '../membership/index.js';
 import type { MvccStore } from '../mvcc/index.js';
 import { ClusterQueries, type PeerStatistics, type Standing } from '../peer/index.js';
 import { NOBODY, type Requester, type RequestKind } from '../proto/internal-request.js';
-import type { Backend } from '../storage/backend/index.js';
+import { type Backend, damageBehind } from '../storage/backend/index.js';
 import { BackendTasks } from './backend-tasks.js';
 import { MemberBackupSource } from './backup/member-source.js';
 import { BootstrapError } from './bootstrap/errors.js';
 import { FounderGate } from './bootstrap/founders.js';
+import type { Scrub, StateCheck } from './corruption/index.js';
 import type { MemberLeases } from './leases/index.js';
 import type { Logins } from './logins.js';
 import type { MemberCore } from './member-core.js';
@@ -28,6 +29,7 @@ import type {
 import type { MemberMetrics } from './metrics.js';
 import type { ServerDependencies, ServerOptions } from './options.js';
 import { OwnRequests } from './own-requests.js';
+import type { StateDonor } from './repair/index.js';
 import { Replica, type ReplicaOwner } from './replica.js';
 import { canonicalRequest } from './replication/canonical-request.js';
 import type { ReadCallback } from './replication/linearizable-reads.js';
@@ -298,6 +300,31 @@ export class KvorumServer {
     return this.#services.leases;
   }
 
+  get scrub(): Pick<Scrub, 'progress' | 'completedPasses'> {
+    return this.#services.scrub;
+  }
+
+  get stateCheck(): Pick<StateCheck, 'checkSelf' | 'agreements'> {
+    return this.#services.cluster.stateCheck;
+  }
+
+  /** Gives this member's state to those whose store is damaged. */
+  get donor(): Pick<StateDonor, 'offer' | 'piece'> {
+    return this.#services.cluster.donor;
+  }
+
+  /** How often this process has repaired the store. */
+  get repairCount(): number {
+    return this.#dependencies.repairs?.completed ?? 0;
+  }
+
+  /** Whether this member knows a leader, or has heard one within an election timeout. */
+  get hasRecentLeader(): boolean {
+    const { leader, leaderHeardMs } = this.#replica.driver;
+    const { electionTicks, tickMs } = this.options;
+    return leader !== 0n || this.#clock.nowMs() - leaderHeardMs < electionTicks * tickMs;
+  }
+
   /** The member's counters and measurements. */
   get metrics(): MemberMetrics {
     return this.#data.metrics;
@@ -403,7 +430,9 @@ export class KvorumServer {
   }
 
   #fail(error: Error): void {
-    this.#logger.error('fatal error, the member is stopping', { error: error.message });
+    if (damageBehind(error) === undefined) {
+      this.#logger.error('fatal error, the member is stopping', { error: error.message });
+    }
     this.#stop(error).catch(() => {});
   }
 
@@ -439,7 +468,7 @@ export class KvorumServer {
     ];
     for (const step of steps) {
       try {
-        await unlessDiskHangs(step(), this.#data.log.wal, this.#clock);
+        await unlessDiskHangs(step(), [this.#data.log.wal, this.backend], this.#clock);
       } catch (error) {
         failure ??= asError(error);
       }

@@ -12,9 +12,14 @@ const NO_LEADER = 'etcdserver: no leader';
 /** A stream method behind {@link requireLeader}, on a member whose leader the test decides. */
 function createMember() {
   const clock = new ManualClock();
-  const state = { hasLeader: true };
+  const state = { hasLeader: true, hasHeardLeader: false };
   const hasLeader = (): boolean => state.hasLeader;
-  const watch = new LeaderWatch({ clock, hasLeader, electionTimeoutMs: ELECTION_TIMEOUT_MS });
+  const watch = new LeaderWatch({
+    clock,
+    hasLeader,
+    hasRecentLeader: () => state.hasLeader || state.hasHeardLeader,
+    electionTimeoutMs: ELECTION_TIMEOUT_MS,
+  });
   watch.start();
   const opened: string[] = [];
   const method: StreamMethod = {
@@ -59,6 +64,15 @@ function createMember() {
 }
 
 describe('A stream that wants a leader', () => {
+  it('is taken during the election that follows the end of a leader, and ended if that fails', () => {
+    const { clock, state, open } = createMember();
+    Object.assign(state, { hasLeader: false, hasHeardLeader: true });
+    const { outcome } = open('true');
+    assert.equal(outcome.ended, undefined);
+    clock.advance(3 * ELECTION_TIMEOUT_MS);
+    assert.equal(outcome.ended, NO_LEADER);
+  });
+
   it('works while there is one', () => {
     const { clock, open } = createMember();
     const { outcome, receiver } = open('true');

@@ -44,6 +44,21 @@ test('the log of a follower, then that of the leader, hangs: others go on, and n
   await run.finish();
 });
 
+test('the store of the leader hangs, and its log does not: it says so, and hands over', async (context) => {
+  const cluster = await Cluster.start(context, { size: 3 });
+  const hung = await cluster.waitForLeader();
+  const readiness = async () => (await fetch(`http://${hung.clientAddress}/readyz`)).text();
+  hung.hangStore();
+  await hung.client.put('key', 'before');
+  await waitUntil('a word of the disk', async () => (await readiness()).includes('the store'));
+  const { client } = await cluster.waitForLeader(cluster.others(hung));
+  await client.put('key', 'after');
+  assert.match(hung.output, /transferring the leadership, because the disk hangs/);
+  hung.recoverDisk();
+  await waitUntil('readiness', async () => (await readiness()) === 'ok\n');
+  assert.equal((await hung.client.get('key'))?.value.toString(), 'after');
+});
+
 test('the log of a single member hangs: it says so, reads, ends no lease, and goes on', async (context) => {
   const cluster = await Cluster.start(context, { size: 1 });
   const { client, clientPort } = await cluster.waitForLeader();

@@ -38,6 +38,8 @@ interface Question {
 /** Services that answer as a member does whose store is at revision 2, without leases. */
 function createServices(overrides: Partial<PeerServices> = {}): PeerServices {
   return {
+    donor: { offer: () => assert.fail(), piece: () => assert.fail() },
+    checkState: () => assert.fail(),
     raft: () => false,
     promote: () => Promise.reject(new EtcdError('MemberNotFound')),
     hashKv: async (revision) => {

@@ -1,6 +1,6 @@
 /** The store on the real backend, with a memory too small for anything: what is read comes from disk. */
 import assert from 'node:assert/strict';
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { systemClock } from '../../src/base/clock.js';
@@ -94,8 +94,11 @@ test('a compaction that cannot read a table does not bring deleted keys back', a
   const content = readFileSync(join(path, table));
   writeFileSync(join(path, table), Buffer.from(content).fill(0xff, 0, value.length + 200));
   assert.equal(await store.compact(store.revision), 'failed');
+  await store.close();
+  await assert.rejects(backend.close(), /reports damage/);
   writeFileSync(join(path, table), content);
-  await restart();
+  rmSync(join(path, 'DAMAGED'));
+  ({ backend, store } = await open());
   assert.deepEqual(store.range({ start: 'key', end: '' }).records, []);
   await store.close();
   await backend.close();

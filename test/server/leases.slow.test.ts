@@ -666,6 +666,8 @@ describe('Lease requests between members', () => {
       },
       {
         raft: () => false,
+        donor: { offer: () => assert.fail(), piece: () => assert.fail() },
+        checkState: () => assert.fail(),
         promote: () => Promise.reject(new Error('unused')),
         hashKv: () => Promise.reject(new Error('unused')),
         leaderPriority: 0,

@@ -1,12 +1,13 @@
 import { BUCKET_PREFIXES, type BucketName } from '../../src/storage/backend/buckets.js';
 import type { Database, OpenDatabase } from '../../src/storage/backend/database.js';
+import { BackendCorruptError } from '../../src/storage/backend/errors.js';
 import type { FrozenFiles } from '../../src/storage/backend/frozen-state.js';
 import type {
   StoreBatch,
   StoreRange,
   StoreView,
 } from '../../src/storage/backend/key-value-store.js';
-import type { RecordVisitor } from '../../src/storage/backend/leveldb/index.js';
+import type { CheckProgress, RecordVisitor } from '../../src/storage/backend/leveldb/index.js';
 import { prefixedRange, type SnapshotPosition } from '../../src/storage/backend/scan.js';
 import { fileOf, type StoreFile } from '../../src/storage/backend/store-files.js';
 import type { SimDisk } from './disk.js';
@@ -22,7 +23,8 @@ function recordsOfFile(node: Node | undefined): StoredRecords {
   if (node?.kind !== 'file') return records;
   const bytes = Buffer.alloc(node.sizeBytes);
   node.read(bytes, 0, bytes.length, 0);
-  const pairs: [string, string][] = JSON.parse(bytes.toString());
+  const pairs: [string, string][] | null = JSON.parse(bytes.toString());
+  if (pairs === null) throw new BackendCorruptError('backend: a received table is damaged');
   records.apply(pairs.map(([key, value]) => [key, Buffer.from(value, 'base64')]));
   records.sync();
   return records;
@@ -33,17 +35,20 @@ class SimFrozenFiles implements FrozenFiles {
   readonly consistentIndex: number;
   readonly term: number;
   readonly #view: RecordsView;
+  readonly #isDamaged: boolean;
   onClosed = (): void => {};
 
-  constructor({ consistentIndex, term }: SnapshotPosition, view: RecordsView) {
+  constructor({ consistentIndex, term }: SnapshotPosition, records: StoredRecords) {
     this.consistentIndex = consistentIndex;
     this.term = term;
-    this.#view = view;
+    this.#view = records.view();
+    this.#isDamaged = records.isDamaged;
   }
 
   get files(): StoreFile[] {
     const pairs = [...this.#view.values].map(([key, value]) => [key, value.toString('base64')]);
-    return [fileOf(RECORDS_FILE, Buffer.from(JSON.stringify(pairs)))];
+    // Stands for the receiver's check of the tables.
+    return [fileOf(RECORDS_FILE, Buffer.from(JSON.stringify(this.#isDamaged ? null : pairs)))];
   }
 
   async *visit(bucket: BucketName, visit: RecordVisitor): AsyncGenerator<void> {
@@ -78,6 +83,7 @@ export function openSimDatabase(disk: SimDisk, life: Life): OpenDatabase {
   return async ({ path }) => {
     const folder = disk.folder(path);
     folder.records ??= recordsOfFile(disk.find(`${path}/${RECORDS_FILE}`));
+    if (folder.records.hasLostFile) throw new BackendCorruptError('backend: a table is missing');
     return new SimDatabase(folder.records, disk, life);
   };
 }
@@ -95,7 +101,13 @@ class SimDatabase implements Database {
   }
 
   getSync(key: Buffer): Buffer | undefined {
+    this.#assertFiles();
     return this.#records.get(key.toString('latin1'));
+  }
+
+  #assertFiles(): void {
+    if (this.#records.hasLostFile)
+      throw new Error('IO error: 000005.ldb: No such file or directory');
   }
 
   batch(): StoreBatch {
@@ -140,6 +152,17 @@ class SimDatabase implements Database {
     return 0;
   }
 
+  /** There are no tables. */
+  /** Vanished records have left tables whose checksums hold. */
+  async *checkTables(): AsyncGenerator<CheckProgress> {
+    const records = this.#records;
+    this.#assertFiles();
+    if ([...records.damagedKeys].some((key) => records.get(key) !== undefined)) {
+      throw new BackendCorruptError('backend: a block with a wrong checksum');
+    }
+    yield { checkedBytes: 1, totalBytes: 1 };
+  }
+
   async rewrite(): Promise<void> {}
 
   async rewriteRange(): Promise<void> {}
@@ -163,7 +186,7 @@ class SimDatabase implements Database {
   }
 
   async freeze(position: SnapshotPosition): Promise<FrozenFiles> {
-    return new SimFrozenFiles(position, this.#records.view());
+    return new SimFrozenFiles(position, this.#records);
   }
 
   async close(): Promise<void> {}

@@ -141,6 +141,13 @@ export class SimDisk {
     return node?.kind === 'folder' ? node.records : undefined;
   }
 
+  /** A folder is gone for good. */
+  loseFolder(path: string): void {
+    const parent = this.folder(path.slice(0, path.lastIndexOf('/')));
+    parent.change((entries) => entries.delete(path.slice(path.lastIndexOf('/') + 1)));
+    parent.sync();
+  }
+
   /** The node at a path, or undefined. */
   find(path: string): Node | undefined {
     let node: Node | undefined = this.root;

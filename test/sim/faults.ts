@@ -1,11 +1,11 @@
 import { KV } from '../../src/proto/generated/etcdserverpb.js';
-import { LOCAL_PREFIX, OLD_LOCAL_PREFIX } from '../../src/storage/backend/buckets.js';
 import type { Dice } from '../durability/support/dice.js';
 import { SimClient } from './client.js';
 import { turnIntoEtcd } from './etcd-data.js';
 import type { SimMachine } from './member.js';
 import type { SimNetwork } from './network.js';
 import type { Simulation } from './simulation.js';
+import { damageStore, type StoreDamage, toEarlierFormat } from './store-changes.js';
 
 interface Fault {
   /** How often it happens, beside the others. */
@@ -52,10 +52,21 @@ function whileItWrites(
   });
 }
 
-/** Where earlier versions kept what a store knows of itself. */
-const EARLIER_KEYS = new Map([
-  [`${String.fromCharCode(LOCAL_PREFIX)}live`, `${String.fromCharCode(OLD_LOCAL_PREFIX)}live`],
-]);
+/** Damages the store of a member that runs, or is at rest; no operator comes for that. */
+function damage(kind: StoreDamage, weight: number): Fault {
+  return {
+    weight,
+    strike(machine, simulation, dice) {
+      if (!simulation.canLose(machine) || !machine.hasServed) return;
+      if (kind === 'folder' || dice.chance(40)) {
+        machine.kill();
+        startLater(simulation, dice, machine);
+      }
+      damageStore(machine, kind, dice);
+      endSoon(machine, simulation, dice);
+    },
+  };
+}
 
 function healLater(simulation: Simulation, dice: Dice): void {
   later(simulation, dice, () => simulation.network.healAll());
@@ -228,15 +239,22 @@ const FAULTS = {
       if (!simulation.canLose(machine)) return;
       machine.kill();
       machine.disk.flipBit(dice);
+      machine.mayRepair = true;
       startLater(simulation, dice, machine);
     },
   },
+  'a bit of its store turns over': damage('bit', 2),
+  'a page of its store is zeroed': damage('page', 1),
+  'a table of its store is cut or missing': damage('file', 1),
+  'its store is gone': damage('folder', 1),
+  // Only in its theme: after a compaction or an upgrade, nothing but a read or a comparison finds it.
+  'a merge loses records of its store': damage('records', 0),
   'it was an earlier version, and is upgraded': {
     weight: 3,
     async strike(machine, simulation, dice) {
       await machine.stop();
       if (machine.isAlive || machine.isInCare) return;
-      machine.disk.databaseOf(machine.backendPath)?.rename(EARLIER_KEYS);
+      toEarlierFormat(machine, dice);
       startLater(simulation, dice, machine);
     },
   },
@@ -245,6 +263,7 @@ const FAULTS = {
     async strike(machine, simulation, dice) {
       await machine.stop();
       if (machine.isAlive || machine.isInCare) return;
+      if (machine.hasDamagedStore) return startLater(simulation, dice, machine);
       // Nobody starts it meanwhile.
       machine.isInCare = true;
       // A disk that cannot be read leaves all as it is.

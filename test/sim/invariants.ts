@@ -44,7 +44,10 @@ export class Invariants {
   check(machines: readonly SimMachine[]): void {
     const violation = takeViolation();
     if (violation !== undefined) throw violation;
-    for (const { name, life, server, failure } of machines) {
+    for (const machine of machines) {
+      const { name, life, server, failure, repairs } = machine;
+      if (repairs.isUnderWay && !machine.mayRepair)
+        throw new Error(`${life} repairs a store that nobody has damaged`);
       if (isDefect(failure)) throw new Error(`${life} has ended: ${String(failure)}`);
       if (server === undefined) continue;
       if (server.isLeader) this.#checkOne(this.#leaders, server.term, name, 'leaders of term');
@@ -52,6 +55,8 @@ export class Invariants {
       // The state of a snapshot is on its way in.
       if (!store.isReadable) continue;
       if (appliedIndex === this.#seen.get(name)) continue;
+      // It is for the member and its clients to come upon the damage.
+      if (machine.hasDamagedStore) continue;
       this.#seen.set(name, appliedIndex);
       const { revision, compactedRevision } = store;
       const records = `${hashOf(store).toString(16)} at revision ${revision}`;

@@ -4,9 +4,11 @@ import type { Logger } from '../../src/base/logger.js';
 import { seededRandom } from '../../src/base/random.js';
 import { peerHandlerOf } from '../../src/embed/peer-handler.js';
 import { BlankPeerHandler } from '../../src/http/index.js';
+import type { Repairs } from '../../src/server/index.js';
 import { KvorumServer, type ServerOptions } from '../../src/server/index.js';
 import type { Restorer } from '../../src/server/options.js';
 import { backendFolder } from '../../src/server/state/state.js';
+import { damageBehind } from '../../src/storage/backend/index.js';
 import type { Dice } from '../durability/support/dice.js';
 import { ProcessDisk, SimDisk } from './disk.js';
 import { Life, type MachineClock } from './life.js';
@@ -57,6 +59,15 @@ export class SimMachine {
   #service: RpcService | undefined;
   /** Why the member ended that nobody had ended; undefined while it runs. */
   failure: unknown;
+  /** Its store was damaged at some time. Otherwise a repair shows a defect. */
+  mayRepair = false;
+  /** Its store is gone, or a repair has begun. */
+  lacksStore = false;
+  readonly repairs: Repairs = {
+    isUnderWay: false,
+    completed: 0,
+    signal: new AbortController().signal,
+  };
 
   constructor(options: MachineOptions, world: World) {
     this.name = options.name;
@@ -73,6 +84,13 @@ export class SimMachine {
   /** Where its member has its store. */
   get backendPath(): string {
     return backendFolder(DATA_DIR);
+  }
+
+  get hasDamagedStore(): boolean {
+    if (!this.mayRepair) return false;
+    const hasNote = this.disk.find(`${this.backendPath}/DAMAGED`) !== undefined;
+    const isLost = this.lacksStore || this.repairs.isUnderWay || hasNote;
+    return isLost || this.disk.databaseOf(this.backendPath)?.isDamaged === true;
   }
 
   /** Snapshots of leaders that its disk has beside its store. */
@@ -132,9 +150,11 @@ export class SimMachine {
       ...{ clock: life, logger, network: ways },
       random: seededRandom(dice.below(2 ** 32)),
       ...{ disk, ...(restorer && { restorer }) },
+      repairs: this.repairs,
       announcer: new BlankPeerHandler((handler) => ways.serve(handler)),
     });
     this.#server = server;
+    this.lacksStore = false;
     void server.stopped.then((error) => this.#ended(life, error));
     ways.serve(peerHandlerOf(server));
     await server.start();
@@ -147,6 +167,12 @@ export class SimMachine {
     if (!life.isAlive) return;
     life.end();
     this.failure = error;
+    // As `embed/restarts.ts` does.
+    if (damageBehind(error) === undefined) return;
+    this.repairs.isUnderWay = true;
+    this.#world.scheduler.after(1, () => {
+      if (!this.isInCare && this.#life === life) this.start();
+    });
   }
 
   /** Ends the process at once, as by SIGKILL: what the kernel has of its writes stays. */
@@ -165,6 +191,8 @@ export class SimMachine {
     this.kill();
     this.disk = new SimDisk(this.#world.dice, this.#world.loadMs);
     this.hasServed = false;
+    this.lacksStore = false;
+    this.repairs.isUnderWay = false;
     this.#changes = changes;
   }
 

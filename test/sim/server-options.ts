@@ -51,5 +51,7 @@ export function serverOptions(
     checkpointDueBytes: dice.pick([1000, 5000, 2 ** 26]) ?? 1000,
     logMemoryBytes: dice.pick([1, 2000, 2 ** 22]) ?? 1,
     smallStoreBytes: dice.pick([0, 0, 2 ** 22]) ?? 0,
+    scrubIntervalMs: dice.pick([1000, 10_000]) ?? 1000,
+    stateCheckIntervalMs: dice.pick([0, 3000]) ?? 0,
   };
 }

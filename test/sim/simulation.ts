@@ -102,7 +102,9 @@ export class Simulation {
 
   #areFineWithout(machine: SimMachine): boolean {
     return this.machines.every(
-      (each) => !each.isInCare && (each === machine || (each.hasServed && !each.disk.isDamaged)),
+      (each) =>
+        !each.isInCare &&
+        (each === machine || (each.hasServed && !each.disk.isDamaged && !each.hasDamagedStore)),
     );
   }
 
@@ -208,7 +210,9 @@ export class Simulation {
           this.#restart(machine);
         }
       }
-      const areServing = this.machines.every((each) => each.service && !each.isInCare);
+      const areServing = this.machines.every(
+        (each) => each.service && !each.isInCare && !each.hasDamagedStore,
+      );
       return areServing && load.acknowledgedWrites >= wanted;
     }, RECOVERY_MS);
     assert.ok(isServing, `the cluster does not serve: ${this.describe()}`);

@@ -13,6 +13,22 @@ export class StoredRecords {
   /** A view has these values: the next change is made to a copy. */
   #isShared = false;
   sizeBytes = 0;
+  /** Records that are not what was written, or have vanished. */
+  readonly damagedKeys = new Set<string>();
+  /** A table is cut or missing: nothing can be read. */
+  hasLostFile = false;
+
+  get isDamaged(): boolean {
+    return this.hasLostFile || this.damagedKeys.size > 0;
+  }
+
+  /** A record changes, or vanishes, behind the back of the member; also in what a loss of power brings back. */
+  damage(key: string, value: Buffer | undefined): void {
+    this.#own();
+    this.sync();
+    this.#set([[key, value]]);
+    this.damagedKeys.add(key);
+  }
 
   get(key: string): Buffer | undefined {
     return this.#values.get(key);
@@ -22,6 +38,7 @@ export class StoredRecords {
     this.#own();
     this.#undo.push(changes.map(([key]) => [key, this.#values.get(key)]));
     this.#set(changes);
+    for (const [key] of changes) if (this.damagedKeys.delete(key)) this.sync();
   }
 
   sync(): void {
@@ -33,18 +50,6 @@ export class StoredRecords {
     const kept = dice.below(this.#undo.length + 1);
     while (this.#undo.length > kept) this.#set((this.#undo.pop() ?? []).reverse());
     this.#undo = [];
-  }
-
-  /** The process that had it has ended; another version of it would have written these keys under other names. */
-  rename(names: ReadonlyMap<string, string>): void {
-    const found = [...names].filter(([name]) => this.#values.has(name));
-    this.apply(
-      found.flatMap(([name, other]): Change[] => [
-        [other, this.#values.get(name)],
-        [name, undefined],
-      ]),
-    );
-    this.sync();
   }
 
   /** What there is now, whatever comes later. */

@@ -109,6 +109,30 @@ export const CUT_OFF: Bias = {
   },
 };
 
+/** Stores are damaged, little is in memory, and the log does not reach back to the beginning. */
+export const DAMAGE: Bias = {
+  members: 3,
+  steps: 6,
+  stepMs: [300, 2000],
+  faultMs: [100, 1000],
+  faults: {
+    'a bit of its store turns over': 4,
+    'a page of its store is zeroed': 2,
+    'a table of its store is cut or missing': 1,
+    'its store is gone': 2,
+    'a merge loses records of its store': 3,
+    'the machine loses power while it writes': 3,
+    'nobody hears it': 2,
+  },
+  writers: 4,
+  longestPauseMs: 20,
+  readers: ['second watcher', 'watches of parts', 'lists'],
+  server: {
+    ...{ snapshotCount: 10, electionTicks: 3, backendCacheBytes: 0 },
+    ...{ scrubIntervalMs: 10_000, stateCheckIntervalMs: 3000 },
+  },
+};
+
 /** Any of them may be the theme of a life. */
 export const THEMES: readonly Bias[] = [
   POWER_CUTS,
@@ -119,4 +143,5 @@ export const THEMES: readonly Bias[] = [
   WATCHES,
   COMPACTIONS,
   CUT_OFF,
+  DAMAGE,
 ];

@@ -48,6 +48,10 @@ export const ETCDUTL: Program<UtlContext> = {
           summary: 'Checks and restores snapshot files',
           load: async () => (await import('./snapshot.js')).snapshot,
         },
+        verify: {
+          summary: "Checks the checksums of a member's store",
+          load: async () => (await import('./verify.js')).verify,
+        },
         version: {
           summary: 'Shows the version of etcdutl',
           load: async () => (await import('./version.js')).version,

@@ -1,4 +1,5 @@
 import type { KvorumServer } from '../../server/index.js';
+import { DAMAGED_METRIC } from '../starting.js';
 import { counter, type Family, gauge, histogram } from './family.js';
 
 /** Metrics of the store and its disk usage. */
@@ -82,6 +83,32 @@ function disk(server: KvorumServer): Family[] {
       'kvorum_store_reclaimed_bytes_total',
       'Disk space of removed revisions that was given back.',
       () => store.upkeepCounts.reclaimedBytes,
+    ),
+    gauge(DAMAGED_METRIC.name, DAMAGED_METRIC.help, () => 0),
+    counter(
+      'kvorum_store_repairs_total',
+      'Times that the store was damaged and has been repaired.',
+      () => server.repairCount,
+    ),
+    counter(
+      'kvorum_state_checks_total',
+      'Comparisons of the keys with other members, begun by this one, that found no difference.',
+      () => server.stateCheck.agreements,
+    ),
+    gauge(
+      'kvorum_disk_backend_hung_seconds',
+      'How long the current write to the store has been blocked; 0 if the disk works.',
+      () => metrics.storeHungMs / 1000,
+    ),
+    gauge(
+      'kvorum_scrub_progress_ratio',
+      'How far the current or last check of all checksums of the store has come.',
+      () => server.scrub.progress,
+    ),
+    counter(
+      'kvorum_scrub_passes_total',
+      'Checks of all checksums of the store that have ended without damage.',
+      () => server.scrub.completedPasses,
     ),
     gauge(
       'etcd_mvcc_db_open_read_transactions',

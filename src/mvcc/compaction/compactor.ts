@@ -217,6 +217,10 @@ export class Compactor {
     } catch (failure) {
       this.removals = [];
       if (failure instanceof Interrupted) return 'interrupted';
+      // An error of the sweep's thread keeps its name, but not its class.
+      if (failure instanceof Error && failure.name === 'BackendCorruptError') {
+        this.dependencies.store.reportDamage?.(failure);
+      }
       logger.error('compaction failed', { revision: job.revision, error: String(failure) });
       return 'failed';
     }

@@ -2,6 +2,7 @@ import { type Clock, sleep } from '../../base/clock.js';
 import type { Logger } from '../../base/logger.js';
 import { Bucket } from '../../storage/backend/index.js';
 import type { KeySpace } from '../key-space.js';
+import { RevisionGaps } from '../revision-gaps.js';
 import { codeOfRevisionKey, encodeMainRevision, mainOfRevisionKey } from '../revision-key.js';
 import type { RecordScanRange, RecordStore } from '../types.js';
 import { CatchUpPace } from './catch-up-pace.js';
@@ -327,7 +328,9 @@ export class CatchUp {
     const { space, store } = this.dependencies;
     const end = Math.min(space.records.recent.completeFrom, space.revision + 1);
     let next = this.pass.cursor;
+    const gaps = new RevisionGaps(next);
     for await (const batch of store.scan(Bucket.key, this.rangeFrom(next))) {
+      if (gaps.isIn(batch, space.compactedRevision)) await store.checkComplete?.();
       if (this.epoch !== epoch) return;
       for (const [key, record] of batch) {
         const main = mainOfRevisionKey(key);
@@ -341,6 +344,7 @@ export class CatchUp {
         this.pass.feed(main, codeOfRevisionKey(key), record);
       }
     }
+    if (gaps.isAtEnd(end, space.compactedRevision)) await store.checkComplete?.();
     if (this.epoch === epoch) this.finishTurn(end);
   }
 

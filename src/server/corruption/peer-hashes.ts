@@ -42,19 +42,19 @@ export class PeerHashes {
   }
 
   /** The hashes of all other members at a revision. */
-  at(revision: number): Promise<PeerHash[]> {
+  at(revision: number, timeoutMs?: number): Promise<PeerHash[]> {
     const others = this.#dependencies.cluster.membersExcept(this.#localId);
     const asked = others.filter(({ peerUrls }) => peerUrls.length > 0);
-    return Promise.all(asked.map((peer) => this.#ask(peer, revision)));
+    return Promise.all(asked.map((peer) => this.#ask(peer, revision, timeoutMs)));
   }
 
   /** Sends the request to the member's URLs, one after the other. */
-  async #ask(peer: Member, revision: number): Promise<PeerHash> {
+  async #ask(peer: Member, revision: number, timeoutMs?: number): Promise<PeerHash> {
     const { queries, cluster } = this.#dependencies;
     let lastError: unknown;
     for (const url of peer.peerUrls) {
       try {
-        const hash = await queries.hashKv(url, cluster.clusterId, revision);
+        const hash = await queries.hashKv(url, cluster.clusterId, revision, timeoutMs);
         return { peer, hash, error: undefined };
       } catch (error) {
         lastError = error;

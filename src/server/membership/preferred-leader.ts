@@ -35,7 +35,7 @@ export interface PreferredLeaderDependencies {
   readonly peers: Pick<PeerLink, 'activeSinceMs'>;
   readonly reads: Pick<LinearizableReads, 'ready'>;
   readonly leadership: Pick<Leadership, 'takeOver'>;
-  readonly metrics: Pick<MemberMetrics, 'logHungMs'>;
+  readonly metrics: Pick<MemberMetrics, 'logHungMs' | 'storeHungMs'>;
 }
 
 /**
@@ -140,7 +140,7 @@ export class PreferredLeader {
     const isLeader = driver.leader === localId;
     if (isLeader || driver.leader === 0n || clock.nowMs() < this.#pausedUntilMs) return false;
     const isVoter = cluster.votingMembers().some(({ id }) => id === localId);
-    return isVoter && metrics.logHungMs === 0;
+    return isVoter && metrics.logHungMs + metrics.storeHungMs === 0;
   }
 
   #priorityOfLeader(): Promise<number> {

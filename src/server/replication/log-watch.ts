@@ -24,7 +24,7 @@ export interface LogWatchDependencies {
   readonly wal: Pick<Wal, 'writingSinceMs'>;
   readonly lessor: Pick<Lessor, 'hold' | 'resume'>;
   readonly cluster: Pick<Cluster, 'votingMembers'>;
-  readonly metrics: Pick<MemberMetrics, 'logHungMs'>;
+  readonly metrics: Pick<MemberMetrics, 'logHungMs' | 'storeHungMs'>;
   readonly driver: Pick<
     RaftDriver,
     | 'isLeader'
@@ -119,7 +119,7 @@ export class LogWatch {
     metrics.logHungMs = 0;
     this.#handedOverAtTick = undefined;
     lessor.resume();
-    driver.allowCampaigns(true);
+    driver.allowCampaigns(metrics.storeHungMs === 0);
     logger.warn('the disk accepts writes to the log again', { tookMs });
   }
 
@@ -141,11 +141,7 @@ export class LogWatch {
 
   #transferLeadership(): void {
     const { driver, cluster, logger } = this.#dependencies;
-    let [successor, longest] = [NO_NODE, 0];
-    for (const { id } of cluster.votingMembers()) {
-      const match = driver.matchIndex(id) ?? 0;
-      if (id !== this.#options.memberId && match > longest) [successor, longest] = [id, match];
-    }
+    const [successor = NO_NODE] = successorsOf(this.#options.memberId, cluster, driver);
     if (successor === NO_NODE) return;
     this.#handedOverAtTick = this.#seenTicks;
     logger.warn('transferring the leadership, because the disk hangs', {
@@ -165,19 +161,34 @@ export class LogWatch {
   }
 }
 
+/** The other voters that are known to have entries, those with the longest log first. */
+export function successorsOf(
+  leaderId: NodeId,
+  cluster: Pick<Cluster, 'votingMembers'>,
+  driver: Pick<RaftDriver, 'matchIndex'>,
+): NodeId[] {
+  const matchOf = (id: NodeId): number => driver.matchIndex(id) ?? 0;
+  const ids = cluster.votingMembers().map(({ id }) => id);
+  return ids
+    .filter((id) => id !== leaderId && matchOf(id) > 0)
+    .sort((a, b) => matchOf(b) - matchOf(a));
+}
+
 /**
  * Runs a step of stopping the member, but does not wait forever for a blocked disk. Data that is not written
  * by then was never acknowledged.
  */
 export async function unlessDiskHangs(
   step: Promise<void>,
-  wal: LogWatchDependencies['wal'],
+  writers: readonly LogWatchDependencies['wal'][],
   clock: Clock,
 ): Promise<void> {
   let cancel = (): void => {};
   const hangs = new Promise<void>((resolve) => {
     cancel = clock.setInterval(() => {
-      if (clock.nowMs() - (wal.writingSinceMs ?? clock.nowMs()) > LAST_WRITE_MS) resolve();
+      const nowMs = clock.nowMs();
+      if (writers.some(({ writingSinceMs = nowMs }) => nowMs - writingSinceMs > LAST_WRITE_MS))
+        resolve();
     }, LAST_WRITE_CHECK_MS);
   });
   await Promise.race([step, hangs]).finally(cancel);

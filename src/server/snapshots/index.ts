@@ -6,7 +6,10 @@
  * - {@link recoverStagedBackend} completes that after a crash.
  * - {@link OutgoingSnapshots} sends the current state; {@link LogHolds} keeps the log entries after it.
  */
+
+export { DatabaseSnapshot } from './database-snapshot.js';
 export { SnapshotRefusedError } from './errors.js';
+export { FileSnapshot, type SentState } from './file-snapshot.js';
 export { includesMember } from './frozen-membership.js';
 export {
   type IncomingSnapshotDependencies,

@@ -21,6 +21,7 @@ export const MAX_CONCURRENT = 2;
  */
 const FIRST_PAUSE_MS = 1000;
 const MAX_PAUSE_MS = 2 * 60_000;
+const FAILURES_BEFORE_CHECK = 1;
 
 export interface OutgoingSnapshotDependencies {
   readonly clock: Clock;
@@ -99,6 +100,8 @@ export class OutgoingSnapshots {
     const { signal } = this.#stopping;
     const failures = this.#failures.get(id) ?? 0;
     this.#failures.set(id, failures + 1);
+    // The receiver verifies files, and this member would not learn that its own are damaged.
+    if (failures === FAILURES_BEFORE_CHECK) await this.#checkTables().catch(() => {});
     if (signal.aborted) return;
     await new Promise<void>((resolve) => {
       const pauseMs = Math.min(FIRST_PAUSE_MS * 2 ** failures, MAX_PAUSE_MS);
@@ -108,6 +111,12 @@ export class OutgoingSnapshots {
         resolve();
       });
     });
+  }
+
+  async #checkTables(): Promise<void> {
+    for await (const _ of this.#dependencies.backend.checkTables()) {
+      this.#stopping.signal.throwIfAborted();
+    }
   }
 
   /** Resolves when the other member has stored it. */

@@ -10,6 +10,7 @@ import { memoryLimitBytes } from '../../base/process-limits.js';
 import type { Disk } from '../disk.js';
 import { nodeDisk, promised } from '../disk.js';
 import { makeFolder } from '../make-folder.js';
+import { addChecksums } from './add-checksums.js';
 import type { BucketName } from './buckets.js';
 import {
   BUCKET_PREFIXES,
@@ -18,19 +19,25 @@ import {
   LOCAL_PREFIX,
   TERM_KEY,
 } from './buckets.js';
+import type { CheckedDatabase } from './checked-database.js';
 import { CheckpointFile } from './checkpoint-file.js';
+import { assertNoDamageNoted, noteDamage } from './damage-note.js';
 import { type Database, hasDatabases } from './database.js';
 import { TornLogError } from './defragment.js';
 import {
   BackendClosedError,
+  BackendCorruptError,
   BackendError,
   BackendFailedError,
   BackendReplacedError,
+  RecordDamagedError,
+  RecordsMissingError,
 } from './errors.js';
-import { claimFormat } from './format.js';
+import { openInFormat } from './format.js';
 import type { FrozenState } from './frozen-state.js';
+import type { StoreRange } from './key-value-store.js';
 import { openLevelDatabase } from './level-database.js';
-import type { RecordVisitor } from './leveldb/index.js';
+import type { CheckProgress, RecordVisitor } from './leveldb/index.js';
 import { encodeNumber } from './numbers.js';
 import { moveIntoPlace, type ReplaceStep, removeReplaced } from './replace.js';
 import type { ScanRange } from './scan.js';
@@ -60,7 +67,7 @@ export interface BackendDependencies {
   readonly logger: Logger;
   /** The file system for the store (default: the operating system's). */
   readonly disk?: Disk;
-  /** Called once when a write to LevelDB fails. The process must not continue to use this store. */
+  /** Called once when a write to LevelDB fails, or damage is found. The process must not continue to use this store. */
   readonly onFailure?: (error: BackendFailedError) => void;
   /** Called with the duration of each batch write to LevelDB. */
   readonly onBatchWritten?: (seconds: number) => void;
@@ -78,16 +85,10 @@ const DEFAULT_MAX_UNFLUSHED_BYTES = memoryLimitBytes(64 << 20, 1 / 16);
 async function openStore(
   { path, cacheSizeBytes = DEFAULT_CACHE_BYTES }: BackendOptions,
   { disk = nodeDisk, logger, clock }: BackendDependencies,
-): Promise<Database> {
+): Promise<CheckedDatabase> {
+  await assertNoDamageNoted(disk, path);
   const open = hasDatabases(disk) ? disk.openDatabase : openLevelDatabase;
-  const database = await open({ path, cacheSizeBytes }, { disk, logger, clock });
-  try {
-    await claimFormat(path, database);
-  } catch (error) {
-    await database.close();
-    throw error;
-  }
-  return database;
+  return await openInFormat(path, () => open({ path, cacheSizeBytes }, { disk, logger, clock }));
 }
 
 /** See index.ts for an example. */
@@ -108,7 +109,7 @@ export class Backend {
   readonly #onExported: ((seconds: number) => void) | undefined;
   #defragmentsUnderWay = 0;
   // These fields belong to the current LevelDB, and change together when it is replaced.
-  #database: Database;
+  #database: CheckedDatabase;
   #queue: WriteQueue;
   #size: SizeEstimate;
   #views: Views;
@@ -120,11 +121,13 @@ export class Backend {
   /** The owner has abandoned the store, so it already knows about the failure. */
   #isAbandoned = false;
   #closing: Promise<void> | undefined;
+  #counted: CheckedDatabase | undefined;
+  #noting: Promise<void> | undefined;
 
   private constructor(
     options: BackendOptions,
     dependencies: BackendDependencies,
-    database: Database,
+    database: CheckedDatabase,
   ) {
     const { clock, logger, disk = nodeDisk, onFailure, onBatchWritten } = dependencies;
     this.#options = options;
@@ -141,6 +144,7 @@ export class Backend {
     this.#size = this.#createSize(database);
     this.#queue = this.#createQueue(database);
     this.#views = this.#createViews(database);
+    this.#watch(database);
     this.checkpoint = new CheckpointFile(options.path, disk, {
       read: () => this.#find(LOCAL_PREFIX, CHECKPOINT_KEY),
       write: (seals) => this.#writeSeals(seals),
@@ -157,6 +161,13 @@ export class Backend {
     this.#queue.add(LOCAL_PREFIX, CHECKPOINT_KEY, seals);
     this.closeGroup();
     await this.sync();
+  }
+
+  #watch(database: CheckedDatabase): void {
+    database.onDamage = (damage) => {
+      // What a snapshot is replacing does not matter.
+      if (database === this.#database && this.#replacing === undefined) this.reportDamage(damage);
+    };
   }
 
   #createSize(database: Database): SizeEstimate {
@@ -193,9 +204,14 @@ export class Backend {
     const disk = dependencies.disk ?? nodeDisk;
     await makeFolder(options.path, disk);
     const database = await openStore(options, dependencies);
-    const backend = new Backend(options, dependencies, database);
-    await backend.#size.refresh(0);
-    return backend;
+    try {
+      const backend = new Backend(options, dependencies, database);
+      await backend.#size.refresh(0);
+      return backend;
+    } catch (error) {
+      await database.close();
+      throw error;
+    }
   }
 
   /** The index of the last applied entry; 0 in a new store. */
@@ -214,7 +230,7 @@ export class Backend {
   }
 
   /**
-   * Sets a key. The store keeps the buffers, so they must not be modified afterwards. {@link getSync} sees
+   * Sets a key; in the key bucket, one that does not exist. The store keeps the buffers, so they must not be modified afterwards. {@link getSync} sees
    * the new value at once. All puts and deletes of an entry, from {@link beginEntry} to {@link closeEntry},
    * become durable together with its index. Writes outside of entries that are made in one step also become
    * durable together; {@link closeGroup} ends such a group.
@@ -443,6 +459,69 @@ export class Backend {
     return Math.min(this.#size.sizeBytes, this.#queue.liveBytes);
   }
 
+  /** Verifies the table files, one in each step; see {@link reportDamage}. */
+  async *checkTables(range?: StoreRange): AsyncGenerator<CheckProgress> {
+    await this.#replacing;
+    this.#assertOpen();
+    yield* this.#database.checkTables(range);
+  }
+
+  /** Counts the records of the key bucket; see {@link reportDamage}. Only the first call that passes reads them. */
+  async checkComplete(): Promise<void> {
+    await this.#replacing;
+    const database = this.#database;
+    if (!database.isCountExact || database === this.#counted) return;
+    const missing = await this.#views.countMissing();
+    if (missing > 0) {
+      const damage = new RecordsMissingError(missing);
+      database.onDamage(damage);
+      throw damage;
+    }
+    this.#counted = database;
+  }
+
+  /** Gives records of earlier formats their checksums; yields the size of each step. */
+  addChecksums(): AsyncGenerator<number> {
+    const database = this.#database;
+    const assertCurrent = (): void => {
+      this.#assertOpen();
+      if (database !== this.#database) throw new BackendReplacedError('backend: replaced');
+    };
+    assertCurrent();
+    const scan = (range: ScanRange) => this.scan('key', range);
+    return addChecksums({ database, queue: this.#queue, scan, assertCurrent });
+  }
+
+  /**
+   * The content cannot be believed: the backend fails, and leaves a note with which it does not open again.
+   * It calls this itself for the damage that it finds.
+   */
+  reportDamage(found: Error): void {
+    if (this.#failure !== undefined || this.#closing !== undefined) return;
+    const damage =
+      found instanceof BackendCorruptError ? found : new BackendCorruptError(found.message);
+    // On a full disk there is no note, and the damage is found again.
+    this.#noting = this.#note(damage).catch(() => {});
+    this.#fail(damage, 'the store is damaged');
+  }
+
+  /** A record's table tells more than the record: the file, and the keys. */
+  async #note(damage: BackendCorruptError): Promise<void> {
+    const database = this.#database;
+    await noteDamage(this.#disk, this.#path, damage);
+    if (!(damage instanceof RecordDamagedError)) return;
+    try {
+      for await (const _ of database.checkTables({ gte: damage.key, lt: damage.key }));
+    } catch (error) {
+      if (error instanceof BackendCorruptError) await noteDamage(this.#disk, this.#path, error);
+    }
+  }
+
+  /** When the write began that the disk has not finished, if there is one. */
+  get writingSinceMs(): number | undefined {
+    return this.#queue.writingSinceMs;
+  }
+
   /**
    * Rewrites the tables without deleted data (etcd's Defragment). Reads and writes continue. Rejects with
    * BackendReplacedError if the store is replaced meanwhile.
@@ -491,6 +570,8 @@ export class Backend {
       );
     }
     try {
+      // A merge would hide the damage of records that have no checksum of their own yet.
+      for await (const _ of this.checkTables());
       await database.rewrite();
     } catch (error) {
       if (this.#replacing !== undefined || database !== this.#database)
@@ -531,6 +612,7 @@ export class Backend {
     this.#size = this.#createSize(database);
     this.#queue = this.#createQueue(database);
     this.#views = this.#createViews(database);
+    this.#watch(database);
     this.#isUntouched = true;
     await this.#size.refresh(0);
     await removeReplaced(this.#disk, this.#path);
@@ -553,17 +635,18 @@ export class Backend {
     const reason = new BackendClosedError('backend: the store is closed');
     this.#queue.stop(reason);
     await this.#views.endAll(reason);
+    await this.#noting;
     await this.#database.close();
     if (this.#failure !== undefined && !this.#isAbandoned) throw this.#failure;
   }
 
   /** After a failed batch the state on disk is unknown, so no further write is attempted. */
-  #fail(cause: unknown): BackendFailedError {
+  #fail(cause: unknown, event = 'backend write failed'): BackendFailedError {
     if (this.#failure !== undefined) return this.#failure;
     const reason = errorText(cause);
     const failure = new BackendFailedError(`backend: the store failed: ${reason}`, { cause });
     this.#failure = failure;
-    this.#logger.error('backend write failed', { path: this.#path, error: reason });
+    this.#logger.error(event, { path: this.#path, error: reason });
     this.#queue.stop(failure);
     this.#onFailure?.(failure);
     return failure;

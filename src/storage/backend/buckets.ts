@@ -45,6 +45,13 @@ export const BUCKET_NAMES: readonly BucketName[] = Object.values(Bucket);
  */
 export const LOCAL_PREFIX = 11;
 
+/** The key of such a record in LevelDB. */
+export const localKey = (name: Buffer | string): Buffer =>
+  Buffer.concat([Buffer.from([LOCAL_PREFIX]), Buffer.from(name)]);
+
+/** The local record with the statistics of the key bucket: the number of records and their size. */
+export const LIVE_KEY = Buffer.from('live');
+
 /** The prefix of these records in stores of earlier versions. */
 export const OLD_LOCAL_PREFIX = 0;
 

@@ -6,7 +6,7 @@ import type { Logger } from '../../base/logger.js';
 import type { Disk } from '../disk.js';
 import type { FrozenFiles } from './frozen-state.js';
 import type { KeyValueStore, StoreRange } from './key-value-store.js';
-import type { RecordVisitor } from './leveldb/index.js';
+import type { CheckProgress, RecordVisitor } from './leveldb/index.js';
 import type { SnapshotPosition } from './scan.js';
 
 /** An open database: its records, and operations on its files. */
@@ -17,6 +17,11 @@ export interface Database extends KeyValueStore {
   sizeBytes(): Promise<number>;
   /** Size of a range in the table files. */
   tableBytes(range: StoreRange): Promise<number>;
+  /**
+   * Verifies all table files or those of a range, one in each step.
+   * @throws BackendCorruptError
+   */
+  checkTables(range?: StoreRange): AsyncIterable<CheckProgress>;
   /** Frees the space of deleted records; reads and writes continue. */
   rewrite(): Promise<void>;
   /** Does the same for a range of some ten megabytes. */

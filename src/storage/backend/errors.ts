@@ -1,3 +1,5 @@
+import { BUCKET_NAMES, BUCKET_PREFIXES } from './buckets.js';
+
 /** The errors of the backend; all extend {@link BackendError}. */
 export class BackendError extends Error {
   override readonly name: string = 'BackendError';
@@ -8,9 +10,36 @@ export class BackendLockedError extends BackendError {
   override readonly name = 'BackendLockedError';
 }
 
-/** LevelDB's files are damaged. */
+/** The store's files are damaged. */
 export class BackendCorruptError extends BackendError {
   override readonly name = 'BackendCorruptError';
+}
+
+/** A record is not what was written. */
+export class RecordDamagedError extends BackendCorruptError {
+  /** With the prefix of its bucket. */
+  readonly key: Buffer;
+
+  constructor(prefix: number, key: Buffer) {
+    const bucket = BUCKET_NAMES.find((name) => BUCKET_PREFIXES[name] === prefix) ?? 'local';
+    const isRevision = bucket === 'key' && key.length >= 8;
+    const name = isRevision ? `revision ${key.readBigUInt64BE()}` : `the bucket ${bucket}`;
+    super(`backend: a record of ${name} has a wrong checksum`);
+    this.key = Buffer.concat([Buffer.from([prefix]), key]);
+  }
+}
+
+/** The key bucket has fewer records than were written to it. */
+export class RecordsMissingError extends BackendCorruptError {
+  constructor(count: number) {
+    super(`backend: ${count} record(s) of keys are missing`);
+  }
+}
+
+/** The damage that has caused an error, if any. */
+export function damageBehind(error: unknown): BackendCorruptError | undefined {
+  if (error instanceof BackendCorruptError) return error;
+  return error instanceof BackendFailedError ? damageBehind(error.cause) : undefined;
 }
 
 /** The data was written by a later version, and this one cannot read it. */

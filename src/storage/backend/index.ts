@@ -14,6 +14,7 @@ export type { BackendDependencies, BackendOptions } from './backend.js';
 export { Backend } from './backend.js';
 export type { BucketName } from './buckets.js';
 export { BUCKET_NAMES, Bucket, CONSISTENT_INDEX_KEY, TERM_KEY } from './buckets.js';
+export { assertNoDamageNoted } from './damage-note.js';
 export {
   BackendClosedError,
   BackendCorruptError,
@@ -22,11 +23,13 @@ export {
   BackendFormatError,
   BackendLockedError,
   BackendReplacedError,
+  damageBehind,
 } from './errors.js';
 export { DATA_FORMAT } from './format.js';
 export { type FrozenState, recordsOf } from './frozen-state.js';
 export { assertNotInUse } from './level-database.js';
 export type { RecordVisitor } from './leveldb/index.js';
+export { type CheckProgress, checkFolder } from './leveldb/index.js';
 export { hasReplaced, moveIntoPlace, type ReplaceStep, removeReplaced } from './replace.js';
 export type { BackendView, ScanRange, SnapshotPosition } from './scan.js';
 export { FILES_MAGIC, packFiles, type StoreFile, unpackFiles } from './store-files.js';

@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import { type Clock, sleep } from '../../base/clock.js';
 import type { Disk } from '../disk.js';
-import { LOCAL_PREFIX, MARK_KEY } from './buckets.js';
+import { localKey, MARK_KEY } from './buckets.js';
 import {
   type Database,
   type DatabaseDependencies,
@@ -10,7 +10,7 @@ import {
   hasDatabases,
 } from './database.js';
 import { rewriteTables, SLICE_BYTES, writeMemtable } from './defragment.js';
-import { BackendError } from './errors.js';
+import { BackendClosedError, BackendError } from './errors.js';
 import { FrozenTables } from './frozen-tables.js';
 import type { StoreBatch, StoreRange, StoreView } from './key-value-store.js';
 import {
@@ -22,6 +22,10 @@ import {
   openView,
 } from './level-store.js';
 import {
+  type CheckProgress,
+  checkBeforeOpening,
+  checkTables,
+  forgetStarts,
   HeldLogs,
   type KeyState,
   listLogs,
@@ -60,6 +64,7 @@ export async function openLevelDatabase(
   const manifest = new ManifestReader(disk, options.path);
   // All other steps rely on it.
   await repairManifest(manifest, logger);
+  await checkBeforeOpening(manifest);
   await repairLogs(disk, options.path, logger);
   await FrozenTables.removeLeft({ disk, path: options.path });
   await removeUnlisted(manifest);
@@ -163,6 +168,7 @@ export class LevelDatabase implements Database {
   readonly #manifest: ManifestReader;
   /** Number of states that were frozen so far. */
   #frozenStates = 0;
+  #isClosed = false;
 
   constructor(store: LevelStore, manifest: ManifestReader, clock: Clock) {
     this.#clock = clock;
@@ -203,6 +209,19 @@ export class LevelDatabase implements Database {
 
   tableBytes({ gte, lt }: StoreRange): Promise<number> {
     return this.#store.approximateSize(gte, lt);
+  }
+
+  async *checkTables(range?: StoreRange): AsyncGenerator<CheckProgress> {
+    try {
+      for await (const progress of checkTables(this.#manifest, range)) {
+        if (this.#isClosed) break;
+        yield progress;
+      }
+    } catch (error) {
+      // After a close, the folder may hold another database.
+      if (!this.#isClosed) throw error;
+    }
+    if (this.#isClosed) throw new BackendClosedError('backend: the store was closed or replaced');
   }
 
   /** The deletions lie in higher levels than their records, so merging the levels is enough. */
@@ -247,7 +266,7 @@ export class LevelDatabase implements Database {
   }
 
   async #hasMark(mark: Buffer): Promise<boolean> {
-    const key = Buffer.concat([Buffer.from([LOCAL_PREFIX]), MARK_KEY]);
+    const key = localKey(MARK_KEY);
     const bounds = { from: key, below: Buffer.concat([key, Buffer.alloc(1)]) };
     let isFound = false;
     const finder = new NewestRecords((_, source, start, end) => {
@@ -287,7 +306,9 @@ export class LevelDatabase implements Database {
     return await FrozenTables.create(position, this.#manifest, ++this.#frozenStates);
   }
 
-  close(): Promise<void> {
-    return this.#store.close();
+  async close(): Promise<void> {
+    if (!this.#isClosed) await forgetStarts(this.#manifest);
+    this.#isClosed = true;
+    await this.#store.close();
   }
 }

@@ -62,16 +62,19 @@ export class SizeEstimate {
   }
 }
 
+interface SpaceOwner {
+  readonly liveBytes: number;
+  flush(): Promise<void>;
+  checkTables(range: StoreRange): AsyncIterable<unknown>;
+}
+
 /** The disk space of the key bucket, by ranges `[first, end)` of the revisions that begin its keys. */
 export class KeyBucketSpace {
-  readonly #backend: { readonly liveBytes: number; flush(): Promise<void> };
+  readonly #backend: SpaceOwner;
   readonly #database: () => Pick<Database, 'tableBytes' | 'rewriteRange'>;
 
   /** `database` gives the current one, which a snapshot may have replaced. */
-  constructor(
-    backend: { readonly liveBytes: number; flush(): Promise<void> },
-    database: () => Pick<Database, 'tableBytes' | 'rewriteRange'>,
-  ) {
+  constructor(backend: SpaceOwner, database: () => Pick<Database, 'tableBytes' | 'rewriteRange'>) {
     this.#backend = backend;
     this.#database = database;
   }
@@ -86,6 +89,8 @@ export class KeyBucketSpace {
 
   async rewrite(first: number, end: number): Promise<void> {
     await this.#backend.flush();
+    // A merge would hide the damage of records that have no checksum of their own yet.
+    for await (const _ of this.#backend.checkTables(revisionRange(first, end)));
     await this.#database().rewriteRange(revisionRange(first, end));
   }
 }

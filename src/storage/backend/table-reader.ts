@@ -1,7 +1,9 @@
 /** Reads a bucket in another thread than the backend's, from its table files and without LevelDB. */
 import { nodeDisk } from '../disk.js';
-import type { BucketName } from './buckets.js';
+import { BUCKET_PREFIXES, type BucketName } from './buckets.js';
+import { RecordDamagedError } from './errors.js';
 import { type RecordVisitor, visitTables } from './leveldb/index.js';
+import { HEADER_BYTES, isBare, RecordChecksums } from './record-checksum.js';
 import { prefixedRange, type ScanRange } from './scan.js';
 
 /**
@@ -18,5 +20,13 @@ export async function visitFolder(
   rest: () => Promise<void>,
 ): Promise<void> {
   const { gte, lt } = prefixedRange(bucket, range);
-  await visitTables(nodeDisk, folder, { from: gte, below: lt }, visit, rest);
+  const prefix = BUCKET_PREFIXES[bucket];
+  const checksums = new RecordChecksums();
+  const checked: RecordVisitor = (key, source, start, end) => {
+    if (checksums.holds(prefix, key, 0, source, start, end))
+      visit(key, source, start + HEADER_BYTES, end);
+    else if (isBare(source, start, end)) visit(key, source, start, end);
+    else throw new RecordDamagedError(prefix, key);
+  };
+  await visitTables(nodeDisk, folder, { from: gte, below: lt }, checked, rest);
 }

@@ -46,6 +46,25 @@ export class Views {
     });
   }
 
+  /** How many records the key bucket has fewer than it should. */
+  async countMissing(): Promise<number> {
+    const { queue } = this.#dependencies;
+    let missing = 0;
+    const view = await new Promise<BackendView>((resolve, reject) => {
+      queue.whenFlushed((error) => {
+        if (error !== null) return reject(error);
+        missing = queue.flushed.liveRecords;
+        resolve(this.#openView(new Map([['key', {}]])));
+      });
+    });
+    try {
+      for await (const batch of view.scan('key')) missing -= batch.length;
+    } finally {
+      await view.close();
+    }
+    return missing;
+  }
+
   /** See `Backend.freeze`. */
   async freeze(): Promise<FrozenState> {
     const freezing = this.#freezeTables();

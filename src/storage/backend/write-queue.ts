@@ -8,6 +8,7 @@ import { invariant } from '../../base/invariant.js';
 import {
   BUCKET_PREFIXES,
   CONSISTENT_INDEX_KEY,
+  LIVE_KEY,
   LOCAL_PREFIX,
   MARK_KEY,
   OLD_LOCAL_PREFIX,
@@ -26,8 +27,6 @@ import { SLICE_RECORDS, WriteBuffer } from './write-buffer.js';
  */
 const DUE_RECORDS = 2000;
 
-/** The key under which the statistics of the key bucket are stored: the number of records and their size. */
-const LIVE_KEY = Buffer.from('live');
 const META_PREFIX = BUCKET_PREFIXES.meta;
 
 /** LevelDB copies all data that it receives; this amount takes some milliseconds. */
@@ -63,6 +62,8 @@ interface FlushWaiter {
 }
 
 export class WriteQueue {
+  /** When the batch was passed to LevelDB that it has not written yet, if there is one. */
+  writingSinceMs: number | undefined;
   readonly #options: WriteQueueOptions;
   readonly #dependencies: WriteQueueDependencies;
   readonly #prefixed = new PrefixedKeys();
@@ -413,7 +414,9 @@ export class WriteQueue {
     }
     const { clock, onBatchWritten } = this.#dependencies;
     const startMs = clock.nowMs();
+    this.writingSinceMs = startMs;
     await batch.write();
+    this.writingSinceMs = undefined;
     onBatchWritten?.((clock.nowMs() - startMs) / 1000);
     this.#flushed = position;
     this.#flushedSlices++;

@@ -1,6 +1,6 @@
 import type { X509Certificate } from 'node:crypto';
-import { lookup as dnsLookup, reverse as dnsReverse } from 'node:dns/promises';
 import { errorText } from '../../base/errors.js';
+import { systemNames } from '../../base/system-names.js';
 import { serialOf } from './certificate.js';
 import { TlsError } from './errors.js';
 import { certificateNames, commonName, isForHost } from './names.js';
@@ -16,8 +16,8 @@ export interface NameService {
 }
 
 export const systemNameService: NameService = {
-  reverse: (address) => dnsReverse(address),
-  lookup: async (name) => (await dnsLookup(name, { all: true })).map((found) => found.address),
+  reverse: (address) => systemNames.reverse(address),
+  lookup: (name) => systemNames.addresses(name),
 };
 
 /**

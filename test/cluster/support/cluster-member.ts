@@ -139,6 +139,10 @@ export class ClusterMember {
     this.disk.hang(this.member);
   }
 
+  hangStore(): void {
+    this.disk.hangStore();
+  }
+
   recoverDisk(): void {
     this.disk.recover(this.member);
   }

@@ -5,6 +5,7 @@
  * - `KVORUM_TEST_DISK_DELAY_FILE`: each sync, and each write to the log, takes so many milliseconds longer.
  * - `KVORUM_TEST_DISK_HANG_FIFO`: while this named pipe exists, whatever changes the log hangs in the system,
  *   and keeps its thread of the pool, until somebody opens the pipe for writing.
+ * - That name with `-store` at its end: while this file exists, no batch of LevelDB is written.
  */
 import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
@@ -62,6 +63,19 @@ const open: Open = (path, ...rest) => {
     done(error, descriptor);
   };
   systemOpen(path, ...rest, opened);
+};
+
+const dlopen = process.dlopen;
+process.dlopen = (module, ...rest) => {
+  dlopen(module, ...rest);
+  const binding = (module as { exports: { batch_write?: (...given: unknown[]) => unknown } })
+    .exports;
+  const write = binding.batch_write;
+  if (write === undefined) return;
+  binding.batch_write = async (...given) => {
+    while (fs.existsSync(`${hangFifo}-store`)) await new Promise((goOn) => setTimeout(goOn, 50));
+    return write(...given);
+  };
 };
 
 Object.assign(fs, {

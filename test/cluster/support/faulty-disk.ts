@@ -56,9 +56,15 @@ export class FaultyDisk {
     else member.signal('SIGSTOP');
   }
 
+  /** From now on no write to the store of a member that Node runs comes back. */
+  hangStore(): void {
+    writeFileSync(`${this.hangFifo}-store`, '');
+  }
+
   /** The disk is as fast as it was, and what hung goes on. */
   recover(member: Member): void {
     rmSync(this.delayFile, { force: true });
+    rmSync(`${this.hangFifo}-store`, { force: true });
     if (existsSync(this.hangFifo)) {
       // Who waits for a writer goes on when there is one. It stays a while for those who are just coming.
       const writer = openSync(this.hangFifo, constants.O_RDWR);

@@ -48,7 +48,7 @@ function createPreferredLeader() {
           member.leader = 1n;
         },
       },
-      metrics: { logHungMs: 0 },
+      metrics: { logHungMs: 0, storeHungMs: 0 },
     },
   );
   preferred.start();

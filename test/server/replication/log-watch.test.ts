@@ -21,7 +21,7 @@ function createMember(others: readonly [number, number] = [5, 5]) {
     calls: [] as string[],
   };
   const note = (call: string): void => void state.calls.push(call);
-  const metrics = { logHungMs: 0 };
+  const metrics = { logHungMs: 0, storeHungMs: 0 };
   const watch = new LogWatch(
     { memberId: SELF, tickMs: 100, electionTicks: 10 },
     {

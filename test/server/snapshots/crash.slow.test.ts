@@ -152,13 +152,13 @@ describe('a member that is killed while it takes a snapshot', () => {
     const staged = `backend-${database.index.toString(16).padStart(16, '0')}`;
     removeFolder(join(dataDir, 'member', staged));
     const data = openMember(dataDir);
-    await assert.rejects(data, /a part of the data is missing.*etcdctl member remove/);
+    await assert.rejects(data, /a part of the data is missing.*etcdutl snapshot restore/);
     // An etcd may have gone on with the log, and have it: but this one is of another cluster.
     const etcdDatabase = join(dataDir, 'member', 'snap', 'db');
     writeFileSync(etcdDatabase, database.bytes);
     await assert.rejects(
       openMember(dataDir),
-      /a part of the data is missing.*etcdctl member remove/,
+      /a part of the data is missing.*etcdutl snapshot restore/,
     );
     rmSync(etcdDatabase);
     const name = `${database.index.toString(16).padStart(16, '0')}.snap.db`;

@@ -1,16 +1,20 @@
 /** Bugs of what is written when, and in which order. */
 
 import { CheckpointLoader } from '../../../src/mvcc/checkpoint/load.js';
+import { RevisionGaps } from '../../../src/mvcc/revision-gaps.js';
+import { StateDonor } from '../../../src/server/repair/index.js';
 import { FileSnapshot } from '../../../src/server/snapshots/file-snapshot.js';
 import { IncomingSnapshots } from '../../../src/server/snapshots/incoming-snapshots.js';
 import { SnapshotInstaller } from '../../../src/server/snapshots/install.js';
+import { BUCKET_PREFIXES } from '../../../src/storage/backend/buckets.js';
 import { CheckpointFile } from '../../../src/storage/backend/checkpoint-file.js';
 import type { Backend } from '../../../src/storage/backend/index.js';
+import { RecordChecksums } from '../../../src/storage/backend/record-checksum.js';
 import { WriteQueue } from '../../../src/storage/backend/write-queue.js';
 import { Wal } from '../../../src/storage/wal/index.js';
 import { SimFile, SimFolder } from '../files.js';
 import { StoredRecords } from '../stored-records.js';
-import { CUT_OFF, POWER_CUTS, SNAPSHOTS } from '../themes.js';
+import { CUT_OFF, DAMAGE, POWER_CUTS, SNAPSHOTS } from '../themes.js';
 import { all, instead, methodOf, type PlantedBug } from './plant.js';
 
 const META_PREFIX = '\x0a';
@@ -20,6 +24,8 @@ const { beginEntry, closeEntry } = WriteQueue.prototype;
 const { install } = SnapshotInstaller.prototype;
 const { readPiece } = Wal.prototype;
 const openFiles = methodOf(FileSnapshot, 'open');
+const { offer } = StateDonor.prototype;
+const { holds } = RecordChecksums.prototype;
 const { save } = IncomingSnapshots.prototype;
 
 const entriesAreClosedTwice = (): (() => void) => {
@@ -155,6 +161,30 @@ export const STORAGE_BUGS: Readonly<Record<string, PlantedBug>> = {
       },
     }),
     bias: { ...CUT_OFF, server: { logMemoryBytes: 1, snapshotCount: 1000, electionTicks: 3 } },
+  },
+  'records of keys are believed, whatever their checksum': {
+    plant: instead(RecordChecksums.prototype, 'holds', {
+      value(this: RecordChecksums, ...parameters: Parameters<typeof holds>) {
+        return parameters[0] === BUCKET_PREFIXES.key || holds.apply(this, parameters);
+      },
+    }),
+    bias: { ...DAMAGE, faults: { 'a bit of its store turns over': 1 } },
+  },
+  'nobody notices a gap between revisions': {
+    plant: all(
+      instead(RevisionGaps.prototype, 'isBefore', { value: () => false }),
+      instead(RevisionGaps.prototype, 'isAtEnd', { value: () => false }),
+    ),
+    bias: { ...DAMAGE, faults: { 'a merge loses records of its store': 1, 'nobody hears it': 1 } },
+  },
+  'a repair takes a state for that of a later term': {
+    plant: instead(StateDonor.prototype, 'offer', {
+      async value(this: StateDonor, ...parameters: Parameters<typeof offer>) {
+        const offered = await offer.apply(this, parameters);
+        return { ...offered, term: offered.term + 1 };
+      },
+    }),
+    bias: DAMAGE,
   },
   'a leader hears that a snapshot is stored before it is': {
     plant: instead(IncomingSnapshots.prototype, 'save', {

@@ -6,7 +6,7 @@ import { describe, it, type TestContext } from 'node:test';
 import { Level } from 'level';
 import { systemClock } from '../../../src/base/clock.js';
 import { silentLogger } from '../../../src/base/logger.js';
-import { BUCKET_PREFIXES, LOCAL_PREFIX } from '../../../src/storage/backend/buckets.js';
+import { BUCKET_PREFIXES, LOCAL_PREFIX, localKey } from '../../../src/storage/backend/buckets.js';
 import { DATA_FORMAT, FORMAT_KEY } from '../../../src/storage/backend/format.js';
 import type { BackendOptions, BucketName } from '../../../src/storage/backend/index.js';
 import {
@@ -17,6 +17,7 @@ import {
 } from '../../../src/storage/backend/index.js';
 import { openLevel } from '../../../src/storage/backend/level-store.js';
 import { decodeNumber, encodeNumber } from '../../../src/storage/backend/numbers.js';
+import { HEADER_BYTES } from '../../../src/storage/backend/record-checksum.js';
 import { BackendView } from '../../../src/storage/backend/scan.js';
 import { WriteQueue } from '../../../src/storage/backend/write-queue.js';
 import { nodeDisk } from '../../../src/storage/disk.js';
@@ -323,6 +324,10 @@ describe('sizes', () => {
     await backend.close();
     const place = (prefix: number): Buffer => Buffer.concat([Buffer.from([prefix]), bytes('live')]);
     const old = await openLevel({ path, cacheSizeBytes: 1 << 20 });
+    for (const [key, value] of await old.iterator().all()) {
+      const isLater = ['format', 'sum'].some((name) => key.equals(localKey(name)));
+      await (isLater ? old.del(key) : old.put(key, value.subarray(HEADER_BYTES)));
+    }
     const figures = await old.get(place(LOCAL_PREFIX));
     assert.ok(figures !== undefined && inUse > 0);
     await old.batch().put(place(0), figures).del(place(LOCAL_PREFIX)).write();
@@ -524,7 +529,7 @@ it('does not pass over a table that cannot be read, if a scan is checked', async
   }
   await backend.close();
   const again = await openAt(path);
-  test.after(() => again.close());
+  test.after(() => assert.rejects(again.close(), /reports damage/));
   const tables = readdirSync(path).filter((name) => name.endsWith('.ldb'));
   assert.equal(tables.length, 3);
   const file = openSync(join(path, tables[1] ?? ''), 'r+');

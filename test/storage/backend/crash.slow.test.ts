@@ -23,6 +23,7 @@ import { moveToTables } from '../../../src/storage/backend/level-database.js';
 import { openLevel } from '../../../src/storage/backend/level-store.js';
 import { ManifestReader } from '../../../src/storage/backend/leveldb/index.js';
 import { followChain } from '../../../src/storage/backend/leveldb/logs.js';
+import { HEADER_BYTES } from '../../../src/storage/backend/record-checksum.js';
 import { type Disk, nodeDisk } from '../../../src/storage/disk.js';
 import { temporaryFolder } from '../../support/folders.js';
 import { applyEntry, findInconsistency } from './entries.js';
@@ -120,7 +121,9 @@ describe('a machine that lost power', () => {
     const raw = join(folder, 'raw');
     cpSync(original, raw, { recursive: true });
     const database = await openLevel({ path: raw, cacheSizeBytes: 1 << 20 });
-    const index = database.getSync(Buffer.from('\x0aconsistent_index'))?.readUInt32BE(4);
+    const index = database
+      .getSync(Buffer.from('\x0aconsistent_index'))
+      ?.readUInt32BE(HEADER_BYTES + 4);
     await database.close();
     assert.equal(index, 3000, 'LevelDB itself skips the gap and says nothing');
 

@@ -419,7 +419,6 @@ describe('the walk over a frozen state ends', () => {
   it('at a damaged table', async (test) => {
     const path = join(temporaryFolder(test), 'backend');
     const backend = await openAt(path);
-    test.after(() => backend.close());
     await fill(backend, 0, 10_000);
     const frozen = await backend.freeze();
     for (const name of readdirSync(path).filter((file) => file.endsWith('.ldb'))) {
@@ -428,6 +427,7 @@ describe('the walk over a frozen state ends', () => {
       writeFileSync(join(path, name), table);
     }
     await assert.rejects(frozenContent(frozen), BackendCorruptError);
+    await assert.rejects(backend.close(), /the store failed/);
   });
 });
 

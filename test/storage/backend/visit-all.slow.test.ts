@@ -1,6 +1,6 @@
 /** Reading a whole bucket out of LevelDB's tables, against LevelDB's own iterator. */
 import assert from 'node:assert/strict';
-import { readdirSync, readFileSync, truncateSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { systemClock } from '../../../src/base/clock.js';
@@ -54,18 +54,29 @@ async function storeOf(
   return path;
 }
 
-/** A disk that cannot open some of the tables, as if LevelDB had just removed them. */
-function forgetful(isGone: (table: number) => boolean): Disk {
+/** A store that, once it is open, cannot open some of its tables, as if LevelDB had just removed them. */
+async function openForgetful(
+  path: string,
+  isGone: (table: number, name: string) => boolean,
+): Promise<Backend> {
   let tables = 0;
-  return {
+  let backend: Backend | undefined;
+  backend = await openAt(path, {
     ...nodeDisk,
-    open: (path, mode, permissions) => {
-      if (path.endsWith('.ldb') && isGone(tables++)) {
-        return Promise.reject(Object.assign(new Error(`no ${path}`), { code: 'ENOENT' }));
+    open: (name, mode, permissions) => {
+      if (backend !== undefined && name.endsWith('.ldb') && isGone(tables++, name)) {
+        return Promise.reject(Object.assign(new Error(`no ${name}`), { code: 'ENOENT' }));
       }
-      return nodeDisk.open(path, mode, permissions);
+      return nodeDisk.open(name, mode, permissions);
     },
-  };
+  });
+  return backend;
+}
+
+/** Closes a store that has found damage, and removes its note. */
+async function closeDamaged(backend: Backend, path: string): Promise<void> {
+  await assert.rejects(backend.close(), /the store failed/);
+  rmSync(join(path, 'DAMAGED'));
 }
 
 describe('visiting the folder of a store that is open', () => {
@@ -129,8 +140,10 @@ describe('visiting all records of a bucket', () => {
           // One of the keys that are there in most cases, so that versions of it lie in several tables.
           const chosen = (pick > 0 ? known[pick % known.length] : undefined) ?? Buffer.from(key);
           known.push(chosen);
-          if (isDelete) backend.delete(bucket, chosen);
-          else backend.put(bucket, chosen, Buffer.alloc(valueBytes, `${known.length} `));
+          // In the key bucket only what exists is deleted, and nothing is overwritten.
+          const isThere = backend.getSync(bucket, chosen) !== undefined;
+          if (bucket === 'key' ? isThere : isDelete) backend.delete(bucket, chosen);
+          if (!isDelete) backend.put(bucket, chosen, Buffer.alloc(valueBytes, `${known.length} `));
         }
         await backend.close();
       }
@@ -177,10 +190,7 @@ describe('visiting all records of a bucket', () => {
   it('goes on behind the last record when LevelDB removes tables meanwhile', async (test) => {
     const path = await storeOf(test, 3, 5000);
     for (let gone = 0; gone < 4; gone++) {
-      const backend = await openAt(
-        path,
-        forgetful((table) => table === gone),
-      );
+      const backend = await openForgetful(path, (table) => table === gone);
       assert.deepEqual(await visited(backend, 'key'), await scanned(backend, 'key'));
       await backend.close();
     }
@@ -221,12 +231,9 @@ describe('visiting all records of a bucket', () => {
 
   it('is refused when a table is missing for good', async (test) => {
     const path = await storeOf(test, 2, 100);
-    const backend = await openAt(
-      path,
-      forgetful(() => true),
-    );
-    test.after(() => backend.close());
+    const backend = await openForgetful(path, () => true);
     await assert.rejects(visited(backend, 'key'), BackendCorruptError);
+    await closeDamaged(backend, path);
   });
 
   it('is refused when one table of many is missing for good', { timeout: 30_000 }, async (test) => {
@@ -237,21 +244,14 @@ describe('visiting all records of a bucket', () => {
     await whole.close();
     const tables = readdirSync(path).filter((file) => file.endsWith('.ldb'));
     const missing = join(path, tables[tables.length >> 1] ?? '');
-    const backend = await openAt(path, {
-      ...nodeDisk,
-      open: (name, mode, permissions) =>
-        name === missing
-          ? Promise.reject(Object.assign(new Error(`no ${name}`), { code: 'ENOENT' }))
-          : nodeDisk.open(name, mode, permissions),
-    });
-    test.after(() => backend.close());
+    const backend = await openForgetful(path, (_, name) => name === missing);
     await assert.rejects(visited(backend, 'key'), BackendCorruptError);
+    await closeDamaged(backend, path);
   });
 
   it('is refused when a bit of a record was flipped, whichever', async (test) => {
     const path = await storeOf(test, 1, 300);
     const backend = await openAt(path);
-    test.after(() => backend.close());
     const [name = ''] = readdirSync(path).filter((file) => file.endsWith('.ldb'));
     const table = join(path, name);
     const whole = readFileSync(table);
@@ -265,12 +265,12 @@ describe('visiting all records of a bucket', () => {
     }
     writeFileSync(table, whole);
     assert.deepEqual(await visited(backend, 'key'), records);
+    await closeDamaged(backend, path);
   });
 
   it('is refused when a table is cut or is none', async (test) => {
     const path = await storeOf(test, 1, 2000);
     const backend = await openAt(path);
-    test.after(() => backend.close());
     const [name = ''] = readdirSync(path).filter((file) => file.endsWith('.ldb'));
     const table = join(path, name);
     const whole = readFileSync(table);
@@ -284,6 +284,9 @@ describe('visiting all records of a bucket', () => {
       await assert.rejects(visited(backend, 'key'), BackendCorruptError);
       writeFileSync(table, whole);
     }
-    assert.deepEqual(await visited(backend, 'key'), await scanned(backend, 'key'));
+    await closeDamaged(backend, path);
+    const again = await openAt(path);
+    test.after(() => again.close());
+    assert.deepEqual(await visited(again, 'key'), await scanned(again, 'key'));
   });
 });

@@ -41,7 +41,11 @@ export async function refoundStore(
   const path = join(folder, 'backend');
   const raised = encodeMainRevision(revision + revisionBump);
   if (revisionBump > 0) {
-    await change(path, dependencies, (backend) => backend.put(Bucket.key, raised, Buffer.alloc(0)));
+    await change(path, dependencies, (backend) => {
+      // The store counts each put as a new record.
+      if (backend.getSync(Bucket.key, raised) === undefined)
+        backend.put(Bucket.key, raised, Buffer.alloc(0));
+    });
   }
   // After an interruption the checkpoint may exist, and then none would become due.
   if (revisionBump > 0 && !isResumed) {

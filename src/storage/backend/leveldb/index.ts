@@ -21,7 +21,14 @@ export { type Manifest, ManifestReader, manifestFiles, type TableSource } from '
 export { repairManifest } from './manifest-repair.js';
 export { type KeyState, newestState, splitKeys } from './split-keys.js';
 export type { BlockEntries } from './table-block.js';
+export {
+  type CheckProgress,
+  checkBeforeOpening,
+  checkFolder,
+  checkTables,
+  forgetStarts,
+  verifyTable,
+} from './table-check.js';
 export { tableName } from './table-cursor.js';
-export { verifyTable } from './table-file.js';
 export { NewestRecords, type RecordVisitor, visitTables } from './table-scan.js';
 export { type EntrySink, walkTables } from './table-walk.js';

@@ -5,7 +5,6 @@
 import { ProtoReader, WireError } from '../../../proto/wire.js';
 import type { Disk, DiskFile } from '../../disk.js';
 import { readFully } from '../../disk.js';
-import { BackendCorruptError } from '../errors.js';
 import { compareKeys, userKeyLength } from './internal-key.js';
 import { maskedChecksum } from './log-records.js';
 import { BlockEntries } from './table-block.js';
@@ -70,15 +69,36 @@ export class OpenTable {
 }
 
 /**
- * Checks every block of a table: data, filter and both indexes.
- * @throws BackendCorruptError
+ * Checks every block of a table: data, filter and both indexes. `look` gets all entries that can be read,
+ * also those of damaged blocks. Returns the first problem, if there is one.
  */
-export async function verifyTable(disk: Disk, path: string): Promise<void> {
+export async function verifyBlocks(
+  disk: Disk,
+  path: string,
+  look: (entry: BlockEntries) => void,
+): Promise<string | undefined> {
   const file = await disk.open(path, 'read');
+  const entries = new BlockEntries();
+  let problem: string | undefined;
+  const note = (error: unknown): void => {
+    if (!(error instanceof WireError)) throw error;
+    problem ??= error.message;
+  };
+  const verify = (bytes: Buffer, start: number, end: number, hasEntries: boolean): void => {
+    try {
+      checkBlock(bytes, start, end);
+    } catch (error) {
+      note(error);
+    }
+    if (!hasEntries) return;
+    entries.enter(bytes, start, end);
+    while (entries.step()) look(entries);
+  };
   try {
     const handles = await readFooter(file);
     let buffer = Buffer.alloc(0);
-    for (const { offset, sizeBytes } of [readHandle(handles), readHandle(handles)]) {
+    for (const isData of [false, true]) {
+      const { offset, sizeBytes } = readHandle(handles);
       const index = await readBytes(file, offset, sizeBytes + BLOCK_TRAILER_BYTES);
       checkBlock(index, 0, sizeBytes);
       for (const piece of piecesOf(index, sizeBytes, undefined)) {
@@ -86,18 +106,16 @@ export async function verifyTable(disk: Disk, path: string): Promise<void> {
         await fill(file, buffer.subarray(0, piece.sizeBytes), piece.offset);
         const { blocks } = piece;
         for (let at = 0; at < blocks.length; at += 2) {
-          checkBlock(buffer, blocks[at] as number, blocks[at + 1] as number);
+          verify(buffer, blocks[at] as number, blocks[at + 1] as number, isData);
         }
       }
     }
   } catch (error) {
-    if (!(error instanceof WireError)) throw error;
-    throw new BackendCorruptError(`backend: ${path} is damaged: ${error.message}`, {
-      cause: error,
-    });
+    note(error);
   } finally {
     await file.close();
   }
+  return problem;
 }
 
 /** A reader of the handles of the meta index and the index. */

@@ -1,0 +1,30 @@
+import { asError } from '../../base/errors.js';
+import { verifyStore } from '../../server/restore/index.js';
+import { UsageError } from '../framework/arguments.js';
+import type { Command } from '../framework/command.js';
+import { CommandError, EXIT } from '../framework/exit.js';
+import { textOption } from '../framework/options.js';
+import { ProgressBar } from '../framework/progress-bar.js';
+import type { UtlContext } from './context.js';
+
+export const verify: Command<UtlContext> = {
+  usage: 'verify',
+  summary: "Checks the checksums of a member's store",
+  options: [textOption('data-dir', '', 'its data directory; required')],
+  async run({ terminal }, { options }) {
+    if (!options.isGiven('data-dir')) throw new UsageError('required flag(s) "data-dir" not set');
+    const bar = new ProgressBar(terminal, 'Verifying');
+    let [tables, sizeBytes] = [0, 0];
+    try {
+      for await (const { checkedBytes, totalBytes } of verifyStore(options.text('data-dir'))) {
+        bar.show(checkedBytes, totalBytes);
+        [tables, sizeBytes] = [tables + 1, checkedBytes];
+      }
+    } catch (error) {
+      throw new CommandError(EXIT.error, asError(error).message);
+    } finally {
+      bar.finish();
+    }
+    terminal.write(`No damage found in ${tables} table file(s) with ${sizeBytes} bytes\n`);
+  },
+};

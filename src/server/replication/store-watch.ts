@@ -1,0 +1,98 @@
+import type { Clock } from '../../base/clock.js';
+import type { Logger } from '../../base/logger.js';
+import type { Cluster } from '../../membership/index.js';
+import { formatNodeId } from '../../raft/index.js';
+import type { Backend } from '../../storage/backend/index.js';
+import type { MemberMetrics } from '../metrics.js';
+import { type LogWatchOptions, successorsOf } from './log-watch.js';
+import type { RaftDriver } from './raft-driver.js';
+
+/** LevelDB itself holds writes back for a second or two when its merges are behind. */
+const MIN_HUNG_MS = 5000;
+/** A transfer holds up writes for one of them if the successor does not take over. */
+const ELECTION_TIMEOUTS_PER_TRANSFER = 5;
+
+export interface StoreWatchDependencies {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly backend: Pick<Backend, 'writingSinceMs'>;
+  readonly cluster: Pick<Cluster, 'votingMembers'>;
+  readonly metrics: Pick<MemberMetrics, 'logHungMs' | 'storeHungMs'>;
+  readonly driver: Pick<
+    RaftDriver,
+    'isLeader' | 'matchIndex' | 'transferLeader' | 'allowCampaigns'
+  >;
+}
+
+/**
+ * Does for the store's disk what `LogWatch` does for the log's. Raft goes on without the store, but once
+ * its buffer is full nothing is applied, and a leader would not know new leases. So the member does not
+ * campaign, and offers its leadership to the others in turn. It never just steps down: their stores may
+ * hang too.
+ */
+export class StoreWatch {
+  readonly #options: LogWatchOptions;
+  readonly #dependencies: StoreWatchDependencies;
+  /** The start of the write that was in progress at the last tick, and the ticks since then. */
+  #seenSinceMs: number | undefined;
+  #seenTicks = 0;
+  #cancel: (() => void) | undefined;
+
+  constructor(options: LogWatchOptions, dependencies: StoreWatchDependencies) {
+    this.#options = options;
+    this.#dependencies = dependencies;
+  }
+
+  start(): void {
+    this.#cancel = this.#dependencies.clock.setInterval(() => this.#tick(), this.#options.tickMs);
+  }
+
+  stop(): void {
+    this.#cancel?.();
+  }
+
+  /** Counts ticks, as `LogWatch` does, so that a pause of the process is no hang. */
+  #tick(): void {
+    const { clock, logger, backend, metrics, driver } = this.#dependencies;
+    const { tickMs, electionTicks } = this.#options;
+    const sinceMs = backend.writingSinceMs;
+    if (sinceMs === undefined || sinceMs !== this.#seenSinceMs) {
+      if (metrics.storeHungMs > 0) this.#ended();
+      this.#seenSinceMs = sinceMs;
+      this.#seenTicks = 0;
+      return;
+    }
+    const hungTicks = ++this.#seenTicks - Math.max(electionTicks, Math.ceil(MIN_HUNG_MS / tickMs));
+    if (hungTicks < 0) return;
+    metrics.storeHungMs = clock.nowMs() - sinceMs;
+    if (hungTicks === 0) {
+      driver.allowCampaigns(false);
+      const tookMs = Math.round(metrics.storeHungMs);
+      logger.error('the disk hangs: a write to the store does not finish', { tookMs });
+    }
+    const attempt = hungTicks / (ELECTION_TIMEOUTS_PER_TRANSFER * electionTicks);
+    // If the log hangs too, its watch decides.
+    if (driver.isLeader && Number.isInteger(attempt) && metrics.logHungMs === 0)
+      this.#transfer(attempt);
+  }
+
+  #ended(): void {
+    const { logger, metrics, driver } = this.#dependencies;
+    logger.warn('the disk accepts writes to the store again', {
+      tookMs: Math.round(metrics.storeHungMs),
+    });
+    metrics.storeHungMs = 0;
+    driver.allowCampaigns(metrics.logHungMs === 0);
+  }
+
+  #transfer(attempt: number): void {
+    const { cluster, driver, logger } = this.#dependencies;
+    const successors = successorsOf(this.#options.memberId, cluster, driver);
+    const successor = successors[attempt % successors.length];
+    if (successor === undefined) return;
+    logger.warn('transferring the leadership, because the disk hangs', {
+      'transferee-member-id': formatNodeId(successor),
+    });
+    driver.transferLeader(successor);
+  }
+}

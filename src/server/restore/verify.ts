@@ -1,0 +1,21 @@
+import {
+  assertNoDamageNoted,
+  type CheckProgress,
+  checkFolder,
+} from '../../storage/backend/index.js';
+import { nodeDisk } from '../../storage/disk.js';
+import { backendFolder } from '../state/state.js';
+import { RestoreError } from './errors.js';
+
+/**
+ * Verifies the tables of a member's store, one in each step. It changes nothing, so the member may run.
+ * @throws RestoreError if there is no store, BackendCorruptError
+ */
+export async function* verifyStore(dataDir: string): AsyncGenerator<CheckProgress> {
+  const path = backendFolder(dataDir);
+  if (!(await nodeDisk.exists(path))) {
+    throw new RestoreError(`${dataDir} is not the data directory of a kvorum: ${path} is missing`);
+  }
+  yield* checkFolder(nodeDisk, path);
+  await assertNoDamageNoted(nodeDisk, path);
+}

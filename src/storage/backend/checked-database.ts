@@ -1,0 +1,317 @@
+/**
+ * A database whose records are checked from end to end: each gets its checksum on the way in, and is
+ * verified on every way out. Two totals show records that have vanished: the number of those in the key
+ * bucket, and the combined checksums of all other buckets.
+ */
+import { errorText } from '../../base/errors.js';
+import {
+  BUCKET_NAMES,
+  BUCKET_PREFIXES,
+  type BucketName,
+  LIVE_KEY,
+  LOCAL_PREFIX,
+  localKey,
+  MARK_KEY,
+} from './buckets.js';
+import type { Database } from './database.js';
+import { BackendCorruptError, RecordDamagedError, RecordsMissingError } from './errors.js';
+import type { FrozenFiles } from './frozen-state.js';
+import type { StoreBatch, StoreRange, StoreView } from './key-value-store.js';
+import type { CheckProgress, RecordVisitor } from './leveldb/index.js';
+import { decodeNumber } from './numbers.js';
+import { HEADER_BYTES, isBare, RecordChecksums, storedChecksum } from './record-checksum.js';
+import { prefixedRange, type SnapshotPosition } from './scan.js';
+
+const KEY_PREFIX = BUCKET_PREFIXES.key;
+export const SMALL_BUCKETS = BUCKET_NAMES.filter((bucket) => bucket !== 'key');
+
+/** The exclusive or of the checksums of all records in the small buckets. */
+const SUM_KEY = localKey('sum');
+/**
+ * Exists in stores that an earlier format has written. Its value is the key from which on records of the
+ * key bucket may lack their checksum; it is empty when none does.
+ */
+export const BARE_FROM_KEY = localKey('bare-from');
+/** It has no checksum, because `LevelDatabase.writeTables` looks for it in the files. */
+const MARK = localKey(MARK_KEY);
+
+/** Larger values get a buffer of their own. */
+const SCRATCH_BYTES = 256 << 10;
+/** How LevelDB words what it finds wrong with its files, unlike a lack of handles or space. */
+const DAMAGE_TEXT =
+  /^(Corruption|Invalid argument|NotFound):|\.(ldb|sst): (No such file|Input\/output error)/;
+
+const isSmall = (prefix: number): boolean =>
+  prefix > 0 && prefix < LOCAL_PREFIX && prefix !== KEY_PREFIX;
+
+export class CheckedDatabase implements Database {
+  /** Hears of all damage that a method finds, before that throws. */
+  onDamage: (damage: BackendCorruptError) => void = () => {};
+  readonly #inner: Database;
+  readonly #checksums = new RecordChecksums();
+  readonly #scratch = Buffer.allocUnsafeSlow(SCRATCH_BYTES);
+  #sum = 0;
+  /** Fixed while it is open, since a view may be older than a record's checksum. */
+  #mayHaveBare = false;
+  /** The number of records in the key bucket was kept by this format from the beginning. */
+  isCountExact = true;
+
+  constructor(inner: Database) {
+    this.#inner = inner;
+  }
+
+  /**
+   * Verifies the small buckets as a whole. Call it before anything is written.
+   * @throws BackendCorruptError
+   */
+  async load(): Promise<void> {
+    const bareFrom = this.getSync(BARE_FROM_KEY);
+    this.isCountExact = bareFrom === undefined;
+    this.#mayHaveBare = bareFrom !== undefined && bareFrom.length > 0;
+    this.#sum = this.getSync(SUM_KEY)?.readInt32LE() ?? 0;
+    let sum = 0;
+    for (const bucket of SMALL_BUCKETS) {
+      await this.visitAll(prefixedRange(bucket), (_key, source, start) => {
+        sum ^= storedChecksum(source, start - HEADER_BYTES);
+      });
+    }
+    if (sum === this.#sum) return;
+    throw new BackendCorruptError(
+      'backend: a lease, user, member or setting is missing or outdated',
+    );
+  }
+
+  getSync(key: Buffer): Buffer | undefined {
+    const stored = this.#stored(key);
+    return stored === undefined ? undefined : this.#valueOf(key, stored);
+  }
+
+  /** The value of a record of the key bucket, if it has no checksum. */
+  bareValue(key: Buffer): Buffer | undefined {
+    const stored = this.#stored(key);
+    return stored !== undefined && isBare(stored) ? stored : undefined;
+  }
+
+  #stored(key: Buffer): Buffer | undefined {
+    try {
+      return this.#inner.getSync(key);
+    } catch (error) {
+      throw this.#examined(error);
+    }
+  }
+
+  #valueOf(key: Buffer, stored: Buffer): Buffer {
+    const prefix = key[0] as number;
+    if (prefix === LOCAL_PREFIX && key.equals(MARK)) return stored;
+    return stored.subarray(this.#valueStart(prefix, key, 1, stored, 0, stored.length));
+  }
+
+  #valueStart(
+    prefix: number,
+    key: Buffer,
+    keyStart: number,
+    source: Buffer,
+    start: number,
+    end: number,
+  ): number {
+    if (this.#checksums.holds(prefix, key, keyStart, source, start, end))
+      return start + HEADER_BYTES;
+    if (this.#mayHaveBare && prefix === KEY_PREFIX && isBare(source, start, end)) return start;
+    throw this.#examined(new RecordDamagedError(prefix, key.subarray(keyStart)));
+  }
+
+  /** Reports an error that means damage; returns what to throw. */
+  #examined(error: unknown): unknown {
+    const text = errorText(error);
+    const damage =
+      error instanceof BackendCorruptError || !DAMAGE_TEXT.test(text)
+        ? error
+        : new BackendCorruptError(`backend: LevelDB reports damage: ${text}`, { cause: error });
+    if (damage instanceof BackendCorruptError) this.onDamage(damage);
+    return damage;
+  }
+
+  /** One at a time. */
+  batch(): StoreBatch {
+    return this.#batchOver(this.#inner.batch(), false);
+  }
+
+  /** Adds to a batch of the database below, in which no record has a checksum yet. */
+  firstBatch(batch: StoreBatch): StoreBatch {
+    return this.#batchOver(batch, true);
+  }
+
+  #batchOver(batch: StoreBatch, isFirst: boolean): StoreBatch {
+    const written = new Map<string, number>();
+    let sum = this.#sum;
+    const replace = (key: Buffer, checksum: number): void => {
+      const name = key.toString('latin1');
+      sum ^= checksum ^ (written.get(name) ?? (isFirst ? 0 : this.#checksumOf(key)));
+      written.set(name, checksum);
+    };
+    const put = (key: Buffer, value: Buffer): void => {
+      const prefix = key[0] as number;
+      const stored =
+        prefix === LOCAL_PREFIX && key.equals(MARK) ? value : this.#withChecksum(key, value);
+      batch.put(key, stored);
+      if (isSmall(prefix)) replace(key, storedChecksum(stored));
+    };
+    return {
+      put,
+      del: (key) => {
+        batch.del(key);
+        if (isSmall(key[0] as number)) replace(key, 0);
+      },
+      write: async () => {
+        if (sum !== this.#sum) {
+          const value = Buffer.allocUnsafe(4);
+          value.writeInt32LE(sum);
+          put(SUM_KEY, value);
+        }
+        try {
+          await batch.write();
+        } catch (error) {
+          throw this.#examined(error);
+        }
+        this.#sum = sum;
+      },
+    };
+  }
+
+  #checksumOf(key: Buffer): number {
+    const stored = this.#stored(key);
+    if (stored === undefined) return 0;
+    this.#valueOf(key, stored);
+    return storedChecksum(stored);
+  }
+
+  /** Valid until the next call. */
+  #withChecksum(key: Buffer, value: Buffer): Buffer {
+    const end = HEADER_BYTES + value.length;
+    const target = end <= SCRATCH_BYTES ? this.#scratch : Buffer.allocUnsafeSlow(end);
+    target.set(value, HEADER_BYTES);
+    this.#checksums.write(key[0] as number, key, 1, target, end);
+    return target.subarray(0, end);
+  }
+
+  view(range: StoreRange): StoreView {
+    const view = this.#inner.view(range);
+    return {
+      seek: (key) => view.seek(key),
+      close: () => view.close(),
+      nextv: async (size) => {
+        const pairs = await view
+          .nextv(size)
+          .catch((error) => Promise.reject(this.#examined(error)));
+        for (const pair of pairs) pair[1] = this.#valueOf(pair[0], pair[1]);
+        return pairs;
+      },
+    };
+  }
+
+  async visitAll(range: StoreRange, visit: RecordVisitor): Promise<void> {
+    const isWhole = range.gte.length === 1 && range.lt.length === 1;
+    const checked = this.#checked(range.gte[0] as number, isWhole ? this.#liveCount() : 0, visit);
+    try {
+      await this.#inner.visitAll(range, checked.visit);
+      checked.end();
+    } catch (error) {
+      throw this.#examined(error);
+    }
+  }
+
+  #liveCount(): number {
+    if (!this.isCountExact) return 0;
+    return decodeNumber(this.getSync(localKey(LIVE_KEY))?.subarray(0, 8));
+  }
+
+  /** Verifies what it passes on, and at its end that the key bucket had at least `count` records. */
+  #checked(
+    prefix: number,
+    count: number,
+    visit: RecordVisitor,
+  ): { visit: RecordVisitor; end(): void } {
+    let missing = prefix === KEY_PREFIX ? count : 0;
+    return {
+      visit: (key, source, start, end) => {
+        missing--;
+        visit(key, source, this.#valueStart(prefix, key, 0, source, start, end), end);
+      },
+      end() {
+        if (missing > 0) throw new RecordsMissingError(missing);
+      },
+    };
+  }
+
+  async freeze(position: SnapshotPosition, mark: Buffer): Promise<FrozenFiles | undefined> {
+    const count = this.#liveCount();
+    const frozen = await this.#examining(this.#inner.freeze(position, mark));
+    if (frozen === undefined) return undefined;
+    const visit = frozen.visit.bind(frozen);
+    frozen.visit = (bucket, visitor) => this.#visitFrozen(visit, bucket, count, visitor);
+    return frozen;
+  }
+
+  async *#visitFrozen(
+    visit: FrozenFiles['visit'],
+    bucket: BucketName,
+    count: number,
+    visitor: RecordVisitor,
+  ): AsyncGenerator<void> {
+    const checked = this.#checked(BUCKET_PREFIXES[bucket], count, visitor);
+    try {
+      yield* visit(bucket, checked.visit);
+      checked.end();
+    } catch (error) {
+      throw this.#examined(error);
+    }
+  }
+
+  async *checkTables(range?: StoreRange): AsyncGenerator<CheckProgress> {
+    try {
+      yield* this.#inner.checkTables(range);
+    } catch (error) {
+      throw this.#examined(error);
+    }
+  }
+
+  #examining<T>(work: Promise<T>): Promise<T> {
+    return work.catch((error: unknown) => Promise.reject(this.#examined(error)));
+  }
+
+  writeTables(mark: Buffer): Promise<string> {
+    return this.#examining(this.#inner.writeTables(mark));
+  }
+
+  sync(): Promise<void> {
+    return this.#inner.sync();
+  }
+
+  sizeBytes(): Promise<number> {
+    return this.#inner.sizeBytes();
+  }
+
+  tableBytes(range: StoreRange): Promise<number> {
+    return this.#inner.tableBytes(range);
+  }
+
+  rewrite(): Promise<void> {
+    return this.#examining(this.#inner.rewrite());
+  }
+
+  rewriteRange(range: StoreRange): Promise<void> {
+    return this.#inner.rewriteRange(range);
+  }
+
+  hasRoomToRewrite(): Promise<boolean> {
+    return this.#inner.hasRoomToRewrite();
+  }
+
+  prepareFreeze(): Promise<boolean> {
+    return this.#inner.prepareFreeze();
+  }
+
+  close(): Promise<void> {
+    return this.#inner.close();
+  }
+}

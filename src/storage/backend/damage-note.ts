@@ -1,0 +1,24 @@
+/** Keeps damage known across starts, whatever LevelDB makes of the files meanwhile. */
+import { join } from 'node:path';
+import { type Disk, readWholeFile } from '../disk.js';
+import { writeBlocks } from '../write-blocks.js';
+import { BackendCorruptError } from './errors.js';
+
+/** In the store's folder, where LevelDB ignores it. */
+const NOTE_NAME = 'DAMAGED';
+const MAX_NOTE_BYTES = 4096;
+
+export async function noteDamage(disk: Disk, folder: string, damage: Error): Promise<void> {
+  const file = await disk.open(join(folder, NOTE_NAME), 'create');
+  const text = Buffer.from(damage.message).subarray(0, MAX_NOTE_BYTES);
+  await writeBlocks(file, [text]).finally(() => file.close());
+  await disk.syncDirectory(folder);
+}
+
+/** @throws BackendCorruptError if damage was noted */
+export async function assertNoDamageNoted(disk: Disk, folder: string): Promise<void> {
+  const note = join(folder, NOTE_NAME);
+  if (!(await disk.exists(note))) return;
+  const text = Buffer.from(await readWholeFile(disk, note, MAX_NOTE_BYTES)).toString();
+  throw new BackendCorruptError(`${text.trim() || 'backend: damaged'} (noted in ${note})`);
+}

@@ -1,0 +1,54 @@
+/**
+ * A stored value is a marker, a CRC-32C of bucket, key and value, and then the value. LevelDB's own
+ * checksums do not suffice: its binding verifies none, and a merge makes new ones for whatever it has read.
+ */
+import { crc32c, viewOf } from '../../base/crc32c.js';
+
+export const HEADER_BYTES = 5;
+/** Differs in every bit from {@link BARE_MARKER}. */
+const MARKER = 0xf5;
+/** Before format 2, each value of the key bucket began with this: the tag of protobuf's first field. */
+const BARE_MARKER = 0x0a;
+
+/** Computes and verifies checksums. It keeps its view of a buffer, since most have many records. */
+export class RecordChecksums {
+  #source: Uint8Array = new Uint8Array(0);
+  #view = viewOf(this.#source);
+
+  /** Fills in the header of the stored value `target[0, end)`. The key begins at `keyStart`. */
+  write(prefix: number, key: Uint8Array, keyStart: number, target: Buffer, end: number): void {
+    target[0] = MARKER;
+    target.writeUInt32LE(this.#of(crc32c(key, prefix, keyStart), target, HEADER_BYTES, end), 1);
+  }
+
+  /** Whether the stored value `source[start, end)` is what was written under the key. */
+  holds(
+    prefix: number,
+    key: Uint8Array,
+    keyStart: number,
+    source: Buffer,
+    start: number,
+    end: number,
+  ): boolean {
+    if (end - start < HEADER_BYTES || source[start] !== MARKER) return false;
+    const crc = this.#of(crc32c(key, prefix, keyStart), source, start + HEADER_BYTES, end);
+    return crc === storedChecksum(source, start);
+  }
+
+  #of(crc: number, source: Uint8Array, start: number, end: number): number {
+    if (source !== this.#source) {
+      this.#source = source;
+      this.#view = viewOf(source);
+    }
+    return crc32c(source, crc, start, end, this.#view);
+  }
+}
+
+export const storedChecksum = (source: Buffer, start = 0): number => source.readUInt32LE(start + 1);
+
+export const hasChecksum = (source: Uint8Array, start = 0, end = source.length): boolean =>
+  start < end && source[start] === MARKER;
+
+/** Whether a value of the key bucket was written before there were checksums. A restore writes an empty one. */
+export const isBare = (source: Uint8Array, start = 0, end = source.length): boolean =>
+  start === end || source[start] === BARE_MARKER;

@@ -1,0 +1,130 @@
+/** Damage in the store of a single member, which nobody can help. */
+import assert from 'node:assert/strict';
+import { cpSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { Maintenance } from '../../src/proto/generated/etcdserverpb.js';
+import { waitUntil } from '../cluster/support/cluster.js';
+import { runCommand } from '../support/command.js';
+import { EtcdClient } from '../support/etcd-client.js';
+import { temporaryFolder } from '../support/folders.js';
+import { startMember } from '../support/member.js';
+import { repositoryRoot } from '../support/repository.js';
+import {
+  BALANCE,
+  backendOf,
+  DAMAGES,
+  FLAGS,
+  fillBank,
+  metricOf,
+  tablesWithBalance,
+} from './support/damage.js';
+
+const NAMED =
+  /\d+\.ldb is damaged: a block with a wrong checksum, with the value of \\*"account\\*"/;
+
+const verify = (dataDir: string) =>
+  runCommand(process.execPath, [
+    join(repositoryRoot, 'bin/kvorum'),
+    'verify',
+    '--data-dir',
+    dataDir,
+  ]);
+
+async function startBank(context: TestContext, flags: string[], megabytes?: number) {
+  const member = await startMember(context, { flags });
+  const client = new EtcdClient(member.clientAddress);
+  context.after(() => client.close());
+  await fillBank(client, megabytes);
+  await waitUntil('a table', () => tablesWithBalance(member.dataFolder).length > 0);
+  return { member, client };
+}
+
+test('verify names the file and the key, and so does a start, with the command that restores', async (context) => {
+  const backupUrl = `file://${temporaryFolder(context)}`;
+  const { member, client } = await startBank(context, [...FLAGS, `--backup-url=${backupUrl}`]);
+  await member.stop();
+  assert.match((await verify(member.dataFolder)).stdout, /^No damage found in \d+ table/);
+
+  const copy = join(temporaryFolder(context), 'copy');
+  cpSync(member.dataFolder, copy, { recursive: true });
+  DAMAGES['a missing table'](copy);
+  assert.match(
+    (await verify(copy)).stderr,
+    /\d+\.ldb is missing; the file may have keys of the revisions/,
+  );
+  assert.match((await verify(join(copy, 'member'))).stderr, /is not the data directory/);
+
+  DAMAGES['a changed byte'](member.dataFolder);
+  const { exitCode, stderr } = await verify(member.dataFolder);
+  assert.equal(exitCode, 1);
+  assert.match(stderr, NAMED);
+  await assert.rejects(member.start(), NAMED);
+  const command = /restored with: (mv .*?etcdutl backup restore [^"]*)/.exec(member.output)?.[1];
+  const path = `PATH=${join(repositoryRoot, 'bin')}:$PATH`;
+  const restored = await runCommand('sh', ['-c', `${path}; ${command}`]);
+  assert.equal(restored.exitCode, 0, restored.stderr);
+  await member.start();
+  await waitUntil('the balance', () =>
+    client.get('account').then(
+      (kv) => `${kv?.value}` === BALANCE,
+      () => false,
+    ),
+  );
+});
+
+test('a read of a damaged record fails, and the member ends and stays down', async (context) => {
+  const { member, client } = await startBank(context, FLAGS);
+  DAMAGES['a changed byte'](member.dataFolder);
+  await assert.rejects(client.get('account'), { code: 14 });
+  assert.equal((await member.waitForExit()).code, 1);
+  assert.match(member.output, NAMED);
+  await assert.rejects(member.start(), /noted in .*DAMAGED.*etcdutl snapshot restore FILE/);
+});
+
+test('the scrub finds what nobody reads', async (context) => {
+  const { member } = await startBank(context, [...FLAGS, '--scrub-interval=100ms']);
+  await waitUntil(
+    'a pass',
+    async () => (await metricOf(member.clientAddress, 'kvorum_scrub_passes_total')) > 0,
+  );
+  DAMAGES['a changed byte'](member.dataFolder);
+  await member.waitForExit();
+  assert.match(member.output, NAMED);
+});
+
+test('a defragmentation does not hide damage', async (context) => {
+  const { member, client } = await startBank(context, FLAGS);
+  DAMAGES['a changed byte'](member.dataFolder);
+  await assert.rejects(client.call(Maintenance.methods.defragment, {}));
+  await member.waitForExit();
+  await assert.rejects(member.start(), NAMED);
+});
+
+test('a member whose log is still complete builds its store again', async (context) => {
+  const { member, client } = await startBank(context, ['--backend-cache-bytes=1000000']);
+  DAMAGES['a changed byte'](member.dataFolder);
+  await waitUntil('the balance', async () => {
+    const kv = await client.get('account').catch(() => undefined);
+    if (kv !== undefined) assert.equal(kv.value.toString(), BALANCE);
+    return kv !== undefined;
+  });
+  assert.equal(await metricOf(member.clientAddress, 'kvorum_store_repairs_total'), 1);
+  rmSync(`${backendOf(member.dataFolder)}.damaged`, { recursive: true });
+});
+
+test('a large store with a zeroed page does not end its process for ever', async (context) => {
+  const { member, client } = await startBank(context, FLAGS, 80);
+  const checkpoints = () => metricOf(member.clientAddress, 'kvorum_index_checkpoints_total');
+  await waitUntil('a checkpoint', async () => (await checkpoints()) > 0);
+  await member.stop();
+  DAMAGES['a zeroed page'](member.dataFolder);
+  // LevelDB may end the process by a signal when it reads that page.
+  await assert.rejects(async () => {
+    for (let starts = 0; starts < 4; starts++) {
+      await member.start();
+      await assert.rejects(client.get('account'));
+      await member.kill();
+    }
+  }, /(is damaged|no record of|reports damage).*etcdutl snapshot restore/);
+});
