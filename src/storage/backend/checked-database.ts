@@ -51,6 +51,7 @@ export class CheckedDatabase implements Database {
   readonly #checksums = new RecordChecksums();
   readonly #scratch = Buffer.allocUnsafeSlow(SCRATCH_BYTES);
   #sum = 0;
+  #countAtOpen = 0;
   /** Fixed while it is open, since a view may be older than a record's checksum. */
   #mayHaveBare = false;
   /** The number of records in the key bucket was kept by this format from the beginning. */
@@ -69,6 +70,7 @@ export class CheckedDatabase implements Database {
     this.isCountExact = bareFrom === undefined;
     this.#mayHaveBare = bareFrom !== undefined && bareFrom.length > 0;
     this.#sum = this.getSync(SUM_KEY)?.readInt32LE() ?? 0;
+    this.#countAtOpen = this.#liveCount();
     let sum = 0;
     for (const bucket of SMALL_BUCKETS) {
       await this.visitAll(prefixedRange(bucket), (_key, source, start) => {
@@ -211,7 +213,7 @@ export class CheckedDatabase implements Database {
 
   async visitAll(range: StoreRange, visit: RecordVisitor): Promise<void> {
     const isWhole = range.gte.length === 1 && range.lt.length === 1;
-    const checked = this.#checked(range.gte[0] as number, isWhole ? this.#liveCount() : 0, visit);
+    const checked = this.#checked(range.gte[0] as number, isWhole ? this.#countAtOpen : 0, visit);
     try {
       await this.#inner.visitAll(range, checked.visit);
       checked.end();
