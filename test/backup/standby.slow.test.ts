@@ -158,7 +158,7 @@ describe('a standby', { concurrency: 3 }, () => {
     await member.kill();
     follower.signal('SIGTERM');
     assert.equal((await follower.end()).exitCode, 5);
-    await assert.rejects(startMember(t, { dataFolder }), /member\.part/);
+    await assert.rejects(startMember(t, { dataFolder }), /backup promote/);
 
     renameSync(folder, join(temporaryFolder(t), 'gone'));
     assert.match((await promote(url, dataFolder)).stderr, /does not exist.* add --force/);

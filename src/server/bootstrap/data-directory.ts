@@ -17,6 +17,9 @@ export const REPLACE_MEMBER =
 /** The member's folder while a restore creates it; renamed to `member` when it is complete. */
 export const UNFINISHED_MEMBER = 'member.part';
 
+/** The folder in which `backup follow` keeps its store until that is promoted. */
+export const STANDBY_FOLDER = 'standby';
+
 /** What an interrupted `backup restore` of an earlier kvorum leaves, next to the data directory. */
 const unfinishedRestore = (dataDir: string): string => `${resolve(dataDir)}.restoring`;
 
@@ -57,11 +60,16 @@ export async function prepareDataDirectory(
   return { snapFolder, walFolder, etcdDatabase };
 }
 
-/** After an interrupted restore, the member would start without data. */
+/** On a standby, or after an interrupted restore, the member would start without data. */
 async function checkRestored(dataDir: string, disk: Disk): Promise<void> {
   if (await disk.exists(join(dataDir, 'member'))) return;
   for (const path of [join(dataDir, UNFINISHED_MEMBER), unfinishedRestore(dataDir)]) {
     if (!(await disk.exists(path))) continue;
+    if (await disk.exists(join(dataDir, STANDBY_FOLDER))) {
+      throw new DataDirectoryError(
+        `${dataDir} is a standby that has not been promoted: run "kvorum backup promote" first`,
+      );
+    }
     throw new DataDirectoryError(
       `${path} was left by an interrupted restore: run the restore again, or delete it to start without data`,
     );

@@ -20,3 +20,12 @@ test('a member does not start without data after an interrupted restore', async 
   mkdirSync(`${dataDir}.restoring`);
   await prepare();
 });
+
+test('a member does not start on a standby, and names the command that promotes it', async (t) => {
+  const dataDir = temporaryFolder(t);
+  for (const name of ['member.part', 'standby']) mkdirSync(join(dataDir, name));
+  await assert.rejects(
+    prepareDataDirectory(dataDir, '', { disk: nodeDisk, logger: silentLogger }),
+    /is a standby that has not been promoted: run "kvorum backup promote" first$/,
+  );
+});

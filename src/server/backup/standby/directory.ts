@@ -4,7 +4,7 @@ import { Backend, BackendLockedError } from '../../../storage/backend/index.js';
 import { readWholeFile } from '../../../storage/disk.js';
 import { makeFolder } from '../../../storage/make-folder.js';
 import { writeBlocks } from '../../../storage/write-blocks.js';
-import { UNFINISHED_MEMBER } from '../../bootstrap/data-directory.js';
+import { STANDBY_FOLDER, UNFINISHED_MEMBER } from '../../bootstrap/data-directory.js';
 import { isVacant } from '../../restore/new-member.js';
 import type { ReplayDependencies } from '../replay.js';
 
@@ -45,7 +45,7 @@ export class StandbyDirectory {
 
   constructor(dataDir: string, dependencies: ReplayDependencies) {
     this.dataDir = dataDir;
-    this.folder = join(dataDir, 'standby');
+    this.folder = join(dataDir, STANDBY_FOLDER);
     this.#dependencies = dependencies;
   }
 
