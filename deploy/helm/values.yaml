@@ -33,6 +33,7 @@ backup:
   # s3://bucket/prefix, or file:///backup with a claim. Without one, there is no backup.
   url: ""
   # A Secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION and AWS_ENDPOINT_URL.
+  # Without one, the pods need a role: that of serviceAccountName, or of their node.
   credentialsSecretName: ""
   # A PersistentVolumeClaim that all members mount at /backup.
   claimName: ""
@@ -88,6 +89,8 @@ nodeSelector: {}
 tolerations: []
 # Without a labelSelector, a constraint counts the members.
 topologySpreadConstraints: []
+# An existing ServiceAccount, for example one with a role for the backup's bucket.
+serviceAccountName: ""
 priorityClassName: ""
 podAnnotations: {}
 podLabels: {}

@@ -57,6 +57,7 @@ export interface Container {
 }
 
 export interface PodSpec {
+  readonly serviceAccountName?: string;
   readonly containers: readonly [Container];
   readonly volumes: readonly Volume[] | null;
 }

@@ -38,6 +38,14 @@ test('the server takes every flag that the chart can set', async (t) => {
   });
 });
 
+test('pods with a role need no Secret for a bucket', async (t) => {
+  const values = { backup: { url: 's3://backups/db' }, serviceAccountName: 'backup-writer' };
+  const { spec } = (await render(t, values)).statefulSet.spec.template;
+  assert.equal(spec.serviceAccountName, 'backup-writer');
+  assert.ok(spec.containers[0].args.includes('--backup-url=s3://backups/db'));
+  assert.equal(spec.containers[0].envFrom, undefined);
+});
+
 test('a name that YAML reads as a boolean stays a text', async (t) => {
   const values = { ...EVERYTHING, fullnameOverride: 'on' };
   const { stdout } = await helm(t, ['template', 'db', CHART], values);
@@ -63,7 +71,6 @@ const REFUSED: readonly (readonly [values: object, error: RegExp])[] = [
   [{ storage: { size: '0Gi' } }, /storage.size/],
   [{ fullnameOverride: 'x'.repeat(53) }, /at most 52/],
   [{ backup: { url: 'gs://bucket' } }, /backup.url/],
-  [{ backup: { url: 's3://bucket' } }, /needs backup.credentialsSecretName/],
   [{ backup: { url: 'file:///backup' } }, /is on no volume/],
   [{ backup: { url: 'file:///backups', claimName: 'b' } }, /is on no volume/],
   [{ backup: { url: 'file:///backup/../tmp', claimName: 'b' } }, /is on no volume/],

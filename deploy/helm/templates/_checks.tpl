@@ -39,9 +39,6 @@
 {{- if and (hasPrefix "file:" .) (not (and $backup.claimName (regexMatch "^/backup(/|$)" (trimPrefix "file://" . | clean)))) -}}
 {{- fail (printf "%s is on no volume: set backup.claimName, and use file:///backup or a folder in it" .) -}}
 {{- end -}}
-{{- if and (hasPrefix "s3:" .) (not $backup.credentialsSecretName) -}}
-{{- fail (printf "%s needs backup.credentialsSecretName" .) -}}
-{{- end -}}
 {{- end -}}
 {{- end -}}
 
