@@ -126,7 +126,7 @@ test('the image', { skip: obstacle() ?? false }, async (context) => {
     t.diagnostic(`of that Node and kvorum: ${mebibytes(own.files)}, ${mebibytes(own.compressed)}`);
     const programs = list(image.root, 'usr/local/bin');
     assert.deepEqual(programs.sort(), ['etcd', 'etcdctl', 'etcdutl', 'kvorum', 'node']);
-    const parts = ['bin', 'dist', 'node_modules', 'package.json'];
+    const parts = ['bin', 'dist', 'node_modules', 'package.json', 'proto'];
     assert.deepEqual(list(image.root, 'usr/local/lib/kvorum').sort(), parts);
     const modules = list(image.root, 'usr/local/lib/kvorum/node_modules');
     assert.ok(!modules.includes('typescript') && modules.includes('classic-level'));
