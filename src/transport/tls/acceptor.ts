@@ -181,7 +181,10 @@ export class TlsAcceptor {
     if (this.#revoked !== undefined) {
       // As in etcd, a trusted authority counts only if it was sent: its serial number is from another series.
       const intermediates = issuers.slice(0, -1).map(({ x509 }) => x509);
-      checkRevocation([leaf, ...sentCertificates(socket), ...intermediates], this.#revoked.current);
+      const revoked = this.#revoked.current;
+      checkRevocation([leaf, ...intermediates], revoked);
+      // Last, because Node never frees these: a revoked client could fill the memory with them.
+      checkRevocation(sentCertificates(socket), revoked);
     }
     return leaf;
   }

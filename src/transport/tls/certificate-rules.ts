@@ -1,4 +1,5 @@
 import type { X509Certificate } from 'node:crypto';
+import { isIP } from 'node:net';
 import { errorText } from '../../base/errors.js';
 import { systemNames } from '../../base/system-names.js';
 import { serialOf } from './certificate.js';
@@ -15,9 +16,13 @@ export interface NameService {
   lookup(name: string): Promise<string[]>;
 }
 
+/** The system would end a name at a zero byte, and read `127.1` or `0x7f000001` as an address. */
+const MISREAD_NAME = /[^!-~]|^(?:(?:\d+|0x[\da-f]*)(?:\.|$))+$/i;
+
 export const systemNameService: NameService = {
   reverse: (address) => systemNames.reverse(address),
-  lookup: (name) => systemNames.addresses(name),
+  lookup: async (name) =>
+    isIP(name) === 0 && MISREAD_NAME.test(name) ? [] : await systemNames.addresses(name),
 };
 
 /**
