@@ -9,6 +9,7 @@ import {
   StartError,
   USAGE,
 } from '../config/index.js';
+import { nameProcess } from './process-name.js';
 import { writeOutput } from './standard-output.js';
 import type { UserReporter } from './user-reporter.js';
 
@@ -24,6 +25,7 @@ export async function runEtcd(
 ): Promise<void> {
   // Node would open its debugger, and then every user of this machine could run code in this process.
   process.on('SIGUSR1', () => {});
+  nameProcess();
   if (argv[0] === 'gateway' || argv[0] === 'grpc-proxy') {
     const { runProxy } = await import('./proxy/run.js');
     process.exitCode = await runProxy(argv);
