@@ -1,12 +1,16 @@
 import assert from 'node:assert/strict';
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
+import { systemClock } from '../../src/base/clock.js';
+import { silentLogger } from '../../src/base/logger.js';
+import { notifyReady } from '../../src/cli/service-notify.js';
 import { temporaryFolder } from '../support/folders.js';
 import { startMember } from '../support/member.js';
+import { until } from '../support/wait.js';
 
 const has = (program: string): boolean =>
   spawnSync(program, ['--version'], { stdio: 'ignore' }).status === 0;
@@ -37,4 +41,16 @@ test('the service manager is told when the member serves', async (context) => {
   await ended;
   assert.match(received, /^READY=1/m);
   await member.kill();
+});
+
+test('a systemd before 246, which can miss the message, is told again', async (context) => {
+  const folder = temporaryFolder(context);
+  const calls = join(folder, 'calls');
+  const script = `#!/bin/sh\necho "$1" >> '${calls}'\necho 'systemd 239 (239-82.el8)'\n`;
+  writeFileSync(join(folder, 'systemd-notify'), script, { mode: 0o755 });
+  const hurried = { setTimeout: (action: () => void) => systemClock.setTimeout(action, 0) };
+  await notifyReady({ NOTIFY_SOCKET: join(folder, 'notify'), PATH: folder }, silentLogger, hurried);
+  const expected = `--ready\n--version\n${'--ready\n'.repeat(30)}`;
+  await until(() => readFileSync(calls, 'utf8').length >= expected.length);
+  assert.equal(readFileSync(calls, 'utf8'), expected);
 });
