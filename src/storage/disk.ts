@@ -223,16 +223,16 @@ export function promised(call: (done: DiskCallback) => void): Promise<void> {
   });
 }
 
-/** The operating system's file system, through Node's thread pool. */
-export const nodeDisk: Disk = {
+/** The file system of an operating system, through Node's thread pool. */
+export const diskOf = (platform: NodeJS.Platform): Disk => ({
   isLocked,
   async open(path, mode, { permissions = 0o600, writesThrough = false } = {}) {
     const descriptor = await openDescriptor(path, OPEN_FLAGS[mode], permissions);
-    // Some systems do not have this flag. There, the file is written and synced in two steps.
-    const throughFlag: number | undefined = fs.constants.O_DSYNC;
-    if (!writesThrough || throughFlag === undefined) return new NodeFile(descriptor, undefined);
+    // Elsewhere, the file is written and synced in two steps. On macOS, O_DSYNC leaves the data in
+    // the drive's cache, whereas Node's sync flushes that (F_FULLFSYNC). Windows lacks the flag.
+    if (!writesThrough || platform !== 'linux') return new NodeFile(descriptor, undefined);
     try {
-      const flags = fs.constants.O_WRONLY | throughFlag;
+      const flags = fs.constants.O_WRONLY | fs.constants.O_DSYNC;
       return new NodeFile(descriptor, await openDescriptor(path, flags, permissions));
     } catch (error) {
       await promised((done) => fs.close(descriptor, done));
@@ -285,6 +285,8 @@ export const nodeDisk: Disk = {
     await rm(path, { recursive: true, force: true });
   },
   async syncDirectory(path) {
+    // Windows refuses to sync a folder that is open for reading. NTFS has a journal for names.
+    if (platform === 'win32') return;
     const directory = await open(path, 'r');
     try {
       await directory.sync();
@@ -292,7 +294,9 @@ export const nodeDisk: Disk = {
       await directory.close();
     }
   },
-};
+});
+
+export const nodeDisk: Disk = diskOf(process.platform);
 
 /** Whether `error` is a system error with this code, for example `ENOENT`. */
 export function hasCode(error: unknown, code: string): boolean {

@@ -30,7 +30,7 @@ export {
   WalTornError,
 } from './errors.js';
 export type { OpenedWal } from './open.js';
-export { createWal, openWal } from './open.js';
+export { createWal, openWal, removeWal } from './open.js';
 export { ENTRY_OVERHEAD_BYTES, type LogPiece } from './read-ahead.js';
 export { type EntryRange, readEntries } from './read-entries.js';
 export type { LogContent } from './read-log.js';

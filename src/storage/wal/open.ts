@@ -1,7 +1,7 @@
 /** Creates a log, or opens one for appending. */
 import { dirname, join } from 'node:path';
 import type { Disk, DiskFile } from '../disk.js';
-import { promised } from '../disk.js';
+import { hasCode, promised } from '../disk.js';
 import { makeFolder } from '../make-folder.js';
 import { EMPTY_HARD_STATE } from '../raft-codec.js';
 import { WalDirectoryError, WalTornError } from './errors.js';
@@ -16,6 +16,9 @@ import type { WalDependencies, WalOptions } from './wal.js';
 import { SEGMENT_SIZE_BYTES, Wal } from './wal.js';
 import type { WalSnapshot } from './wal-snapshot.js';
 import { encodeWalSnapshot } from './wal-snapshot.js';
+
+/** Errors of syncing a folder that is closed to us or read-only, where we have created nothing. */
+const FOREIGN_FOLDER = ['EACCES', 'EPERM', 'EROFS', 'EINVAL'];
 
 /** An open log and its content from the snapshot on. */
 export interface OpenedWal extends LogContent {
@@ -52,21 +55,21 @@ export async function createWal(
 
   const segment = makeSegment(directory, 0, 0);
   const path = isInPlace ? join(folder, '0.tmp') : makeSegment(folder, 0, 0).path;
-  const file = await disk.open(path, 'create', { writesThrough: true });
+  const file = await disk.open(path, 'create');
   try {
     await file.truncate(Math.max(options.segmentSizeBytes ?? SEGMENT_SIZE_BYTES, offset));
     await promised((done) => file.write(head, offset, 0, done));
     await promised((done) => file.sync(done));
-    await disk.syncDirectory(folder);
-    const [from, to] = isInPlace ? [path, segment.path] : [folder, directory];
-    await disk.rename(from, to);
-    await syncParent(to, dependencies);
-  } catch (error) {
+  } finally {
+    // Windows does not rename a folder in which a file is open.
     await file.close();
-    throw error;
   }
+  await disk.syncDirectory(folder);
+  const [from, to] = isInPlace ? [path, segment.path] : [folder, directory];
+  await disk.rename(from, to);
+  await syncParent(to, dependencies);
   return new Wal(options, dependencies, {
-    file,
+    file: await disk.open(segment.path, 'write', { writesThrough: true }),
     segment,
     segments: [segment],
     offset,
@@ -75,6 +78,12 @@ export async function createWal(
     hardState: EMPTY_HARD_STATE,
     lastIndex: 0,
   });
+}
+
+/** Removes a log. Its folder stays, because it may be a mount point or contain other files. */
+export async function removeWal(disk: Disk, directory: string): Promise<void> {
+  for (const { path } of (await listSegments(disk, directory)).reverse()) await disk.remove(path);
+  await disk.syncDirectory(directory);
 }
 
 /** If the rename cannot be made durable, the new log is moved to another name. */
@@ -128,7 +137,9 @@ export async function openWal(
     await clearTail(file, end.offset, options.segmentSizeBytes ?? SEGMENT_SIZE_BYTES);
     await disk.syncDirectory(directory);
     // The process that created the log may have ended before its name was durable.
-    await disk.syncDirectory(dirname(directory));
+    await disk.syncDirectory(dirname(directory)).catch((error: unknown) => {
+      if (!FOREIGN_FOLDER.some((code) => hasCode(error, code))) throw error;
+    });
   } catch (error) {
     await file.close();
     throw error;
