@@ -209,6 +209,8 @@ describe(`a data directory that cannot be used (seed ${seed})`, () => {
     const own = await startMember(context);
     const writes = await writeKnownContent(own.clientAddress, WRITES, new Dice(seed));
     await own.kill();
+    // With the marker, no etcd starts.
+    rmSync(join(snapFolder(own.dataFolder), 'db'));
     // Older releases than kvorum's do not know all of its log: they end, and leave their database.
     const strange = await memberOn(context, own.dataFolder, [], etcd);
     const served = await strange.start().then(

@@ -3,6 +3,7 @@ import type { Logger } from '../../base/logger.js';
 import type { Disk } from '../../storage/disk.js';
 import { makeFolder } from '../../storage/make-folder.js';
 import { listSegments } from '../../storage/wal/index.js';
+import { findEtcdDatabase } from './member-marker.js';
 
 /** The data directory cannot be used. The message names the file and a solution. */
 export class DataDirectoryError extends Error {
@@ -48,10 +49,8 @@ export async function prepareDataDirectory(
     logger.warn('other users can access the data directory', { 'data-dir': dataDir });
   });
   await makeFolder(snapFolder, disk);
-  if (!(await disk.readDirectory(snapFolder)).includes('db')) {
-    return { snapFolder, walFolder, etcdDatabase: undefined };
-  }
-  const etcdDatabase = join(snapFolder, 'db');
+  const etcdDatabase = await findEtcdDatabase(snapFolder, disk);
+  if (etcdDatabase === undefined) return { snapFolder, walFolder, etcdDatabase };
   const segments = await listSegments(disk, walFolder);
   for (const path of [etcdDatabase, ...segments.map((segment) => segment.path)]) {
     if (!(await disk.isLocked(path))) continue;

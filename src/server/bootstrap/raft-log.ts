@@ -1,3 +1,4 @@
+import { join } from 'node:path';
 import type { Clock } from '../../base/clock.js';
 import type { Logger } from '../../base/logger.js';
 import { formatId } from '../../membership/index.js';
@@ -15,6 +16,7 @@ import {
   createWal,
   listSegments,
   openWal,
+  removeWal,
   startingSnapshot,
   type Wal,
   type WalFailedError,
@@ -28,6 +30,7 @@ import { type Founding, foundingOf, foundingPeers, type Identity } from './found
 import { isMarkedAsFounding, markFounding, removeFoundingMark } from './founding-mark.js';
 import { type Joining, joinCluster } from './join.js';
 import { decodeMetadata, encodeMetadata } from './log-metadata.js';
+import { tryToWriteMarker } from './member-marker.js';
 import { asideFolder, EMPTY_ORIGIN, RestoredAside, readOrigin } from './origin.js';
 
 /** A member's log at the start, and the member's identity. */
@@ -81,7 +84,10 @@ export async function openRaftLog(
   dependencies: RaftLogDependencies,
 ): Promise<RaftLog> {
   const exists = await walExists(dependencies.disk, options.walFolder);
-  return exists ? reopen(options, dependencies) : create(options, dependencies);
+  const log = await (exists ? reopen : create)(options, dependencies);
+  // Not before: without a log, this member has not joined.
+  await tryToWriteMarker(join(options.dataDir, 'member', 'snap'), dependencies);
+  return log;
 }
 
 function walParts(options: RaftLogOptions, dependencies: RaftLogDependencies) {
@@ -180,7 +186,7 @@ async function reopen(
   if (hasPromisedNothing && (await isFounding(options, ids, disk))) {
     await wal.close();
     refuseToFoundAlone(options, ids);
-    await disk.removeTree(walFolder);
+    await removeWal(disk, walFolder);
     return create(options, dependencies);
   }
   await removeFoundingMark(dataDir, disk);

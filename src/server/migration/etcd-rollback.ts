@@ -1,8 +1,18 @@
+import { dirname, join } from 'node:path';
 import { errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
 import type { Disk } from '../../storage/disk.js';
+import { writeMarker } from '../bootstrap/member-marker.js';
 import { MIN_CLUSTER_VERSION } from '../state/releases.js';
 import { readDatabaseFacts } from './etcd-database.js';
+
+/** Where etcd's database is kept when etcd can no longer start with it. */
+export const retiredDatabase = (snapFolder: string): string => join(snapFolder, 'db.etcd');
+
+interface RollbackDependencies {
+  readonly disk: Disk;
+  readonly logger: Logger;
+}
 
 /**
  * Whether the etcd whose data this member has converted can still start on the directory and continue from
@@ -13,14 +23,17 @@ import { readDatabaseFacts } from './etcd-database.js';
 export class EtcdRollback {
   /** The last entry in etcd's database; 0 if it is new, or if the log does not continue from it. */
   readonly etcdIndex: number;
-  readonly #logger: Logger;
-  #isOpen: boolean;
+  readonly #dependencies: RollbackDependencies;
+  /** The path of etcd's database; undefined if etcd cannot start any more. */
+  #path: string | undefined;
 
-  /** `etcdIndex` is undefined if etcd cannot start any more. */
-  constructor(etcdIndex: number | undefined, logger: Logger) {
-    this.etcdIndex = etcdIndex ?? 0;
-    this.#isOpen = etcdIndex !== undefined;
-    this.#logger = logger;
+  constructor(
+    database: { readonly path: string; readonly index: number } | undefined,
+    dependencies: RollbackDependencies,
+  ) {
+    this.etcdIndex = database?.index ?? 0;
+    this.#path = database?.path;
+    this.#dependencies = dependencies;
   }
 
   /**
@@ -28,17 +41,31 @@ export class EtcdRollback {
    * all members have reported theirs.
    */
   pinsClusterVersion(clusterVersion: string | undefined): boolean {
-    return this.#isOpen && clusterVersion !== undefined && clusterVersion !== MIN_CLUSTER_VERSION;
+    const isOpen = this.#path !== undefined;
+    return isOpen && clusterVersion !== undefined && clusterVersion !== MIN_CLUSTER_VERSION;
   }
 
   /** The log was truncated and now starts after etcd's database. */
   close(): void {
-    if (!this.#isOpen) return;
-    this.#isOpen = false;
-    this.#logger.info(
+    if (this.#path === undefined) return;
+    // If the process ends before this is done, the next start does it.
+    void retire(this.#path, this.#dependencies);
+    this.#path = undefined;
+    this.#dependencies.logger.info(
       'etcd can no longer start with this data directory: to return to it, use "etcdutl migrate --to etcd"; ' +
         '"etcdutl migrate --forget" deletes its old database',
     );
+  }
+}
+
+/** Puts the marker in the place of an outdated database, which etcd's tools would take for current. */
+async function retire(path: string, { disk, logger }: RollbackDependencies): Promise<void> {
+  const snapFolder = dirname(path);
+  try {
+    await disk.rename(path, retiredDatabase(snapFolder));
+    await writeMarker(snapFolder, disk);
+  } catch (error) {
+    logger.warn('cannot set the old database of etcd aside', { path, error: errorText(error) });
   }
 }
 
@@ -56,9 +83,10 @@ export interface CommonLog {
 export async function findEtcdRollback(
   etcdDatabase: string | undefined,
   { snapshotIndex, storage }: CommonLog,
-  { disk, logger }: { readonly disk: Disk; readonly logger: Logger },
+  dependencies: RollbackDependencies,
 ): Promise<EtcdRollback> {
-  if (etcdDatabase === undefined) return new EtcdRollback(undefined, logger);
+  const { disk, logger } = dependencies;
+  if (etcdDatabase === undefined) return new EtcdRollback(undefined, dependencies);
   let index = 0;
   let isOfThisLog = false;
   try {
@@ -68,15 +96,20 @@ export async function findEtcdRollback(
     isOfThisLog = term !== undefined && (facts.term === 0 || facts.term === term);
   } catch (error) {
     // This member does not need etcd's database, so continue.
-    logger.warn('the database of etcd cannot be read', { error: errorText(error) });
+    logger.warn('the database of etcd cannot be read', {
+      path: etcdDatabase,
+      error: errorText(error),
+    });
+    return new EtcdRollback(undefined, dependencies);
   }
   const path = etcdDatabase;
   if (index < snapshotIndex || !isOfThisLog) {
     logger.info(
       'found an old database of etcd, with which etcd must not start any more; "etcdutl migrate --forget" removes it',
-      { path },
+      { path, 'new-path': retiredDatabase(dirname(path)) },
     );
-    return new EtcdRollback(undefined, logger);
+    await retire(path, dependencies);
+    return new EtcdRollback(undefined, dependencies);
   }
   logger.info(
     'until the log is truncated, etcd can start here again and continue from the state of this member',
@@ -84,5 +117,5 @@ export async function findEtcdRollback(
       path,
     },
   );
-  return new EtcdRollback(index, logger);
+  return new EtcdRollback({ path, index }, dependencies);
 }

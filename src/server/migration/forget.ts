@@ -4,9 +4,11 @@ import type { Logger } from '../../base/logger.js';
 import { Backend, BackendLockedError } from '../../storage/backend/index.js';
 import type { Disk } from '../../storage/disk.js';
 import { newestSnapshotEntry } from '../../storage/wal/index.js';
+import { findEtcdDatabase, tryToWriteMarker } from '../bootstrap/member-marker.js';
 import { backendFolder } from '../state/state.js';
 import { MigrationRefusedError } from './errors.js';
 import { readDatabaseFacts } from './etcd-database.js';
+import { retiredDatabase } from './etcd-rollback.js';
 import { readOwnLog, refuseWithoutLog } from './own-log.js';
 
 export interface ForgetOptions {
@@ -39,15 +41,22 @@ export async function forgetEtcd(
 ): Promise<Forgotten> {
   const { disk } = dependencies;
   const snapFolder = join(dataDir, 'member', 'snap');
-  const path = join(snapFolder, 'db');
-  if (!(await disk.exists(path))) throw new MigrationRefusedError(`there is no ${path}`);
+  const path = (await findEtcdDatabase(snapFolder, disk)) ?? retiredDatabase(snapFolder);
+  if (!(await disk.exists(path))) {
+    throw new MigrationRefusedError(`there is no database of etcd in ${snapFolder}`);
+  }
   if (await disk.isLocked(path))
     throw new MigrationRefusedError(`${path} is used by a running etcd`);
   const walFolder = walDir === '' ? join(dataDir, 'member', 'wal') : walDir;
-  await refuseIfNeeded(path, walFolder, backendFolder(dataDir), dependencies);
+  if (path !== retiredDatabase(snapFolder)) {
+    await refuseIfNeeded(path, walFolder, backendFolder(dataDir), dependencies);
+  } else if (!(await disk.exists(backendFolder(dataDir)))) {
+    throw new MigrationRefusedError(`${path} is outdated, but the only database of this member`);
+  }
   const sizeBytes = await disk.fileSizeBytes(path);
   await disk.remove(path);
   await disk.syncDirectory(snapFolder);
+  await tryToWriteMarker(snapFolder, dependencies);
   return { path, sizeBytes };
 }
 

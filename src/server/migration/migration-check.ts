@@ -7,6 +7,7 @@ import type { Disk } from '../../storage/disk.js';
 import { isLocked } from '../../storage/file-locks.js';
 import { Snapshotter } from '../../storage/snap/index.js';
 import { listSegments } from '../../storage/wal/index.js';
+import { findEtcdDatabase } from '../bootstrap/member-marker.js';
 import { withStoreOfFile } from '../restore/file-hash.js';
 import { backendFolder } from '../state/state.js';
 import { checkRecord } from './convert-source.js';
@@ -110,8 +111,8 @@ async function examineDirectory(
 ): Promise<Examined> {
   const snapFolder = join(dataDir, 'member', 'snap');
   const walFolder = walDir === '' ? join(dataDir, 'member', 'wal') : walDir;
-  const etcdDatabase = join(snapFolder, 'db');
-  if (!(await disk.exists(etcdDatabase))) {
+  const etcdDatabase = await findEtcdDatabase(snapFolder, disk);
+  if (etcdDatabase === undefined) {
     throw new MigrationRefusedError(`${dataDir} contains no data of etcd`);
   }
   if (await disk.exists(backendFolder(dataDir))) {

@@ -1,7 +1,8 @@
-import { join } from 'node:path';
+import { join, relative } from 'node:path';
 import type { Disk } from '../../storage/disk.js';
 import { makeFolder } from '../../storage/make-folder.js';
 import { UNFINISHED_MEMBER } from '../bootstrap/data-directory.js';
+import { writeMarker } from '../bootstrap/member-marker.js';
 import { RestoreError } from './errors.js';
 
 /** A new ext4 file system has this folder. */
@@ -24,10 +25,14 @@ export interface Targets {
 }
 
 /** Whether a data directory has nothing but what a new volume or an interrupted command leaves. */
-export async function isVacant({ dataDir, isForEtcd }: Targets, disk: Disk): Promise<boolean> {
+export async function isVacant(targets: Targets, disk: Disk): Promise<boolean> {
+  const { dataDir, walDir, isForEtcd } = targets;
   const names = await contentOf(dataDir, disk);
   const remains = [UNFINISHED_MEMBER];
   if (isForEtcd && names.includes(UNFINISHED_MEMBER)) remains.push(UNFINISHED_FOR_ETCD);
+  // The volume of the log may be mounted in this one.
+  const logName = walDir === '' ? undefined : relative(dataDir, walDir);
+  if (logName !== undefined && logName !== 'member') remains.push(logName);
   return names.every((name) => remains.includes(name));
 }
 
@@ -91,6 +96,10 @@ export class NewMember {
       if (folder !== marker) await makeFolder(folder, disk);
       await empty(folder, disk);
       result = await fill(member);
+      if (!targets.isForEtcd) {
+        await makeFolder(join(folder, 'snap'), disk);
+        await writeMarker(join(folder, 'snap'), disk);
+      }
       await disk.syncDirectory(folder);
       await disk.rename(folder, join(dataDir, 'member'));
     } catch (error) {

@@ -1,6 +1,8 @@
 import { createHash } from 'node:crypto';
+import { basename, dirname, join, resolve } from 'node:path';
 import { type BoltBucket, BoltFile } from '../../storage/bolt/index.js';
 import type { Disk, DiskFile } from '../../storage/disk.js';
+import { isMarker } from '../bootstrap/member-marker.js';
 import { RestoreError } from './errors.js';
 
 /** SHA-256. */
@@ -32,8 +34,12 @@ export class SnapshotFile {
     this.#bolt = bolt;
   }
 
-  /** Throws the disk's error, or BoltCorruptError if this is not a database. */
-  static async open(path: string, disk: Pick<Disk, 'open'>): Promise<SnapshotFile> {
+  /**
+   * Throws the disk's error, BoltCorruptError if this is not a database, or RestoreError if it only
+   * seems to be that of a member.
+   */
+  static async open(path: string, disk: Pick<Disk, 'open' | 'exists'>): Promise<SnapshotFile> {
+    await refuseStandIn(path, disk);
     const file = await disk.open(path, 'read');
     try {
       const bolt = await BoltFile.open(file);
@@ -88,4 +94,24 @@ export class SnapshotFile {
   close(): Promise<void> {
     return this.#file.close();
   }
+}
+
+const CURRENT_DATA =
+  'For its current data, run "etcdctl snapshot save"; if it is stopped, run ' +
+  '"etcdutl migrate --to etcd" and take member/snap/db of the new directory';
+
+/** Scripts for etcd take `member/snap/db` for a member's data, which kvorum keeps elsewhere. */
+async function refuseStandIn(path: string, disk: Pick<Disk, 'open' | 'exists'>): Promise<void> {
+  if (await isMarker(path, disk)) {
+    throw new RestoreError(
+      `${path} only marks a member of kvorum, and has no data. ${CURRENT_DATA}`,
+    );
+  }
+  const folder = dirname(resolve(path));
+  if (basename(path) !== 'db' || basename(folder) !== 'snap') return;
+  if (!(await disk.exists(join(dirname(folder), 'backend')))) return;
+  throw new RestoreError(
+    `${path} lacks what kvorum has written since it took this member over. ${CURRENT_DATA}. ` +
+      'To use the file as etcd left it, copy it to another folder',
+  );
 }

@@ -7,6 +7,7 @@ import { systemClock } from '../../../src/base/clock.js';
 import { silentLogger } from '../../../src/base/logger.js';
 import { formatId } from '../../../src/membership/index.js';
 import { decodeMetadata, encodeMetadata } from '../../../src/server/bootstrap/log-metadata.js';
+import { isMarker } from '../../../src/server/bootstrap/member-marker.js';
 import { readDatabaseFacts } from '../../../src/server/migration/etcd-database.js';
 import { checkMigration, forgetEtcd, returnToEtcd } from '../../../src/server/migration/index.js';
 import { BackendLockedError } from '../../../src/storage/backend/index.js';
@@ -200,9 +201,9 @@ describe('the database that an etcd has left', () => {
   it('can be forgotten once it is taken over', async (test) => {
     const { dataDir, expected } = await takenOver(test);
     const { path } = await forget(dataDir);
-    assert.ok(!existsSync(path));
+    assert.ok(await isMarker(path, nodeDisk));
     await assertHoldsAll(dataDir, expected);
-    await assert.rejects(forget(dataDir), /there is no .*snap\/db/);
+    await assert.rejects(forget(dataDir), /there is no database of etcd in .*snap/);
   });
 
   it('is kept while it is needed', async (test) => {

@@ -85,7 +85,7 @@ describe('a member that is killed while it takes a snapshot', () => {
       assertOldState(data);
       const { member, snap } = await leftoversOf(dataDir);
       assert.deepEqual(member, ['backend', 'snap', 'wal']);
-      assert.ok(snap.every((name) => name.endsWith('.snap')));
+      assert.ok(snap.every((name) => name === 'db' || name.endsWith('.snap')));
       await closeMember(data);
       await runUntilKilled(dataDir);
       const again = await openMember(dataDir);
