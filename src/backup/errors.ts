@@ -8,3 +8,6 @@ export class DamageError extends BackupError {}
 
 /** A file of a backup is gone, although its storage is available. */
 export class MissingFileError extends DamageError {}
+
+/** A file does not fit the key, and no other file has shown that the key is right. */
+export class WrongKeyError extends BackupError {}

@@ -22,7 +22,7 @@ export {
   readCatalog,
   segmentsAfter,
 } from './catalog.js';
-export { BackupError, DamageError } from './errors.js';
+export { BackupError, DamageError, WrongKeyError } from './errors.js';
 export { type HashRecord, readNewestHash } from './hash-record.js';
 export type { Piece, Position } from './pieces.js';
 export {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import test from 'node:test';
-import type { BackupStorage } from '../../src/backup/index.js';
+import { type BackupStorage, DamageError } from '../../src/backup/index.js';
 import { EncryptedStorage } from '../../src/backup/storage/encrypted.js';
 import { MemoryStorage } from './saved-member.js';
 
@@ -45,4 +45,16 @@ test('a file that was renamed, cut, lengthened or changed is refused, and so is 
   disk.files.set('b.enc', whole);
   await assert.rejects(read(storage, 'b'), /written under another name/);
   await assert.rejects(read(new EncryptedStorage(disk, randomBytes(32)), 'b'), /another key/);
+});
+
+test('a changed head is damage to whoever has written or read a file with the key', async () => {
+  const disk = new MemoryStorage();
+  const key = randomBytes(32);
+  const [writer, reader] = [new EncryptedStorage(disk, key), new EncryptedStorage(disk, key)];
+  for (const name of ['whole', 'changed']) await writer.write(name, [Buffer.from('a')], 1);
+  disk.files.get('changed.enc')?.fill(0, 0, 16);
+  await assert.rejects(read(writer, 'changed'), DamageError);
+  await assert.rejects(read(reader, 'changed'), (error) => !(error instanceof DamageError));
+  await read(reader, 'whole');
+  await assert.rejects(read(reader, 'changed'), DamageError);
 });

@@ -1,7 +1,7 @@
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from 'node:crypto';
 import { errorText } from '../../base/errors.js';
 import { nodeDisk, readWholeFile } from '../../storage/disk.js';
-import { BackupError, DamageError } from '../errors.js';
+import { BackupError, DamageError, WrongKeyError } from '../errors.js';
 import type { BackupStorage, FileContent } from './storage.js';
 
 /** The suffix of encrypted files; a storage can also contain older, unencrypted ones. */
@@ -42,6 +42,8 @@ export class EncryptedStorage implements BackupStorage {
   readonly records: BackupStorage['records'];
   readonly #storage: BackupStorage;
   readonly #key: Buffer;
+  /** Until a file is written or read with the key, a damaged head looks like a wrong key. */
+  #isKeyInUse = false;
 
   constructor(storage: BackupStorage, key: Buffer) {
     this.url = storage.url;
@@ -56,10 +58,11 @@ export class EncryptedStorage implements BackupStorage {
     }
   }
 
-  write(name: string, content: FileContent, sizeBytes: number): Promise<void> {
+  async write(name: string, content: FileContent, sizeBytes: number): Promise<void> {
     const frames = Math.max(1, Math.ceil(sizeBytes / FRAME_BYTES));
     const encryptedBytes = HEAD_BYTES + sizeBytes + frames * TAG_BYTES;
-    return this.#storage.write(name + SUFFIX, this.#encrypt(name, content), encryptedBytes);
+    await this.#storage.write(name + SUFFIX, this.#encrypt(name, content), encryptedBytes);
+    this.#isKeyInUse = true;
   }
 
   async *read(name: string): AsyncGenerator<Buffer> {
@@ -70,8 +73,10 @@ export class EncryptedStorage implements BackupStorage {
       new DamageError(`${name} is damaged, or was written under another name`);
     if (head?.bytes.length !== HEAD_BYTES || head.isLast) throw damaged();
     if (!this.#derive(salt, 'check', CHECK_BYTES).equals(head.bytes.subarray(SALT_BYTES))) {
-      throw new BackupError(`${name} is encrypted with another key`);
+      if (!this.#isKeyInUse) throw new WrongKeyError(`${name} is encrypted with another key`);
+      throw new DamageError(`${name} is damaged, or is encrypted with another key`);
     }
+    this.#isKeyInUse = true;
     const key = this.#derive(salt, `file ${name}`, KEY_BYTES);
     let number = 0;
     for await (const { bytes, isLast } of frames) {
