@@ -189,6 +189,10 @@ describe('a standby', { concurrency: 3 }, () => {
     symlinkSync(join(walDir, '..', 'not', 'mounted'), walDir);
     const failed = await promote(url, dataFolder, '--force', `--wal-dir=${walDir}`);
     assert.deepEqual([failed.exitCode, stateOf(dataFolder).revisionBump], [1, BUMP]);
+    const begunLog = temporaryFolder(t);
+    writeFileSync(join(begunLog, '0.tmp'), '');
+    const refused = await promote(url, dataFolder, `--wal-dir=${begunLog}`);
+    assert.match(refused.stderr, /if it is from the interrupted promotion, empty it first/);
     assert.match((await promote(url, dataFolder)).stdout, /holds revision 2,/);
     const next = connect(t, await startMember(t, { dataFolder }));
     assert.equal(await next.put('on', 'it goes'), 2 + BUMP + 1);
@@ -207,6 +211,44 @@ describe('a standby', { concurrency: 3 }, () => {
     follow(t, url, dataFolder);
     await untilFollowed(dataFolder, await client.put('third', 'word'));
     await eventually('the old store to go', () => !existsSync(join(dataFolder, 'standby', store)));
+  });
+
+  test('completes a promotion that was killed before it noted a segment, or at its end', async (t) => {
+    const { url, member, client } = await startSaved(t);
+    const dataDir = temporaryFolder(t);
+    const follower = follow(t, url, dataDir);
+    await untilFollowed(dataDir, 2);
+    const earlier = stateOf(dataDir);
+    await untilFollowed(dataDir, await client.put('second', 'word'));
+    await member.kill();
+    follower.signal('SIGKILL');
+    await follower.end();
+    const last = stateOf(dataDir);
+    const line = `${dataDir} holds revision 3, of ${new Date(last.unixMs).toISOString()}\n`;
+    writeFileSync(statePath(dataDir), JSON.stringify(earlier));
+    assert.equal((await promote(url, dataDir, '--force')).stdout, line);
+
+    for (const name of ['member.part', 'standby']) mkdirSync(join(dataDir, name));
+    writeFileSync(statePath(dataDir), JSON.stringify({ ...last, revisionBump: BUMP }));
+    assert.equal((await promote(url, dataDir)).stdout, line);
+    assert.deepEqual(readdirSync(dataDir), ['member']);
+  });
+
+  test('does not begin to follow with a wrong key', async (t) => {
+    const url = pathToFileURL(temporaryFolder(t)).href;
+    const keyFlag = (digit: string): string => {
+      const path = join(temporaryFolder(t), 'key');
+      writeFileSync(path, digit.repeat(64));
+      return `--backup-encryption-key-file=${path}`;
+    };
+    const [right, wrong] = [keyFlag('1'), keyFlag('2')];
+    await startMember(t, { flags: [`--backup-url=${url}`, right] });
+    const isSaved = async () => (await etcdutl('backup', 'verify', url, right)).exitCode === 0;
+    await eventually('a base', isSaved);
+    const dataDir = `--data-dir=${temporaryFolder(t)}`;
+    const { exitCode, stderr } = await etcdutl('backup', 'follow', url, dataDir, wrong);
+    assert.equal(exitCode, 1);
+    assert.match(stderr, /Error: .* is encrypted with another key/);
   });
 
   test('needs a backup and a directory of its own', async (t) => {

@@ -1,4 +1,4 @@
-import { BackupError } from '../../../backup/index.js';
+import { BackupError, WrongKeyError } from '../../../backup/index.js';
 import { sleep } from '../../../base/clock.js';
 import { errorText } from '../../../base/errors.js';
 import { StandbyDirectory } from './directory.js';
@@ -26,7 +26,8 @@ export interface FollowOptions {
 /**
  * Keeps a data directory seconds behind a backup, and waits out all failures of the backup.
  * Resolves to true when the directory has been promoted, and to false when the signal is aborted.
- * @throws BackupError if the directory cannot be used, StandbyStoreError
+ * @throws BackupError if the directory cannot be used or a new standby has a wrong key,
+ * StandbyStoreError
  */
 export async function followBackup(
   options: FollowOptions,
@@ -102,6 +103,8 @@ async function keepUp(
       }
     } catch (error) {
       if (error instanceof StandbyStoreError) throw error;
+      // It would look like a running standby, and have nothing to promote.
+      if (error instanceof WrongKeyError && standby.state === undefined) throw error;
       const fields = { error: errorText(error), revision: standby.state?.revision };
       const isStopping = await limit.checkInterrupted();
       if (!isStopping && isReportDue(fields.error)) logger.warn('the standby waits', fields);

@@ -54,8 +54,10 @@ export async function promoteStandby(
 ): Promise<Promoted> {
   const directory = new StandbyDirectory(options.dataDir, dependencies);
   const cluster = foundingOf(options);
+  const completed = await completePromoted(directory);
+  if (completed !== undefined) return completed;
   const seen = await readState(directory);
-  await checkWalDir(options, dependencies);
+  await checkWalDir(options, seen, dependencies);
   const mustWatch = !options.isForced && !options.position && seen.revisionBump === undefined;
   if (mustWatch) await checkQuiet(seen, dependencies).catch(withAdvice);
   const unlock = await takeLock(directory, options, dependencies);
@@ -69,6 +71,15 @@ export async function promoteStandby(
   }
   await directory.remove();
   return promoted;
+}
+
+/** Cleans up after a promotion that was interrupted after its rename, and returns its result. */
+async function completePromoted(directory: StandbyDirectory): Promise<Promoted | undefined> {
+  if (!(await directory.checkPromoted())) return undefined;
+  const state = await directory.readState();
+  await directory.remove();
+  if (state?.revisionBump === undefined) return undefined;
+  return { ...state, revisionBump: state.revisionBump };
 }
 
 async function promoteLocked(
@@ -113,10 +124,17 @@ async function readState(directory: StandbyDirectory): Promise<StandbyState> {
   throw new BackupError(`${dataDir} has no store of "backup follow": use "backup restore"`);
 }
 
-async function checkWalDir({ walDir }: Targets, { disk }: StandbyDependencies): Promise<void> {
+/** What an interrupted promotion may have left is not deleted: it could be another member's log. */
+async function checkWalDir(
+  { walDir }: Targets,
+  { revisionBump }: StandbyState,
+  { disk }: StandbyDependencies,
+): Promise<void> {
   if (walDir === '' || !(await disk.exists(walDir))) return;
   if ((await disk.readDirectory(walDir)).every((name) => name === LOST_AND_FOUND)) return;
-  throw new BackupError(`wal-dir ${JSON.stringify(walDir)} is not empty`);
+  const advice =
+    revisionBump === undefined ? '' : '; if it is from the interrupted promotion, empty it first';
+  throw new BackupError(`wal-dir ${JSON.stringify(walDir)} is not empty${advice}`);
 }
 
 /** Compares no clocks: it watches for a new file. */
@@ -146,7 +164,8 @@ async function checkQuiet(
 
 function withAdvice(error: unknown): never {
   if (error instanceof StandbyStoreError) throw error;
-  throw new BackupError(`${errorText(error)}. To take over anyway, add --force`, { cause: error });
+  const reason = errorText(error).replace(/\.$/, '');
+  throw new BackupError(`${reason}. To take over anyway, add --force`, { cause: error });
 }
 
 async function takeLock(

@@ -194,6 +194,10 @@ export class Standby {
     if (state === undefined || replay === undefined) return false;
     if (segment.index <= replay.index) {
       if (segment.name > state.cursor) this.state = { ...state, cursor: segment.name };
+      // After a crash, the store can be one segment ahead of `state.json`.
+      if (segment.index === replay.index && segment.unixMs > state.unixMs) {
+        await this.#noteApplied(segment, state, replay);
+      }
       return true;
     }
     const { index: lastIndex = Number.POSITIVE_INFINITY } = limit;
@@ -210,6 +214,11 @@ export class Standby {
       const text = `${segment.name} cannot be applied: ${errorText(error)}`;
       throw new StandbyStoreError(text, { cause: error });
     }
+    await this.#noteApplied(segment, state, replay);
+    return true;
+  }
+
+  async #noteApplied(segment: Piece, state: StandbyState, replay: Replay): Promise<void> {
     const { index, revision } = replay;
     this.state = {
       ...{ ...state, index, revision, unixMs: segment.unixMs },
@@ -217,7 +226,6 @@ export class Standby {
       newestRevision: Math.max(state.newestRevision, segment.revision),
     };
     await this.#directory.writeState(this.state);
-    return true;
   }
 
   /** The old store can be promoted until the new one is complete. */
