@@ -167,3 +167,25 @@ describe('a new store', () => {
     assert.equal(synced.length, 2);
   });
 });
+
+describe('a whole manifest that the system cannot read at the moment', () => {
+  for (const code of ['EMFILE', 'ENOMEM', 'ESTALE', 'ETIMEDOUT']) {
+    it(`is not taken for damaged after ${code}`, async (test) => {
+      let isFailing = false;
+      const disk: Disk = {
+        ...nodeDisk,
+        open: (file, mode) =>
+          isFailing && file.includes('MANIFEST')
+            ? Promise.reject(Object.assign(new Error(code), { code }))
+            : nodeDisk.open(file, mode),
+      };
+      const path = await createStore(test);
+      const backend = await open(path, disk);
+      isFailing = true;
+      await assert.rejects(backend.checkTables().next(), { code });
+      isFailing = false;
+      await backend.close();
+      assert.deepEqual(await keysIn(path), ['1', '2', '3']);
+    });
+  }
+});

@@ -107,8 +107,8 @@ export class ManifestReader implements TableSource {
       await this.#readEdits(manifestPath);
     } catch (error) {
       this.#begin('');
-      // The data may be whole.
-      if (['EIO', 'EMFILE', 'ENFILE', 'EACCES'].some((code) => hasCode(error, code))) throw error;
+      // The data may be whole: the system has no handles or memory, or a network disk is away.
+      if (isSystemError(error) && !hasCode(error, 'ENOENT')) throw error;
       throw new BackendCorruptError(`backend: cannot read ${manifestPath}`, { cause: error });
     }
     return this.#version.files();
@@ -247,3 +247,7 @@ class Version {
     return this.#levels[level] as Map<number, TableFile>;
   }
 }
+
+/** Unlike `ERR_…`, which Node.js gives to a damaged name of a manifest. */
+const isSystemError = (error: unknown): boolean =>
+  error instanceof Error && 'code' in error && /^E[A-Z]+$/.test(String(error.code));
