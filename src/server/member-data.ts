@@ -94,7 +94,9 @@ export async function openMemberData(
     }
     const isLogDamaged = error instanceof WalError && !(error instanceof WalFailedError);
     if (!isLogDamaged && storeDamage(error) === undefined) throw error;
-    const advice = [replaceAdvice(options), restoreAdvice(options)];
+    const hasLog = await walExists(disk, folders.walFolder);
+    const situation = { hasLog, unixMs: dependencies.clock.unixMs() };
+    const advice = [replaceAdvice(options, situation), restoreAdvice(options, situation)];
     throw new DataDirectoryError([errorText(error), ...advice].join('; '), { cause: error });
   }
 }

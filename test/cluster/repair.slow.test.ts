@@ -190,6 +190,17 @@ test('a member with a damaged log refuses to start, and tells the command that r
   const bytes = readFileSync(path);
   bytes.write('9', bytes.indexOf(BALANCE) + 8);
   writeFileSync(path, bytes);
-  const command = `mv .* && etcdctl member replace ${victim.name} --peer-urls=${victim.peerUrl}`;
+  const command = `mv .* && ETCDCTL_ENDPOINTS=URL etcdctl member replace ${victim.name} --peer-urls=${victim.peerUrl}`;
   await assert.rejects(victim.start(), new RegExp(command));
+});
+
+test('the last member of a cluster does not wait for those that were removed', async (context) => {
+  const cluster = await Cluster.start(context, { size: 2, flags: FLAGS });
+  const last = await cluster.waitForLeader();
+  await cluster.remove(await cluster.follower());
+  await fillBank(last.client);
+  await waitUntil('a table', () => tablesWithBalance(last.dataFolder).length > 0);
+  await last.stop();
+  DAMAGES['a changed byte'](last.dataFolder);
+  await assert.rejects(last.start(), /a cluster of one is restored with/);
 });

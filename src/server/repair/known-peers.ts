@@ -1,7 +1,12 @@
 import { decodeMember } from '../../membership/index.js';
-import { confChangeOfEntry, isConfChangeV2, type NodeId } from '../../raft/index.js';
+import {
+  ConfChangeType,
+  confChangeOfEntry,
+  isConfChangeV2,
+  type NodeId,
+} from '../../raft/index.js';
 import { decodeV2Members, type Snapshotter } from '../../storage/snap/index.js';
-import type { LogEntry } from '../../storage/wal/index.js';
+import type { LogContent, LogEntry, WalSnapshot } from '../../storage/wal/index.js';
 import { asEntry } from '../bootstrap/raft-log.js';
 import type { ServerOptions } from '../options.js';
 
@@ -20,6 +25,24 @@ export async function knownPeerUrls(
     ...options.initialMembers.filter(({ name }) => name !== options.name),
   ].flatMap(({ peerUrls }) => peerUrls);
   return [...new Set(urls)].filter((url) => !options.advertisePeerUrls.includes(url));
+}
+
+/** Whether the log proves that the cluster has no other member, whatever `--initial-cluster` says. */
+export function isOnlyMember(
+  memberId: NodeId,
+  { confState }: WalSnapshot,
+  { entries, hardState }: Pick<LogContent, 'entries' | 'hardState'>,
+): boolean {
+  if (confState === undefined) return false;
+  const ids = new Set([...confState.voters, ...confState.votersOutgoing, ...confState.learners]);
+  for (const entry of entries) {
+    const change = confChangeOfEntry(asEntry(entry));
+    if (change === undefined) continue;
+    if (isConfChangeV2(change)) return false;
+    if (change.type !== ConfChangeType.removeNode) ids.add(change.nodeId);
+    else if (entry.index <= hardState.commit) ids.delete(change.nodeId);
+  }
+  return ids.size === 1 && ids.has(memberId);
 }
 
 interface Listed {

@@ -30,7 +30,7 @@ import { IncomingSnapshots, StagingFolder } from '../snapshots/index.js';
 import { parseConfState } from '../state/conf-state.js';
 import { backendFolder } from '../state/state.js';
 import { replaceAdvice, restoreAdvice } from './advice.js';
-import { knownPeerUrls } from './known-peers.js';
+import { isOnlyMember, knownPeerUrls } from './known-peers.js';
 
 const QUERY_TIMEOUT_MS = 2000;
 /** The pause after a round in which no member has sent its state doubles up to the longest. */
@@ -93,7 +93,7 @@ export class StoreRepair {
     const { disk, clock, repairs } = this.#dependencies;
     const { walFolder } = this.#folders;
     await assertNotInUse(this.#path, disk);
-    if (!(await walExists(disk, walFolder))) throw this.#refusal(damage, true);
+    if (!(await walExists(disk, walFolder))) throw this.#refusal(damage, true, false);
     const startMs = clock.nowMs();
     if (repairs !== undefined) repairs.isUnderWay = true;
     let source = 'its own log';
@@ -114,6 +114,8 @@ export class StoreRepair {
     const start = await newestSnapshotEntry(disk, this.#folders.walFolder);
     const log = await readLog(disk, this.#folders.walFolder, start);
     const ids = decodeMetadata(log.metadata);
+    // Former members may live on with the same cluster id, and with another history.
+    if (isOnlyMember(ids.memberId, start, log)) throw this.#refusal(damage, false);
     const urls = await knownPeerUrls(this.#options, { ...log, ...ids }, this.#snapshotter);
     if (urls.length === 0 || this.#options.forceNewCluster) throw this.#refusal(damage, false);
     this.#logger.error('the store is damaged; fetching the state of another member', {
@@ -228,9 +230,10 @@ export class StoreRepair {
     await disk.syncDirectory(join(this.#path, '..'));
   }
 
-  #refusal(damage: Error, mayHaveOthers: boolean): DataDirectoryError {
-    const options = this.#options;
-    const advice = [...(mayHaveOthers ? [replaceAdvice(options)] : []), restoreAdvice(options)];
+  #refusal(damage: Error, mayHaveOthers: boolean, hasLog = true): DataDirectoryError {
+    const situation = { hasLog, unixMs: this.#dependencies.clock.unixMs() };
+    const advice = [restoreAdvice(this.#options, situation)];
+    if (mayHaveOthers) advice.unshift(replaceAdvice(this.#options, situation));
     return new DataDirectoryError([damage.message, ...advice].join('; '), { cause: damage });
   }
 }
