@@ -43,6 +43,8 @@ async function startBank(context: TestContext, flags: string[], megabytes?: numb
 test('verify names the file and the key, and so does a start, with the command that restores', async (context) => {
   const backupUrl = `file://${temporaryFolder(context)}`;
   const { member, client } = await startBank(context, [...FLAGS, `--backup-url=${backupUrl}`]);
+  const bases = () => metricOf(member.clientAddress, 'kvorum_backup_last_base_timestamp_seconds');
+  await waitUntil('a base of the backup', async () => (await bases()) > 0);
   await member.stop();
   assert.match((await verify(member.dataFolder)).stdout, /^No damage found in \d+ table/);
 
