@@ -39,7 +39,7 @@ test('an etcd that is started on the data gives up, and kvorum goes on with ever
   await member.stop();
 
   const { dataFolder, peerPort } = member;
-  await assert.rejects(startMember(t, { program, dataFolder, peerPort }), /backend from snapshot/);
+  await assert.rejects(startMember(t, { program, dataFolder, peerPort }), /invalid database/);
   await member.start();
   const keys = await runEtcdctl(
     requireOwnEtcdctl(),

@@ -41,6 +41,7 @@ async function corrupt(member: ClusterMember): Promise<void> {
   assert.ok(pair !== undefined);
   const [key, value] = pair;
   value.write('VALUE', value.indexOf('value'), 'latin1');
+  backend.delete(Bucket.key, key, value.length);
   backend.put(Bucket.key, key, value);
   await backend.sync();
   await backend.close();

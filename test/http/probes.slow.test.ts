@@ -56,7 +56,7 @@ async function serve(context: TestContext, condition: Condition): Promise<number
     linearizableRead: (callback) => callback(readError ?? null),
   };
   Object.assign(server, {
-    metrics: { logHungMs: condition.logHungMs ?? 0 },
+    metrics: { logHungMs: condition.logHungMs ?? 0, storeHungMs: 0 },
     alarms: { isRaised: (type: number) => raised.has(type) },
     store: { whenReadable: async () => {}, range: () => ({}) },
   });

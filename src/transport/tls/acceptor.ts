@@ -66,11 +66,13 @@ interface Applicant {
   speaksHttp1: boolean;
 }
 
-const verifiedLeaves = new WeakMap<Socket, X509Certificate>();
+/** A property, not a WeakMap: Node's HTTP/2 gives its handlers only a proxy of the socket. */
+const VERIFIED_LEAF = Symbol('verified leaf');
+type AdmittedSocket = Socket & { [VERIFIED_LEAF]?: X509Certificate };
 
 /** The certificate of a client, if it was asked for one and has been admitted with it. */
-export const verifiedCertificate = (socket: Socket): X509Certificate | undefined =>
-  verifiedLeaves.get(socket);
+export const verifiedCertificate = (socket: AdmittedSocket): X509Certificate | undefined =>
+  socket[VERIFIED_LEAF];
 
 /**
  * The server side of TLS: performs handshakes on the connections passed to it, and accepts clients that meet
@@ -164,7 +166,7 @@ export class TlsAcceptor {
     }
     const take = (): void => {
       if (socket.destroyed) return;
-      if (leaf !== undefined) verifiedLeaves.set(socket, leaf);
+      if (leaf !== undefined) Object.assign(socket, { [VERIFIED_LEAF]: leaf });
       this.#take(socket, applicant.speaksHttp1);
     };
     if (leaf === undefined || !this.#options.checksAddress || address === undefined) take();
