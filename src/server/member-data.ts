@@ -6,12 +6,17 @@ import { CorruptStoreError } from '../mvcc/index.js';
 import { type Backend, BackendCorruptError, damageBehind } from '../storage/backend/index.js';
 import type { Disk } from '../storage/disk.js';
 import { Snapshotter } from '../storage/snap/index.js';
-import { nodeDisk, WalError, WalFailedError, walExists } from '../storage/wal/index.js';
+import {
+  nodeDisk,
+  WalDirectoryError,
+  WalError,
+  WalFailedError,
+  walExists,
+} from '../storage/wal/index.js';
 import {
   DataDirectoryError,
   type MemberFolders,
   prepareDataDirectory,
-  REPLACE_MEMBER,
 } from './bootstrap/data-directory.js';
 import { forceNewCluster, refuseIfQuorumLives } from './bootstrap/force-new-cluster.js';
 import { logMismatch } from './bootstrap/log-mismatch.js';
@@ -242,7 +247,7 @@ function checkConsistency(
   if (mismatch === undefined) return;
   const text = `${positionText(backend, dataDir)}, but the log ${walFolder} ${mismatch}`;
   if (backend.consistentIndex < snapshotIndex) throw new BackendCorruptError(text);
-  throw new DataDirectoryError(`${text}; ${FIND_LOG}`);
+  throw new WalDirectoryError(`${text}; ${FIND_LOG}`);
 }
 
 /**
@@ -274,12 +279,12 @@ async function refuseWithoutLog(
   disk: Disk,
 ): Promise<void> {
   if (backend.consistentIndex === 0 || (await walExists(disk, walFolder))) return;
-  throw new DataDirectoryError(
+  throw new WalDirectoryError(
     `${positionText(backend, dataDir)}, but its log is missing: there is none in ${walFolder}; ${FIND_LOG}`,
   );
 }
 
-const FIND_LOG = `if the log is in another folder, set --wal-dir; otherwise ${REPLACE_MEMBER}`;
+const FIND_LOG = 'if the log is in another folder, set --wal-dir and do nothing else';
 
 const positionText = ({ consistentIndex }: Backend, dataDir: string): string =>
   `the backend ${backendFolder(dataDir)} has applied entry ${consistentIndex}`;

@@ -15,6 +15,9 @@ export const REPLACE_MEMBER =
   'remove this member with "etcdctl member remove", empty its data directory and add it again with ' +
   '"etcdctl member add"; a cluster of one is restored from a snapshot';
 
+/** In the data directory, followed by a time: what a person has set aside on a member's advice. */
+export const DAMAGED_MEMBER = 'member.damaged-';
+
 /** The member's folder while a restore creates it; renamed to `member` when it is complete. */
 export const UNFINISHED_MEMBER = 'member.part';
 

@@ -1,5 +1,6 @@
 /** The commands with which a person replaces data that the member cannot repair. */
 import { dirname, join, resolve, sep } from 'node:path';
+import { DAMAGED_MEMBER } from '../bootstrap/data-directory.js';
 import type { ServerOptions } from '../options.js';
 
 const quoted = (text: string): string =>
@@ -20,10 +21,10 @@ export interface Situation {
 const isWithin = (path: string, folder: string): boolean =>
   `${resolve(path)}${sep}`.startsWith(`${resolve(folder)}${sep}`);
 
-/** Beside the data directory, which a restore wants empty. */
+/** Within the data directory, which may be the only place that can be written. */
 function setAside({ dataDir, walDir }: AdviceOptions, { hasLog, unixMs }: Situation): string {
   const member = join(dataDir, 'member');
-  const aside = quoted(`${resolve(dataDir)}.damaged-${Math.floor(unixMs / 1000)}`);
+  const aside = quoted(join(dataDir, `${DAMAGED_MEMBER}${Math.floor(unixMs / 1000)}`));
   const move = `mv ${quoted(member)} ${aside}`;
   if (walDir === '' || isWithin(walDir, member) || !hasLog) return move;
   // Elsewhere, the log's folder may be a mount point.

@@ -1,7 +1,7 @@
 import { join, relative } from 'node:path';
 import type { Disk } from '../../storage/disk.js';
 import { makeFolder } from '../../storage/make-folder.js';
-import { UNFINISHED_MEMBER } from '../bootstrap/data-directory.js';
+import { DAMAGED_MEMBER, UNFINISHED_MEMBER } from '../bootstrap/data-directory.js';
 import { writeMarker } from '../bootstrap/member-marker.js';
 import { RestoreError } from './errors.js';
 
@@ -24,7 +24,7 @@ export interface Targets {
   readonly isForEtcd?: boolean;
 }
 
-/** Whether a data directory has nothing but what a new volume or an interrupted command leaves. */
+/** Whether a data directory has nothing but what a new volume or an interrupted command leaves, or damaged files. */
 export async function isVacant(targets: Targets, disk: Disk): Promise<boolean> {
   const { dataDir, walDir, isForEtcd } = targets;
   const names = await contentOf(dataDir, disk);
@@ -33,7 +33,7 @@ export async function isVacant(targets: Targets, disk: Disk): Promise<boolean> {
   // The volume of the log may be mounted in this one.
   const logName = walDir === '' ? undefined : relative(dataDir, walDir);
   if (logName !== undefined && logName !== 'member') remains.push(logName);
-  return names.every((name) => remains.includes(name));
+  return names.every((name) => remains.includes(name) || name.startsWith(DAMAGED_MEMBER));
 }
 
 /** @throws RestoreError if one of the targets is in use */

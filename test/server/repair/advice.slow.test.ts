@@ -31,6 +31,10 @@ for (const [wal, hasLog] of [
       assert.equal(moved.exitCode, 0, moved.stderr);
       await checkRestoreTargets(dataDir, walDir, nodeDisk);
     }
+    assert.deepEqual(
+      readdirSync(root).filter((name) => name !== 'log'),
+      ['my data'],
+    );
     const names = readdirSync(root, { recursive: true, encoding: 'utf8' });
     assert.equal(names.filter((name) => name.endsWith('.wal')).length, hasLog ? 3 : 0);
   });

@@ -101,6 +101,9 @@ export class ManifestReader implements TableSource {
     if (!(await this.disk.exists(currentPath))) return undefined;
     const current = await readWholeFile(this.disk, currentPath, 4096);
     const name = Buffer.from(current).toString('latin1').trimEnd();
+    if (!/^MANIFEST-\d{1,20}$/.test(name)) {
+      throw new BackendCorruptError(`backend: ${currentPath} names no manifest`);
+    }
     if (name !== this.#name) this.#begin(name);
     const manifestPath = join(this.path, name);
     try {
@@ -248,6 +251,5 @@ class Version {
   }
 }
 
-/** Unlike `ERR_…`, which Node.js gives to a damaged name of a manifest. */
 const isSystemError = (error: unknown): boolean =>
   error instanceof Error && 'code' in error && /^E[A-Z]+$/.test(String(error.code));
