@@ -13,7 +13,7 @@ const PREFIX = '/upkeep/';
 const MB = 1e6;
 const PATIENT = { timeoutMs: 600_000 };
 const CHANGES = 20;
-const BULK_PUTS = 128;
+const WRITE_INTERVAL_MS = 200;
 
 /** Waits until what runs behind the last answer has ended, for at most a minute. */
 async function settle({ pid }: BenchServer): Promise<void> {
@@ -22,13 +22,6 @@ async function settle({ pid }: BenchServer): Promise<void> {
     await setTimeout(500);
     if (cpuSecondsOf(pid) - before < 0.03) return;
   }
-}
-
-function fillInBulk(bench: RowBench, prefix: string, keys: number, valueBytes: number) {
-  return bench.load({
-    ...{ kind: 'unary', connections: 4, streams: 4, limit: { requests: keys / BULK_PUTS } },
-    workload: { kind: 'bulk', prefix, keys, valueBytes, putsPerCall: BULK_PUTS },
-  });
 }
 
 async function compact(bench: RowBench): Promise<void> {
@@ -58,9 +51,15 @@ async function compactFewChanges(bench: RowBench): Promise<Measures> {
 async function join(bench: RowBench): Promise<number> {
   const revision = await revisionOf(bench);
   const startMs = performance.now();
-  const learner = await bench.server.startLearner((peerUrls) =>
-    callOnce(bench.server.clientPort, Cluster.methods.memberAdd, { peerUrls, isLearner: true }),
-  );
+  const { clientPort } = bench.server;
+  // In an idle cluster, a learner of etcd 3.7 that has got a snapshot may never begin to serve.
+  const put = () => callOnce(clientPort, KV.methods.put, { key: Buffer.from('/joining') });
+  const writer = setInterval(() => put().catch(() => {}), WRITE_INTERVAL_MS);
+  const learner = await bench.server
+    .startLearner((peerUrls) =>
+      callOnce(clientPort, Cluster.methods.memberAdd, { peerUrls, isLearner: true }),
+    )
+    .finally(() => clearInterval(writer));
   try {
     const status = () => callOnce(learner.clientPort, Maintenance.methods.status, {}, PATIENT);
     while (((await status()).header?.revision ?? 0) < revision) await setTimeout(20);
@@ -133,8 +132,8 @@ export const UPKEEP_ROWS: Row[] = [
     maxRounds: 1,
     async run(bench) {
       const server = await bench.startServer();
-      await fillInBulk(bench, '/kept/', 33 * BULK_PUTS, 4000);
-      await fillInBulk(bench, PREFIX, bench.size(592, 50) * BULK_PUTS, 4000);
+      await bench.fill('/kept/', 4200, 4000);
+      await bench.fill(PREFIX, bench.size(75_800, 6400), 4000);
       await deleteAndCompact(bench);
       await setTimeout(bench.size(15_000, 500));
       const du = execFileSync('du', ['-sb', '--exclude=wal', server.dataPath], {
