@@ -64,7 +64,7 @@ const SERVER_ORDER = [
     'peer-link',
   ],
   ...['version', 'membership', 'apply', 'backup', 'replica', 'member-core', 'leases', 'logins'],
-  ...['corruption', 'auto-compaction', 'tenant-quotas', 'space-alarm', 'revision-times'],
+  ...['corruption', 'auto-compaction', 'tenant-quotas', 'space-alarm', 'revision-times', 'witness'],
   ...['cluster-services', 'member-services', 'backend-tasks', 'server', 'index'],
 ];
 

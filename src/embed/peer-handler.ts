@@ -31,6 +31,7 @@ export function peerHandlerOf(
       return server.hasHadLeader;
     },
     leaderPriority: server.options.leaderPriority,
+    hasWitness: server.witnessStatus !== undefined,
     storeTraits: {
       dataFormat: DATA_FORMAT,
       comparesHashes: server.options.compactHashCheckTimeMs > 0,

@@ -1,4 +1,4 @@
-import type { Member } from './member.js';
+import type { Member, WitnessUse } from './member.js';
 
 /** One change of the membership, from an applied configuration change. */
 export type MembershipChange =
@@ -16,7 +16,15 @@ export type MembershipChange =
       /** Unchanged. Some releases of etcd take the member for a voter if this is missing. */
       readonly isLearner?: boolean;
     }
-  | { readonly kind: 'remove'; readonly id: bigint };
+  | { readonly kind: 'remove'; readonly id: bigint }
+  | {
+      /** To an etcd or an older kvorum it is an update of this voter that changes nothing. */
+      readonly kind: 'witness';
+      readonly id: bigint;
+      readonly peerUrls: readonly string[];
+      /** In a proposal, any epoch but 0 stands for the index that its entry will have. */
+      readonly witness: WitnessUse;
+    };
 
 /** The id of the changed member. */
 export function changedId(change: MembershipChange): bigint {

@@ -3,7 +3,7 @@ import { type Logger, silentLogger } from '../base/logger.js';
 import { changedId, type MembershipChange } from './change.js';
 import { formatId } from './ids.js';
 import { decodeMember, encodeMember } from './json.js';
-import type { Member } from './member.js';
+import type { Member, WitnessUse } from './member.js';
 
 /** Where the membership is persisted: the backend's buckets. */
 export interface MembershipRecords {
@@ -105,6 +105,14 @@ export class Cluster {
     return quorumOf(this.votingMembers().length);
   }
 
+  /** How the cluster uses a witness; undefined if it never has. */
+  get witness(): WitnessUse | undefined {
+    const lineage = this.members().find(({ witness }) => witness)?.witness?.lineage;
+    if (lineage === undefined) return undefined;
+    const [epoch = 0, ...others] = this.votingMembers().map(({ witness }) => witness?.epoch);
+    return { lineage, epoch: others.length === 1 && others[0] === epoch ? epoch : 0 };
+  }
+
   /** The client URLs of all members, sorted. */
   clientUrls(): string[] {
     return this.members()
@@ -173,6 +181,7 @@ export class Cluster {
 
   /** Applies a change that {@link validate} has accepted. */
   apply(change: MembershipChange): void {
+    const voterCount = this.votingMembers().length;
     switch (change.kind) {
       case 'add':
         this.addMember(change.member);
@@ -186,7 +195,19 @@ export class Cluster {
       case 'remove':
         this.removeMember(change.id);
         break;
+      case 'witness':
+        this.#setWitness(voterCount === 2 ? change.witness : { ...change.witness, epoch: 0 });
+        break;
     }
+    // Should the same two be the only voters again, their record knows nothing of the time between.
+    const { witness } = this;
+    if (witness !== undefined && this.votingMembers().length !== voterCount) {
+      this.#setWitness({ ...witness, epoch: 0 });
+    }
+  }
+
+  #setWitness(witness: WitnessUse): void {
+    for (const member of this.votingMembers()) this.#save({ ...member, witness });
   }
 
   addMember(member: Member): void {

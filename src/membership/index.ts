@@ -14,5 +14,5 @@ export {
   encodeMember,
   encodePromotion,
 } from './json.js';
-export type { Member } from './member.js';
+export type { Member, WitnessUse } from './member.js';
 export { parseMemberUrls } from './member-urls.js';

@@ -22,6 +22,7 @@ export function encodeMember(member: Member): string {
   if (member.isLearner) parts.push('"isLearner":true');
   if (member.name !== '') parts.push(`"name":${goString(member.name)}`);
   if (member.clientUrls.length > 0) parts.push(`"clientURLs":${goStrings(member.clientUrls)}`);
+  if (member.witness !== undefined) parts.push(`"witness":${JSON.stringify(member.witness)}`);
   return `{${parts.join(',')}}`;
 }
 
@@ -66,7 +67,14 @@ export function decodeMember(text: string): DecodedMember {
     clientUrls: stringList(fields.get('clientURLs')),
     isPromote: fields.get('isPromote') === true,
     ...(typeof limit === 'number' && Number.isSafeInteger(limit) && { maxLearners: limit }),
+    ...witnessField(fields.get('witness')),
   };
+}
+
+function witnessField(value: unknown): Pick<Member, 'witness'> {
+  const { lineage, epoch } = Object(value) as Record<string, unknown>;
+  if (typeof lineage !== 'string' || typeof epoch !== 'number') return {};
+  return { witness: { lineage, epoch } };
 }
 
 function stringList(value: unknown): string[] {

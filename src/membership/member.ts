@@ -6,4 +6,14 @@ export interface Member {
   /** Empty until the member has started and published its name. */
   readonly name: string;
   readonly clientUrls: readonly string[];
+  /** Only on members that are or were voters with a witness. A restore drops it with the members. */
+  readonly witness?: WitnessUse;
+}
+
+/** How a cluster of two uses its witness. */
+export interface WitnessUse {
+  /** Random. It tells this cluster's records from those of another, which may have the same ids. */
+  readonly lineage: string;
+  /** The index of the entry that has switched the witness on; 0 if it is off. */
+  readonly epoch: number;
 }

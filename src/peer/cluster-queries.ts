@@ -175,6 +175,15 @@ export class ClusterQueries {
   }
 
   /**
+   * Whether the member at `url` runs with `--witness-url`; undefined if it knows no witnesses.
+   * @throws PeerRequestError, PeerUrlError, or the system's error
+   */
+  async hasWitness(url: string): Promise<boolean | undefined> {
+    const answer = await this.exchange(url, { method: 'GET', path: '/kvorum/has-witness' });
+    return answer.status === 404 ? undefined : expectOk(answer).body.toString('utf8') === 'true';
+  }
+
+  /**
    * How the member at `url` keeps its store; undefined if it does not tell, such as an etcd.
    * @throws PeerRequestError, PeerUrlError, or the system's error
    */

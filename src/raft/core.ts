@@ -21,6 +21,7 @@ import {
   RaftState,
   type ReadState,
 } from './types.js';
+import type { WitnessState } from './witness/state.js';
 
 /**
  * The state of one member, which the rules in the other modules read and change. This class only stores the
@@ -53,6 +54,8 @@ export class RaftCore {
   electionElapsed = 0;
   /** False while this member could not work as the leader. It may still vote. */
   mayCampaign = true;
+  /** Only in a configuration of two voters that has a witness. */
+  witness: WitnessState | undefined;
 
   /** Leader only: ticks since the last heartbeat. */
   heartbeatElapsed = 0;

@@ -1,5 +1,4 @@
 import type { RaftCore } from './core.js';
-import { RaftInvariantError } from './errors.js';
 import { voteResponseType } from './messages.js';
 import { jointIds } from './quorum/joint.js';
 import { VoteResult } from './quorum/majority.js';
@@ -10,7 +9,7 @@ import {
   becomeLeader,
   becomePreCandidate,
 } from './transitions.js';
-import { EntryType, formatNodeId, type Message, MessageType, NO_NODE, RaftState } from './types.js';
+import { formatNodeId, type Message, MessageType, NO_NODE, RaftState } from './types.js';
 
 /** Elections (Raft paper §5.2, §5.4.1; pre-vote: Raft thesis §9.6). */
 
@@ -23,6 +22,9 @@ export const Campaign = {
   transfer: 'CampaignTransfer',
 } as const;
 export type Campaign = (typeof Campaign)[keyof typeof Campaign];
+
+/** A candidate waits this many election timeouts for a slow witness before it begins anew. */
+const CLAIM_TIMEOUTS = 5;
 
 /** The context of vote requests during a leadership transfer. */
 const TRANSFER_CONTEXT = new TextEncoder().encode(Campaign.transfer);
@@ -40,11 +42,13 @@ export function startElection(core: RaftCore, campaign: Campaign): void {
   const id = formatNodeId(core.id);
   if (core.state === RaftState.leader) {
     core.logger.debug('no election: already leader', { id });
+  } else if (awaitsWitness(core)) {
+    core.logger.debug('no election: waiting for the witness', { id });
   } else if (!core.mayCampaign) {
     core.logger.warn('no election: this member could not work as the leader now', { id });
   } else if (!core.promotable) {
     core.logger.warn('no election: unpromotable', { id });
-  } else if (hasUnappliedConfChange(core)) {
+  } else if (core.log.unappliedConfChange(core.log.committed) !== undefined) {
     core.logger.warn('no election: a configuration change is not applied yet', { id });
   } else {
     core.logger.info('starting an election', { id, term: core.term, campaign });
@@ -52,22 +56,13 @@ export function startElection(core: RaftCore, campaign: Campaign): void {
   }
 }
 
-/** Searches the committed entries that are not applied yet, page by page. */
-function hasUnappliedConfChange(core: RaftCore): boolean {
-  const { log } = core;
-  let low = log.applied + 1;
-  while (low <= log.committed) {
-    const page = log.slice(low, log.committed + 1, log.maxApplyingBytes);
-    if (page === undefined || page.length === 0) {
-      throw new RaftInvariantError(`unapplied entry ${low} is not in the log`);
-    }
-    if (page.some(({ type }) => type !== EntryType.normal)) return true;
-    low += page.length;
-  }
-  return false;
+function awaitsWitness({ witness, options }: RaftCore): boolean {
+  return (
+    witness?.isClaiming === true && witness.waitedTicks < CLAIM_TIMEOUTS * options.electionTicks
+  );
 }
 
-function runCampaign(core: RaftCore, campaign: Campaign): void {
+export function runCampaign(core: RaftCore, campaign: Campaign): void {
   const isPreElection = campaign === Campaign.preElection;
   if (isPreElection) becomePreCandidate(core);
   else becomeCandidate(core);
@@ -94,7 +89,7 @@ export function handleVoteRequest(core: RaftCore, request: Message): void {
     (isPreVote && request.term > core.term);
   // A learner votes too: an entry that it has not received yet may have made it a voter.
   const last = { term: request.logTerm, index: request.index };
-  const granted = canVote && core.log.isUpToDate(last);
+  const granted = canVote && core.log.isUpToDate(last) && !precedesPartner(core, last);
   core.logger.info(granted ? 'cast vote' : 'rejected vote', {
     id: formatNodeId(core.id),
     candidate: formatNodeId(request.from),
@@ -114,6 +109,16 @@ export function handleVoteRequest(core: RaftCore, request: Message): void {
     core.electionElapsed = 0;
     core.vote = request.from;
   }
+}
+
+/**
+ * The member that has run alone leads again until it has listed its partner. Of two equal logs only
+ * one can end in such a term of its own, so the two never refuse each other.
+ */
+function precedesPartner(core: RaftCore, last: { term: number; index: number }): boolean {
+  const record = core.witness?.seen;
+  if (record?.leader !== core.id || record.members.length !== 1 || !core.mayCampaign) return false;
+  return last.term === record.term && last.index === core.log.lastIndex();
 }
 
 /** Counts a response to this member's own campaign. */

@@ -37,3 +37,4 @@ export type { EvictedEntries, InitialState, Storage } from './storage.js';
 export { type Configuration, formatConfiguration, isJoint } from './tracker/configuration.js';
 export { ProgressState } from './tracker/progress.js';
 export * from './types.js';
+export type { WitnessRecord } from './witness/state.js';

@@ -64,13 +64,19 @@ export function stepLeader(core: RaftCore, message: Message): void {
 }
 
 function checkQuorum(core: RaftCore): void {
-  if (!core.tracker.quorumActive()) {
+  if (!core.tracker.quorumActive() && !countsOnWitness(core)) {
     core.logger.warn('stepped down: quorum is not active', { id: formatNodeId(core.id) });
     becomeFollower(core, core.term, NO_NODE);
   }
   for (const progress of core.tracker.ordered) {
     if (progress.id !== core.id) progress.recentActive = false;
   }
+}
+
+/** A leader that has lost its partner gets another election timeout to ask the witness. */
+function countsOnWitness({ witness, options }: RaftCore): boolean {
+  if (witness === undefined) return false;
+  return witness.isAlone || witness.waitedTicks < 2 * options.electionTicks;
 }
 
 function propose(core: RaftCore, proposed: readonly Entry[]): void {
@@ -105,8 +111,13 @@ function admitConfChanges(core: RaftCore, proposed: readonly Entry[]): readonly 
   });
 }
 
-function handleAppendResponse(core: RaftCore, progress: Progress, response: Message): void {
+function heardFrom({ witness }: RaftCore, progress: Progress): void {
   progress.recentActive = true;
+  if (witness?.partner === progress.id) witness.hasHeard = true;
+}
+
+function handleAppendResponse(core: RaftCore, progress: Progress, response: Message): void {
+  heardFrom(core, progress);
   if (response.reject) {
     handleAppendRejection(core, progress, response);
     return;
@@ -172,7 +183,7 @@ function handleAppendRejection(core: RaftCore, progress: Progress, response: Mes
 }
 
 function handleHeartbeatResponse(core: RaftCore, progress: Progress, response: Message): void {
-  progress.recentActive = true;
+  heardFrom(core, progress);
   progress.appendPaused = false;
   // A probed follower gets an append even if it lacks no entries: its response ends the probe.
   if (progress.match < core.log.lastIndex() || progress.state === ProgressState.probe) {
@@ -197,6 +208,10 @@ function transferLeader(core: RaftCore, target: Progress): void {
   const to = formatNodeId(target.id);
   if (target.isLearner) {
     core.logger.debug('no transfer to a learner', { to });
+    return;
+  }
+  if (core.witness?.isAlone === true) {
+    core.logger.info('no transfer to a member that the witness does not list', { to });
     return;
   }
   if (core.leadTransferee === target.id) {

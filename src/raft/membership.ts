@@ -5,7 +5,7 @@ import { type ConfChangeV2, leavesJoint, toConfChangeV2 } from './confchange/typ
 import type { RaftCore } from './core.js';
 import { ConfChangeDecodeError, ConfChangeError, RaftInvariantError } from './errors.js';
 import { isLocalTarget } from './messages.js';
-import { jointIds } from './quorum/joint.js';
+import { formatJointVoters, jointIds } from './quorum/joint.js';
 import { releaseConfirmedReads, releaseReadsAfterCommit } from './reads.js';
 import { broadcastAppend, maybeCommit, maybeSendAppend } from './replication.js';
 import {
@@ -30,6 +30,8 @@ export function applyConfChange(core: RaftCore, change: ConfChangeV2): ConfState
 
 /** Switches to the configuration of a snapshot. */
 export function restoreConfState(core: RaftCore, state: ConfState): void {
+  // The snapshot may be of another epoch, even with the same voters.
+  core.witness = undefined;
   const restored = switchTo(core, restoreMembership(state, changerOptions(core)));
   if (!equivalentConfStates(state, restored)) {
     throw new RaftInvariantError("the snapshot's configuration is inconsistent");
@@ -41,6 +43,9 @@ function changerOptions(core: RaftCore) {
 }
 
 function switchTo(core: RaftCore, { configuration, progress }: Membership): ConfState {
+  const keepsVoters =
+    formatJointVoters(configuration.voters) === formatJointVoters(core.tracker.voters);
+  if (!keepsVoters) core.witness = undefined;
   core.tracker.switchTo(configuration, progress);
   core.logger.info('switched to configuration', {
     id: formatNodeId(core.id),

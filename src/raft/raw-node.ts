@@ -46,6 +46,8 @@ import {
   RaftState,
   type SoftState,
 } from './types.js';
+import { needsWitness, useWitness, witnessRead, witnessWritten } from './witness/rules.js';
+import type { WitnessRecord } from './witness/state.js';
 
 /** A founding member of a new cluster. */
 export interface BootstrapPeer {
@@ -193,6 +195,47 @@ export class RawNode {
   stepDown(): void {
     const core = this.#core;
     if (core.state === RaftState.leader) becomeFollower(core, core.term, NO_NODE);
+  }
+
+  /**
+   * Switches the witness of two voters on, or off with 0. `epoch` is the index of a configuration
+   * change that has just been applied, or that a start or a snapshot has found applied. A change of
+   * the voters ends the epoch.
+   */
+  useWitness(epoch: number): void {
+    useWitness(this.#core, epoch);
+  }
+
+  /** Whether the owner should read the witness now. It may do so at any other time too. */
+  get needsWitness(): boolean {
+    const { witness } = this.#core;
+    return witness !== undefined && needsWitness(this.#core, witness);
+  }
+
+  /**
+   * Handles a record that was read from the witness, however long ago. If it returns another, the
+   * owner writes that on the condition that the one that was read is still there.
+   */
+  witnessRead(record: WitnessRecord): WitnessRecord | undefined {
+    const { witness } = this.#core;
+    return witness === undefined ? undefined : witnessRead(this.#core, witness, record);
+  }
+
+  /** Reports that such a write has certainly succeeded. Other outcomes need no report. */
+  witnessWritten(record: WitnessRecord): void {
+    const { witness } = this.#core;
+    if (witness !== undefined) witnessWritten(this.#core, witness, record);
+  }
+
+  /** Whether this leader commits without the other voter. */
+  get leadsAlone(): boolean {
+    return this.#core.witness?.isAlone === true;
+  }
+
+  /** Whether the other voter could go on without this one, as far as this one knows. */
+  get hasStandIn(): boolean {
+    const { witness } = this.#core;
+    return witness?.seen?.members.includes(witness.partner) === true && witness.waitedTicks === 0;
   }
 
   /** Requests a read. A read state with this context follows, unless messages are lost. */

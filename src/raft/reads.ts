@@ -2,6 +2,7 @@ import type { RaftCore } from './core.js';
 import { ReadOnlyOption } from './options.js';
 import { broadcastHeartbeat } from './replication.js';
 import { EMPTY_BYTES, formatNodeId, type Message, MessageType, NO_NODE } from './types.js';
+import { readVoters } from './witness/quorum.js';
 
 /** Linearizable reads on the leader (Raft thesis §6.4). */
 
@@ -35,7 +36,7 @@ export function releaseReadsAfterCommit(core: RaftCore): void {
 /** Answers the reads that a quorum has confirmed. */
 export function releaseConfirmedReads(core: RaftCore): void {
   if (core.readOnly.length === 0) return;
-  for (const { request, index } of core.readOnly.takeConfirmed(core.tracker.voters)) {
+  for (const { request, index } of core.readOnly.takeConfirmed(readVoters(core))) {
     answer(core, request, index);
   }
 }

@@ -3,6 +3,7 @@ import { payloadsSizeBytes } from './entry-size.js';
 import { confStateIncludes } from './tracker/configuration.js';
 import { type Progress, ProgressState } from './tracker/progress.js';
 import { type Entry, formatNodeId, isEmptySnapshot, MessageType } from './types.js';
+import { committableAlone } from './witness/quorum.js';
 
 /** The messages that a leader sends: appends, snapshots, heartbeats (Raft paper §5.3, §7). */
 
@@ -108,5 +109,6 @@ export function broadcastHeartbeat(core: RaftCore): void {
  * has increased.
  */
 export function maybeCommit(core: RaftCore): boolean {
-  return core.log.maybeCommit(core.tracker.committedIndex(), core.term);
+  const index = Math.max(core.tracker.committedIndex(), committableAlone(core));
+  return core.log.maybeCommit(index, core.term);
 }

@@ -15,6 +15,7 @@ import {
   NO_NODE,
   RaftState,
 } from './types.js';
+import { decideAlone, tickWitness } from './witness/rules.js';
 
 /** The entry point of all messages and ticks. */
 
@@ -124,6 +125,7 @@ function entriesApplied(core: RaftCore, { entries }: Message): void {
 /** Records what is applied, and ends a joint configuration that should end automatically. */
 function appliedTo(core: RaftCore, index: number, sizeBytes: number): void {
   core.log.appliedTo(Math.max(index, core.log.applied), sizeBytes);
+  if (core.witness?.isAlone === true) decideAlone(core);
   const { autoLeave } = core.tracker.configuration;
   const due = autoLeave && core.log.applied >= core.pendingConfIndex;
   if (!due || core.state !== RaftState.leader) return;
@@ -141,6 +143,7 @@ function appliedTo(core: RaftCore, index: number, sizeBytes: number): void {
 
 /** Processes one tick of the clock. */
 export function tick(core: RaftCore): void {
+  if (core.witness !== undefined) tickWitness(core, core.witness);
   if (core.state === RaftState.leader) tickLeader(core);
   else tickElection(core);
 }

@@ -32,6 +32,7 @@ function reset(core: RaftCore, term: number): void {
   core.uncommittedBytes = 0;
   core.readOnly = new ReadOnlyQueue();
   core.readsBeforeFirstCommit = [];
+  core.witness?.reset();
   const lastIndex = core.log.lastIndex();
   core.tracker.reset((progress) =>
     progress.fresh(progress.id === core.id ? lastIndex : 0, lastIndex + 1, core.tracker.limits),

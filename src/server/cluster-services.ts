@@ -16,6 +16,7 @@ import {
 import { requestTimeoutMs, type ServerOptions } from './options.js';
 import { StateDonor } from './repair/index.js';
 import { Downgrades, VersionMonitor } from './version/index.js';
+import { Witness, WitnessSwitch } from './witness/index.js';
 
 /**
  * The member's services for the whole cluster: membership, leadership, cluster version, and checks for
@@ -30,6 +31,8 @@ export class ClusterServices {
   readonly corruption: CorruptionChecker;
   readonly stateCheck: StateCheck;
   readonly donor: StateDonor;
+  readonly witness: Witness | undefined;
+  readonly #witnessSwitch: WitnessSwitch;
   readonly #corruptionMonitor: CorruptionMonitor;
   readonly #forwarder: PromotionForwarder;
   readonly #preferredLeader: PreferredLeader;
@@ -56,6 +59,12 @@ export class ClusterServices {
       { localId, isEnabled, staysLearner, initialMembers },
       { ...core, membership: this.membership },
     );
+    const { witnessPlace: place } = core;
+    this.witness = place && new Witness({ localId, tickMs }, { ...core, place });
+    this.#witnessSwitch = new WitnessSwitch(localId, {
+      ...core,
+      ...{ membership: this.membership, witness: this.witness },
+    });
     this.versions = new VersionMonitor({ localId, downgradeCheckTimeMs }, core);
     this.downgrades = new Downgrades(core);
     this.#autoCompactor = createAutoCompactor(options.autoCompaction, core);
@@ -70,15 +79,25 @@ export class ClusterServices {
   start(): void {
     this.#preferredLeader.start();
     this.replacements.start();
+    this.witness?.start();
+    this.#witnessSwitch.start();
     this.versions.start();
     this.#autoCompactor?.start();
     this.#corruptionMonitor.start();
     this.stateCheck.start();
   }
 
+  /** This member has applied the first entry of its own term. */
+  becameLeader(): void {
+    this.versions.check();
+    this.#witnessSwitch.start();
+  }
+
   stop(): void {
     this.#preferredLeader.stop();
     this.replacements.stop();
+    this.witness?.stop();
+    this.#witnessSwitch.stop();
     this.versions.stop();
     this.#autoCompactor?.stop();
     this.#corruptionMonitor.stop();

@@ -12,9 +12,16 @@ export {
 export { isReadOnlyTxn, isSerializableTxn, readTxn } from './kv/read-txn.js';
 export type * from './kv/results.js';
 export type { MemberMetrics } from './metrics.js';
-export type { InitialMember, Repairs, ServerDependencies, ServerOptions } from './options.js';
+export type {
+  InitialMember,
+  Repairs,
+  ServerDependencies,
+  ServerOptions,
+  WitnessPlace,
+} from './options.js';
 export { KvorumServer } from './server.js';
 export { DatabaseSnapshot } from './snapshots/database-snapshot.js';
 export { type Alarms, AlarmType } from './state/alarms.js';
 export { leaseGrantCost, putCost, txnCost } from './state/quota.js';
 export { announcedVersion, isKnownAt } from './state/releases.js';
+export type { WitnessStatus } from './witness/index.js';

@@ -5,6 +5,7 @@ import type { ClusterQueries } from '../peer/index.js';
 import type { Wal } from '../storage/wal/index.js';
 import type { MemberMetrics } from './metrics.js';
 import type { EtcdRollback } from './migration/etcd-rollback.js';
+import type { WitnessPlace } from './options.js';
 import type { OwnRequests } from './own-requests.js';
 import type { PeerLink } from './peer-link.js';
 import type { LinearizableReads } from './replication/linearizable-reads.js';
@@ -35,4 +36,5 @@ export interface MemberCore extends MemberState {
   readonly metrics: MemberMetrics;
   readonly etcdRollback: EtcdRollback;
   readonly wal: Wal;
+  readonly witnessPlace: WitnessPlace | undefined;
 }

@@ -1,4 +1,5 @@
 import type { TokenOptions } from '../auth/index.js';
+import type { ConditionalRecords } from '../backup/index.js';
 import type { Clock } from '../base/clock.js';
 import type { Logger } from '../base/logger.js';
 import type { Random } from '../base/random.js';
@@ -126,6 +127,13 @@ export interface ServerDependencies {
   /** Provides the data with which a new cluster begins. */
   readonly restorer?: Restorer;
   readonly repairs?: Repairs;
+  readonly witness?: WitnessPlace | undefined;
+}
+
+/** Where the witness of a cluster of two is (`--witness-url`). */
+export interface WitnessPlace {
+  readonly url: string;
+  readonly records: ConditionalRecords;
 }
 
 /** The repairs of a member's store. It outlives the member, which is opened anew for each one. */

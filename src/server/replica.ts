@@ -224,6 +224,7 @@ export class Replica implements DriverOwner, ApplyObserver {
     // A joining member connects to them, too: if it was removed meanwhile, nobody else would tell it.
     for (const { id, peerUrls } of log.remotes) this.peers.addPeer(id, peerUrls);
     this.#snapshots.start();
+    this.#useWitness();
     this.driver.start();
     this.logWatch.start();
     this.#storeWatch.start();
@@ -288,6 +289,7 @@ export class Replica implements DriverOwner, ApplyObserver {
   installed({ metadata }: Snapshot): void {
     this.#applyLoop.restored(metadata);
     this.peers.setPeers(this.#data.state.cluster.members());
+    this.#useWitness();
     this.#owner.installed();
     // Reads that are waiting check again when the new state can be read.
     this.#dependencies.clock.setImmediate(() => {
@@ -304,6 +306,7 @@ export class Replica implements DriverOwner, ApplyObserver {
 
   confChangeDecided(index: number, outcome: ConfChangeOutcome): void {
     if (outcome.error === null) this.#snapshots.configurationChanged(index, outcome.confState);
+    this.#useWitness();
     // Make the commit index durable at once. Otherwise, if this member restarts, it may need the vote of one that was
     // removed and deleted meanwhile.
     this.#data.log.wal.sync(() => {});
@@ -325,6 +328,12 @@ export class Replica implements DriverOwner, ApplyObserver {
     state.lessor.promote(this.#electionTimeoutMs);
     this.#logger.info('became leader', { term, 'local-member-id': formatId(log.memberId) });
     this.#owner.becameLeader();
+  }
+
+  /** Without `--witness-url` this member needs the other for everything, which is always safe. */
+  #useWitness(): void {
+    if (this.#dependencies.witness === undefined) return;
+    this.driver.useWitness(this.#data.state.cluster.witness?.epoch ?? 0);
   }
 
   /** A single voter can start an election at once, because there cannot be another leader. */

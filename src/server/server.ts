@@ -44,6 +44,7 @@ import { announcedVersion, isKnownAt } from './state/releases.js';
 import type { MemberState } from './state/state.js';
 import type { TenantQuotas } from './tenant-quotas/index.js';
 import type { Downgrades } from './version/index.js';
+import type { WitnessStatus } from './witness/index.js';
 
 /** Timeout of requests to other members. */
 const QUERY_TIMEOUT_MS = 5000;
@@ -136,7 +137,7 @@ export class KvorumServer {
       ...state,
       ...{ driver, peers, ids, proposals, reads, timeouts },
       ...{ queries: this.#queries, requests },
-      random,
+      ...{ random, witnessPlace: dependencies.witness },
       ...{ clock, logger, metrics: data.metrics, etcdRollback: data.etcdRollback, wal: log.wal },
     };
     this.#services = new MemberServices(options, log, core);
@@ -161,7 +162,7 @@ export class KvorumServer {
         this.#services.publisher.found(this.cluster.member(this.memberId));
         this.#services.cluster.membership.installed();
       },
-      becameLeader: () => this.#services.cluster.versions.check(),
+      becameLeader: () => this.#services.cluster.becameLeader(),
       spaceExceeded: () => void this.#services.space.raise(),
       removed: () => this.#stopAsRemoved(0),
       failed: (error) => this.#fail(error),
@@ -171,17 +172,18 @@ export class KvorumServer {
   /**
    * Starts to participate in the cluster. Throws DataInconsistencyError if the initial corruption check is
    * enabled and this member's data differs from the others, and BootstrapError if it was removed from the
-   * cluster. The member is stopped then. One that founds a cluster with others participates when they have answered.
+   * cluster or its witness ignores conditions. The member is stopped then. One that founds a cluster with
+   * others participates when they have answered.
    */
   async start(): Promise<void> {
-    // 1. Data that differs from the others' must not take part.
-    if (this.options.initialCorruptCheck) {
-      try {
-        await this.#services.cluster.corruption.initialCheck();
-      } catch (error) {
-        await this.stop();
-        throw error;
-      }
+    // 1. Data that differs from the others' must not take part, nor a witness that cannot be trusted.
+    const { corruption, witness } = this.#services.cluster;
+    try {
+      if (this.options.initialCorruptCheck) await corruption.initialCheck();
+      if (witness !== undefined) await witness.checkAtStart();
+    } catch (error) {
+      await this.stop();
+      throw error;
     }
     if (this.#stopping !== undefined) return;
     // 2. Nor must a member that knows of its removal.
@@ -311,6 +313,11 @@ export class KvorumServer {
   /** Gives this member's state to those whose store is damaged. */
   get donor(): Pick<StateDonor, 'offer' | 'piece'> {
     return this.#services.cluster.donor;
+  }
+
+  /** Undefined without `--witness-url`. */
+  get witnessStatus(): WitnessStatus | undefined {
+    return this.#services.cluster.witness?.status;
   }
 
   /** How often this process has repaired the store. */

@@ -2,7 +2,7 @@ import type { Logger } from '../../base/logger.js';
 import { entriesSizeBytes, NO_LIMIT } from '../entry-size.js';
 import { RaftInvariantError } from '../errors.js';
 import type { Storage } from '../storage.js';
-import type { Entry, EntryId, Snapshot } from '../types.js';
+import { type Entry, type EntryId, EntryType, type Snapshot } from '../types.js';
 import { UnstableLog } from './unstable.js';
 
 const NO_ENTRIES: readonly Entry[] = [];
@@ -290,6 +290,21 @@ export class RaftLog {
     const lastIndex = this.lastIndex();
     if (index > lastIndex) return NO_ENTRIES;
     return this.slice(index, lastIndex + 1, maxSizeBytes);
+  }
+
+  /** The index of the first configuration change up to `index` that is not applied yet, if any. */
+  unappliedConfChange(index: number): number | undefined {
+    const high = Math.min(index, this.lastIndex()) + 1;
+    for (let low = this.#applied + 1; low < high; ) {
+      const page = this.slice(low, high, this.#maxApplyingBytes);
+      if (page === undefined || page.length === 0) {
+        throw new RaftInvariantError(`unapplied entry ${low} is not in the log`);
+      }
+      const change = page.find(({ type }) => type !== EntryType.normal);
+      if (change !== undefined) return change.index;
+      low += page.length;
+    }
+    return undefined;
   }
 
   /** Entries `[low, high)`, up to the size limit but at least one; undefined if `low` is compacted. */

@@ -100,7 +100,7 @@ export class ConfChangeApplier {
     const confChange = decodeConfChange(entry.data);
     let change: MembershipChange;
     try {
-      change = this.#limited(toMembershipChange(confChange));
+      change = this.#completed(toMembershipChange(confChange), entry.index);
       this.#dependencies.cluster.validate(change);
     } catch (error) {
       if (error instanceof EtcdError || error instanceof MalformedConfChangeError) {
@@ -113,8 +113,11 @@ export class ConfChangeApplier {
     return this.#outcome(confChange.id, null, change);
   }
 
-  /** Only this server's entries contain the limit of learners. */
-  #limited(change: MembershipChange): MembershipChange {
+  #completed(change: MembershipChange, index: number): MembershipChange {
+    if (change.kind === 'witness' && change.witness.epoch !== 0) {
+      return { ...change, witness: { ...change.witness, epoch: index } };
+    }
+    // Only this server's entries contain the limit of learners.
     if (change.kind !== 'add' || change.maxLearners !== undefined) return change;
     return { ...change, maxLearners: learnerLimit(this.#dependencies.cluster) };
   }

@@ -38,8 +38,9 @@ interface Answer {
  *
  * If another change is not applied yet, Raft replaces the new one with an entry without effect and reports
  * nothing. So a change without a result is proposed again with the same id; if the first copy was applied,
- * the members refuse the second one. Updates of URLs have no such protection, so they are not repeated once
- * Raft has accepted them. (There is a rare case in which an addition is refused, then its obstacle
+ * the members refuse the second one. Updates of URLs and of the witness have no such protection, so they are
+ * not repeated once Raft has accepted them.
+ * (There is a rare case in which an addition is refused, then its obstacle
  * disappears, and then the second copy is applied. To the client, which has received an error, this looks
  * like an addition by somebody else.)
  *
@@ -73,7 +74,7 @@ export class ConfChangeProposals {
         () => this.#take(id)?.reject(timeouts.error(startedAtMs)),
         Math.max(0, deadlineMs - startedAtMs),
       );
-      this.#tryPropose(id, toConfChange(id, change), change.kind !== 'update');
+      this.#tryPropose(id, toConfChange(id, change), !['update', 'witness'].includes(change.kind));
     });
   }
 

@@ -30,6 +30,11 @@ export function toConfChange(id: bigint, change: MembershipChange): ConfChange {
       const member = { id: nodeId, peerUrls, isLearner, name: '', clientUrls: [] };
       return { id, type: ConfChangeType.updateNode, nodeId, context: utf8(encodeMember(member)) };
     }
+    case 'witness': {
+      const { id: nodeId, peerUrls, witness } = change;
+      const member = { id: nodeId, peerUrls, isLearner: false, name: '', clientUrls: [], witness };
+      return { id, type: ConfChangeType.updateNode, nodeId, context: utf8(encodeMember(member)) };
+    }
     case 'remove':
       return { id, type: ConfChangeType.removeNode, nodeId: change.id, context: EMPTY_BYTES };
   }
@@ -45,7 +50,8 @@ export function toMembershipChange(confChange: ConfChange): MembershipChange {
   const { isPromote, maxLearners, ...member } = decodeContext(confChange);
   if (member.id !== nodeId) throw new MalformedConfChangeError('a change of two members at once');
   if (type === ConfChangeType.updateNode) {
-    const { peerUrls, isLearner } = member;
+    const { peerUrls, isLearner, witness } = member;
+    if (witness !== undefined) return { kind: 'witness', id: nodeId, peerUrls, witness };
     return { kind: 'update', id: nodeId, peerUrls, isLearner };
   }
   if (isPromote) return { kind: 'promote', id: nodeId };

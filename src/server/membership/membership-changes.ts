@@ -141,6 +141,18 @@ export class MembershipChanges {
   }
 
   /**
+   * Switches the witness on in a new epoch, or off. Resolves with the epoch that this call has begun.
+   * @throws EtcdError MemberNotFound, Timeout
+   */
+  async setWitness(lineage: string, isOn: boolean): Promise<number> {
+    const { localId: id } = this.#options;
+    const peerUrls = this.#dependencies.cluster.member(id)?.peerUrls ?? [];
+    const witness = { lineage, epoch: isOn ? 1 : 0 };
+    const members = await this.#change({ kind: 'witness', id, peerUrls, witness }, () => {});
+    return members.find((member) => member.id === id)?.witness?.epoch ?? 0;
+  }
+
+  /**
    * Promotes a learner to a voter. If another member is the leader, the request is forwarded, because only
    * the leader knows whether the learner has caught up. It gets the caller's token too, because an etcd checks the caller once
    * more. Resolves with all members.

@@ -28,6 +28,7 @@ export interface LogWatchDependencies {
   readonly driver: Pick<
     RaftDriver,
     | 'isLeader'
+    | 'hasStandIn'
     | 'committedIndex'
     | 'lastIndex'
     | 'matchIndex'
@@ -47,7 +48,7 @@ export interface LogWatchDependencies {
  *    does not campaign, and stops the time of its leases.
  * 2. If it is the leader, and the others commit entries without it, it transfers the leadership to the member
  *    with the longest log. If no entry is in flight that would show whether they commit, it proposes an empty
- *    one.
+ *    one. With a witness it steps down at once, so that the other member goes on alone.
  * 3. If it is still the leader an election timeout later, it steps down. The others elect a leader when they
  *    miss its heartbeats.
  * 4. When the write finishes, the member participates as before.
@@ -131,6 +132,11 @@ export class LogWatch {
       logger.warn(
         'stepped down: the disk hangs, and no other member has taken over the leadership',
       );
+      driver.stepDown();
+      return;
+    }
+    if (driver.hasStandIn) {
+      logger.warn('stepped down: the disk hangs, and the other member can go on alone');
       driver.stepDown();
       return;
     }

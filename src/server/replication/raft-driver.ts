@@ -16,6 +16,7 @@ import {
   type RawNode,
   type ReadState,
   type SoftState,
+  type WitnessRecord,
 } from '../../raft/index.js';
 import type { Backend } from '../../storage/backend/index.js';
 import type { Wal } from '../../storage/wal/index.js';
@@ -292,6 +293,37 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
 
   campaign(): void {
     this.#node.campaign();
+    this.process();
+  }
+
+  /** Whether the other of two voters could go on without this one. */
+  get hasStandIn(): boolean {
+    return this.#node.hasStandIn;
+  }
+
+  get leadsAlone(): boolean {
+    return this.#node.leadsAlone;
+  }
+
+  useWitness(epoch: number): void {
+    this.#node.useWitness(epoch);
+  }
+
+  get needsWitness(): boolean {
+    return !this.#isStopped && this.#node.needsWitness;
+  }
+
+  /** Returns the record that should replace this one. */
+  witnessRead(record: WitnessRecord): WitnessRecord | undefined {
+    if (this.#isStopped) return undefined;
+    const next = this.#node.witnessRead(record);
+    this.process();
+    return next;
+  }
+
+  witnessWritten(record: WitnessRecord): void {
+    if (this.#isStopped) return;
+    this.#node.witnessWritten(record);
     this.process();
   }
 

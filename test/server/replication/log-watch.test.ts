@@ -18,6 +18,7 @@ function createMember(others: readonly [number, number] = [5, 5]) {
     matches: [5, ...others],
     writingSinceMs: undefined as number | undefined,
     isTransferring: false,
+    hasStandIn: false,
     calls: [] as string[],
   };
   const note = (call: string): void => void state.calls.push(call);
@@ -38,6 +39,9 @@ function createMember(others: readonly [number, number] = [5, 5]) {
       driver: {
         get isLeader() {
           return state.isLeader;
+        },
+        get hasStandIn() {
+          return state.hasStandIn;
         },
         get committedIndex() {
           return state.committedIndex;
@@ -97,6 +101,14 @@ describe('a log whose write hangs', () => {
     assert.deepEqual(calls().slice(2), ['hand over to 2']);
     clock.advance(100);
     assert.deepEqual(calls(), ['step down']);
+  });
+
+  it('has it step down at once if the other of two members can go on with the witness', () => {
+    const { clock, state, calls, beginWrite } = createMember();
+    state.hasStandIn = true;
+    beginWrite();
+    clock.advance(1500);
+    assert.deepEqual(calls(), ['may not campaign', 'hold leases', 'step down']);
   });
 
   it('has it ask the others by an entry if there is none on its way', () => {

@@ -1,0 +1,116 @@
+import type { Clock } from '../../base/clock.js';
+import { errorText } from '../../base/errors.js';
+import type { Logger } from '../../base/logger.js';
+import type { Random } from '../../base/random.js';
+import { type Cluster, formatId, type Member } from '../../membership/index.js';
+import type { ClusterQueries } from '../../peer/index.js';
+import type { NodeId } from '../../raft/index.js';
+import type { MembershipChanges } from '../membership/index.js';
+import type { RaftDriver } from '../replication/raft-driver.js';
+import type { Witness } from './witness.js';
+
+const CHECK_INTERVAL_MS = 1000;
+const LINEAGE_BYTES = 16;
+
+export interface WitnessSwitchDependencies {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly cluster: Pick<Cluster, 'witness' | 'votingMembers' | 'membersExcept'>;
+  readonly driver: Pick<RaftDriver, 'isLeader' | 'committedIndex' | 'matchIndex' | 'isReplicating'>;
+  readonly queries: Pick<ClusterQueries, 'hasWitness'>;
+  readonly membership: Pick<MembershipChanges, 'setWitness'>;
+  /** Undefined without `--witness-url`. */
+  readonly witness: Pick<Witness, 'obstacle' | 'needsEpoch' | 'began'> | undefined;
+}
+
+/**
+ * The leader switches the witness on when both voters have one, and off when one has none. Either
+ * is an entry in the log, and is proposed only while both are well, since it ends going on alone.
+ */
+export class WitnessSwitch {
+  readonly #localId: NodeId;
+  readonly #dependencies: WitnessSwitchDependencies;
+  #cancel: (() => void) | undefined;
+  #isBusy = false;
+  #isStopped = false;
+
+  constructor(localId: NodeId, dependencies: WitnessSwitchDependencies) {
+    this.#localId = localId;
+    this.#dependencies = dependencies;
+  }
+
+  /** Call it again when this member becomes the leader: without a witness it has no other work. */
+  start(): void {
+    const { clock, witness } = this.#dependencies;
+    if (this.#isStopped || (witness === undefined && !this.#isOn)) return;
+    this.#cancel ??= clock.setInterval(() => void this.#checkUnlessBusy(), CHECK_INTERVAL_MS);
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#cancel?.();
+  }
+
+  get #isOn(): boolean {
+    return (this.#dependencies.cluster.witness?.epoch ?? 0) !== 0;
+  }
+
+  async #checkUnlessBusy(): Promise<void> {
+    if (this.#isBusy) return;
+    this.#isBusy = true;
+    try {
+      await this.#check();
+    } catch (error) {
+      const logger = this.#dependencies.logger.child('server/witness');
+      logger.debug('the witness is not switched now', { error: errorText(error) });
+    }
+    this.#isBusy = false;
+  }
+
+  async #check(): Promise<void> {
+    const { cluster, driver, membership, random, witness } = this.#dependencies;
+    if (this.#isOn ? !driver.isLeader : witness === undefined) return;
+    const { committedIndex } = driver;
+    const obstacle = await this.#obstacle();
+    if (witness !== undefined) witness.obstacle = obstacle;
+    if (this.#isStopped || !this.#isOnBoth(committedIndex)) return;
+    const lineage = cluster.witness?.lineage ?? random.bytes(LINEAGE_BYTES).toString('hex');
+    if (obstacle !== undefined) {
+      if (this.#isOn) await membership.setWitness(lineage, false);
+    } else if (witness?.needsEpoch === true) {
+      witness.began(await membership.setWitness(lineage, true));
+    }
+  }
+
+  /** Whether this member leads, and the other voter has the log up to `index`. */
+  #isOnBoth(index: number): boolean {
+    const { cluster, driver } = this.#dependencies;
+    const has = ({ id }: Member): boolean =>
+      driver.isReplicating(id) && (driver.matchIndex(id) ?? 0) >= index;
+    return cluster.votingMembers().every(has);
+  }
+
+  /**
+   * Why the cluster cannot have a witness; undefined if it can.
+   * @throws if a voter does not answer
+   */
+  async #obstacle(): Promise<string | undefined> {
+    const { cluster, witness } = this.#dependencies;
+    if (witness === undefined) return 'this member runs without --witness-url';
+    const { length } = cluster.votingMembers();
+    if (length !== 2) return `a witness is for two voters, and this cluster has ${length}`;
+    const obstacles = cluster.membersExcept(this.#localId).map((each) => this.#obstacleIn(each));
+    return (await Promise.all(obstacles)).find((obstacle) => obstacle !== undefined);
+  }
+
+  async #obstacleIn({ id, name, peerUrls, isLearner }: Member): Promise<string | undefined> {
+    const { queries } = this.#dependencies;
+    const answer = Promise.any(peerUrls.map((url) => queries.hasWitness(url)));
+    // A learner that is down is asked when it is back.
+    const hasWitness = await (isLearner ? answer.catch(() => false) : answer);
+    const member = `the member ${name === '' ? formatId(id) : name}`;
+    if (hasWitness === undefined) return `${member} is an etcd, or a kvorum that knows no witness`;
+    return hasWitness || isLearner ? undefined : `${member} runs without --witness-url`;
+  }
+}

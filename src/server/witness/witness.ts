@@ -1,0 +1,252 @@
+import type { VersionedRecord } from '../../backup/index.js';
+import type { Clock } from '../../base/clock.js';
+import { errorText } from '../../base/errors.js';
+import type { Logger } from '../../base/logger.js';
+import type { Random } from '../../base/random.js';
+import { type Cluster, formatId } from '../../membership/index.js';
+import { NO_NODE, type NodeId } from '../../raft/index.js';
+import { BootstrapError } from '../bootstrap/errors.js';
+import type { WitnessPlace } from '../options.js';
+import type { LinearizableReads } from '../replication/linearizable-reads.js';
+import type { RaftDriver } from '../replication/raft-driver.js';
+import { keepsConditions } from './conditions.js';
+import {
+  ALONE,
+  type Finding,
+  IGNORES_CONDITIONS,
+  SETTING_UP,
+  type Verdict,
+  verdictOn,
+  type WitnessStatus,
+} from './status.js';
+import { decodeRecord, encodeRecord, type StoredRecord } from './stored-record.js';
+import { TimedRecords } from './timed-records.js';
+
+const RECORD_NAME = 'witness';
+/** Pauses between reads: while all is well, while not, and while Raft waits for the witness. */
+const CALM_MS = 5000;
+const WATCHFUL_MS = 1000;
+const URGENT_MS = 200;
+/** The leader has this long to write the record of a new epoch before its absence is a problem. */
+const SETUP_MS = 10_000;
+
+export interface WitnessOptions {
+  readonly localId: NodeId;
+  readonly tickMs: number;
+}
+
+export interface WitnessDependencies {
+  readonly place: WitnessPlace;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly cluster: Pick<Cluster, 'witness'>;
+  readonly reads: Pick<LinearizableReads, 'ready'>;
+  readonly driver: Pick<
+    RaftDriver,
+    'isLeader' | 'leadsAlone' | 'needsWitness' | 'witnessRead' | 'witnessWritten'
+  >;
+}
+
+/**
+ * Connects Raft with the witness: reads the record, makes sure that it is this cluster's, and writes
+ * what Raft asks for, always on the condition that the record is still the one that was read.
+ */
+export class Witness {
+  /** Why the cluster does not switch the witness on, if that is known. */
+  obstacle: string | undefined;
+  readonly #options: WitnessOptions;
+  readonly #dependencies: WitnessDependencies;
+  readonly #records: TimedRecords;
+  readonly #logger: Logger;
+  #keepsConditions: boolean | undefined;
+  #finding: Finding = { kind: 'unread' };
+  /** The newest record that was read or written in the present epoch. */
+  #newest: StoredRecord | undefined;
+  #epoch = 0;
+  #epochSinceMs = 0;
+  /** The epoch whose first record this member may write. */
+  #ownEpoch = 0;
+  #writes = 0;
+  #isBusy = false;
+  #lookedAtMs = Number.NEGATIVE_INFINITY;
+  #toldReason = SETTING_UP.reason;
+  #cancel: (() => void) | undefined;
+
+  constructor(options: WitnessOptions, dependencies: WitnessDependencies) {
+    this.#options = options;
+    this.#dependencies = dependencies;
+    this.#records = new TimedRecords(dependencies.place.records, dependencies.clock);
+    this.#logger = dependencies.logger.child('server/witness');
+  }
+
+  /** Throws BootstrapError if the service ignores conditions. One that is away is tried later. */
+  async checkAtStart(): Promise<void> {
+    const isTrusted = await this.#checkConditions().catch(() => undefined);
+    if (isTrusted !== false) return;
+    throw new BootstrapError(
+      `--witness-url ${this.#dependencies.place.url}: ${IGNORES_CONDITIONS}`,
+    );
+  }
+
+  start(): void {
+    this.#cancel = this.#dependencies.clock.setInterval(() => this.#tick(), this.#options.tickMs);
+  }
+
+  stop(): void {
+    this.#cancel?.();
+    this.#cancel = undefined;
+    this.#records.close();
+  }
+
+  get status(): WitnessStatus {
+    return { ...this.#verdict(), writes: this.#writes };
+  }
+
+  /** Whether the witness answers, and has no record of the present epoch nor of anybody else. */
+  get needsEpoch(): boolean {
+    const { kind } = this.#finding;
+    return this.#ownEpoch === 0 && ['missing', 'earlier', 'rolledBack'].includes(kind);
+  }
+
+  /**
+   * This member has begun an epoch, and makes one attempt to write its first record. Nobody ever
+   * makes a second: the record might be missing because it was deleted while a member ran alone.
+   */
+  began(epoch: number): void {
+    this.#ownEpoch = epoch;
+    this.#lookedAtMs = Number.NEGATIVE_INFINITY;
+  }
+
+  #verdict(): Verdict {
+    const { clock, driver } = this.#dependencies;
+    const verdict = verdictOn(this.#finding, this.#options.localId);
+    if (driver.leadsAlone) {
+      const problem = verdict.state === 'unusable' ? `; ${verdict.reason}` : '';
+      return { ...ALONE, reason: ALONE.reason + problem };
+    }
+    const { kind } = this.#finding;
+    const lacksRecord = kind === 'missing' || kind === 'earlier';
+    if (this.#epoch !== 0) {
+      const isNew = this.#newest === undefined && clock.nowMs() - this.#epochSinceMs < SETUP_MS;
+      return lacksRecord && isNew ? SETTING_UP : verdict;
+    }
+    if (this.obstacle !== undefined) return { state: 'unused', reason: this.obstacle };
+    // A follower may not have applied yet what makes the record this cluster's.
+    const isUnsure = kind === 'foreign' && !driver.isLeader;
+    return verdict.state === 'unusable' && !lacksRecord && !isUnsure ? verdict : SETTING_UP;
+  }
+
+  #tick(): void {
+    const { clock, driver } = this.#dependencies;
+    this.#followEpoch();
+    const { state, reason } = this.#verdict();
+    if (reason !== this.#toldReason) {
+      this.#toldReason = reason;
+      const isFine = state === 'ready' || state === 'unused';
+      this.#logger[isFine ? 'info' : 'warn'](reason, { witness: state });
+    }
+    const isCalm = state === 'ready' || this.obstacle !== undefined;
+    const pauseMs = driver.needsWitness ? URGENT_MS : isCalm ? CALM_MS : WATCHFUL_MS;
+    if (this.#isBusy || clock.nowMs() - this.#lookedAtMs < pauseMs) return;
+    this.#isBusy = true;
+    this.#lookedAtMs = clock.nowMs();
+    void this.#look()
+      .catch((error: unknown) => {
+        this.#finding = { kind: 'away', cause: errorText(error) };
+      })
+      .finally(() => {
+        this.#isBusy = false;
+      });
+  }
+
+  #followEpoch(): void {
+    const { clock, cluster } = this.#dependencies;
+    const epoch = cluster.witness?.epoch ?? 0;
+    if (epoch === this.#epoch) return;
+    this.#epoch = epoch;
+    this.#epochSinceMs = clock.nowMs();
+    this.#newest = undefined;
+    this.#finding = { kind: 'unread' };
+    this.#lookedAtMs = Number.NEGATIVE_INFINITY;
+  }
+
+  async #checkConditions(): Promise<boolean> {
+    const name = `probe-${formatId(this.#options.localId)}`;
+    this.#keepsConditions ??= await keepsConditions(this.#records, name, this.#dependencies.random);
+    return this.#keepsConditions;
+  }
+
+  async #look(): Promise<void> {
+    const { driver } = this.#dependencies;
+    if (!(await this.#checkConditions())) {
+      this.#finding = { kind: 'ignoresConditions' };
+      return;
+    }
+    const found = await this.#records.read(RECORD_NAME);
+    const finding = this.#examine(found);
+    const version = found?.version;
+    if (this.#ownEpoch !== 0) return await this.#writeFirst(finding, version);
+    this.#finding = finding;
+    if (finding.kind === 'earlier') return await this.#retire(finding.record, version);
+    // An old record may list the other member, so the one that runs alone writes its own again.
+    const isUsable =
+      finding.kind === 'current' || (finding.kind === 'rolledBack' && driver.leadsAlone);
+    const next = isUsable ? driver.witnessRead(finding.record) : undefined;
+    if (!isUsable || next === undefined) return;
+    const sequence = (this.#newest ?? finding.record).sequence + 1;
+    const { lineage } = finding.record;
+    if (await this.#write({ ...next, lineage, sequence }, version)) driver.witnessWritten(next);
+  }
+
+  #examine(found: VersionedRecord | undefined): Finding {
+    this.#followEpoch();
+    if (found === undefined) return { kind: 'missing' };
+    const record = decodeRecord(found.bytes);
+    if (record === undefined) return { kind: 'unreadable' };
+    if (record.lineage !== this.#dependencies.cluster.witness?.lineage) return { kind: 'foreign' };
+    if (record.epoch !== this.#epoch) {
+      return {
+        kind: this.#epoch !== 0 && record.epoch > this.#epoch ? 'later' : 'earlier',
+        record,
+      };
+    }
+    if (record.sequence < (this.#newest?.sequence ?? 0)) return { kind: 'rolledBack', record };
+    this.#newest = record;
+    return { kind: 'current', record };
+  }
+
+  /** The first record lists nobody. Raft lists both when it knows that both are complete. */
+  async #writeFirst(finding: Finding, version: string | undefined): Promise<void> {
+    const use = this.#dependencies.cluster.witness;
+    const isFree = finding.kind === 'missing' || finding.kind === 'earlier';
+    const isDue = use?.epoch === this.#ownEpoch && isFree;
+    this.#ownEpoch = 0;
+    this.#finding = { kind: 'unread' };
+    if (isDue)
+      await this.#write({ ...use, sequence: 1, term: 0, leader: NO_NODE, members: [] }, version);
+  }
+
+  /** After `--force-new-cluster`, the member that was given up must not find itself listed. */
+  async #retire(record: StoredRecord, version: string | undefined): Promise<void> {
+    const { driver, reads, cluster } = this.#dependencies;
+    if (this.#epoch !== 0 || !driver.isLeader || record.members.length === 0) return;
+    // Now this member knows every epoch that had begun when the record was read.
+    const isCurrent = await reads.ready().then(
+      () => true,
+      () => false,
+    );
+    if (!isCurrent || cluster.witness?.epoch !== 0) return;
+    await this.#write({ ...record, sequence: record.sequence + 1, members: [] }, version);
+  }
+
+  /** Resolves to whether the record is written. */
+  async #write(record: StoredRecord, version: string | undefined): Promise<boolean> {
+    const bytes = encodeRecord(record);
+    const result = await this.#records.replace(RECORD_NAME, bytes, version);
+    if (result.outcome === 'conflict') return false;
+    this.#writes++;
+    this.#finding = this.#examine({ bytes, version: result.version });
+    return true;
+  }
+}
