@@ -33,7 +33,7 @@ export {
 export { readSegment, type Segment } from './segment.js';
 export type { BackupSource, BaseImage, StoreHash } from './source.js';
 export { readKey } from './storage/encrypted.js';
-export { openStorage } from './storage/open.js';
+export { type OpenRecords, openRecords, openStorage } from './storage/open.js';
 export type { ConditionalRecords, Replacement, VersionedRecord } from './storage/records.js';
 export type { BackupStorage } from './storage/storage.js';
 export { type Findings, findDamage } from './verify.js';

@@ -1,9 +1,12 @@
 import { fileURLToPath } from 'node:url';
 import { errorText } from '../../base/errors.js';
+import { systemRandom } from '../../base/random.js';
 import { nodeDisk } from '../../storage/disk.js';
 import { BackupError } from '../errors.js';
 import { EncryptedStorage } from './encrypted.js';
 import { FolderStorage } from './folder.js';
+import { FolderRecords } from './folder-records.js';
+import type { ConditionalRecords } from './records.js';
 import type { BackupStorage } from './storage.js';
 
 /**
@@ -20,19 +23,49 @@ export async function openStorage(
   return key === undefined ? storage : new EncryptedStorage(storage, key);
 }
 
+/** Records, with a way to end the calls that wait for a network. */
+export interface OpenRecords {
+  readonly records: ConditionalRecords;
+  close?(): void;
+}
+
+/**
+ * Opens the records at a URL, without touching it. A backup may have the same URL: it ignores
+ * their names.
+ * @throws BackupError for a URL other than `file:///path` or `s3://bucket/prefix`
+ */
+export async function openRecords(
+  url: string,
+  variables: NodeJS.ProcessEnv = process.env,
+): Promise<OpenRecords> {
+  if (protocolOf(url) === 's3:') return openS3(url, variables);
+  const root = folderOf(url, 'a witness');
+  return { records: new FolderRecords(root, { disk: nodeDisk, random: systemRandom }) };
+}
+
 async function openPlain(url: string, variables: NodeJS.ProcessEnv): Promise<BackupStorage> {
-  const kind = URL.canParse(url) ? new URL(url).protocol : '';
-  if (kind === 's3:') {
-    // The AWS SDK is loaded only here.
-    const { S3Storage } = await import('./s3/s3-storage.js');
-    return S3Storage.open(url, variables);
-  }
-  if (kind !== 'file:') {
+  if (protocolOf(url) === 's3:') return openS3(url, variables);
+  return new FolderStorage(url, folderOf(url, 'a backup'), nodeDisk);
+}
+
+const protocolOf = (url: string): string => (URL.canParse(url) ? new URL(url).protocol : '');
+
+/** The AWS SDK is loaded only here. */
+async function openS3(
+  url: string,
+  variables: NodeJS.ProcessEnv,
+): Promise<BackupStorage & OpenRecords> {
+  const { S3Storage } = await import('./s3/s3-storage.js');
+  return S3Storage.open(url, variables);
+}
+
+function folderOf(url: string, purpose: string): string {
+  if (protocolOf(url) !== 'file:') {
     const kinds = 'file:///path or s3://bucket/prefix';
-    throw new BackupError(`${JSON.stringify(url)} is no place for a backup: name ${kinds}`);
+    throw new BackupError(`${JSON.stringify(url)} is no place for ${purpose}: name ${kinds}`);
   }
   try {
-    return new FolderStorage(url, fileURLToPath(url), nodeDisk);
+    return fileURLToPath(url);
   } catch (error) {
     throw new BackupError(`${JSON.stringify(url)}: ${errorText(error)}`);
   }

@@ -79,8 +79,8 @@ function parseLocation(url: string): Pick<S3Settings, 'bucket' | 'prefix'> {
   if (username !== '' || password !== '' || search !== '') {
     // The URL appears in the log and in the list of processes.
     throw new BackupError(
-      'an s3:// URL for backups is s3://bucket/prefix: credentials belong in AWS_ACCESS_KEY_ID ' +
-        'and AWS_SECRET_ACCESS_KEY',
+      'an s3:// URL is s3://bucket/prefix: credentials belong in AWS_ACCESS_KEY_ID and ' +
+        'AWS_SECRET_ACCESS_KEY',
     );
   }
   if (bucket === '') throw new BackupError(`${url} names no bucket: use s3://bucket/prefix`);
