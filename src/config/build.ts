@@ -174,6 +174,7 @@ export function buildConfig(values: FlagValues): Config {
     maxLearners: values['max-learners'],
     learnerReads: values['learner-reads'],
     autoReplace: values['auto-replace'],
+    witnessUrl: values['witness-url'],
     initialRestore: initialRestoreConfig(values),
     discovery: discovery(values),
     quotaBackendBytes: values['quota-backend-bytes'] || 2 * GIBIBYTE,

@@ -116,6 +116,8 @@ export interface Config {
   readonly maxLearners: number;
   readonly learnerReads: boolean;
   readonly autoReplace?: boolean;
+  /** Empty: no witness. */
+  readonly witnessUrl?: string;
   readonly initialRestore?: InitialRestoreConfig | undefined;
   readonly discovery: DiscoveryConfig;
 

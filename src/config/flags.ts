@@ -169,6 +169,10 @@ const CLUSTERING = {
   'strict-reconfig-check': toggle(true, 'refuse member changes that would lose the quorum'),
   'pre-vote': toggle(true, 'check whether an election could be won before starting it'),
   'auto-replace': toggle(false, 'replace members that have lost their data (not in etcd)'),
+  'witness-url': text(
+    '',
+    'witness that lets a cluster of two survive the loss of either: s3:// or file:// (not in etcd)',
+  ),
   'learner-reads': toggle(false, 'serve reads and watches also as a learner (not in etcd)'),
   'leader-priority': unsigned(0, 'the member with the highest one leads if it can (not in etcd)'),
   'auto-compaction-retention': text('0', 'history to keep: hours or a duration; 0 for all'),

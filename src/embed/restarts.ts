@@ -11,6 +11,7 @@ import {
   type StartDependencies,
   startMember,
 } from './start-server.js';
+import { openWitness } from './witness.js';
 
 /** A disk that keeps damaging what it gets must not keep the other members busy. */
 const FIRST_PAUSE_MS = 250;
@@ -29,7 +30,8 @@ export async function startServer(
   const { clock = systemClock } = dependencies;
   const stopping = new AbortController();
   const { signal } = stopping;
-  const run: MemberRun = { repairs: { isUnderWay: false, completed: 0, signal } };
+  const witness = await openWitness(config);
+  const run: MemberRun = { repairs: { isUnderWay: false, completed: 0, signal }, witness };
   let pauseMs = 0;
   let damagedMs = Number.NEGATIVE_INFINITY;
 
@@ -56,7 +58,10 @@ export async function startServer(
     }
   }
 
-  let member = await start();
+  let member = await start().catch((error: unknown) => {
+    witness?.close?.();
+    throw error;
+  });
   let restarting: Promise<unknown> | undefined;
 
   async function keepRunning(): Promise<void> {
@@ -78,7 +83,7 @@ export async function startServer(
     }
   }
 
-  const stopped = keepRunning();
+  const stopped = keepRunning().finally(() => witness?.close?.());
   // Only some callers wait for this promise, so an error must not count as unhandled.
   stopped.catch(() => {});
   return {

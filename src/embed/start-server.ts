@@ -22,6 +22,7 @@ import { dangerOfPage, openPage } from './page.js';
 import { httpOptions, serverOptions } from './server-options.js';
 import { bindAll, closeAll, type Sockets, servedUrl, withBoundPorts } from './sockets.js';
 import { connectTls, tlsOptions } from './tls.js';
+import type { OpenWitness } from './witness.js';
 
 export interface StartDependencies {
   readonly logger: Logger;
@@ -62,6 +63,8 @@ export interface RunningServer {
 /** What the starts of a member in one process share. */
 export interface MemberRun {
   readonly repairs: Repairs;
+  /** Opened once: it knows whether a call of an earlier start still hangs. */
+  readonly witness: OpenWitness | undefined;
   /** The configuration for the sockets, and for the member, as the first start has completed them. */
   listening?: Config;
   settled?: Config;
@@ -90,7 +93,7 @@ export async function startMember(
   const connector = new NodePeerConnector(connectTls(peerTls, tools), localAddress(config, log));
   const network = new HttpPeerNetwork(connector);
   // 2. Open the sockets. A taken address ends the start before the data is touched.
-  const { repairs } = run;
+  const { repairs, witness } = run;
   const sockets = await bindAll(run.listening ?? config, {
     ...{ ...tools, limits, peerTls, clientTls, isBackground },
     isRepairing: () => repairs.isUnderWay,
@@ -114,6 +117,7 @@ export async function startMember(
       network,
       repairs,
       ...first,
+      witness,
     });
   } catch (error) {
     await closeAll(sockets);
