@@ -237,3 +237,79 @@ tests:
               description: >-
                 No member of etcd has found a whole backup of the last 15 minutes. Their logs and
                 `/readyz?verbose` tell why.
+
+  - name: a member runs alone for a restart of the other, and later for good
+    interval: 1m
+    input_series:
+      - series: kvorum_witness_state{job="etcd", instance="a", state="alone"}
+        values: 0 1 1 0x6 1x10
+      - series: kvorum_witness_state{job="etcd", instance="b", state="alone"}
+        values: 0x20
+      - series: kvorum_witness_state{job="etcd", instance="b", state="behind"}
+        values: 0 1 1 0x6 1x10
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: kvorumMemberAlone
+        exp_alerts: []
+      - eval_time: 2m
+        alertname: kvorumMemberBehind
+        exp_alerts: []
+      - eval_time: 15m
+        alertname: kvorumMemberAlone
+        exp_alerts:
+          - exp_labels: {job: etcd, instance: a, state: alone, severity: critical}
+            exp_annotations:
+              summary: One of two members runs alone.
+              description: >-
+                The writes of a are on one disk. If it is lost too, the other member cannot take
+                over. Bring the other member back.
+      - eval_time: 15m
+        alertname: kvorumMemberBehind
+        exp_alerts:
+          - exp_labels: {job: etcd, instance: b, state: behind, severity: critical}
+            exp_annotations:
+              summary: One of two members lacks writes, and cannot lead.
+              description: >-
+                b needs the other member, which has run alone. Its log and `/readyz?verbose` tell
+                what to do if that one is lost.
+
+  - name: a witness that is away, and unused ones in clusters of two and of three
+    interval: 1m
+    input_series:
+      - series: kvorum_witness_state{job="etcd", instance="a", state="unusable"}
+        values: 1x40
+      - series: kvorum_witness_state{job="etcd", instance="two", state="unused"}
+        values: 1x40
+      - series: etcd_network_known_peers{job="etcd", instance="two", Remote="1"}
+        values: 1x40
+      - series: etcd_network_known_peers{job="etcd", instance="two", Remote="2"}
+        values: 1x40
+      - series: kvorum_witness_state{job="etcd", instance="three", state="unused"}
+        values: 1x40
+      - series: etcd_network_known_peers{job="etcd", instance="three", Remote="1"}
+        values: 1x40
+      - series: etcd_network_known_peers{job="etcd", instance="three", Remote="2"}
+        values: 1x40
+      - series: etcd_network_known_peers{job="etcd", instance="three", Remote="3"}
+        values: 1x40
+    alert_rule_test:
+      - eval_time: 4m
+        alertname: kvorumWitnessUnusable
+        exp_alerts: []
+      - eval_time: 6m
+        alertname: kvorumWitnessUnusable
+        exp_alerts:
+          - exp_labels: {job: etcd, instance: a, state: unusable, severity: warning}
+            exp_annotations:
+              summary: A member cannot use its witness.
+              description: >-
+                a cannot go on if the other member is lost. Its log and `/readyz?verbose` tell why.
+      - eval_time: 35m
+        alertname: kvorumWitnessUnused
+        exp_alerts:
+          - exp_labels: {job: etcd, instance: two, state: unused, severity: warning}
+            exp_annotations:
+              summary: A cluster of two does not use its witness.
+              description: >-
+                two has --witness-url, but cannot go on if the other member is lost.
+                `/readyz?verbose` tells why.

@@ -305,3 +305,49 @@ groups:
           description: >-
             The backup of {{ $labels.job }} is {{ $value }} seconds behind. The members' logs and
             `/readyz?verbose` tell why.
+
+      - alert: kvorumMemberAlone
+        expr: kvorum_witness_state{state="alone"} == 1
+        for: 3m
+        labels:
+          severity: critical
+        annotations:
+          summary: One of two members runs alone.
+          description: >-
+            The writes of {{ $labels.instance }} are on one disk. If it is lost too, the other
+            member cannot take over. Bring the other member back.
+
+      - alert: kvorumMemberBehind
+        expr: kvorum_witness_state{state="behind"} == 1
+        for: 3m
+        labels:
+          severity: critical
+        annotations:
+          summary: One of two members lacks writes, and cannot lead.
+          description: >-
+            {{ $labels.instance }} needs the other member, which has run alone. Its log and
+            `/readyz?verbose` tell what to do if that one is lost.
+
+      - alert: kvorumWitnessUnusable
+        expr: kvorum_witness_state{state="unusable"} == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: A member cannot use its witness.
+          description: >-
+            {{ $labels.instance }} cannot go on if the other member is lost. Its log and
+            `/readyz?verbose` tell why.
+
+      - alert: kvorumWitnessUnused
+        expr: |
+          kvorum_witness_state{state="unused"} == 1
+            and on (job, instance) count by (job, instance) (etcd_network_known_peers) == 2
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: A cluster of two does not use its witness.
+          description: >-
+            {{ $labels.instance }} has --witness-url, but cannot go on if the other member is lost.
+            `/readyz?verbose` tells why.

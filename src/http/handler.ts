@@ -20,6 +20,7 @@ import type { MetricsRegistry } from './metrics/registry.js';
 import { type RpcCallOptions, RpcCalls } from './metrics/rpc-calls.js';
 import { rpcFamilies } from './metrics/rpc-families.js';
 import { storeFamilies } from './metrics/store-families.js';
+import { witnessFamilies } from './metrics/witness-families.js';
 import { MetricsEndpoint } from './metrics-endpoint.js';
 import { PROFILES_PATH, type Profiles } from './profiles.js';
 import { ignoreBody } from './request-body.js';
@@ -114,6 +115,7 @@ export class MemberHttp {
       ...peerFamilies(this.#server, this.#roundTrips),
       ...snapshotFamilies(this.#server),
       ...backupFamilies(this.#backup),
+      ...witnessFamilies(this.#server),
       ...rpcFamilies(this.#calls),
       ...healthFamilies(
         () => this.#health.counts,

@@ -2,7 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Backup } from '../backup/index.js';
 import { errorText } from '../base/errors.js';
 import type { Logger } from '../base/logger.js';
-import { AlarmType, type KvorumServer } from '../server/index.js';
+import { AlarmType, type KvorumServer, type WitnessStatus } from '../server/index.js';
 import { refuseOtherMethods, sendText } from './answers.js';
 
 /** The parts of a member that are checked. */
@@ -57,7 +57,7 @@ export function livenessChecks(server: HealthSource): Record<string, HealthCheck
 
 /** Whether clients should use this member. */
 export function readinessChecks(
-  server: HealthSource,
+  server: HealthSource & Pick<KvorumServer, 'witnessStatus'>,
   backup?: BackupHealth,
 ): Record<string, HealthCheck> {
   return {
@@ -83,7 +83,16 @@ export function readinessChecks(
     non_learner: async () => {
       if (server.isLearner) throw new Error('not supported for learner');
     },
+    // Only informative, too: a member that runs alone is the one that clients need.
+    ...(server.witnessStatus && { witness: async () => witnessResult(server.witnessStatus) }),
   };
+}
+
+/** `kvorum status` and the web page read this line: `<state>: <reason>`. */
+function witnessResult(status: WitnessStatus | undefined): string | Warning | undefined {
+  if (status === undefined) return undefined;
+  const text = `${status.state}: ${status.reason.replaceAll(/\s+/g, ' ')}`;
+  return status.state === 'ready' ? text : new Warning(text);
 }
 
 function backupResult({ behindMs, failure, damage, hasBase }: BackupHealth): string | Warning {

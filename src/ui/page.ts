@@ -14,7 +14,7 @@ export interface PageOptions extends VisitorOptions {}
 export interface PageDependencies {
   /** Provides only the methods that the page may call. */
   readonly gateway: Pick<Gateway, 'handle'>;
-  /** Handles `/metrics`. */
+  /** Handles `/metrics` and `/readyz/witness`. */
   readonly metrics: RequestListener;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -51,7 +51,7 @@ export class Page {
       sendText(response, refusal.status, `${refusal.reason}\n`);
     } else if (path.startsWith(GATEWAY_PREFIX)) {
       gateway.handle(request, response, path);
-    } else if (path === '/metrics') {
+    } else if (path === '/metrics' || path === '/readyz/witness') {
       metrics(request, response);
     } else {
       ignoreBody(request, clock);

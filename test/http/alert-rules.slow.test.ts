@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { parse } from 'yaml';
 import { runCommand } from '../support/command.js';
+import { temporaryFolder } from '../support/folders.js';
 import { startMember } from '../support/member.js';
 import { requireProgram } from '../support/programs.js';
 import { repositoryRoot } from '../support/repository.js';
@@ -29,7 +30,8 @@ test('promtool takes the alert rules and the configuration, and the rules’ own
 });
 
 test('every series that a rule looks at is served', async (context) => {
-  const member = await startMember(context, { flags: ['--metrics=extensive'] });
+  const flags = ['--metrics=extensive', `--witness-url=file://${temporaryFolder(context)}`];
+  const member = await startMember(context, { flags });
   const text = await (await fetch(`${member.clientUrl}/metrics`)).text();
   const families = new Set([...text.matchAll(/^# TYPE (\S+) /gm)].map((found) => found[1]));
   const { groups } = parse(readFileSync(file('alerts.yml'), 'utf8')) as Rules;

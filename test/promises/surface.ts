@@ -121,6 +121,7 @@ async function listServed(cleanup: Cleanup, serverFlags: readonly string[]): Pro
   const flags = [
     ...['--metrics=extensive', '--enable-pprof', `--listen-ui-urls=${pageUrl}`],
     `--backup-url=${pathToFileURL(temporaryFolder(cleanup))}`,
+    `--witness-url=${pathToFileURL(temporaryFolder(cleanup))}`,
   ].filter((flag) => serverFlags.includes(`flag etcd ${flag.split('=')[0]}`));
   const program = programAt(join(packageRoot, 'bin', 'etcd'));
   const member = await startMember(cleanup, { program, flags });

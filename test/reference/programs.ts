@@ -41,7 +41,7 @@ async function commands(): Promise<string> {
 
 async function metrics(cleanup: Cleanup): Promise<string> {
   const backupUrl = pathToFileURL(temporaryFolder(cleanup));
-  const flags = ['--metrics=extensive', `--backup-url=${backupUrl}`];
+  const flags = ['--metrics=extensive', `--backup-url=${backupUrl}`, `--witness-url=${backupUrl}`];
   const member = await startMember(cleanup, { flags });
   const [port] = await freePorts(1);
   const proxy = new RunningCommand(join(repositoryRoot, 'bin', 'etcd'), [

@@ -31,7 +31,14 @@ interface Member {
   readonly isLearner?: boolean;
 }
 
+interface Witness {
+  readonly state: string;
+  readonly reason: string;
+}
+
 interface Health {
+  /** Undefined without `--witness-url`. */
+  readonly witness: Witness | undefined;
   readonly status: Status;
   readonly members: readonly Member[];
   readonly log: HealthLog;
@@ -45,7 +52,14 @@ async function ask(log: HealthLog, signal: AbortSignal): Promise<Health> {
     fetch('/metrics', { signal }).then((response) => response.text()),
   ]);
   log.add(new Metrics(metrics, Date.now()));
-  return { status, members, log };
+  const hasWitness = log.latest?.samples('kvorum_witness_state').length !== 0;
+  return { status, members, log, witness: hasWitness ? await askWitness(signal) : undefined };
+}
+
+async function askWitness(signal: AbortSignal): Promise<Witness> {
+  const text = await (await fetch('/readyz/witness?verbose', { signal })).text();
+  const [, state = 'unknown', reason = text] = /^\[\+\]witness \w+: (\w+): (.*)/.exec(text) ?? [];
+  return { state, reason };
 }
 
 /** Asks again and again while the view is open and its tab is seen. */
@@ -92,6 +106,7 @@ export function HealthView() {
       ) : (
         <>
           <Summary health={health} />
+          {health.witness !== undefined && <WitnessReason witness={health.witness} />}
           <Members health={health} />
           <Plots moments={health.log.moments} />
         </>
@@ -100,7 +115,7 @@ export function HealthView() {
   );
 }
 
-function Summary({ health: { status, members } }: { readonly health: Health }) {
+function Summary({ health: { status, members, witness } }: { readonly health: Health }) {
   const leader = members.find(({ ID }) => ID === status.leader);
   const size = Number(status.dbSize ?? 0);
   const quota = Number(status.dbSizeQuota ?? 0);
@@ -124,7 +139,21 @@ function Summary({ health: { status, members } }: { readonly health: Health }) {
         )}
       </Tile>
       <Tile name="Revision">{countText(Number(status.header.revision ?? 0))}</Tile>
+      {witness !== undefined && (
+        <Tile name="Witness" isBad={witness.state !== 'ready'}>
+          {witness.state}
+        </Tile>
+      )}
     </dl>
+  );
+}
+
+function WitnessReason({ witness: { state, reason } }: { readonly witness: Witness }) {
+  if (state === 'ready') return null;
+  return (
+    <p class="problem" role="status">
+      Witness: {reason}
+    </p>
   );
 }
 

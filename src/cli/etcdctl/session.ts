@@ -105,7 +105,7 @@ export class Session {
     await this.prepare();
     const connection = await this.#dial(
       endpoints ?? (await this.endpoints()),
-      await this.#tlsSettings(),
+      await this.tlsSettings(),
     );
     const jwt = this.options.text('auth-jwt-token');
     if (jwt !== '') connection.authenticate(jwt);
@@ -165,7 +165,8 @@ export class Session {
     return connection;
   }
 
-  async #tlsSettings(): Promise<TlsSettings | undefined> {
+  /** Undefined: only endpoints whose scheme says so get TLS. */
+  async tlsSettings(): Promise<TlsSettings | undefined> {
     const { options } = this;
     const isPlain =
       options.boolean('insecure-transport') && !options.boolean('insecure-skip-tls-verify');

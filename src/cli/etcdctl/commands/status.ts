@@ -4,6 +4,7 @@ import type { Command } from '../command.js';
 import { formatBytes } from '../output/rows.js';
 import { draw } from '../output/table.js';
 import { CLUSTER_OPTION, statusOfEach } from './endpoint.js';
+import { witnessOf } from './witness-state.js';
 
 const HEADER = ['endpoint', 'version', 'role', 'db size', 'quota', 'raft index', 'errors'];
 
@@ -32,6 +33,13 @@ export const status: Command = {
         answer.errors.join(', '),
       ]);
       session.terminal.write(draw({ header: HEADER, rows }));
+      const witnesses = await Promise.all(
+        endpoints.map(({ endpoint }) => witnessOf(endpoint, session)),
+      );
+      for (const [index, { endpoint }] of endpoints.entries()) {
+        const witness = witnesses[index];
+        if (witness !== undefined) session.terminal.write(`Witness of ${endpoint}: ${witness}\n`);
+      }
     }
     if (failure !== undefined) throw new CommandError(EXIT.error, '');
   },

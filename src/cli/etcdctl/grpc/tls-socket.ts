@@ -34,8 +34,12 @@ export const trustAnyone = (): TlsSettings => ({
   serverName: undefined,
 });
 
-/** Connects over TLS, for HTTP/2. */
-export function dialTls(target: NetConnectOpts, { client, serverName }: TlsSettings): TLSSocket {
+/** Connects over TLS, by default for HTTP/2. */
+export function dialTls(
+  target: NetConnectOpts,
+  { client, serverName }: TlsSettings,
+  protocol = 'h2',
+): TLSSocket {
   const host = serverName ?? ('host' in target ? target.host : undefined) ?? 'localhost';
-  return tlsDialer(client ?? trustSystem(), { host })({ ...target, ALPNProtocols: ['h2'] });
+  return tlsDialer(client ?? trustSystem(), { host })({ ...target, ALPNProtocols: [protocol] });
 }
