@@ -2,6 +2,7 @@ import { spawn } from 'node:child_process';
 import { devNull } from 'node:os';
 import type { TestContext } from 'node:test';
 import { S3 } from '@aws-sdk/client-s3';
+import type { Cleanup } from '../support/cleanup.js';
 import { makeTemporaryFolder, removeFolder } from '../support/folders.js';
 import { freePorts } from '../support/ports.js';
 import { requireProgram } from '../support/programs.js';
@@ -35,7 +36,14 @@ export async function startS3Server(
   context: TestContext,
 ): Promise<Record<string, string> | undefined> {
   const program = requireProgram(context, 'minio');
-  if (program === undefined) return undefined;
+  return program === undefined ? undefined : startMinio(context, program);
+}
+
+/** The same outside a test. */
+export async function startMinio(
+  cleanup: Cleanup,
+  program: string,
+): Promise<Record<string, string>> {
   const [port = 0] = await freePorts(1);
   const folder = makeTemporaryFolder();
   const server = spawn(program, ['server', '--quiet', '--address', `127.0.0.1:${port}`, folder], {
@@ -47,7 +55,7 @@ export async function startS3Server(
     },
   });
   const ended = new Promise((resolve) => server.once('exit', resolve));
-  context.after(async () => {
+  cleanup.after(async () => {
     server.kill('SIGKILL');
     await ended;
     removeFolder(folder);
