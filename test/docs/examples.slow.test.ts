@@ -14,7 +14,7 @@ import { Shell } from './shell.js';
 const ETCD = '/usr/bin/etcd';
 const PARTS = ['bin', 'dist', 'node_modules', 'package.json', 'deploy'];
 /** What the documents say; the tests have other ports, since these may be taken. */
-const PORTS = [2379, 2380, 2381, 2382];
+const PORTS = [2379, 2380, 2381, 2382, 2389, 2390];
 
 /** A shell in a folder that looks like a clone. */
 async function shellInClone(cleanup: Cleanup): Promise<Shell> {
@@ -23,7 +23,7 @@ async function shellInClone(cleanup: Cleanup): Promise<Shell> {
   const free = await freePorts(PORTS.length);
   const ports = new Map(PORTS.map((port, i) => [`${port}`, `${free[i]}`]));
   const translate = (text: string): string =>
-    text.replace(/\b23(?:79|80|81|82)\b/g, (port) => ports.get(port) ?? port);
+    text.replace(/\b23(?:79|80|81|82|89|90)\b/g, (port) => ports.get(port) ?? port);
   return new Shell(cleanup, { folder, translate });
 }
 
@@ -44,6 +44,7 @@ const READINGS = [
   ['README.md'],
   ['docs/security.md', 'docs/operations.md', 'docs/inspecting.md'],
   ['docs/library.md'],
+  ['docs/witness.md'],
   ['docs/coming-from-etcd.md'],
   ['docs/install.md', 'docs/cluster.md', 'docs/kubernetes.md'],
 ];
