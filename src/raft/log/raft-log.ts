@@ -292,15 +292,15 @@ export class RaftLog {
     return this.slice(index, lastIndex + 1, maxSizeBytes);
   }
 
-  /** The index of the first configuration change up to `index` that is not applied yet, if any. */
-  unappliedConfChange(index: number): number | undefined {
+  /** The index of the first configuration change up to `index` that matters and is not applied yet. */
+  unappliedConfChange(index: number, matters = (_: Entry): boolean => true): number | undefined {
     const high = Math.min(index, this.lastIndex()) + 1;
     for (let low = this.#applied + 1; low < high; ) {
       const page = this.slice(low, high, this.#maxApplyingBytes);
       if (page === undefined || page.length === 0) {
         throw new RaftInvariantError(`unapplied entry ${low} is not in the log`);
       }
-      const change = page.find(({ type }) => type !== EntryType.normal);
+      const change = page.find((entry) => entry.type !== EntryType.normal && matters(entry));
       if (change !== undefined) return change.index;
       low += page.length;
     }

@@ -1,5 +1,8 @@
+import { decodeConfChange } from '../confchange/codec.js';
+import { ConfChangeType } from '../confchange/types.js';
 import type { RaftCore } from '../core.js';
 import type { JointVoters } from '../quorum/joint.js';
+import { EntryType } from '../types.js';
 
 /**
  * What a leader that is alone may decide. It stops at a configuration change until it has applied
@@ -18,6 +21,17 @@ export function readVoters(core: RaftCore): JointVoters {
   return suffices ? { incoming: [core.id], outgoing: [] } : core.tracker.voters;
 }
 
-function pendingChangeIndex({ log, pendingConfIndex }: RaftCore): number {
-  return log.unappliedConfChange(pendingConfIndex) ?? Number.POSITIVE_INFINITY;
+function pendingChangeIndex(core: RaftCore): number {
+  return blockingChange(core, core.pendingConfIndex) ?? Number.POSITIVE_INFINITY;
+}
+
+/** The first change up to `index` that is not applied, and after which others might not need this member. */
+export function blockingChange(core: RaftCore, index: number): number | undefined {
+  return core.log.unappliedConfChange(index, (entry) => {
+    if (entry.type !== EntryType.confChange) return true;
+    const { type, nodeId } = decodeConfChange(entry.data);
+    // These two replace a lost partner, which must not depend on that partner after a crash.
+    const isHarmless = type === ConfChangeType.removeNode || type === ConfChangeType.addLearnerNode;
+    return !isHarmless || nodeId === core.id;
+  });
 }

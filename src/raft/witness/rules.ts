@@ -4,6 +4,7 @@ import { releaseConfirmedReads, releaseReadsAfterCommit } from '../reads.js';
 import { broadcastAppend, maybeCommit } from '../replication.js';
 import { becomeFollower, becomeLeader } from '../transitions.js';
 import { formatNodeId, NO_NODE, type NodeId, RaftState } from '../types.js';
+import { blockingChange } from './quorum.js';
 import { type WitnessRecord, WitnessState } from './state.js';
 
 /**
@@ -72,8 +73,6 @@ export function witnessWritten(core: RaftCore, witness: WitnessState, record: Wi
   if (record !== witness.requested || !listsOnly(core, record)) return;
   if (core.state !== RaftState.leader) {
     becomeLeader(core);
-    // The claim has made sure that the log has no change that is not applied.
-    core.pendingConfIndex = 0;
     broadcastAppend(core);
   }
   witness.isAlone = true;
@@ -106,7 +105,7 @@ function claim(core: RaftCore, witness: WitnessState, record: WitnessRecord): No
   if (!record.members.includes(core.id)) return undefined;
   if (core.state === RaftState.leader) return [core.id];
   // The change may be committed, and others may have a quorum of the next configuration.
-  if (core.log.unappliedConfChange(core.log.lastIndex()) !== undefined) return undefined;
+  if (blockingChange(core, core.log.lastIndex()) !== undefined) return undefined;
   if (core.state === RaftState.preCandidate) {
     const { waitedTicks } = witness;
     runCampaign(core, Campaign.election);
