@@ -14,6 +14,7 @@ import { join, relative, resolve } from 'node:path';
 import { run } from 'node:test';
 import { spec } from 'node:test/reporters';
 import { parseArgs } from 'node:util';
+import { FailedTests } from './failed-tests.mjs';
 
 // Where it is set, every start of Node parses all certificates in that file, which takes longer
 // than the rest of the start. Tests that call a package registry get it back under this name.
@@ -51,11 +52,21 @@ const FILES_AT_ONCE = Number(
   process.env.KVORUM_TEST_FILES_AT_ONCE ?? Math.max(4, availableParallelism() + 2),
 );
 
-/** A file that takes longer hangs, and fails. In long mode some take hours. */
-const MAX_FILE_MINUTES = process.env.KVORUM_TEST_LONG === undefined ? 15 : Infinity;
+/**
+ * A file that takes longer hangs, and fails. Amid the others, the slowest take five minutes on two
+ * cores; alone, those that install the package take as long. In long mode some take hours.
+ */
+const MAX_FILE_MINUTES = process.env.KVORUM_TEST_LONG === undefined ? 40 : Infinity;
 
-/** They only compute, each on a processor of its own, so they run before the other slow tests. */
-const SIMULATIONS = join(TESTS, 'sim', 'seeds');
+/** These run before the other slow tests, one kind after the other. */
+const PHASES = [
+  // They only compute, each on a processor of its own.
+  { files: ['sim/seeds'], filesAtOnce: FILES_AT_ONCE },
+  // It measures times.
+  { files: ['load/others-wait'], filesAtOnce: 1 },
+  // Each builds and installs the package several times.
+  { files: ['package/git-url', 'package/install'], filesAtOnce: Math.min(2, FILES_AT_ONCE) },
+];
 
 /**
  * These take longest. They begin first, so that none of them runs alone at the end; those that
@@ -63,13 +74,12 @@ const SIMULATIONS = join(TESTS, 'sim', 'seeds');
  */
 const LONG_TESTS = [
   'compat/differential/',
-  'load/others-wait',
   'cluster/agreement',
   'sim/',
   'durability/data-directory',
   'cluster/heavy-requests',
   'cli/etcdctl-long-work',
-  'package/',
+  'server/apply/throws',
   'kubernetes/',
   'helm/',
   'cluster/hung-disk',
@@ -88,6 +98,8 @@ const LONG_TESTS = [
 const ALLOWED_SKIPS = JSON.parse(
   readFileSync(join(import.meta.dirname, '..', 'test', 'allowed-skips.json'), 'utf8'),
 );
+
+const failures = new FailedTests();
 
 const isSlow = (file) => file.endsWith('.slow.test.js');
 
@@ -118,6 +130,7 @@ function reportSkips(skips) {
     );
     const isAllowed = isSlow(file) && (isListed || !isCi);
     areAllowed &&= isAllowed;
+    if (!isAllowed) failures.add(file, name, `It may not be skipped: ${reason}`);
     console.log(`  ${isAllowed ? '' : 'NOT ALLOWED: '}${file}: ${name}: ${reason}`);
   }
   return areAllowed;
@@ -134,6 +147,7 @@ async function allPass(files, filesAtOnce = FILES_AT_ONCE) {
   const skips = [];
   // With source maps, an event names the source of its file.
   const fileOf = (path = '') => relative(TESTS, path).replace(/^(\.\.[\\/])+test[\\/]/, '');
+  failures.listenTo(results, fileOf);
   results.on('test:fail', () => {
     hasFailed = true;
   });
@@ -157,10 +171,18 @@ async function runOverReferenceCarrier() {
     KVORUM_TEST_FILES_AT_ONCE: '1',
   };
   const args = [...process.execArgv, import.meta.filename, ...COMPAT_TESTS];
-  const child = spawn(process.execPath, args, { env, stdio: ['ignore', 'pipe', 'inherit'] });
+  const child = spawn(process.execPath, args, { env, stdio: ['ignore', 'pipe', 'inherit', 'ipc'] });
   const output = [];
   child.stdout.on('data', (bytes) => output.push(bytes));
-  const [code] = await once(child, 'close');
+  let failed = [];
+  child.on('message', (list) => {
+    failed = list;
+  });
+  const [code, signal] = await once(child, 'close');
+  for (const [title, ...lines] of failed) failures.list.push([`${title} (over grpc-js)`, ...lines]);
+  if (code !== 0 && failed.length === 0) {
+    failures.add('compat', 'the run over grpc-js', `its process ended with ${signal ?? code}`);
+  }
   return () => {
     console.log('\nAnd again over the reference carrier (KVORUM_TEST_TRANSPORT=grpc-js):');
     process.stdout.write(Buffer.concat(output));
@@ -169,9 +191,13 @@ async function runOverReferenceCarrier() {
 }
 
 async function runSlowTier(files) {
-  const isSimulation = (file) => file.startsWith(SIMULATIONS);
-  const outcomes = [await allPass(files.filter(isSimulation))];
-  const others = files.filter((file) => !isSimulation(file));
+  const outcomes = [];
+  let others = files;
+  for (const phase of PHASES) {
+    const belongs = (file) => phase.files.some((name) => file.startsWith(join(TESTS, name)));
+    outcomes.push(await allPass(others.filter(belongs), phase.filesAtOnce));
+    others = others.filter((file) => !belongs(file));
+  }
   if (process.env.KVORUM_TEST_TRANSPORT !== undefined) {
     outcomes.push(await allPass(others));
   } else {
@@ -197,4 +223,7 @@ else {
   if (!tiers.slow) outcomes.push(await allPass(files.filter((file) => !isSlow(file))));
   if (tiers.slow || tiers.all) outcomes.push(await runSlowTier(files.filter(isSlow)));
 }
+// The run over the reference carrier leaves its failures to the run that has started it.
+if (process.send === undefined) failures.print();
+else process.send(failures.list);
 process.exitCode = outcomes.every(Boolean) ? 0 : 1;

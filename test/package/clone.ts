@@ -10,7 +10,7 @@ import { startMember } from '../support/member.js';
 import { repositoryRoot } from '../support/repository.js';
 
 /** For a machine that has a lot else to do: a build, and thousands of small files. */
-const TIMEOUT_MS = 600_000;
+const TIMEOUT_MS = 1_200_000;
 
 /** What an `npm test` above tells its scripts about this repository. */
 const INHERITED =

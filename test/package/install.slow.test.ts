@@ -17,7 +17,7 @@ import { repositoryRoot } from '../support/repository.js';
 import { Workshop } from './clone.js';
 
 /** For a machine that has a lot else to do. */
-const TIMEOUT_MS = 400_000;
+const TIMEOUT_MS = 800_000;
 
 /** Of settings that this machine has for its own npm. */
 const FOREIGN_WARNING = /^npm warn Unknown (?:env|user|global|builtin) config .*\n/gm;
