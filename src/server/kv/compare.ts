@@ -9,6 +9,7 @@ import {
 } from '../../mvcc/index.js';
 import {
   type Compare,
+  Compare_CompareResult as CompareResult,
   Compare_CompareTarget as CompareTarget,
   type TxnRequest,
 } from '../../proto/generated/etcdserverpb.js';
@@ -158,20 +159,26 @@ class PathSteps {
     this.#store.counts.ranges++;
     let isEmpty = true;
     for (const segment of this.#segments.of(comparison)) {
-      const extremes = this.#extremesOf(comparison.target, segment);
-      if (!(yield* this.#holdsIn(extremes, comparison, segment))) return false;
-      isEmpty &&= extremes.isEmpty;
+      // A key can have the operand anywhere between the extremes, so they would not save this pass.
+      if (comparison.result === CompareResult.NOT_EQUAL && comparison.rangeEnd.length > 0) {
+        const found = yield* this.#foundIn(comparison.target, segment);
+        if (found.has(operandOf(comparison))) return false;
+        isEmpty &&= found.isEmpty;
+      } else {
+        const extremes = this.#extremesOf(comparison.target, segment);
+        if (!(yield* this.#holdsIn(extremes, comparison))) return false;
+        isEmpty &&= extremes.isEmpty;
+      }
       this.#slice.read(1);
     }
     return isEmpty ? holdsForMissingKey(comparison) : true;
   }
 
-  *#holdsIn(extremes: Extremes, comparison: Compare, segment: Segment): Steps<boolean> {
+  *#holdsIn(extremes: Extremes, comparison: Compare): Steps<boolean> {
     for (;;) {
       if (this.#slice.isUsedUp) yield;
       const holds = extremes.holds(comparison);
       if (holds !== undefined) return holds;
-      if (extremes.isComplete) return yield* this.#isAbsent(comparison, segment);
     }
   }
 
@@ -185,9 +192,9 @@ class PathSteps {
     return extremes;
   }
 
-  /** Whether no key of a segment has the operand. */
-  *#isAbsent(comparison: Compare, segment: Segment): Steps<boolean> {
-    const { target } = comparison;
+  /** The operands of NOT_EQUAL comparisons that keys of a segment have. */
+  *#foundIn(target: CompareTarget, segment: Segment): Steps<FoundOperands> {
+    if (this.#slice.isUsedUp) yield;
     const name = nameOf(target, segment);
     let found = this.#found.get(name);
     if (found === undefined) {
@@ -195,7 +202,7 @@ class PathSteps {
       while (!found.searchFurther()) yield;
       this.#found.set(name, found);
     }
-    return !found.has(operandOf(comparison));
+    return found;
   }
 
   #askedAt(target: CompareTarget): NotEqualOperands {

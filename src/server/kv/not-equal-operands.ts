@@ -44,15 +44,20 @@ export class NotEqualOperands {
     }
   }
 
-  /** Adds the operands that keys have to `found`, until the slice is used up or the cursor is at its end. */
-  findIn(cursor: KeyCursor, found: Set<SetElement>, slice: Slice): void {
-    while (cursor.next()) {
+  /**
+   * Adds the operands that keys have to `found`, until the slice is used up or the cursor is at its
+   * end. Returns the number of visited keys.
+   */
+  findIn(cursor: KeyCursor, found: Set<SetElement>, slice: Slice): number {
+    let keys = 0;
+    for (; cursor.next(); keys++) {
       const element =
         this.#target === CompareTarget.VALUE
           ? this.#valueElement(cursor, slice)
           : numberOf(cursor, this.#target);
       if (element !== undefined && this.#elements.has(element)) found.add(element);
     }
+    return keys;
   }
 
   #valueElement(cursor: KeyCursor, slice: Slice): string | undefined {
@@ -69,6 +74,7 @@ export class FoundOperands {
   readonly #asked: NotEqualOperands;
   readonly #cursor: KeyCursor;
   readonly #slice: Slice;
+  #keys = 0;
 
   constructor(asked: NotEqualOperands, cursor: KeyCursor, slice: Slice) {
     this.#asked = asked;
@@ -78,8 +84,13 @@ export class FoundOperands {
 
   /** Continues the search; returns false while there are more keys. */
   searchFurther(): boolean {
-    this.#asked.findIn(this.#cursor, this.#elements, this.#slice);
+    this.#keys += this.#asked.findIn(this.#cursor, this.#elements, this.#slice);
     return this.#cursor.isAtEnd;
+  }
+
+  /** Whether the range has no keys; known after the search. */
+  get isEmpty(): boolean {
+    return this.#keys === 0;
   }
 
   has(operand: Operand): boolean {

@@ -109,14 +109,14 @@ export class Extremes {
   }
 
   /**
-   * Whether a comparison holds for all keys. Undefined if the slice is used up, or if the operand is between
-   * the extremes and the comparison requires that no key has it.
+   * Whether a comparison holds for all keys. Undefined if the slice is used up. The extremes decide
+   * NOT_EQUAL only for a single key.
    */
   holds(comparison: Compare): boolean | undefined {
     const operand = operandOf(comparison);
     for (;;) {
       const holds = this.#decide(comparison, operand);
-      if (holds !== undefined || this.isComplete) return holds;
+      if (holds !== undefined) return holds;
       if (!this.#searchFurther() && !this.isComplete) return undefined;
     }
   }
@@ -130,8 +130,7 @@ export class Extremes {
     const low = compareOperands(this.#lowest, operand);
     const high = compareOperands(this.#highest, operand);
     if (!satisfies(result, low) || !satisfies(result, high)) return false;
-    if (!isComplete) return undefined;
-    return result === CompareResult.NOT_EQUAL && low < 0 && high > 0 ? undefined : true;
+    return isComplete ? true : undefined;
   }
 
   /** Continues to the next key that changes an extreme; returns false if there was none in this slice. */
