@@ -1,20 +1,10 @@
+import type { DeletionRun } from './deletion-run.js';
+import type { KeyChange } from './key-change.js';
 import type { KeyEntry } from './key-index/key-entry.js';
 import { KeyTree } from './key-index/key-tree.js';
 import type { Records } from './records.js';
 import { revisionCode } from './revision-key.js';
 import type { LeaseAttachments } from './types.js';
-
-/** One change of a transaction, in the form that the watch hub receives. */
-export interface KeyChange {
-  readonly key: string;
-  readonly main: number;
-  readonly code: number;
-  /** The encoded record. */
-  readonly record: Buffer;
-  readonly entry: KeyEntry;
-  /** The memory address of the key's previous record, which may have been dropped; 0 if unknown or none. */
-  readonly previousAddress: number;
-}
 
 /**
  * The state of the store: the index, the records and the revisions. Every method is one synchronous step.
@@ -112,5 +102,17 @@ export class KeySpace {
     entry.change(main, code, 0, 0, 0n, this.records.lastAddress, record.length);
     if (lease !== 0n) this.leases.detach(lease, key);
     return { key, main, code, record, entry, previousAddress };
+  }
+
+  /** Like {@link delete}, as the next change of a run. */
+  deleteInRun(run: DeletionRun, entry: KeyEntry): void {
+    const { records } = this;
+    const { main } = run;
+    const { lease } = entry;
+    const code = run.codeAt(run.length);
+    const size = records.appendToRun(run, entry, entry.modRevision < main ? entry.address : 0);
+    entry.expectManyChanges();
+    entry.change(main, code, 0, 0, 0n, records.lastAddress, size);
+    if (lease !== 0n) this.leases.detach(lease, entry.key);
   }
 }

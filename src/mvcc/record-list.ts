@@ -17,7 +17,7 @@ export class RecordList implements Iterable<Buffer> {
   length = 0;
   /** Size of the records in a response, including the tag and length before each. */
   fieldBytes = 0;
-  #places = new Uint32Array(INITIAL_RECORDS * NUMBERS_PER_RECORD);
+  #places: Uint32Array;
   #sources: Buffer[] = [];
   /** The index of each buffer; undefined while there is only one. */
   #numbers: Map<Buffer, number> | undefined;
@@ -26,6 +26,10 @@ export class RecordList implements Iterable<Buffer> {
   #chunks: Set<Buffer> | undefined;
   #chunk: Buffer | undefined;
   #chunkUsed = 0;
+
+  constructor(expectedRecords = INITIAL_RECORDS) {
+    this.#places = new Uint32Array(Math.max(1, expectedRecords) * NUMBERS_PER_RECORD);
+  }
 
   /** Adds the record `source[start, end)` without copying it. */
   addView(source: Buffer, start: number, end: number): void {

@@ -119,6 +119,18 @@ export function writeTombstone(target: Buffer, offset: number, key: string): num
   return writeKey(target, offset, key);
 }
 
+/** Size of the deletion record of a key with so many bytes. */
+export function tombstoneSizeOf(keyLength: number): number {
+  return bytesSize(keyLength);
+}
+
+/** Writes what comes before the key in a deletion record; returns where the key belongs. */
+export function writeTombstoneHead(target: Buffer, offset: number, keyLength: number): number {
+  if (keyLength === 0) return offset;
+  target[offset] = TAG_KEY;
+  return writeVarint(target, offset + 1, keyLength);
+}
+
 /** Encodes a record into a new buffer. */
 export function encodeRecord(fields: RecordFields): Buffer {
   const { key, createRevision, modRevision, version, value, lease } = fields;

@@ -1,4 +1,5 @@
 import { Bucket } from '../storage/backend/index.js';
+import type { DeletionRun } from './deletion-run.js';
 import { CorruptStoreError } from './errors.js';
 import type { KeyEntry } from './key-index/key-entry.js';
 import {
@@ -6,8 +7,10 @@ import {
   hashRecordValue,
   recordSize,
   tombstoneSize,
+  tombstoneSizeOf,
   writeRecord,
   writeTombstone,
+  writeTombstoneHead,
 } from './record.js';
 import type { RecordList } from './record-list.js';
 import { encodeRevisionKey } from './revision-key.js';
@@ -70,6 +73,32 @@ export class Records {
     const { target, targetOffset } = log;
     writeTombstone(target, targetOffset, key);
     return this.keep(main, code, target.subarray(targetOffset, targetOffset + size));
+  }
+
+  /**
+   * Writes the record of a key's deletion and adds it to a run; returns its size. Its address is
+   * {@link lastAddress}. The store gets it with {@link keepRun}.
+   */
+  appendToRun(run: DeletionRun, entry: KeyEntry, previousAddress: number): number {
+    const { log } = this;
+    const { keyLength } = entry;
+    const size = tombstoneSizeOf(keyLength);
+    this.lastAddress = log.reserve(size);
+    const { target, targetOffset } = log;
+    entry.copyKeyTo(target, writeTombstoneHead(target, targetOffset, keyLength));
+    this.noteRecent(run.main, run.codeAt(run.length), this.lastAddress);
+    run.add(target, targetOffset, targetOffset + size, previousAddress);
+    return size;
+  }
+
+  /** Passes a complete run to the store. */
+  keepRun(run: DeletionRun): void {
+    const { store } = this;
+    if (store.putRun !== undefined) {
+      store.putRun(run);
+      return;
+    }
+    for (let at = 0; at < run.length; at++) store.put(Bucket.key, run.keyAt(at), run.valueAt(at));
   }
 
   private keep(main: number, code: number, record: Buffer): Buffer {

@@ -117,9 +117,10 @@ export class RevisionRing {
 
   private enlarged(from: Float64Array, capacity: number): Float64Array<ArrayBuffer> {
     const to = new Float64Array(capacity);
-    for (let number = this.firstNumber; number < this.endNumber; number++) {
-      to[number & (capacity - 1)] = from[number & (this.capacity - 1)] as number;
-    }
+    // The ring is full: its older changes lie from this slot on, the newer ones before it.
+    const slot = this.firstNumber & (from.length - 1);
+    to.set(from.subarray(slot), this.firstNumber & (capacity - 1));
+    to.set(from.subarray(0, slot), (this.endNumber - slot) & (capacity - 1));
     return to;
   }
 }

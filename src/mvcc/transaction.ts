@@ -1,10 +1,11 @@
 import { invariant } from '../base/invariant.js';
-import type { KeyEntry } from './key-index/key-entry.js';
+import { DeletionRun } from './deletion-run.js';
+import type { ChangeList, KeyChange } from './key-change.js';
 import type { TreePosition } from './key-index/key-tree.js';
-import type { LeafNode } from './key-index/key-tree-nodes.js';
-import { type KeySpan, keyRange } from './key-range.js';
-import type { KeyChange, KeySpace } from './key-space.js';
-import { readRange } from './range-read.js';
+import { type LeafNode, NODE_CAPACITY } from './key-index/key-tree-nodes.js';
+import { type KeyRange, type KeySpan, keyRange } from './key-range.js';
+import type { KeySpace } from './key-space.js';
+import { countLive, readRange } from './range-read.js';
 import { readRecordMeta } from './record.js';
 import type { RangeOptions, RangeResult, WriteTransaction } from './types.js';
 
@@ -17,17 +18,39 @@ const MAX_LISTED_CHANGES = 100_000;
 /** The check runs in one turn, which 100,000 changes would stretch to 300 ms. */
 const MAX_CHECKED_CHANGES = 1000;
 
+/** A range with so many keys is deleted in runs. For fewer, a run costs more than it saves. */
+const MIN_RUN_KEYS = 256;
+
 const extended = (span: KeySpan, { key }: Pick<KeyChange, 'key'>): KeySpan =>
   key >= span.first && key <= span.last
     ? span
     : { first: key < span.first ? key : span.first, last: key > span.last ? key : span.last };
+
+const endsOf = (run: DeletionRun): [KeyChange, KeyChange] => [
+  run.changeAt(0),
+  run.changeAt(run.length - 1),
+];
+
+/** The changes of both lists, in the order in which they were made. */
+function* merged(singles: readonly KeyChange[], runs: readonly DeletionRun[]) {
+  let next = 0;
+  let sub = 0;
+  for (const run of runs) {
+    for (; sub < run.firstSub; sub++) yield singles[next++] as KeyChange;
+    yield* run.changes();
+    sub += run.length;
+  }
+  while (next < singles.length) yield singles[next++] as KeyChange;
+}
 
 /** See {@link WriteTransaction}. Changes are made in the index at once; no other code runs in between. */
 export class Transaction implements WriteTransaction {
   private readonly space: KeySpace;
   private readonly onCommit: (transaction: Transaction) => void;
   private readonly base: number;
+  /** The listed changes: single ones, and runs. */
   private readonly log: KeyChange[] = [];
+  private runs: DeletionRun[] | undefined = undefined;
   changes = 0;
   /** Number of operations so far, whether they found a key or not. */
   ranges = 0;
@@ -47,20 +70,36 @@ export class Transaction implements WriteTransaction {
   }
 
   /** All changes; undefined if there are too many. */
-  get listedChanges(): readonly KeyChange[] | undefined {
-    return this.log.length === this.changes ? this.log : undefined;
+  get listedChanges(): ChangeList | undefined {
+    const { changes, log, runs } = this;
+    if (changes > MAX_LISTED_CHANGES) return undefined;
+    return runs === undefined
+      ? log
+      : { length: changes, [Symbol.iterator]: () => merged(log, runs) };
   }
 
   /** The first and the last changed key. Known only if not all changes are listed. */
   changedSpan: KeySpan | undefined = undefined;
 
   private note(change: KeyChange): void {
-    if (this.changes++ < MAX_LISTED_CHANGES) {
-      this.log.push(change);
-      return;
-    }
-    this.changedSpan ??= this.log.reduce(extended, { first: change.key, last: change.key });
-    this.changedSpan = extended(this.changedSpan, change);
+    if (++this.changes <= MAX_LISTED_CHANGES) this.log.push(change);
+    else this.noteUnlisted([change]);
+  }
+
+  private noteRun(run: DeletionRun): void {
+    this.changes += run.length;
+    if (this.changes <= MAX_LISTED_CHANGES) {
+      this.runs ??= [];
+      this.runs.push(run);
+    } else this.noteUnlisted(endsOf(run));
+  }
+
+  private noteUnlisted(changes: readonly [KeyChange, ...KeyChange[]]): void {
+    const { key } = changes[0];
+    this.changedSpan ??= this.log
+      .concat(this.runs?.flatMap(endsOf) ?? [])
+      .reduce(extended, { first: key, last: key });
+    this.changedSpan = changes.reduce(extended, this.changedSpan);
   }
 
   put(key: string, value: Uint8Array, lease: bigint): void {
@@ -80,44 +119,56 @@ export class Transaction implements WriteTransaction {
     this.deletes++;
     const entry = this.space.tree.get(key);
     if (entry?.isLive !== true) return;
-    this.deleteEntry(entry);
+    this.note(this.space.delete(this.base + 1, this.changes, entry));
     this.space.tree.adjustLive(key, -1);
+  }
+
+  deleteSome(start: string, end: string, limit: number): string | undefined {
+    const range = keyRange(start, end);
+    // The walk ends after the leaf in which it reaches the limit.
+    const most = Math.min(countLive(this.space, range), limit + NODE_CAPACITY);
+    const run =
+      most >= MIN_RUN_KEYS ? new DeletionRun(this.base + 1, this.changes, most) : undefined;
+    const next = this.deleteFromLeaves(range, limit, run);
+    if (run !== undefined && run.length > 0) {
+      this.space.records.keepRun(run);
+      this.noteRun(run);
+    }
+    if (next === undefined) this.deletes++;
+    return next;
   }
 
   /**
    * Deleting marks entries and does not change the structure of the tree, so the walk can continue. It skips
    * leaves with only deleted keys, because a transaction may delete the same large range many times.
    */
-  deleteSome(start: string, end: string, limit: number): string | undefined {
-    const range = keyRange(start, end);
+  private deleteFromLeaves(range: KeyRange, limit: number, run?: DeletionRun): string | undefined {
     const { tree } = this.space;
-    let position = tree.seekLive(start);
+    let position = tree.seekLive(range.start);
     for (let seen = 0; position !== undefined; ) {
       const { leaf, index }: TreePosition = position;
       const stop: number = leaf.stopAt(range.end);
       seen += stop - index;
-      this.deleteFromLeaf(leaf, index, stop);
-      const next: string | undefined = leaf.next?.keyAt(0);
+      this.deleteFromLeaf(leaf, index, stop, run);
+      const { next } = leaf;
       if (stop < leaf.length || next === undefined) break;
-      if (seen >= limit) return next;
-      position = tree.seekLive(next);
+      if (seen >= limit) return next.keyAt(0);
+      position = next.live > 0 ? { leaf: next, index: 0 } : tree.seekLive(next.keyAt(0));
     }
-    this.deletes++;
     return undefined;
   }
 
-  private deleteFromLeaf(leaf: LeafNode, from: number, below: number): void {
+  private deleteFromLeaf(leaf: LeafNode, from: number, below: number, run?: DeletionRun): void {
     if (leaf.live === 0) return;
-    const before = this.changes;
+    const { space } = this;
+    let count = 0;
     for (let index = from; index < below; index++) {
-      if (leaf.isLiveAt(index)) this.deleteEntry(leaf.entryAt(index));
+      if (!leaf.isLiveAt(index)) continue;
+      count++;
+      if (run !== undefined) space.deleteInRun(run, leaf.entryAt(index));
+      else this.note(space.delete(this.base + 1, this.changes, leaf.entryAt(index)));
     }
-    const count = this.changes - before;
-    if (count > 0) this.space.tree.adjustLive(leaf.keyAt(from), -count);
-  }
-
-  private deleteEntry(entry: KeyEntry): void {
-    this.note(this.space.delete(this.base + 1, this.changes, entry));
+    if (count > 0) space.tree.adjustLive(leaf.keyAt(from), -count);
   }
 
   range(options: RangeOptions): RangeResult {
@@ -127,12 +178,14 @@ export class Transaction implements WriteTransaction {
 
   /** A costly check: the index says of the keys changed last what their last records say. */
   checkAgainstIndex(): void {
-    for (const { key, main, record } of new Map(
-      this.log.slice(-MAX_CHECKED_CHANGES).map((change) => [change.key, change]),
+    const last = [...(this.runs?.flatMap(endsOf) ?? []), ...this.log.slice(-MAX_CHECKED_CHANGES)];
+    for (const { key, main, code, record } of new Map(
+      last.map((change) => [change.key, change]),
     ).values()) {
       const entry = this.space.tree.get(key);
       invariant(entry?.modRevision === main, 'a changed key is in the index');
-      if (!entry.isLive) continue;
+      // A key may have been put again by a change that is not listed.
+      if (!entry.isLive || entry.code !== code) continue;
       const { createRevision, version, lease } = readRecordMeta(record);
       const isSame =
         entry.createRevision === createRevision &&

@@ -6,7 +6,7 @@
 import type { Clock } from '../base/clock.js';
 import type { Logger } from '../base/logger.js';
 import type { Histogram } from '../base/metrics.js';
-import type { Bucket, RecordVisitor } from '../storage/backend/index.js';
+import type { Bucket, RecordRun, RecordVisitor } from '../storage/backend/index.js';
 
 import type { RecordList } from './record-list.js';
 
@@ -26,6 +26,8 @@ export interface RecordScanRange {
 export interface RecordStore {
   /** Buffers a write. Do not modify `key` and `value` afterwards. */
   put(bucket: Bucket, key: Buffer, value: Buffer): void;
+  /** The same for many records of the key bucket. A store without it gets them one by one. */
+  putRun?(run: RecordRun): void;
   /** Buffers a removal. The key need not exist. */
   delete(bucket: Bucket, key: Buffer, valueSizeBytes?: number): void;
   /** Closes a group of writes that does not belong to a log entry. */

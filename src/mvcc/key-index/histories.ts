@@ -1,6 +1,8 @@
 /** Versions in a sealed block. The history of a key that was written a million times is never copied. */
 const BLOCK_VERSIONS = 256;
 const MIN_CAPACITY_VERSIONS = 64;
+/** A new shared array has room for so many times what is used. */
+const GROWTH = 1.5;
 
 /** A version is two numbers: its main revision, and its sized code (`sized-code.ts`). */
 export const MAIN = 0;
@@ -25,6 +27,7 @@ interface Sealed {
  * array that all rows share; when they fill a block, they move out into one of their own.
  */
 export class Histories {
+  readonly #rows: number;
   readonly #places: Uint32Array;
   #shared = new Float64Array(MIN_CAPACITY_VERSIONS * 2);
   #end = 0;
@@ -33,6 +36,7 @@ export class Histories {
   #sealed: Map<number, Sealed> | undefined;
 
   constructor(rows: number) {
+    this.#rows = rows;
     this.#places = new Uint32Array(rows * PLACE_NUMBERS);
   }
 
@@ -57,16 +61,47 @@ export class Histories {
   }
 
   push(index: number, main: number, sized: number): void {
-    const room = this.#place(index, ROOM);
-    if (this.#place(index, LENGTH) === room) {
+    const places = this.#places;
+    const place = index * PLACE_NUMBERS;
+    const room = places[place + ROOM] as number;
+    if (places[place + LENGTH] === room) {
       if (room === BLOCK_VERSIONS) this.#seal(index);
       else this.#enlarge(index, Math.max(1, room * 2));
     }
-    const length = this.#place(index, LENGTH);
-    const at = (this.#place(index, OFFSET) + length) * 2;
+    const length = places[place + LENGTH] as number;
+    const at = ((places[place + OFFSET] as number) + length) * 2;
     this.#shared[at + MAIN] = main;
     this.#shared[at + SIZED] = sized;
-    this.#places[index * PLACE_NUMBERS + LENGTH] = length + 1;
+    places[place + LENGTH] = length + 1;
+  }
+
+  /**
+   * Call it before {@link push} if many rows are about to get a version. If that needs a larger
+   * array, all rows get their room now: growing step by step would copy everything five times.
+   */
+  expectMany(index: number): void {
+    const room = this.#place(index, ROOM);
+    if (this.#place(index, LENGTH) < room || room === BLOCK_VERSIONS) return;
+    if ((this.#end + this.#roomForNext(index)) * 2 > this.#shared.length) this.#enlargeAll();
+  }
+
+  #enlargeAll(): void {
+    let capacity = 0;
+    const usedBefore = this.#usedVersions;
+    for (let row = 0; row < this.#rows; row++) {
+      const wanted = this.#roomForNext(row);
+      capacity += wanted;
+      // A row without versions has no room; it will take its one from the end.
+      if (this.#place(row, ROOM) > 0) this.#setRoom(row, wanted);
+    }
+    this.#repack(Math.max(capacity, usedBefore * GROWTH));
+  }
+
+  /** The room that a row has after its next version. */
+  #roomForNext(index: number): number {
+    const room = this.#place(index, ROOM);
+    const mustGrow = this.#place(index, LENGTH) === room && room < BLOCK_VERSIONS;
+    return mustGrow ? Math.max(1, room * 2) : room;
   }
 
   /** Forgets the oldest versions of a row; it must have so many. */
@@ -78,10 +113,10 @@ export class Histories {
     this.#shared.copyWithin(offset * 2, (offset + rest) * 2, (offset + length) * 2);
     this.#places[index * PLACE_NUMBERS + LENGTH] = length - rest;
     if (length > rest) return;
-    this.#usedVersions -= this.#place(index, ROOM);
-    this.#places[index * PLACE_NUMBERS + ROOM] = 0;
+    this.#setRoom(index, 0);
     const capacity = this.#shared.length / 2;
-    if (capacity > MIN_CAPACITY_VERSIONS && this.#usedVersions * 4 < capacity) this.#repack(0);
+    if (capacity > MIN_CAPACITY_VERSIONS && this.#usedVersions * 4 < capacity)
+      this.#repack(this.#usedVersions * GROWTH);
   }
 
   #place(index: number, column: number): number {
@@ -110,19 +145,23 @@ export class Histories {
     return dropped;
   }
 
-  #enlarge(index: number, room: number): void {
-    if ((this.#end + room) * 2 > this.#shared.length) this.#repack(room);
+  #setRoom(index: number, room: number): void {
     this.#usedVersions += room - this.#place(index, ROOM);
     this.#places[index * PLACE_NUMBERS + ROOM] = room;
+  }
+
+  #enlarge(index: number, room: number): void {
+    if ((this.#end + room) * 2 > this.#shared.length)
+      this.#repack((this.#usedVersions + room) * GROWTH);
+    this.#setRoom(index, room);
     this.#moveToEnd(index, this.#shared);
   }
 
-  #repack(moreVersions: number): void {
+  #repack(capacity: number): void {
     const old = this.#shared;
-    const capacity = Math.ceil((this.#usedVersions + moreVersions) * 1.5);
-    this.#shared = new Float64Array(Math.max(MIN_CAPACITY_VERSIONS, capacity) * 2);
+    this.#shared = new Float64Array(Math.max(MIN_CAPACITY_VERSIONS, Math.ceil(capacity)) * 2);
     this.#end = 0;
-    for (let index = 0; index < this.#places.length / PLACE_NUMBERS; index++) {
+    for (let index = 0; index < this.#rows; index++) {
       if (this.#place(index, ROOM) > 0) this.#moveToEnd(index, old);
     }
   }
@@ -131,7 +170,8 @@ export class Histories {
     const from = this.#place(index, OFFSET) * 2;
     const to = this.#end * 2;
     const numbers = this.#place(index, LENGTH) * 2;
-    for (let at = 0; at < numbers; at++) this.#shared[to + at] = source[from + at] as number;
+    const shared = this.#shared;
+    for (let at = 0; at < numbers; at++) shared[to + at] = source[from + at] as number;
     this.#places[index * PLACE_NUMBERS + OFFSET] = this.#end;
     this.#end += this.#place(index, ROOM);
   }

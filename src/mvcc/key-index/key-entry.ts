@@ -18,6 +18,9 @@ import {
 /** Means all changes of a revision. It is a small integer in V8, which needs no heap object. */
 export const ALL_CHANGES = 2 ** 30 - 1;
 
+/** Up to this length, a loop over the bytes is faster than a native call. */
+const SHORT_KEY_BYTES = 64;
+
 /** One revision of a key; {@link KeyEntry.locate} fills it. */
 export interface LocatedRevision {
   main: number;
@@ -49,6 +52,15 @@ export class KeyEntry {
     const { keys } = this.#chunk;
     const offset = keys.offsetOf(this.#index);
     return keys.bufferOf(this.#index).toString('latin1', offset, offset + this.keyLength);
+  }
+
+  copyKeyTo(target: Buffer, at: number): void {
+    const { keys } = this.#chunk;
+    const source = keys.bufferOf(this.#index);
+    const start = keys.offsetOf(this.#index);
+    const length = keys.lengthOf(this.#index);
+    if (length > SHORT_KEY_BYTES) source.copy(target, at, start, start + length);
+    else for (let n = 0; n < length; n++) target[at + n] = source[start + n] as number;
   }
 
   get keyLength(): number {
@@ -153,6 +165,11 @@ export class KeyEntry {
     numbers[at + VERSION] = version;
     numbers[at + ADDRESS] = address;
     if (lease !== 0n || chunk.leases !== undefined) this.#setLease(lease);
+  }
+
+  /** Call it before {@link change} if many keys of the index are about to change. */
+  expectManyChanges(): void {
+    this.#chunk.histories?.expectMany(this.#index);
   }
 
   /** Call it before the row is freed. */

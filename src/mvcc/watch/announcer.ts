@@ -1,8 +1,9 @@
 import { type Clock, nextTurn } from '../../base/clock.js';
 import { errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
+import type { ChangeList, KeyChange } from '../key-change.js';
 import { type KeySpan, overlaps } from '../key-range.js';
-import type { KeyChange, KeySpace } from '../key-space.js';
+import type { KeySpace } from '../key-space.js';
 import { FETCH_COST } from '../slice.js';
 import { ChangeEvent } from './change-events.js';
 import type { Watcher } from './watcher.js';
@@ -39,9 +40,16 @@ export interface AnnouncerDependencies {
 export interface RevisionChanges {
   readonly revision: number;
   /** Undefined if there are too many to be listed. */
-  readonly listedChanges: readonly KeyChange[] | undefined;
+  readonly listedChanges: ChangeList | undefined;
   /** The changed keys are in this span; known only if they are not listed. */
   readonly changedSpan: KeySpan | undefined;
+}
+
+/** The change of a list that has just one. */
+function onlyOf(changes: ChangeList | undefined): KeyChange | undefined {
+  if (changes?.length !== 1) return undefined;
+  const [change] = changes;
+  return change;
 }
 
 /**
@@ -85,8 +93,8 @@ export class Announcer {
       return;
     }
     if (synced.size === 0) return;
-    const first = listedChanges?.[0];
-    if (listedChanges?.length === 1 && first !== undefined) {
+    const first = onlyOf(listedChanges);
+    if (first !== undefined) {
       this.#matches.length = 0;
       synced.collect(first.key, this.#matches);
       if (this.#matches.length === 0) return;
@@ -146,10 +154,8 @@ export class Announcer {
   #stepsOf(changes: RevisionChanges): Generator<void, void> {
     const { revision, listedChanges, changedSpan } = changes;
     if (listedChanges === undefined) return this.#leaveBehind(revision, changedSpan);
-    const [first] = listedChanges;
-    if (listedChanges.length === 1 && first !== undefined) {
-      return this.#sendEventInTurns(revision, first);
-    }
+    const first = onlyOf(listedChanges);
+    if (first !== undefined) return this.#sendEventInTurns(revision, first);
     return this.#sendBatches(revision, listedChanges);
   }
 
@@ -216,7 +222,7 @@ export class Announcer {
   }
 
   /** Collects the events of each watcher and sends them as one response; yields at the end of a turn. */
-  *#sendBatches(revision: number, changes: readonly KeyChange[]): Generator<void, void> {
+  *#sendBatches(revision: number, changes: ChangeList): Generator<void, void> {
     const { records } = this.#dependencies.space;
     const touched: Watcher[] = [];
     this.#gatheredEvents = 0;

@@ -44,6 +44,7 @@ import type { ScanRange } from './scan.js';
 import { type BackendView, PrefixedKeys, prefixedRange } from './scan.js';
 import { KeyBucketSpace, SizeEstimate } from './size.js';
 import { Views } from './views.js';
+import type { RecordRun } from './write-buffer.js';
 import { WriteQueue } from './write-queue.js';
 
 export interface BackendOptions {
@@ -243,6 +244,15 @@ export class Backend {
     // Keys of the key bucket are revisions, which are never written twice.
     if (bucket === 'key') this.#queue.countLive(1, sizeBytes);
     this.#size.add(sizeBytes);
+  }
+
+  /** Like {@link put} for each record of a run in the key bucket, but in constant time. */
+  putRun(run: RecordRun): void {
+    this.#assertOpen();
+    this.#isUntouched = false;
+    this.#queue.addRun(BUCKET_PREFIXES.key, run);
+    this.#queue.countLive(run.length, run.sizeBytes);
+    this.#size.add(run.sizeBytes);
   }
 
   /**

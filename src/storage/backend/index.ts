@@ -33,3 +33,4 @@ export { type CheckProgress, checkFolder } from './leveldb/index.js';
 export { hasReplaced, moveIntoPlace, type ReplaceStep, removeReplaced } from './replace.js';
 export type { BackendView, ScanRange, SnapshotPosition } from './scan.js';
 export { FILES_MAGIC, packFiles, type StoreFile, unpackFiles } from './store-files.js';
+export type { RecordRun } from './write-buffer.js';

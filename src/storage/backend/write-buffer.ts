@@ -33,14 +33,44 @@ export interface Slice {
   readonly position: StorePosition;
 }
 
+/** Many records with different keys, which are made only when they are asked for. It must not change. */
+export interface RecordRun {
+  readonly length: number;
+  /** The size of all keys and values. */
+  readonly sizeBytes: number;
+  keyAt(position: number): Buffer;
+  valueAt(position: number): Buffer;
+  positionOf(key: Buffer): number | undefined;
+}
+
+/** Records that take few objects. */
+type Pack = Pick<PackedRecords, 'at' | 'find'>;
+
+function packOf(prefix: number, run: RecordRun): Pack {
+  const at = (position: number) => ({
+    prefix,
+    key: run.keyAt(position),
+    value: run.valueAt(position),
+  });
+  return {
+    at,
+    find(wantedPrefix, key) {
+      const position = wantedPrefix === prefix ? run.positionOf(key) : undefined;
+      return position === undefined ? undefined : at(position);
+    },
+  };
+}
+
 /**
  * An append-only list of puts and deletes, which keeps references to keys and values. Adding is frequent, so
  * it only appends to arrays. The hash table for look-ups is built on the first look-up. It contains only the
  * records that are not packed, so no look-up has to add a million of them.
  */
 export class WriteBuffer {
-  /** All records before the newest ones, {@link RECORDS_PER_PACK} in each item. */
-  readonly #packed: PackedRecords[] = [];
+  /** All records before the newest ones, and the position of the first one in each pack. */
+  readonly #packed: Pack[] = [];
+  readonly #packStarts: number[] = [];
+  #packedRecords = 0;
   /** The newest records: the prefix byte of the bucket, the key, and the value or `undefined` for a deletion. */
   #prefixes: number[] = [];
   #keys: Buffer[] = [];
@@ -63,7 +93,7 @@ export class WriteBuffer {
   #lookedUpTo = 0;
 
   get recordCount(): number {
-    return this.#packed.length * RECORDS_PER_PACK + this.#keys.length;
+    return this.#packedRecords + this.#keys.length;
   }
 
   /** Whether records were added after the last closed group. */
@@ -84,8 +114,20 @@ export class WriteBuffer {
     this.sizeBytes += key.length + (value === undefined ? 0 : value.length) + RECORD_OVERHEAD_BYTES;
   }
 
+  addRun(prefix: number, run: RecordRun): void {
+    if (this.#keys.length > 0) this.#pack();
+    this.#addPack(packOf(prefix, run), run.length);
+    this.sizeBytes += run.sizeBytes + run.length * RECORD_OVERHEAD_BYTES;
+  }
+
+  #addPack(pack: Pack, records: number): void {
+    this.#packed.push(pack);
+    this.#packStarts.push(this.#packedRecords);
+    this.#packedRecords += records;
+  }
+
   #pack(): void {
-    this.#packed.push(new PackedRecords(this.#prefixes, this.#keys, this.#values));
+    this.#addPack(new PackedRecords(this.#prefixes, this.#keys, this.#values), this.#keys.length);
     this.#prefixes = [];
     this.#keys = [];
     this.#values = [];
@@ -133,9 +175,15 @@ export class WriteBuffer {
 
   /** The record at a position in the order in which they were added. */
   at(position: number): BufferedRecord {
-    const packed = this.#packed[Math.floor(position / RECORDS_PER_PACK)];
-    if (packed !== undefined) return packed.at(position % RECORDS_PER_PACK);
-    return this.#unpacked(position - this.#packed.length * RECORDS_PER_PACK);
+    if (position >= this.#packedRecords) return this.#unpacked(position - this.#packedRecords);
+    const starts = this.#packStarts;
+    let low = 0;
+    for (let high = starts.length - 1; low < high; ) {
+      const middle = (low + high + 1) >>> 1;
+      if ((starts[middle] as number) <= position) low = middle;
+      else high = middle - 1;
+    }
+    return (this.#packed[low] as Pack).at(position - (starts[low] as number));
   }
 
   #unpacked(at: number): BufferedRecord {

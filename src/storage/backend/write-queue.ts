@@ -18,7 +18,7 @@ import type { KeyValueStore } from './key-value-store.js';
 import { decodeNumber, encodeNumber } from './numbers.js';
 import type { BufferedRecord } from './packed-records.js';
 import { PrefixedKeys } from './scan.js';
-import type { Slice, StorePosition } from './write-buffer.js';
+import type { RecordRun, Slice, StorePosition } from './write-buffer.js';
 import { SLICE_RECORDS, WriteBuffer } from './write-buffer.js';
 
 /**
@@ -156,7 +156,12 @@ export class WriteQueue {
     if (!this.#isFlushing) this.#armTimer();
   }
 
-  /** Counts an added (+1) or removed (-1) record of the key bucket. */
+  addRun(prefix: number, run: RecordRun): void {
+    this.#gathering.addRun(prefix, run);
+    if (!this.#isFlushing) this.#armTimer();
+  }
+
+  /** Counts added (positive) or removed (negative) records of the key bucket. */
   countLive(records: number, sizeBytes: number): void {
     this.#liveRecords = Math.max(0, this.#liveRecords + records);
     this.#liveBytes = this.#liveRecords === 0 ? 0 : Math.max(0, this.#liveBytes + sizeBytes);

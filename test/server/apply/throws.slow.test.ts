@@ -3,8 +3,9 @@
  * and holds what a member holds to which nothing of this happened.
  */
 import assert from 'node:assert/strict';
-import { cpSync } from 'node:fs';
-import { join } from 'node:path';
+import { createHash } from 'node:crypto';
+import { cpSync, readdirSync, readFileSync, statSync } from 'node:fs';
+import { basename, join } from 'node:path';
 import { before, describe, it, type TestContext } from 'node:test';
 import { decodeInternalRequest, RequestKind } from '../../../src/proto/internal-request.js';
 import { EntryType } from '../../../src/raft/index.js';
@@ -60,6 +61,18 @@ async function digestOf(folder: string, log: readonly Command[]): Promise<Digest
   }
 }
 
+/** The same for folders with the same files. LevelDB never reads its `LOG`, which tells times. */
+function fingerprintOf(folder: string): string {
+  const hash = createHash('sha256');
+  for (const name of readdirSync(folder, { recursive: true, encoding: 'utf8' }).sort()) {
+    const path = join(folder, name);
+    const isRead = statSync(path).isFile() && !basename(name).startsWith('LOG');
+    const content = isRead ? readFileSync(path) : Buffer.alloc(0);
+    hash.update(`${name} ${content.length}\n`).update(content);
+  }
+  return hash.digest('hex');
+}
+
 /** What is made to fail, and how much of the records is in memory meanwhile. */
 interface Trouble extends AppliedMemberOptions {
   readonly only?: string;
@@ -86,10 +99,14 @@ async function failEverywhere(
 ) {
   const { log, copy, expected } = await prepare(test, commands);
   const count = await countPoints(copy('counted'), log, trouble);
+  // Most points leave the very same files, and a start on them is more than half of the work.
+  const digests = new Map<string, Promise<Digest>>();
   await forEachPoint(count, async (point) => {
     const torn = copy(`torn-${point}`);
     const thrownAt = await applyWithFault(torn, log, point, trouble);
-    assert.deepEqual(await digestOf(torn, log), expected, `after a throw in ${thrownAt}`);
+    const files = fingerprintOf(torn);
+    if (!digests.has(files)) digests.set(files, digestOf(torn, log));
+    assert.deepEqual(await digests.get(files), expected, `after a throw in ${thrownAt}`);
   });
   return count;
 }
@@ -113,8 +130,11 @@ describe('an exception while an entry is applied leaves nothing behind', () => {
 describe('an exception in a later turn of a long entry leaves nothing behind', () => {
   const KEYS = 10_000;
   const puts = Array.from({ length: KEYS }, (_, key) => putOf(`k${key}`, '', { lease: 9n }));
-  const commands = { 'a delete of all keys': deleteOf('\0', '\0'), 'a revoke': revokeOf(9n) };
-  for (const [name, command] of Object.entries(commands)) {
+  const cases = [
+    ['a delete of all keys', deleteOf('\0', '\0'), 'Records.appendToRun'],
+    ['a revoke', revokeOf(9n), 'Backend.put'],
+  ] as const;
+  for (const [name, command, forEachKey] of cases) {
     it(name, async (test) => {
       const { log, copy, expected } = await prepare(test, [...puts, command]);
       for (const point of [1, KEYS / 4]) {
@@ -122,7 +142,7 @@ describe('an exception in a later turn of a long entry leaves nothing behind', (
         const member = await AppliedMember.open(torn);
         // The first turn runs at once, without the exception.
         const applying = member.apply(lastOf(log));
-        await assert.rejects(points.throwDuring(point, applying, 'Backend.put'), InjectedFault);
+        await assert.rejects(points.throwDuring(point, applying, forEachKey), InjectedFault);
         await member.close();
         assert.deepEqual(await digestOf(torn, log), expected);
       }
