@@ -3,15 +3,23 @@
  * damage, or says what is wrong and ends; nothing else is ever served.
  */
 import assert from 'node:assert/strict';
-import { readFileSync, truncateSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { after, before, describe, type TestContext, test } from 'node:test';
+import { syncMarkPath } from '../../src/storage/wal/index.js';
 import { CleanupList } from '../support/cleanup.js';
 import { EtcdClient } from '../support/etcd-client.js';
 import { temporaryFolder } from '../support/folders.js';
 import { type Member, startMember } from '../support/member.js';
 import { seed } from '../support/seed.js';
-import { copyDataFolder, type Frame, framesOf, lastWalFile } from './support/data-folder.js';
+import {
+  backendFolder,
+  copyDataFolder,
+  type Frame,
+  framesOf,
+  lastWalFile,
+  walFolder,
+} from './support/data-folder.js';
 import { Dice } from './support/dice.js';
 import { countKnownContent, type KnownWrite, writeKnownContent } from './support/known-content.js';
 import { memberOn } from './support/members.js';
@@ -85,7 +93,7 @@ function flip(path: string, from: number, to: number, dice: Dice): number {
   return offset;
 }
 
-/** What can be repaired: after it the member must serve. */
+/** What a torn write may leave: if the log's mark does not contradict that, the member must serve. */
 const TORN: Readonly<Record<string, Damage>> = {
   'cut within the last records': (path, content, dice) => {
     const { start, end } = lastFrames(content, dice);
@@ -132,6 +140,13 @@ const DAMAGED: Readonly<Record<string, Damage>> = {
   },
 };
 
+const unmarked =
+  (damage: Damage): Damage =>
+  (path, content, dice) => {
+    rmSync(syncMarkPath(dirname(path)));
+    return damage(path, content, dice);
+  };
+
 describe(`a damaged log (again with KVORUM_TEST_SEED=${seed})`, () => {
   let onlyInLog: Content;
   let inBackend: Content;
@@ -144,7 +159,8 @@ describe(`a damaged log (again with KVORUM_TEST_SEED=${seed})`, () => {
   for (const [name, damage] of Object.entries(TORN)) {
     test(`${name}: all before it is served`, (context) =>
       forCases(name, async (dice) => {
-        const { outcome, member, durable } = await startDamaged(context, onlyInLog, damage, dice);
+        const torn = unmarked(damage);
+        const { outcome, member, durable } = await startDamaged(context, onlyInLog, torn, dice);
         assert.equal(outcome, 'serves', JSON.stringify(outcome));
         await verifyServed(member, onlyInLog, durable);
         await verifyGoesOn(member, onlyInLog);
@@ -168,6 +184,27 @@ describe(`a damaged log (again with KVORUM_TEST_SEED=${seed})`, () => {
         else requireNamesLog(outcome, member);
       }));
   }
+
+  test('a log that lost synced writes is refused until its mark is deleted', async (context) => {
+    const folder = join(temporaryFolder(context), 'data');
+    copyDataFolder(inBackend.folder, folder);
+    rmSync(backendFolder(folder), { recursive: true });
+    const offset = cut(lastWalFile(folder), inBackend, someFrame(inBackend, new Dice(seed)).start);
+    const member = await memberOn(context, folder);
+    await assert.rejects(member.start(), /the end of the log is missing/);
+    rmSync(syncMarkPath(walFolder(folder)));
+    await member.start();
+    await verifyServed(member, inBackend, writesBefore(inBackend, offset));
+  });
+
+  test('a log without segments is not begun anew beside an empty backend', async (context) => {
+    const folder = join(temporaryFolder(context), 'data');
+    copyDataFolder(inBackend.folder, folder);
+    for (const path of [backendFolder(folder), lastWalFile(folder)])
+      rmSync(path, { recursive: true });
+    const member = await memberOn(context, folder);
+    await assert.rejects(member.start(), /the files of the log are missing/);
+  });
 
   test('a log that lost everything beside a full backend is refused, again and again', async (context) => {
     const lost: Damage = (path, content) => cut(path, content, 0);

@@ -18,7 +18,9 @@ import {
   openWal,
   removeWal,
   startingSnapshot,
+  syncMarkPath,
   type Wal,
+  WalDirectoryError,
   type WalFailedError,
   walExists,
 } from '../../storage/wal/index.js';
@@ -84,10 +86,24 @@ export async function openRaftLog(
   dependencies: RaftLogDependencies,
 ): Promise<RaftLog> {
   const exists = await walExists(dependencies.disk, options.walFolder);
+  if (!exists) await refuseIfLogIsLost(options, dependencies.disk);
   const log = await (exists ? reopen : create)(options, dependencies);
   // Not before: without a log, this member has not joined.
   await tryToWriteMarker(join(options.dataDir, 'member', 'snap'), dependencies);
   return log;
+}
+
+/**
+ * A member may have voted although its backend is still empty. The mark alone does not show that: it
+ * stays in `--wal-dir` when a person removes the segments and empties the data directory.
+ */
+async function refuseIfLogIsLost(
+  { dataDir, walFolder }: RaftLogOptions,
+  disk: Disk,
+): Promise<void> {
+  const hasJoined = await disk.exists(join(dataDir, 'member', 'snap', 'db'));
+  if (!hasJoined || !(await disk.exists(syncMarkPath(walFolder)))) return;
+  throw new WalDirectoryError(`wal: the files of the log are missing: in ${walFolder}`);
 }
 
 function walParts(options: RaftLogOptions, dependencies: RaftLogDependencies) {
@@ -96,6 +112,7 @@ function walParts(options: RaftLogOptions, dependencies: RaftLogDependencies) {
     {
       directory: options.walFolder,
       unsafeNoSync: options.unsafeNoFsync,
+      keepsSyncMark: true,
       ...(options.walSegmentBytes && { segmentSizeBytes: options.walSegmentBytes }),
     },
     {

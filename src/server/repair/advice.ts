@@ -1,5 +1,6 @@
 /** The commands with which a person replaces data that the member cannot repair. */
 import { dirname, join, resolve, sep } from 'node:path';
+import { syncMarkPath } from '../../storage/wal/index.js';
 import { DAMAGED_MEMBER } from '../bootstrap/data-directory.js';
 import type { ServerOptions } from '../options.js';
 
@@ -26,10 +27,14 @@ function setAside({ dataDir, walDir }: AdviceOptions, { hasLog, unixMs }: Situat
   const member = join(dataDir, 'member');
   const aside = quoted(join(dataDir, `${DAMAGED_MEMBER}${Math.floor(unixMs / 1000)}`));
   const move = `mv ${quoted(member)} ${aside}`;
-  if (walDir === '' || isWithin(walDir, member) || !hasLog) return move;
+  if (walDir === '' || isWithin(walDir, member)) return move;
+  // A restore needs the folder empty.
+  const unmark = `rm -f ${quoted(syncMarkPath(walDir))}`;
+  if (!hasLog) return `${move} && ${unmark}`;
+  if (dirname(resolve(walDir)) === resolve(dataDir))
+    return `${move} && mv ${quoted(walDir)} ${aside}`;
   // Elsewhere, the log's folder may be a mount point.
-  const isOwnFolder = dirname(resolve(walDir)) === resolve(dataDir);
-  return `${move} && mv ${quoted(walDir)}${isOwnFolder ? '' : '/*.wal'} ${aside}`;
+  return `${move} && mv ${quoted(walDir)}/*.wal ${aside} && ${unmark}`;
 }
 
 /** For a cluster of one. */

@@ -26,6 +26,8 @@ export interface Chunk {
   /** The position in the segment file. */
   readonly position: number;
   readonly mustSync: boolean;
+  /** Whether it has a new term or vote. */
+  readonly hasVote: boolean;
   /** Set if the chunk is the beginning of this new segment. */
   readonly segment: Segment | undefined;
   readonly callbacks: readonly AppendCallback[];
@@ -61,6 +63,7 @@ export class AppendBuffer {
   #lastIndex: number;
   #callbacks: AppendCallback[] = [];
   #mustSync = false;
+  #hasVote = false;
   #newSegment: Segment | undefined;
   /** The file offset of the first byte in the encoder. */
   #position: number;
@@ -107,7 +110,10 @@ export class AppendBuffer {
     }
     if (hardState === undefined || isEmptyHardState(hardState)) return;
     const known = this.#hardState;
-    if (hardState.term !== known.term || hardState.vote !== known.vote) this.#mustSync = true;
+    if (hardState.term !== known.term || hardState.vote !== known.vote) {
+      this.#mustSync = true;
+      this.#hasVote = true;
+    }
     this.#encoder.writeHardState(hardState);
     this.#hardState = hardState;
   }
@@ -157,11 +163,13 @@ export class AppendBuffer {
       length,
       position: this.#position,
       mustSync: this.#mustSync,
+      hasVote: this.#hasVote,
       segment: this.#newSegment,
       callbacks: this.takeCallbacks(),
     };
     this.#position += length;
     this.#mustSync = false;
+    this.#hasVote = false;
     this.#newSegment = undefined;
     return chunk;
   }

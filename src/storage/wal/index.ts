@@ -54,6 +54,7 @@ export { readRecords } from './record-reader.js';
 export { repairWal } from './repair.js';
 export type { Segment } from './segments.js';
 export { listSegments, walExists } from './segments.js';
+export { syncMarkPath } from './sync-mark.js';
 export type { WalDependencies, WalMetrics, WalOptions } from './wal.js';
 export { SEGMENT_SIZE_BYTES, Wal } from './wal.js';
 export type { WalSnapshot } from './wal-snapshot.js';

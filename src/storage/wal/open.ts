@@ -9,9 +9,9 @@ import type { LogContent } from './read-log.js';
 import { LogCollector, NO_SNAPSHOT } from './read-log.js';
 import { RECORD_METADATA, RECORD_SNAPSHOT, RecordEncoder } from './record-encoder.js';
 import type { LogEnd } from './record-reader.js';
-import { readRecords } from './record-reader.js';
 import { repairWal } from './repair.js';
 import { listSegments, makeSegment, selectSegments, walExists } from './segments.js';
+import { readMarkedRecords, readSyncMark, syncMarkPath } from './sync-mark.js';
 import type { WalDependencies, WalOptions } from './wal.js';
 import { SEGMENT_SIZE_BYTES, Wal } from './wal.js';
 import type { WalSnapshot } from './wal-snapshot.js';
@@ -45,6 +45,7 @@ export async function createWal(
   const folder = isInPlace ? directory : `${directory}.tmp`;
   if (!isInPlace) await disk.removeTree(folder);
   await makeFolder(folder, disk);
+  await removeSyncMark(disk, folder);
 
   const encoder = new RecordEncoder(0, new Uint8Array(0));
   encoder.writeCrc();
@@ -82,7 +83,15 @@ export async function createWal(
 
 /** Removes a log. Its folder stays, because it may be a mount point or contain other files. */
 export async function removeWal(disk: Disk, directory: string): Promise<void> {
+  await removeSyncMark(disk, directory);
   for (const { path } of (await listSegments(disk, directory)).reverse()) await disk.remove(path);
+  await disk.syncDirectory(directory);
+}
+
+/** Durably, so that it is never taken for the mark of the next log. */
+async function removeSyncMark(disk: Disk, directory: string): Promise<void> {
+  if (!(await disk.exists(syncMarkPath(directory)))) return;
+  await disk.remove(syncMarkPath(directory));
   await disk.syncDirectory(directory);
 }
 
@@ -120,15 +129,16 @@ export async function openWal(
   if (last === undefined)
     throw new WalDirectoryError(`wal: no segment files found: in ${directory}`);
 
+  const mark = await readSyncMark(disk, directory);
   let collector = new LogCollector(snapshot);
   let end: LogEnd;
   try {
-    end = await readRecords(disk, segments, collector.visit);
+    end = await readMarkedRecords(disk, segments, mark, collector.visit);
   } catch (error) {
     if (!(error instanceof WalTornError)) throw error;
     await repairWal(disk, directory, logger);
     collector = new LogCollector(snapshot);
-    end = await readRecords(disk, segments, collector.visit);
+    end = await readMarkedRecords(disk, segments, mark, collector.visit);
   }
   const content = collector.content(directory);
   await removeLeftovers(disk, directory);
@@ -154,6 +164,8 @@ export async function openWal(
     hardState: content.hardState,
     lastIndex: collector.lastIndex,
   });
+  // The member may now acknowledge what the last process has written after its last mark.
+  await wal.markSynced();
   return { wal, ...content };
 }
 

@@ -5,8 +5,8 @@ import { type Disk, hasCode } from '../disk.js';
 import { decodeEntry, type LogEntry } from '../raft-codec.js';
 import { WalError, WalTornError } from './errors.js';
 import { RECORD_ENTRY, RECORD_SNAPSHOT } from './record-encoder.js';
-import { readRecords } from './record-reader.js';
 import { listSegments, selectSegments } from './segments.js';
+import { readMarkedRecords, readSyncMark } from './sync-mark.js';
 import { decodeWalSnapshot, type WalSnapshot } from './wal-snapshot.js';
 
 export interface EntryRange {
@@ -29,8 +29,9 @@ export async function readEntries(
   const collected = new EntryCollector(range);
   const fields = new ProtoReader(new Uint8Array(0));
   try {
+    const mark = await readSyncMark(disk, directory);
     const segments = selectSegments(await listSegments(disk, directory), range.first);
-    await readRecords(disk, segments, (type, data, start, end) => {
+    await readMarkedRecords(disk, segments, mark, (type, data, start, end) => {
       if (type !== RECORD_ENTRY && type !== RECORD_SNAPSHOT) return;
       fields.reset(data, start, end);
       if (type === RECORD_ENTRY) collected.add(decodeEntry(fields));

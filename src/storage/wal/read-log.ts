@@ -14,6 +14,7 @@ import {
 } from './record-encoder.js';
 import { InvalidRecordError, readRecords } from './record-reader.js';
 import { listSegments, type Segment, selectSegments } from './segments.js';
+import { readMarkedRecords, readSyncMark } from './sync-mark.js';
 import type { WalSnapshot } from './wal-snapshot.js';
 import { decodeWalSnapshot } from './wal-snapshot.js';
 
@@ -51,9 +52,10 @@ async function collectLog(
   snapshot: WalSnapshot,
 ): Promise<LogCollector> {
   const collector = new LogCollector(snapshot);
+  const mark = await readSyncMark(disk, directory);
   const segments = selectSegments(await listSegments(disk, directory), snapshot.index);
   try {
-    await readRecords(disk, segments, collector.visit);
+    await readMarkedRecords(disk, segments, mark, collector.visit);
   } catch (error) {
     if (!(error instanceof WalTornError)) throw error;
   }

@@ -13,6 +13,8 @@ import type { Segment } from './segments.js';
 const CHUNK_BYTES = 512 * 1024;
 const FRAME_BYTES = 8;
 const SECTOR_BYTES = 512;
+/** The first record of a segment, with its frame. */
+const CRC_RECORD_BYTES = 16;
 /** Maximum size of a record's fields before its data: type, checksum, length. */
 const MAX_HEAD_BYTES = 24;
 
@@ -53,6 +55,10 @@ export async function readRecords(
       const isLast = position === segments.length - 1;
       const reader = new SegmentReader(file, await file.sizeBytes(), segment.path, isLast, crc);
       await reader.read(visit);
+      // Any later loss breaks the running checksum, but this one would start it anew.
+      if (!isLast && reader.offset <= CRC_RECORD_BYTES) {
+        throw new WalCorruptError('the segment has no records', segment.path, reader.offset);
+      }
       crc = reader.crc;
       offset = reader.offset;
     } finally {

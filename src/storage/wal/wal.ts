@@ -17,6 +17,7 @@ import { EntryMarks, type LogPiece, type PieceRequest, readPiece } from './read-
 import { MAX_ENTRY_OVERHEAD_BYTES, MAX_RECORD_OVERHEAD_BYTES } from './record-encoder.js';
 import type { Segment } from './segments.js';
 import { listSegments } from './segments.js';
+import { SyncMark, SyncMarkWriter } from './sync-mark.js';
 import type { WalSnapshot } from './wal-snapshot.js';
 import { ZerosAhead } from './zeros-ahead.js';
 
@@ -37,6 +38,8 @@ export interface WalOptions {
   readonly maxPendingBytes?: number;
   /** Never sync; only for tests and temporary clusters (etcd's --unsafe-no-fsync). */
   readonly unsafeNoSync?: boolean;
+  /** Keep a {@link SyncMark} beside the segments. One that is there is checked in any case. */
+  readonly keepsSyncMark?: boolean;
 }
 
 /** Receives the log's measurements. */
@@ -87,12 +90,14 @@ export class Wal {
   #inFlight: Chunk | undefined;
   #inFlightSinceMs = 0;
   #file: DiskFile;
-  #filePath: string;
+  /** The segment of that file. */
+  #fileSegment: Segment;
   /** The offset after the last byte written to the file. */
   #fileEnd: number;
   /** The offset up to which the current segment is durable. */
   #syncedEnd: number;
   readonly #zerosAhead: ZerosAhead;
+  readonly #syncMark: SyncMarkWriter | undefined;
   /** Some written data is not durable yet, for example a new commit index. */
   #hasUnsynced = false;
   #cancelTimer: (() => void) | undefined;
@@ -110,10 +115,14 @@ export class Wal {
     this.#buffer = new AppendBuffer(options.directory, this.#segmentSizeBytes, start);
     this.#segments = [...start.segments];
     this.#file = start.file;
-    this.#filePath = start.segment.path;
+    this.#fileSegment = start.segment;
     this.#fileEnd = start.offset;
     this.#syncedEnd = start.offset;
     this.#zerosAhead = new ZerosAhead(this.#segmentSizeBytes);
+    if (this.#sync && options.keepsSyncMark === true) {
+      const mark = new SyncMark(start.segment.sequence, start.offset);
+      this.#syncMark = new SyncMarkWriter(options.directory, mark, dependencies);
+    }
   }
 
   /** Encoded data that is not on disk yet. The owner should stop appending when this is large. */
@@ -175,6 +184,11 @@ export class Wal {
     if (this.#refuse(done)) return;
     this.#buffer.addCallback(done, true);
     this.#pump();
+  }
+
+  /** Resolves when the {@link SyncMark} durably covers all that is durable now. */
+  async markSynced(): Promise<void> {
+    await this.#syncMark?.sync();
   }
 
   /**
@@ -246,8 +260,10 @@ export class Wal {
         this.#buffer.addCallback(() => resolve(), true);
         this.#pump();
       });
+      await this.markSynced();
     }
     this.#cancelTimer?.();
+    await this.#syncMark?.stop();
     await this.#discarding;
     await this.#file.close();
     if (this.#failure !== undefined) throw this.#failure;
@@ -315,13 +331,13 @@ export class Wal {
     this.#inFlightSinceMs = startMs;
     if (chunk.segment !== undefined) {
       this.#beginSegment(chunk, chunk.segment).then(
-        () => this.#completed(chunk),
+        () => this.#written(chunk),
         (error: unknown) => this.#fail(error),
       );
       return;
     }
     const complete = (error: Error | null): void => {
-      if (error === null) this.#completed(chunk);
+      if (error === null) this.#written(chunk);
       else this.#fail(error);
     };
     if (chunk.mustSync && this.#sync && !this.#hasUnsynced && chunk.length > 0) {
@@ -376,7 +392,7 @@ export class Wal {
     await promised((done) => this.#syncFile(file, done));
     await disk.rename(temporary, segment.path);
     await disk.syncDirectory(this.#directory);
-    this.#filePath = segment.path;
+    this.#fileSegment = segment;
     this.#fileEnd = chunk.length;
     this.#syncedEnd = chunk.length;
     this.#zerosAhead.begin();
@@ -407,6 +423,15 @@ export class Wal {
     if (tookMs > SLOW_SYNC_MS) logger.warn('slow fdatasync', { tookMs });
   }
 
+  /** Votes and new segments are rare, so they can wait until their loss would be noticed. */
+  #written(chunk: Chunk): void {
+    const mark = this.#syncMark;
+    mark?.advance(this.#fileSegment.sequence, this.#syncedEnd);
+    if (mark !== undefined && (chunk.hasVote || chunk.segment !== undefined)) {
+      void mark.sync().then(() => this.#completed(chunk));
+    } else this.#completed(chunk);
+  }
+
   /** Start the next write before the callbacks run, so that the disk works in parallel with the owner. */
   #completed(chunk: Chunk): void {
     this.#inFlight = undefined;
@@ -422,7 +447,7 @@ export class Wal {
    */
   #fail(cause: unknown): void {
     const reason = errorText(cause);
-    const path = this.#inFlight?.segment?.path ?? this.#filePath;
+    const path = this.#inFlight?.segment?.path ?? this.#fileSegment.path;
     const failure = new WalFailedError(`wal: the log failed: ${reason}: in file '${path}'`, {
       cause,
     });

@@ -6,6 +6,7 @@ import { test } from 'node:test';
 import { replaceAdvice } from '../../../src/server/repair/index.js';
 import { checkRestoreTargets } from '../../../src/server/restore/new-member.js';
 import { nodeDisk } from '../../../src/storage/disk.js';
+import { syncMarkPath } from '../../../src/storage/wal/index.js';
 import { runCommand } from '../../support/command.js';
 import { temporaryFolder } from '../../support/folders.js';
 
@@ -26,6 +27,7 @@ for (const [wal, hasLog] of [
       mkdirSync(join(dataDir, 'member', 'backend'), { recursive: true });
       mkdirSync(walFolder, { recursive: true });
       if (hasLog) writeFileSync(join(walFolder, '0000000000000000-0000000000000000.wal'), '');
+      writeFileSync(syncMarkPath(walFolder), '');
       const advice = replaceAdvice(options, { hasLog, unixMs });
       const moved = await runCommand('sh', ['-c', advice.slice(advice.indexOf('mv '))]);
       assert.equal(moved.exitCode, 0, moved.stderr);
