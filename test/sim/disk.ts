@@ -83,11 +83,6 @@ export class SimDisk {
     this.root.losePower(this.#dice);
   }
 
-  /** A bit of a file turns over. */
-  flipBit(dice: Dice): void {
-    this.isDamaged = dice.pick([...this.root.files()])?.flipBit(dice) === true;
-  }
-
   /**
    * Does something that takes time, for a process. If that ends meanwhile, the kernel had not heard of it yet, or it
    * is `interrupted`.
@@ -141,8 +136,8 @@ export class SimDisk {
     return node?.kind === 'folder' ? node.records : undefined;
   }
 
-  /** A folder is gone for good. */
-  loseFolder(path: string): void {
+  /** A file or folder is gone for good. */
+  lose(path: string): void {
     const parent = this.folder(path.slice(0, path.lastIndexOf('/')));
     parent.change((entries) => entries.delete(path.slice(path.lastIndexOf('/') + 1)));
     parent.sync();

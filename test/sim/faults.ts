@@ -1,40 +1,13 @@
 import { KV } from '../../src/proto/generated/etcdserverpb.js';
 import type { Dice } from '../durability/support/dice.js';
 import { SimClient } from './client.js';
+import { DAMAGE_FAULTS } from './damage-faults.js';
 import { turnIntoEtcd } from './etcd-data.js';
+import { endSoon, type Fault, later, startLater } from './fault.js';
 import type { SimMachine } from './member.js';
 import type { SimNetwork } from './network.js';
 import type { Simulation } from './simulation.js';
-import { damageStore, type StoreDamage, toEarlierFormat } from './store-changes.js';
-
-interface Fault {
-  /** How often it happens, beside the others. */
-  readonly weight: number;
-  /** Resolves, if it is not at once, when it has come about. */
-  strike(machine: SimMachine, simulation: Simulation, dice: Dice): Promise<void> | void;
-}
-
-function later({ scheduler, scenario }: Simulation, dice: Dice, end: () => void): void {
-  scheduler.after(dice.exponential(scenario.faultMs), end);
-}
-
-function startLater(simulation: Simulation, dice: Dice, machine: SimMachine): void {
-  later(simulation, dice, () => {
-    if (!machine.isInCare) machine.start();
-  });
-}
-
-/** The machine has been given long work to do, and may end in the middle of it. */
-function endSoon(machine: SimMachine, simulation: Simulation, dice: Dice): void {
-  if (!dice.chance(30)) return;
-  const { process } = machine;
-  simulation.scheduler.after(dice.exponential([1, 50]), () => {
-    if (process === undefined || machine.process !== process || machine.isInCare) return;
-    if (simulation.areFaultsOver) return;
-    machine.kill();
-    startLater(simulation, dice, machine);
-  });
-}
+import { toEarlierFormat } from './store-changes.js';
 
 /** In the middle of one of its next writes; some of these are long enough to be torn. */
 function whileItWrites(
@@ -50,22 +23,6 @@ function whileItWrites(
     isOfNames: false,
     run,
   });
-}
-
-/** Damages the store of a member that runs, or is at rest; no operator comes for that. */
-function damage(kind: StoreDamage, weight: number): Fault {
-  return {
-    weight,
-    strike(machine, simulation, dice) {
-      if (!simulation.canLose(machine) || !machine.hasServed) return;
-      if (kind === 'folder' || dice.chance(40)) {
-        machine.kill();
-        startLater(simulation, dice, machine);
-      }
-      damageStore(machine, kind, dice);
-      endSoon(machine, simulation, dice);
-    },
-  };
 }
 
 function healLater(simulation: Simulation, dice: Dice): void {
@@ -233,22 +190,7 @@ const FAULTS = {
       });
     },
   },
-  'it ends, and a bit of its disk turns over': {
-    weight: 3,
-    strike(machine, simulation, dice) {
-      if (!simulation.canLose(machine)) return;
-      machine.kill();
-      machine.disk.flipBit(dice);
-      machine.mayRepair = true;
-      startLater(simulation, dice, machine);
-    },
-  },
-  'a bit of its store turns over': damage('bit', 2),
-  'a page of its store is zeroed': damage('page', 1),
-  'a table of its store is cut or missing': damage('file', 1),
-  'its store is gone': damage('folder', 1),
-  // Only in its theme: after a compaction or an upgrade, nothing but a read or a comparison finds it.
-  'a merge loses records of its store': damage('records', 0),
+  ...DAMAGE_FAULTS,
   'it was an earlier version, and is upgraded': {
     weight: 3,
     async strike(machine, simulation, dice) {

@@ -2,8 +2,8 @@
 import type { Dice } from '../durability/support/dice.js';
 import type { StoredRecords } from './stored-records.js';
 
-const PAGE_BYTES = 4096;
-const SECTOR_BYTES = 512;
+export const PAGE_BYTES = 4096;
+export const SECTOR_BYTES = 512;
 
 export type Node = SimFile | SimFolder;
 
@@ -91,13 +91,32 @@ export class SimFile {
     this.sync();
   }
 
-  /** Turns one bit over of what is there; false if there is nothing. */
-  flipBit(dice: Dice): boolean {
-    const held = dice.pick([...this.#pages.values()]);
-    if (held === undefined) return false;
-    const at = dice.below(PAGE_BYTES);
-    held[at] = (held[at] ?? 0) ^ (1 << dice.below(8));
-    return true;
+  /** Up to the last byte that is not zero. */
+  get usedBytes(): number {
+    let usedBytes = 0;
+    for (const [page, held] of this.#pages) {
+      const last = held.findLastIndex((byte) => byte !== 0);
+      if (last >= 0) usedBytes = Math.max(usedBytes, page * PAGE_BYTES + last + 1);
+    }
+    return usedBytes;
+  }
+
+  // Damage. No loss of power undoes it.
+
+  flipBit(position: number, bit: number): void {
+    const byte = Buffer.alloc(1);
+    if (this.read(byte, 0, 1, position) === 0) return;
+    this.writeThrough(Buffer.of(byte.readUInt8() ^ (1 << bit)), position);
+  }
+
+  zero(from: number, to: number): void {
+    const end = Math.min(to, this.#sizeBytes);
+    if (from < end) this.writeThrough(Buffer.alloc(end - from), from);
+  }
+
+  cut(sizeBytes: number): void {
+    this.truncate(sizeBytes);
+    this.sync();
   }
 
   /** The content of a page, to be changed. */
@@ -157,11 +176,12 @@ export class SimFolder {
     for (const node of this.#entries.values()) node.losePower(dice);
   }
 
-  /** All files below. */
-  *files(): Generator<SimFile> {
-    for (const node of this.#entries.values()) {
-      if (node.kind === 'file') yield node;
-      else yield* node.files();
+  /** Of all files below, in order; `path` is its own. */
+  *paths(path: string): Generator<string> {
+    for (const name of this.names) {
+      const node = this.get(name);
+      if (node?.kind === 'folder') yield* node.paths(`${path}/${name}`);
+      else yield `${path}/${name}`;
     }
   }
 }

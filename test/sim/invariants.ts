@@ -21,6 +21,8 @@ function hashOf(store: MvccStore): number {
 
 /** Disks fail, and data may be missing; no member may end because it contradicts itself. */
 function isDefect(failure: unknown): boolean {
+  // Raft has found that a member lacks what it has promised: that one should not have started.
+  if (failure instanceof Error && failure.cause instanceof RaftInvariantError) return true;
   return DEFECTS.some((type) => failure instanceof type);
 }
 

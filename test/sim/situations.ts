@@ -9,6 +9,7 @@ const BY_MESSAGE: ReadonlyMap<string, string> = new Map([
   ['completed the installation of a snapshot', 'a start completes the installation of a snapshot'],
   ['failed to send a database snapshot', 'a snapshot does not get through'],
   ['failed to read a snap file, renaming it', 'a damaged snap file is set aside'],
+  ['cannot mark the end of the log', 'the mark of the log cannot be written'],
   ['the store is damaged', 'a running member finds damage'],
   ['repaired the store', 'a store is repaired'],
   ['sending the state to a member whose store is damaged', 'a member helps with a repair'],

@@ -22,7 +22,7 @@ export function damageStore(machine: SimMachine, kind: StoreDamage, dice: Dice):
   if (records === undefined) return;
   machine.mayRepair = true;
   if (kind === 'folder') {
-    machine.disk.loseFolder(machine.backendPath);
+    machine.disk.lose(machine.backendPath);
     machine.lacksStore = true;
   } else if (kind === 'file') records.hasLostFile = true;
   else if (kind === 'records') loseRevision(records, dice);

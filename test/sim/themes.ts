@@ -133,6 +133,27 @@ export const DAMAGE: Bias = {
   },
 };
 
+/** The log and the other files are damaged, and the store lags too far to show what the log has lost. */
+export const DAMAGED_FILES: Bias = {
+  members: 3,
+  steps: 4,
+  stepMs: [200, 1500],
+  faultMs: [10, 500],
+  faults: {
+    'a bit of a file turns over': 1,
+    'a page of a file is zeroed': 3,
+    'a file is cut': 3,
+    'a file is missing': 3,
+    'the machine loses power while it writes': 1,
+    'it votes and restarts, while two others want to lead': 1,
+    'nobody hears it': 1,
+  },
+  writers: 3,
+  longestPauseMs: 50,
+  readers: [],
+  server: { electionTicks: 3, backendBatchIntervalMs: 2000, backendBatchLimit: 10_000 },
+};
+
 /** Any of them may be the theme of a life. */
 export const THEMES: readonly Bias[] = [
   POWER_CUTS,
@@ -144,4 +165,5 @@ export const THEMES: readonly Bias[] = [
   COMPACTIONS,
   CUT_OFF,
   DAMAGE,
+  DAMAGED_FILES,
 ];

@@ -12,9 +12,10 @@ import type { Backend } from '../../../src/storage/backend/index.js';
 import { RecordChecksums } from '../../../src/storage/backend/record-checksum.js';
 import { WriteQueue } from '../../../src/storage/backend/write-queue.js';
 import { Wal } from '../../../src/storage/wal/index.js';
+import { SyncMark } from '../../../src/storage/wal/sync-mark.js';
 import { SimFile, SimFolder } from '../files.js';
 import { StoredRecords } from '../stored-records.js';
-import { CUT_OFF, DAMAGE, POWER_CUTS, SNAPSHOTS } from '../themes.js';
+import { CUT_OFF, DAMAGE, DAMAGED_FILES, POWER_CUTS, SNAPSHOTS } from '../themes.js';
 import { all, instead, methodOf, type PlantedBug } from './plant.js';
 
 const META_PREFIX = '\x0a';
@@ -185,6 +186,14 @@ export const STORAGE_BUGS: Readonly<Record<string, PlantedBug>> = {
       },
     }),
     bias: DAMAGE,
+  },
+  'a log that has lost its end is taken for a torn one': {
+    plant: instead(SyncMark.prototype, 'isAfter', { value: () => false }),
+    bias: {
+      ...DAMAGED_FILES,
+      faults: { 'a file is cut': 1 },
+      server: { ...DAMAGED_FILES.server, snapshotCount: 1000, checkpointDueBytes: 2 ** 26 },
+    },
   },
   'a leader hears that a snapshot is stored before it is': {
     plant: instead(IncomingSnapshots.prototype, 'save', {
