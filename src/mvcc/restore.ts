@@ -2,7 +2,7 @@ import { type Clock, nextTurn } from '../base/clock.js';
 import { errorText } from '../base/errors.js';
 import { Bucket } from '../storage/backend/index.js';
 import { RECORD_COST_BYTES } from './checkpoint/checkpointer.js';
-import { CheckpointLoader, type Compactions } from './checkpoint/load.js';
+import { CheckpointLoader } from './checkpoint/load.js';
 import { CorruptStoreError } from './errors.js';
 import { ROWS_PER_CHUNK } from './key-index/key-rows.js';
 import type { KeySpace } from './key-space.js';
@@ -78,8 +78,10 @@ export async function restoreKeySpace(
 ): Promise<Restored> {
   const { records: store, leases, clock } = dependencies;
   const { scheduled = -1, finished = -1 } = new CompactionMarks(store);
-  const checkpointRevision = await useCheckpoint(space, { scheduled, finished }, dependencies);
-  const restorer = new RecordRestorer(space, checkpointRevision, Math.max(scheduled, finished));
+  const checkpointRevision = await useCheckpoint(space, finished, dependencies);
+  // After a usable checkpoint no record is removed, whatever compaction is scheduled.
+  const removedUpTo = checkpointRevision ?? Math.max(scheduled, finished);
+  const restorer = new RecordRestorer(space, checkpointRevision, removedUpTo);
   if (checkpointRevision === undefined) {
     await store.visitAll(Bucket.key, restorer.visit);
     for (const _ of space.tree.finishLoad(false)) await nextTurn(clock);
@@ -98,18 +100,16 @@ export async function restoreKeySpace(
 /** Returns the revision of the checkpoint, if the key space has taken its index. */
 async function useCheckpoint(
   space: KeySpace,
-  compactions: Compactions,
+  finished: number,
   { records: { checkpoint: file }, clock, logger }: MvccDependencies,
 ): Promise<number | undefined> {
   if (file === undefined) return undefined;
-  const loaded = await new CheckpointLoader(file, clock)
-    .load(compactions)
-    .catch((error: unknown) => {
-      logger.info('reading all records, since the checkpoint of the index cannot be used', {
-        reason: errorText(error),
-      });
-      return undefined;
+  const loaded = await new CheckpointLoader(file, clock).load(finished).catch((error: unknown) => {
+    logger.info('reading all records, since the checkpoint of the index cannot be used', {
+      reason: errorText(error),
     });
+    return undefined;
+  });
   if (loaded === undefined) return undefined;
   space.tree = loaded.tree;
   space.revision = loaded.revision;

@@ -113,7 +113,8 @@ export class MvccStore {
           areHashesWanted: async () => (await this.hashDemand?.areHashesWanted()) ?? true,
         },
         observer: {
-          trimmed: () => this.checkpointer?.check(),
+          trimmed: async (revision) => this.checkpointer?.cover(revision),
+          removing: (revision) => this.checkpointer?.noteRemoval(revision),
           finished: () => this.reclaimer?.check(),
         },
         logger: logger.child('mvcc/compaction'),

@@ -70,6 +70,10 @@ export interface CheckpointStore {
   /** Nothing if there is no file. Throws, at the latest at the end, if it cannot be believed. */
   read(): AsyncIterable<Buffer>;
   remove(): Promise<void>;
+  /** Buffers a note that a compaction at `revision` begins to remove records. */
+  noteRemoval(revision: number): void;
+  /** The revision of the last such note that can concern a checkpoint; -1: none. */
+  readonly removalRevision: number;
 }
 
 /** The disk space of the key bucket, by ranges `[first, end)` of main revisions. */

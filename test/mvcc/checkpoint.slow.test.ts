@@ -220,7 +220,7 @@ test('a key whose deletion was compacted after the checkpoint does not come back
   await compacting.compact(model.revision);
   await until(() => !existsSync(fileIn(path)));
   await compacting.stop();
-  // As an earlier version would leave it, which knows no checkpoints.
+  // As a crash before the removal of the file would leave it.
   writeFileSync(fileIn(path), old);
   const run = await start(path, model, NEVER);
   await run.assertAsModel();
@@ -252,7 +252,11 @@ test('a checkpoint that is damaged, cut off or from another store only costs tim
   }
 });
 
-test('a store that ends between any two writes of a compaction and a checkpoint opens whole', async (t) => {
+/**
+ * Deletes keys after the checkpoint, compacts, and ends between any two writes. Each of these stores
+ * must open whole; returns how many records their starts have read.
+ */
+async function readsAfterCrashes(t: TestContext, checkpointDueBytes: number): Promise<number[]> {
   const { path, model } = await checkpointedStore(t);
   const deleting = await start(path, model, NEVER);
   deleting.write(remove('k1', 'k3'), remove('leased'));
@@ -268,22 +272,70 @@ test('a store that ends between any two writes of a compaction and a checkpoint 
     }
     disk.losePower(path, copies.at(-1) ?? '');
   });
-  const live = await start(path, model, 20_000, disk);
+  const live = await start(path, model, checkpointDueBytes, disk);
   const compacting = live.compact(model.revision);
   await live.backend.sync();
   isRecording = true;
   await compacting;
-  await live.checkpointed();
   await live.backend.sync();
   await live.stop();
-  assert.ok(copies.length >= 10, `${copies.length} copies`);
-  const readsAtStart = new Set<boolean>();
+  const readsAtStart = new Set<number>();
   for (const copy of copies) {
     const run = await start(copy, model, NEVER);
     await run.store.whenCompactionsDone();
-    readsAtStart.add(run.reads.atStart > 0);
+    readsAtStart.add(run.reads.atStart);
     await run.assertAsModel();
     await run.stop();
   }
-  assert.equal(readsAtStart.size, 2, 'some start from the new checkpoint, others without');
+  return [...readsAtStart];
+}
+
+test('a start reads only the newest records, wherever a compaction of all history ends', async (t) => {
+  const [tail = 0, ...later] = await readsAfterCrashes(t, 20_000);
+  assert.ok(tail > 0 && tail < 25, `${tail} records after the old checkpoint`);
+  assert.deepEqual(later, [0]);
+});
+
+test('a compaction that ends anywhere without a new checkpoint brings no key back', async (t) => {
+  const [tail = 0, ...later] = await readsAfterCrashes(t, NEVER);
+  assert.ok(tail > 0 && tail < 25, `${tail} records after the old checkpoint`);
+  assert.ok(later.length > 0, 'some read all records');
+});
+
+test('a checkpoint is refused once a compaction beyond it has removed a record', async (t) => {
+  const { path, model } = await checkpointedStore(t);
+  const old = readFileSync(fileIn(path));
+  const compacting = await start(path, model, NEVER);
+  compacting.write(remove('leased'));
+  compacting.write(put('other'));
+  // It removes everything, but ends before it is noted as finished.
+  const { backend } = compacting;
+  const { put: putRecord } = backend;
+  backend.put = (bucket, key, value) => {
+    if (`${key}` !== 'finishedCompactRev') putRecord.call(backend, bucket, key, value);
+  };
+  await compacting.compact(model.revision);
+  await compacting.stop();
+  writeFileSync(fileIn(path), old);
+  const run = await start(path, model, NEVER);
+  assert.equal(run.reads.atStart, model.kept.length);
+  await run.store.whenCompactionsDone();
+  await run.assertAsModel();
+  await run.stop();
+});
+
+test('compactions go on if no checkpoint can be written, and do not try one each', async (t) => {
+  const { path, model } = await checkpointedStore(t);
+  const run = await start(path, model, 20_000);
+  run.backend.checkpoint.write = () => Promise.reject(new Error('the disk is full'));
+  for (const key of ['leased', 'x'.repeat(200_000)]) {
+    run.write(remove(key));
+    run.write(put('other'));
+    await run.compact(model.revision);
+  }
+  assert.equal(run.store.upkeepCounts.failedCheckpoints, 1);
+  await run.stop();
+  const next = await start(path, model, NEVER);
+  await next.assertAsModel();
+  await next.stop();
 });

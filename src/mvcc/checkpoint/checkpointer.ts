@@ -39,17 +39,24 @@ class Abandoned extends Error {}
  *
  * A checkpoint is written in turns while clients write. It never overlaps with the trimming of the
  * index, which could drop a deletion between two of its blocks and leave the put before it.
+ *
+ * A compaction beyond the checkpoint makes it stale when it removes its first record. So it asks
+ * for a new one before that ({@link cover}), and a start finds a usable one at every moment.
  */
 export class Checkpointer {
   readonly #options: CheckpointerOptions;
   readonly #dependencies: CheckpointerDependencies;
   /** The revision of the checkpoint on disk; undefined if there is none. */
   #revision: number | undefined;
+  /** The last compaction that has begun to remove records since {@link start}. */
+  #removalRevision = -1;
   /** What a start would read, with {@link RECORD_COST_BYTES} for each record. */
   #tailBytes = 0;
   /** {@link written} does nothing below this. */
   #wakeBytes = Number.POSITIVE_INFINITY;
   #restsSinceMs = Number.NEGATIVE_INFINITY;
+  /** When the last checkpoint ended for which a compaction has waited. */
+  #coveredMs = Number.NEGATIVE_INFINITY;
   #cancelTimer: (() => void) | undefined;
   #running: Promise<void> | undefined;
   #isStopped = true;
@@ -64,6 +71,7 @@ export class Checkpointer {
   /** The store is loaded: from the checkpoint of `revision`, if any, and `tailBytes` of records. */
   start(revision: number | undefined, tailBytes: number): void {
     this.#revision = revision;
+    this.#removalRevision = -1;
     this.#tailBytes = tailBytes;
     this.#restsSinceMs = Number.NEGATIVE_INFINITY;
     this.#isStopped = false;
@@ -76,18 +84,15 @@ export class Checkpointer {
     if (this.#tailBytes >= this.#wakeBytes) this.check();
   }
 
-  /** Starts or plans a checkpoint if one is due. Call it after a compaction has trimmed the index. */
+  /** Starts or plans a checkpoint if one is due. */
   check(): void {
-    const { space, store, compactor, clock } = this.#dependencies;
+    const { compactor, clock } = this.#dependencies;
     const { dueBytes } = this.#options;
     this.#cancelTimer?.();
     this.#wakeBytes = Number.POSITIVE_INFINITY;
     if (this.#isStopped || this.#running !== undefined || compactor.isTrimming) return;
-    const { rows, olderVersions } = space.tree.rows.totals;
-    const isStale = this.#revision !== undefined && this.#revision < space.compactedRevision;
-    if (isStale || this.#revision === undefined) {
-      this.#tailBytes = store.liveBytes + (rows + olderVersions) * RECORD_COST_BYTES;
-    }
+    const isStale = this.#revision !== undefined && this.#revision < this.#removalRevision;
+    if (isStale || this.#revision === undefined) this.#tailBytes = this.#wholeBytes;
     if (this.#tailBytes < dueBytes) {
       this.#wakeBytes = dueBytes;
       if (isStale) this.#run(() => this.#remove());
@@ -95,13 +100,49 @@ export class Checkpointer {
     }
     const isUrgent = this.#tailBytes >= dueBytes * URGENT_FACTOR;
     if (!isUrgent) this.#wakeBytes = dueBytes * URGENT_FACTOR;
-    const restMs = Math.max(
-      (rows + olderVersions) * REST_MS_PER_VERSION,
-      isUrgent ? 0 : MIN_REST_MS,
-    );
+    const restMs = this.#restMs(isUrgent);
     const waitMs = this.#restsSinceMs + restMs - clock.nowMs();
     if (waitMs > 0) this.#cancelTimer = clock.setTimeout(() => this.check(), Math.ceil(waitMs));
     else this.#run(() => this.#write());
+  }
+
+  /**
+   * Writes a checkpoint that a compaction at `revision` leaves usable, unless there is one or the
+   * store is small. If compactions come faster than the rest between checkpoints allows, or the
+   * disk is full, the compaction goes on without. Afterwards no older one is being written.
+   */
+  async cover(revision: number): Promise<void> {
+    const { clock } = this.#dependencies;
+    const isCovered = (): boolean => (this.#revision ?? -1) >= revision;
+    while (this.#running !== undefined && !isCovered()) await this.#running;
+    if (this.#isStopped || isCovered() || this.#wholeBytes < this.#options.dueBytes) return;
+    const hasFailed = clock.nowMs() < this.#restsSinceMs;
+    if (hasFailed || clock.nowMs() < this.#coveredMs + this.#restMs(false)) return;
+    this.#cancelTimer?.();
+    this.#run(() => this.#write());
+    await this.#running;
+    this.#coveredMs = clock.nowMs();
+  }
+
+  /** A compaction at `revision` begins to remove records, in the next group of writes or later. */
+  noteRemoval(revision: number): void {
+    this.#dependencies.file.noteRemoval(revision);
+    this.#removalRevision = revision;
+    this.check();
+  }
+
+  get #versions(): number {
+    const { rows, olderVersions } = this.#dependencies.space.tree.rows.totals;
+    return rows + olderVersions;
+  }
+
+  /** What a start without a checkpoint would read. */
+  get #wholeBytes(): number {
+    return this.#dependencies.store.liveBytes + this.#versions * RECORD_COST_BYTES;
+  }
+
+  #restMs(isUrgent: boolean): number {
+    return Math.max(this.#versions * REST_MS_PER_VERSION, isUrgent ? 0 : MIN_REST_MS);
   }
 
   /** Resolves when the file is no longer used. */
@@ -160,8 +201,7 @@ export class Checkpointer {
     for (const block of encodeIndex(tree, revision)) {
       yield block;
       await nextTurn(clock);
-      const isUseless = space.compactedRevision > revision || space.tree !== tree;
-      if (this.#isStopped || isUseless) throw new Abandoned();
+      if (this.#isStopped || space.tree !== tree) throw new Abandoned();
     }
     encoded();
   }

@@ -18,7 +18,7 @@ import type { KeyTree } from '../key-index/key-tree.js';
 import type { LeafNode } from '../key-index/key-tree-nodes.js';
 import { codeOf, sizeOf } from '../sized-code.js';
 
-const FORMAT = 1;
+const FORMAT = 2;
 /** A block is written or read in one turn: some thousand keys, a millisecond or two. */
 const BLOCK_BYTES = 64 << 10;
 const MAX_ITEM_VERSIONS = 1024;

@@ -4,9 +4,9 @@ import { KeyTree } from '../key-index/key-tree.js';
 import type { CheckpointStore } from '../types.js';
 import { type CheckpointHeader, decodeHeader, IndexDecoder } from './format.js';
 
-/** The revisions of the store's last compactions; -1: none. */
+/** The revisions of the last compactions that began to remove records, and that finished; -1: none. */
 export interface Compactions {
-  readonly scheduled: number;
+  readonly removing: number;
   readonly finished: number;
 }
 
@@ -21,10 +21,12 @@ export class CheckpointLoader {
   }
 
   /**
-   * The index at the checkpoint's revision; undefined if there is none.
+   * The index at the checkpoint's revision; undefined if there is none. `finished` is the revision
+   * of the last finished compaction.
    * @throws Error if it is damaged, stale, or belongs to another store
    */
-  async load(compactions: Compactions): Promise<{ tree: KeyTree; revision: number } | undefined> {
+  async load(finished: number): Promise<{ tree: KeyTree; revision: number } | undefined> {
+    const compactions = { removing: this.#file.removalRevision, finished };
     const tree = new KeyTree();
     const decoder = new IndexDecoder(tree);
     let header: CheckpointHeader | undefined;
@@ -37,17 +39,18 @@ export class CheckpointLoader {
     if (header === undefined) return undefined;
     for (const _ of tree.finishLoad(true)) await nextTurn(this.#clock);
     // A compaction has removed records since, of which the checkpoint still knows.
-    if (compactions.finished > header.finishedCompaction) {
-      for (const _ of trimIndex(tree, compactions.finished)) await nextTurn(this.#clock);
+    if (finished > header.finishedCompaction) {
+      for (const _ of trimIndex(tree, finished)) await nextTurn(this.#clock);
     }
     return { tree, revision: header.revision };
   }
 
   /**
    * A compaction beyond the checkpoint may have removed a deletion that came after it. Nothing would
-   * then say that the key is gone, and it would come back.
+   * then say that the key is gone, and it would come back. One that is only scheduled has removed
+   * nothing, and is resumed after the start.
    */
-  isStale({ revision }: CheckpointHeader, { scheduled, finished }: Compactions): boolean {
-    return Math.max(scheduled, finished) > revision;
+  isStale({ revision }: CheckpointHeader, { removing, finished }: Compactions): boolean {
+    return Math.max(removing, finished) > revision;
   }
 }

@@ -23,8 +23,10 @@ export interface CompactorOptions {
 }
 
 export interface CompactionObserver {
-  /** The old versions have left the index. */
-  trimmed(): void;
+  /** The old versions have left the index. Their records stay until this resolves. */
+  trimmed(revision: number): Promise<void>;
+  /** Their removal begins. Writes to the store become durable before the first removal does. */
+  removing(revision: number): void;
   /** Their records are removed. */
   finished(): void;
 }
@@ -62,7 +64,8 @@ class Interrupted extends Error {}
  * Removes old revisions, one compaction at a time:
  *
  * 1. It takes effect at once: older reads are refused, and the store notes it as scheduled.
- * 2. When no long read needs them any more, the old versions leave the index.
+ * 2. When no long read needs them any more, the old versions leave the index. A checkpoint of the
+ *    index is written if step 3 would make the present one stale.
  * 3. Their records are removed, in slices. Usually the index has named them, and nothing is read.
  *    A **sweep** reads all records instead: for the hash, if somebody wants it, and after a crash or
  *    a failure, when the names are lost.
@@ -257,7 +260,9 @@ export class Compactor {
     } finally {
       this.isTrimming = false;
     }
-    observer.trimmed();
+    await observer.trimmed(revision);
+    this.checkStopped();
+    await this.write(() => observer.removing(revision));
   }
 
   private async removeDropped(job: Job): Promise<undefined> {

@@ -12,15 +12,9 @@ import { nodeDisk, promised } from '../disk.js';
 import { makeFolder } from '../make-folder.js';
 import { addChecksums } from './add-checksums.js';
 import type { BucketName } from './buckets.js';
-import {
-  BUCKET_PREFIXES,
-  CHECKPOINT_KEY,
-  CONSISTENT_INDEX_KEY,
-  LOCAL_PREFIX,
-  TERM_KEY,
-} from './buckets.js';
+import { BUCKET_PREFIXES, CONSISTENT_INDEX_KEY, LOCAL_PREFIX, TERM_KEY } from './buckets.js';
 import type { CheckedDatabase } from './checked-database.js';
-import { CheckpointFile } from './checkpoint-file.js';
+import { CheckpointFile, type LocalRecords } from './checkpoint-file.js';
 import { assertNoDamageNoted, noteDamage } from './damage-note.js';
 import { type Database, hasDatabases } from './database.js';
 import { TornLogError } from './defragment.js';
@@ -146,22 +140,18 @@ export class Backend {
     this.#queue = this.#createQueue(database);
     this.#views = this.#createViews(database);
     this.#watch(database);
-    this.checkpoint = new CheckpointFile(options.path, disk, {
-      read: () => this.#find(LOCAL_PREFIX, CHECKPOINT_KEY),
-      write: (seals) => this.#writeSeals(seals),
-    });
+    const local: LocalRecords = {
+      get: (key) => this.#find(LOCAL_PREFIX, key),
+      put: (key, value) => {
+        this.#assertOpen();
+        this.#queue.add(LOCAL_PREFIX, key, value);
+      },
+    };
+    this.checkpoint = new CheckpointFile(options.path, { disk, store: this, local });
     this.space = new KeyBucketSpace(this, () => {
       this.#assertOpen();
       return this.#database;
     });
-  }
-
-  async #writeSeals(seals: Buffer): Promise<void> {
-    while (this.isBusy) await this.whenNotFull();
-    this.#assertOpen();
-    this.#queue.add(LOCAL_PREFIX, CHECKPOINT_KEY, seals);
-    this.closeGroup();
-    await this.sync();
   }
 
   #watch(database: CheckedDatabase): void {

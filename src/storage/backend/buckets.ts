@@ -61,6 +61,9 @@ export const MARK_KEY = Buffer.from('mark');
 /** The local record that binds the checkpoint of the index to the store, see checkpoint-file.ts. */
 export const CHECKPOINT_KEY = Buffer.from('checkpoint');
 
+/** The local record with the last compaction that has begun to remove records, see checkpoint-file.ts. */
+export const REMOVAL_KEY = Buffer.from('removal');
+
 /** Keys of the meta bucket that the backend itself writes. */
 export const CONSISTENT_INDEX_KEY = Buffer.from('consistent_index');
 export const TERM_KEY = Buffer.from('term');

@@ -2,7 +2,9 @@ import { join } from 'node:path';
 import { crc32c } from '../../base/crc32c.js';
 import { type Disk, readFully } from '../disk.js';
 import { writeBlocks } from '../write-blocks.js';
+import { CHECKPOINT_KEY, REMOVAL_KEY } from './buckets.js';
 import { BackendCorruptError } from './errors.js';
+import { decodeNumber, encodeNumber } from './numbers.js';
 import { contentOf, type StoreFile } from './store-files.js';
 
 /** In the store's folder, where LevelDB ignores it. */
@@ -12,11 +14,23 @@ const FRAME_BYTES = 8;
 /** A file's size and last checksum. */
 const SEAL_BYTES = 12;
 
-/** The record of the store that holds the seals of its last two checkpoints. */
-export interface SealRecord {
-  read(): Buffer | undefined;
-  /** Resolves when the record, and everything that was written before it, is durable. */
-  write(seals: Buffer): Promise<void>;
+export interface CheckpointOwner {
+  readonly isBusy: boolean;
+  whenNotFull(): Promise<void>;
+  closeGroup(): void;
+  sync(): Promise<void>;
+}
+
+/** The store's own records, which are not part of snapshots in etcd's format. */
+export interface LocalRecords {
+  get(key: Buffer): Buffer | undefined;
+  put(key: Buffer, value: Buffer): void;
+}
+
+export interface CheckpointFileDependencies {
+  readonly disk: Disk;
+  readonly store: CheckpointOwner;
+  readonly local: LocalRecords;
 }
 
 /**
@@ -32,12 +46,29 @@ export interface SealRecord {
 export class CheckpointFile {
   readonly #path: string;
   readonly #disk: Disk;
-  readonly #seals: SealRecord;
+  readonly #store: CheckpointOwner;
+  readonly #local: LocalRecords;
 
-  constructor(folder: string, disk: Disk, seals: SealRecord) {
+  constructor(folder: string, { disk, store, local }: CheckpointFileDependencies) {
     this.#path = join(folder, CHECKPOINT_NAME);
     this.#disk = disk;
-    this.#seals = seals;
+    this.#store = store;
+    this.#local = local;
+  }
+
+  /** The last revision given to {@link noteRemoval} since the first checkpoint; -1: none. */
+  get removalRevision(): number {
+    const stored = this.#local.get(REMOVAL_KEY);
+    return stored === undefined ? -1 : decodeNumber(stored);
+  }
+
+  /**
+   * Notes that records up to `revision` are about to be removed. Writes reach the disk in their
+   * order, so a store that lacks one of these records has the note.
+   */
+  noteRemoval(revision: number): void {
+    const hasCheckpoints = this.#local.get(CHECKPOINT_KEY) !== undefined;
+    if (hasCheckpoints) this.#local.put(REMOVAL_KEY, encodeNumber(revision));
   }
 
   /** Replaces the file. If this rejects, the old one stays. */
@@ -58,13 +89,22 @@ export class CheckpointFile {
     try {
       const file = await this.#disk.open(partPath, 'create');
       await writeBlocks(file, frames()).finally(() => file.close());
-      const newest = this.#seals.read()?.subarray(0, SEAL_BYTES) ?? Buffer.alloc(0);
-      await this.#seals.write(Buffer.concat([sealOf(sizeBytes, crc), newest]));
+      await this.#seal(sealOf(sizeBytes, crc));
       await this.#disk.rename(partPath, this.#path);
     } catch (error) {
       await this.#disk.removeTree(partPath).catch(() => {});
       throw error;
     }
+  }
+
+  /** Resolves when the seal, and everything that was written before it, is durable. */
+  async #seal(seal: Buffer): Promise<void> {
+    const store = this.#store;
+    while (store.isBusy) await store.whenNotFull();
+    const newest = this.#local.get(CHECKPOINT_KEY)?.subarray(0, SEAL_BYTES) ?? Buffer.alloc(0);
+    this.#local.put(CHECKPOINT_KEY, Buffer.concat([seal, newest]));
+    store.closeGroup();
+    await store.sync();
   }
 
   /**
@@ -108,7 +148,7 @@ export class CheckpointFile {
   }
 
   isSealed(seal: Buffer): boolean {
-    const seals = this.#seals.read() ?? Buffer.alloc(0);
+    const seals = this.#local.get(CHECKPOINT_KEY) ?? Buffer.alloc(0);
     return seal.equals(seals.subarray(0, SEAL_BYTES)) || seal.equals(seals.subarray(SEAL_BYTES));
   }
 
