@@ -6,7 +6,6 @@
 import type { Clock } from '../../base/clock.js';
 import { errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
-import { memoryLimitBytes } from '../../base/process-limits.js';
 import type { Disk } from '../disk.js';
 import { nodeDisk, promised } from '../disk.js';
 import { makeFolder } from '../make-folder.js';
@@ -15,8 +14,7 @@ import type { BucketName } from './buckets.js';
 import { BUCKET_PREFIXES, CONSISTENT_INDEX_KEY, LOCAL_PREFIX, TERM_KEY } from './buckets.js';
 import type { CheckedDatabase } from './checked-database.js';
 import { CheckpointFile, type LocalRecords } from './checkpoint-file.js';
-import { assertNoDamageNoted, noteDamage } from './damage-note.js';
-import { type Database, hasDatabases } from './database.js';
+import { noteWithItsTable } from './damage-note.js';
 import { TornLogError } from './defragment.js';
 import {
   BackendClosedError,
@@ -24,38 +22,19 @@ import {
   BackendError,
   BackendFailedError,
   BackendReplacedError,
-  RecordDamagedError,
-  RecordsMissingError,
 } from './errors.js';
-import { openInFormat } from './format.js';
 import type { FrozenState } from './frozen-state.js';
 import type { StoreRange } from './key-value-store.js';
-import { openLevelDatabase } from './level-database.js';
 import type { CheckProgress, RecordVisitor } from './leveldb/index.js';
 import { encodeNumber } from './numbers.js';
+import { type BackendOptions, OpenStore, openDatabase } from './open-store.js';
 import { moveIntoPlace, type ReplaceStep, removeReplaced } from './replace.js';
 import type { ScanRange } from './scan.js';
 import { type BackendView, PrefixedKeys, prefixedRange } from './scan.js';
-import { KeyBucketSpace, SizeEstimate } from './size.js';
-import { Views } from './views.js';
+import { KeyBucketSpace } from './size.js';
 import type { RecordRun } from './write-buffer.js';
-import { WriteQueue } from './write-queue.js';
 
-export interface BackendOptions {
-  /** The folder of LevelDB; created if missing. */
-  readonly path: string;
-  /** Maximum time that a record waits in the buffer (default 100). */
-  readonly batchIntervalMs?: number;
-  /** Records that trigger a flush; values above 2,000 (`DUE_RECORDS`) have no effect. */
-  readonly batchLimit?: number;
-  /** The size of LevelDB's block cache (default 32 MiB, less in a small container). */
-  readonly cacheSizeBytes?: number;
-  /**
-   * {@link Backend.isFull} is true while at least this many bytes are not flushed (default 64 MiB, less in a small
-   * container).
-   */
-  readonly maxUnflushedBytes?: number;
-}
+export type { BackendOptions };
 
 export interface BackendDependencies {
   readonly clock: Clock;
@@ -72,20 +51,6 @@ export interface BackendDependencies {
   readonly onExported?: (seconds: number) => void;
 }
 
-const DEFAULT_BATCH_INTERVAL_MS = 100;
-const DEFAULT_BATCH_LIMIT = 10_000;
-const DEFAULT_CACHE_BYTES = memoryLimitBytes(32 << 20, 1 / 32);
-const DEFAULT_MAX_UNFLUSHED_BYTES = memoryLimitBytes(64 << 20, 1 / 16);
-
-async function openStore(
-  { path, cacheSizeBytes = DEFAULT_CACHE_BYTES }: BackendOptions,
-  { disk = nodeDisk, logger, clock }: BackendDependencies,
-): Promise<CheckedDatabase> {
-  await assertNoDamageNoted(disk, path);
-  const open = hasDatabases(disk) ? disk.openDatabase : openLevelDatabase;
-  return await openInFormat(path, () => open({ path, cacheSizeBytes }, { disk, logger, clock }));
-}
-
 /** See index.ts for an example. */
 export class Backend {
   /** A file for the owner's index of the key bucket, which comes and goes with the store's content. */
@@ -98,25 +63,14 @@ export class Backend {
   readonly #logger: Logger;
   readonly #disk: Disk;
   readonly #dependencies: BackendDependencies;
-  readonly #onFailure: ((error: BackendFailedError) => void) | undefined;
-  readonly #onBatchWritten: ((seconds: number) => void) | undefined;
-  readonly #onDefragmented: ((seconds: number) => void) | undefined;
-  readonly #onExported: ((seconds: number) => void) | undefined;
   #defragmentsUnderWay = 0;
-  // These fields belong to the current LevelDB, and change together when it is replaced.
-  #database: CheckedDatabase;
-  #queue: WriteQueue;
-  #size: SizeEstimate;
-  #views: Views;
-  /** Whether nothing was written since LevelDB was opened. All records are in its tables then. */
-  #isUntouched = true;
+  #store: OpenStore;
   #replacing: Promise<void> | undefined;
   readonly #prefixed = new PrefixedKeys();
   #failure: BackendFailedError | undefined;
   /** The owner has abandoned the store, so it already knows about the failure. */
   #isAbandoned = false;
   #closing: Promise<void> | undefined;
-  #counted: CheckedDatabase | undefined;
   #noting: Promise<void> | undefined;
 
   private constructor(
@@ -124,67 +78,40 @@ export class Backend {
     dependencies: BackendDependencies,
     database: CheckedDatabase,
   ) {
-    const { clock, logger, disk = nodeDisk, onFailure, onBatchWritten } = dependencies;
+    const { clock, logger, disk = nodeDisk } = dependencies;
     this.#options = options;
     this.#path = options.path;
     this.#clock = clock;
     this.#logger = logger;
     this.#disk = disk;
     this.#dependencies = dependencies;
-    this.#onFailure = onFailure;
-    this.#onBatchWritten = onBatchWritten;
-    this.#onDefragmented = dependencies.onDefragmented;
-    this.#onExported = dependencies.onExported;
-    this.#database = database;
-    this.#size = this.#createSize(database);
-    this.#queue = this.#createQueue(database);
-    this.#views = this.#createViews(database);
-    this.#watch(database);
+    this.#store = this.#storeOn(database);
     const local: LocalRecords = {
       get: (key) => this.#find(LOCAL_PREFIX, key),
       put: (key, value) => {
         this.#assertOpen();
-        this.#queue.add(LOCAL_PREFIX, key, value);
+        this.#store.queue.add(LOCAL_PREFIX, key, value);
       },
     };
     this.checkpoint = new CheckpointFile(options.path, { disk, store: this, local });
     this.space = new KeyBucketSpace(this, () => {
       this.#assertOpen();
-      return this.#database;
+      return this.#store.database;
     });
   }
 
-  #watch(database: CheckedDatabase): void {
+  #storeOn(database: CheckedDatabase): OpenStore {
     database.onDamage = (damage) => {
       // What a snapshot is replacing does not matter.
-      if (database === this.#database && this.#replacing === undefined) this.reportDamage(damage);
+      if (database === this.#store.database && this.#replacing === undefined)
+        this.reportDamage(damage);
     };
-  }
-
-  #createSize(database: Database): SizeEstimate {
-    return new SizeEstimate(database, this.#clock);
-  }
-
-  #createViews(database: Database): Views {
-    return new Views({ database, queue: this.#queue });
-  }
-
-  #createQueue(database: Database): WriteQueue {
-    const { batchIntervalMs, batchLimit, maxUnflushedBytes } = this.#options;
-    return new WriteQueue(
-      {
-        batchIntervalMs: batchIntervalMs ?? DEFAULT_BATCH_INTERVAL_MS,
-        batchLimit: batchLimit ?? DEFAULT_BATCH_LIMIT,
-        maxUnflushedBytes: maxUnflushedBytes ?? DEFAULT_MAX_UNFLUSHED_BYTES,
-      },
-      {
-        database,
-        clock: this.#clock,
-        onFailure: (cause) => this.#fail(cause),
-        onBatchWritten: this.#onBatchWritten,
-        onFlushed: () => this.#size.refreshIfStale(this.#queue.unflushedBytes),
-      },
-    );
+    return new OpenStore(this.#options, {
+      database,
+      clock: this.#clock,
+      onFailure: (cause) => this.#fail(cause),
+      onBatchWritten: this.#dependencies.onBatchWritten,
+    });
   }
 
   /**
@@ -192,12 +119,12 @@ export class Backend {
    * needs a later version, BackendCorruptError if more than the end of LevelDB's log is damaged.
    */
   static async open(options: BackendOptions, dependencies: BackendDependencies): Promise<Backend> {
-    const disk = dependencies.disk ?? nodeDisk;
+    const { disk = nodeDisk, logger, clock } = dependencies;
     await makeFolder(options.path, disk);
-    const database = await openStore(options, dependencies);
+    const database = await openDatabase(options, { disk, logger, clock });
     try {
       const backend = new Backend(options, dependencies, database);
-      await backend.#size.refresh(0);
+      await backend.#store.size.refresh(0);
       return backend;
     } catch (error) {
       await database.close();
@@ -207,12 +134,12 @@ export class Backend {
 
   /** The index of the last applied entry; 0 in a new store. */
   get consistentIndex(): number {
-    return this.#queue.index;
+    return this.#store.queue.index;
   }
 
   /** Term of that entry. */
   get consistentTerm(): number {
-    return this.#queue.term;
+    return this.#store.queue.term;
   }
 
   /** Why the store accepts no more writes; undefined while it works. */
@@ -228,21 +155,21 @@ export class Backend {
    */
   put(bucket: BucketName, key: Buffer, value: Buffer): void {
     this.#assertOpen();
-    this.#isUntouched = false;
+    this.#store.isUntouched = false;
     const sizeBytes = key.length + value.length;
-    this.#queue.add(BUCKET_PREFIXES[bucket], key, value);
+    this.#store.queue.add(BUCKET_PREFIXES[bucket], key, value);
     // Keys of the key bucket are revisions, which are never written twice.
-    if (bucket === 'key') this.#queue.countLive(1, sizeBytes);
-    this.#size.add(sizeBytes);
+    if (bucket === 'key') this.#store.queue.countLive(1, sizeBytes);
+    this.#store.size.add(sizeBytes);
   }
 
   /** Like {@link put} for each record of a run in the key bucket, but in constant time. */
   putRun(run: RecordRun): void {
     this.#assertOpen();
-    this.#isUntouched = false;
-    this.#queue.addRun(BUCKET_PREFIXES.key, run);
-    this.#queue.countLive(run.length, run.sizeBytes);
-    this.#size.add(run.sizeBytes);
+    this.#store.isUntouched = false;
+    this.#store.queue.addRun(BUCKET_PREFIXES.key, run);
+    this.#store.queue.countLive(run.length, run.sizeBytes);
+    this.#store.size.add(run.sizeBytes);
   }
 
   /**
@@ -251,11 +178,11 @@ export class Backend {
    */
   delete(bucket: BucketName, key: Buffer, valueSizeBytes?: number): void {
     this.#assertOpen();
-    this.#isUntouched = false;
-    this.#queue.add(BUCKET_PREFIXES[bucket], key, undefined);
+    this.#store.isUntouched = false;
+    this.#store.queue.add(BUCKET_PREFIXES[bucket], key, undefined);
     if (bucket !== 'key') return;
     const known = valueSizeBytes === undefined ? undefined : key.length + valueSizeBytes;
-    this.#queue.countLive(-1, -(known ?? this.#queue.meanLiveBytes));
+    this.#store.queue.countLive(-1, -(known ?? this.#store.queue.meanLiveBytes));
   }
 
   /**
@@ -264,14 +191,14 @@ export class Backend {
    */
   beginEntry(): void {
     this.#assertOpen();
-    this.#queue.beginEntry();
+    this.#store.queue.beginEntry();
   }
 
   /** Ends the writes of one Raft entry. They become durable together with its index and term. */
   closeEntry(index: number, term: number): void {
     this.#assertOpen();
-    this.#isUntouched = false;
-    this.#queue.closeEntry(index, term);
+    this.#store.isUntouched = false;
+    this.#store.queue.closeEntry(index, term);
   }
 
   /**
@@ -279,7 +206,7 @@ export class Backend {
    */
   closeGroup(): void {
     this.#assertOpen();
-    this.#queue.closeGroup();
+    this.#store.queue.closeGroup();
   }
 
   /**
@@ -292,22 +219,22 @@ export class Backend {
     this.#failure = new BackendFailedError('backend: an entry was not applied completely', {
       cause,
     });
-    this.#queue.stop(this.#failure);
+    this.#store.queue.stop(this.#failure);
   }
 
   /** Number of bytes that are not in LevelDB yet. */
   get unflushedBytes(): number {
-    return this.#queue.unflushedBytes;
+    return this.#store.queue.unflushedBytes;
   }
 
   /** Whether writes outside of entries must wait for {@link whenNotFull}, and then check again. */
   get isBusy(): boolean {
-    return this.#queue.isBusy;
+    return this.#store.queue.isBusy;
   }
 
   /** Whether the owner must stop applying entries until {@link whenNotFull} resolves. */
   get isFull(): boolean {
-    return this.#queue.isFull;
+    return this.#store.queue.isFull;
   }
 
   /**
@@ -315,23 +242,23 @@ export class Backend {
    * throws).
    */
   whenNotFull(): Promise<void> {
-    return this.#queue.whenNotFull();
+    return this.#store.queue.whenNotFull();
   }
 
   /** The value of a key, including writes that are not flushed; undefined if there is none. */
   getSync(bucket: BucketName, key: Buffer): Buffer | undefined {
     this.#assertOpen();
-    if (bucket === 'meta' && this.#queue.index > 0) {
-      if (key.equals(CONSISTENT_INDEX_KEY)) return encodeNumber(this.#queue.index);
-      if (key.equals(TERM_KEY)) return encodeNumber(this.#queue.term);
+    if (bucket === 'meta' && this.#store.queue.index > 0) {
+      if (key.equals(CONSISTENT_INDEX_KEY)) return encodeNumber(this.#store.queue.index);
+      if (key.equals(TERM_KEY)) return encodeNumber(this.#store.queue.term);
     }
     return this.#find(BUCKET_PREFIXES[bucket], key);
   }
 
   #find(prefix: number, key: Buffer): Buffer | undefined {
-    const unflushed = this.#queue.find(prefix, key);
+    const unflushed = this.#store.queue.find(prefix, key);
     if (unflushed !== undefined) return unflushed.value;
-    return this.#database.getSync(this.#prefixed.of(prefix, key));
+    return this.#store.database.getSync(this.#prefixed.of(prefix, key));
   }
 
   /**
@@ -341,7 +268,7 @@ export class Backend {
   async view(): Promise<BackendView> {
     // If the store is being replaced, wait and return a view of the new one.
     await this.#replacing;
-    return this.#views.create();
+    return this.#store.views.create();
   }
 
   /**
@@ -351,8 +278,8 @@ export class Backend {
    */
   async freeze(): Promise<FrozenState> {
     await this.#replacing;
-    this.#isUntouched = false;
-    return this.#views.freeze();
+    this.#store.isUntouched = false;
+    return this.#store.views.freeze();
   }
 
   /**
@@ -363,7 +290,7 @@ export class Backend {
   async *scan(bucket: BucketName, range: ScanRange = {}): AsyncGenerator<[Buffer, Buffer][]> {
     // If the store is being replaced, wait and read the new one.
     await this.#replacing;
-    const view = await this.#views.create(new Map([[bucket, range]]));
+    const view = await this.#store.views.create(new Map([[bucket, range]]));
     try {
       yield* view.scan(bucket, range);
     } finally {
@@ -379,8 +306,8 @@ export class Backend {
   async visitAll(bucket: BucketName, visit: RecordVisitor, from?: Buffer): Promise<void> {
     await this.#replacing;
     const range = from === undefined ? {} : { gte: from };
-    if (this.#isUntouched) {
-      await this.#database.visitAll(prefixedRange(bucket, range), visit);
+    if (this.#store.isUntouched) {
+      await this.#store.database.visitAll(prefixedRange(bucket, range), visit);
       return;
     }
     for await (const batch of this.scan(bucket, range)) {
@@ -410,7 +337,7 @@ export class Backend {
   async flush(): Promise<void> {
     await this.#replacing;
     try {
-      await promised((done) => this.#queue.whenFlushed(done));
+      await promised((done) => this.#store.queue.whenFlushed(done));
     } catch (error) {
       if (!(error instanceof BackendReplacedError)) throw error;
       await this.#replacing;
@@ -424,7 +351,7 @@ export class Backend {
   async sync(): Promise<void> {
     await this.flush();
     try {
-      await this.#database.sync();
+      await this.#store.database.sync();
     } catch (error) {
       throw this.#fail(error);
     }
@@ -437,59 +364,51 @@ export class Backend {
   async writeTables(): Promise<string> {
     await this.#replacing;
     const mark = await new Promise<Buffer>((resolve, reject) => {
-      this.#queue.mark((error, value) => (error === null ? resolve(value) : reject(error)));
+      this.#store.queue.mark((error, value) => (error === null ? resolve(value) : reject(error)));
     });
-    return await this.#database.writeTables(mark);
+    return await this.#store.database.writeTables(mark);
   }
 
   /** Size on disk in pages of 4 KiB; estimated between updates (etcd's dbSize). */
   sizeBytes(): number {
     if (this.#closing === undefined && this.#replacing === undefined)
-      this.#size.refreshIfStale(this.#queue.unflushedBytes);
-    return this.#size.sizeBytes;
+      this.#store.refreshSizeIfStale();
+    return this.#store.size.sizeBytes;
   }
 
   /** Size of the key bucket's records that are not deleted. */
   get liveBytes(): number {
-    return this.#queue.liveBytes;
+    return this.#store.queue.liveBytes;
   }
 
   /** Size of the live records, at most {@link sizeBytes} (etcd's dbSizeInUse). */
   sizeInUseBytes(): number {
-    return Math.min(this.#size.sizeBytes, this.#queue.liveBytes);
+    return Math.min(this.#store.size.sizeBytes, this.#store.queue.liveBytes);
   }
 
   /** Verifies the table files, one in each step; see {@link reportDamage}. */
   async *checkTables(range?: StoreRange): AsyncGenerator<CheckProgress> {
     await this.#replacing;
     this.#assertOpen();
-    yield* this.#database.checkTables(range);
+    yield* this.#store.database.checkTables(range);
   }
 
   /** Counts the records of the key bucket; see {@link reportDamage}. Only the first call that passes reads them. */
   async checkComplete(): Promise<void> {
     await this.#replacing;
-    const database = this.#database;
-    if (!database.isCountExact || database === this.#counted) return;
-    const missing = await this.#views.countMissing();
-    if (missing > 0) {
-      const damage = new RecordsMissingError(missing);
-      database.onDamage(damage);
-      throw damage;
-    }
-    this.#counted = database;
+    await this.#store.checkComplete();
   }
 
   /** Gives records of earlier formats their checksums; yields the size of each step. */
   addChecksums(): AsyncGenerator<number> {
-    const database = this.#database;
+    const database = this.#store.database;
     const assertCurrent = (): void => {
       this.#assertOpen();
-      if (database !== this.#database) throw new BackendReplacedError('backend: replaced');
+      if (database !== this.#store.database) throw new BackendReplacedError('backend: replaced');
     };
     assertCurrent();
     const scan = (range: ScanRange) => this.scan('key', range);
-    return addChecksums({ database, queue: this.#queue, scan, assertCurrent });
+    return addChecksums({ database, queue: this.#store.queue, scan, assertCurrent });
   }
 
   /**
@@ -501,25 +420,15 @@ export class Backend {
     const damage =
       found instanceof BackendCorruptError ? found : new BackendCorruptError(found.message);
     // On a full disk there is no note, and the damage is found again.
-    this.#noting = this.#note(damage).catch(() => {});
+    this.#noting = noteWithItsTable(this.#disk, this.#path, damage, this.#store.database).catch(
+      () => {},
+    );
     this.#fail(damage, 'the store is damaged');
-  }
-
-  /** A record's table tells more than the record: the file, and the keys. */
-  async #note(damage: BackendCorruptError): Promise<void> {
-    const database = this.#database;
-    await noteDamage(this.#disk, this.#path, damage);
-    if (!(damage instanceof RecordDamagedError)) return;
-    try {
-      for await (const _ of database.checkTables({ gte: damage.key, lt: damage.key }));
-    } catch (error) {
-      if (error instanceof BackendCorruptError) await noteDamage(this.#disk, this.#path, error);
-    }
   }
 
   /** When the write began that the disk has not finished, if there is one. */
   get writingSinceMs(): number | undefined {
-    return this.#queue.writingSinceMs;
+    return this.#store.queue.writingSinceMs;
   }
 
   /**
@@ -534,7 +443,7 @@ export class Backend {
     } finally {
       this.#defragmentsUnderWay--;
     }
-    this.#onDefragmented?.((this.#clock.nowMs() - startMs) / 1000);
+    this.#dependencies.onDefragmented?.((this.#clock.nowMs() - startMs) / 1000);
   }
 
   /**
@@ -546,14 +455,14 @@ export class Backend {
    */
   async beginFilling(): Promise<void> {
     // It is only slower without, and a disk that reports no free space may still take writes, for example from root.
-    if (await this.#database.hasRoomToRewrite()) await this.#defragment();
-    this.#queue.deferStatistics();
+    if (await this.#store.database.hasRoomToRewrite()) await this.#defragment();
+    this.#store.queue.deferStatistics();
   }
 
   /** Call it when a full export starts, and call the returned function when it ends. */
   timeExport(): () => void {
     const startMs = this.#clock.nowMs();
-    return () => this.#onExported?.((this.#clock.nowMs() - startMs) / 1000);
+    return () => this.#dependencies.onExported?.((this.#clock.nowMs() - startMs) / 1000);
   }
 
   /** Number of defragmentations in progress. */
@@ -563,8 +472,8 @@ export class Backend {
 
   async #defragment(): Promise<void> {
     await this.flush();
-    const database = this.#database;
-    if (this.#views.openCount > 0 && !(await database.hasRoomToRewrite())) {
+    const database = this.#store.database;
+    if (this.#store.views.openCount > 0 && !(await database.hasRoomToRewrite())) {
       throw new BackendError(
         'backend: not enough free disk space to defragment while a snapshot or backup is being read',
       );
@@ -574,12 +483,12 @@ export class Backend {
       for await (const _ of this.checkTables());
       await database.rewrite();
     } catch (error) {
-      if (this.#replacing !== undefined || database !== this.#database)
+      if (this.#replacing !== undefined || database !== this.#store.database)
         throw new BackendReplacedError('backend: the store was replaced by a snapshot');
       if (this.#closing !== undefined || !(error instanceof TornLogError)) throw error;
       throw this.#fail(error.cause);
     }
-    await this.#size.refresh(this.#queue.unflushedBytes);
+    await this.#store.size.refresh(this.#store.queue.unflushedBytes);
   }
 
   /**
@@ -603,24 +512,19 @@ export class Backend {
 
   async #replaceBy(folder: string, step: (name: ReplaceStep) => void): Promise<void> {
     const reason = new BackendReplacedError('backend: the store is being replaced by a snapshot');
-    await this.#queue.discard(reason);
-    await this.#views.endAll(reason);
-    await this.#database.close();
+    await this.#store.queue.discard(reason);
+    await this.#store.views.endAll(reason);
+    await this.#store.database.close();
     await moveIntoPlace(this.#disk, this.#path, folder, step);
-    const database = await openStore(this.#options, this.#dependencies);
-    this.#database = database;
-    this.#size = this.#createSize(database);
-    this.#queue = this.#createQueue(database);
-    this.#views = this.#createViews(database);
-    this.#watch(database);
-    this.#isUntouched = true;
-    await this.#size.refresh(0);
+    const dependencies = { disk: this.#disk, logger: this.#logger, clock: this.#clock };
+    this.#store = this.#storeOn(await openDatabase(this.#options, dependencies));
+    await this.#store.size.refresh(0);
     await removeReplaced(this.#disk, this.#path);
   }
 
   /** Number of open views. Each one keeps deleted data on disk. */
   get openViewCount(): number {
-    return this.#views.openCount;
+    return this.#store.views.openCount;
   }
 
   /** Flushes and closes the store. Idempotent. If the store has failed, rejects with that error. */
@@ -633,10 +537,10 @@ export class Backend {
     await this.#replacing?.catch(() => {});
     if (this.#failure === undefined) await this.flush().catch(() => {});
     const reason = new BackendClosedError('backend: the store is closed');
-    this.#queue.stop(reason);
-    await this.#views.endAll(reason);
+    this.#store.queue.stop(reason);
+    await this.#store.views.endAll(reason);
     await this.#noting;
-    await this.#database.close();
+    await this.#store.database.close();
     if (this.#failure !== undefined && !this.#isAbandoned) throw this.#failure;
   }
 
@@ -647,8 +551,8 @@ export class Backend {
     const failure = new BackendFailedError(`backend: the store failed: ${reason}`, { cause });
     this.#failure = failure;
     this.#logger.error(event, { path: this.#path, error: reason });
-    this.#queue.stop(failure);
-    this.#onFailure?.(failure);
+    this.#store.queue.stop(failure);
+    this.#dependencies.onFailure?.(failure);
     return failure;
   }
 

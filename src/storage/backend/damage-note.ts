@@ -2,7 +2,8 @@
 import { join } from 'node:path';
 import { type Disk, readWholeFile } from '../disk.js';
 import { writeBlocks } from '../write-blocks.js';
-import { BackendCorruptError } from './errors.js';
+import type { CheckedDatabase } from './checked-database.js';
+import { BackendCorruptError, RecordDamagedError } from './errors.js';
 
 /** In the store's folder, where LevelDB ignores it. */
 const NOTE_NAME = 'DAMAGED';
@@ -13,6 +14,22 @@ export async function noteDamage(disk: Disk, folder: string, damage: Error): Pro
   const text = Buffer.from(damage.message).subarray(0, MAX_NOTE_BYTES);
   await writeBlocks(file, [text]).finally(() => file.close());
   await disk.syncDirectory(folder);
+}
+
+/** A record's table tells more than the record: the file, and the keys. */
+export async function noteWithItsTable(
+  disk: Disk,
+  folder: string,
+  damage: BackendCorruptError,
+  database: Pick<CheckedDatabase, 'checkTables'>,
+): Promise<void> {
+  await noteDamage(disk, folder, damage);
+  if (!(damage instanceof RecordDamagedError)) return;
+  try {
+    for await (const _ of database.checkTables({ gte: damage.key, lt: damage.key }));
+  } catch (error) {
+    if (error instanceof BackendCorruptError) await noteDamage(disk, folder, error);
+  }
 }
 
 /** @throws BackendCorruptError if damage was noted */

@@ -1,0 +1,92 @@
+import type { Clock } from '../../base/clock.js';
+import type { Logger } from '../../base/logger.js';
+import { memoryLimitBytes } from '../../base/process-limits.js';
+import type { Disk } from '../disk.js';
+import type { CheckedDatabase } from './checked-database.js';
+import { assertNoDamageNoted } from './damage-note.js';
+import { hasDatabases } from './database.js';
+import { RecordsMissingError } from './errors.js';
+import { openInFormat } from './format.js';
+import { openLevelDatabase } from './level-database.js';
+import { SizeEstimate } from './size.js';
+import { Views } from './views.js';
+import { WriteQueue, type WriteQueueDependencies } from './write-queue.js';
+
+export interface BackendOptions {
+  /** The folder of LevelDB; created if missing. */
+  readonly path: string;
+  /** Maximum time that a record waits in the buffer (default 100). */
+  readonly batchIntervalMs?: number;
+  /** Records that trigger a flush; values above 2,000 (`DUE_RECORDS`) have no effect. */
+  readonly batchLimit?: number;
+  /** The size of LevelDB's block cache (default 32 MiB, less in a small container). */
+  readonly cacheSizeBytes?: number;
+  /**
+   * `Backend.isFull` is true while at least this many bytes are not flushed (default 64 MiB, less in a small
+   * container).
+   */
+  readonly maxUnflushedBytes?: number;
+}
+
+const DEFAULT_BATCH_INTERVAL_MS = 100;
+const DEFAULT_BATCH_LIMIT = 10_000;
+const DEFAULT_CACHE_BYTES = memoryLimitBytes(32 << 20, 1 / 32);
+const DEFAULT_MAX_UNFLUSHED_BYTES = memoryLimitBytes(64 << 20, 1 / 16);
+
+/** @throws BackendLockedError, BackendFormatError, BackendCorruptError */
+export async function openDatabase(
+  { path, cacheSizeBytes = DEFAULT_CACHE_BYTES }: BackendOptions,
+  dependencies: { readonly disk: Disk; readonly logger: Logger; readonly clock: Clock },
+): Promise<CheckedDatabase> {
+  const { disk } = dependencies;
+  await assertNoDamageNoted(disk, path);
+  const open = hasDatabases(disk) ? disk.openDatabase : openLevelDatabase;
+  return await openInFormat(path, () => open({ path, cacheSizeBytes }, dependencies));
+}
+
+export interface OpenStoreDependencies extends Omit<WriteQueueDependencies, 'onFlushed'> {
+  readonly database: CheckedDatabase;
+}
+
+/** One open database with all that belongs to it. A snapshot replaces the whole of it. */
+export class OpenStore {
+  readonly database: CheckedDatabase;
+  readonly size: SizeEstimate;
+  readonly queue: WriteQueue;
+  readonly views: Views;
+  /** Whether nothing was written since LevelDB was opened. All records are in its tables then. */
+  isUntouched = true;
+  #isCounted = false;
+
+  constructor(options: BackendOptions, dependencies: OpenStoreDependencies) {
+    const { database, clock } = dependencies;
+    this.database = database;
+    this.size = new SizeEstimate(database, clock);
+    this.queue = new WriteQueue(
+      {
+        batchIntervalMs: options.batchIntervalMs ?? DEFAULT_BATCH_INTERVAL_MS,
+        batchLimit: options.batchLimit ?? DEFAULT_BATCH_LIMIT,
+        maxUnflushedBytes: options.maxUnflushedBytes ?? DEFAULT_MAX_UNFLUSHED_BYTES,
+      },
+      { ...dependencies, onFlushed: () => this.refreshSizeIfStale() },
+    );
+    this.views = new Views({ database, queue: this.queue });
+  }
+
+  refreshSizeIfStale(): void {
+    this.size.refreshIfStale(this.queue.unflushedBytes);
+  }
+
+  /** Counts the records of the key bucket, unless that has passed before. */
+  async checkComplete(): Promise<void> {
+    const { database } = this;
+    if (!database.isCountExact || this.#isCounted) return;
+    const missing = await this.views.countMissing();
+    if (missing > 0) {
+      const damage = new RecordsMissingError(missing);
+      database.onDamage(damage);
+      throw damage;
+    }
+    this.#isCounted = true;
+  }
+}
