@@ -53,8 +53,8 @@ const FILES_AT_ONCE = Number(
 );
 
 /**
- * A file that takes longer hangs, and fails. Amid the others, the slowest take five minutes on two
- * cores; alone, those that install the package take as long. In long mode some take hours.
+ * A file that takes longer hangs, and fails. On two busy cores the slowest take up to ten minutes.
+ * In long mode some take hours.
  */
 const MAX_FILE_MINUTES = process.env.KVORUM_TEST_LONG === undefined ? 40 : Infinity;
 
