@@ -13,7 +13,7 @@ import { NO_CREDENTIALS } from '../backup/s3-server.js';
 import { Cluster, waitUntil } from '../cluster/support/cluster.js';
 import { temporaryFolder } from '../support/folders.js';
 import { startMember } from '../support/member.js';
-import { pairAt, serverWith, untilReady, untilState } from './pair.js';
+import { httpText, pairAt, serverWith, untilReady, untilState } from './pair.js';
 
 test('a witness that is missing, emptied or shared is noticed, and stops nobody', async (t) => {
   const folder = join(temporaryFolder(t), 'witness');
@@ -39,9 +39,13 @@ test('a witness that is missing, emptied or shared is noticed, and stops nobody'
 
   await t.test('another cluster leaves the record alone', async (t) => {
     const { lineage } = await stored();
-    const stranger = await (await Cluster.start(t, pairAt(url))).waitForLeader();
-    await untilState(stranger, 'unusable', /record of another cluster/);
-    await stranger.client.put('key', 'value');
+    const strangers = await Cluster.start(t, pairAt(url));
+    // Only a leader can be sure of that.
+    await waitUntil('the leader to notice', async () => {
+      const text = await httpText(await strangers.waitForLeader(), '/readyz/witness?verbose');
+      return /warning: unusable: .*record of another cluster/.test(text);
+    });
+    await (await strangers.waitForLeader()).client.put('key', 'value');
     assert.equal((await stored()).lineage, lineage);
   });
 });

@@ -99,10 +99,8 @@ test('a member runs alone and is lost too', async (t) => {
     const monitored = { clientAddress: `127.0.0.1:${ports[index]}` };
     await untilState(monitored, 'behind', /--force-new-cluster/);
     assert.equal(await metricOf(monitored, 'kvorum_witness_state{state="behind"}'), 1);
-    await waitUntil(
-      'two campaigns',
-      () => follower.output.split('starting an election').length > 2,
-    );
+    const sinceTold = (): string => follower.output.split('gone on alone').at(-1) ?? '';
+    await waitUntil('another campaign', () => sinceTold().includes('starting an election'));
     assert.equal(await metricOf(monitored, 'etcd_server_has_leader'), 0);
     await follower.kill();
     await starting;

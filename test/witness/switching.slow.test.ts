@@ -48,12 +48,23 @@ test('a cluster grows to three, and uses its witness again when it has two', asy
   await run.progress();
 
   await cluster.remove(follower);
-  const { leader } = await untilReady(cluster);
-  await leader.kill();
-  await untilState(cluster.others(leader)[0] ?? assert.fail(), 'alone');
-  await run.progress();
-  await leader.start();
+  await untilReady(cluster);
   await run.finish();
+});
+
+test('a member that runs alone replaces the one that is lost for good', async (t) => {
+  const cluster = await Cluster.start(t, pairAt(folderUrl(t)));
+  const { leader, follower } = await untilReady(cluster);
+  await leader.kill();
+  await untilState(follower, 'alone');
+  await follower.client.put('key', 'written alone');
+  await cluster.remove(leader);
+  const newcomer = await cluster.add('m3', { isLearner: true });
+  await cluster.promote(newcomer);
+  await untilReady(cluster);
+  await follower.kill();
+  await untilState(newcomer, 'alone');
+  assert.equal((await newcomer.client.get('key'))?.value.toString(), 'written alone');
 });
 
 test('beside an etcd, the witness is not used', async (t) => {
