@@ -8,6 +8,7 @@ import type { SimMachine } from './member.js';
 import type { SimNetwork } from './network.js';
 import type { Simulation } from './simulation.js';
 import { toEarlierFormat } from './store-changes.js';
+import { WITNESS_FAULTS, WITNESS_WEIGHTS } from './witness-faults.js';
 
 /** In the middle of one of its next writes; some of these are long enough to be torn. */
 function whileItWrites(
@@ -191,6 +192,7 @@ const FAULTS = {
     },
   },
   ...DAMAGE_FAULTS,
+  ...WITNESS_FAULTS,
   'it was an earlier version, and is upgraded': {
     weight: 3,
     async strike(machine, simulation, dice) {
@@ -385,13 +387,18 @@ const WEIGHTS: Readonly<Record<string, number>> = Object.fromEntries(
   Object.entries(FAULTS).map(([name, { weight }]) => [name, weight]),
 );
 
+/** In a life with a witness, so many faults are those that only such lives have. */
+const WITNESS_PERCENT = 40;
+
 /** Something goes wrong: what, and at which machine, and when it has. */
 export function strike(
   simulation: Simulation,
   dice: Dice,
 ): { readonly what: string; readonly struck: Promise<void> | undefined } {
   const { machines, scenario } = simulation;
-  const name = dice.weighted<string>(scenario.faults ?? WEIGHTS) as FaultName;
+  const isOfWitness = scenario.witness !== undefined && dice.chance(WITNESS_PERCENT);
+  const weights = isOfWitness ? WITNESS_WEIGHTS[scenario.witness] : (scenario.faults ?? WEIGHTS);
+  const name = dice.weighted<string>(weights) as FaultName;
   const leader = machines.find(({ server }) => server?.isLeader);
   const anyone = dice.pick(machines) as SimMachine;
   const machine = dice.chance(scenario.leaderPercent) ? (leader ?? anyone) : anyone;

@@ -3,6 +3,7 @@
  *
  *     npm run sim -- --minutes 60                 new seeds, on and on
  *     npm run sim -- --count 1000 --every 2       so many, every other one
+ *     npm run sim -- --minutes 60 --witness       only two members with a witness
  *     npm run sim -- --seed 17                    one again, reduced to what it takes if it fails
  *     npm run sim -- --seed 17 --verbose          and what its members say
  */
@@ -18,6 +19,7 @@ const { values } = parseArgs({
     every: { type: 'string', default: '1' },
     minutes: { type: 'string' },
     without: { type: 'string', default: '' },
+    witness: { type: 'boolean', default: false },
     verbose: { type: 'boolean', default: false },
   },
 });
@@ -51,11 +53,12 @@ const most = Number(values.count ?? (values.minutes === undefined ? 1 : Number.P
 const endMs = performance.now() + Number(values.minutes ?? 1e9) * 60_000;
 const without = new Set(values.without.split(',').filter(Boolean));
 const loggerOf = values.verbose ? printer : () => silentLogger;
+const bias = values.witness ? { members: 2 } : {};
 const situations = new Situations();
 let failures = 0;
 let lives = 0;
 for (; lives < most && performance.now() < endMs; lives++) {
-  const plan = { seed: first + lives * every, without, loggerOf };
+  const plan = { seed: first + lives * every, bias, without, loggerOf };
   const outcome = await simulate(plan);
   situations.add(outcome.simulation.situations);
   if (outcome.error !== undefined) failures++;

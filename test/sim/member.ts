@@ -14,6 +14,7 @@ import { ProcessDisk, SimDisk } from './disk.js';
 import { Life, type MachineClock } from './life.js';
 import { ProcessNetwork, type SimNetwork } from './network.js';
 import type { Scheduler } from './scheduler.js';
+import type { SimWitness } from './witness.js';
 
 /** 18 December 2026, when nothing particular happens. */
 const UNIX_ORIGIN_MS = 1_797_552_000_000;
@@ -24,6 +25,7 @@ export interface World {
   readonly dice: Dice;
   readonly scheduler: Scheduler;
   readonly network: SimNetwork;
+  readonly witness?: SimWitness | undefined;
   /** How long a member takes to read its keys. */
   readonly loadMs: number | undefined;
   /** Where the member on a machine logs to. */
@@ -49,6 +51,8 @@ export class SimMachine {
   isInCare = false;
   /** Whether a member has served from its disk. Before that, it is of no help if another machine is lost. */
   hasServed = false;
+  /** Whether its next start names the witness, if the world has one. */
+  hasWitness = true;
   readonly #world: World;
   readonly #options: MachineOptions;
   #lives = 0;
@@ -146,7 +150,9 @@ export class SimMachine {
     };
     const disk = new ProcessDisk(this.disk, life);
     const restorer = this.#options.restorerOf?.(disk, life);
+    const records = this.hasWitness ? this.#world.witness?.recordsFor(this.name, life) : undefined;
     const server = await KvorumServer.open(options, {
+      witness: records && { url: 's3://bucket/witness', records },
       ...{ clock: life, logger, network: ways },
       random: seededRandom(dice.below(2 ** 32)),
       ...{ disk, ...(restorer && { restorer }) },

@@ -42,6 +42,8 @@ export interface Scenario {
   readonly leaderPercent: number;
   /** A member takes so long to read its keys, at its start and when it is sent them all; without this, no time. */
   readonly loadMs?: number;
+  /** The members have a witness. One that is `meddled` with may be emptied, or switched off. */
+  readonly witness?: 'kept' | 'meddled';
   /** Options that are not left to chance. */
   readonly server?: Partial<ServerOptions>;
 }
@@ -51,6 +53,7 @@ export type Bias = Partial<Scenario>;
 
 const LONG_PERCENT = 5;
 const THEME_PERCENT = 20;
+const PAIR_PERCENT = 5;
 /** Sometimes a member reads its keys for longer than an election takes: the others must not wait for it. */
 const SLOW_LOAD_PERCENT = 15;
 const SLOW_LOAD_MS = 1500;
@@ -67,7 +70,21 @@ export function scenarioOf(seed: number, bias: Bias = {}): Scenario {
   const theme = dice.chance(THEME_PERCENT) ? dice.pick(THEMES) : undefined;
   // With dice of its own, so that all else stays as it was.
   const loadMs = new Dice(seed ^ 0x10ad).chance(SLOW_LOAD_PERCENT) ? SLOW_LOAD_MS : 0;
-  return { ...chosen, loadMs, ...theme, ...bias };
+  const pairDice = new Dice(seed ^ 0x2a1b);
+  const isPair =
+    bias.members === 2 || (bias.members === undefined && pairDice.chance(PAIR_PERCENT));
+  return { ...chosen, loadMs, ...theme, ...(isPair && pair(pairDice)), ...bias };
+}
+
+/** It takes time to give up the other member, and to take it back. */
+function pair(dice: Dice): Bias {
+  return {
+    members: 2,
+    witness: dice.chance(60) ? 'kept' : 'meddled',
+    steps: dice.between(2, 7),
+    stepMs: [20, 2500],
+    faultMs: [100, 4000],
+  };
 }
 
 function readersOf(dice: Dice, percent: number): Reader[] {

@@ -13,6 +13,7 @@ import type { Scenario } from './scenario.js';
 import { Scheduler } from './scheduler.js';
 import { serverOptions } from './server-options.js';
 import { Situations } from './situations.js';
+import { SimWitness } from './witness.js';
 
 /** In so much virtual time a cluster whose machines all work must be of use again. */
 const RECOVERY_MS = 60_000;
@@ -41,6 +42,8 @@ export class Simulation {
   readonly dice: Dice;
   readonly scheduler = new Scheduler();
   readonly network: SimNetwork;
+  /** Members use it only if the scenario says so. */
+  readonly witness: SimWitness;
   readonly clients: Clients;
   readonly situations = new Situations();
   readonly #founders: readonly SimMachine[];
@@ -61,7 +64,11 @@ export class Simulation {
     this.dice = new Dice(seed);
     const { dice, scheduler } = this;
     this.network = new SimNetwork(dice, scheduler);
+    this.witness = new SimWitness(dice, scheduler, (name) =>
+      this.machines.some((each) => each.name === name && (each.isInCare || isDamaged(each))),
+    );
     const world: World = {
+      witness: scenario.witness && this.witness,
       ...{ dice, scheduler, network: this.network, loadMs: scenario.loadMs },
       loggerOf: (machine) =>
         this.situations.listen(machine, () => this.machines, loggerOf(machine.life)),
@@ -97,14 +104,21 @@ export class Simulation {
 
   /** Whether the others can do without this machine's disk: they all have theirs and have served, and no operator is at work. */
   canLose(machine: SimMachine): boolean {
+    if (this.machines.length === 2 && !this.#hasStandIn(machine)) return false;
     return this.machines.length > 1 && this.#areFineWithout(machine);
+  }
+
+  #hasStandIn(machine: SimMachine): boolean {
+    const { record } = this.witness;
+    const other = this.machines.find((each) => each !== machine)?.server;
+    if (this.scenario.witness !== 'kept' || record === undefined || other === undefined)
+      return false;
+    return record.epoch === other.cluster.witness?.epoch && record.members.includes(other.memberId);
   }
 
   #areFineWithout(machine: SimMachine): boolean {
     return this.machines.every(
-      (each) =>
-        !each.isInCare &&
-        (each === machine || (each.hasServed && !each.disk.isDamaged && !each.hasDamagedStore)),
+      (each) => !each.isInCare && (each === machine || (each.hasServed && !isDamaged(each))),
     );
   }
 
@@ -190,7 +204,10 @@ export class Simulation {
   async recover(): Promise<void> {
     this.areFaultsOver = true;
     this.network.healAll();
+    this.witness.heal();
     for (const machine of this.machines) {
+      if (!machine.hasWitness) machine.kill();
+      machine.hasWitness = true;
       machine.disk.heal();
       machine.process?.goOn();
     }
@@ -213,7 +230,9 @@ export class Simulation {
       const areServing = this.machines.every(
         (each) => each.service && !each.isInCare && !each.hasDamagedStore,
       );
-      return areServing && load.acknowledgedWrites >= wanted;
+      const isReady = ({ witnessStatus }: KvorumServer): boolean =>
+        witnessStatus === undefined || witnessStatus.state === 'ready';
+      return areServing && this.#all(isReady).every(Boolean) && load.acknowledgedWrites >= wanted;
     }, RECOVERY_MS);
     assert.ok(isServing, `the cluster does not serve: ${this.describe()}`);
   }
@@ -275,12 +294,15 @@ export class Simulation {
         if (server === undefined) return `${life} opens its data`;
         const { term, leaderId, committedIndex, appliedIndex, store } = server;
         const raft = `term ${term}, leader ${leaderId.toString(16)}`;
-        return `${life}: ${raft}, ${appliedIndex} of ${committedIndex}, revision ${store.revision}`;
+        const witness = server.witnessStatus ? `, ${server.witnessStatus.reason}` : '';
+        return `${life}: ${raft}, ${appliedIndex} of ${committedIndex}, revision ${store.revision}${witness}`;
       })
       .join('; ');
   }
 }
 
+const isDamaged = (machine: SimMachine): boolean =>
+  machine.disk.isDamaged || machine.hasDamagedStore;
 const urlOf = (name: string): string => `http://${name}:2380`;
 const memberAt = (name: string): InitialMember => ({ name, peerUrls: [urlOf(name)] });
 

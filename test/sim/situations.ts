@@ -44,6 +44,8 @@ const BY_MESSAGE: ReadonlyMap<string, string> = new Map([
   ['backend write failed', 'a write of the database fails'],
   ['WAL write failed', 'a write of the log fails'],
   ['slow fdatasync', 'a sync takes long'],
+  ['going on alone', 'a member goes on alone'],
+  ['no election: waiting for the witness', 'a candidate waits for the witness'],
   ['transfer is in progress already', 'a handover is asked for twice'],
 ]);
 

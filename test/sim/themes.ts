@@ -154,6 +154,20 @@ export const DAMAGED_FILES: Bias = {
   server: { electionTicks: 3, backendBatchIntervalMs: 2000, backendBatchLimit: 10_000 },
 };
 
+/** Two members that turn to a slow witness at the same time. Not a theme: any life may have a witness. */
+export const PAIRS: Bias = {
+  members: 2,
+  witness: 'kept',
+  steps: 6,
+  stepMs: [300, 2500],
+  faultMs: [1500, 4000],
+  faults: { 'nobody hears anybody': 1, 'the witness is slow': 1 },
+  writers: 3,
+  longestPauseMs: 50,
+  readers: [],
+  server: { electionTicks: 3 },
+};
+
 /** Any of them may be the theme of a life. */
 export const THEMES: readonly Bias[] = [
   POWER_CUTS,

@@ -11,8 +11,8 @@ const NAME = 'witness';
 export class SimWitness {
   /** Machines whose calls get lost. */
   readonly cutOff = new Set<string>();
-  /** Machines that are about to be lost for good, and must not be the only ones listed. */
-  readonly barred = new Set<string>();
+  /** Machines that can read, but whose writes are refused. */
+  readonly mayOnlyRead = new Set<string>();
   isAway = false;
   /** A call takes up to so long to get there, and its answer again. */
   requestMs = 5;
@@ -24,10 +24,16 @@ export class SimWitness {
   readonly history: VersionedRecord[] = [];
   readonly #dice: Dice;
   readonly #scheduler: Scheduler;
+  readonly #isDoomed: (machine: string) => boolean;
   readonly #records = new Map<string, VersionedRecord>();
   #versions = 0;
 
-  constructor(dice: Dice, scheduler: Scheduler) {
+  /**
+   * `isDoomed`: the machine may be about to lose its disk. It is kept from going on alone, since no
+   * rule could save the writes that it would take then.
+   */
+  constructor(dice: Dice, scheduler: Scheduler, isDoomed: (machine: string) => boolean) {
+    this.#isDoomed = isDoomed;
     this.#dice = dice;
     this.#scheduler = scheduler;
   }
@@ -48,6 +54,7 @@ export class SimWitness {
 
   heal(): void {
     this.cutOff.clear();
+    this.mayOnlyRead.clear();
     Object.assign(this, { isAway: false, requestMs: 5, answerMs: 5, stalePercent: 0 });
   }
 
@@ -59,7 +66,7 @@ export class SimWitness {
         this.#scheduler.after(this.#dice.between(1, this.requestMs), () => {
           if (this.cutOff.has(machine)) return;
           const answerMs = this.#dice.between(1, this.answerMs);
-          if (this.isAway || this.barred.has(machine)) {
+          if (this.isAway) {
             life.later(answerMs, () => reject(new Error('503 Service Unavailable')));
             return;
           }
@@ -76,7 +83,9 @@ export class SimWitness {
       replace: (name, bytes, version, signal) =>
         call(signal, () => {
           const holds = this.#records.get(name)?.version === version || this.ignoresConditions;
-          if (!holds) return { outcome: 'conflict' };
+          const isClaim = decodeRecord(bytes)?.members.length === 1;
+          const isRefused = this.mayOnlyRead.has(machine) || (isClaim && this.#isDoomed(machine));
+          if (!holds || isRefused) return { outcome: 'conflict' };
           return { outcome: 'replaced', version: this.#store(name, bytes) };
         }),
     };

@@ -5,6 +5,7 @@ import type { PlantedBug } from './plant.js';
 import { RAFT_BUGS } from './raft.js';
 import { STORAGE_BUGS } from './storage.js';
 import { WATCH_BUGS } from './watches.js';
+import { WITNESS_BUGS } from './witness.js';
 
 export type { PlantedBug } from './plant.js';
 
@@ -13,5 +14,6 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
   ...RAFT_BUGS,
   ...LEASE_BUGS,
   ...WATCH_BUGS,
+  ...WITNESS_BUGS,
   ...KNOWN_BUGS,
 };
