@@ -1,6 +1,8 @@
 import { ApiServer } from '../api-server.js';
+import { Histogram } from '../load/histogram.js';
+import type { Measures } from '../measures.js';
 import { MeasuringWindow } from '../window.js';
-import type { Row } from './row.js';
+import type { Row, RowBench } from './row.js';
 
 const CLIENTS = 4;
 const OBJECTS_PER_CLIENT = 500;
@@ -9,7 +11,11 @@ const DATA_BYTES = 2000;
 const PAGE = 100;
 
 /** The life of the objects of one namespace, one call after the other. */
-async function useNamespace(api: ApiServer, name: string, objects: number): Promise<void> {
+async function useNamespace(
+  api: Pick<ApiServer, 'call'>,
+  name: string,
+  objects: number,
+): Promise<void> {
   await api.call('POST', '/api/v1/namespaces', { metadata: { name } });
   const path = `/api/v1/namespaces/${name}/configmaps`;
   const data = (version: number) => ({ text: String(version).repeat(DATA_BYTES) });
@@ -26,27 +32,55 @@ async function useNamespace(api: ApiServer, name: string, objects: number): Prom
   await api.call('DELETE', path);
 }
 
+/** All clients at once; resolves to the p99 of their calls. */
+async function useNamespaces(api: ApiServer, prefix: string, objects: number): Promise<number> {
+  const latencies = new Histogram();
+  const call: ApiServer['call'] = async (...parameters) => {
+    const beganMs = performance.now();
+    const answer = await api.call(...parameters);
+    latencies.add((performance.now() - beganMs) * 1000);
+    return answer;
+  };
+  const names = Array.from({ length: CLIENTS }, (_, number) => `${prefix}-${number}`);
+  await Promise.all(names.map((name) => useNamespace({ call }, name, objects)));
+  return latencies.quantileUs(0.99);
+}
+
+async function run(bench: RowBench, isWarm: boolean): Promise<Measures> {
+  const server = await bench.startServer();
+  const objects = bench.size(OBJECTS_PER_CLIENT, 20);
+  const open = (): { window: MeasuringWindow; beganMs: number } => ({
+    window: new MeasuringWindow(server.pid, bench.profile),
+    beganMs: performance.now(),
+  });
+  const fromStart = isWarm ? undefined : open();
+  const api = await ApiServer.start(server.clientPort);
+  try {
+    if (isWarm) await useNamespaces(api, 'warm-up', objects);
+    const { window, beganMs } = fromStart ?? open();
+    const p99Us = await useNamespaces(api, 'bench', objects);
+    const wallSeconds = (performance.now() - beganMs) / 1000;
+    const { cpuSeconds } = window.close();
+    return { cpuSeconds, wallSeconds, p99Us, peakMegabytes: server.memory.peakMegabytes };
+  } finally {
+    await api.kill();
+  }
+}
+
 /** What a server costs under a real Kubernetes API server. */
 export const API_SERVER_ROWS: Row[] = [
   {
-    name: 'api-server',
-    title: 'under a Kubernetes API server',
-    description: `The kube-apiserver on PATH starts on the empty store. Then ${CLIENTS} clients each create ${OBJECTS_PER_CLIENT} config maps of ${DATA_BYTES} B, patch them ${UPDATES} times, read, list and delete them.`,
-    async run(bench) {
-      const server = await bench.startServer();
-      const window = new MeasuringWindow(server.pid, bench.profile);
-      const beganMs = performance.now();
-      const api = await ApiServer.start(server.clientPort);
-      try {
-        const objects = bench.size(OBJECTS_PER_CLIENT, 20);
-        const names = Array.from({ length: CLIENTS }, (_, number) => `bench-${number}`);
-        await Promise.all(names.map((name) => useNamespace(api, name, objects)));
-        const wallSeconds = (performance.now() - beganMs) / 1000;
-        const { cpuSeconds } = window.close();
-        return { cpuSeconds, wallSeconds, peakMegabytes: server.memory.peakMegabytes };
-      } finally {
-        await api.kill();
-      }
-    },
+    name: 'api-server-cold',
+    title: 'under a Kubernetes API server, from the start',
+    description: `The kube-apiserver on PATH starts on the empty store. Then ${CLIENTS} clients each create ${OBJECTS_PER_CLIENT} config maps of ${DATA_BYTES} B, patch them ${UPDATES} times, read, list and delete them. The latency is that of their calls.`,
+    maxRounds: 2,
+    run: (bench) => run(bench, false),
+  },
+  {
+    name: 'api-server-warm',
+    title: 'under a Kubernetes API server, warm',
+    description: 'The same work a second time, on the same servers.',
+    maxRounds: 2,
+    run: (bench) => run(bench, true),
   },
 ];
