@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { after, before, describe, it } from 'node:test';
+import { after, before, describe, it, type TestContext } from 'node:test';
 import { Watch, WatchRequest } from '../../src/proto/generated/etcdserverpb.js';
 import { CleanupList } from '../support/cleanup.js';
 import { EtcdClient } from '../support/etcd-client.js';
@@ -49,15 +49,19 @@ const isWithin = (waits: Waits, quiet: Waits): boolean =>
 const textOf = ({ readMs, writeMs }: Waits): string =>
   `${readMs.toFixed(0)} ms to read and ${writeMs.toFixed(0)} ms to write`;
 
-/** Fails if others have to wait too long, whenever it is tried. */
-async function assertBriefly(act: () => Promise<unknown>, prepare = pause): Promise<void> {
+/** Fails if others have to wait too long, whenever it is tried. Otherwise tells the waits. */
+async function assertBriefly(
+  t: TestContext,
+  act: () => Promise<unknown>,
+  prepare = pause,
+): Promise<void> {
   const tries: string[] = [];
   for (let attempt = 0; attempt < TRIES; attempt++) {
     await prepare();
     const quiet = await prober.waitsDuring(pause);
     const waits = await prober.waitsDuring(act);
-    if (isWithin(waits, quiet)) return;
     tries.push(`${textOf(waits)} (${textOf(quiet)} when nothing happens)`);
+    if (isWithin(waits, quiet)) return t.diagnostic(`others waited ${tries.join(', ')}`);
   }
   assert.fail(`others waited ${tries.join(', ')}`);
 }
@@ -65,12 +69,14 @@ async function assertBriefly(act: () => Promise<unknown>, prepare = pause): Prom
 describe(`with ${KEYS} keys others wait at most 100 ms to read and 250 ms to write for`, () => {
   const call = ({ path, bytes }: HeavyRequest) =>
     client.grpc.unary(path, bytes, { timeoutMs: 120_000 });
-  for (const request of HEAVY_READS) it(request.name, () => assertBriefly(() => call(request)));
+  for (const request of HEAVY_READS) {
+    it(request.name, (t) => assertBriefly(t, () => call(request)));
+  }
   for (const request of WRITES) {
-    it(request.name, () => assertBriefly(() => call(request), fill));
+    it(request.name, (t) => assertBriefly(t, () => call(request), fill));
   }
 
-  it(`one put that ${WATCHES} watches of one stream see`, async () => {
+  it(`one put that ${WATCHES} watches of one stream see`, async (t) => {
     const stream = client.grpc.bidirectional(Watch.methods.watch.path);
     const create = WatchRequest.encode({ createRequest: { key: Buffer.from('seen') } });
     for (let made = 0; made < WATCHES; made += 1000) {
@@ -79,7 +85,7 @@ describe(`with ${KEYS} keys others wait at most 100 ms to read and 250 ms to wri
       assert.ok(await stream.until(() => stream.received.length >= made, 60_000));
     }
     assert.ok(await stream.until(() => stream.received.length === WATCHES, 60_000));
-    await assertBriefly(async () => {
+    await assertBriefly(t, async () => {
       const before = stream.received.length;
       await client.put('seen', '1');
       assert.ok(await stream.until(() => stream.received.length >= before + WATCHES, 60_000));
