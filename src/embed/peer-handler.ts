@@ -31,7 +31,9 @@ export function peerHandlerOf(
       return server.hasHadLeader;
     },
     leaderPriority: server.options.leaderPriority,
-    hasWitness: server.witnessStatus !== undefined,
+    get witnessReport() {
+      return server.witnessReport;
+    },
     storeTraits: {
       dataFormat: DATA_FORMAT,
       comparesHashes: server.options.compactHashCheckTimeMs > 0,

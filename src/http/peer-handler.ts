@@ -57,8 +57,8 @@ export interface PeerServices {
   readonly hasHadLeader: boolean;
   /** If another member has a higher priority, it takes over the leadership. */
   readonly leaderPriority: number;
-  /** Whether it runs with `--witness-url`. */
-  readonly hasWitness?: boolean;
+  /** What it tells of its witness; undefined without `--witness-url`. */
+  readonly witnessReport?: string | undefined;
   /** The format of its data, and whether it compares the hashes of compactions. */
   readonly storeTraits: { readonly dataFormat: number; readonly comparesHashes: boolean };
   /** The other members that this one can reach. */
@@ -89,7 +89,7 @@ export function createPeerHandler(server: PeerSource, services: PeerServices): R
     ['/downgrade/enabled', downgradeAnswerer(services, clusterId)],
     ['/kvorum/has-had-leader', kvorumAnswerer(() => String(services.hasHadLeader))],
     ['/kvorum/leader-priority', kvorumAnswerer(() => String(services.leaderPriority))],
-    ['/kvorum/has-witness', kvorumAnswerer(() => String(services.hasWitness === true))],
+    ['/kvorum/has-witness', kvorumAnswerer(() => services.witnessReport ?? '')],
     ['/kvorum/store-traits', kvorumAnswerer(() => traitsText(services.storeTraits))],
     ['/kvorum/reachable-members', kvorumAnswerer(() => idsText(services.reachableMembers()))],
     [STANDING_PATH, kvorumAnswerer(() => encodeStanding(services.standing))],

@@ -175,12 +175,12 @@ export class ClusterQueries {
   }
 
   /**
-   * Whether the member at `url` runs with `--witness-url`; undefined if it knows no witnesses.
+   * What the member at `url` tells of its witness; empty if it has none, undefined if it knows none.
    * @throws PeerRequestError, PeerUrlError, or the system's error
    */
-  async hasWitness(url: string): Promise<boolean | undefined> {
+  async witnessReport(url: string): Promise<string | undefined> {
     const answer = await this.exchange(url, { method: 'GET', path: '/kvorum/has-witness' });
-    return answer.status === 404 ? undefined : expectOk(answer).body.toString('utf8') === 'true';
+    return answer.status === 404 ? undefined : expectOk(answer).body.toString('utf8');
   }
 
   /**

@@ -320,6 +320,11 @@ export class KvorumServer {
     return this.#services.cluster.witness?.status;
   }
 
+  /** For the other member; undefined without `--witness-url`. */
+  get witnessReport(): string | undefined {
+    return this.#services.cluster.witness?.report;
+  }
+
   /** How often this process has repaired the store. */
   get repairCount(): number {
     return this.#dependencies.repairs?.completed ?? 0;

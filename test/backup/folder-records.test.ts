@@ -171,3 +171,13 @@ test('a backup in the same folder does not see the records', async (t) => {
   await records.replace('witness', bytes('first'), undefined);
   assert.deepEqual(await readCatalog(await openStorage(url), systemClock), []);
 });
+
+test('a write that keeps failing tells the same each time, so it is logged once', async (t) => {
+  const records = recordsIn(temporaryFolderInMemory(t), {
+    link: (draft) => Promise.reject(new Error(`EROFS: link '${draft}'`)),
+  });
+  const failure = (): Promise<unknown> => records.replace('a', bytes('a'), undefined).catch(String);
+  const first = await failure();
+  assert.match(String(first), /EROFS/);
+  assert.equal(await failure(), first);
+});

@@ -74,6 +74,25 @@ describe('two members with a witness', () => {
         await pair.end();
       });
     }
+
+    it(`both say so if only the ${role} cannot use it`, async () => {
+      const pair = await Pair.ready();
+      const [troubled, other] = position === 0 ? pair.byRole : pair.byRole.reverse();
+      assert.ok(troubled !== undefined && other !== undefined);
+      pair.witness.cutOff.add(troubled.name);
+      await pair.says(troubled, 'unusable', /no answer/);
+      await pair.says(other, 'unusable', /the other member cannot use the witness/);
+      await pair.end();
+    });
+
+    it(`set it up anew if the ${role} has forgotten it, as an etcd does`, async () => {
+      const pair = await Pair.ready();
+      const { epoch = 0 } = pair.witness.record ?? {};
+      const { cluster } = pair.byRole[position]?.server ?? assert.fail();
+      for (const { witness: _, ...member } of cluster.members()) cluster.addMember(member);
+      await pair.until(() => (pair.witness.record?.epoch ?? 0) > epoch);
+      await pair.end();
+    });
   }
 
   it('do not write it while both are well, and do without it then', async () => {
@@ -118,6 +137,31 @@ describe('two members with a witness', () => {
     });
   }
 
+  it('do not begin one epoch after the other if it is emptied and takes no writes', async () => {
+    const pair = await Pair.ready();
+    const [leader] = pair.byRole;
+    const epoch = (): number | undefined => leader.server?.cluster.witness?.epoch;
+    const first = epoch();
+    for (const { name } of pair.machines) pair.witness.mayOnlyRead.add(name);
+    pair.witness.empty();
+    await pair.until(() => epoch() !== first);
+    const second = epoch();
+    await pair.run(5000, undefined);
+    assert.equal(epoch(), second);
+    assert.equal(leader.server?.witnessStatus?.state, 'unusable');
+    await pair.end();
+  });
+
+  it('say so if it takes no writes when one is lost, and go on when it does', async () => {
+    const pair = await Pair.ready();
+    const [leader, follower] = pair.byRole;
+    pair.witness.mayOnlyRead.add(leader.name);
+    follower.kill();
+    await pair.says(leader, 'unusable');
+    pair.witness.heal();
+    await pair.says(leader, 'alone');
+  });
+
   it('strike out the other again if an old record comes back while one runs alone', async () => {
     const pair = await Pair.ready();
     const [leader, follower] = pair.byRole;
@@ -140,6 +184,15 @@ describe('two members with a witness', () => {
     await pair.run(10_000, undefined);
     assert.equal(leader.server?.isLeader, false);
     assert.equal(pair.witness.record?.lineage, 'another');
+  });
+
+  it('advise nobody to force a new cluster if the record has an epoch that neither knows', async () => {
+    const pair = await Pair.ready();
+    const record = pair.witness.record ?? assert.fail();
+    pair.witness.put(encodeRecord({ ...record, epoch: 1_000_000 }));
+    const [leader, follower] = pair.byRole;
+    await pair.says(leader, 'unusable', /before a restore/);
+    await pair.says(follower, 'unusable');
   });
 
   it('do not believe a record with a changed byte', async () => {

@@ -115,6 +115,8 @@ export class FolderRecords implements ConditionalRecords {
 
   /** The root is never created: a share that is not mounted must not look like an empty one. */
   async #explain(error: unknown): Promise<never> {
+    // Without the draft's random id, a lasting failure has one text, and is logged once.
+    if (error instanceof Error) error.message = error.message.replace(/\.\w{32}\.part/, '.part');
     if (!hasCode(error, 'ENOENT') || (await this.#disk.exists(this.#root))) throw error;
     throw new BackupError(
       `the directory ${this.#root} does not exist: create it, or mount its file system`,

@@ -51,6 +51,13 @@ export const ALONE: Verdict = {
   reason: 'this member runs alone: its writes are on one disk until the other has caught up',
 };
 
+export const OTHER_TROUBLED: Verdict = {
+  state: 'unusable',
+  reason:
+    'the other member cannot use the witness, so it could not go on alone: see its status, and ' +
+    'check that both name the same witness',
+};
+
 const BEHIND: Verdict = {
   state: 'behind',
   reason:

@@ -7,6 +7,7 @@ import type { ClusterQueries } from '../../peer/index.js';
 import type { NodeId } from '../../raft/index.js';
 import type { MembershipChanges } from '../membership/index.js';
 import type { RaftDriver } from '../replication/raft-driver.js';
+import { decodeReport, type Report } from './report.js';
 import type { Witness } from './witness.js';
 
 const CHECK_INTERVAL_MS = 1000;
@@ -18,10 +19,16 @@ export interface WitnessSwitchDependencies {
   readonly logger: Logger;
   readonly cluster: Pick<Cluster, 'witness' | 'votingMembers' | 'membersExcept'>;
   readonly driver: Pick<RaftDriver, 'isLeader' | 'committedIndex' | 'matchIndex' | 'isReplicating'>;
-  readonly queries: Pick<ClusterQueries, 'hasWitness'>;
+  readonly queries: Pick<ClusterQueries, 'witnessReport'>;
   readonly membership: Pick<MembershipChanges, 'setWitness'>;
   /** Undefined without `--witness-url`. */
-  readonly witness: Pick<Witness, 'obstacle' | 'needsEpoch' | 'began'> | undefined;
+  readonly witness: Pick<Witness, 'obstacle' | 'partner' | 'needsEpoch' | 'began'> | undefined;
+}
+
+/** Why the cluster cannot have a witness, or else what the other voter tells of it. */
+interface Survey {
+  readonly obstacle?: string;
+  readonly partner?: Report;
 }
 
 /**
@@ -70,12 +77,16 @@ export class WitnessSwitch {
 
   async #check(): Promise<void> {
     const { cluster, driver, membership, random, witness } = this.#dependencies;
-    if (this.#isOn ? !driver.isLeader : witness === undefined) return;
+    if (witness === undefined && !(this.#isOn && driver.isLeader)) return;
     const { committedIndex } = driver;
-    const obstacle = await this.#obstacle();
-    if (witness !== undefined) witness.obstacle = obstacle;
+    const { obstacle, partner } = await this.#survey();
+    if (witness !== undefined) {
+      witness.obstacle = obstacle;
+      witness.partner = partner;
+    }
     if (this.#isStopped || !this.#isOnBoth(committedIndex)) return;
-    const lineage = cluster.witness?.lineage ?? random.bytes(LINEAGE_BYTES).toString('hex');
+    const lineage =
+      cluster.witness?.lineage || partner?.lineage || random.bytes(LINEAGE_BYTES).toString('hex');
     if (obstacle !== undefined) {
       if (this.#isOn) await membership.setWitness(lineage, false);
     } else if (witness?.needsEpoch === true) {
@@ -91,26 +102,31 @@ export class WitnessSwitch {
     return cluster.votingMembers().every(has);
   }
 
-  /**
-   * Why the cluster cannot have a witness; undefined if it can.
-   * @throws if a voter does not answer
-   */
-  async #obstacle(): Promise<string | undefined> {
+  /** @throws if a voter does not answer */
+  async #survey(): Promise<Survey> {
     const { cluster, witness } = this.#dependencies;
-    if (witness === undefined) return 'this member runs without --witness-url';
+    if (witness === undefined) return { obstacle: 'this member runs without --witness-url' };
     const { length } = cluster.votingMembers();
-    if (length !== 2) return `a witness is for two voters, and this cluster has ${length}`;
-    const obstacles = cluster.membersExcept(this.#localId).map((each) => this.#obstacleIn(each));
-    return (await Promise.all(obstacles)).find((obstacle) => obstacle !== undefined);
+    if (length !== 2) {
+      return { obstacle: `a witness is for two voters, and this cluster has ${length}` };
+    }
+    const all = await Promise.all(
+      cluster.membersExcept(this.#localId).map((each) => this.#ask(each)),
+    );
+    return all.find(({ obstacle }) => obstacle) ?? all.find(({ partner }) => partner) ?? {};
   }
 
-  async #obstacleIn({ id, name, peerUrls, isLearner }: Member): Promise<string | undefined> {
+  async #ask({ id, name, peerUrls, isLearner }: Member): Promise<Survey> {
     const { queries } = this.#dependencies;
-    const answer = Promise.any(peerUrls.map((url) => queries.hasWitness(url)));
+    const answer = Promise.any(peerUrls.map((url) => queries.witnessReport(url)));
     // A learner that is down is asked when it is back.
-    const hasWitness = await (isLearner ? answer.catch(() => false) : answer);
+    const report = await (isLearner ? answer.catch(() => '') : answer);
     const member = `the member ${name === '' ? formatId(id) : name}`;
-    if (hasWitness === undefined) return `${member} is an etcd, or a kvorum that knows no witness`;
-    return hasWitness || isLearner ? undefined : `${member} runs without --witness-url`;
+    if (report === undefined) {
+      return { obstacle: `${member} is an etcd, or a kvorum that knows no witness` };
+    }
+    if (isLearner) return {};
+    if (report === '') return { obstacle: `${member} runs without --witness-url` };
+    return { partner: decodeReport(report) };
   }
 }

@@ -5,15 +5,18 @@ import type { Logger } from '../../base/logger.js';
 import type { Random } from '../../base/random.js';
 import { type Cluster, formatId } from '../../membership/index.js';
 import { NO_NODE, type NodeId } from '../../raft/index.js';
+import type { Backend } from '../../storage/backend/index.js';
 import { BootstrapError } from '../bootstrap/errors.js';
 import type { WitnessPlace } from '../options.js';
 import type { LinearizableReads } from '../replication/linearizable-reads.js';
 import type { RaftDriver } from '../replication/raft-driver.js';
 import { keepsConditions } from './conditions.js';
+import { encodeReport, type Report } from './report.js';
 import {
   ALONE,
   type Finding,
   IGNORES_CONDITIONS,
+  OTHER_TROUBLED,
   SETTING_UP,
   type Verdict,
   verdictOn,
@@ -41,6 +44,7 @@ export interface WitnessDependencies {
   readonly random: Random;
   readonly logger: Logger;
   readonly cluster: Pick<Cluster, 'witness'>;
+  readonly backend: Pick<Backend, 'consistentIndex'>;
   readonly reads: Pick<LinearizableReads, 'ready'>;
   readonly driver: Pick<
     RaftDriver,
@@ -55,6 +59,8 @@ export interface WitnessDependencies {
 export class Witness {
   /** Why the cluster does not switch the witness on, if that is known. */
   obstacle: string | undefined;
+  /** What the other voter has told last, while there is no obstacle. */
+  partner: Report | undefined;
   readonly #options: WitnessOptions;
   readonly #dependencies: WitnessDependencies;
   readonly #records: TimedRecords;
@@ -103,10 +109,26 @@ export class Witness {
     return { ...this.#verdict(), writes: this.#writes };
   }
 
-  /** Whether the witness answers, and has no record of the present epoch nor of anybody else. */
+  get report(): string {
+    const { backend, cluster } = this.#dependencies;
+    const { lineage = '', epoch = 0 } = cluster.witness ?? {};
+    const isTroubled = this.#ownVerdict().state === 'unusable';
+    return encodeReport({ appliedIndex: backend.consistentIndex, lineage, epoch, isTroubled });
+  }
+
+  /** Whether there is no record of the present epoch nor of anybody else, or a voter lacks the epoch. */
   get needsEpoch(): boolean {
-    const { kind } = this.#finding;
-    return this.#ownEpoch === 0 && ['missing', 'earlier', 'rolledBack'].includes(kind);
+    const lacksRecord = ['missing', 'earlier', 'rolledBack'].includes(this.#finding.kind);
+    return this.#ownEpoch === 0 && (lacksRecord || this.#isForgotten());
+  }
+
+  /** An etcd or an older kvorum drops the `witness` attribute of the members in its own store. */
+  #isForgotten(): boolean {
+    const use = this.#dependencies.cluster.witness;
+    const { partner } = this;
+    if (partner === undefined) return false;
+    if (use === undefined) return partner.lineage !== '';
+    return partner.epoch < use.epoch && partner.appliedIndex >= use.epoch;
   }
 
   /**
@@ -119,6 +141,13 @@ export class Witness {
   }
 
   #verdict(): Verdict {
+    const own = this.#ownVerdict();
+    const mayKnowLess =
+      own.state === 'ready' || own === SETTING_UP || this.#finding.kind === 'later';
+    return mayKnowLess && this.partner?.isTroubled === true ? OTHER_TROUBLED : own;
+  }
+
+  #ownVerdict(): Verdict {
     const { clock, driver } = this.#dependencies;
     const verdict = verdictOn(this.#finding, this.#options.localId);
     if (driver.leadsAlone) {
@@ -205,11 +234,10 @@ export class Witness {
     const record = decodeRecord(found.bytes);
     if (record === undefined) return { kind: 'unreadable' };
     if (record.lineage !== this.#dependencies.cluster.witness?.lineage) return { kind: 'foreign' };
-    if (record.epoch !== this.#epoch) {
-      return {
-        kind: this.#epoch !== 0 && record.epoch > this.#epoch ? 'later' : 'earlier',
-        record,
-      };
+    if (this.#epoch === 0 || record.epoch < this.#epoch) return { kind: 'earlier', record };
+    if (record.epoch > this.#epoch) {
+      // A leader knows all epochs, unless its cluster was forced from an old copy.
+      return this.#dependencies.driver.isLeader ? { kind: 'foreign' } : { kind: 'later', record };
     }
     if (record.sequence < (this.#newest?.sequence ?? 0)) return { kind: 'rolledBack', record };
     this.#newest = record;
@@ -223,8 +251,8 @@ export class Witness {
     const isDue = use?.epoch === this.#ownEpoch && isFree;
     this.#ownEpoch = 0;
     this.#finding = { kind: 'unread' };
-    if (isDue)
-      await this.#write({ ...use, sequence: 1, term: 0, leader: NO_NODE, members: [] }, version);
+    if (!isDue) return;
+    await this.#write({ ...use, sequence: 1, term: 0, leader: NO_NODE, members: [] }, version);
   }
 
   /** After `--force-new-cluster`, the member that was given up must not find itself listed. */
@@ -243,8 +271,11 @@ export class Witness {
   /** Resolves to whether the record is written. */
   async #write(record: StoredRecord, version: string | undefined): Promise<boolean> {
     const bytes = encodeRecord(record);
+    // After a failure the witness is tried anew: one that can only be read must not seem well.
+    this.#keepsConditions = undefined;
     const result = await this.#records.replace(RECORD_NAME, bytes, version);
     if (result.outcome === 'conflict') return false;
+    this.#keepsConditions = true;
     this.#writes++;
     this.#finding = this.#examine({ bytes, version: result.version });
     return true;
