@@ -1,4 +1,5 @@
 /** Bugs of two members with a witness. */
+import type { VersionedRecord } from '../../../src/backup/index.js';
 import { RawNode, type WitnessRecord } from '../../../src/raft/index.js';
 import { ReadOnlyQueue } from '../../../src/raft/read-only.js';
 import { ProgressTracker } from '../../../src/raft/tracker/tracker.js';
@@ -10,6 +11,29 @@ import { all, instead, type PlantedBug } from './plant.js';
 const { witnessRead } = RawNode.prototype;
 const { takeConfirmed } = ReadOnlyQueue.prototype;
 const { read, replace } = TimedRecords.prototype;
+
+/** A member acts on the record of its last look, and writes whether or not that is still there. */
+const believesWhatItHasRead = (): (() => void) => {
+  const known = new WeakMap<TimedRecords, VersionedRecord | undefined>();
+  return all(
+    instead(TimedRecords.prototype, 'read', {
+      async value(this: TimedRecords, name: string) {
+        const found = await read.call(this, name);
+        if (name !== 'witness') return found;
+        const before = known.get(this);
+        known.set(this, found);
+        return before ?? found;
+      },
+    }),
+    instead(TimedRecords.prototype, 'replace', {
+      async value(this: TimedRecords, name: string, bytes: Buffer, version: string | undefined) {
+        if (name !== 'witness') return await replace.call(this, name, bytes, version);
+        known.delete(this);
+        return await replace.call(this, name, bytes, (await read.call(this, name))?.version);
+      },
+    }),
+  )();
+};
 
 const CUT_OFF_LEADERS: Bias = {
   ...PAIRS,
@@ -40,15 +64,7 @@ export const WITNESS_BUGS: Readonly<Record<string, PlantedBug>> = {
     }),
     bias: PAIRS,
   },
-  'a stale record is believed': {
-    plant: instead(TimedRecords.prototype, 'replace', {
-      async value(this: TimedRecords, name: string, bytes: Buffer, version: string | undefined) {
-        const newest = name === 'witness' ? (await read.call(this, name))?.version : version;
-        return await replace.call(this, name, bytes, newest);
-      },
-    }),
-    bias: PAIRS,
-  },
+  'a stale record is believed': { plant: believesWhatItHasRead, bias: PAIRS },
   'a read is served by the member that was cut off': {
     plant: all(
       instead(ProgressTracker.prototype, 'quorumActive', { value: () => true }),
