@@ -90,6 +90,23 @@ async function upkeep(bench: RowBench, keys: number, valueBytes: number): Promis
   return { ...collections, ...compaction, restartSeconds, restartResidentMegabytes, joinSeconds };
 }
 
+/** The keys of `upkeep-large` with ten times its bytes. */
+async function hugeUpkeep(bench: RowBench): Promise<Measures> {
+  const server = await bench.startServer({ flags: [`--quota-backend-bytes=${20_000 * MB}`] });
+  // In parts, since the time limit of a fill goes by the number of its puts.
+  for (let part = 0; part < 10; part++) {
+    await bench.fill(`${PREFIX}${part}/`, bench.size(25_000, 100), 40_000);
+  }
+  const compaction = await compactFewChanges(bench);
+  await server.kill();
+  const restartSeconds = await server.start();
+  return {
+    ...compaction,
+    restartSeconds,
+    restartResidentMegabytes: server.memory.residentMegabytes,
+  };
+}
+
 const STEPS = `then ${CHANGES} more puts and a compaction, kill -9 and a start, and a learner that gets all of it`;
 
 /** What a store needs over its life. */
@@ -107,6 +124,14 @@ export const UPKEEP_ROWS: Row[] = [
     description: `1,200,000 keys of 200 B are put; ${STEPS}.`,
     maxRounds: 1,
     run: (bench) => upkeep(bench, bench.size(1_200_000, 16_000), 200),
+  },
+  {
+    name: 'upkeep-huge',
+    title: '250,000 keys × 40,000 B: compaction, start',
+    description: 'As upkeep-large with 10 GB, without the learner.',
+    maxRounds: 1,
+    only: 'kvorum',
+    run: hugeUpkeep,
   },
   {
     name: 'upkeep-quota',
