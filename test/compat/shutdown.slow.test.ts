@@ -45,7 +45,7 @@ test('calls at work are answered', async (context) => {
       client.headers(id, put);
       client.data(id, message(KV.methods.put.request.encode(request)));
     }
-    if (id === 401) {
+    if (stopped === undefined && id > 400 && client.received.some((f) => f.streamId > 0)) {
       // What is still on its way when the signal comes may be refused: it is safe to send again.
       taken = Math.max(...client.received.map((f) => f.streamId));
       stopped = member.stop();
