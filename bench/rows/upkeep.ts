@@ -1,7 +1,9 @@
 import { execFileSync } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { setTimeout } from 'node:timers/promises';
 import { Cluster, KV, Maintenance } from '../../src/proto/generated/etcdserverpb.js';
+import { EtcdClient } from '../../test/support/etcd-client.js';
 import { callOnce } from '../call.js';
 import type { Measures } from '../measures.js';
 import { cpuSecondsOf } from '../processes.js';
@@ -93,10 +95,18 @@ async function upkeep(bench: RowBench, keys: number, valueBytes: number): Promis
 /** The keys of `upkeep-large` with ten times its bytes. */
 async function hugeUpkeep(bench: RowBench): Promise<Measures> {
   const server = await bench.startServer({ flags: [`--quota-backend-bytes=${20_000 * MB}`] });
-  // In parts, since the time limit of a fill goes by the number of its puts.
-  for (let part = 0; part < 10; part++) {
-    await bench.fill(`${PREFIX}${part}/`, bench.size(25_000, 100), 40_000);
-  }
+  // The load generator takes no values of this size.
+  const client = new EtcdClient(`127.0.0.1:${server.clientPort}`);
+  const value = randomBytes(40_000);
+  let keys = bench.size(250_000, 1000);
+  const put = () => ({ requestPut: { key: Buffer.from(`${PREFIX}${keys--}`), value } });
+  const write = async (): Promise<void> => {
+    while (keys > 0) {
+      const success = Array.from({ length: 25 }, put);
+      await client.call(KV.methods.txn, { success }, PATIENT);
+    }
+  };
+  await Promise.all([write(), write()]).finally(() => client.close());
   const compaction = await compactFewChanges(bench);
   await server.kill();
   const restartSeconds = await server.start();
