@@ -14,6 +14,7 @@ const SETTINGS = ['package.json', 'package-lock.json', 'tsconfig.json'];
 /** `--package` leaves out the tests, which take longer to compile than the product. */
 const PROJECT = process.argv[2] === '--package' ? 'scripts/tsconfig.package.json' : 'tsconfig.json';
 const STAMP = join('dist', '.built');
+const COMPILER_STATE = join('dist', '.tsbuildinfo');
 
 function* filesIn(folder) {
   if (!existsSync(folder) || folder === join('test', 'data')) return;
@@ -45,7 +46,10 @@ function digestOfOutput() {
 /** Standard output belongs to the caller: `npm pack` prints the name of the package there. */
 function run(script, ...args) {
   const { status } = spawnSync(process.execPath, [script, ...args], { stdio: ['ignore', 2, 2] });
-  if (status !== 0) process.exit(status ?? 1);
+  if (status === 0) return;
+  // tsc would repeat errors that a missing package has caused, even after it is installed.
+  rmSync(COMPILER_STATE, { force: true });
+  process.exit(status ?? 1);
 }
 
 function build(sources) {

@@ -5,6 +5,7 @@ import {
   mkdirSync,
   readdirSync,
   readFileSync,
+  rmSync,
   statSync,
   symlinkSync,
   writeFileSync,
@@ -152,6 +153,15 @@ test('a clone that was never built becomes a package', async (t) => {
   await t.test('a changed source is built again', async () => {
     writeFileSync(join(clone, 'src', 'base', 'wrong.ts'), 'export const wrong: number = "";');
     await assert.rejects(npm('run', 'build'), /wrong\.ts/);
+  });
+
+  await t.test('a build that lacked a package succeeds once it is installed', async () => {
+    rmSync(join(clone, 'src', 'base', 'wrong.ts'));
+    rmSync(join(clone, 'dist'), { recursive: true });
+    rmSync(join(clone, 'node_modules', '@aws-sdk'), { recursive: true });
+    await assert.rejects(npm('run', 'build', '--', '--package'), /Cannot find module '@aws-sdk/);
+    await npm('ci', '--ignore-scripts');
+    await npm('run', 'build', '--', '--package');
   });
 });
 
