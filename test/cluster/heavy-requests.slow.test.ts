@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { KV, Maintenance } from '../../src/proto/generated/etcdserverpb.js';
 import { fillStore } from '../load/support/fill.js';
-import { HEAVY_READS, HEAVY_WRITES } from '../load/support/heavy-requests.js';
+import { HEAVY_READS, HEAVY_WRITES, NESTED_HEAVY_WRITES } from '../load/support/heavy-requests.js';
 import { privateMemoryBytes } from '../load/support/process-memory.js';
 import { Cluster, waitUntil } from './support/cluster.js';
 import { isLong } from './support/run.js';
@@ -17,7 +17,7 @@ test(`with ${KEYS} keys no request ends the term of a leader`, async (context) =
     (await client.call(Maintenance.methods.status, {})).raftTerm;
   await fillStore(client, KEYS);
   const term = await termOf();
-  for (const { name, path, bytes } of [...HEAVY_READS, ...HEAVY_WRITES]) {
+  for (const { name, path, bytes } of [...HEAVY_READS, ...HEAVY_WRITES, ...NESTED_HEAVY_WRITES]) {
     await fillStore(client, KEYS);
     await client.grpc.unary(path, bytes, { timeoutMs: 120_000 });
     assert.equal(await termOf(), term, name);

@@ -9,6 +9,7 @@ import {
   HEAVY_READS,
   HEAVY_WRITES,
   type HeavyRequest,
+  NESTED_HEAVY_WRITES,
   SIMILAR_HEAVY_WRITES,
 } from './support/heavy-requests.js';
 import { Prober, type Waits } from './support/prober.js';
@@ -20,6 +21,8 @@ const WATCHES = isLong ? 200_000 : 50_000;
 const WRITES = isLong ? [...HEAVY_WRITES, ...SIMILAR_HEAVY_WRITES] : HEAVY_WRITES;
 /** As long as others may wait, beside what the machine itself lets them wait. */
 const LIMITS = { readMs: 100, writeMs: 250 };
+/** These apply thousands of transactions as well as the delete, and a write cannot pass an entry. */
+const NESTED_LIMITS = { ...LIMITS, writeMs: 500 };
 /** A slow disk disturbs some of them; a turn that is too long is there every time. */
 const TRIES = 8;
 
@@ -43,8 +46,8 @@ const fill = (): Promise<void> => fillStore(client, KEYS);
 /** The span in which the waits of an idle member are measured. */
 const pause = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 200));
 
-const isWithin = (waits: Waits, quiet: Waits): boolean =>
-  waits.readMs <= LIMITS.readMs + quiet.readMs && waits.writeMs <= LIMITS.writeMs + quiet.writeMs;
+const isWithin = (waits: Waits, quiet: Waits, limits: Waits): boolean =>
+  waits.readMs <= limits.readMs + quiet.readMs && waits.writeMs <= limits.writeMs + quiet.writeMs;
 
 const textOf = ({ readMs, writeMs }: Waits): string =>
   `${readMs.toFixed(0)} ms to read and ${writeMs.toFixed(0)} ms to write`;
@@ -54,6 +57,7 @@ async function assertBriefly(
   t: TestContext,
   act: () => Promise<unknown>,
   prepare = pause,
+  limits = LIMITS,
 ): Promise<void> {
   const tries: string[] = [];
   for (let attempt = 0; attempt < TRIES; attempt++) {
@@ -61,7 +65,7 @@ async function assertBriefly(
     const quiet = await prober.waitsDuring(pause);
     const waits = await prober.waitsDuring(act);
     tries.push(`${textOf(waits)} (${textOf(quiet)} when nothing happens)`);
-    if (isWithin(waits, quiet)) return t.diagnostic(`others waited ${tries.join(', ')}`);
+    if (isWithin(waits, quiet, limits)) return t.diagnostic(`others waited ${tries.join(', ')}`);
   }
   assert.fail(`others waited ${tries.join(', ')}`);
 }
@@ -74,6 +78,10 @@ describe(`with ${KEYS} keys others wait at most 100 ms to read and 250 ms to wri
   }
   for (const request of WRITES) {
     it(request.name, (t) => assertBriefly(t, () => call(request), fill));
+  }
+  for (const request of NESTED_HEAVY_WRITES) {
+    it(`${request.name} (500 ms to write)`, (t) =>
+      assertBriefly(t, () => call(request), fill, NESTED_LIMITS));
   }
 
   it(`one put that ${WATCHES} watches of one stream see`, async (t) => {

@@ -58,6 +58,10 @@ export const HEAVY_WRITES: readonly HeavyRequest[] = [
       ...ranges(10, () => ({ sortTarget: SortTarget.VALUE, sortOrder: DESCEND })),
     ],
   }),
+];
+
+/** Deletes of everything among thousands of nested transactions. */
+export const NESTED_HEAVY_WRITES: readonly HeavyRequest[] = [
   txn('3600 deletes of everything', {
     success: times(60, () => ({ requestTxn: { success: times(60, () => everything) } })),
   }),

@@ -17,7 +17,12 @@ const read = { key: Buffer.from('probe'), serializable: true };
 const PAUSE_MS = 10;
 const longest: { -readonly [Name in keyof Waits]: number } = { readMs: 0, writeMs: 0 };
 
-parentPort?.on('message', () => {
+/** Each resolves when its probe that is under way has been answered and noted. */
+const underWay: Partial<Record<keyof Waits, Promise<void>>> = {};
+
+parentPort?.on('message', async () => {
+  // The write that has waited for a request is answered after it.
+  await Promise.all(Object.values(underWay));
   parentPort?.postMessage({ ...longest });
   longest.readMs = 0;
   longest.writeMs = 0;
@@ -31,8 +36,10 @@ function servedMs(): number {
 async function probe(name: keyof Waits, action: () => Promise<unknown>): Promise<never> {
   for (;;) {
     const startMs = servedMs();
-    await action();
-    longest[name] = Math.max(longest[name], servedMs() - startMs);
+    underWay[name] = action().then(() => {
+      longest[name] = Math.max(longest[name], servedMs() - startMs);
+    });
+    await underWay[name];
     await new Promise((resolve) => setTimeout(resolve, PAUSE_MS));
   }
 }
