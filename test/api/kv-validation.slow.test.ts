@@ -6,6 +6,7 @@ import { IntervalSet } from '../../src/base/interval-set.js';
 import { type RequestOp, TxnRequest } from '../../src/proto/generated/etcdserverpb.js';
 import type { Init } from '../../src/proto/wire.js';
 import fc from '../support/fast-check.js';
+import { countInsertions } from '../support/insertions.js';
 
 type Op = Init<RequestOp>;
 
@@ -121,7 +122,7 @@ it('exactly what etcd refuses of nested transactions is refused', () => {
   );
 });
 
-it('the largest requests are checked in a moment', () => {
+it('the keys of the largest requests are collected once, not once for each level', () => {
   let keys = 0;
   const nextKey = (): string =>
     String.fromCharCode(1 + (keys >>> 12), 1 + ((keys >>> 6) & 63), 1 + (keys++ & 63));
@@ -130,10 +131,8 @@ it('the largest requests are checked in a moment', () => {
   let request = tree(4, () => put(nextKey()));
   for (let level = 0; level < 20; level++) request = txn([del(nextKey()), request], [put('x')]);
   const decoded = TxnRequest.decode(TxnRequest.encode({ success: [request] }));
-  const { user } = process.cpuUsage();
-  checkTxnRequest(decoded, 128);
-  // 60 ms; it took ten times as long when sets of keys were carried up through all levels.
-  assert.ok((process.cpuUsage().user - user) / 1000 < 300);
+  const insertions = countInsertions(() => checkTxnRequest(decoded, 128));
+  assert.ok(insertions > keys / 2 && insertions < 2 * keys, `${insertions} for ${keys} keys`);
 });
 
 describe('IntervalSet', () => {

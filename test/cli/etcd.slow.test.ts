@@ -210,7 +210,8 @@ async function endWhileWaiting(t: TestContext, launcher: readonly string[] = [])
   process.kill(Number(launcher.length === 0 ? pid : children), 'SIGTERM');
   const beganMs = performance.now();
   const { code, signal, stderr } = await finish(run);
-  assert.ok(performance.now() - beganMs < 2000);
+  // Less than any of the waits that it must not sit out: a request's takes 7 s.
+  assert.ok(performance.now() - beganMs < 6000);
   assert.match(stderr, /"received signal; shutting down"/);
   return { code, signal };
 }

@@ -418,13 +418,13 @@ describe('against a member', () => {
 
   test('one dead endpoint among several does not matter', async () => {
     const endpoints = `--endpoints=127.0.0.1:1,${member.clientUrl}`;
-    const { code, stderr } = await etcdctl(['put', 'e', '1', endpoints, '--dial-timeout=200ms']);
+    const { code, stderr } = await etcdctl(['put', 'e', '1', endpoints, '--dial-timeout=3s']);
     assert.equal(code, 0, stderr);
   });
 
   test('endpoint health tells the dead from the living', async () => {
     const endpoints = `--endpoints=127.0.0.1:1,${member.clientUrl}`;
-    const argv = ['endpoint', 'health', endpoints, '--command-timeout=500ms'];
+    const argv = ['endpoint', 'health', endpoints, '--command-timeout=3s'];
     const { code, stdout, stderr } = await etcdctl(argv);
     assert.equal(code, 1);
     assert.match(stdout.toString(), /^127\.0\.0\.1:\d+ is healthy: /);

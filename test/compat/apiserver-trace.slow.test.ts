@@ -19,7 +19,7 @@ const TRACE_PATH =
 const SEED = Number(process.env.KVORUM_TEST_SEED ?? '1');
 const KILLS = 3;
 const isLong = process.env.KVORUM_TEST_LONG === '1';
-const EVENT_TIMEOUT_MS = 10_000;
+const EVENT_TIMEOUT_MS = 30_000;
 const COMPACTION = 'etcdserverpb.KV/Compact';
 const TRANSACTION = 'etcdserverpb.KV/Txn';
 

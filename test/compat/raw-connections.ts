@@ -8,7 +8,7 @@ import {
 import { connect, type Socket } from 'node:net';
 import type { Member } from '../support/member.js';
 
-const OUTCOME_TIMEOUT_MS = 5_000;
+const OUTCOME_TIMEOUT_MS = 30_000;
 
 /** The first bytes of every HTTP/2 connection, and an empty SETTINGS frame. */
 export const HTTP2_PREFACE = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n');

@@ -224,7 +224,7 @@ test('users made at an etcd hold here, and the other way round, also after a cra
   await lead(cluster, first, own);
   // Once it leads, it ends leases in the name of root.
   const again = await login(first, 'root');
-  await first.client.call(Lease.methods.leaseGrant, { ttl: 1, id: 7n }, again);
+  await first.client.call(Lease.methods.leaseGrant, { ttl: 4, id: 7n }, again);
   await first.client.call(KV.methods.put, { key: Buffer.from('b'), lease: 7n }, again);
   await waitUntil('the end of a lease', async () => {
     return (await first.client.get('b', await login(first, 'root'))) === undefined;

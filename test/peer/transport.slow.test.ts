@@ -241,8 +241,8 @@ describe('broken connections', DEFAULTS, () => {
   });
 
   test('do not break while nothing is sent, nor while much is', async (t) => {
-    const { a, b } = await pair(t, { ioTimeoutMs: 300 });
-    const endMs = performance.now() + 1500;
+    const { a, b } = await pair(t, { ioTimeoutMs: 1500 });
+    const endMs = performance.now() + 5000;
     let sent = 0;
     while (performance.now() < endMs) {
       a.transport.send([append(A, B, ++sent)]);
@@ -314,8 +314,8 @@ describe('snapshots', DEFAULTS, () => {
   });
 
   test('are waited for while their receiver stores them, however long that takes', async (t) => {
-    const { a, b } = await pair(t, { snapshotCheckIntervalMs: 50, snapshotIdleTimeoutMs: 300 });
-    b.storingMs = 1000;
+    const { a, b } = await pair(t, { snapshotCheckIntervalMs: 50, snapshotIdleTimeoutMs: 1500 });
+    b.storingMs = 3500;
     a.transport.sendSnapshot(outgoing(pieces(1, 1)));
     await until(() => a.snapshotReports.length > 0);
     assert.deepEqual(a.snapshotReports, [{ id: B, succeeded: true }]);

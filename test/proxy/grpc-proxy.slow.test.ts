@@ -12,6 +12,7 @@ import { Cluster, KV, Lease, Watch, WatchRequest } from '../../src/proto/generat
 import { Election } from '../../src/proto/generated/v3electionpb.js';
 import { Lock } from '../../src/proto/generated/v3lockpb.js';
 import type { GrpcProxy } from '../../src/proxy/grpc/grpc-proxy.js';
+import { waitUntil } from '../cluster/support/cluster.js';
 import { TcpProxy } from '../peer/support/tcp-proxy.js';
 import { CleanupList } from '../support/cleanup.js';
 import { EtcdClient, type WatchStream } from '../support/etcd-client.js';
@@ -186,8 +187,9 @@ suite('the gRPC proxy', { timeout: 120_000 }, () => {
       stream.close(constants.NGHTTP2_CANCEL);
       await once(stream, 'close');
     }
-    await new Promise((resolve) => setTimeout(resolve, 300));
-    assert.equal(await openStreams(), 0);
+    // This call follows them on the proxy's connection to the member.
+    await (await connect(t)).get('a');
+    await waitUntil('the end of all streams', async () => (await openStreams()) === 0);
   });
 
   test('large answers that a client does not read are refused, but its leases live on', async (t) => {

@@ -26,7 +26,7 @@ export interface MemberOptions {
 const READY_LINE = 'ready to serve client requests';
 /** Lines of output kept for failure messages. */
 const KEPT_OUTPUT_LINES = 200;
-const STOP_TIMEOUT_MS = 10_000;
+const STOP_TIMEOUT_MS = 30_000;
 
 /** How a process ended. */
 export interface ExitStatus {

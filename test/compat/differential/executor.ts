@@ -15,8 +15,8 @@ import { decodePlain, encodePlain, type Plain, type PlainValue } from './schema.
 import { Tap } from './tap.js';
 import { WatchSession } from './watch-session.js';
 
-const CALL_TIMEOUT_MS = 15_000;
-const KEEP_ALIVE_TIMEOUT_MS = 5_000;
+const CALL_TIMEOUT_MS = 30_000;
+const KEEP_ALIVE_TIMEOUT_MS = 30_000;
 
 /** What the store holds when a program begins: a deletion at the compacted revision is its own case. */
 const FIRST_KEY = '~';

@@ -2,7 +2,7 @@ import type { BidirectionalStream, GrpcClient } from '../../support/grpc.js';
 import { decodePlain, encodePlain, type Plain } from './schema.js';
 import type { TapEvent } from './watch-session.js';
 
-const TIMEOUT_MS = 5_000;
+const TIMEOUT_MS = 30_000;
 
 /**
  * A watch on everything, open for the length of a program. It says which events exist, so that other

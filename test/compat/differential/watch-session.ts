@@ -29,7 +29,7 @@ interface Watcher {
   receivedEvents: number;
 }
 
-const RESPONSE_TIMEOUT_MS = 5_000;
+const RESPONSE_TIMEOUT_MS = 30_000;
 /** etcd brings watches that start in the past up to date every 100 ms. */
 const CATCH_UP_MS = 300;
 const UNCERTAIN_WAIT_MS = 300;

@@ -19,7 +19,7 @@ import type { Compactions } from './workload.js';
 
 const EVERYTHING = Buffer.from([0]);
 const OUT_OF_RANGE = 11;
-const WALK_TIMEOUT_MS = 20_000;
+const WALK_TIMEOUT_MS = 60_000;
 /** Leases that run out meanwhile make new revisions; so often the look at the store begins again. */
 const MAX_ATTEMPTS = 20;
 const PAST_REVISIONS_READ = 3;

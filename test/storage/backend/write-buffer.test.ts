@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { BufferedRecord } from '../../../src/storage/backend/packed-records.js';
 import { WriteBuffer } from '../../../src/storage/backend/write-buffer.js';
+import { countInsertions } from '../../support/insertions.js';
 import { revisionKey } from './entries.js';
 
 const KEY = 1;
@@ -38,16 +39,15 @@ describe('records that wait to be written', () => {
     }
   });
 
-  it('are found at once, even the first time after a million', () => {
+  it('are found among a million without making a table of them all', () => {
     const buffer = new WriteBuffer();
     const value = Buffer.from('value');
-    const startMs = performance.now();
     for (let number = 0; number < 1_000_000; number++) {
       buffer.add(KEY, revisionKey(7, number), value);
     }
-    const addedMs = performance.now();
-    assert.deepEqual(buffer.find(KEY, revisionKey(7, 5))?.value, value);
-    const findingMs = performance.now() - addedMs;
-    assert.ok(findingMs < (addedMs - startMs) / 4, `it took ${findingMs.toFixed(0)} ms`);
+    const insertions = countInsertions(() => {
+      assert.deepEqual(buffer.find(KEY, revisionKey(7, 5))?.value, value);
+    });
+    assert.ok(insertions < 10_000, `${insertions} records went into a table`);
   });
 });

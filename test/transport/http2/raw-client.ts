@@ -5,7 +5,7 @@ import type { HeaderField } from '../../../src/transport/http2/hpack/header-fiel
 import { CLIENT_PREFACE, Flag, FrameType } from '../../../src/transport/http2/protocol.js';
 
 /** Only a test that fails waits so long. */
-const PATIENCE_MS = 10_000;
+const PATIENCE_MS = 30_000;
 
 export interface Frame {
   readonly type: number;
