@@ -15,7 +15,7 @@ import { silentLogger } from '../../src/base/logger.js';
 import { seededRandom } from '../../src/base/random.js';
 import { Backend } from '../../src/storage/backend/index.js';
 import { type Disk, nodeDisk } from '../../src/storage/disk.js';
-import { copyDataFolder } from '../durability/support/data-folder.js';
+import { copyDataFolder, copyLiveFolder } from '../durability/support/data-folder.js';
 import { ObservedDisk } from '../storage/support/observed-disk.js';
 import { temporaryFolder } from '../support/folders.js';
 import { turns, until } from '../support/wait.js';
@@ -268,7 +268,7 @@ async function readsAfterCrashes(t: TestContext, checkpointDueBytes: number): Pr
     if (!isRecording) return;
     for (const kind of ['killed', 'without-power']) {
       copies.push(`${path}-${copies.length}-${kind}`);
-      copyDataFolder(path, copies.at(-1) ?? '');
+      copyLiveFolder(path, copies.at(-1) ?? '');
     }
     disk.losePower(path, copies.at(-1) ?? '');
   });

@@ -8,9 +8,11 @@ import {
   openSync,
   readdirSync,
   readSync,
+  rmSync,
   writeSync,
 } from 'node:fs';
 import { join } from 'node:path';
+import { hasCode } from '../../../src/storage/disk.js';
 
 const FRAME_BYTES = 8;
 
@@ -23,6 +25,37 @@ export function copyDataFolder(from: string, to: string): void {
     else if (name.endsWith('.wal')) copySparse(source, target);
     else copyFileSync(source, target);
   }
+}
+
+const MAX_LIVE_COPIES = 100;
+
+/**
+ * Copies a directory as it was at one moment, while LevelDB's threads and the thread pool may still change it. A mix
+ * of two moments is nothing that a crash leaves.
+ */
+export function copyLiveFolder(from: string, to: string): void {
+  for (let attempt = 0; attempt < MAX_LIVE_COPIES; attempt++) {
+    try {
+      const before = listingOf(from);
+      copyDataFolder(from, to);
+      if (listingOf(from) === before) return;
+    } catch (error) {
+      if (!hasCode(error, 'ENOENT')) throw error;
+    }
+    rmSync(to, { recursive: true, force: true });
+  }
+  throw new Error(`${from} does not come to rest`);
+}
+
+function listingOf(folder: string): string {
+  const lines = readdirSync(folder).map((name) => {
+    const path = join(folder, name);
+    const file = lstatSync(path);
+    return file.isDirectory()
+      ? `${path}\n${listingOf(path)}`
+      : `${path} ${file.ino} ${file.size} ${file.mtimeMs}`;
+  });
+  return lines.join('\n');
 }
 
 const CHUNK_BYTES = 1 << 20;

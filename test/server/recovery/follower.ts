@@ -80,7 +80,10 @@ export class Follower {
       initialElectionTickAdvance: false,
       ...changes,
     };
-    const dependencies = memberDependencies();
+    // A repair would wait for ever for the other members.
+    const signal = AbortSignal.abort(new Error('the store is damaged'));
+    const repairs = { isUnderWay: false, completed: 0, signal };
+    const dependencies = { ...memberDependencies(), repairs };
     const data = await openMemberData(options, disk ? { ...dependencies, disk } : dependencies);
     return new Follower(options, data);
   }

@@ -3,6 +3,7 @@ import {
   existsSync,
   openSync,
   readdirSync,
+  renameSync,
   statSync,
   truncateSync,
   writeSync,
@@ -67,7 +68,8 @@ export class ObservedDisk implements Disk {
 
   async rename(from: string, to: string): Promise<void> {
     this.#beforeChange(`rename ${from}`);
-    await nodeDisk.rename(from, to);
+    // In one step with the names below: another operation may look at any time.
+    renameSync(from, to);
     for (const [path, durability] of [...this.#files]) {
       if (path !== from && !path.startsWith(`${from}/`)) continue;
       this.#files.delete(path);
