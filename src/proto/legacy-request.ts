@@ -17,6 +17,7 @@ const ID_TAG = 1 * 8 + WIRE_VARINT;
 const METHOD_TAG = 2 * 8 + WIRE_BYTES;
 const PATH_TAG = 3 * 8 + WIRE_BYTES;
 const VALUE_TAG = 4 * 8 + WIRE_BYTES;
+const ENVELOPE_V2_TAG = 2 * 8 + WIRE_BYTES;
 const METHODS: ReadonlySet<string> = new Set(['PUT', 'POST', 'DELETE', 'QGET', 'SYNC']);
 /** The remaining fields. All of them are written, with empty values. */
 const OTHER_FIELDS = Buffer.from('2800320038004800500058006000680070007800800100', 'hex');
@@ -79,7 +80,12 @@ export function encodeLegacyPut(
   ]);
 }
 
-function text(tag: number, content: string): Buffer {
+/** Adds a legacy request to an entry in the newer envelope, as its field `v2`. */
+export function appendLegacyRequest(entry: Buffer, legacy: Buffer): Buffer {
+  return Buffer.concat([entry, text(ENVELOPE_V2_TAG, legacy)]);
+}
+
+function text(tag: number, content: string | Buffer): Buffer {
   const bytes = Buffer.from(content);
   return Buffer.concat([Buffer.from([tag]), varint(BigInt(bytes.length)), bytes]);
 }

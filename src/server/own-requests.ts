@@ -14,10 +14,11 @@ import {
   DowngradeInfoSetRequest,
 } from '../proto/generated/membershippb.js';
 import { RequestKind } from '../proto/internal-request.js';
-import type { Proposals } from './replication/proposals.js';
+import type { ProposalCallback, Proposals } from './replication/proposals.js';
+import { isKnownAt } from './state/releases.js';
 
 export interface OwnRequestsDependencies {
-  readonly proposals: Pick<Proposals, 'submit' | 'proposeAsLeader'>;
+  readonly proposals: Pick<Proposals, 'submit' | 'submitInBothForms' | 'proposeAsLeader'>;
   readonly auth: Pick<AuthState, 'ownRequester'>;
   readonly logger: Logger;
 }
@@ -41,7 +42,11 @@ export class OwnRequests {
   }
 
   setClusterVersion(ver: string): Promise<void> {
-    return this.#submit(RequestKind.clusterVersionSet, ClusterVersionSetRequest.encode({ ver }));
+    const { proposals, auth } = this.#dependencies;
+    const kind = RequestKind.clusterVersionSet;
+    const body = ClusterVersionSetRequest.encode({ ver });
+    if (isKnownAt(ver, 'clusterRequests') === true) return this.#submit(kind, body);
+    return applied((settle) => proposals.submitInBothForms(kind, body, auth.ownRequester, settle));
   }
 
   /** Starts a downgrade of the cluster to a version, or cancels it. */
@@ -90,9 +95,12 @@ export class OwnRequests {
 
   #submit(kind: RequestKind, body: Buffer): Promise<void> {
     const { proposals, auth } = this.#dependencies;
-    return new Promise((resolve, reject) => {
-      const settle = (error: Error | null): void => (error === null ? resolve() : reject(error));
-      proposals.submit(kind, body, auth.ownRequester, settle);
-    });
+    return applied((settle) => proposals.submit(kind, body, auth.ownRequester, settle));
   }
+}
+
+function applied(submit: (settle: ProposalCallback) => void): Promise<void> {
+  return new Promise((resolve, reject) => {
+    submit((error) => (error === null ? resolve() : reject(error)));
+  });
 }

@@ -3,8 +3,13 @@ import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { Auth } from '../../src/proto/generated/etcdserverpb.js';
-import { missingProgramNotice, oracleServer, serverUnderTest } from '../support/programs.js';
+import { Auth, Cluster as ClusterService } from '../../src/proto/generated/etcdserverpb.js';
+import {
+  etcdVersion,
+  missingProgramNotice,
+  oracleServer,
+  serverUnderTest,
+} from '../support/programs.js';
 import { Cluster, waitUntil } from './support/cluster.js';
 import type { ClusterMember } from './support/cluster-member.js';
 
@@ -15,11 +20,16 @@ const flags = ['--bcrypt-cost=4'];
 const etcd = oracleServer();
 const skip = etcd === undefined && missingProgramNotice('etcd');
 
-async function addRoot({ client, clientAddress }: ClusterMember): Promise<void> {
-  await waitUntil('the placeholder version', async () => {
+function untilClusterVersion({ clientAddress }: ClusterMember, version: string): Promise<void> {
+  return waitUntil(`the cluster version ${version}`, async () => {
     const answer = await fetch(`http://${clientAddress}/version`);
-    return (await answer.text()).includes('"etcdcluster":"3.0.0"');
+    return (await answer.text()).includes(`"etcdcluster":"${version}"`);
   });
+}
+
+async function addRoot(member: ClusterMember): Promise<void> {
+  const { client } = member;
+  await untilClusterVersion(member, '3.0.0');
   await client.call(methods.userAdd, { name: 'root', password: FIRST_PASSWORD });
   await client.call(methods.userChangePassword, { name: 'root', password: PASSWORD });
   await client.call(methods.userGrantRole, { user: 'root', role: 'root' });
@@ -56,6 +66,27 @@ test('a password that is set before the last founder comes is in no file', async
   await untilAccepted(late);
   for (const member of cluster.members) await member.kill();
   assert.deepEqual(cluster.members.flatMap(filesWithPasswords), []);
+});
+
+test('an etcd that comes last can read what the others have logged', { skip }, async (t) => {
+  assert.ok(etcd);
+  const programs = [serverUnderTest(), serverUnderTest(), etcd];
+  const cluster = await Cluster.start(t, { size: 3, lateCount: 1, programs });
+  const [own, , foreign] = cluster.members;
+  assert.ok(own && foreign);
+  await untilClusterVersion(own, '3.0.0');
+  await own.client.call(methods.authStatus, {});
+  await own.client.put('key', 'value');
+  await foreign.start();
+  const minor = Math.min(Number(etcdVersion(etcd).split('.')[1]), 7);
+  await untilClusterVersion(foreign, `3.${minor}.0`);
+  await own.client.call(methods.authStatus, {});
+  assert.equal(String((await foreign.client.get('key'))?.value), 'value');
+  const { members } = await foreign.client.call(ClusterService.methods.memberList, {});
+  assert.deepEqual(
+    members.map(({ name, clientUrls }) => `${name} ${clientUrls}`).sort(),
+    cluster.members.map(({ name, clientAddress }) => `${name} http://${clientAddress}`),
+  );
 });
 
 test('an etcd among the first founders knows the password', { skip }, async (t) => {

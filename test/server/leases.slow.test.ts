@@ -118,6 +118,7 @@ function createMember(overrides: { checkpoints?: boolean; electionTimeoutMs?: nu
             propose(kind, body);
             callback(null, undefined);
           },
+          submitInBothForms: () => assert.fail('leases have one form'),
           proposeAsLeader: (kind, bodies) => {
             if (state.isLogSlow) return;
             for (const body of bodies) propose(kind, body);

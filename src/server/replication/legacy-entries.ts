@@ -2,11 +2,25 @@ import {
   ClusterMemberAttrSetRequest,
   ClusterVersionSetRequest,
 } from '../../proto/generated/membershippb.js';
-import { type InternalRequest, NOBODY, RequestKind } from '../../proto/internal-request.js';
-import { encodeLegacyPut, type LegacyRequest } from '../../proto/legacy-request.js';
+import {
+  encodeInternalRequest,
+  type InternalRequest,
+  NOBODY,
+  RequestKind,
+} from '../../proto/internal-request.js';
+import {
+  appendLegacyRequest,
+  encodeLegacyPut,
+  type LegacyRequest,
+} from '../../proto/legacy-request.js';
 
 const ATTRIBUTES_PATH = /^\/0\/members\/([0-9a-f]{1,16})\/attributes$/;
 const VERSION_PATH = '/0/version';
+
+/** The requests that etcd before 3.5 has only in the legacy form. */
+export type KindWithLegacyForm =
+  | typeof RequestKind.clusterVersionSet
+  | typeof RequestKind.clusterMemberAttrSet;
 
 /**
  * Converts a request to etcd's old v2 store to a current request. Undefined if it has no effect any more:
@@ -29,16 +43,32 @@ export function translateLegacyRequest(legacy: LegacyRequest): InternalRequest |
   return { kind: RequestKind.clusterMemberAttrSet, body, idPrefix, idSuffix, requester: NOBODY };
 }
 
-/** The reverse: publishes a member's name and URLs in the form that members before 3.5 understand. */
-export function encodeLegacyAttributes(
-  { memberId, memberAttributes }: ClusterMemberAttrSetRequest,
-  idPrefix: number,
-  idSuffix: number,
+/**
+ * Encodes an entry that says the same in both forms, for a cluster whose members may run any release.
+ * etcd 3.4 crashes for good on the current form alone, and 3.7 on the legacy form alone. Given both, etcd
+ * up to 3.6 applies the legacy form and later ones skip it.
+ */
+export function encodeInBothForms(
+  request: InternalRequest & { readonly kind: KindWithLegacyForm },
 ): Buffer {
+  const { kind, body, idPrefix, idSuffix, requester } = request;
+  const { path, value } = legacyForm(kind, body);
+  return appendLegacyRequest(
+    encodeInternalRequest(kind, body, idPrefix, idSuffix, requester),
+    encodeLegacyPut(path, value, idPrefix, idSuffix),
+  );
+}
+
+function legacyForm(kind: KindWithLegacyForm, body: Buffer): { path: string; value: string } {
+  if (kind === RequestKind.clusterVersionSet) {
+    return { path: VERSION_PATH, value: ClusterVersionSetRequest.decode(body).ver };
+  }
+  const { memberId, memberAttributes } = ClusterMemberAttrSetRequest.decode(body);
   const { name = '', clientUrls = [] } = memberAttributes ?? {};
-  const value = JSON.stringify({ name, clientURLs: clientUrls });
-  const path = `/0/members/${memberId.toString(16)}/attributes`;
-  return encodeLegacyPut(path, value, idPrefix, idSuffix);
+  return {
+    path: `/0/members/${memberId.toString(16)}/attributes`,
+    value: JSON.stringify({ name, clientURLs: clientUrls }),
+  };
 }
 
 /** Throws SyntaxError if no member could have written the text. */

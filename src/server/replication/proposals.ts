@@ -1,7 +1,6 @@
 import { BusyInterval } from '../../base/busy-interval.js';
 import type { Clock } from '../../base/clock.js';
 import { asError, EtcdError } from '../../base/errors.js';
-import { ClusterMemberAttrSetRequest } from '../../proto/generated/membershippb.js';
 import {
   encodeInternalRequest,
   internalRequestSize,
@@ -12,7 +11,7 @@ import { ProposalDroppedError, RaftInvariantError } from '../../raft/index.js';
 import type { Backend } from '../../storage/backend/index.js';
 import type { ApplyResult } from '../kv/results.js';
 import type { MemberMetrics } from '../metrics.js';
-import { encodeLegacyAttributes } from './legacy-entries.js';
+import { encodeInBothForms, type KindWithLegacyForm } from './legacy-entries.js';
 import type { RaftDriver } from './raft-driver.js';
 import type { RequestIds } from './request-id.js';
 import type { RequestTimeouts } from './request-timeouts.js';
@@ -132,21 +131,22 @@ export class Proposals {
     this.#gather(kind, entry, suffix, callback);
   }
 
-  /**
-   * Like {@link submit}, for a member's attributes (an encoded ClusterMemberAttrSetRequest) in the form that members
-   * before 3.5 read.
-   */
-  submitLegacyAttributes(body: Uint8Array, callback: ProposalCallback): void {
-    const kind = RequestKind.clusterMemberAttrSet;
+  /** Like {@link submit}, for a cluster that may have members before 3.5. */
+  submitInBothForms(
+    kind: KindWithLegacyForm,
+    body: Buffer,
+    requester: Requester,
+    callback: ProposalCallback,
+  ): void {
     const refusal = this.#refusal(kind, body);
     if (refusal !== undefined) {
       callback(refusal, undefined);
       return;
     }
     const { ids } = this.#dependencies;
-    const suffix = ids.next();
-    const attributes = ClusterMemberAttrSetRequest.decode(body);
-    this.#gather(kind, encodeLegacyAttributes(attributes, ids.prefix, suffix), suffix, callback);
+    const idSuffix = ids.next();
+    const entry = encodeInBothForms({ kind, body, idPrefix: ids.prefix, idSuffix, requester });
+    this.#gather(kind, entry, idSuffix, callback);
   }
 
   #gather(kind: RequestKind, entry: Uint8Array, suffix: number, callback: ProposalCallback): void {

@@ -20,7 +20,8 @@ export const NEWEST_RELEASE = release(8);
  */
 const KNOWN_SINCE = {
   /**
-   * Log entries about names, versions and downgrades. An earlier member crashes permanently on such an entry.
+   * Log entries about names, versions and downgrades. An earlier member crashes permanently on such an entry,
+   * unless it has the legacy form too.
    */
   clusterRequests: release(5),
   /**

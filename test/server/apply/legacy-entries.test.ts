@@ -4,10 +4,15 @@ import {
   ClusterMemberAttrSetRequest,
   ClusterVersionSetRequest,
 } from '../../../src/proto/generated/membershippb.js';
-import { RequestKind } from '../../../src/proto/internal-request.js';
-import { decodeLegacyRequest } from '../../../src/proto/legacy-request.js';
 import {
-  encodeLegacyAttributes,
+  decodeInternalRequest,
+  encodeInternalRequest,
+  NOBODY,
+  RequestKind,
+} from '../../../src/proto/internal-request.js';
+import { decodeLegacyRequest, mayBeLegacyRequest } from '../../../src/proto/legacy-request.js';
+import {
+  encodeInBothForms,
   translateLegacyRequest,
 } from '../../../src/server/replication/legacy-entries.js';
 
@@ -41,15 +46,28 @@ test('nothing else of the former store has a meaning', () => {
   assert.equal(translateLegacyRequest(sync), undefined);
 });
 
-test("a member's attributes are told in the former way as today's request tells them", () => {
-  const request = {
-    memberId: 0xabcn,
-    memberAttributes: { name: 'm "1"', clientUrls: ['http://a:1'] },
-  };
-  const entry = encodeLegacyAttributes(request, ID.idPrefix, ID.idSuffix);
-  const legacy = decodeLegacyRequest(entry);
-  assert.equal(legacy?.path, '/0/members/abc/attributes');
-  const translated = translateLegacyRequest(legacy);
-  assert.ok(translated !== undefined);
-  assert.deepEqual(ClusterMemberAttrSetRequest.decode(translated.body), request);
+test('an entry in both forms says the same in each', () => {
+  const memberAttributes = { name: 'm "1"', clientUrls: ['http://a:1'] };
+  for (const [kind, body, path] of [
+    [
+      RequestKind.clusterMemberAttrSet,
+      ClusterMemberAttrSetRequest.encode({ memberId: 0xabcn, memberAttributes }),
+      '/0/members/abc/attributes',
+    ],
+    [
+      RequestKind.clusterVersionSet,
+      ClusterVersionSetRequest.encode({ ver: '3.4.0' }),
+      '/0/version',
+    ],
+  ] as const) {
+    const request = { kind, body, ...ID, requester: NOBODY };
+    const entry = encodeInBothForms(request);
+    assert.equal(mayBeLegacyRequest(entry), false);
+    assert.deepEqual(decodeInternalRequest(entry), request);
+
+    const current = encodeInternalRequest(kind, body, ID.idPrefix, ID.idSuffix);
+    const legacy = decodeLegacyRequest(entry.subarray(current.length));
+    assert.equal(legacy?.path, path);
+    assert.deepEqual(translateLegacyRequest(legacy), request);
+  }
 });
