@@ -57,7 +57,7 @@ export function livenessChecks(server: HealthSource): Record<string, HealthCheck
 
 /** Whether clients should use this member. */
 export function readinessChecks(
-  server: HealthSource & Pick<KvorumServer, 'witnessStatus'>,
+  server: HealthSource & Pick<KvorumServer, 'isVoter' | 'witnessStatus'>,
   backup?: BackupHealth,
 ): Record<string, HealthCheck> {
   return {
@@ -82,6 +82,8 @@ export function readinessChecks(
     },
     non_learner: async () => {
       if (server.isLearner) throw new Error('not supported for learner');
+      // A member that joins learns its role from the log, possibly while the other checks wait.
+      if (!server.isVoter) throw new Error('this member does not know whether it has a vote');
     },
     // Only informative, too: a member that runs alone is the one that clients need.
     ...(server.witnessStatus && { witness: async () => witnessResult(server.witnessStatus) }),

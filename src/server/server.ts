@@ -268,6 +268,11 @@ export class KvorumServer {
     return this.#state.cluster.isLearner(this.memberId);
   }
 
+  /** Whether this member has a vote. One that joins is neither voter nor learner until it has applied its addition. */
+  get isVoter(): boolean {
+    return this.#state.cluster.member(this.memberId)?.isLearner === false;
+  }
+
   /** Changes of the membership. */
   get membershipChanges(): MembershipChanges {
     return this.#services.cluster.membership;

@@ -53,6 +53,8 @@ export class SimNetwork {
   lossPercent = 0;
   /** Connections that break with a piece of a snapshot, in percent. */
   breakPercent = 0;
+  /** Chooses messages of Raft's that always get lost. */
+  loses: (message: Message) => boolean = () => false;
 
   constructor(dice: Dice, scheduler: Scheduler) {
     this.#dice = dice;
@@ -68,6 +70,7 @@ export class SimNetwork {
     this.#cut.clear();
     this.lossPercent = 0;
     this.breakPercent = 0;
+    this.loses = () => false;
     this.latencyMs = 2;
   }
 
@@ -104,8 +107,8 @@ export class SimNetwork {
     return atMs - nowMs;
   }
 
-  isLost(): boolean {
-    return this.#dice.chance(this.lossPercent);
+  isLost(message: Message): boolean {
+    return this.#dice.chance(this.lossPercent) || this.loses(message);
   }
 
   breaks(): boolean {
@@ -234,7 +237,7 @@ class SimTransport implements RaftTransport {
     // Entries have a connection of their own, as in etcd's protocol: other messages may overtake them.
     const channel = message.type === MessageType.append ? 'entries' : 'messages';
     const delayMs = this.#network.delayMs(`${this.#host}>${peer.host} ${channel}`);
-    const isLost = this.#network.isLost();
+    const isLost = this.#network.isLost(message);
     this.#network.after(delayMs, () => {
       const target = this.#network.reach(this.#host, peer.host);
       if (target === undefined || isLost) this.#lost(message.to);

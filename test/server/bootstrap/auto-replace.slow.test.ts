@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { readinessChecks } from '../../../src/http/health-checks.js';
+import { MessageType } from '../../../src/raft/index.js';
 import type { SimMachine } from '../../sim/member.js';
 import { SimCluster } from './sim-cluster.js';
 
@@ -15,6 +17,21 @@ test('a member that has lost its data comes back as a voter with a new id', asyn
   await cluster.untilWhole();
   assert.ok(cluster.a.server?.cluster.isRemoved(oldId));
   assert.deepEqual(await cluster.keysAt(cluster.c), ['kept']);
+});
+
+test('a member that joins passes the check for learners only after its promotion', async () => {
+  const cluster = await SimCluster.serving();
+  const { c } = cluster;
+  cluster.wipe(c);
+  await cluster.until(() => c.server !== undefined);
+  const server = c.server ?? assert.fail();
+  const check = readinessChecks(server).non_learner ?? assert.fail();
+  assert.equal(server.cluster.member(server.memberId), undefined);
+  await assert.rejects(check, /does not know whether it has a vote/);
+  await cluster.until(() => server.isLearner);
+  await assert.rejects(check, /not supported for learner/);
+  await cluster.untilWhole();
+  await check();
 });
 
 /** Who logs which line when a step of the replacement of `c` is done. */
@@ -57,10 +74,13 @@ for (const [step, name, line] of STEPS) {
 
 test('a learner that loses its disk before it has published itself gets another id', async () => {
   const cluster = await SimCluster.serving();
+  cluster.network.loses = ({ type, from }) =>
+    type === MessageType.propose && from === cluster.c.server?.memberId;
   cluster.wipe(cluster.c);
   await cluster.until(() => (cluster.c.server?.committedIndex ?? 0) > 0);
   const learnerId = idOf(cluster.c);
   assert.deepEqual(cluster.a.server?.cluster.member(learnerId)?.clientUrls, []);
+  cluster.network.healAll();
   cluster.wipe(cluster.c);
   await cluster.untilWhole();
   assert.notEqual(idOf(cluster.c), learnerId);
