@@ -88,6 +88,7 @@ export class Replica implements DriverOwner, ApplyObserver {
   /** The last term in which this member became leader and took over. */
   #ledTerm = 0;
   #isStopped = false;
+  #cancelTickAdvance: (() => void) | undefined;
 
   constructor(
     options: ServerOptions,
@@ -236,6 +237,7 @@ export class Replica implements DriverOwner, ApplyObserver {
   /** Ends all waiting requests and reads; resolves when log and state are no longer in use. */
   async stop(): Promise<void> {
     this.#isStopped = true;
+    this.#cancelTickAdvance?.();
     this.#leaderLoss.stop();
     this.logWatch.stop();
     this.#storeWatch.stop();
@@ -362,7 +364,8 @@ export class Replica implements DriverOwner, ApplyObserver {
       else this.driver.advanceTicks(this.#options.electionTicks - 2);
     } else {
       const again = (): void => this.#advanceTicks(attemptsLeft - 1);
-      this.#dependencies.clock.setTimeout(again, TICK_ADVANCE_INTERVAL_MS);
+      const { clock } = this.#dependencies;
+      this.#cancelTickAdvance = clock.setTimeout(again, TICK_ADVANCE_INTERVAL_MS);
     }
   }
 }

@@ -2,13 +2,29 @@
 import assert from 'node:assert/strict';
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { type TestContext, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
+import { systemClock } from '../../src/base/clock.js';
+import { silentLogger } from '../../src/base/logger.js';
+import { startServer } from '../../src/embed/index.js';
+import { FREE_URL, settingsOf } from '../../src/library/settings.js';
 import { runCommand } from '../support/command.js';
 import { temporaryFolder } from '../support/folders.js';
 import { repositoryRoot } from '../support/repository.js';
 
 const LIBRARY = pathToFileURL(join(repositoryRoot, 'dist/src/library/index.js')).href;
+
+/**
+ * With these, V8 neither makes nor drops code for functions that have run before. Optimized code
+ * counts as heap, grows by a megabyte over 35 servers, and arrives when a thread has time for it.
+ */
+const STEADY_CODE = [
+  '--no-opt',
+  '--no-maglev',
+  '--no-sparkplug',
+  '--no-flush-bytecode',
+  '--no-lazy-feedback-allocation',
+];
 
 interface Run {
   /** What the program wrote, as JSON. */
@@ -18,12 +34,12 @@ interface Run {
 }
 
 /** Runs a program that has `startServer` and `startCluster`, until it ends by itself. */
-async function run(t: { after(undo: () => void): void }, program: string): Promise<Run> {
+async function run(t: TestContext, program: string, flags: readonly string[] = []): Promise<Run> {
   const folder = temporaryFolder(t);
   const text = `import { startCluster, startServer } from '${LIBRARY}';\n${program}`;
   const { exitCode, stdout, stderr } = await runCommand(
     process.execPath,
-    ['--expose-gc', '--input-type=module', '--eval', text],
+    [...flags, '--input-type=module', '--eval', text],
     { environment: { TMPDIR: folder }, timeoutMs: 60_000 },
   );
   assert.deepEqual({ exitCode, stderr }, { exitCode: 0, stderr: '' });
@@ -46,6 +62,44 @@ test('servers that nobody stops do not keep the process, and go with it', async 
     console.log(JSON.stringify('done'));
   `;
   assert.deepEqual(await run(t, program), { output: 'done', files: [] });
+});
+
+test('a stopped server leaves no timer, which would keep its store in memory', async (t) => {
+  const timers = new Set<Error>();
+  const tracked = (kind: 'setTimeout' | 'setInterval') => (callback: () => void, ms: number) => {
+    const timer = new Error(`${kind} of ${ms} ms`);
+    timers.add(timer);
+    const cancel = systemClock[kind](() => {
+      if (kind === 'setTimeout') timers.delete(timer);
+      callback();
+    }, ms);
+    return () => {
+      timers.delete(timer);
+      cancel();
+    };
+  };
+  const clock = {
+    ...systemClock,
+    setTimeout: tracked('setTimeout'),
+    setInterval: tracked('setInterval'),
+  };
+  const flags = {
+    'data-dir': temporaryFolder(t),
+    'listen-client-urls': FREE_URL,
+    'listen-peer-urls': FREE_URL,
+    'unsafe-no-fsync': true,
+  };
+  const { config, settle } = await settingsOf(flags, {});
+  // The timers of a start are short: they show only if the stop comes soon enough.
+  for (let round = 0; round < 5; round++) {
+    const server = await startServer(config, { clock, logger: silentLogger, settle });
+    assert.ok(timers.size > 0);
+    await server.stop();
+    assert.deepEqual(
+      Array.from(timers, ({ stack }) => stack),
+      [],
+    );
+  }
 });
 
 /** How a process stands, as far as servers could have a part in it. */
@@ -86,10 +140,10 @@ test('of 50 servers that were started and stopped nothing is left', async (t) =>
     };
     console.log(JSON.stringify([await fiveTimes(3), await fiveTimes(7)]));
   `;
-  const { output, files } = await run(t, program);
+  const { output, files } = await run(t, program, ['--expose-gc', ...STEADY_CODE]);
   const [early, late] = output as [State, State];
   assert.deepEqual({ ...late, heapMegabytes: 0 }, { ...early, heapMegabytes: 0 });
   const growthMegabytes = late.heapMegabytes - early.heapMegabytes;
-  assert.ok(growthMegabytes < 1, `35 servers left ${growthMegabytes} MB`);
+  assert.ok(growthMegabytes < 0.5, `35 servers left ${growthMegabytes} MB`);
   assert.deepEqual(files, []);
 });
