@@ -64,7 +64,7 @@ test('servers that nobody stops do not keep the process, and go with it', async 
   assert.deepEqual(await run(t, program), { output: 'done', files: [] });
 });
 
-test('a stopped server leaves no timer, which would keep its store in memory', async (t) => {
+test('no timer of the start outlives a stop, and keeps the store in memory', async (t) => {
   const timers = new Set<Error>();
   const tracked = (kind: 'setTimeout' | 'setInterval') => (callback: () => void, ms: number) => {
     const timer = new Error(`${kind} of ${ms} ms`);
