@@ -1,0 +1,11 @@
+/** KVORUM_TEST_LONG=1: hours of rounds, with new seeds. */
+export const isLong = process.env.KVORUM_TEST_LONG === '1';
+
+/** KVORUM_TEST_FULL=1: the sizes of `.ci/run --all`. A long run has them too. */
+export const isFull = isLong || process.env.KVORUM_TEST_FULL === '1';
+
+/** Chooses how much a test does: `quick` for each commit, `full` at night and before a release. */
+export function sized<T>({ quick, full, long = full }: { quick: T; full: T; long?: T }): T {
+  if (isLong) return long;
+  return isFull ? full : quick;
+}
