@@ -64,6 +64,23 @@ async function assertWhole(t: TestContext, dataFolder: string, recorded: Recorde
   assert.equal(await etcdctl(member, recorded.login, 'get new'), 'new\nyes\n');
 }
 
+/** The stored witness lets `a` serve alone; then `b` gets the write that it has missed. */
+async function assertPair(t: TestContext, folder: string, recorded: Recorded): Promise<void> {
+  // Their stored peer URLs are sockets in the working folder.
+  const before = process.cwd();
+  process.chdir(folder);
+  t.after(() => process.chdir(before));
+  for (const name of ['a', 'b']) {
+    const flags = [
+      `--listen-peer-urls=unix://${name}:1`,
+      `--witness-url=${pathToFileURL(join(folder, 'witness'))}`,
+    ];
+    const member = await startMember(t, { name, dataFolder: join(folder, name), flags });
+    assert.equal(await etcdctl(member, recorded.login, 'get alone'), 'alone\nyes\n');
+    await assertAnswers(member, recorded);
+  }
+}
+
 async function etcdutl(...args: string[]): Promise<void> {
   const { exitCode, stderr } = await runCommand(join(repositoryRoot, 'bin', 'etcdutl'), args);
   assert.equal(exitCode, 0, stderr);
@@ -93,5 +110,15 @@ for (const commit of COMMITS) {
       );
       await assertWhole(t, at('of-backup'), recorded);
     });
+    // The second has neither standbys nor witnesses.
+    if (commit === COMMITS[1]) return;
+    await t.test('the folder of a standby, which catches up and is promoted', async (t) => {
+      await etcdutl(
+        ...['backup', 'promote', pathToFileURL(at('backup')).href, '--bump-revision=0'],
+        ...[`--backup-encryption-key-file=${at('backup.key')}`, `--data-dir=${at('standby')}`],
+      );
+      await assertWhole(t, at('standby'), recorded);
+    });
+    await t.test('two members and their witness', (t) => assertPair(t, at('pair'), recorded));
   });
 }

@@ -1,9 +1,9 @@
 // Writes the stored data of one commit: see README.md.
 //   node test/data/promises/make.mjs <built checkout> <output folder>
-import { execFileSync, spawn } from 'node:child_process';
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
@@ -12,21 +12,42 @@ const [checkout, output] = process.argv.slice(2).map((path) => resolve(path));
 const folder = mkdtempSync(join(tmpdir(), 'kvorum-promises-'));
 const url = 'http://127.0.0.1:23811';
 const run = (name, args, input = '') =>
-  execFileSync(join(checkout, 'bin', name), args, { encoding: 'utf8', input, stdio: 'pipe' });
+  execFileSync(join(checkout, 'bin', name), args, { cwd: folder, encoding: 'utf8', input, stdio: 'pipe' });
 const hasBackup = run('etcd', ['--help']).includes('--backup-url');
 /** Users came with the same data format as backups. */
 const hasUsers = hasBackup;
+/** Standbys came with the same commit as witnesses. */
+const hasWitness = run('etcd', ['--help']).includes('--witness-url');
 let login = [];
 const ctl = (line, input) => run('etcdctl', [`--endpoints=${url}`, ...login, ...line.split(' ')], input);
 
-async function start() {
+const children = [];
+process.on('exit', () => children.forEach((child) => child.kill('SIGKILL')));
+
+function launch(name, args) {
+  children.push(spawn(join(checkout, 'bin', name), args, { cwd: folder }));
+  return children.at(-1);
+}
+
+async function until(condition) {
+  for (let attempt = 0; !condition(); attempt++) {
+    if (attempt === 200) throw new Error(`never true: ${condition}`);
+    await setTimeout(500);
+  }
+}
+
+function start() {
   const flags = [
     ...['--data-dir=running', '--snapshot-count=20', '--snapshot-catchup-entries=5'],
     ...[`--listen-client-urls=${url}`, `--advertise-client-urls=${url}`],
     ...['--listen-peer-urls=http://127.0.0.1:0', '--bcrypt-cost=4'],
     ...(hasBackup ? [`--backup-url=file://${folder}/backup`, '--backup-encryption-key-file=backup.key'] : []),
   ];
-  const member = spawn(join(checkout, 'bin', 'etcd'), flags, { cwd: folder });
+  return serve(flags);
+}
+
+async function serve(flags) {
+  const member = launch('etcd', flags);
   let log = '';
   member.stderr.on('data', (text) => (log += text));
   while (!log.includes('ready to serve client requests')) {
@@ -40,6 +61,44 @@ async function end(member, signal, copy) {
   member.kill(signal);
   await once(member, 'exit');
   cpSync(join(folder, 'running'), join(folder, copy), { recursive: true });
+}
+
+async function kill(child) {
+  child.kill('SIGKILL');
+  await once(child, 'exit');
+}
+
+/** A standby that is killed when it has all writes so far. The backup then goes on without it. */
+async function makeStandby() {
+  const { revision } = JSON.parse(ctl('get /history -w json')).header;
+  const standby = launch('etcdutl', ['backup', 'follow', `file://${folder}/backup`, '--backup-encryption-key-file=backup.key', '--data-dir=standby']);
+  const state = join(folder, 'standby/standby/state.json');
+  await until(() => existsSync(state) && Number(JSON.parse(readFileSync(state, 'utf8')).revision) === revision);
+  await kill(standby);
+}
+
+/** Two members with a witness: `b` is killed, `a` goes on alone, writes a key, and is killed too. */
+async function makePair() {
+  mkdirSync(join(folder, 'pair/witness'), { recursive: true });
+  // Sockets in the working folder: stored ports could be taken when a test runs.
+  const cluster = '--initial-cluster=a=unix://a:1,b=unix://b:1';
+  const own = (name) => [`--name=${name}`, `--data-dir=pair/${name}`, `--initial-advertise-peer-urls=unix://${name}:1`, cluster];
+  for (const name of ['a', 'b']) run('etcdutl', ['snapshot', 'restore', 'snapshot.db', ...own(name)]);
+  const [a, b] = await Promise.all(
+    Object.entries({ a: url, b: 'http://127.0.0.1:23812' }).map(([name, clientUrl]) =>
+      serve([
+        ...own(name),
+        ...[`--listen-peer-urls=unix://${name}:1`, `--witness-url=file://${folder}/pair/witness`],
+        ...[`--listen-client-urls=${clientUrl}`, `--advertise-client-urls=${clientUrl}`],
+      ]),
+    ),
+  );
+  const status = () => spawnSync(join(checkout, 'bin/kvorum'), ['status', `--endpoints=${url}`, ...login]).stdout;
+  await until(() => status().includes(': ready'));
+  await kill(b);
+  await until(() => status().includes(': alone'));
+  ctl('put alone yes');
+  await kill(a);
 }
 
 function isBackedUp() {
@@ -72,6 +131,7 @@ ctl(`put /leased yes --lease=${kept}`);
 ctl(`put /revoked yes --lease=${revoked}`);
 ctl(`lease revoke ${revoked}`);
 ctl('txn', 'value("/range/a") = "a"\n\nput /txn/1 one\nput /txn/2 two\ndel /range/c\n\n\n');
+if (hasWitness) await makeStandby();
 ctl('del /range/ --prefix');
 ctl('put /range/a again');
 if (hasUsers) {
@@ -101,10 +161,12 @@ member = await start();
 ctl(`snapshot save ${folder}/snapshot.db`);
 while (hasBackup && !isBackedUp()) await setTimeout(500);
 await end(member, 'SIGTERM', 'stopped');
+if (hasWitness) await makePair();
 
 writeFileSync(join(folder, 'answers.json'), JSON.stringify({ login, compacted: 11, revision: last, answers }));
 const parts = ['answers.json', 'killed', 'stopped', 'snapshot.db', ...(hasBackup ? ['backup', 'backup.key'] : [])];
-execFileSync('find', ['killed', 'stopped', '-name', 'LOG*', '-delete'], { cwd: folder });
+if (hasWitness) parts.push('standby', 'pair');
+execFileSync('find', ['.', '-name', 'LOG*', '-delete'], { cwd: folder });
 // The log is preallocated: zeros, which a sparse archive leaves out.
 execFileSync('find', ['.', '-size', '+1M', '-exec', 'fallocate', '--dig-holes', '{}', ';'], { cwd: folder });
 execFileSync('tar', ['--sparse', '--owner=0', '--group=0', '-czf', join(output, 'data.tar.gz'), ...parts], { cwd: folder });
