@@ -18,7 +18,9 @@ COPY bin ./bin
 COPY proto ./proto
 COPY src ./src
 COPY ui ./ui
-RUN npm run build && npm prune --omit=dev --ignore-scripts
+# The commit, for `etcd --version`: the context has no .git.
+ARG REVISION
+RUN KVORUM_COMMIT="${REVISION}" npm run build && npm prune --omit=dev --ignore-scripts
 # The programs start Node by its full path, so they run with any PATH or none.
 RUN sed -i -e '1s|/usr/bin/env node|/usr/local/bin/node|' \
       -e 's|exec node |exec /usr/local/bin/node |g' bin/etcd bin/etcdctl bin/etcdutl bin/kvorum
@@ -49,7 +51,7 @@ RUN for program in etcd etcdctl etcdutl kvorum; do \
     done \
     && mkdir -p /var/lib/etcd /var/etcd \
     && chmod 0777 /var/lib/etcd /var/etcd
-ARG VERSION=0.1.0
+ARG VERSION=0.2.0
 # The commit, and the address of the repository.
 ARG REVISION
 ARG SOURCE

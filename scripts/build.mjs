@@ -5,6 +5,7 @@ import { createHash } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join, resolve } from 'node:path';
+import { commitOf } from './commit.mjs';
 
 const root = resolve(import.meta.dirname, '..');
 process.chdir(root);
@@ -15,6 +16,7 @@ const SETTINGS = ['package.json', 'package-lock.json', 'tsconfig.json'];
 const PROJECT = process.argv[2] === '--package' ? 'scripts/tsconfig.package.json' : 'tsconfig.json';
 const STAMP = join('dist', '.built');
 const COMPILER_STATE = join('dist', '.tsbuildinfo');
+const GIT_SHA = commitOf(root)?.slice(0, 7) ?? 'unknown';
 
 function* filesIn(folder) {
   if (!existsSync(folder) || folder === join('test', 'data')) return;
@@ -28,6 +30,7 @@ function* filesIn(folder) {
 function digestOfSources() {
   // V8's compiled code fits only the Node.js that has made it.
   const hash = createHash('sha256').update(`${process.version} ${process.arch} ${PROJECT}`);
+  hash.update(GIT_SHA);
   const files = [...SETTINGS.filter(existsSync), ...SOURCES.flatMap((name) => [...filesIn(name)])];
   for (const path of files) hash.update(`\0${path}\0`).update(readFileSync(path));
   return hash.digest('hex');
@@ -52,11 +55,17 @@ function run(script, ...args) {
   process.exit(status ?? 1);
 }
 
+function writeCommit() {
+  const path = join('dist', 'src', 'base', 'version.js');
+  writeFileSync(path, readFileSync(path, 'utf8').replace(/(?<=GIT_SHA = ')\w+/, GIT_SHA));
+}
+
 function build(sources) {
   console.error('Building kvorum; the first time takes half a minute.');
   rmSync(STAMP, { force: true });
   const compiler = createRequire(import.meta.url).resolve('typescript/package.json');
   run(join(dirname(compiler), 'bin', 'tsc'), '-p', PROJECT);
+  writeCommit();
   run('scripts/remove-stale-output.mjs');
   run('scripts/bundle-programs.mjs');
   run('scripts/bundle-page.mjs');

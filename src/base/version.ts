@@ -4,8 +4,8 @@ export const SERVER_VERSION = '3.7.1';
 /** Major and minor version: the version of the gRPC API and of a new cluster. */
 export const API_VERSION = '3.7';
 
-/** Shown as the Git revision by `--version` and in the first log line. */
-export const GIT_SHA = 'kvorum';
+/** The commit that `--version` shows. scripts/build.mjs writes it into the compiled file. */
+export const GIT_SHA: string = 'unknown';
 
 /** This project's own version, as in package.json. */
-export const KVORUM_VERSION = '0.1.0';
+export const KVORUM_VERSION = '0.2.0';

@@ -11,6 +11,7 @@ export interface BuildOptions {
   readonly context: string;
   /** Where the stages grow. */
   readonly workFolder: string;
+  readonly commit: string;
   readonly network: NetworkSettings;
 }
 
@@ -35,6 +36,7 @@ export function buildImage(options: BuildOptions, dependencies: BuildDependencie
   const isIgnored = parseIgnoreFile(readFileSync(join(context, '.dockerignore'), 'utf8'));
   const stages = parseDockerfile(readFileSync(join(context, 'Dockerfile'), 'utf8'), {
     NODE_VERSION,
+    REVISION: options.commit,
   });
   const built = new Map<string, string>();
   let image: Image | undefined;

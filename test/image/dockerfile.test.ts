@@ -60,6 +60,13 @@ test('our own image is labelled with the version and licence of the package', ()
   assert.deepEqual(values, [name, version, license, 'abc']);
 });
 
+test('our own image is built with its commit', () => {
+  const text = readFileSync(join(repositoryRoot, 'Dockerfile'), 'utf8');
+  const steps = parseDockerfile(text, { REVISION: 'abc' })[0]?.instructions ?? [];
+  const scripts = steps.flatMap((step) => (step.kind === 'run' ? step.script : []));
+  assert.match(scripts.join('\n'), /^KVORUM_COMMIT="abc" npm run build/m);
+});
+
 test('what is not known is refused', () => {
   for (const line of [
     'ENV a=b',

@@ -24,7 +24,7 @@ export interface Copy {
 
 /**
  * Reads the part of the Dockerfile language that ours is written in. `given` are the values of
- * `--build-arg`; arguments are filled in only in FROM and LABEL.
+ * `--build-arg`; arguments are filled in only in FROM, LABEL and RUN.
  * @throws Error on anything else, rather than leave out a step of the build
  */
 export function parseDockerfile(
@@ -41,7 +41,7 @@ export function parseDockerfile(
     });
   for (const line of logicalLines(text)) {
     const [word, written] = splitFirst(line);
-    const rest = /^(?:FROM|LABEL)$/i.test(word) ? filled(written) : written;
+    const rest = /^(?:FROM|LABEL|RUN)$/i.test(word) ? filled(written) : written;
     if (word.toUpperCase() === 'ARG') {
       const [name = '', value = ''] = rest.split('=');
       values.set(name, given[name] ?? value);

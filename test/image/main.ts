@@ -25,6 +25,7 @@ const TOOLS = ['debootstrap', 'unshare', 'nsenter', 'ip', 'curl', 'openssl'];
 /** Users whom no image knows. */
 const USER_ID = 65_532;
 const OTHER_USER_ID = 123_456;
+const COMMIT = '0123abc';
 const PKI = '/etc/kubernetes/pki/etcd';
 const DATA = '/var/lib/etcd';
 
@@ -110,7 +111,10 @@ function build(context: TestContext): Image {
   const baseImages = new BaseImages(given ?? temporaryFolder(context));
   const network = networkSettings();
   const options = { context: repositoryRoot, workFolder: temporaryFolder(context), network };
-  return buildImage(options, { baseImages, report: (line) => context.diagnostic(line) });
+  return buildImage(
+    { ...options, commit: COMMIT },
+    { baseImages, report: (line) => context.diagnostic(line) },
+  );
 }
 
 const mebibytes = (bytes: number): string => `${(bytes / (1 << 20)).toFixed(1)} MiB`;
@@ -151,6 +155,7 @@ test('the image', { skip: obstacle() ?? false }, async (context) => {
     await container.waitForError('ready to serve client requests');
     assert.equal((await container.execute('etcdctl', 'put', 'a', 'b')).stdout, 'OK\n');
     assert.match((await container.execute('etcdutl', 'version')).stdout, /^etcdutl version: /);
+    assert.ok((await container.execute('etcd', '--version')).stdout.includes(`SHA: ${COMMIT}\n`));
     for (const program of ['etcd', 'etcdctl', 'etcdutl', 'kvorum']) {
       for (const variables of [[], ['PATH=/nowhere'], ['NODE_OPTIONS=--no-warnings']]) {
         const path = `/usr/local/bin/${program}`;

@@ -10,7 +10,8 @@ import { RecordChecksums } from './record-checksum.js';
  * The format of a member's data that this version writes. Raise it by one if earlier versions would misread the data,
  * in this store or in a file next to it, and say here what has changed. From its first start with the new version, a
  * member cannot go back to them: they refuse a higher number than they know. Snapshots do not contain the number,
- * because they are in etcd's format.
+ * because they are in etcd's format. A refusal names the version that wrote the data, so a new
+ * format needs a new version (`test/package/version.test.ts`).
  *
  * - 0: not stored; the data of versions before this number.
  * - 1: the number itself.
