@@ -2,7 +2,7 @@
 // npm refuses to install the whole package globally where an `etcd` or `etcdctl` exists. Without
 // the file of a package to start from, the project is packed first.
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 
@@ -22,5 +22,11 @@ const whole = JSON.parse(readFileSync(path, 'utf8'));
 const alone = { ...whole, name: 'kvorum-alone', bin: { kvorum: whole.bin.kvorum } };
 writeFileSync(path, `${JSON.stringify(alone, null, 2)}\n`);
 const file = `${alone.name}-${alone.version}.tgz`;
-run('tar', '-czf', file, '-C', folder, 'package');
+// Only files, as `npm pack` writes them: a registry may refuse a package with entries for folders.
+const files = readdirSync(folder, { recursive: true }).filter(
+  (name) => name.startsWith('package/') && statSync(join(folder, name)).isFile(),
+);
+const list = join(folder, 'files');
+writeFileSync(list, files.sort().join('\0'));
+run('tar', '-czf', file, '-C', folder, '--null', '-T', list);
 console.log(file);
