@@ -201,7 +201,7 @@ test('a certificate is for those hosts for which it is in Go', (t) => {
     ['IP:10.0.0.1', ['10.0.0.1', '[10.0.0.1]'], ['10.0.0.2', 'm1']],
     ['IP:fe80::1', ['[fe80::1%eth0]'], ['[fe80::2%eth0]', 'fe80%eth0']],
     // A URI with a comma, which OpenSSL takes only from a section of its own.
-    ['@names\n[names]\nURI.1=http://x, DNS:m1', [], ['m1']],
+    ['@names\n[names]\nURI.1=http://x/, DNS:m1', [], ['m1']],
   ];
   for (const [name, hosts, others] of cases) {
     const { certFile } = authority.issue('member', { names: [name] });

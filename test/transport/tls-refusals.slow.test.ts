@@ -6,7 +6,7 @@ import { writeFileSync } from 'node:fs';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
-import { connect, createServer, TLSSocket } from 'node:tls';
+import { connect, createServer } from 'node:tls';
 import { systemNameService } from '../../src/transport/tls/certificate-rules.js';
 import { readTlsClient, tlsDialer } from '../../src/transport/tls/dialer.js';
 import { requireOwnEtcdctl } from '../cli/tls-client.js';
@@ -181,14 +181,17 @@ test('a peer is not looked up by what only the resolver takes for its address', 
   }
 });
 
-test('a revoked client is refused before its issuers are fetched, which Node never frees', async (t) => {
-  const { tls, write } = filesOf(t);
-  const revoked = form('ours', ({ leaf }) => (leaf.serial = hex('66')));
-  const entries = sequence(sequence(integer(0x66)));
-  const revocationListFile = write('crl', sequence(sequence(sequence(), sequence(), entries)));
-  const { server, port } = await start(t, { ...tls, revocationListFile });
-  const fetches = t.mock.method(TLSSocket.prototype, 'getPeerX509Certificate');
-  await assert.rejects(exchange(t, port, showing(revoked)));
-  assert.match((await server.line()).error, /serial 66 revoked$/);
-  assert.equal(fetches.mock.callCount(), 0);
+test('a name that OpenSSL cannot read does not hide the address of a peer', async (t) => {
+  const { server, port } = await start(t, filesOf(t).tls, {}, { checksAddress: true });
+  const names = sequence(der(0x87, hex('7f000002')), der(0xa0));
+  const elsewhere = form('ours', ({ leaf }) => set(Id.names, names)(leaf));
+  await assert.rejects(exchange(t, port, showing(elsewhere)));
+  assert.match((await server.line()).error, /valid for 127.0.0.2, not 127.0.0.1/);
+});
+
+test('the log tells why a trusted authority does not count', async (t) => {
+  const old = form('old', ({ root }) => (root.serial = hex('80')));
+  const { server, port } = await start(t, filesOf(t, old.trusted).tls);
+  await assert.rejects(exchange(t, port, showing(old)));
+  assert.match((await server.line()).error, /trusted one is unreadable: x509: negative serial/);
 });

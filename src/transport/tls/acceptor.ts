@@ -25,8 +25,9 @@ import { certificateNames, commonName } from './names.js';
 import { checkTlsOptions, requiresClientCertificates, type TlsOptions } from './options.js';
 import { Reloading } from './reloading.js';
 import { type RevokedSerials, readRevocationList } from './revocation-list.js';
+import { guardSocket, leafOf } from './sent-certificates.js';
 import { readSystemAuthorities } from './system-authorities.js';
-import { sentCertificates, Verifier } from './verifier.js';
+import { Verifier } from './verifier.js';
 
 export interface TlsAcceptorOptions {
   readonly tls: TlsOptions;
@@ -178,16 +179,12 @@ export class TlsAcceptor {
 
   /** The client's certificate. Throws unless it meets the rules. */
   #check(socket: TLSSocket, verifier: Verifier): X509Certificate {
-    const [{ x509: leaf }, ...issuers] = verifier.verify(socket);
+    const revoked = this.#revoked?.current;
+    const leaf = verifier.verify(
+      socket,
+      ({ serials }) => revoked && checkRevocation(serials, revoked),
+    );
     checkAllowed(leaf, this.#options.tls);
-    if (this.#revoked !== undefined) {
-      // As in etcd, a trusted authority counts only if it was sent: its serial number is from another series.
-      const intermediates = issuers.slice(0, -1).map(({ x509 }) => x509);
-      const revoked = this.#revoked.current;
-      checkRevocation([leaf, ...intermediates], revoked);
-      // Last, because Node never frees these: a revoked client could fill the memory with them.
-      checkRevocation(sentCertificates(socket), revoked);
-    }
     return leaf;
   }
 
@@ -237,13 +234,13 @@ function serverSocket(plain: Socket, options: TLSSocketOptions): TLSSocket {
   socket.once('secure', () => {
     socket.secureConnecting = false;
   });
-  return socket;
+  return guardSocket(socket);
 }
 
 /** Who a refused client claims to be, for the log. */
 function describeCertificate(socket: TLSSocket): LogFields {
   const [fields = {}] = ifWellFormed(() => {
-    const leaf = parseX509(socket.getPeerCertificate().raw);
+    const leaf = parseX509(leafOf(socket));
     const { ipAddresses, dnsNames } = certificateNames(leaf);
     return { 'common-name': commonName(leaf), 'ip-addresses': ipAddresses, 'dns-names': dnsNames };
   });

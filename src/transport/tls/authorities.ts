@@ -1,10 +1,11 @@
 import type { X509Certificate } from 'node:crypto';
+import { errorText } from '../../base/errors.js';
 import {
   type Certificate,
+  certificateFields,
   ifWellFormed,
   parseX509,
   readCertificate,
-  subjectOf,
 } from './certificate.js';
 import { inFile, TlsError } from './errors.js';
 import { readTlsFile } from './files.js';
@@ -22,11 +23,12 @@ export class Authorities {
   readonly forHandshakes: string[];
   readonly #encoded = new Map<string, Buffer[]>();
   readonly #parsed = new Map<string, readonly Certificate[]>();
+  readonly #flaws = new Map<string, string>();
 
   constructor(certificates: readonly Buffer[], forHandshakes: string[] = []) {
     this.forHandshakes = forHandshakes;
     for (const der of certificates) {
-      for (const subject of ifWellFormed(() => subjectOf(der))) {
+      for (const subject of ifWellFormed(() => certificateFields(der).subject.hex)) {
         const others = this.#encoded.get(subject) ?? [];
         if (!others.some((other) => other.equals(der)))
           this.#encoded.set(subject, [...others, der]);
@@ -38,11 +40,23 @@ export class Authorities {
   named(subject: string): readonly Certificate[] {
     const encoded = this.#encoded.get(subject);
     if (encoded === undefined) return [];
-    const parsed =
-      this.#parsed.get(subject) ??
-      encoded.flatMap((der) => ifWellFormed(() => readCertificate(parseX509(der))));
+    const parsed = this.#parsed.get(subject) ?? encoded.flatMap((der) => this.#read(subject, der));
     this.#parsed.set(subject, parsed);
     return parsed;
+  }
+
+  /** Why `named` has left one out, if it has. */
+  flawOf(subject: string): string | undefined {
+    return this.#flaws.get(subject);
+  }
+
+  #read(subject: string, der: Buffer): Certificate[] {
+    try {
+      return [readCertificate(der)];
+    } catch (error) {
+      this.#flaws.set(subject, errorText(error));
+      return [];
+    }
   }
 }
 
@@ -59,39 +73,6 @@ export function readAuthorities(caFile: string): Authorities {
   if (certificates.length === 0) throw new TlsError(`no certificate found in ${caFile}`);
   return new Authorities(
     certificates.map(({ raw }) => raw),
-    withoutCircles(certificates).map(String),
+    certificates.map(String),
   );
-}
-
-/**
- * When Node lists a chain, it follows the issuers among these up to one that has issued itself, and
- * forever if they name each other. It does not ask whether they may sign, so only names count here.
- */
-function withoutCircles(certificates: readonly X509Certificate[]): X509Certificate[] {
-  const issuers = new Map<X509Certificate, X509Certificate[]>();
-  const subjects = certificates.map(({ subject }) => roughly(subject));
-  for (const issued of certificates) {
-    if (issued.checkIssued(issued)) continue;
-    const name = roughly(issued.issuer);
-    issuers.set(
-      issued,
-      certificates.filter((other, at) => other !== issued && subjects[at] === name),
-    );
-  }
-  const issuersOf = (issued: X509Certificate): X509Certificate[] => issuers.get(issued) ?? [];
-  return certificates.filter((certificate) => {
-    const above = new Set(issuersOf(certificate));
-    for (const issuer of above) for (const next of issuersOf(issuer)) above.add(next);
-    return !above.has(certificate);
-  });
-}
-
-/** The same for all names that OpenSSL takes for equal: it ignores case, spaces and some order. */
-function roughly(name = ''): string {
-  const words =
-    name
-      .toLowerCase()
-      .replace(/\\0[9a-d]/g, ' ')
-      .match(/[a-z0-9]+/g) ?? [];
-  return words.sort().join(' ');
 }

@@ -2,7 +2,6 @@ import type { X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import { errorText } from '../../base/errors.js';
 import { systemNames } from '../../base/system-names.js';
-import { serialOf } from './certificate.js';
 import { TlsError } from './errors.js';
 import { certificateNames, commonName, isForHost } from './names.js';
 import type { TlsOptions } from './options.js';
@@ -41,16 +40,15 @@ export function checkAllowed(
 }
 
 /**
- * Checks that none of the certificates is revoked.
+ * Checks that none of the serial numbers is revoked.
  * @throws TlsError
  */
-export function checkRevocation(
-  certificates: readonly X509Certificate[],
-  revoked: RevokedSerials,
-): void {
-  const found = certificates.find((certificate) => revoked.has(serialOf(certificate)));
+export function checkRevocation(serials: readonly bigint[], revoked: RevokedSerials): void {
+  const found = serials.find((serial) => revoked.has(serial));
   if (found === undefined) return;
-  throw new TlsError(`transport: certificate serial ${found.serialNumber.toLowerCase()} revoked`);
+  const digits = found.toString(16);
+  const serial = digits.length % 2 === 0 ? digits : `0${digits}`;
+  throw new TlsError(`transport: certificate serial ${serial} revoked`);
 }
 
 /**

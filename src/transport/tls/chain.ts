@@ -12,6 +12,8 @@ const USAGES = { client: '2b06010505070302', server: '2b06010505070301', any: '5
 
 /** Go's limit of the issuers that are tried. It also limits the length of a chain. */
 export const MAX_SIGNATURE_CHECKS = 100;
+/** Larger keys would let a stranger keep the processor busy. */
+const MAX_RSA_BITS = 8192;
 
 const UNKNOWN_AUTHORITY = 'certificate signed by unknown authority';
 
@@ -19,7 +21,7 @@ export interface ChainRequest {
   readonly leaf: Certificate;
   /** The certificates that came with the leaf, in any order. They are not trusted. */
   readonly intermediates: readonly Certificate[];
-  readonly authorities: Pick<Authorities, 'named'>;
+  readonly authorities: Pick<Authorities, 'named' | 'flawOf'>;
   readonly role: Role;
   readonly unixMs: number;
 }
@@ -31,7 +33,10 @@ export interface ChainRequest {
  * @throws TlsError in Go's wording
  */
 export function findChain(request: ChainRequest): readonly Certificate[] {
-  const { leaf, authorities, unixMs } = request;
+  const { leaf, intermediates, authorities, unixMs } = request;
+  if ([leaf, ...intermediates].some(({ rsaBits = 0 }) => rsaBits > MAX_RSA_BITS)) {
+    throw new TlsError(`x509: RSA key larger than ${MAX_RSA_BITS} bits`);
+  }
   const search = new ChainSearch(request);
   const flaw = leaf.key === undefined ? 'unsupported type or size of key' : flawOf(leaf, unixMs);
   if (flaw !== undefined) throw new TlsError(`x509: ${flaw}`);
@@ -65,10 +70,14 @@ class ChainSearch {
       const found = this.#hasIssued(authority, chain, top) && this.accept([...chain, authority]);
       if (found) return found;
     }
+    const unreadable = authorities.flawOf(top.issuer);
+    if (unreadable !== undefined) {
+      this.#issuerFlaw ??= `${UNKNOWN_AUTHORITY} (the trusted one is unreadable: ${unreadable})`;
+    }
     for (const issuer of intermediates) {
+      if (issuer.subject !== top.issuer || !this.#hasIssued(issuer, chain, top)) continue;
       // A certificate of version 1 cannot say that it is an authority, so it has to be trusted.
-      if (issuer.subject !== top.issuer || issuer.isAuthority !== true) continue;
-      const found = this.#hasIssued(issuer, chain, top) && this.extend([...chain, issuer], issuer);
+      const found = issuer.isAuthority === true && this.extend([...chain, issuer], issuer);
       if (found) return found;
     }
     return undefined;
@@ -97,7 +106,7 @@ class ChainSearch {
 /** A leaf may share subject and key with its authority, if their alternative names differ. */
 function isSame(one: Certificate, other: Certificate): boolean {
   if (one.subject !== other.subject || one.encodedKey !== other.encodedKey) return false;
-  return one.x509.subjectAltName === other.x509.subjectAltName;
+  return one.encodedNames === other.encodedNames;
 }
 
 function flawOf(certificate: Certificate, unixMs: number): string | undefined {

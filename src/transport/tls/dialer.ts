@@ -13,6 +13,7 @@ import { TlsError } from './errors.js';
 import { readTlsFile } from './files.js';
 import { readKeyPair } from './key-pair.js';
 import { checkServerName, indicatedName } from './names.js';
+import { guardSocket } from './sent-certificates.js';
 import { readSystemAuthorities } from './system-authorities.js';
 import { Verifier } from './verifier.js';
 
@@ -42,7 +43,7 @@ export function tlsDialer({ secureContext, verifier }: TlsClient, rules: ServerR
   const { host, check, onRefused } = rules;
   const verify = (socket: TLSSocket): void => {
     if (verifier === undefined) return;
-    const [{ x509: leaf }] = verifier.verify(socket);
+    const leaf = verifier.verify(socket);
     const mismatch = host === undefined ? undefined : checkServerName(host, leaf);
     if (mismatch !== undefined) throw mismatch;
     check?.(leaf);
@@ -56,7 +57,7 @@ export function tlsDialer({ secureContext, verifier }: TlsClient, rules: ServerR
       rejectUnauthorized: false,
       checkServerIdentity: () => undefined,
     });
-    return socket.prependOnceListener('secureConnect', () => {
+    return guardSocket(socket).prependOnceListener('secureConnect', () => {
       try {
         verify(socket);
       } catch (error) {
@@ -83,9 +84,9 @@ export function verifierOfServers(
 ): Pick<Verifier, 'verify'> {
   let verifier: Verifier | undefined;
   return {
-    verify(socket) {
+    verify(socket, check) {
       verifier ??= new Verifier(authorities ?? readSystemAuthorities(), 'server', clock);
-      return verifier.verify(socket);
+      return verifier.verify(socket, check);
     },
   };
 }

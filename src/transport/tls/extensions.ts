@@ -1,5 +1,7 @@
+import { isIP } from 'node:net';
 import { type DerReader, Tag } from './der.js';
 import { TlsError } from './errors.js';
+import { hostOf, isDomain, mailboxOf } from './name-syntax.js';
 
 /** The tags of the kinds of names that Go knows (RFC 5280 §4.2.1.6). */
 export const NameKind = { email: 0x81, dns: 0x82, uri: 0x86, address: 0x87 } as const;
@@ -21,6 +23,8 @@ export interface Extensions {
   maySignCertificates?: boolean;
   extendedUsages?: readonly string[];
   names?: readonly GeneralName[];
+  /** Also those of unknown kinds. */
+  encodedNames?: string;
   permittedNames?: readonly GeneralName[];
   excludedNames?: readonly GeneralName[];
   policies?: readonly string[];
@@ -38,36 +42,48 @@ type Reading = Extensions & { readonly isPartial?: boolean };
 
 const KEY_CERT_SIGN = 0x04;
 
-const READERS: Readonly<Record<string, (value: DerReader) => Reading>> = {
+type Reader = (value: DerReader, isCritical: boolean) => Reading;
+
+const READERS: Readonly<Record<string, Reader>> = {
   '551d0f': (value) => {
-    const [, first = 0, second = 0] = value.read(Tag.bitString).bytes;
+    const [first = 0, second = 0] = value.readBits().bytes;
     const isEmpty = first === 0 && second < 0x80;
     return { maySignCertificates: isEmpty || (first & KEY_CERT_SIGN) !== 0 };
   },
   '551d11': (value) => {
+    const encodedNames = value.hex;
     const names = value.read(Tag.sequence).readAll(readName).filter(isKnown);
-    if (!names.every((name) => isWellFormed(name, 1))) throw new RangeError('malformed name');
-    return { names, isPartial: names.length === 0 };
+    if (!names.every(isName)) throw new TlsError('x509: invalid subject alternative name');
+    return { names, encodedNames, isPartial: names.length === 0 };
   },
   '551d13': (value) => {
     const fields = value.read(Tag.sequence);
-    return { isAuthority: readFlag(fields), maxPathLength: readCount(fields, Tag.integer) };
+    const isAuthority = readFlag(fields);
+    if (fields.nextTag !== Tag.integer) return { isAuthority };
+    const maxPathLength = fields.readNumber();
+    if (maxPathLength < 0) throw new RangeError('negative path length');
+    return { isAuthority, maxPathLength };
   },
   '551d1e': readNameConstraints,
   // Where revocation lists are published; nobody fetches them.
   '551d1f': (value) => {
-    value.read(Tag.sequence).readAll((points) => points.read(Tag.sequence));
+    value.read(Tag.sequence).readAll((points) => {
+      const names = points.read(Tag.sequence).readOptional(0xa0)?.read(0xa0);
+      while (names?.nextTag === NameKind.uri) names.read(NameKind.uri);
+    });
     return {};
   },
   '551d20': (value) => {
-    const policies = value.read(Tag.sequence).readAll((list) => readOid(list.read(Tag.sequence)));
+    const policies = value
+      .read(Tag.sequence)
+      .readAll((list) => list.read(Tag.sequence).readOid(Infinity));
     if (new Set(policies).size < policies.length) throw new RangeError('repeated policy');
     return { policies };
   },
   '551d21': (value) => ({
     policyMappings: value.read(Tag.sequence).readAll((list) => {
       const pair = list.read(Tag.sequence);
-      return { from: readOid(pair), to: readOid(pair) };
+      return { from: pair.read(Tag.oid).hex, to: pair.read(Tag.oid).hex };
     }),
   }),
   '551d24': (value) => {
@@ -75,12 +91,20 @@ const READERS: Readonly<Record<string, (value: DerReader) => Reading>> = {
     const requireExplicitPolicy = readCount(fields, 0x80);
     return { requireExplicitPolicy, inhibitPolicyMapping: readCount(fields, 0x81) };
   },
-  '551d25': (value) => ({ extendedUsages: value.read(Tag.sequence).readAll(readOid) }),
-  '551d36': (value) => ({ inhibitAnyPolicy: readCount(value, Tag.integer) }),
+  '551d25': (value) => ({
+    extendedUsages: value.read(Tag.sequence).readAll((list) => list.readOid()),
+  }),
+  '551d36': (value) => ({ inhibitAnyPolicy: asCount(value.readNumber()) }),
   // The identifiers of keys, and where issuers are published, are only hints.
-  '551d0e': hint(Tag.octetString),
-  '551d23': hint(Tag.sequence),
-  '2b06010505070101': hint(Tag.sequence),
+  '551d0e': hint((value) => value.read(Tag.octetString)),
+  '551d23': hint((value) => value.read(Tag.sequence).readOptional(0x80)),
+  '2b06010505070101': hint((value) =>
+    value.read(Tag.sequence).readAll((list) => {
+      const access = list.read(Tag.sequence);
+      access.readOid();
+      access.readOptional(NameKind.uri);
+    }),
+  ),
 };
 
 /** Throws if an extension is malformed or repeated. */
@@ -88,22 +112,25 @@ export function readExtensions(list: DerReader | undefined): Extensions {
   const extensions: Extensions = {};
   const seen = new Set<string>();
   for (const fields of list?.readAll((reader) => reader.read(Tag.sequence)) ?? []) {
-    const oid = readOid(fields);
+    const oid = fields.readOid();
     if (seen.has(oid)) throw new TlsError('x509: certificate contains duplicate extension');
     seen.add(oid);
     const isCritical = readFlag(fields);
     const value = fields.read(Tag.octetString);
-    const { isPartial, ...found }: Reading = READERS[oid]?.(value) ?? { isPartial: true };
+    const { isPartial, ...found }: Reading = READERS[oid]?.(value, isCritical) ?? {
+      isPartial: true,
+    };
     Object.assign(extensions, found);
     if (isCritical && isPartial === true) extensions.hasUnhandledCritical = true;
   }
   return extensions;
 }
 
-function hint(tag: number): (value: DerReader) => Reading {
-  return (value) => {
-    value.read(tag);
-    return { isPartial: true };
+function hint(read: (value: DerReader) => unknown): Reader {
+  return (value, isCritical) => {
+    if (isCritical) throw new TlsError('x509: extension incorrectly marked critical');
+    read(value);
+    return {};
   };
 }
 
@@ -113,16 +140,11 @@ function readNameConstraints(value: DerReader): Reading {
     fields.readOptional(tag)?.readAll((list) => readName(list.read(Tag.sequence))) ?? [];
   const [permittedNames, excludedNames] = [subtrees(0xa0), subtrees(0xa1)];
   const all = [...permittedNames, ...excludedNames];
-  // An address is followed by its mask.
-  const isSound = all.filter(isKnown).every((name) => isWellFormed(name, 2));
-  if (all.length === 0 || fields.nextTag !== Tag.end || !isSound) {
+  const isWhole = fields.nextTag === Tag.end && value.nextTag === Tag.end;
+  if (all.length === 0 || !isWhole || !all.filter(isKnown).every(isConstraint)) {
     throw new TlsError('x509: invalid NameConstraints extension');
   }
   return { permittedNames, excludedNames, isPartial: !all.every(isKnown) };
-}
-
-function readOid(reader: DerReader): string {
-  return reader.read(Tag.oid).hex;
 }
 
 function readName(reader: DerReader): GeneralName {
@@ -134,9 +156,24 @@ function isKnown({ kind }: GeneralName): boolean {
   return Object.values<number>(NameKind).includes(kind);
 }
 
-function isWellFormed({ kind, bytes }: GeneralName, addresses: number): boolean {
-  if (kind !== NameKind.address) return bytes.every((byte) => byte < 0x80);
-  return bytes.length === 4 * addresses || bytes.length === 16 * addresses;
+const isAscii = (bytes: Buffer): boolean => bytes.every((byte) => byte < 0x80);
+
+function isName({ kind, bytes }: GeneralName): boolean {
+  if (kind === NameKind.address) return bytes.length === 4 || bytes.length === 16;
+  return isAscii(bytes) && (kind !== NameKind.uri || hostOf(bytes.toString()) !== undefined);
+}
+
+function isConstraint({ kind, bytes }: GeneralName): boolean {
+  if (kind === NameKind.address) {
+    // An address is followed by its mask: ones, then zeros.
+    const mask = bytes.toString('hex', bytes.length >> 1);
+    return (bytes.length === 8 || bytes.length === 32) && /^f*[8ce]?0*$/.test(mask);
+  }
+  if (!isAscii(bytes)) return false;
+  const text = bytes.toString();
+  if (kind === NameKind.email && text.includes('@')) return mailboxOf(text) !== undefined;
+  if (kind === NameKind.uri && isIP(text) !== 0) return false;
+  return isDomain(text.replace(/^\.(?!$)/, ''));
 }
 
 function readFlag(reader: DerReader): boolean {
@@ -146,8 +183,10 @@ function readFlag(reader: DerReader): boolean {
 }
 
 function readCount(reader: DerReader, tag: number): number | undefined {
-  const count = reader.readOptional(tag);
-  if (count === undefined) return undefined;
-  if (count.bytes.readInt8(0) < 0) throw new RangeError('negative count');
-  return Number(count.unsigned);
+  return reader.nextTag === tag ? asCount(reader.readNumber(tag)) : undefined;
+}
+
+/** Go takes a negative count of certificates for none. */
+function asCount(number: number): number | undefined {
+  return number < 0 ? undefined : number;
 }

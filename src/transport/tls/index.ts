@@ -11,4 +11,5 @@ export { readKeyPair } from './key-pair.js';
 export { checkServerName, commonName, indicatedName } from './names.js';
 export { hasNoCertificate, requiresClientCertificates, type TlsOptions } from './options.js';
 export { type SelfSignedFiles, type SelfSignedOptions, selfSignedFiles } from './self-signed.js';
+export { guardSocket } from './sent-certificates.js';
 export { systemAuthorities } from './system-authorities.js';

@@ -1,6 +1,7 @@
 import { isIP } from 'node:net';
 import type { Certificate } from './certificate.js';
 import { type GeneralName, NameKind } from './extensions.js';
+import { hostOf, isDomain, mailboxOf } from './name-syntax.js';
 
 const KINDS: Readonly<Record<number, string>> = {
   [NameKind.email]: 'email address',
@@ -38,13 +39,15 @@ function violationOf(
   const ofKind = (names: readonly GeneralName[]): Buffer[] =>
     names.filter(({ kind }) => kind === name.kind).map(({ bytes }) => bytes);
   const [permitted, excluded] = [ofKind(permittedNames), ofKind(excludedNames)];
-  if (permitted.length + excluded.length === 0) return undefined;
+  if (name.kind === NameKind.address && permitted.length + excluded.length === 0) return undefined;
+  // As in Go, a malformed name is refused below constraints of any kind.
   const isWithin = matcherOf(name);
   if (isWithin === undefined) return 'cannot be matched against constraints';
   if (permitted.length > 0 && !permitted.some(isWithin)) {
     return 'is not permitted by any constraint';
   }
-  const isExcluded = (base: Buffer): boolean => isWithin(base) || mayStandFor(name, base);
+  const domain = domainOf(name) ?? '';
+  const isExcluded = (base: Buffer): boolean => isWithin(base) || mayStandFor(domain, base);
   return excluded.some(isExcluded) ? 'is excluded by a constraint' : undefined;
 }
 
@@ -55,9 +58,8 @@ function matcherOf({ kind, bytes }: GeneralName): ((base: Buffer) => boolean) | 
     const isMapped = /^0{20}ffff.{8}$/.test(bytes.toString('hex'));
     return isMapped ? undefined : (base) => isInNetwork(bytes, base);
   }
-  const text = bytes.toString('latin1');
   if (kind === NameKind.email) {
-    const mailbox = mailboxOf(text);
+    const mailbox = mailboxOf(bytes.toString('latin1'));
     if (mailbox === undefined) return undefined;
     return (base) => {
       if (!base.includes('@')) return isInDomain(mailbox.domain, base);
@@ -65,13 +67,19 @@ function matcherOf({ kind, bytes }: GeneralName): ((base: Buffer) => boolean) | 
       return only?.user === mailbox.user && only.domain === mailbox.domain;
     };
   }
-  const domain = (kind === NameKind.uri ? hostOf(text) : text)?.toLowerCase();
-  if (domain === undefined || !isDomain(domain)) return undefined;
-  return (base) => isInDomain(domain, base);
+  const domain = domainOf({ kind, bytes });
+  return domain === undefined ? undefined : (base) => isInDomain(domain, base);
 }
 
-const isDomain = (text: string): boolean =>
-  text === '' || text.split('.').every((label) => /^[!-~]+$/.test(label));
+/** Undefined if the name is malformed or an address, or a URI without the name of a host. */
+function domainOf({ kind, bytes }: GeneralName): string | undefined {
+  if (kind === NameKind.address) return undefined;
+  const text = bytes.toString('latin1').toLowerCase();
+  if (kind === NameKind.email) return mailboxOf(text)?.domain;
+  if (kind === NameKind.dns) return isDomain(text) ? text : undefined;
+  const host = hostOf(text) ?? '';
+  return /^[^:\]]+$/.test(host) && isIP(host) === 0 && isDomain(host) ? host : undefined;
+}
 
 /** `example.com` covers itself and the names below it, `.example.com` only those below. */
 function isInDomain(domain: string, base: Buffer): boolean {
@@ -81,29 +89,16 @@ function isInDomain(domain: string, base: Buffer): boolean {
 }
 
 /** `*.example.com` would also be valid for an excluded `secret.example.com`. */
-function mayStandFor({ kind, bytes }: GeneralName, base: Buffer): boolean {
-  if (kind !== NameKind.dns || !bytes.toString('latin1').startsWith('*.')) return false;
-  const parentOf = (name: Buffer): string => name.toString('latin1').replace(/^[^.]*/, '');
-  return parentOf(bytes).toLowerCase() === parentOf(base).toLowerCase();
+function mayStandFor(domain: string, base: Buffer): boolean {
+  if (!domain.startsWith('*') || !domain.includes('.')) return false;
+  const parentOf = (name: string): string => name.replace(/^[^.]*/, '');
+  return parentOf(domain) === parentOf(base.toString('latin1').toLowerCase());
 }
 
 function isInNetwork(address: Buffer, network: Buffer): boolean {
   if (network.length !== 2 * address.length) return false;
   const mask = network.subarray(address.length);
   return address.every((byte, at) => ((byte ^ network.readUInt8(at)) & mask.readUInt8(at)) === 0);
-}
-
-function mailboxOf(text: string): { user: string; domain: string } | undefined {
-  const [, quoted, plain, domain] = /^(?:"((?:[^"\\]|\\.)*)"|([^@" ]+))@(.*)$/.exec(text) ?? [];
-  if (domain === undefined || !isDomain(domain)) return undefined;
-  return { user: (quoted ?? plain ?? '').replace(/\\(.)/g, '$1'), domain: domain.toLowerCase() };
-}
-
-/** Undefined if the URI has no host, or an address for it. */
-function hostOf(uri: string): string | undefined {
-  const authority = /^[a-z][a-z0-9+.-]*:\/\/([^/?#]*)/i.exec(uri)?.[1] ?? '';
-  const host = authority.slice(authority.lastIndexOf('@') + 1).replace(/:\d*$/, '');
-  return /^[^%:[\\]+$/.test(host) && isIP(host) === 0 ? host : undefined;
 }
 
 function shown({ kind, bytes }: GeneralName): string {

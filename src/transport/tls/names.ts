@@ -1,6 +1,9 @@
 import type { X509Certificate } from 'node:crypto';
-import { isIP } from 'node:net';
+import { isIP, SocketAddress } from 'node:net';
+import { certificateFields } from './certificate.js';
 import { TlsError } from './errors.js';
+import { NameKind, readExtensions } from './extensions.js';
+import { readCommonName } from './name-syntax.js';
 
 /** The names for which a certificate is valid. */
 export interface CertificateNames {
@@ -9,27 +12,28 @@ export interface CertificateNames {
 }
 
 /**
- * `DNS:name` and `IP Address:address`, quoted as JSON if they contain special characters. Node escapes commas in all names, so
- * none can contain what looks like another.
+ * The subject alternative names of a certificate. OpenSSL would tell none if it dislikes one of
+ * another kind, and a peer without names may come from anywhere. Throws if they are malformed.
  */
-const ENTRY = /(?:^|, )(DNS|IP Address):("(?:[^"\\]|\\.)*"|[^,]*)/g;
-
-/** The subject alternative names of a certificate. */
-export function certificateNames(certificate: X509Certificate): CertificateNames {
-  const dnsNames: string[] = [];
-  const ipAddresses: string[] = [];
-  for (const [, kind, text = ''] of (certificate.subjectAltName ?? '').matchAll(ENTRY)) {
-    const name = text.startsWith('"') ? String(JSON.parse(text)) : text;
-    if (kind === 'DNS') dnsNames.push(name);
-    else ipAddresses.push(name);
-  }
-  return { dnsNames, ipAddresses };
+export function certificateNames({ raw }: X509Certificate): CertificateNames {
+  const { names = [] } = readExtensions(certificateFields(raw).extensions);
+  const ofKind = (wanted: number): Buffer[] =>
+    names.filter(({ kind }) => kind === wanted).map(({ bytes }) => bytes);
+  return {
+    dnsNames: ofKind(NameKind.dns).map(String),
+    ipAddresses: ofKind(NameKind.address).map(addressText),
+  };
 }
 
-/** The common name of the subject; empty if there is none. */
-export function commonName(certificate: X509Certificate): string {
-  const { CN } = certificate.toLegacyObject().subject;
-  return (Array.isArray(CN) ? CN.at(-1) : CN) ?? '';
+function addressText(bytes: Buffer): string {
+  if (bytes.length === 4) return bytes.join('.');
+  const groups = Array.from({ length: 8 }, (_, at) => bytes.readUInt16BE(2 * at).toString(16));
+  return groups.join(':').toUpperCase();
+}
+
+/** The common name of the subject; empty if there is none. Throws if the subject is malformed. */
+export function commonName({ raw }: X509Certificate): string {
+  return readCommonName(certificateFields(raw).subject);
 }
 
 /** More than DNS allows: names with underscores are common in containers. */
@@ -43,17 +47,16 @@ const HOST_NAME = /^[a-z0-9_][a-z0-9_-]*(\.[a-z0-9_][a-z0-9_-]*)*$/;
 export function isForHost(certificate: X509Certificate, host: string): boolean {
   // The zone of a link-local address (`fe80::1%eth0`) means something only on this machine.
   const address = host.replace(/^\[(.*)\]$/, '$1').replace(/%.*$/, '');
-  if (isIP(address) !== 0) return spellingsOf(address).some((ip) => certificate.checkIP(ip));
+  const { dnsNames, ipAddresses } = certificateNames(certificate);
+  if (isIP(address) !== 0) return ipAddresses.map(shortest).includes(shortest(address));
   const name = host.toLowerCase();
-  return certificateNames(certificate).dnsNames.some((pattern) =>
-    matches(pattern.toLowerCase(), name),
-  );
+  return dnsNames.some((pattern) => matches(pattern.toLowerCase(), name));
 }
 
 /** To Go, an address of IPv4 is the same as its form in IPv6. */
-function spellingsOf(address: string): string[] {
-  const short = address.replace(/^::ffff:(?=\d+\.)/i, '');
-  return isIP(short) === 4 ? [short, `::ffff:${short}`] : [address];
+function shortest(address: string): string {
+  if (!address.includes(':')) return address;
+  return new SocketAddress({ address, family: 'ipv6' }).address.replace(/^::ffff:(?=\d+\.)/, '');
 }
 
 function matches(pattern: string, host: string): boolean {

@@ -13,13 +13,14 @@ export function hasValidPolicies(chain: readonly Certificate[]): boolean {
   let expected: ReadonlySet<string> = new Set([ANY_POLICY]);
   // How many certificates may follow until a policy is required, or may not be mapped or "any".
   let [untilRequired, untilUnmapped, untilNoAny] = [Infinity, Infinity, Infinity];
+  let hasPolicies = true;
   for (const authority of authorities.reverse()) {
     const { issuer, subject, policyMappings = [] } = authority;
     const isSelfIssued = issuer === subject;
     const valid = continued(expected, authority, untilNoAny > 0 || isSelfIssued);
-    if (policyMappings.some(({ from, to }) => from === ANY_POLICY || to === ANY_POLICY)) {
-      return false;
-    }
+    hasPolicies &&= (authority.policies ?? []).length > 0;
+    const mapsAny = policyMappings.some(({ from, to }) => from === ANY_POLICY || to === ANY_POLICY);
+    if (mapsAny && hasPolicies && untilUnmapped > 0) return false;
     const mapped = policyMappings.filter(({ from }) => valid.has(from) || valid.has(ANY_POLICY));
     for (const { from } of mapped) valid.delete(from);
     if (untilUnmapped > 0) for (const { to } of mapped) valid.add(to);

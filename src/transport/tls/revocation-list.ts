@@ -1,5 +1,5 @@
 import { DerReader, Tag } from './der.js';
-import { TlsError } from './errors.js';
+import { inFile, TlsError } from './errors.js';
 import { readTlsFile } from './files.js';
 import { pemBlocks } from './pem.js';
 
@@ -17,13 +17,18 @@ const EXTENSIONS = 0xa0;
  */
 export function readRevocationList(path: string): RevokedSerials {
   const file = readTlsFile(path);
+  return inFile(path, () => parseRevocationList(file));
+}
+
+/** @throws TlsError */
+export function parseRevocationList(file: Buffer): RevokedSerials {
   const blocks = pemBlocks(file).filter(({ label }) => label === 'X509 CRL');
   const lists = blocks.length > 0 ? blocks.map((block) => block.der) : [file];
   const serials = new Set<bigint>();
   try {
     for (const list of lists) addSerials(list, serials);
   } catch {
-    throw new TlsError(`x509: malformed crl (${path})`);
+    throw new TlsError('x509: malformed crl');
   }
   return serials;
 }

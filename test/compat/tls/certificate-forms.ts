@@ -35,8 +35,8 @@ export interface Plan {
 }
 
 /** Changes a plan at one of its certificates. */
-type Change = (draft: Draft, plan: Plan) => void;
-interface Trait {
+export type Change = (draft: Draft, plan: Plan) => void;
+export interface Trait {
   readonly name: string;
   readonly change: Change;
   /** Older releases of Go judge it differently. */
@@ -61,9 +61,9 @@ export const Id = {
 export const Usage = { server: '2b06010505070301', client: '2b06010505070302', any: '551d2500' };
 
 export const dns = (name: string): Buffer => der(0x82, name);
-const email = (name: string): Buffer => der(0x81, name);
-const uri = (name: string): Buffer => der(0x86, name);
-const ip = (bytes: string): Buffer => der(0x87, hex(bytes));
+export const email = (name: string): Buffer => der(0x81, name);
+export const uri = (name: string): Buffer => der(0x86, name);
+export const ip = (bytes: string): Buffer => der(0x87, hex(bytes));
 export const LOOPBACK = ip('7f000001');
 
 /** Sets an extension; without a value, removes it. */
@@ -74,17 +74,17 @@ export function set(id: string, value?: Buffer, isCritical = false): (draft: Dra
   };
 }
 
-const assign =
+export const assign =
   (fields: Partial<Draft>): Change =>
   (draft) =>
     Object.assign(draft, fields);
 export const usages = (...ids: string[]) => set(Id.usages, sequence(...ids.map(oid)));
-const names = (...more: Buffer[]): Change => set(Id.names, sequence(LOOPBACK, ...more));
-const constraint = (tag: number, base: Buffer, isCritical = true): Change =>
+export const names = (...more: Buffer[]): Change => set(Id.names, sequence(LOOPBACK, ...more));
+export const constraint = (tag: number, base: Buffer, isCritical = true): Change =>
   set(Id.constraints, sequence(der(tag, sequence(base))), isCritical);
-const policies = (...ids: string[]): Change =>
+export const policies = (...ids: string[]): Change =>
   set(Id.policies, sequence(...ids.map((id) => sequence(oid(id)))));
-const keyOfType =
+export const keyOfType =
   (type: KeyType): Change =>
   (draft, { chain }) => {
     draft.keys = keysOf(type, String(chain.indexOf(draft)));
@@ -104,7 +104,7 @@ const preceded =
     plan.trusted = add(plan.trusted);
   };
 
-const traits = (changes: Record<string, Change>, needsNewGo = false): Trait[] =>
+export const traits = (changes: Record<string, Change>, needsNewGo = false): Trait[] =>
   Object.entries(changes).map(([name, change]) => ({ name, change, needsNewGo }));
 
 const USAGES = traits({
@@ -184,7 +184,7 @@ const SIGNATURES = traits({
   },
 });
 
-const PATHS = traits({
+export const PATHS = traits({
   'not sent': (draft, plan) => {
     plan.sent = plan.sent.filter((one) => one !== draft);
   },
@@ -227,7 +227,7 @@ const CONSTRAINTS = traits(
     ]),
   ),
 );
-const onLeaf =
+export const onLeaf =
   (change: Change): Change =>
   (_, plan) =>
     change(plan.leaf, plan);
@@ -264,7 +264,7 @@ const everywhere =
   (_, plan) => {
     for (const draft of plan.chain) change(draft, plan);
   };
-const POLICIES = traits(
+export const POLICIES = traits(
   {
     'policy 1 everywhere': everywhere(policies(ONE)),
     'any policy everywhere': everywhere(policies(ANY)),
@@ -283,9 +283,9 @@ const POLICIES = traits(
   true,
 );
 
-const EVERYTHING = [...USAGES, ...FIELDS, ...SIGNATURES, ...PATHS, ...CONSTRAINTS, ...NAMES];
+export const EVERYTHING = [...USAGES, ...FIELDS, ...SIGNATURES, ...PATHS, ...CONSTRAINTS, ...NAMES];
 /** Traits that bear on each other. A form takes one from each list of a theme. */
-const THEMES: readonly (readonly Trait[])[][] = [
+export const THEMES: readonly (readonly Trait[])[][] = [
   [USAGES],
   [FIELDS],
   [SIGNATURES],
@@ -342,14 +342,16 @@ export function randomForm(dice: Dice, name: string, hasNewGo: boolean): Form {
     });
     if (!hasNewGo && chosen.some(({ needsNewGo }) => needsNewGo)) continue;
     const has = (pattern: RegExp): boolean => chosen.some((trait) => pattern.test(trait.name));
-    // These two differ on purpose: see docs/compatibility.md.
-    if ((hasNewGo && has(/urn:a/)) || (has(/::ffff/) && has(/^excludes .*\//))) continue;
+    // Older releases of Go overlook a malformed name of a kind that no constraint restricts.
+    if (!hasNewGo && has(/urn:a/)) continue;
+    // This differs on purpose: see docs/compatibility.md.
+    if (has(/::ffff/) && has(/^excludes .*\//)) continue;
     // The tests' own client does not show a certificate whose signature the server has not listed.
     if (has(/^trusted|in turn/) && has(/ed448|sha1$|sha224|PSS/)) continue;
     const spoiled = titles
       .filter(({ trait }) => UNREADABLE.test(trait))
       .map(({ trait, draft }) => (trait.startsWith('issuer') ? draft.issuer : draft));
-    // Go refuses whoever sends one, also if it is not needed: see docs/compatibility.md.
+    // A second trait might put it there. recorded-forms.ts has these combinations.
     const isNeeded = chosen.length === 1 && !plan.trusted.some((draft) => spoiled.includes(draft));
     if (spoiled.length > 0 && !isNeeded) continue;
     const title = titles.map(({ text }) => text).join('; ');

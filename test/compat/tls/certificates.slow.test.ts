@@ -9,13 +9,14 @@ import { startMember } from '../../support/member.js';
 import { freePorts } from '../../support/ports.js';
 import { type Program, serverUnderTest } from '../../support/programs.js';
 import { seed } from '../../support/seed.js';
+import { sized } from '../../support/size.js';
 import { type Form, formOf, planOf, randomForm } from './certificate-forms.js';
 import { Dice } from './dice.js';
-import { answers, IS_LONG, type Oracle, requireOracle, speaksTo } from './judges.js';
+import { answers, type Oracle, requireOracle, speaksTo } from './judges.js';
 
-const ROUNDS = IS_LONG ? 15 : 1;
+const ROUNDS = sized({ quick: 1, full: 1, long: 15 });
 /** The forms of a round share one file of authorities. */
-const FORMS_PER_ROUND = 100;
+const FORMS_PER_ROUND = sized({ quick: 50, full: 100 });
 const OWN = formOf('own', planOf('own'));
 
 type Judge = (forms: readonly Form[], caFile: string) => Promise<boolean[]>;

@@ -9,10 +9,14 @@ export class Dice {
     this.#seed = seed;
   }
 
-  pick<Item>(items: readonly Item[]): Item {
+  below(limit: number): number {
     const hash = createHash('sha256')
       .update(`${this.#seed} ${this.#count++}`)
       .digest();
-    return items[hash.readUInt32BE() % items.length] as Item;
+    return hash.readUInt32BE() % limit;
+  }
+
+  pick<Item>(items: readonly Item[]): Item {
+    return items[this.below(items.length)] as Item;
   }
 }

@@ -1,16 +1,18 @@
 /** Asks programs, etcd's and ours, whether they accept certificates. */
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { writeFileSync } from 'node:fs';
 import type { AddressInfo, Socket } from 'node:net';
 import { dirname, join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { connect, createServer, type TlsOptions } from 'node:tls';
+import type { Cleanup } from '../../support/cleanup.js';
+import { temporaryFolder } from '../../support/folders.js';
 import { oracleServer, type Program, requireProgram } from '../../support/programs.js';
-
-export const IS_LONG = process.env.KVORUM_TEST_LONG === '1';
+import type { Form } from './certificate-forms.js';
 
 /** The tests' own side shows whatever it is given, and completes no chain. */
-const ANYTHING = { ciphers: 'DEFAULT:@SECLEVEL=0', ca: [] };
+export const ANYTHING = { ciphers: 'DEFAULT:@SECLEVEL=0', ca: [] };
 
 export interface Oracle {
   readonly etcd: Program;
@@ -28,10 +30,24 @@ export function requireOracle(t: TestContext): Oracle | undefined {
   return { etcd, etcdctl: join(dirname(etcd.command), 'etcdctl'), hasNewGo };
 }
 
+export function writeForm(cleanup: Cleanup, { cert, key, trusted }: Form) {
+  const folder = temporaryFolder(cleanup);
+  const write = (name: string, text: string): string => {
+    writeFileSync(join(folder, name), text);
+    return join(folder, name);
+  };
+  return {
+    certFile: write('own.crt', cert),
+    keyFile: write('own.key', key),
+    caFile: write('ca.crt', trusted),
+  };
+}
+
 /** Whether the server on a port answers a client with this certificate. */
 export function answers(
   port: number,
   { cert, key }: { cert: string; key: string },
+  path = '/version',
 ): Promise<boolean> {
   const socket = connect({
     host: '127.0.0.1',
@@ -41,7 +57,7 @@ export function answers(
     rejectUnauthorized: false,
     ...ANYTHING,
   });
-  socket.write('GET /version HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n');
+  socket.write(`GET ${path} HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n`);
   return new Promise<boolean>((resolve) => {
     socket.on('data', (data) => resolve(String(data).startsWith('HTTP/1.1 200')));
     socket.on('error', () => resolve(false));
@@ -75,13 +91,14 @@ export async function speaksTo(
   etcdctl: string,
   flags: readonly string[],
   servers: readonly TlsOptions[],
+  environment: Readonly<Record<string, string>> = {},
 ): Promise<boolean[]> {
   const listening = await Promise.all(servers.map(listenOnce));
   const endpoints = `--endpoints=${listening.map(({ url }) => url).join()}`;
   const patience = ['--dial-timeout=60s', '--command-timeout=60s'];
   const child = spawn(etcdctl, [endpoints, ...patience, ...flags, 'endpoint', 'health'], {
     stdio: 'ignore',
-    env: { PATH: process.env.PATH, ETCDCTL_API: '3' },
+    env: { PATH: process.env.PATH, ETCDCTL_API: '3', ...environment },
   });
   const ended = once(child, 'exit').then(() => false);
   try {

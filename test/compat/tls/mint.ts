@@ -22,10 +22,13 @@ export const nameOf = (commonName: string, tag = 0x0c): Buffer =>
 const ec = (namedCurve: string) => () => generateKeyPairSync('ec', { namedCurve });
 const rsa = (modulusLength: number) => () => generateKeyPairSync('rsa', { modulusLength });
 const KEY_TYPES = {
+  p224: ec('P-224'),
   p256: ec('P-256'),
   p384: ec('P-384'),
   p521: ec('P-521'),
   brainpool: ec('brainpoolP256r1'),
+  secp256k1: ec('secp256k1'),
+  rsa768: rsa(768),
   rsa1024: rsa(1024),
   rsa2048: rsa(2048),
   ed25519: () => generateKeyPairSync('ed25519'),
@@ -71,24 +74,33 @@ export interface Draft {
   /** The validity, in days from now. */
   days: [number, number];
   extensions: { id: string; value: Buffer; isCritical: boolean }[];
+  /** Changes to the encoded fields, before they are signed. */
+  rewrites?: Partial<Record<Field, (encoded: Buffer) => Buffer>>;
 }
+
+export type Field = 'version' | 'algorithm' | 'validity' | 'key' | 'extensions';
 
 export function mint(draft: Draft): Buffer {
   const issuer = draft.issuer ?? draft;
   const { privateKey } = draft.signingKeys ?? issuer.keys;
-  const { algorithm, signatureOf } = signer(draft, privateKey);
+  const field = (name: Field, encoded: Buffer): Buffer =>
+    draft.rewrites?.[name]?.(encoded) ?? encoded;
+  const { algorithm: usual, signatureOf } = signer(draft, privateKey);
+  const algorithm = field('algorithm', usual);
   const extensions = draft.extensions.map(({ id, value, isCritical }) =>
     sequence(oid(id), ...(isCritical ? [TRUE] : []), der(4, value)),
   );
   const signed = sequence(
-    ...(draft.version === 1 ? [] : [der(0xa0, integer(draft.version - 1))]),
+    ...(draft.version === 1 ? [] : [field('version', der(0xa0, integer(draft.version - 1)))]),
     der(2, draft.serial),
     algorithm,
     draft.issuerName ?? issuer.subject,
-    sequence(...draft.days.map(timeIn)),
+    field('validity', sequence(...draft.days.map(timeIn))),
     draft.subject,
-    draft.keys.publicKey.export({ type: 'spki', format: 'der' }),
-    ...(draft.version < 3 || extensions.length === 0 ? [] : [der(0xa3, sequence(...extensions))]),
+    field('key', draft.keys.publicKey.export({ type: 'spki', format: 'der' })),
+    ...(draft.version < 3 || extensions.length === 0
+      ? []
+      : [field('extensions', der(0xa3, sequence(...extensions)))]),
   );
   return sequence(signed, algorithm, der(3, Buffer.of(0), signatureOf(signed)));
 }

@@ -6,12 +6,13 @@ import test from 'node:test';
 import { requireOwnEtcdctl } from '../../cli/tls-client.js';
 import { temporaryFolder } from '../../support/folders.js';
 import { seed } from '../../support/seed.js';
+import { sized } from '../../support/size.js';
 import { formOf, planOf } from './certificate-forms.js';
 import { Dice } from './dice.js';
-import { IS_LONG, requireOracle, speaksTo } from './judges.js';
+import { requireOracle, speaksTo } from './judges.js';
 import { type KeyType, keysOf, pem } from './mint.js';
 
-const FORMS = IS_LONG ? 300 : 20;
+const FORMS = sized({ quick: 8, full: 20, long: 300 });
 
 const BODY = /(?<=-----\n)[A-Za-z0-9+/=\n]+(?=\n-----END)/g;
 const body = (change: (base64: string) => string) => (text: string) =>
@@ -96,7 +97,10 @@ test('files of certificates and keys are read in the layouts that etcd reads, an
   const folder = temporaryFolder(t);
   const differences: string[] = [];
   let accepted = 0;
-  for (let count = 0; count < FORMS; count++) {
+  let count = 0;
+  // By chance, a few forms can all have the same verdict.
+  const isOneSided = (): boolean => accepted === 0 || accepted === count;
+  for (; count < FORMS || (isOneSided() && count < 10 * FORMS); count++) {
     const { title, files, server } = randomFiles(dice);
     const flags = Object.entries(files).map(([flag, text]) => {
       writeFileSync(join(folder, flag), text);
@@ -109,7 +113,7 @@ test('files of certificates and keys are read in the layouts that etcd reads, an
     if (expected) accepted++;
     if (expected !== actual) differences.push(`etcd ${expected ? 'reads' : 'refuses'} ${title}`);
   }
-  t.diagnostic(`seed ${seed}: etcd reads ${accepted} of ${FORMS} forms`);
+  t.diagnostic(`seed ${seed}: etcd reads ${accepted} of ${count} forms`);
   assert.deepEqual(differences, [], `KVORUM_TEST_SEED=${seed}\n${differences.join('\n')}`);
-  assert.ok(accepted > 0 && accepted < FORMS, 'there are both verdicts');
+  assert.ok(!isOneSided(), 'there are both verdicts');
 });
