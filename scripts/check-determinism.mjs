@@ -39,6 +39,7 @@ const ALLOWED = {
   // Salts, and a service on the network: a simulated backup is a folder without a key.
   'backup/storage/encrypted.ts': ['randomness'],
   'backup/storage/s3/http.ts': ['network'],
+  'backup/storage/s3/agents.ts': ['network'],
   'backup/storage/s3/settings.ts': ['network'],
   // A program that works on the files of a member that does not run.
   'server/restore/defragment.ts': ['disk'],

@@ -1,12 +1,10 @@
-import { type ClientRequest, Agent as HttpAgent } from 'node:http';
-import { Agent as HttpsAgent } from 'node:https';
+import type { ClientRequest } from 'node:http';
 import { Readable } from 'node:stream';
 import { createSecureContext, type SecureContext } from 'node:tls';
 import { NodeHttpHandler } from '@smithy/node-http-handler';
-import { HttpProxyAgent } from 'http-proxy-agent';
-import { HttpsProxyAgent } from 'https-proxy-agent';
 import { getProxyForUrl } from 'proxy-from-env';
 import type { Clock } from '../../../base/clock.js';
+import { agentsFor } from './agents.js';
 
 /** For calls that name no time of their own: those for credentials. */
 const DEFAULT_STALL_MS = 10_000;
@@ -42,14 +40,6 @@ export class WholeBody extends Readable {
   override _read(): void {
     this.push(this.bytes);
     this.push(null);
-  }
-}
-
-/** Trusts the given authorities for the server behind the proxy, too. */
-class TunnelAgent extends HttpsProxyAgent<string> {
-  override connect(...[request, options]: Parameters<HttpsProxyAgent<string>['connect']>) {
-    const { secureContext } = this.connectOpts;
-    return super.connect(request, Object.assign(options, { secureContext }));
   }
 }
 
@@ -114,12 +104,7 @@ export class S3Http {
   #handlerFor({ protocol, hostname, port }: HttpRequest): NodeHttpHandler {
     const proxy = getProxyForUrl(`${protocol}//${hostname}${port ? `:${port}` : ''}`);
     const options = { keepAlive: true, ...this.#trust };
-    const handler =
-      this.#handlers.get(proxy) ??
-      new NodeHttpHandler({
-        httpAgent: proxy ? new HttpProxyAgent(proxy, options) : new HttpAgent(options),
-        httpsAgent: proxy ? new TunnelAgent(proxy, options) : new HttpsAgent(options),
-      });
+    const handler = this.#handlers.get(proxy) ?? new NodeHttpHandler(agentsFor(proxy, options));
     this.#handlers.set(proxy, handler);
     return handler;
   }
