@@ -14,6 +14,7 @@ import { temporaryFolder } from '../support/folders.js';
 import { startMember } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
 import { requireProgram } from '../support/programs.js';
+import { sized } from '../support/size.js';
 import { PLAIN, start } from '../transport/tls-server.js';
 import { BUILD_ROOT } from './member.js';
 import { etcdctlArguments, requireOwnEtcdctl, requireTools, runEtcdctl } from './tls-client.js';
@@ -90,7 +91,11 @@ test('our etcdctl trusts whom the system trusts, whatever options Node has', asy
     const { stdout, stderr } = await runCommand(requireOwnEtcdctl(), args, { environment });
     return stdout + stderr;
   };
-  for (const NODE_OPTIONS of ['', '--use-bundled-ca', '--no-warnings']) {
+  const options = sized({
+    quick: ['--use-bundled-ca'],
+    full: ['', '--use-bundled-ca', '--no-warnings'],
+  });
+  for (const NODE_OPTIONS of options) {
     assert.match(await health({ NODE_OPTIONS, SSL_CERT_FILE: caFile }), /is healthy/);
     assert.match(await health({ NODE_OPTIONS, NODE_EXTRA_CA_CERTS: caFile }), /is healthy/);
   }
