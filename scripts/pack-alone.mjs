@@ -5,6 +5,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
+import { aloneManifest } from './alone-manifest.mjs';
 
 const root = resolve(import.meta.dirname, '..');
 const folder = mkdtempSync(join(tmpdir(), 'kvorum-pack-'));
@@ -19,7 +20,7 @@ function pack() {
 run('tar', '-xzf', process.argv[2] ?? pack(), '-C', folder);
 const path = join(folder, 'package', 'package.json');
 const whole = JSON.parse(readFileSync(path, 'utf8'));
-const alone = { ...whole, name: 'kvorum-alone', bin: { kvorum: whole.bin.kvorum } };
+const alone = aloneManifest(whole);
 writeFileSync(path, `${JSON.stringify(alone, null, 2)}\n`);
 const file = `${alone.name}-${alone.version}.tgz`;
 // Only files, as `npm pack` writes them: a registry may refuse a package with entries for folders.

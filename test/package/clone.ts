@@ -12,9 +12,12 @@ import { repositoryRoot } from '../support/repository.js';
 /** For a machine that has a lot else to do: a build, and thousands of small files. */
 const TIMEOUT_MS = 1_200_000;
 
-/** What an `npm test` above tells its scripts about this repository. */
+/** The list of a package's files is the longest output. */
+const MAX_OUTPUT_BYTES = 16 << 20;
+
+/** What a workflow or an `npm test` above tells its scripts about this repository. */
 const INHERITED =
-  /^(?:npm_(?!config_)|npm_config_(?:\w*prefix|loglevel|allow_scripts)$|ETCD|NODE_TEST_)/;
+  /^(?:npm_(?!config_)|npm_config_(?:\w*prefix|loglevel|allow_scripts)$|ETCD|GITHUB_|KVORUM_COMMIT|NODE_TEST_)/;
 
 export interface Output {
   readonly stdout: string;
@@ -41,7 +44,17 @@ export class Workshop {
 
   /** Runs a program in a folder. Rejects, with its output, if it fails. */
   run(cwd: string, program: string, ...args: string[]): Promise<Output> {
-    return promisify(execFile)(program, args, { cwd, env: this.environment, timeout: TIMEOUT_MS });
+    return promisify(execFile)(program, args, {
+      cwd,
+      env: this.environment,
+      timeout: TIMEOUT_MS,
+      maxBuffer: MAX_OUTPUT_BYTES,
+    });
+  }
+
+  /** The sorted names in a package. */
+  async entriesOf(file: string): Promise<string[]> {
+    return (await this.run(this.folder, 'tar', '-tzf', file)).stdout.trim().split('\n').sort();
   }
 
   /** A new folder with a package.json. */
@@ -62,11 +75,33 @@ export class Workshop {
     for (const path of stdout.split('\0').filter((name) => name !== '')) {
       cpSync(join(repositoryRoot, path), join(folder, path));
     }
-    const author = ['-c', 'user.name=test', '-c', 'user.email=test@example.com'];
-    await this.run(folder, 'git', 'add', '--all');
-    await this.run(folder, 'git', ...author, 'commit', '--quiet', '--no-gpg-sign', '-m', 'All');
+    await this.commit(folder);
     assert.ok(!existsSync(join(folder, 'dist')));
     return folder;
+  }
+
+  /** Commits all files of a repository; resolves to the hash. */
+  async commit(folder: string): Promise<string> {
+    const author = ['-c', 'user.name=test', '-c', 'user.email=test@example.com'];
+    await this.run(folder, 'git', 'add', '--all');
+    await this.run(
+      folder,
+      'git',
+      ...author,
+      'commit',
+      '--allow-empty',
+      '--no-gpg-sign',
+      '-m',
+      'All',
+    );
+    return (await this.run(folder, 'git', 'rev-parse', 'HEAD')).stdout.trim();
+  }
+
+  /** This `etcd` names the newest commit of the clone. */
+  async assertCommit(etcd: string): Promise<void> {
+    const head = await this.run(join(this.folder, 'clone'), 'git', 'rev-parse', 'HEAD');
+    const { stdout } = await this.run(this.folder, etcd, '--version');
+    assert.equal(/^Git SHA: (.+)/m.exec(stdout)?.[1], head.stdout.slice(0, 7));
   }
 
   /** Installs into a project; resolves to the path of `kvorum`. */

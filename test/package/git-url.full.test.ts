@@ -11,6 +11,7 @@ test('a repository that was never built installs by its URL', async (t) => {
   await t.test('in a project', async (t) => {
     const { program } = await shop.installLocally(url);
     await shop.tryProgram(t, program);
+    await shop.assertCommit(join(program, '..', 'etcd'));
     await shop.tryLibrary(join(shop.folder, 'local'));
   });
   await t.test('globally', (t) => shop.tryGlobally(t, url));

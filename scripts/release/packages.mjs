@@ -1,0 +1,52 @@
+// Packs `kvorum` and `kvorum-alone` from what is built; the clone is only read. tar packs, because
+// `npm pack` spends a minute of CPU on the 8,000 files. test/package/install.full.test.ts checks
+// that both choose the same files.
+import { existsSync, lstatSync, readdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { aloneManifest } from '../alone-manifest.mjs';
+import { withFolder } from './programs.mjs';
+import { read, root, tarFlags } from './release.mjs';
+
+/** What `files` in package.json excludes. */
+const LEFT_OUT = /^dist\/src\/.*\.map$/;
+
+function manifestOf({ commit, source }) {
+  const manifest = JSON.parse(read('package.json'));
+  // npm warns of it as of an install script: see hide-prepare.mjs.
+  delete manifest.scripts.prepare;
+  // The registry accepts provenance only from the repository that the package names.
+  if (source) manifest.repository = { type: 'git', url: `git+${source}.git` };
+  return { ...manifest, gitHead: commit };
+}
+
+/** Packages inside a package are left out: the lock file names those that are needed. */
+function filesAt(path, isTop) {
+  const entry = lstatSync(join(root, path));
+  if (!entry.isDirectory()) return entry.isFile() && !LEFT_OUT.test(path) ? [path] : [];
+  return readdirSync(join(root, path))
+    .filter((name) => !isTop || name !== 'node_modules')
+    .flatMap((name) => filesAt(join(path, name), false));
+}
+
+function filesOf(manifest) {
+  const { packages } = JSON.parse(read('package-lock.json'));
+  const dependencies = Object.keys(packages).filter((path) => path !== '' && !packages[path].dev);
+  const own = manifest.files.filter((path) => !path.startsWith('!'));
+  return ['README.md', 'LICENSE', ...own, ...dependencies].flatMap((path) => filesAt(path, true));
+}
+
+export async function makePackages(release, programs) {
+  if (!existsSync(join(root, 'dist', 'programs'))) throw new Error('nothing is built: run npm ci');
+  const whole = manifestOf(release);
+  const input = filesOf(whole).join('\0');
+  // Plain files only: a registry may refuse entries for folders and links.
+  const flags = ['--format=ustar', '--hard-dereference', '--transform=s,^,package/,'];
+  await withFolder((folder) => {
+    const files = ['-C', folder, 'package.json', '-C', root, '--null', '-T', '-'];
+    for (const manifest of [whole, aloneManifest(whole)]) {
+      writeFileSync(join(folder, 'package.json'), `${JSON.stringify(manifest, null, 2)}\n`);
+      const file = release.packageFile(manifest.name);
+      programs.run(['tar', ...tarFlags(release), ...flags, '-cf', file, ...files], { input });
+    }
+  });
+}

@@ -1,0 +1,138 @@
+/** What the two packages must do once they are installed, however they were packed. */
+import assert from 'node:assert/strict';
+import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { TestContext } from 'node:test';
+import { examplesOf } from '../docs/examples.js';
+import { runCommand } from '../support/command.js';
+import { repositoryRoot } from '../support/repository.js';
+import type { Workshop } from './clone.js';
+
+/** For a machine that has a lot else to do. */
+const TIMEOUT_MS = 800_000;
+
+/** Of settings that this machine has for its own npm. */
+const FOREIGN_WARNING = /^npm warn Unknown (?:env|user|global|builtin) config .*\n/gm;
+
+const USE = `
+  (async () => {
+    const etcd = await startServer();
+    const cluster = await startCluster({ members: 1 });
+    for (const url of [etcd.url, ...cluster.urls]) {
+      console.log(await (await fetch(url + '/health')).text());
+    }
+  })();
+`;
+
+/** Programs by the names of their files, which tell Node.js what they are. */
+const PROGRAMS = {
+  'modern.mjs': `import { startCluster, startServer } from 'kvorum'; ${USE}`,
+  'common.cjs': `const { startCluster, startServer } = require('kvorum'); ${USE}`,
+  'embed.mjs': `
+    import { defaultConfig, startServer } from 'kvorum/embed';
+    console.log(typeof startServer, defaultConfig().name);
+  `,
+};
+
+/** What the types say, and what they refuse. */
+const TYPED = `
+  import { type Cluster, type Server, startCluster, startServer } from 'kvorum';
+  // @ts-expect-error This is for those who build a server by themselves.
+  import type { Clock } from 'kvorum';
+  export async function use(): Promise<[Server, Cluster]> {
+    const flags = { 'auto-compaction-retention': '1h', 'max-txn-ops': 5, 'enable-pprof': true };
+    const etcd = await startServer({ port: 2379, log: 'warn', flags });
+    // @ts-expect-error There is no such flag.
+    await startServer({ flags: { 'auto-compaction': '1h' } });
+    // @ts-expect-error A duration has a unit.
+    await startServer({ flags: { 'auto-compaction-retention': 1 } });
+    await startServer({ flags: { 'quota-backend-bytes': '8Gi' } });
+    // @ts-expect-error There is no such option.
+    await startServer({ datadir: 'data' });
+    const cluster = await startCluster({ members: 3 });
+    await cluster.members[0]?.pause();
+    return [etcd, cluster];
+  }
+`;
+
+/** As much of it as the guide uses: its types are not installed here. */
+const VITEST = `
+  declare module 'vitest' {
+    export function test(name: string, options: { timeout: number }, run: () => Promise<void>): void;
+    export function expect(value: unknown): { not: { toBe(other: unknown): void } };
+  }
+`;
+
+/** Checks TypeScript as its strictest users do, types of packages included. */
+async function checkTypes(folder: string, files: Readonly<Record<string, string>>): Promise<void> {
+  for (const [name, text] of Object.entries(files)) writeFileSync(join(folder, name), text);
+  const packages = join(repositoryRoot, 'node_modules');
+  mkdirSync(join(folder, 'node_modules/@types'), { recursive: true });
+  for (const name of ['@types/node', 'etcd3']) {
+    symlinkSync(join(packages, name), join(folder, 'node_modules', name));
+  }
+  const compilerOptions = { strict: true, noEmit: true, module: 'nodenext', types: ['node'] };
+  const config = { compilerOptions, files: Object.keys(files) };
+  writeFileSync(join(folder, 'tsconfig.json'), JSON.stringify(config));
+  const { exitCode, stdout } = await runCommand(
+    process.execPath,
+    [join(packages, 'typescript/bin/tsc'), '--project', folder],
+    { timeoutMs: TIMEOUT_MS },
+  );
+  assert.deepEqual({ exitCode, stdout }, { exitCode: 0, stdout: '' });
+}
+
+async function tryPrograms(t: TestContext, folder: string): Promise<void> {
+  await t.test('programs use it, as ES modules and as CommonJS', async () => {
+    const outputs: Record<string, string> = {};
+    for (const [name, text] of Object.entries(PROGRAMS)) {
+      writeFileSync(join(folder, name), text);
+      const { stdout, stderr } = await runCommand(process.execPath, [join(folder, name)]);
+      outputs[name] = stdout + stderr;
+    }
+    const healthy = '{"health":"true","reason":""}\n'.repeat(2);
+    assert.deepEqual(outputs, {
+      'modern.mjs': healthy,
+      'common.cjs': healthy,
+      'embed.mjs': 'function default\n',
+    });
+  });
+
+  await t.test('its types fit programs in TypeScript, that of the guide among them', async () => {
+    const guide = readFileSync(join(repositoryRoot, 'docs/library.md'), 'utf8');
+    const examples = examplesOf(guide).flatMap(({ file }) => file ?? []);
+    const typed = examples.filter(({ name }) => name.endsWith('.ts'));
+    assert.equal(typed.length, 1);
+    await checkTypes(folder, {
+      ...Object.fromEntries(typed.map(({ name, text }) => [name, text])),
+      'vitest.d.ts': VITEST,
+      'modern.mts': TYPED,
+      'common.cts': TYPED,
+    });
+  });
+}
+
+/** Installs `kvorum` into the project `local`, and uses its programs, library and types. */
+export async function tryOffline(t: TestContext, shop: Workshop, archive: string): Promise<void> {
+  const offline = ['--offline', `--cache=${join(shop.folder, 'empty')}`, '--loglevel=warn'];
+  const { program, stderr } = await shop.installLocally(archive, ...offline);
+  assert.equal(stderr.replace(FOREIGN_WARNING, ''), '');
+  const folder = join(shop.folder, 'local');
+  const programs = readdirSync(join(folder, 'node_modules', '.bin'));
+  assert.deepEqual(programs, ['etcd', 'etcdctl', 'etcdutl', 'kvorum']);
+  const version = await shop.run(folder, 'node_modules/.bin/etcdctl', 'version');
+  assert.match(version.stdout, /^etcdctl version/);
+  await shop.tryProgram(t, program);
+  await shop.tryLibrary(folder);
+  await tryPrograms(t, folder);
+}
+
+/** Installs `kvorum-alone` globally, where another etcdctl is. */
+export async function tryAlone(t: TestContext, shop: Workshop, archive: string): Promise<void> {
+  const bin = join(shop.folder, 'shared', 'bin');
+  mkdirSync(bin, { recursive: true });
+  writeFileSync(join(bin, 'etcdctl'), 'the real one');
+  await shop.tryGlobally(t, archive, 'shared', 'kvorum-alone');
+  assert.deepEqual(readdirSync(bin), ['etcdctl', 'kvorum']);
+  assert.equal(readFileSync(join(bin, 'etcdctl'), 'utf8'), 'the real one');
+}

@@ -1,0 +1,57 @@
+/** The steps in scripts/release, with the types that tests need. */
+import { writeFileSync } from 'node:fs';
+import { basename, join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import type { Cleanup } from '../support/cleanup.js';
+import { temporaryFolder } from '../support/folders.js';
+import { repositoryRoot } from '../support/repository.js';
+
+export interface Release {
+  readonly folder: string;
+  readonly version: string;
+  readonly isPrerelease: boolean;
+  readonly commit: string;
+  readonly chartFile: string;
+  packageFile(name: string): string;
+  imageFile(architecture: string): string;
+}
+
+export interface Programs {
+  run(command: string[], options?: { cwd?: string; env?: NodeJS.ProcessEnv }): string;
+}
+
+type Step = (release: Release, programs: Programs) => Promise<void>;
+
+const load = (name: string) =>
+  import(pathToFileURL(join(repositoryRoot, 'scripts', 'release', `${name}.mjs`)).href);
+
+export const publish: Step = (await load('publish')).publish;
+export const makeImage: Step = (await load('image')).makeImage;
+export const makeChart: Step = (await load('chart')).makeChart;
+export const programs: Programs = (await load('programs')).programs;
+const files: {
+  readRelease(folder: string, environment: object): Release;
+  downloadsOf(release: Release): string[];
+} = await load('release');
+
+export const SETTINGS = {
+  NPM_REGISTRY: 'https://npm.example.com/',
+  IMAGE: 'registry.example.com/team/etcd',
+  GITHUB_SERVER_URL: 'https://git.example.com',
+  GITHUB_REPOSITORY: 'team/kvorum',
+  GITHUB_RUN_NUMBER: '7',
+};
+
+export const COMMIT = '0123abcd';
+
+/** A release with a line of text for each file. As in real builds, their bytes differ each time. */
+export function mockBuild(cleanup: Cleanup, settings: object = {}): Release {
+  const release = files.readRelease(temporaryFolder(cleanup), { ...SETTINGS, ...settings });
+  for (const path of [
+    ...files.downloadsOf(release),
+    ...['amd64', 'arm64'].map(release.imageFile),
+  ]) {
+    writeFileSync(path, `${basename(path)} of ${release.folder}`);
+  }
+  return { ...release, commit: COMMIT };
+}
