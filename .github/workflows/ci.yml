@@ -1,39 +1,66 @@
-# All checks of .ci/run, on every supported version of Node.js.
+# .ci/run for each commit, with --all at night and before a release.
 name: CI
 
 on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: '17 2 * * *'
+  workflow_dispatch:
+    inputs:
+      all:
+        description: Run the tests at their full sizes
+        type: boolean
+        default: true
   workflow_call:
+    inputs:
+      all:
+        type: boolean
+        default: false
 
 permissions:
   contents: read
 
 concurrency:
-  group: ci-${{ github.ref }}
+  group: ci-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
   check:
-    name: Node.js ${{ matrix.node }}
     runs-on: ubuntu-latest
-    # .ci/run installs Debian's packages, as root.
+    # .ci/run installs Debian's packages, as root, and the image's Node.js for the slow tier.
     container:
-      image: node:${{ matrix.node }}-bookworm
-      options: --init --shm-size=2g
-    timeout-minutes: 90
-    strategy:
-      fail-fast: false
-      matrix:
-        node: [20, 22, 24, 26]
+      image: node:20-bookworm
+      # Tests make namespaces and mounts, which a container's usual rights forbid.
+      options: --init --shm-size=2g --privileged
+    timeout-minutes: ${{ (inputs.all || github.event_name == 'schedule') && 150 || 45 }}
     steps:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
+      # The clone belongs to the runner's user, and the build asks git for the commit.
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       # With it .ci/run installs what Debian lacks.
       - uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
-      - run: .ci/run
+      - run: .ci/run ${{ (inputs.all || github.event_name == 'schedule') && '--all' || '' }}
+
+  fast:
+    name: Node.js ${{ matrix.node }}
+    runs-on: ubuntu-latest
+    timeout-minutes: 15
+    strategy:
+      fail-fast: false
+      matrix:
+        node: [22, 24, 26]
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v4
+        with:
+          node-version: ${{ matrix.node }}
+      - run: npm ci && npm test

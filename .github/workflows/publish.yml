@@ -1,5 +1,5 @@
-# Publishes the packages and the image from a tag such as v0.1.0. docs/install.md lists the
-# variables and secrets that the repository needs.
+# Publishes a release from a tag such as v0.2.0. After a failure, run the jobs again.
+# docs/releasing.md lists the settings. npm's trusted publishing knows this file by its name.
 name: Publish
 
 on:
@@ -9,6 +9,14 @@ on:
 permissions:
   contents: read
 
+concurrency:
+  group: publish-${{ github.ref }}
+
+env:
+  NPM_REGISTRY: ${{ vars.NPM_REGISTRY }}
+  IMAGE: ${{ vars.IMAGE }}
+  CHARTS: ${{ vars.CHARTS }}
+
 jobs:
   settings:
     runs-on: ubuntu-latest
@@ -17,59 +25,78 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
-      - name: The tag is the version, and the registries are named
-        env:
-          NPM_REGISTRY: ${{ vars.NPM_REGISTRY }}
-          IMAGE: ${{ vars.IMAGE }}
-        run: |
-          : "${NPM_REGISTRY:?set this repository variable to the URL of an npm registry}"
-          : "${IMAGE:?set this repository variable, as in registry.example.com/team/kvorum}"
-          version=$(jq --raw-output .version package.json)
-          if [ "$GITHUB_REF_NAME" != "v$version" ]; then
-            echo "The tag is $GITHUB_REF_NAME, but package.json has the version $version." >&2
-            exit 1
-          fi
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 26
+      - run: npm run release -- check notes
 
   check:
     needs: settings
     uses: ./.github/workflows/ci.yml
+    with:
+      all: true
 
-  packages:
-    needs: check
-    runs-on: ubuntu-latest
-    timeout-minutes: 20
+  # Each processor builds and starts its own archive and image.
+  build:
+    needs: settings
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 30
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { architecture: amd64, runner: ubuntu-24.04 }
+          - { architecture: arm64, runner: ubuntu-24.04-arm }
     steps:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
+      # This Node.js goes into the archive.
       - uses: actions/setup-node@v4
         with:
-          node-version: 24
-      - run: npm ci && npm pack && npm run pack:alone ./kvorum-*.tgz
-      # Only now, so that the dependencies come from the usual registry.
-      - uses: actions/setup-node@v4
-        with:
-          node-version: 24
-          registry-url: ${{ vars.NPM_REGISTRY }}
-      - name: Publish kvorum and kvorum-alone
-        env:
-          NODE_AUTH_TOKEN: ${{ secrets.NPM_TOKEN }}
+          node-version: 26
+          check-latest: true
+      - run: npm ci
+      - run: npm run release -- packages archive image
+      - name: The archive starts on a system that has neither Node.js nor its libraries
         run: |
-          case "$GITHUB_REF_NAME" in *-*) tag=next ;; *) tag=latest ;; esac
-          for package in ./kvorum-*.tgz; do npm publish "$package" --tag "$tag"; done
+          docker run --rm --network=none --volume "$PWD/.build/release:/release:ro" \
+            --workdir /tmp debian:bookworm-slim \
+            sh -c 'tar -zxf /release/*.tar.gz && kvorum-*/etcd --version'
+      - name: Keep one pair of packages, since they fit every processor
+        if: matrix.architecture != 'amd64'
+        run: rm .build/release/*.tgz
+      - uses: actions/upload-artifact@v4
+        with:
+          name: release-${{ matrix.architecture }}
+          path: .build/release
+          include-hidden-files: true
+          if-no-files-found: error
+          overwrite: true
 
-  image:
-    needs: check
+  # The only job that may write anywhere. It installs no dependencies.
+  publish:
+    needs: [check, build]
     runs-on: ubuntu-latest
-    timeout-minutes: 60
-    env:
-      IMAGE: ${{ vars.IMAGE }}
+    timeout-minutes: 30
+    permissions:
+      contents: write
+      # For npm's trusted publishing and provenance.
+      id-token: write
     steps:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
-      - uses: docker/setup-qemu-action@v3
-      - uses: docker/setup-buildx-action@v3
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 26
+          registry-url: ${{ vars.NPM_REGISTRY }}
+      - uses: azure/setup-helm@v4
+      - uses: actions/download-artifact@v4
+        with:
+          pattern: release-*
+          merge-multiple: true
+          path: .build/release
       - name: Log in
         env:
           REGISTRY_USER: ${{ secrets.REGISTRY_USER }}
@@ -77,12 +104,10 @@ jobs:
         run: |
           printenv REGISTRY_PASSWORD |
             docker login "${IMAGE%%/*}" --username "$REGISTRY_USER" --password-stdin
-      - name: Build and push
-        run: |
-          version=${GITHUB_REF_NAME#v}
-          # kubeadm reads a tag as the version of etcd, and wants it to rise.
-          etcd=$(sed -n "s/^export const SERVER_VERSION = '\(.*\)';$/\1/p" src/base/version.ts)
-          docker buildx build --platform linux/amd64,linux/arm64 --push \
-            --tag "$IMAGE:$version" --tag "$IMAGE:$etcd-$GITHUB_RUN_NUMBER" \
-            --build-arg "VERSION=$version" --build-arg "REVISION=$GITHUB_SHA" \
-            --build-arg "SOURCE=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" .
+          printenv REGISTRY_PASSWORD |
+            helm registry login "${IMAGE%%/*}" --username "$REGISTRY_USER" --password-stdin
+      - run: npm run release -- chart publish --yes
+        env:
+          GH_TOKEN: ${{ github.token }}
+          # Only for the first release: a package must exist before it can trust a workflow.
+          NODE_AUTH_TOKEN: ${{ secrets.NPM_TOKEN }}

@@ -16,11 +16,36 @@ test('actionlint finds nothing in the workflows', async (t) => {
   assert.deepEqual(await runCommand(actionlint, files), { stdout: '', stderr: '', exitCode: 0 });
 });
 
+const read = (path: string): string => readFileSync(join(repositoryRoot, path), 'utf8');
+const jobsOf = (name: string) => parse(read(`.github/workflows/${name}`)).jobs;
+const NODE_OF_IMAGE = /^ARG NODE_VERSION=(\d+)/m.exec(read('Dockerfile'))?.[1];
+
 test('CI runs on the oldest Node.js that the package allows, and on that of the image', () => {
-  const read = (path: string): string => readFileSync(join(repositoryRoot, path), 'utf8');
-  const { node } = parse(read('.github/workflows/ci.yml')).jobs.check.strategy.matrix;
+  const { check, fast } = jobsOf('ci.yml');
   const oldest = /\d+/.exec(JSON.parse(read('package.json')).engines.node)?.[0];
-  const ofImage = /^ARG NODE_VERSION=(\d+)/m.exec(read('Dockerfile'))?.[1];
-  assert.equal(node[0], Number(oldest));
-  assert.ok(node.includes(Number(ofImage)));
+  assert.equal(check.container.image, `node:${oldest}-bookworm`);
+  assert.ok(fast.strategy.matrix.node.includes(Number(NODE_OF_IMAGE)));
+});
+
+test('the container of CI may make the namespaces that tests need', () => {
+  assert.match(jobsOf('ci.yml').check.container.options, /--privileged/);
+});
+
+test('archives and packages are made with the Node.js of the image', () => {
+  for (const name of ['publish.yml', 'install.yml']) {
+    const versions = read(`.github/workflows/${name}`).match(/(?<=node-version: )\S+/g);
+    assert.deepEqual([...new Set(versions)], [NODE_OF_IMAGE], name);
+  }
+});
+
+test('nothing is published before the full tests have passed and both images have run', () => {
+  const { check, build, publish } = jobsOf('publish.yml');
+  assert.deepEqual(publish.needs, ['check', 'build']);
+  assert.equal(check.with.all, true);
+  const machines: { architecture: string }[] = build.strategy.matrix.include;
+  assert.deepEqual(
+    machines.map(({ architecture }) => architecture),
+    ['amd64', 'arm64'],
+  );
+  assert.equal(publish.permissions['id-token'], 'write');
 });
