@@ -47,7 +47,7 @@ export class AuthState {
   #buckets: Readonly<Record<AuthBucket, Map<string, Buffer>>> = emptyBuckets();
   /** Cached permissions of the users that have made requests since the last change. */
   readonly #rights = new Map<string, Rights>();
-  #observer: AuthObserver | undefined;
+  readonly #observers: AuthObserver[] = [];
   #isEnabled = false;
   #revision = FIRST_REVISION;
 
@@ -59,9 +59,13 @@ export class AuthState {
     this.#records = dependencies.records;
   }
 
-  /** Sets the observer. */
+  /** Adds an observer for as long as this state lives. */
   observe(observer: AuthObserver): void {
-    this.#observer = observer;
+    this.#observers.push(observer);
+  }
+
+  #notify(): void {
+    for (const observer of this.#observers) observer.changed();
   }
 
   /** Replaces the state with the persisted records. */
@@ -69,7 +73,7 @@ export class AuthState {
     this.#buckets = emptyBuckets();
     this.#take(records);
     // Notify later: the rest of the restored state appears in the same step.
-    queueMicrotask(() => this.#observer?.changed());
+    queueMicrotask(() => this.#notify());
   }
 
   /**
@@ -146,7 +150,7 @@ export class AuthState {
       if (value === undefined) this.#records.delete(bucket, key);
       else this.#records.put(bucket, key, value);
     }
-    this.#observer?.changed();
+    this.#notify();
   }
 
   #take(records: Iterable<AuthRecord>): void {

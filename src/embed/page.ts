@@ -8,6 +8,7 @@ import {
   type TlsOptions,
 } from '../transport/index.js';
 import type { OpenGateway } from './client-service.js';
+import { isLocal } from './exposure.js';
 import type { HttpService } from './http-servers.js';
 import type { ServedAddress } from './listeners.js';
 
@@ -53,20 +54,18 @@ export function checkPageUrls(urls: readonly ListenUrl[], clientTls: TlsOptions)
   }
 }
 
-const LOOPBACK = /^(?:127\.|\[?::1\]?:|localhost:)/;
-
 /**
  * The warning to log if the page can be read by anybody on the network; undefined if it is limited to users
  * or to this machine.
  */
 export function dangerOfPage(
-  { address, isUnix, isSecure }: ServedAddress,
+  served: ServedAddress,
   { clientTls }: Pick<Config, 'clientTls'>,
   hasUsers: boolean,
 ): string | undefined {
-  if (isUnix || LOOPBACK.test(address)) return undefined;
+  if (isLocal(served)) return undefined;
   if (!hasUsers && !clientTls.clientCertAuth) {
     return 'everybody who can reach this address can read the whole store on the web page: enable authentication';
   }
-  return isSecure ? undefined : 'passwords for the web page are sent unencrypted: use https';
+  return served.isSecure ? undefined : 'passwords for the web page are sent unencrypted: use https';
 }

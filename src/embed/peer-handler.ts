@@ -16,7 +16,11 @@ export function peerHandlerOf(
       if (isRaft && response.headersSent && !response.writableEnded) onStream(request.socket);
       return isRaft;
     },
-    promote: (id) => server.membershipChanges.promoteLocally(id),
+    async promote(id, token) {
+      await server.promotionAccess.check(id, token);
+      return await server.membershipChanges.promoteLocally(id);
+    },
+    forwardedPromotions: () => server.forwardedPromotions,
     replace: (request) => server.replacements.replace(request),
     donor: server.donor,
     checkState: (revision) => server.stateCheck.checkSelf(revision),

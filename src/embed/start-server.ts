@@ -8,12 +8,14 @@ import { discoverCluster, type Resolver, systemResolver } from '../discovery/ind
 import { MemberHttp } from '../http/index.js';
 import { HttpPeerNetwork, NodePeerConnector } from '../peer/index.js';
 import { KvorumServer, type Repairs } from '../server/index.js';
+import { requiresClientCertificates } from '../transport/index.js';
 import { backupStorage, startBackup } from './backup.js';
 import type { ServeDependencies } from './client-service.js';
 import { createClientService } from './client-service.js';
 import { connectionBudget } from './connection-budget.js';
 import { serveProfiles, startTracing } from './diagnostics.js';
 import { emptyStore } from './empty-store.js';
+import { warnOfOpenPeerPort } from './exposure.js';
 import { firstStartDependencies } from './first-start.js';
 import { checkKubeadmConfig } from './kubeadm-check.js';
 import type { ServedAddress } from './listeners.js';
@@ -123,6 +125,10 @@ export async function startMember(
     await closeAll(sockets);
     throw error;
   }
+  warnOfOpenPeerPort(sockets.peers.served, requiresClientCertificates(peerTls), {
+    auth: server.auth,
+    logger: log,
+  });
   // A start after a repair may wait for a leader when the stop comes.
   const stop = (): void => void server.stop();
   if (repairs.signal.aborted) stop();

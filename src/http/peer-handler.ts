@@ -23,6 +23,7 @@ import type { StateDonor } from '../server/repair/index.js';
 import { refuseOtherMethods, sendText, versionText } from './answers.js';
 import { withBody } from './peer-body.js';
 import { hashAnswer, type OwnHash, parseHashRequest } from './peer-hashkv.js';
+import { type PeerRoute, peerRouteOf } from './peer-routes.js';
 
 /** Information that every member can provide. */
 export interface PeerSource {
@@ -36,17 +37,13 @@ export interface PeerSource {
 export interface PeerServices {
   /** Handles a request of the Raft transport; returns false if it is not one. */
   raft(request: IncomingMessage, response: ServerResponse): boolean;
-  /**
-   * Promotes a learner to a voting member; only the leader can do it. The member that forwards the request has
-   * checked the caller's permission.
-   */
-  promote(id: bigint): Promise<readonly Member[]>;
-  /**
-   * Gives a member without data a new identity. As for Raft's own messages, which can change the
-   * membership too, access to the peer port is the permission.
-   */
+  /** Promotes a learner to a voting member; only the leader can do it. */
+  promote(id: bigint, token: string | undefined): Promise<readonly Member[]>;
+  /** The learners whose promotion this member is asking of the leader. */
+  forwardedPromotions(): readonly bigint[];
+  /** Gives a member without data a new identity. */
   replace(request: ReplacementRequest): Promise<readonly Member[]>;
-  /** Sends the whole state. Here too, access to the peer port is the permission. */
+  /** Sends the whole state. */
   readonly donor: Pick<StateDonor, 'offer' | 'piece'>;
   /** Begins to compare this member's keys with those of the others. */
   checkState(revision: number): void;
@@ -78,43 +75,53 @@ const STANDING_PATH = '/kvorum/standing';
 const CLUSTER_ID_HEADER = 'X-Etcd-Cluster-ID';
 const MAX_ID = 0xffff_ffff_ffff_ffffn;
 
-/** Handles requests of other members. */
+/** Handles requests of other members. `PEER_ROUTES` says who may make each. */
 export function createPeerHandler(server: PeerSource, services: PeerServices): RequestListener {
   const clusterId = server.clusterId.toString(16);
   const { leases } = services;
-  const answers = new Map<string, Answer>([
-    ['/version', (request, response) => answerVersion(server, request, response)],
-    ['/members', (request, response) => answerMembers(server, clusterId, request, response)],
-    ['/members/hashkv', hashAnswerer(services, clusterId)],
-    ['/downgrade/enabled', downgradeAnswerer(services, clusterId)],
-    ['/kvorum/has-had-leader', kvorumAnswerer(() => String(services.hasHadLeader))],
-    ['/kvorum/leader-priority', kvorumAnswerer(() => String(services.leaderPriority))],
-    ['/kvorum/has-witness', kvorumAnswerer(() => services.witnessReport ?? '')],
-    ['/kvorum/store-traits', kvorumAnswerer(() => traitsText(services.storeTraits))],
-    ['/kvorum/reachable-members', kvorumAnswerer(() => idsText(services.reachableMembers()))],
-    [STANDING_PATH, kvorumAnswerer(() => encodeStanding(services.standing))],
-    ['/kvorum/replace-member', replaceAnswerer(services)],
-    [
-      STATE_PATH,
-      postAnswerer((body) => services.donor.offer(decodeStateRequest(body)).then(encodeStateOffer)),
-    ],
-    [STATE_PIECE_PATH, postAnswerer((body) => services.donor.piece(decodePieceRequest(body)))],
-    ['/kvorum/check-state', postAnswerer((body) => checkState(services, body))],
-    ['/leases', leaseAnswerer((body) => leases.keepAlive(body))],
-    ['/leases/internal', leaseAnswerer((body) => leases.timeToLive(body))],
-  ]);
-  const promote = promoteAnswerer(services, clusterId);
-  return (request, response) => {
-    if (services.raft(request, response)) return;
-    const path = (request.url ?? '/').replace(/[?#].*$/, '');
-    const answer = answers.get(path) ?? (path.startsWith(PROMOTE_PREFIX) ? promote : undefined);
-    if (answer !== undefined) {
-      answer(request, response, path);
-      return;
-    }
-    request.resume();
-    sendText(response, 404, '404 page not found\n');
+  const raft: Answer = (request, response) => {
+    if (!services.raft(request, response)) answerNotFound(request, response);
   };
+  const answers: Record<PeerRoute, Answer> = {
+    '/raft': raft,
+    '/raft/probing': raft,
+    '/raft/snapshot': raft,
+    '/raft/snapshot/files': raft,
+    '/raft/stream/': raft,
+    '/version': (request, response) => answerVersion(server, request, response),
+    '/members': (request, response) => answerMembers(server, clusterId, request, response),
+    '/members/hashkv': hashAnswerer(services, clusterId),
+    '/downgrade/enabled': downgradeAnswerer(services, clusterId),
+    '/kvorum/has-had-leader': kvorumAnswerer(() => String(services.hasHadLeader)),
+    '/kvorum/leader-priority': kvorumAnswerer(() => String(services.leaderPriority)),
+    '/kvorum/has-witness': kvorumAnswerer(() => services.witnessReport ?? ''),
+    '/kvorum/store-traits': kvorumAnswerer(() => traitsText(services.storeTraits)),
+    '/kvorum/reachable-members': kvorumAnswerer(() => idsText(services.reachableMembers())),
+    [STANDING_PATH]: kvorumAnswerer(() => encodeStanding(services.standing)),
+    '/kvorum/replace-member': replaceAnswerer(services),
+    [STATE_PATH]: postAnswerer((body) =>
+      services.donor.offer(decodeStateRequest(body)).then(encodeStateOffer),
+    ),
+    [STATE_PIECE_PATH]: postAnswerer((body) => services.donor.piece(decodePieceRequest(body))),
+    '/kvorum/check-state': postAnswerer((body) => checkState(services, body)),
+    '/leases': leaseAnswerer((body) => leases.keepAlive(body)),
+    '/leases/internal': leaseAnswerer((body) => leases.timeToLive(body)),
+    '/kvorum/member': kvorumAnswerer(
+      () => `{"promoting":${idsText(services.forwardedPromotions())}}`,
+    ),
+    [PROMOTE_PREFIX]: promoteAnswerer(services, clusterId),
+  };
+  return (request, response) => {
+    const path = (request.url ?? '/').replace(/[?#].*$/, '');
+    const route = peerRouteOf(path);
+    if (route === undefined) answerNotFound(request, response);
+    else answers[route](request, response, path);
+  };
+}
+
+function answerNotFound(request: IncomingMessage, response: ServerResponse): void {
+  request.resume();
+  sendText(response, 404, '404 page not found\n');
 }
 
 /** Answers other members while this one has no data and decides how to begin. */
@@ -235,7 +242,7 @@ function promoteAnswerer(services: PeerServices, clusterId: string): Answer {
       sendText(response, 404, `member ${text} not found in cluster\n`);
       return;
     }
-    services.promote(id).then(
+    services.promote(id, request.headers.authorization).then(
       (members) => sendJson(response, membersText(members)),
       (error: unknown) => {
         const refusal = promotionRefusal(error);

@@ -211,6 +211,17 @@ export class ClusterQueries {
   }
 
   /**
+   * The learners whose promotion the member at `url` is asking for; undefined if it does not tell.
+   * @throws PeerRequestError, PeerUrlError, or the system's error
+   */
+  async forwardedPromotions(url: string): Promise<ReadonlySet<NodeId> | undefined> {
+    const answer = await this.exchange(url, { method: 'GET', path: '/kvorum/member' });
+    if (answer.status === 404) return undefined;
+    const fields = objectFields(parseJson(expectOk(answer).body.toString('utf8')));
+    return new Set(stringList(fields.get('promoting')).flatMap((text) => parseId(text) ?? []));
+  }
+
+  /**
    * The hash of the data of the member at `url` at a revision; 0 means its newest one.
    * @throws PeerRequestError (with status and body if it refused), PeerUrlError, or the system's error
    */

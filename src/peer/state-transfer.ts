@@ -42,7 +42,13 @@ export interface PieceRequest {
 }
 
 /** Why a member does not send its state, by HTTP status. */
-export const STATE_REFUSAL = { behind: 409, removed: 410, otherCluster: 412, busy: 503 } as const;
+export const STATE_REFUSAL = {
+  running: 403,
+  behind: 409,
+  removed: 410,
+  otherCluster: 412,
+  busy: 503,
+} as const;
 
 const encode = (fields: Record<string, string | number>): Buffer => {
   const texts = Object.entries(fields).map(([name, value]): [string, string] => [name, `${value}`]);

@@ -34,14 +34,14 @@ export class ClusterServices {
   readonly witness: Witness | undefined;
   readonly #witnessSwitch: WitnessSwitch;
   readonly #corruptionMonitor: CorruptionMonitor;
-  readonly #forwarder: PromotionForwarder;
+  readonly forwarder: PromotionForwarder;
   readonly #preferredLeader: PreferredLeader;
   readonly #autoCompactor: AutoCompactor | undefined;
 
   constructor(options: ServerOptions, localId: bigint, core: MemberCore) {
     const { tickMs, electionTicks, strictReconfigCheck, downgradeCheckTimeMs } = options;
     const timeoutMs = requestTimeoutMs(options);
-    this.#forwarder = new PromotionForwarder(core);
+    this.forwarder = new PromotionForwarder(core);
     const electionTimeoutMs = electionTicks * tickMs;
     this.leadership = new Leadership({ localId, tickMs, electionTimeoutMs, timeoutMs }, core);
     this.#preferredLeader = new PreferredLeader(
@@ -50,7 +50,7 @@ export class ClusterServices {
     );
     this.membership = new MembershipChanges(
       { localId, strictReconfigCheck, timeoutMs },
-      { ...core, forwarder: this.#forwarder, leadership: this.leadership },
+      { ...core, forwarder: this.forwarder, leadership: this.leadership },
     );
     const { autoReplace: isEnabled = false, initialMembers } = options;
     // Founders are voters, even if all members share one configuration with --learner-reads.
@@ -72,7 +72,7 @@ export class ClusterServices {
     this.corruption = new CorruptionChecker({ memberId: localId }, { ...core, peerHashes });
     const { stateCheckIntervalMs: intervalMs = 0 } = options;
     this.stateCheck = new StateCheck({ memberId: localId, intervalMs }, { ...core, peerHashes });
-    this.donor = new StateDonor({ ...core, logger: core.logger.child('server/repair') });
+    this.donor = new StateDonor(localId, { ...core, logger: core.logger.child('server/repair') });
     this.#corruptionMonitor = new CorruptionMonitor(options, { ...core, checker: this.corruption });
   }
 
@@ -104,6 +104,6 @@ export class ClusterServices {
     this.stateCheck.stop();
     this.donor.stop();
     this.membership.stop();
-    this.#forwarder.stop();
+    this.forwarder.stop();
   }
 }

@@ -20,11 +20,12 @@ import type { Logins } from './logins.js';
 import type { MemberCore } from './member-core.js';
 import { type MemberData, openMemberData } from './member-data.js';
 import { MemberServices } from './member-services.js';
-import type {
-  ConfChangeOutcome,
-  Leadership,
-  MembershipChanges,
-  Replacements,
+import {
+  type ConfChangeOutcome,
+  type Leadership,
+  type MembershipChanges,
+  PromotionAccess,
+  type Replacements,
 } from './membership/index.js';
 import type { MemberMetrics } from './metrics.js';
 import type { ServerDependencies, ServerOptions } from './options.js';
@@ -72,6 +73,7 @@ export class KvorumServer {
   readonly callers: Callers;
   /** Checks the caller's permissions. */
   readonly access: RequestAccess;
+  readonly promotionAccess: PromotionAccess;
   readonly logins: Logins;
   /** The times at which revisions were created. */
   readonly revisionTimes: RevisionTimes;
@@ -142,6 +144,7 @@ export class KvorumServer {
     };
     this.#services = new MemberServices(options, log, core);
     this.#tasks = new BackendTasks({ ...core, logger: this.#logger });
+    this.promotionAccess = new PromotionAccess({ ...core, callers: this.callers });
     this.logins = this.#services.logins;
     this.revisionTimes = this.#services.revisionTimes;
     this.tenantQuotas = this.#services.tenantQuotas;
@@ -276,6 +279,10 @@ export class KvorumServer {
   /** Changes of the membership. */
   get membershipChanges(): MembershipChanges {
     return this.#services.cluster.membership;
+  }
+
+  get forwardedPromotions(): readonly bigint[] {
+    return this.#services.cluster.forwarder.learnerIds;
   }
 
   get leadership(): Leadership {

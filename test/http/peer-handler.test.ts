@@ -48,6 +48,7 @@ function createServices(overrides: Partial<PeerServices> = {}): PeerServices {
       return { hash: 1910070934, compactRevision: -1, hashRevision, currentRevision: 2 };
     },
     hasHadLeader: true,
+    forwardedPromotions: () => [],
     replace: () => Promise.reject(new Error('unused')),
     standing: { clusterId: 1n, stage: 'running', origin: '' },
     leaderPriority: 3,

@@ -675,6 +675,7 @@ describe('Lease requests between members', () => {
         storeTraits: { dataFormat: 1, comparesHashes: false },
         reachableMembers: () => [],
         hasHadLeader: true,
+        forwardedPromotions: () => [],
         replace: () => Promise.reject(new Error('unused')),
         standing: { clusterId: 1n, stage: 'running', origin: '' },
         isDowngradeEnabled: async () => false,

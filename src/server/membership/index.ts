@@ -18,6 +18,7 @@ export {
   MembershipChanges,
 } from './membership-changes.js';
 export { PreferredLeader } from './preferred-leader.js';
+export { PromotionAccess } from './promotion-access.js';
 export {
   PromotionForwarder,
   type PromotionForwarderDependencies,

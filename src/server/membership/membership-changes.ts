@@ -154,7 +154,7 @@ export class MembershipChanges {
 
   /**
    * Promotes a learner to a voter. If another member is the leader, the request is forwarded, because only
-   * the leader knows whether the learner has caught up. It gets the caller's token too, because an etcd checks the caller once
+   * the leader knows whether the learner has caught up. It gets the caller's token too, because it checks the caller once
    * more. Resolves with all members.
    * @throws EtcdError MemberNotFound, MemberNotLearner, LearnerNotReady, MemberNotEnoughStarted, NoLeader,
    * Timeout

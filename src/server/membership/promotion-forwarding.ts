@@ -27,6 +27,8 @@ export interface PromotionForwarderDependencies {
 /** Forwards promotions of learners to the leader. */
 export class PromotionForwarder {
   readonly #dependencies: PromotionForwarderDependencies;
+  /** One entry for each request that awaits its answer. */
+  readonly #asking: bigint[] = [];
   #isStopped = false;
 
   constructor(dependencies: PromotionForwarderDependencies) {
@@ -53,6 +55,11 @@ export class PromotionForwarder {
     throw new EtcdError(hasLeader ? 'Timeout' : 'NoLeader');
   }
 
+  /** The learners for which the leader is being asked. It may ask back (`PromotionAccess`). */
+  get learnerIds(): readonly bigint[] {
+    return this.#asking;
+  }
+
   /** Undefined if another attempt may succeed. */
   async #ask(
     url: string,
@@ -61,6 +68,7 @@ export class PromotionForwarder {
     token: string | undefined,
   ): Promise<readonly Member[] | undefined> {
     const { queries, logger } = this.#dependencies;
+    this.#asking.push(id);
     try {
       const path = `/members/promote/${id}`;
       const { status, body } = await queries.exchange(url, {
@@ -81,6 +89,8 @@ export class PromotionForwarder {
         error: errorText(error),
       });
       return undefined;
+    } finally {
+      this.#asking.splice(this.#asking.indexOf(id), 1);
     }
   }
 
@@ -109,6 +119,7 @@ export interface PromotionRefusal {
 
 /** The opposite of {@link promotionError}; undefined if the promotion failed without a decision. */
 export function promotionRefusal(error: unknown): PromotionRefusal | undefined {
+  if (isEtcdError(error, 'PermissionDenied')) return { status: 403, text: errorText(error) };
   if (isEtcdError(error, 'MemberNotFound')) return { status: 404, text: NOT_FOUND_TEXT };
   if (isEtcdError(error, 'MemberNotLearner')) return { status: 412, text: NOT_LEARNER_TEXT };
   if (isEtcdError(error, 'LearnerNotReady')) return { status: 412, text: NOT_READY_TEXT };

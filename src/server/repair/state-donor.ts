@@ -1,3 +1,4 @@
+import type { AuthState } from '../../auth/index.js';
 import type { Clock } from '../../base/clock.js';
 import type { Logger } from '../../base/logger.js';
 import type { Random } from '../../base/random.js';
@@ -25,6 +26,8 @@ const IDLE_MS = 30_000;
 export interface StateDonorDependencies {
   readonly backend: Backend;
   readonly cluster: Pick<Cluster, 'clusterId' | 'isRemoved'>;
+  readonly auth: Pick<AuthState, 'isEnabled'>;
+  readonly peers: { activeSinceMs(id: bigint): number | undefined };
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -41,21 +44,27 @@ interface Transfer {
 
 /** Gives this member's state to one whose store is damaged, one at a time (`peer/state-transfer.ts`). */
 export class StateDonor {
+  readonly #localId: bigint;
   readonly #dependencies: StateDonorDependencies;
   readonly #stopping = new AbortController();
   #transfer: Transfer | undefined;
   /** A request is being answered. */
   #isBusy = false;
 
-  constructor(dependencies: StateDonorDependencies) {
+  constructor(localId: bigint, dependencies: StateDonorDependencies) {
+    this.#localId = localId;
     this.#dependencies = dependencies;
   }
 
   /** @throws PeerRequestError with a status of `STATE_REFUSAL`; the backend's errors */
   async offer({ clusterId, memberId, minIndex, dataFormat }: StateRequest): Promise<StateOffer> {
-    const { backend, cluster, random, logger } = this.#dependencies;
+    const { auth, backend, cluster, peers, random, logger } = this.#dependencies;
     if (clusterId !== cluster.clusterId) throw refusal('otherCluster', 'cluster ID mismatch');
     if (cluster.isRemoved(memberId)) throw refusal('removed', 'the member was removed');
+    // A damaged member has stopped, and asks again until that is seen here. Without users it need not wait.
+    const isConnected = auth.isEnabled && peers.activeSinceMs(memberId) !== undefined;
+    if (memberId === this.#localId || isConnected)
+      throw refusal('running', 'that member is running');
     if (backend.consistentIndex < minIndex)
       throw refusal('behind', 'this member is further behind');
     if (this.#transfer !== undefined && this.#transfer.memberId !== memberId) throw busy();

@@ -1,0 +1,37 @@
+/** Warnings about ways to the store that ask for no user. */
+import type { AuthState } from '../auth/index.js';
+import type { Logger } from '../base/logger.js';
+import type { ServedAddress } from './listeners.js';
+
+const LOOPBACK = /^(?:127\.|\[?::1\]?:|localhost:)/;
+
+/** Whether only this machine reaches the address. */
+export const isLocal = ({ address, isUnix }: ServedAddress): boolean =>
+  isUnix || LOOPBACK.test(address);
+
+/** Warns, now and whenever authentication is switched on, if the peer port is a way around it. */
+export function warnOfOpenPeerPort(
+  served: readonly ServedAddress[],
+  checksCertificates: boolean,
+  {
+    auth,
+    logger,
+  }: { readonly auth: Pick<AuthState, 'isEnabled' | 'observe'>; readonly logger: Logger },
+): void {
+  const addresses = served
+    .filter((one) => !isLocal(one) && !(one.isSecure && checksCertificates))
+    .map(({ address }) => address);
+  if (addresses.length === 0) return;
+  let wasEnabled = false;
+  const changed = (): void => {
+    if (auth.isEnabled && !wasEnabled) {
+      logger.warn(
+        'authentication is enabled, but the peer port checks no certificates: whoever reaches it can read and change the store',
+        { addresses, advice: 'Use https, --peer-trusted-ca-file and --peer-client-cert-auth.' },
+      );
+    }
+    wasEnabled = auth.isEnabled;
+  };
+  auth.observe({ changed });
+  changed();
+}
