@@ -1,4 +1,5 @@
 /** Warnings about ways to the store that ask for no user. */
+import { stat } from 'node:fs/promises';
 import type { AuthState } from '../auth/index.js';
 import type { Logger } from '../base/logger.js';
 import type { ServedAddress } from './listeners.js';
@@ -34,4 +35,15 @@ export function warnOfOpenPeerPort(
   };
   auth.observe({ changed });
   changed();
+}
+
+/** The folder keeps its mode: it may be shared, even be /tmp. What a member creates in it is private. */
+export async function warnOfOpenDataDirectory(dataDir: string, logger: Logger): Promise<void> {
+  const { mode } = await stat(dataDir).catch(() => ({ mode: 0 }));
+  // Windows has no such modes.
+  if ((mode & 0o077) === 0 || process.platform === 'win32') return;
+  logger.warn('other users can access the data directory', {
+    'data-dir': dataDir,
+    mode: (mode & 0o7777).toString(8),
+  });
 }

@@ -15,7 +15,7 @@ import { createClientService } from './client-service.js';
 import { connectionBudget } from './connection-budget.js';
 import { serveProfiles, startTracing } from './diagnostics.js';
 import { emptyStore } from './empty-store.js';
-import { warnOfOpenPeerPort } from './exposure.js';
+import { warnOfOpenDataDirectory, warnOfOpenPeerPort } from './exposure.js';
 import { firstStartDependencies } from './first-start.js';
 import { checkKubeadmConfig } from './kubeadm-check.js';
 import type { ServedAddress } from './listeners.js';
@@ -85,6 +85,7 @@ export async function startMember(
   const tools = { logger: log, clock, random };
   // 1. Check what can be checked without opening anything.
   answerMachineFlags(config, log);
+  await warnOfOpenDataDirectory(config.dataDir, log);
   if (config.auditLog !== '' && writeAudit === undefined) {
     throw startFailed('--audit-log needs the dependency writeAudit');
   }

@@ -72,8 +72,8 @@ export async function openMemberData(
   options: ServerOptions,
   dependencies: MemberDataDependencies,
 ): Promise<MemberData> {
-  const { logger, repairs, disk = nodeDisk } = dependencies;
-  const folders = await prepareDataDirectory(options.dataDir, options.walDir, { disk, logger });
+  const { repairs, disk = nodeDisk } = dependencies;
+  const folders = await prepareDataDirectory(options.dataDir, options.walDir, { disk });
   try {
     for (let repairsLeft = MAX_REPAIRS; ; repairsLeft--) {
       // Until the data is open, a failure belongs to this attempt.

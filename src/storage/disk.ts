@@ -4,18 +4,7 @@
  * callbacks because they are frequent; all other methods return promises.
  */
 import * as fs from 'node:fs';
-import {
-  chmod,
-  link,
-  mkdir,
-  open,
-  readdir,
-  rename,
-  rm,
-  stat,
-  statfs,
-  unlink,
-} from 'node:fs/promises';
+import { link, mkdir, open, readdir, rename, rm, stat, statfs, unlink } from 'node:fs/promises';
 import { isLocked } from './file-locks.js';
 
 /** Called once, with `null` on success, and never during the call that received it. */
@@ -80,8 +69,6 @@ export interface Disk {
   readDirectory(path: string): Promise<string[]>;
   /** Creates the directory with mode 0700; no error if it exists. `makeFolder` creates a durable one. */
   makeDirectory(path: string): Promise<void>;
-  /** Makes a directory accessible only to its owner; rejects if another user owns it. */
-  makePrivate(path: string): Promise<void>;
   rename(from: string, to: string): Promise<void>;
   /** Gives a file a second path, which stays when the first one is removed. */
   link(from: string, to: string): Promise<void>;
@@ -273,10 +260,6 @@ export const diskOf = (platform: NodeJS.Platform): Disk => ({
       );
       if (!isThere) throw error;
     }
-  },
-  async makePrivate(path) {
-    const { mode } = await stat(path);
-    if ((mode & 0o077) !== 0) await chmod(path, 0o700);
   },
   rename,
   link,

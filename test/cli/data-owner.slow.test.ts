@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { chownSync, mkdirSync, readdirSync, statSync } from 'node:fs';
+import { chmodSync, chownSync, mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { runCommand } from '../support/command.js';
@@ -46,4 +46,30 @@ test('what root does to the data of a service stays the service’s', {
   const written = [dataFolder, `${dataFolder}-for-etcd`, volume, log].flatMap(filesIn);
   const foreign = written.filter((path) => statSync(path).uid !== SERVICE_USER);
   assert.deepEqual(foreign, []);
+
+  // What was there before keeps its owner and its group.
+  const [note, shared] = [join(dataFolder, 'member', 'note'), temporaryFolder(context)];
+  writeFileSync(note, '');
+  chownSync(note, 7, 8);
+  const { stderr } = await runCommand(etcdutl, [
+    'migrate',
+    '--to=etcd',
+    `--data-dir=${dataFolder}`,
+    `--output-dir=${shared}`,
+  ]);
+  assert.match(stderr, /another owner than the data directory/);
+  const owners = [note, shared, join(shared, 'member')].map((path) => statSync(path).uid);
+  assert.deepEqual([...owners, statSync(note).gid], [7, 0, SERVICE_USER, 8]);
+});
+
+test('a shared folder keeps its mode, and what the member creates in it is private', async (context) => {
+  const dataFolder = temporaryFolder(context);
+  chmodSync(dataFolder, 0o1777);
+  const member = await startMember(context, { dataFolder });
+  await member.stop();
+  const modes = ['', ...readdirSync(dataFolder)].map(
+    (name) => statSync(join(dataFolder, name)).mode & 0o7777,
+  );
+  assert.deepEqual(modes, [0o1777, 0o700]);
+  assert.match(member.output, /other users can access the data directory/);
 });

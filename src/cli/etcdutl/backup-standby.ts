@@ -19,7 +19,7 @@ import {
 } from './backup-parts.js';
 import type { UtlContext } from './context.js';
 import { initialMembers, MEMBER_OPTIONS } from './new-member.js';
-import { giveToOwnerOf } from './owner.js';
+import { prepareHandOver } from './owner.js';
 
 const DATA_DIR_OPTION = textOption('data-dir', '', 'the directory of the standby');
 
@@ -108,7 +108,7 @@ export const promote: Command<UtlContext> = {
       };
       const dependencies = await dependenciesOf(context, invocation);
       const { history, index, revision, unixMs, revisionBump } = await promoteStandby(
-        { ...request, handOver: (folder) => giveToOwnerOf(request.dataDir, folder) },
+        { ...request, handOver: prepareHandOver(request.dataDir, request.walDir, context.logger) },
         dependencies,
       );
       const { terminal } = context;

@@ -198,7 +198,7 @@ const restore: Command<UtlContext> = {
       initialClusterToken: options.text('initial-cluster-token'),
       revisionBump: options.isGiven('bump-revision') ? options.integer('bump-revision') : undefined,
     };
-    const restored = await forOwnersOf(request, () =>
+    const restored = await forOwnersOf(request, logger, () =>
       restoreBackup(opened.storage, request, { clock: systemClock, logger }),
     );
     const { revision, unixMs, isLate } = restored;

@@ -15,7 +15,7 @@ import { booleanOption, textOption } from '../framework/options.js';
 import { ProgressBar } from '../framework/progress-bar.js';
 import type { UtlContext } from './context.js';
 import { linesOf, migrationCheckRow, rowPrinter } from './output.js';
-import { forOwnerOf, giveToOwnerOf } from './owner.js';
+import { forOwnerOf, prepareHandOver } from './owner.js';
 import { mustExist } from './snapshot.js';
 
 type Task = (context: UtlContext, invocation: Invocation) => Promise<void>;
@@ -50,8 +50,9 @@ async function returnToEtcdData(
       ...{ disk: nodeDisk, clock: systemClock, logger },
       onProgress: (written: number, all: number) => progress.show(written, all),
     };
+    const handOver = prepareHandOver(dataDir, outputDir, logger);
     const { clusterVersion } = await forOwnerOf(dataDir, () => returnToEtcd(request, tools));
-    await giveToOwnerOf(dataDir, outputDir);
+    await handOver(outputDir);
     const release = clusterVersion?.replace(/\.0$/, '') ?? 'any version';
     terminal.write(
       `${outputDir} is ready for etcd ${release}. It is the same member as in ${dataDir}: never start both.\n`,

@@ -1,5 +1,7 @@
+import { existsSync } from 'node:fs';
 import { lchown, lstat, readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import type { Logger } from '../../base/logger.js';
 import { LOST_AND_FOUND, type Targets } from '../../server/restore/new-member.js';
 
 interface Owner {
@@ -15,37 +17,67 @@ export async function forOwnerOf<T>(dataDir: string, work: () => Promise<T>): Pr
   try {
     return await work();
   } finally {
-    await giveToOwnerOf(dataDir, join(dataDir, 'member'));
+    const owner = await otherOwnerOf(dataDir);
+    if (owner !== undefined) await give(join(dataDir, 'member'), owner);
   }
 }
 
 /** The same for a restore, which may put the log elsewhere. If it is refused, nothing changes. */
 export async function forOwnersOf<T>(
   { dataDir, walDir }: Targets,
+  logger: Logger,
   restore: () => Promise<T>,
 ): Promise<T> {
+  const handOver = prepareHandOver(dataDir, walDir, logger);
   const result = await restore();
-  await giveToOwnerOf(dataDir, join(dataDir, 'member'));
-  if (walDir !== '') await giveToOwnerOf(dataDir, walDir);
+  await handOver(join(dataDir, 'member'));
+  if (walDir !== '') await handOver(walDir);
   return result;
 }
 
-/** Gives a folder and its content to the owner of the data directory. Does not follow symbolic links. */
-export async function giveToOwnerOf(dataDir: string, folder: string): Promise<void> {
-  if (process.getuid?.() !== 0) return;
-  const owner = await stat(dataDir).catch(() => undefined);
-  if (owner === undefined || owner.uid === 0) return;
-  if ((await lstat(folder).catch(() => undefined))?.isDirectory() !== true) return;
-  await give(folder, owner);
+/**
+ * Returns a function that gives a folder and its content to the owner of the data directory.
+ * `named` is a folder that the user has chosen: if it exists already, it keeps its own owner.
+ */
+export function prepareHandOver(
+  dataDir: string,
+  named: string,
+  logger: Logger,
+): (folder: string) => Promise<void> {
+  const kept = existsSync(named) ? named : undefined;
+  return async (folder) => {
+    const owner = await otherOwnerOf(dataDir);
+    if (owner === undefined) return;
+    if (folder !== kept) return await give(folder, owner);
+    if ((await lstat(folder)).isDirectory()) await giveContent(folder, owner);
+    if ((await stat(folder)).uid === owner.uid) return;
+    logger.warn(
+      'this folder has another owner than the data directory, and the member must write to it',
+      {
+        path: folder,
+        advice: `chown ${owner.uid}:${owner.gid} ${folder}`,
+      },
+    );
+  };
 }
 
-async function give(folder: string, { uid, gid }: Owner): Promise<void> {
-  await lchown(folder, uid, gid);
-  // The file types distinguish directories from links to directories.
-  for (const entry of await readdir(folder, { withFileTypes: true })) {
-    if (entry.name === LOST_AND_FOUND) continue;
-    const path = join(folder, entry.name);
-    if (entry.isDirectory()) await give(path, { uid, gid });
-    else await lchown(path, uid, gid);
+/** Undefined unless root works on the data of another user. */
+async function otherOwnerOf(dataDir: string): Promise<Owner | undefined> {
+  if (process.getuid?.() !== 0) return undefined;
+  const owner = await stat(dataDir).catch(() => undefined);
+  return owner?.uid === 0 ? undefined : owner;
+}
+
+/** Only what is root's can be from this command, or from an interrupted one. Neither makes symbolic links. */
+async function give(path: string, owner: Owner): Promise<void> {
+  const found = await lstat(path).catch(() => undefined);
+  if (found === undefined || found.isSymbolicLink()) return;
+  if (found.uid === 0) await lchown(path, owner.uid, owner.gid);
+  if (found.isDirectory()) await giveContent(path, owner);
+}
+
+async function giveContent(folder: string, owner: Owner): Promise<void> {
+  for (const name of await readdir(folder)) {
+    if (name !== LOST_AND_FOUND) await give(join(folder, name), owner);
   }
 }

@@ -63,7 +63,7 @@ async function runRestore({ logger, terminal }: UtlContext, invocation: Invocati
     revisionBump,
   };
   try {
-    await forOwnersOf(request, () =>
+    await forOwnersOf(request, logger, () =>
       restoreSnapshot(request, { clock: systemClock, logger, onProgress }),
     );
   } finally {

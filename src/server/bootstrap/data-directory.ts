@@ -1,5 +1,4 @@
 import { join, resolve } from 'node:path';
-import type { Logger } from '../../base/logger.js';
 import type { Disk } from '../../storage/disk.js';
 import { makeFolder } from '../../storage/make-folder.js';
 import { listSegments } from '../../storage/wal/index.js';
@@ -42,15 +41,12 @@ export interface MemberFolders {
 export async function prepareDataDirectory(
   dataDir: string,
   walDir: string,
-  { disk, logger }: { readonly disk: Disk; readonly logger: Logger },
+  { disk }: { readonly disk: Disk },
 ): Promise<MemberFolders> {
   const snapFolder = join(dataDir, 'member', 'snap');
   const walFolder = walDir === '' ? join(dataDir, 'member', 'wal') : walDir;
   await checkRestored(dataDir, disk);
   await makeFolder(dataDir, disk);
-  await disk.makePrivate(dataDir).catch(() => {
-    logger.warn('other users can access the data directory', { 'data-dir': dataDir });
-  });
   await makeFolder(snapFolder, disk);
   const etcdDatabase = await findEtcdDatabase(snapFolder, disk);
   if (etcdDatabase === undefined) return { snapFolder, walFolder, etcdDatabase };

@@ -77,8 +77,6 @@ export class MemoryDisk implements Disk {
     this.#directories.add(path);
   }
 
-  async makePrivate(): Promise<void> {}
-
   async link(): Promise<void> {
     throw new Error('not simulated: links');
   }

@@ -46,7 +46,6 @@ export class ObservedDisk implements Disk {
   readonly writtenUnixMs = nodeDisk.writtenUnixMs;
   readonly freeBytes = nodeDisk.freeBytes;
   readonly readDirectory = nodeDisk.readDirectory;
-  readonly makePrivate = nodeDisk.makePrivate;
   readonly isLocked = nodeDisk.isLocked;
 
   open: Disk['open'] = async (path, mode, options) => {
