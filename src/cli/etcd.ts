@@ -10,6 +10,7 @@ import {
   USAGE,
 } from '../config/index.js';
 import { nameProcess } from './process-name.js';
+import { ignoreSignals } from './signals.js';
 import { writeOutput } from './standard-output.js';
 import type { UserReporter } from './user-reporter.js';
 
@@ -23,8 +24,7 @@ export async function runEtcd(
   environment: Environment,
   reporter?: UserReporter,
 ): Promise<void> {
-  // Node would open its debugger, and then every user of this machine could run code in this process.
-  process.on('SIGUSR1', () => {});
+  ignoreSignals();
   nameProcess();
   if (argv[0] === 'gateway' || argv[0] === 'grpc-proxy') {
     const { runProxy } = await import('./proxy/run.js');

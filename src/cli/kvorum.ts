@@ -101,6 +101,7 @@ export async function runKvorum(
     process.exit(await runEtcdctl(argv, processTerminal(), CALL));
   }
   if (program === 'etcdutl') {
+    (await import('./signals.js')).ignoreSignals();
     const { runEtcdutl } = await import('./etcdutl.js');
     const { processTerminal } = await import('./etcdctl.js');
     process.exit(await runEtcdutl(argv, processTerminal(), 'kvorum'));

@@ -17,6 +17,7 @@ export async function runKvorum(
 
 /** Ends the process. */
 export async function runEtcdutl(argv: readonly string[]): Promise<void> {
+  (await import('./signals.js')).ignoreSignals();
   (await import('./process-name.js')).nameProcess();
   const { processTerminal } = await import('./etcdctl.js');
   const program = await import('./etcdutl.js');
