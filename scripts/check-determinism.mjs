@@ -29,6 +29,7 @@ const ALLOWED = {
   'base/system-names.ts': ['disk', 'network'],
   // The limits that the operating system sets to this process.
   'base/process-limits.ts': ['disk'],
+  'base/cgroups.ts': ['disk'],
   // Where keys lie in a table of hashes, which nobody sees.
   'mvcc/key-index/key-table.ts': ['randomness'],
   // Threads of their own, beside the member: sweeps of large compactions, and hashes of passwords.

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { totalmem } from 'node:os';
 import { getHeapStatistics } from 'node:v8';
+import { type GroupMemory, readGroupMemory } from './cgroups.js';
 
 /**
  * A resource limit of this process, by its name in /proc/self/limits. -1 means no limit; undefined if the
@@ -24,10 +25,21 @@ export function maxOpenFiles(): number {
   return limit === undefined || limit < 0 ? Number.POSITIVE_INFINITY : limit;
 }
 
+let ownGroup: GroupMemory | undefined;
+
 /** The memory that this process may use: the limit of its container, or what the machine has. */
 export function availableMemoryBytes(): number {
-  // Without a limit, the result is 0 or more than the machine has.
-  return Math.min(process.constrainedMemory?.() || totalmem(), totalmem());
+  ownGroup ??= readGroupMemory();
+  return Math.min(hardLimitBytes(ownGroup, process.constrainedMemory?.()), totalmem());
+}
+
+/**
+ * Node.js also knows limits that are no group's, but it misses those of parent groups, and takes a
+ * reservation for a limit. Without any, it reports 0, nothing, or more than the machine has.
+ */
+export function hardLimitBytes(group: GroupMemory, reportedBytes = 0): number {
+  const isLimit = reportedBytes > 0 && !group.reservationsBytes.includes(reportedBytes);
+  return isLimit ? Math.min(reportedBytes, group.limitBytes) : group.limitBytes;
 }
 
 /** The size at which V8 ends the process. */
@@ -35,7 +47,7 @@ export function heapLimitBytes(): number {
   return getHeapStatistics().heap_size_limit;
 }
 
-/** A member does not fit into less. Such a limit is only a wish, such as Docker's `--memory-reservation`. */
+/** A member does not fit into less. */
 const LEAST_MEMORY_BYTES = 128 << 20;
 
 /**

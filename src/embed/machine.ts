@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { BlockList, isIP } from 'node:net';
+import { readGroupMemory } from '../base/cgroups.js';
 import type { Logger } from '../base/logger.js';
 import type { Config } from '../config/index.js';
 
@@ -30,8 +31,7 @@ export function mayBeSwappedOut(read: (path: string) => string = readText): bool
   try {
     // The first line is a header; each further line is a swap area.
     if (read('/proc/swaps').trim().split('\n').length < 2) return false;
-    const group = /^0::(.*)$/m.exec(read('/proc/self/cgroup'))?.[1] ?? '/';
-    return read(`/sys/fs/cgroup${group}/memory.swap.max`).trim() !== '0';
+    return readGroupMemory(read).swapLimitBytes > 0;
   } catch {
     return true;
   }
