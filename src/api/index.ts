@@ -1,5 +1,7 @@
 import { type ClientLimits, DEFAULT_CLIENT_LIMITS } from '../base/client-limits.js';
 import type { Clock } from '../base/clock.js';
+import { LimitedLog } from '../base/limited-log.js';
+import { type Logger, silentLogger } from '../base/logger.js';
 import type { KvorumServer } from '../server/index.js';
 import type { RpcMethod } from '../transport/index.js';
 import { enforceAccessLevels } from './access-levels.js';
@@ -32,6 +34,7 @@ export interface CallObservers {
 }
 
 export interface RpcDependencies {
+  readonly logger?: Logger;
   readonly observers?: CallObservers;
   readonly clock: Clock;
   readonly clientLimits?: Partial<ClientLimits> | undefined;
@@ -47,7 +50,13 @@ export interface RpcService {
 
 export function createRpcService(
   server: KvorumServer,
-  { clock, clientLimits, auditLogPath = '', observers = {} }: RpcDependencies,
+  {
+    clock,
+    logger = silentLogger,
+    clientLimits,
+    auditLogPath = '',
+    observers = {},
+  }: RpcDependencies,
 ): RpcService {
   const headers = new ResponseHeaders(server);
   const { electionTicks, tickMs } = server.options;
@@ -60,7 +69,11 @@ export function createRpcService(
   });
   watch.start();
   const serving = new ServingState();
-  const limits = createLimits(server, { ...DEFAULT_CLIENT_LIMITS, ...clientLimits });
+  const limits = createLimits(
+    server,
+    { ...DEFAULT_CLIENT_LIMITS, ...clientLimits },
+    new LimitedLog({ clock, logger }),
+  );
   const methods = [
     ...kvMethods(server, headers, clock),
     ...watchMethods(server, headers, clock, limits.watches),

@@ -132,6 +132,9 @@ function alarmText({ memberId, type }: Alarm): string {
 function statusResponse(server: KvorumServer, headers: ResponseHeaders): Buffer {
   const errors = server.leaderId === 0n ? ['etcdserver: no leader'] : [];
   for (const alarm of server.alarms.list(AlarmType.none)) errors.push(alarmText(alarm));
+  const { explanation } = server.quota;
+  if (explanation !== undefined && server.alarms.isRaised(AlarmType.noSpace))
+    errors.push(explanation);
   return StatusResponse.encode({
     header: headers.message(server.store.revision),
     version: announcedVersion(server.cluster.version),

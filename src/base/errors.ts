@@ -132,14 +132,23 @@ const ETCD_ERRORS = {
 
 export type EtcdErrorName = keyof typeof ETCD_ERRORS;
 
+/**
+ * The trailer that carries {@link RpcError.explanation}. Not gRPC's own for details: with that, Go's
+ * `errors.Is` would not take the status for etcd's.
+ */
+export const DETAILS_TRAILER = 'kvorum-details';
+
 /** An error that the client receives as a gRPC status. */
 export class RpcError extends Error {
   override readonly name: string = 'RpcError';
   readonly code: GrpcCode;
+  /** The cause, in ASCII, where the message must be etcd's and does not tell it. */
+  readonly explanation: string | undefined;
 
-  constructor(code: GrpcCode, message: string) {
+  constructor(code: GrpcCode, message: string, explanation?: string) {
     super(message);
     this.code = code;
+    this.explanation = explanation;
   }
 }
 
@@ -148,9 +157,9 @@ export class EtcdError extends RpcError {
   override readonly name = 'EtcdError';
   readonly error: EtcdErrorName;
 
-  constructor(error: EtcdErrorName) {
+  constructor(error: EtcdErrorName, explanation?: string) {
     const [code, message] = ETCD_ERRORS[error];
-    super(code, message);
+    super(code, message, explanation);
     this.error = error;
   }
 }

@@ -83,12 +83,13 @@ export async function createClientService(
 function observedMethods(
   server: KvorumServer,
   { auditLog, clientLimits }: Config,
-  { clock, http, tracer, writeAudit }: ServeDependencies,
+  { clock, logger, http, tracer, writeAudit }: ServeDependencies,
 ): RpcService {
   const isFile = !['', 'stdout', 'stderr', 'systemd/journal'].includes(auditLog);
   const audit = writeAudit && new AuditLog({ clock, callers: server.callers, write: writeAudit });
   return createRpcService(server, {
     clock,
+    logger,
     clientLimits,
     auditLogPath: isFile ? resolve(auditLog) : undefined,
     observers: {

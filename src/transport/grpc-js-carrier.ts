@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net';
 import {
+  Metadata,
   type MethodDefinition,
   Server,
   ServerCredentials,
@@ -9,7 +10,7 @@ import {
   type sendUnaryData,
 } from '@grpc/grpc-js';
 import { systemClock } from '../base/clock.js';
-import { GrpcCode, RpcError } from '../base/errors.js';
+import { DETAILS_TRAILER, GrpcCode, RpcError } from '../base/errors.js';
 import type { Carrier, CarrierOptions } from './carrier.js';
 import { startDrainTimer } from './drain-timer.js';
 import { declaredMethods } from './grpc-js-services.js';
@@ -146,6 +147,7 @@ const statusOf = (error: RpcError) => ({
   message: error.message,
   code: error.code,
   details: error.message,
+  metadata: Metadata.fromHttp2Headers({ [DETAILS_TRAILER]: error.explanation }),
 });
 
 const OK_STATUS = { name: 'OK', message: '', code: GrpcCode.ok, details: '' };

@@ -71,7 +71,8 @@ describe('The NOSPACE alarm', () => {
       [state.isRaised, quota.hasRoomFor(1), quota.hasRoomFor(0)],
       [true, false, true],
     );
-    assert.match(quota.refusal().message, /^etcdserver: mvcc: database space exceeded: .* memory/);
+    assert.equal(quota.refusal().message, 'etcdserver: mvcc: database space exceeded');
+    assert.match(quota.refusal().explanation ?? '', /quota of memory/);
     indexMemory.memoryBytes = QUOTA_BYTES * 0.8;
     await deleteDownTo(0.1);
     assert.equal(state.isRaised, false);

@@ -20,8 +20,9 @@ export class GrpcError extends Error {
   /** The status message exactly as the server sent it. */
   readonly details: string;
 
-  constructor(code: number, details: string) {
-    super(`${status[code] ?? code}: ${details}`);
+  /** `explanations` are the values of kvorum's own trailer. */
+  constructor(code: number, details: string, explanations: readonly unknown[] = []) {
+    super([status[code] ?? code, details, ...explanations].join(': '));
     this.name = 'GrpcError';
     this.code = code;
     this.details = details;
@@ -95,7 +96,8 @@ export class GrpcClient {
         metadataOf(options),
         callOptions(options, DEFAULT_TIMEOUT_MS),
         (error: ServiceError | null, response?: Buffer) => {
-          if (error !== null) reject(new GrpcError(error.code, error.details));
+          if (error !== null)
+            reject(new GrpcError(error.code, error.details, error.metadata?.get('kvorum-details')));
           else if (response === undefined) reject(new GrpcError(status.INTERNAL, 'no response'));
           else resolve(response);
         },

@@ -1,4 +1,4 @@
-import { EtcdError, GrpcCode, RpcError } from '../../base/errors.js';
+import { GrpcCode, RpcError } from '../../base/errors.js';
 import {
   Compare_CompareResult as CompareResult,
   Compare_CompareTarget as CompareTarget,
@@ -153,7 +153,7 @@ export class CallerRequests {
     if (this.#server.quota.hasRoomFor(costBytes)) return;
     withInnerErrors(check);
     await new Promise<void>((resolve) => this.#server.raiseNoSpaceAlarm(resolve));
-    throw innerError(new EtcdError('NoSpace'));
+    throw innerError(this.#server.quota.refusal());
   }
 
   #propose(
@@ -172,7 +172,8 @@ export class CallerRequests {
 
 /** Converts an error to the form in which etcd's internal client returns it. */
 export function innerError(error: Error): RpcError {
-  return new RpcError(GrpcCode.unknown, error.message);
+  const explanation = error instanceof RpcError ? error.explanation : undefined;
+  return new RpcError(GrpcCode.unknown, error.message, explanation);
 }
 
 export function withInnerErrors<Result>(act: () => Result): Result {

@@ -1,10 +1,11 @@
-import { GrpcCode, RpcError } from '../../base/errors.js';
+import { EtcdError } from '../../base/errors.js';
+import type { LimitedLog } from '../../base/limited-log.js';
 
 /** The value of a flag, where 0 means no limit, and its name. */
 export type Limit = readonly [value: number, flag: string];
 
 export interface AllowanceOptions {
-  /** The beginning of an error's text. */
+  /** The beginning of the text that explains a refusal. */
   readonly refusal: string;
   readonly count: Limit;
   readonly bytes: Limit;
@@ -22,11 +23,13 @@ const UNUSED: Readonly<Usage> = { count: 0, bytes: 0 };
 /** Counts what clients hold on this member, by number and by size, for each client and for all. */
 export class Allowance<Client> {
   readonly #options: AllowanceOptions;
+  readonly #log: LimitedLog | undefined;
   readonly #total: Usage = { ...UNUSED };
   /** Only clients that hold something. */
   readonly #byClient = new Map<Client, Usage>();
 
-  constructor(options: AllowanceOptions) {
+  constructor(options: AllowanceOptions, log?: LimitedLog) {
+    this.#log = log;
     this.#options = options;
   }
 
@@ -52,11 +55,14 @@ export class Allowance<Client> {
 
   /**
    * Counts one more until the function that is returned is called.
-   * @throws RpcError at a limit
+   * @throws EtcdError RequestTooManyRequests at a limit
    */
   take(client: Client, sizeBytes: number): () => void {
     const refusal = this.refusalOf(client, sizeBytes);
-    if (refusal !== undefined) throw new RpcError(GrpcCode.resourceExhausted, refusal);
+    if (refusal !== undefined) {
+      this.#log?.warn('refused a request', { reason: refusal });
+      throw new EtcdError('RequestTooManyRequests', refusal);
+    }
     this.add(client, sizeBytes);
     return () => this.remove(client, sizeBytes);
   }

@@ -1,4 +1,5 @@
 import type { ClientLimits } from '../../base/client-limits.js';
+import type { LimitedLog } from '../../base/limited-log.js';
 import type { KvorumServer } from '../../server/index.js';
 import { Allowance } from './allowance.js';
 import { AuthLimits, LeaseLimit } from './replicated.js';
@@ -13,7 +14,7 @@ export interface Limits {
   readonly auth: AuthLimits;
 }
 
-export function createLimits(server: KvorumServer, limits: ClientLimits): Limits {
+export function createLimits(server: KvorumServer, limits: ClientLimits, log: LimitedLog): Limits {
   return {
     watches: new Allowance({
       refusal: 'etcdserver: too many watches',
@@ -21,17 +22,20 @@ export function createLimits(server: KvorumServer, limits: ClientLimits): Limits
       bytes: [limits.maxWatchBytes, '--max-watch-bytes'],
       clientPercent: limits.maxClientPercent,
     }),
-    waitingCalls: waitingCallsAllowance(limits),
+    waitingCalls: waitingCallsAllowance(limits, log),
     leases: new LeaseLimit(server, limits.maxLeases),
     auth: new AuthLimits(server, limits),
   };
 }
 
-export function waitingCallsAllowance(limits: ClientLimits): Allowance<string> {
-  return new Allowance({
-    refusal: 'etcdserver: too many requests',
-    count: [limits.maxWaitingLocks, '--max-waiting-locks'],
-    bytes: [limits.maxWaitingLockBytes, '--max-waiting-lock-bytes'],
-    clientPercent: limits.maxClientPercent,
-  });
+export function waitingCallsAllowance(limits: ClientLimits, log?: LimitedLog): Allowance<string> {
+  return new Allowance(
+    {
+      refusal: 'too many calls wait for a lock or an election',
+      count: [limits.maxWaitingLocks, '--max-waiting-locks'],
+      bytes: [limits.maxWaitingLockBytes, '--max-waiting-lock-bytes'],
+      clientPercent: limits.maxClientPercent,
+    },
+    log,
+  );
 }

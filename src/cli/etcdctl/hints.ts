@@ -10,7 +10,8 @@ const HINTS: readonly (readonly [answer: string, hint: string])[] = [
   ],
   [
     'mvcc: database space exceeded',
-    'Delete keys that are not needed, then run: compaction, defrag --cluster, alarm disarm.',
+    'Delete keys that are not needed, then run: compaction, defrag --cluster, alarm disarm. ' +
+      '`endpoint status` tells if memory is what has run out.',
   ],
   [
     'user name is empty',

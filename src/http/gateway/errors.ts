@@ -45,6 +45,7 @@ export function sendError(exchange: Exchange, error: RpcError): void {
   const headers = isUnknownUser
     ? { ...JSON_HEADERS, 'Www-Authenticate': error.message }
     : JSON_HEADERS;
-  const { code, message } = error;
-  exchange.send(httpStatusOf(error), headers, JSON.stringify({ code, message }));
+  const { code, message, explanation } = error;
+  const details = explanation === undefined ? {} : { 'Kvorum-Details': explanation };
+  exchange.send(httpStatusOf(error), { ...headers, ...details }, JSON.stringify({ code, message }));
 }

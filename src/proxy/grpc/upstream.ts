@@ -1,6 +1,6 @@
 import { type ClientDuplexStream, Metadata, type ServiceError } from '@grpc/grpc-js';
 import type { Clock } from '../../base/clock.js';
-import { EtcdError, GrpcCode, RpcError } from '../../base/errors.js';
+import { DETAILS_TRAILER, EtcdError, GrpcCode, RpcError } from '../../base/errors.js';
 import type { CallContext, TlsConnector } from '../../transport/index.js';
 import { Endpoint, type EndpointOptions } from './endpoint.js';
 import { Waiter } from './waiter.js';
@@ -268,6 +268,6 @@ function metadataOf(headers: CallerHeaders): Metadata {
 }
 
 /** Converts the status of a member's response to the client's status. */
-export function toRpcError({ code, details }: ServiceError): RpcError {
-  return new RpcError(code, details);
+export function toRpcError({ code, details, metadata }: ServiceError): RpcError {
+  return new RpcError(code, details, metadata?.get(DETAILS_TRAILER)[0]?.toString());
 }

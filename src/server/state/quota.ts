@@ -1,4 +1,4 @@
-import { EtcdError, GrpcCode, RpcError } from '../../base/errors.js';
+import { EtcdError } from '../../base/errors.js';
 import { availableMemoryBytes, heapLimitBytes } from '../../base/process-limits.js';
 import type { Lessor } from '../../lease/index.js';
 import type { MvccStore } from '../../mvcc/index.js';
@@ -92,12 +92,15 @@ export class Quota {
     return this.usedBytes + costBytes < this.limitBytes && this.memoryShare < 1;
   }
 
-  /** The error for a request without room. It begins with etcd's text. */
-  refusal(): RpcError {
-    const error = new EtcdError('NoSpace');
-    if (this.memoryShare < 1) return error;
-    const cause = 'the key index has reached its quota of memory (--quota-memory-bytes)';
-    return new RpcError(GrpcCode.resourceExhausted, `${error.message}: ${cause}`);
+  /** What etcd's error and alarm do not tell; undefined unless the quota of memory is used up. */
+  get explanation(): string | undefined {
+    if (this.memoryShare < 1) return undefined;
+    return 'the key index has reached its quota of memory (--quota-memory-bytes)';
+  }
+
+  /** The error for a request without room. */
+  refusal(): EtcdError {
+    return new EtcdError('NoSpace', this.explanation);
   }
 }
 

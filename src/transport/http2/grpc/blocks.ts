@@ -1,4 +1,4 @@
-import { GrpcCode, type RpcError } from '../../../base/errors.js';
+import { DETAILS_TRAILER, GrpcCode, type RpcError } from '../../../base/errors.js';
 import { encodeLiteral, STATUS_200 } from '../hpack/encoder.js';
 
 /**
@@ -37,7 +37,9 @@ export const OK_TRAILERS = Buffer.concat([
 /** The trailers of a call; null means success. */
 export function trailersBlock(error: RpcError | null): Buffer {
   if (error === null) return OK_TRAILERS;
-  return statusFields(error.code, error.message);
+  const status = statusFields(error.code, error.message);
+  if (error.explanation === undefined) return status;
+  return Buffer.concat([status, encodeLiteral(DETAILS_TRAILER, error.explanation)]);
 }
 
 /** A response that consists only of trailers: headers and status in one block. */
