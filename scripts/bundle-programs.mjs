@@ -164,7 +164,7 @@ await warmClient();
 await bundle('kvorum', {
   entryPoints: ['dist/src/cli/programs.js'],
   // Only s3:// URLs need these, and all that is in the bundle is read at each start.
-  external: ['@aws-sdk/*', '@smithy/*', 'http-proxy-agent', 'https-proxy-agent', 'proxy-from-env'],
+  external: ['@aws-sdk/*', '@smithy/*', 'http-proxy-agent', 'https-proxy-agent'],
   plugins: [moduleUrls, lazyModules, levelBinding],
   banner: `${MODULE_URL}\n${LOAD_LEVEL_BINDING}`,
 });

@@ -30,6 +30,8 @@ const ALLOWED = {
   // The limits that the operating system sets to this process.
   'base/process-limits.ts': ['disk'],
   'base/cgroups.ts': ['disk'],
+  // It only parses addresses.
+  'base/go/proxy.ts': ['network'],
   // Where keys lie in a table of hashes, which nobody sees.
   'mvcc/key-index/key-table.ts': ['randomness'],
   // Threads of their own, beside the member: sweeps of large compactions, and hashes of passwords.

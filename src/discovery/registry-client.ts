@@ -6,7 +6,8 @@ import {
   type ServiceError,
   status,
 } from '@grpc/grpc-js';
-import { proxyOption, splitEndpoint } from '../base/go/endpoint.js';
+import { splitEndpoint } from '../base/go/endpoint.js';
+import { grpcRoute } from '../base/go/proxy.js';
 import { prefixEnd } from '../base/prefix-end.js';
 import type { DiscoveryConfig } from '../config/index.js';
 import { DialerCredentials } from '../transport/grpc-js-credentials.js';
@@ -66,11 +67,12 @@ export class RegistryClient implements Registry {
     let tls: TlsClient | undefined;
     this.#clients = config.endpoints.map((endpoint) => {
       const { target, isSecure } = parseEndpoint(endpoint, usesTls(config));
-      const options = { ...keepalive, ...proxyOption(target, process.env) };
-      if (!isSecure) return new Client(target, credentials.createInsecure(), options);
+      const route = grpcRoute(target, process.env);
+      const options = { ...keepalive, ...route.options };
+      if (!isSecure) return new Client(route.target, credentials.createInsecure(), options);
       tls ??= tlsClientOf(config);
       const dial = tlsDialer(tls, { host: config.serverName || hostOf(target) });
-      return new Client(target, new DialerCredentials(dial), options);
+      return new Client(route.target, new DialerCredentials(dial), options);
     });
   }
 

@@ -1,5 +1,5 @@
 import { Client, credentials, type ServiceError, status } from '@grpc/grpc-js';
-import { proxyOption } from '../base/go/endpoint.js';
+import { grpcRoute } from '../base/go/proxy.js';
 import { EXPORT_PATH } from './otlp.js';
 import { type Collector, CollectorUnreachableError } from './span-queue.js';
 
@@ -22,9 +22,9 @@ export class GrpcCollector implements Collector {
 
   send(request: Buffer): Promise<void> {
     return new Promise((resolve, reject) => {
-      const proxy = proxyOption(this.#address, process.env);
+      const { target, options: channel } = grpcRoute(this.#address, process.env);
       // Throws for an invalid address.
-      this.#client ??= new Client(this.#address, credentials.createInsecure(), proxy);
+      this.#client ??= new Client(target, credentials.createInsecure(), channel);
       const options = { deadline: Date.now() + TIMEOUT_MS };
       const answered = (error: ServiceError | null): void => {
         if (error === null) resolve();

@@ -7,7 +7,7 @@ import { connect as connectSocket } from 'node:net';
 import { pipeline } from 'node:stream';
 import test, { type TestContext } from 'node:test';
 import { CertificateAuthority, requireOpenssl } from '../support/certificates.js';
-import { startMember } from '../support/member.js';
+import { preloading, startMember } from '../support/member.js';
 import { type Answer, listen, type Misbehaviour, s3Error, startRelay } from './s3-relay.js';
 import { sdkAt, startS3Server } from './s3-server.js';
 import { backupMetric, connect, etcdutlWith, untilHealth, untilSaved } from './saved.js';
@@ -175,7 +175,9 @@ test('a backup in a bucket', { concurrency: 3 }, async (t) => {
     t.test('a private authority and a proxy are used', async (t) => {
       if (!requireOpenssl(t)) return;
       const authority = CertificateAuthority.create(t);
-      const { certFile, keyFile } = authority.issue('s3');
+      const { certFile, keyFile } = authority.issue('s3', {
+        names: ['IP:127.0.0.1', 'DNS:s3.corp.test'],
+      });
       const tls = { cert: readFileSync(certFile), key: readFileSync(keyFile) };
       const { variables } = await startRelay(t, direct, tls);
       const url = 's3://backups/private';
@@ -183,8 +185,17 @@ test('a backup in a bucket', { concurrency: 3 }, async (t) => {
       assert.match(stderr, /certificate.*; name its authority in AWS_CA_BUNDLE/);
       const trusting = { ...variables, AWS_CA_BUNDLE: authority.caFile };
       const proxy = await startProxy(t, Number(new URL(variables.AWS_ENDPOINT_URL ?? '').port));
-      const proxied = { ...trusting, ...NO_PROXIES, HTTPS_PROXY: proxy.url };
-      const past = await etcdutlWith({ ...proxied, NO_PROXY: '127.0.0.1' }, 'backup', 'list', url);
+      // This machine is never reached through a proxy, so it gets another name.
+      const proxied = {
+        ...trusting,
+        ...NO_PROXIES,
+        ...preloading(
+          'import dns from "node:dns"; const { lookup } = dns; dns.lookup = (_, ...rest) => lookup("127.0.0.1", ...rest)',
+        ),
+        AWS_ENDPOINT_URL: variables.AWS_ENDPOINT_URL?.replace('127.0.0.1', 's3.corp.test') ?? '',
+        HTTPS_PROXY: proxy.url,
+      };
+      const past = await etcdutlWith({ ...proxied, NO_PROXY: 'corp.test' }, 'backup', 'list', url);
       assert.deepEqual([past.exitCode, proxy.tunnels], [0, 0]);
       await assertWorks(t, url, proxied);
       assert.ok(proxy.tunnels > 0);

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { Resolver } from 'node:dns/promises';
 import { test } from 'node:test';
 import { systemClock } from '../../src/base/clock.js';
-import { proxyOption, splitEndpoint } from '../../src/base/go/endpoint.js';
+import { splitEndpoint } from '../../src/base/go/endpoint.js';
 import { silentLogger } from '../../src/base/logger.js';
 import { type NameSources, SystemNames } from '../../src/base/system-names.js';
 import { defaultConfig } from '../../src/config/index.js';
@@ -98,12 +98,4 @@ test('endpoints may have a zone, and a host may be called http', () => {
     isUnix: false,
     isSecure: undefined,
   });
-});
-
-test('gRPC passes a proxy only by https_proxy, and not to this machine', () => {
-  const isUsed = (address: string, variable: string) =>
-    proxyOption(address, { [variable]: 'http://127.0.0.1:1' })['grpc.enable_http_proxy'] === 1;
-  assert.equal(isUsed('collector.test:4317', 'http_proxy'), false);
-  assert.equal(isUsed('collector.test:4317', 'https_proxy'), true);
-  assert.equal(isUsed('localhost:4317', 'https_proxy'), false);
 });

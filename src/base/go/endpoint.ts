@@ -25,13 +25,3 @@ export function splitEndpoint(endpoint: string): EndpointParts {
     isSecure: scheme === undefined ? undefined : /s$/i.test(scheme),
   };
 }
-
-/**
- * The option of grpc-js that decides on a proxy as Go's gRPC does: `http_proxy` does not count,
- * and this machine is reached directly.
- */
-export function proxyOption(address: string, environment: NodeJS.ProcessEnv) {
-  const isLocal = /^(?:unix|localhost|127(?:\.\d+){3}|\[::1\]):/i.test(address);
-  const isWanted = Boolean(environment.https_proxy || environment.grpc_proxy);
-  return { 'grpc.enable_http_proxy': isWanted && !isLocal ? 1 : 0 };
-}

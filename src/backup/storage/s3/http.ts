@@ -2,8 +2,8 @@ import type { ClientRequest } from 'node:http';
 import { Readable } from 'node:stream';
 import { createSecureContext, type SecureContext } from 'node:tls';
 import { NodeHttpHandler } from '@smithy/node-http-handler';
-import { getProxyForUrl } from 'proxy-from-env';
 import type { Clock } from '../../../base/clock.js';
+import { proxyFor } from '../../../base/go/proxy.js';
 import { agentsFor } from './agents.js';
 
 /** For calls that name no time of their own: those for credentials. */
@@ -102,7 +102,11 @@ export class S3Http {
   }
 
   #handlerFor({ protocol, hostname, port }: HttpRequest): NodeHttpHandler {
-    const proxy = getProxyForUrl(`${protocol}//${hostname}${port ? `:${port}` : ''}`);
+    const target = new URL(`${protocol}//${hostname}${port ? `:${port}` : ''}`);
+    const proxy = proxyFor(target, process.env)?.href ?? '';
+    if (proxy !== '' && !/^https?:/.test(proxy)) {
+      throw new Error(`only http and https proxies are supported: add ${hostname} to NO_PROXY`);
+    }
     const options = { keepAlive: true, ...this.#trust };
     const handler = this.#handlers.get(proxy) ?? new NodeHttpHandler(agentsFor(proxy, options));
     this.#handlers.set(proxy, handler);
