@@ -63,3 +63,8 @@ function distance(a: string, b: string): number {
   }
   return previous[b.length] ?? 0;
 }
+
+/** The name from which `word` differs only in case and dashes. */
+export function sameName(word: string, names: readonly string[]): string | undefined {
+  return names.find((name) => plain(name) === plain(word));
+}

@@ -3,7 +3,7 @@
  * do so with every later version. So the required fields are named here, and every field that
  * {@link Config} gains is optional for programs and gets its default.
  */
-import { misspelledName } from '../base/spelling.js';
+import { misspelledName, sameName } from '../base/spelling.js';
 import { formatAuthToken, parseAuthToken } from './auth-token.js';
 import type { BackupConfig } from './backup.js';
 import type { AuthTokenConfig, Config, DiscoveryConfig } from './config.js';
@@ -86,8 +86,8 @@ const TEXT_DEFAULTS: TextFields = {
  */
 export function completeConfig(fields: Partial<AnyConfig> = {}): Config {
   const defaults = defaultConfig();
-  checkFields(fields, { ...defaults, ...TEXT_DEFAULTS, authToken: undefined });
-  const given = withoutUndefined(fields);
+  const models = { ...defaults, ...TEXT_DEFAULTS, authToken: undefined };
+  const given = withoutUndefined(checkedFields(fields, models));
   const { authToken = 'simple', authTokenTtlSeconds = TEXT_DEFAULTS.authTokenTtlSeconds } = given;
   return Object.freeze({
     ...defaults,
@@ -121,28 +121,51 @@ function withoutUndefined<Shape extends object>(fields: Shape): Partial<Shape> {
 
 /**
  * Does for JavaScript what the compiler does for TypeScript: the text 'false' would be true. A
- * field whose default is undefined may hold anything. Unknown fields pass unless they are
- * misspelled: a program may keep settings of its own in the same object.
+ * field whose default is undefined may hold anything.
  */
-function checkFields(given: object, defaults: object, prefix = ''): void {
+function checkedFields<Shape extends object>(given: Shape, defaults: object, prefix = ''): Shape {
   const known = new Map<string, unknown>(Object.entries(defaults));
+  let checked = given;
   for (const [name, value] of Object.entries(given)) {
-    const path = prefix + name;
-    const meant = known.has(name) ? undefined : misspelledName(name, [...known.keys()]);
-    if (meant !== undefined) {
-      throw new TypeError(
-        `a configuration has no field ${JSON.stringify(path)}. Did you mean ${meant}?`,
-      );
-    }
+    if (value === undefined) continue;
+    if (!known.has(name)) checkUnknownField(given, name, [...known.keys()], prefix);
     const model = known.get(name);
-    if (value === undefined || model === undefined) continue;
+    if (model === undefined) continue;
+    const path = prefix + name;
     const type = typeName(model);
-    if (typeName(value) !== type) throw new TypeError(`${path} must be ${type}`);
-    if (type === 'an object') checkFields(value, model as object, `${path}.`);
+    let taken = value;
+    if (typeName(value) !== type) taken = converted(value, type, path);
+    else if (type === 'an object') taken = checkedFields(value, model as object, `${path}.`);
     if (/^listen.*Urls$/.test(path) && !value.every(hasAddress)) {
       throw new TypeError(`${path} takes objects like ${LISTEN_URL_EXAMPLE}`);
     }
+    if (taken !== value) checked = { ...checked, [name]: taken };
   }
+  return checked;
+}
+
+/** A program may keep settings of its own in the same object. But `trustedCAFile` is ours, and would be lost. */
+function checkUnknownField(given: object, name: string, known: string[], prefix: string): void {
+  const meant = misspelledName(name, known);
+  if (meant === undefined) return;
+  const text = `a configuration has no field ${JSON.stringify(prefix + name)}. Did you mean ${meant}?`;
+  const isLost =
+    sameName(name, known) !== undefined && Reflect.get(given, name) !== Reflect.get(given, meant);
+  if (isLost) throw new TypeError(text);
+  process.emitWarning(text);
+}
+
+/** Takes a value of another type, with a warning, if JavaScript reads it as it is meant: '100', or 1 for true. */
+function converted(value: unknown, type: string, path: string): unknown {
+  const text = `${path} must be ${type}`;
+  let result: unknown;
+  if (type === 'a number' && /^-?\d+(?:\.\d+)?$/.test(String(value))) result = Number(value);
+  else if (type === 'a boolean' && (!value || /^(?:1|true|yes|on)$/i.test(String(value))))
+    result = Boolean(value);
+  else if (type === 'a string' && typeof value === 'number') result = String(value);
+  else throw new TypeError(text);
+  process.emitWarning(text);
+  return result;
 }
 
 function typeName(value: unknown): string {

@@ -69,7 +69,7 @@ export function startCluster(options: WithSizes<ClusterOptions>): Promise<Cluste
 export function startCluster(options?: ClusterOptions): Promise<Cluster>;
 export function startCluster(options: WithSizes<ClusterOptions> = {}): Promise<Cluster> {
   return stayAwake(async () => {
-    refuseDataDir(options);
+    warnOfDataDir(options);
     checkOptions('startCluster', options, OPTION_NAMES);
     const { members: count = 3, flags, log } = options;
     if (!Number.isInteger(count) || count < 1) {
@@ -96,12 +96,12 @@ export function startCluster(options: WithSizes<ClusterOptions> = {}): Promise<C
 }
 
 /** The types have no directory, but JavaScript may give one, and expect its data there. */
-function refuseDataDir(options: {
+function warnOfDataDir(options: {
   readonly dataDir?: unknown;
   readonly flags?: FlagValues | undefined;
 }): void {
   if ((options?.dataDir ?? options?.flags?.['data-dir']) === undefined) return;
-  throw new TypeError('startCluster keeps no data: use startServer({ dataDir }) for each member');
+  process.emitWarning('startCluster keeps no data: use startServer({ dataDir }) for each member');
 }
 
 /** If most members run, an election takes one or two election timeouts. */

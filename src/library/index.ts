@@ -46,7 +46,7 @@ export function startServer(options: WithSizes<ServerOptions>): Promise<Server>;
  * const client = new Etcd3({ hosts: etcd.url });
  * ```
  *
- * Rejects if the port or directory cannot be used, or an option or flag is unknown or invalid.
+ * Rejects if the port or directory cannot be used, an option is invalid, or a flag unknown or invalid.
  */
 export function startServer(options?: ServerOptions): Promise<Server>;
 export async function startServer(

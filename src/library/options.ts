@@ -1,4 +1,4 @@
-import { didYouMean, misspelledName } from '../base/spelling.js';
+import { didYouMean, misspelledName, sameName } from '../base/spelling.js';
 import { FLAG_NAMES, type SizeFlagName } from '../config/index.js';
 
 type Unit = `${'k' | 'K' | 'M' | 'G' | 'T'}${'' | 'i'}${'' | 'B'}`;
@@ -15,23 +15,37 @@ export type WithSizes<Options extends { readonly flags?: unknown }> = Omit<Optio
 };
 
 /**
- * Refuses options that would be ignored: with `datadir` for `dataDir`, the data would go to a
- * temporary directory and be deleted.
+ * Warns of options that are ignored: a program may keep settings of its own in the same object. It
+ * refuses what would go wrong: with `datadir` for `dataDir`, the data would be deleted.
  * @throws TypeError
  */
 export function checkOptions(caller: string, options: unknown, known: readonly string[]): void {
   if (!isRecord(options)) {
-    throw new TypeError(`${caller} takes an object with the options ${known.join(', ')}`);
+    const text = `${caller} takes an object with the options ${known.join(', ')}`;
+    if (options === null || typeof options === 'string') throw new TypeError(text);
+    // As a callback, it gets whatever its caller passes.
+    process.emitWarning(text);
+    return;
   }
   for (const [name, value] of Object.entries(options)) {
     if (value === undefined || known.includes(name)) continue;
-    throw new TypeError(`${caller} has no option ${JSON.stringify(name)}. ${hintFor(name, known)}`);
+    const text = `${caller} has no option ${JSON.stringify(name)}. ${hintFor(name, known)}`;
+    const losesData = sameName(name, known) === 'dataDir' && options.dataDir === undefined;
+    if (losesData) throw new TypeError(text);
+    process.emitWarning(text);
   }
   const { dataDir, members, flags } = options;
-  if (typeof (dataDir ?? '') !== 'string') throw new TypeError('dataDir must be a string');
-  if (typeof (members ?? 0) !== 'number') throw new TypeError('members must be a number');
-  checkFlags(flags ?? {});
+  if (known.includes('dataDir') && !isPath(dataDir ?? ''))
+    throw new TypeError('dataDir must be a string');
+  if (known.includes('members') && typeof (members ?? 0) !== 'number')
+    throw new TypeError('members must be a number');
+  // `isLarge && { … }` and an empty list hold no flags.
+  if (Object.keys(flags ?? {}).length > 0) checkFlags(flags);
 }
+
+/** A Buffer, or an object of a library for paths, turns into the right text; a URL does not. */
+const isPath = (value: unknown): boolean =>
+  typeof value === 'string' || (isRecord(value) && !/^(?:\[object |\w+:\/\/)/.test(String(value)));
 
 const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>
   typeof value === 'object' && value !== null && !Array.isArray(value);

@@ -1,15 +1,37 @@
 /** What the library makes of its arguments, before anything is started. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { type TestContext, test } from 'node:test';
 import * as embed from '../../src/embed/index.js';
 import { defaultConfig, startCluster, startServer } from '../../src/library/index.js';
 
-test('an unknown option is refused, with the nearest right one', async () => {
+function warningsOf(t: TestContext): string[] {
+  const warnings: string[] = [];
+  t.mock.method(process, 'emitWarning', (text: string) => warnings.push(text));
+  return warnings;
+}
+
+test('an unknown option gets a warning with the nearest right one, and the server starts', async (t) => {
+  const warnings = warningsOf(t);
+  const settings = { port: 0, flags: false, members: ['ann'], ports: [1], quotaBackendBytes: 1 };
+  await (await Reflect.apply(startServer, undefined, [settings])).stop();
+  assert.deepEqual(warnings, [
+    'startServer has no option "members". Its options are port, dataDir, log, flags.',
+    'startServer has no option "ports". Did you mean port?',
+    `startServer has no option "quotaBackendBytes". Did you mean flags: { 'quota-backend-bytes': … }?`,
+  ]);
+});
+
+test('a field whose meaning is plain, or whose name is only similar, gets a warning', (t) => {
+  const warnings = warningsOf(t);
+  const given = { maxTxnOps: '200', preVote: 0, name: 1, names: ['a'] };
+  const { maxTxnOps, preVote, name } = Reflect.apply(defaultConfig, undefined, [given]);
+  assert.deepEqual([maxTxnOps, preVote, name, warnings.length], [200, false, '1', 4]);
+});
+
+test('an unknown flag, and an option that would lose the data, are refused', async () => {
   const cases: [unknown, RegExp][] = [
     [{ datadir: 'data' }, /startServer has no option "datadir"\. Did you mean dataDir\?$/],
     [{ 'data-dir': 'data' }, /Did you mean dataDir\?$/],
-    [{ quotaBackendBytes: 1 }, /Did you mean flags: \{ 'quota-backend-bytes': … \}\?$/],
-    [{ folder: 'data' }, /Its options are port, dataDir, log, flags\.$/],
     [{ flags: { 'max-txn-op': 5 } }, /-max-txn-op\. Did you mean --max-txn-ops\?$/],
     ['data', /startServer takes an object/],
     [null, /startServer takes an object/],
@@ -18,8 +40,6 @@ test('an unknown option is refused, with the nearest right one', async () => {
   for (const [options, message] of cases) {
     await assert.rejects(Reflect.apply(startServer, undefined, [options]), message);
   }
-  // @ts-expect-error There is no such option.
-  await assert.rejects(startCluster({ member: 5 }), /Did you mean members\?$/);
 });
 
 test('an option of another type is refused, and not turned into a text', async () => {
@@ -37,9 +57,15 @@ test('an option of another type is refused, and not turned into a text', async (
   await assert.rejects(startCluster({ members: '3' }), /members must be a number$/);
 });
 
-test('a cluster refuses a directory for its data, which it would not keep', async () => {
+test('a cluster warns of a directory for its data, which it does not keep', async (t) => {
+  const warnings = warningsOf(t);
   for (const options of [{ dataDir: 'data' }, { flags: { 'data-dir': 'data' } }]) {
-    await assert.rejects(Reflect.apply(startCluster, undefined, [options]), /keeps no data/);
+    // The number of members is checked next, and spares this test a cluster.
+    await assert.rejects(
+      Reflect.apply(startCluster, undefined, [{ ...options, members: 0 }]),
+      /cannot have 0 members/,
+    );
+    assert.match(warnings.splice(0).join(), /keeps no data/);
   }
 });
 
