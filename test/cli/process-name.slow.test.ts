@@ -7,7 +7,7 @@ import { programAt } from '../support/programs.js';
 import { repositoryRoot } from '../support/repository.js';
 
 for (const name of ['etcd', 'kvorum']) {
-  test(`a server started as ${name} has that name and its flags, but not its variables`, async (t) => {
+  test(`a server started as ${name} has that name, its path and its flags, but not its variables`, async (t) => {
     const member = await startMember(t, {
       program: programAt(join(repositoryRoot, 'bin', name)),
       flags: ['--max-txn-ops=77'],
@@ -15,7 +15,11 @@ for (const name of ['etcd', 'kvorum']) {
     });
     const read = (file: string): string => readFileSync(`/proc/${member.pid}/${file}`, 'utf8');
     assert.equal(read('comm'), `${name}\n`);
-    assert.match(read('cmdline'), new RegExp(`^${name} --name=default .* --max-txn-ops=77\0*$`));
+    const words = read('cmdline').replace(/\0+$/, '').split('\0');
+    assert.deepEqual(
+      [...words.slice(0, 3), words.at(-1)],
+      [name, join(repositoryRoot, 'bin', name), '--name=default', '--max-txn-ops=77'],
+    );
     assert.doesNotMatch(read('cmdline'), /secret/);
   });
 }
