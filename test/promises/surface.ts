@@ -1,7 +1,9 @@
 /** The public surface of a built package, one item a line, as its users can find it out. */
+
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import type { Command, CommandEntry } from '../../src/cli/framework/command.js';
 import type { Cleanup } from '../support/cleanup.js';
 import { runCommand } from '../support/command.js';
 import { temporaryFolder } from '../support/folders.js';
@@ -27,6 +29,7 @@ export async function currentSurface(cleanup: Cleanup): Promise<string[]> {
     ...listExports(cleanup),
     ...serverFlags,
     ...(await listCommands()),
+    ...(await listAbbreviations()),
     ...(await listServed(cleanup, serverFlags)),
   ];
   return [...new Set(lines)].sort();
@@ -103,6 +106,36 @@ async function listCommands(): Promise<string[]> {
   }
   const { bin } = JSON.parse(readFileSync(join(packageRoot, 'package.json'), 'utf8'));
   return [...lines, ...Object.keys(bin).map((name) => `program ${name}`)];
+}
+
+/** Each beginning of a word that selects a command. A new command must not take one away. */
+async function listAbbreviations(): Promise<string[]> {
+  const { commandsOf, resolveName } = await internal('cli/framework/command.js');
+  if (commandsOf === undefined) return [];
+  const lines: string[] = [];
+  const visit = async (
+    path: string,
+    commands: Readonly<Record<string, CommandEntry<unknown> | Command<unknown>>>,
+  ): Promise<void> => {
+    for (const [name, entry] of Object.entries(commands)) {
+      for (let word = name.slice(0, -1); word !== ''; word = word.slice(0, -1)) {
+        if (resolveName(commands, word) === name)
+          lines.push(`abbreviation ${path} ${word} = ${name}`);
+      }
+      // The groups of kvorum are those of etcdctl.
+      const loaded = 'load' in entry && path !== 'kvorum' ? await entry.load() : entry;
+      if ('commands' in loaded) await visit(`${path} ${name}`, loaded.commands);
+    }
+  };
+  const { ETCDCTL, KVORUM } = await internal('cli/etcdctl/registry.js');
+  const { ETCDUTL } = await internal('cli/etcdutl/registry.js');
+  for (const program of [ETCDCTL, ETCDUTL, KVORUM]) await visit(program.name, commandsOf(program));
+  await visit('etcd gateway', (await internal('cli/proxy/gateway.js')).gatewayCommands.commands);
+  await visit(
+    'etcd grpc-proxy',
+    (await internal('cli/proxy/grpc-proxy.js')).grpcProxyCommands.commands,
+  );
+  return lines;
 }
 
 /** The texts of the files below a folder of the package whose names end so. */

@@ -50,6 +50,7 @@ export const ETCDUTL: Program<UtlContext> = {
         },
         verify: {
           summary: "Checks the checksums of a member's store",
+          isAddition: true,
           load: async () => (await import('./verify.js')).verify,
         },
         version: {
