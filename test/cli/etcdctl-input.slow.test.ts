@@ -30,6 +30,16 @@ test('a transaction that cannot be taken whole changes nothing', async (t) => {
   assert.equal((await run(whole, 'txn')).stdout, 'SUCCESS\n\nOK\n\nt\ntwo words\n');
 });
 
+test('a transaction may have comments, and keys and values that look like them', async (t) => {
+  const endpoints = `--endpoints=${(await startMember(t)).clientUrl}`;
+  const stdin = `mod("a") = "0"; // new\n\nput a 1 # 'tis why\nput -- #b #2\nput c "3 # 4";\nget # d\n\n\n# end\nexit\n`;
+  assert.deepEqual(await runCommand(process.execPath, [ETCDCTL, endpoints, 'txn'], { stdin }), {
+    stdout: 'SUCCESS\n\nOK\n\nOK\n\nOK\n\n#b\n#2\na\n1\nc\n3 # 4\n',
+    stderr: "Warning: ignored: # ' tis why\nWarning: ignored: ;\nWarning: ignored: exit\n",
+    exitCode: 0,
+  });
+});
+
 test('an endpoint may be spelled as for the stock etcdctl', async (t) => {
   const stock = requireProgram(t, 'etcdctl');
   if (stock === undefined) return;

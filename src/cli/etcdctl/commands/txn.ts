@@ -11,7 +11,7 @@ import { type Invocation, resolveName } from '../../framework/command.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
 import { booleanOption } from '../../framework/options.js';
 import type { Command } from '../command.js';
-import { scanWord, trimSpaces } from '../go-spaces.js';
+import { findWords, scanWord, trimSpaces } from '../go-spaces.js';
 import { scanQuoted, splitWords } from '../go-syntax.js';
 import { inputLines, type LineReader } from '../lines.js';
 import { TXN } from '../methods.js';
@@ -22,6 +22,9 @@ import { put, putRequest } from './put.js';
 
 const invalidInput = (message: string): CommandError =>
   new CommandError(EXIT.invalidInput, message);
+
+/** What may follow a complete line without changing its meaning: a separator, a comment, or both. */
+const REMARK = /^(?:[;,)]|&&)?\s*(?:#|\/\/|$)/;
 
 const RESULTS: Readonly<Record<string, Compare_CompareResult>> = {
   '=': Compare_CompareResult.EQUAL,
@@ -69,7 +72,7 @@ export function parseCompare(line: string): Init<Compare> {
     );
   }
   const { key, operator, value, rest } = scanned;
-  if (!/^(?:#.*)?$/.test(trimSpaces(rest))) {
+  if (!REMARK.test(trimSpaces(rest))) {
     throw invalidInput(
       `malformed comparison: ${line} (text after the value; write one comparison a line)`,
     );
@@ -108,6 +111,27 @@ export function parseCompare(line: string): Init<Compare> {
 }
 
 const OPERATIONS = { get, put, del };
+/** More than a request has with all its flags. */
+const MAX_REQUEST_WORDS = 64;
+
+/** A remark can only follow the second argument: a key or a value may begin with `#`, too. */
+function splitRemark(line: string): { request: string; remark: string } {
+  const words = findWords(line);
+  const { options = [] } =
+    Object.entries(OPERATIONS).find(([name]) => name.startsWith(words[0] ?? ''))?.[1] ?? {};
+  for (let count = 3; count < Math.min(words.length, MAX_REQUEST_WORDS); count++) {
+    const [request, remark] = [words.slice(0, count).join(' '), words.slice(count).join(' ')];
+    if (!REMARK.test(remark)) continue;
+    try {
+      const given = parseArguments(splitWords(request).slice(1), options).arguments;
+      if (given.length === 2) return { request, remark };
+    } catch (error) {
+      // The word is the value of a flag, or the line is refused later.
+      if (!(error instanceof UsageError)) throw error;
+    }
+  }
+  return { request: line, remark: '' };
+}
 
 /**
  * One operation: `get`, `put` or `del` with their usual arguments and options.
@@ -168,14 +192,30 @@ async function runTxn(session: Session, invocation: Invocation): Promise<void> {
     if (invocation.options.boolean('interactive')) session.terminal.write(`${text}\n`);
   };
   const reader = inputLines(session.terminal);
+  const warnOf = (text: string): void => {
+    if (text !== '') session.terminal.writeError(`Warning: ignored: ${text}\n`);
+  };
+  const parseRequest = (line: string): Promise<Init<RequestOp>> => {
+    const { request, remark } = splitRemark(line);
+    // `put title issue #5` may lack its quotes.
+    warnOf(remark);
+    return parseOperation(request);
+  };
   prompt('compares:');
   const compare = await readSection(reader, parseCompare);
   prompt('success requests (get, put, del):');
-  const success = await readSection(reader, parseOperation);
+  const success = await readSection(reader, parseRequest);
   prompt('failure requests (get, put, del):');
-  const failure = await readSection(reader, parseOperation);
-  const [further = ''] = trimSpaces(reader.unread).split('\n');
-  if (further !== '') throw invalidInput(`text after the transaction: ${further} (${SECTIONS})`);
+  const failure = await readSection(reader, parseRequest);
+  const further = reader.unread
+    .split('\n')
+    .map(trimSpaces)
+    .filter((line) => !REMARK.test(line));
+  const lost = further.find(
+    (line) => /^\w+\(/.test(line) || resolveName(OPERATIONS, scanWord(line).word) !== undefined,
+  );
+  if (lost !== undefined) throw invalidInput(`text after the transaction: ${lost} (${SECTIONS})`);
+  warnOf(further[0] ?? '');
   const response = await connection.unary(TXN, { compare, success, failure });
   session.print({ kind: 'txn', response });
 }
