@@ -1,20 +1,24 @@
 // Runs compiled tests with node's test runner, each file in a process of its own.
 //
 //   run-tests.mjs            the fast tier: x.test.js
-//   run-tests.mjs --slow     the slow tier: x.slow.test.js, and the compat tests over grpc-js
-//   run-tests.mjs --all      both
-//   run-tests.mjs PATH...    these files and folders, whatever their tier
+//   run-tests.mjs --slow     the slow tier: x.slow.test.js; with KVORUM_TEST_FULL=1 also x.full.test.js
+//   run-tests.mjs --all      both, at full size
+//   run-tests.mjs PATH...    these files and folders, whatever their tier, with all their output
+//   --record                 stores the files' times, by which later runs start the longest first
 //
 // A skip fails the fast tier. With CI set it fails every run, unless test/allowed-skips.json has it.
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { availableParallelism, devNull } from 'node:os';
-import { join, relative, resolve } from 'node:path';
-import { run } from 'node:test';
-import { spec } from 'node:test/reporters';
+import { join, relative } from 'node:path';
 import { parseArgs } from 'node:util';
-import { FailedTests } from './failed-tests.mjs';
+import { runFile } from './tests/run-file.mjs';
+import { printSummary } from './tests/summary.mjs';
+
+const { values: flags, positionals: paths } = parseArgs({
+  options: { slow: { type: 'boolean' }, all: { type: 'boolean' }, record: { type: 'boolean' } },
+  allowPositionals: true,
+});
+if (flags.all) process.env.KVORUM_TEST_FULL = '1';
 
 // Where it is set, every start of Node parses all certificates in that file, which takes longer
 // than the rest of the start. Tests that call a package registry get it back under this name.
@@ -31,8 +35,13 @@ process.env.AWS_SHARED_CREDENTIALS_FILE = devNull;
 
 const TESTS = join('dist', 'test');
 const isCi = !['', 'false', '0'].includes(process.env.CI ?? '');
+const isLong = process.env.KVORUM_TEST_LONG === '1';
+const isFull = isLong || process.env.KVORUM_TEST_FULL === '1';
 
-/** What talks to a whole server from outside, and must not be able to tell its carriers apart. */
+/**
+ * These talk to a whole server from outside, and must not be able to tell its carriers apart. The slow
+ * tier repeats the first over grpc-js, and at full size all of them.
+ */
 const COMPAT_TESTS = [
   'apiserver-trace',
   'bad-input',
@@ -51,60 +60,31 @@ const COMPAT_TESTS = [
 const FILES_AT_ONCE = Number(
   process.env.KVORUM_TEST_FILES_AT_ONCE ?? Math.max(4, availableParallelism() + 2),
 );
+if (!Number.isInteger(FILES_AT_ONCE) || FILES_AT_ONCE < 1) {
+  console.error('KVORUM_TEST_FILES_AT_ONCE must be a whole number, at least 1.');
+  process.exit(1);
+}
 
-/**
- * A file that takes longer hangs, and fails. On two busy cores the slowest take up to ten minutes.
- * In long mode some take hours.
- */
-const MAX_FILE_MINUTES = process.env.KVORUM_TEST_LONG === undefined ? 40 : Infinity;
+const SECONDS_PATH = new URL('../test/data/file-seconds.json', import.meta.url);
+const SKIPS_PATH = new URL('../test/allowed-skips.json', import.meta.url);
+const STORED_SECONDS = JSON.parse(readFileSync(SECONDS_PATH, 'utf8'));
+const ALLOWED_SKIPS = JSON.parse(readFileSync(SKIPS_PATH, 'utf8'));
+/** The order of shorter files does not matter, so their times are not stored. */
+const SHORT_SECONDS = 10;
 
-/** These run before the other slow tests, one kind after the other. */
-const PHASES = [
-  // They only compute, each on a processor of its own.
-  { files: ['sim/seeds'], filesAtOnce: FILES_AT_ONCE },
-  // It measures times.
-  { files: ['load/others-wait'], filesAtOnce: 1 },
-  // Each builds and installs the package several times.
-  { files: ['package/git-url', 'package/install'], filesAtOnce: Math.min(2, FILES_AT_ONCE) },
-];
+const tierOf = (file) => /\.(slow|full)\.test\.js$/.exec(file)?.[1] ?? 'fast';
+const nameOf = (file) => relative(TESTS, file).replace(/\.test\.js$/, '');
+const usualSeconds = (file) => STORED_SECONDS[nameOf(file)] ?? 0;
 
-/**
- * These take longest. They begin first, so that none of them runs alone at the end; those that
- * mostly compute are beside some that mostly wait.
- */
-const LONG_TESTS = [
-  'compat/differential/',
-  'cluster/agreement',
-  'sim/',
-  'durability/data-directory',
-  'cluster/heavy-requests',
-  'cli/etcdctl-long-work',
-  'server/apply/throws',
-  'kubernetes/',
-  'helm/',
-  'cluster/hung-disk',
-  'proxy/same-answers',
-  'docs/',
-  'load/',
-  'cli/kubeadm',
-  'durability/',
-  'compat/apiserver-trace',
-  'server/recovery/',
-  'proxy/',
-  'cli/etcd',
-  'cluster/',
-].map((name) => join(TESTS, name));
+/** A file that takes longer hangs. A busy machine must stay far below this. */
+function limitSecondsOf(file) {
+  if (isLong) return 24 * 3600;
+  if (isFull || tierOf(file) === 'full') return 40 * 60;
+  return Math.max(3 * 60, 6 * usualSeconds(file));
+}
 
-const ALLOWED_SKIPS = JSON.parse(
-  readFileSync(join(import.meta.dirname, '..', 'test', 'allowed-skips.json'), 'utf8'),
-);
-
-const failures = new FailedTests();
-
-const isSlow = (file) => file.endsWith('.slow.test.js');
-
-/** Node 20's own search would also run the helper modules. */
 function testFiles(path) {
+  if (!existsSync(path)) return [];
   if (statSync(path).isFile()) return [path];
   return readdirSync(path, { recursive: true })
     .filter((name) => name.endsWith('.test.js'))
@@ -112,118 +92,65 @@ function testFiles(path) {
     .sort();
 }
 
-function longestFirst(files) {
-  const rank = (file) => {
-    const found = LONG_TESTS.findIndex((name) => file.startsWith(name));
-    return found < 0 ? LONG_TESTS.length : found;
-  };
-  return files.toSorted((one, other) => rank(one) - rank(other));
-}
-
-/** Lists the skipped tests; returns whether all of them may be skipped. */
-function reportSkips(skips) {
-  if (skips.length > 0) console.log('\nSkipped:');
-  let areAllowed = true;
-  for (const { file, name, reason } of skips) {
-    const isListed = ALLOWED_SKIPS.some(
-      (allowed) => file.includes(allowed.file) && reason.includes(allowed.notice),
-    );
-    const isAllowed = isSlow(file) && (isListed || !isCi);
-    areAllowed &&= isAllowed;
-    if (!isAllowed) failures.add(file, name, `It may not be skipped: ${reason}`);
-    console.log(`  ${isAllowed ? '' : 'NOT ALLOWED: '}${file}: ${name}: ${reason}`);
-  }
-  return areAllowed;
-}
-
-/** Resolves to whether all tests of the files passed. */
-async function allPass(files, filesAtOnce = FILES_AT_ONCE) {
-  const results = run({
-    files: longestFirst(files).map((file) => resolve(file)),
-    concurrency: filesAtOnce,
-    timeout: MAX_FILE_MINUTES * 60_000,
-  });
-  let hasFailed = false;
-  const skips = [];
-  // With source maps, an event names the source of its file.
-  const fileOf = (path = '') => relative(TESTS, path).replace(/^(\.\.[\\/])+test[\\/]/, '');
-  failures.listenTo(results, fileOf);
-  results.on('test:fail', () => {
-    hasFailed = true;
-  });
-  results.on('test:pass', ({ file, name, skip, todo }) => {
-    const reason = skip ?? todo ?? false;
-    if (reason === false) return;
-    skips.push({ file: fileOf(file).replace(/\.ts$/, '.js'), name, reason: String(reason) });
-  });
-  for await (const text of results.compose(new spec())) process.stdout.write(text);
-  return reportSkips(skips) && !hasFailed;
-}
-
-/**
- * Runs the compat tests over the reference carrier, one file at a time and in a process of its own,
- * whose output is kept; resolves to a function that shows it and tells whether all passed.
- */
-async function runOverReferenceCarrier() {
-  const env = {
-    ...process.env,
-    KVORUM_TEST_TRANSPORT: 'grpc-js',
-    KVORUM_TEST_FILES_AT_ONCE: '1',
-  };
-  const args = [...process.execArgv, import.meta.filename, ...COMPAT_TESTS];
-  const child = spawn(process.execPath, args, { env, stdio: ['ignore', 'pipe', 'inherit', 'ipc'] });
-  const output = [];
-  child.stdout.on('data', (bytes) => output.push(bytes));
-  let failed = [];
-  child.on('message', (list) => {
-    failed = list;
-  });
-  const [code, signal] = await once(child, 'close');
-  for (const [title, ...lines] of failed) failures.list.push([`${title} (over grpc-js)`, ...lines]);
-  if (code !== 0 && failed.length === 0) {
-    failures.add('compat', 'the run over grpc-js', `its process ended with ${signal ?? code}`);
-  }
-  return () => {
-    console.log('\nAnd again over the reference carrier (KVORUM_TEST_TRANSPORT=grpc-js):');
-    process.stdout.write(Buffer.concat(output));
-    return code === 0;
-  };
-}
-
-async function runSlowTier(files) {
-  const outcomes = [];
-  let others = files;
-  for (const phase of PHASES) {
-    const belongs = (file) => phase.files.some((name) => file.startsWith(join(TESTS, name)));
-    outcomes.push(await allPass(others.filter(belongs), phase.filesAtOnce));
-    others = others.filter((file) => !belongs(file));
-  }
-  if (process.env.KVORUM_TEST_TRANSPORT !== undefined) {
-    outcomes.push(await allPass(others));
-  } else {
-    const again = runOverReferenceCarrier();
-    outcomes.push(await allPass(others, Math.max(1, FILES_AT_ONCE - 1)));
-    outcomes.push((await again)());
-  }
-  return outcomes.every(Boolean);
-}
-
-const { values: tiers, positionals: paths } = parseArgs({
-  options: { slow: { type: 'boolean' }, all: { type: 'boolean' } },
-  allowPositionals: true,
-});
-const files = (paths.length > 0 ? paths : [TESTS]).flatMap(testFiles);
-if (files.length === 0) {
-  console.error('no test files found: run npm run build first');
+function jobsIn(path) {
+  const files = testFiles(path);
+  if (files.length > 0) return files.map((file) => ({ file, title: nameOf(file) }));
+  console.error(`There are no test files in ${path}. Has npm run build been run?`);
   process.exit(1);
 }
-const outcomes = [];
-if (paths.length > 0) outcomes.push(await allPass(files));
-else {
-  if (!tiers.slow) outcomes.push(await allPass(files.filter((file) => !isSlow(file))));
-  if (tiers.slow || tiers.all) outcomes.push(await runSlowTier(files.filter(isSlow)));
+
+function chooseJobs() {
+  if (paths.length > 0) return paths.flatMap(jobsIn);
+  const slow = flags.slow || flags.all;
+  const tiers = { fast: flags.all || !flags.slow, slow, full: slow && isFull };
+  const jobs = jobsIn(TESTS).filter(({ file }) => tiers[tierOf(file)]);
+  if (!slow || process.env.KVORUM_TEST_TRANSPORT !== undefined) return jobs;
+  const repeats = (isFull ? COMPAT_TESTS : COMPAT_TESTS.slice(0, 1)).map((file) => ({
+    file,
+    title: `${nameOf(file)} over grpc-js`,
+    environment: { KVORUM_TEST_TRANSPORT: 'grpc-js' },
+  }));
+  return [...jobs, ...repeats];
 }
-// The run over the reference carrier leaves its failures to the run that has started it.
-if (process.send === undefined) failures.print();
-else process.send(failures.list);
-process.exitCode = outcomes.every(Boolean) ? 0 : 1;
+
+/** Turns a skip that is not allowed into a failure. */
+function judge(file, result) {
+  if (result.outcome !== 'skipped') return result;
+  const isListed = ALLOWED_SKIPS.some(
+    (allowed) => file.includes(allowed.file) && result.text.includes(allowed.notice),
+  );
+  if (tierOf(file) !== 'fast' && (isListed || !isCi)) return result;
+  return { ...result, outcome: 'failed', text: `It may not be skipped: ${result.text}` };
+}
+
+async function runJob({ file, title, environment }) {
+  const run = await runFile(file, { environment, limitSeconds: limitSecondsOf(file) });
+  const results = run.results.map((result) => ({ ...judge(file, result), file: title }));
+  const hasFailed = results.some(({ outcome }) => outcome === 'failed');
+  if (hasFailed || paths.length > 0) process.stdout.write(run.output);
+  console.log(`${hasFailed ? '✖' : '✔'} ${run.seconds.toFixed(1).padStart(6)} s  ${title}`);
+  return { title, results, hasFailed, seconds: run.seconds };
+}
+
+function recordSeconds(runs) {
+  const measured = Object.fromEntries(runs.map((run) => [run.title, Math.round(run.seconds)]));
+  const names = testFiles(TESTS).map(nameOf);
+  const rows = names.map((name) => [name, measured[name] ?? STORED_SECONDS[name] ?? 0]);
+  const kept = Object.fromEntries(rows.filter(([, seconds]) => seconds >= SHORT_SECONDS));
+  writeFileSync(SECONDS_PATH, `${JSON.stringify(kept, null, 2)}\n`);
+}
+
+// The longest begin first, so that none of them runs alone at the end.
+const waiting = chooseJobs().sort(
+  (one, other) => usualSeconds(other.file) - usualSeconds(one.file),
+);
+console.log(`Test files: ${waiting.length}, on Node.js ${process.version}`);
+const runs = [];
+await Promise.all(
+  Array.from({ length: FILES_AT_ONCE }, async () => {
+    while (waiting.length > 0) runs.push(await runJob(waiting.shift()));
+  }),
+);
+if (flags.record) recordSeconds(runs);
+printSummary(runs.flatMap(({ results }) => results));
+process.exitCode = runs.some(({ hasFailed }) => hasFailed) ? 1 : 0;

@@ -1,0 +1,80 @@
+// Runs one test file in a process group of its own, so that nothing that it starts outlives it.
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { constants, tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+
+/** So many of its last lines explain the failure of a whole file. */
+const LAST_LINES = 25;
+
+const folder = mkdtempSync(join(tmpdir(), 'kvorum-tests-'));
+const running = new Set();
+let started = 0;
+
+process.on('exit', () => {
+  for (const child of running) killGroup(child);
+  rmSync(folder, { recursive: true, force: true, maxRetries: 3 });
+});
+// A terminal does not signal the other groups.
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
+  process.on(signal, () => process.exit(128 + constants.signals[signal]));
+}
+
+function killGroup(child) {
+  try {
+    process.kill(-child.pid, 'SIGKILL');
+  } catch {
+    // The group is empty, or the system has no groups.
+    child.kill('SIGKILL');
+  }
+}
+
+/** Resolves to the file's `results` (see reporter.mjs), its `output` and its `seconds`. */
+export async function runFile(file, { environment, limitSeconds }) {
+  const outputPath = join(folder, `${++started}.log`);
+  const resultsPath = join(folder, `${started}.jsonl`);
+  writeFileSync(resultsPath, '');
+  const reporters = [
+    '--test-reporter=spec',
+    '--test-reporter-destination=stdout',
+    `--test-reporter=${new URL('./reporter.mjs', import.meta.url)}`,
+    `--test-reporter-destination=${resultsPath}`,
+  ];
+  const startMs = performance.now();
+  const log = openSync(outputPath, 'a');
+  const child = spawn(process.execPath, [...process.execArgv, ...reporters, resolve(file)], {
+    env: { ...process.env, ...environment },
+    stdio: ['ignore', log, log],
+    detached: true,
+  });
+  closeSync(log);
+  let trouble = await waitForEnd(child, limitSeconds);
+
+  const output = readFileSync(outputPath, 'utf8');
+  const lines = readFileSync(resultsPath, 'utf8').split('\n').slice(0, -1);
+  const results = lines.map((line) => JSON.parse(line));
+  if (results.length === 0) trouble ??= 'it has run no test';
+  const isExplained = child.exitCode === 1 && results.some(({ outcome }) => outcome === 'failed');
+  if (trouble !== undefined && !isExplained) {
+    const text = [trouble, ...output.split('\n').slice(-LAST_LINES)].join('\n');
+    results.push({ name: 'the whole file', outcome: 'failed', text });
+  }
+  return { results, output, seconds: (performance.now() - startMs) / 1000 };
+}
+
+/** Resolves to what was wrong with the end of the process, if anything. */
+async function waitForEnd(child, limitSeconds) {
+  running.add(child);
+  let hangs = false;
+  const timer = setTimeout(() => {
+    hangs = true;
+    killGroup(child);
+  }, limitSeconds * 1000);
+  const [code, signal] = await once(child, 'exit');
+  clearTimeout(timer);
+  killGroup(child);
+  running.delete(child);
+  if (hangs) return `it hangs: no end after ${limitSeconds} s`;
+  return code === 0 ? undefined : `its process ended with ${signal ?? code}`;
+}
