@@ -1,11 +1,12 @@
 import { test } from 'node:test';
 import { silentLogger } from '../../src/base/logger.js';
 import { Dice } from '../durability/support/dice.js';
+import { sized } from '../support/size.js';
 import { strike } from './faults.js';
 import { scenarioOf } from './scenario.js';
 import { Simulation } from './simulation.js';
 
-const LIVES = process.env.KVORUM_TEST_LONG === '1' ? 2000 : 30;
+const LIVES = sized({ quick: 6, full: 30, long: 2000 });
 
 async function live(seed: number): Promise<void> {
   const dice = new Dice(seed);

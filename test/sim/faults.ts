@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict';
 import { KV } from '../../src/proto/generated/etcdserverpb.js';
 import type { Dice } from '../durability/support/dice.js';
 import { SimClient } from './client.js';
@@ -6,6 +7,7 @@ import { turnIntoEtcd } from './etcd-data.js';
 import { endSoon, type Fault, later, startLater } from './fault.js';
 import type { SimMachine } from './member.js';
 import type { SimNetwork } from './network.js';
+import type { Step } from './scenario.js';
 import type { Simulation } from './simulation.js';
 import { toEarlierFormat } from './store-changes.js';
 import { WITNESS_FAULTS, WITNESS_WEIGHTS } from './witness-faults.js';
@@ -390,19 +392,28 @@ const WEIGHTS: Readonly<Record<string, number>> = Object.fromEntries(
 /** In a life with a witness, so many faults are those that only such lives have. */
 const WITNESS_PERCENT = 40;
 
-/** Something goes wrong: what, and at which machine, and when it has. */
+/** Something goes wrong, by chance or as `given`. `struck` resolves when it has. */
 export function strike(
   simulation: Simulation,
   dice: Dice,
-): { readonly what: string; readonly struck: Promise<void> | undefined } {
+  given?: Step,
+): Pick<Step, 'fault' | 'machine'> & {
+  readonly what: string;
+  readonly struck: Promise<void> | undefined;
+} {
   const { machines, scenario } = simulation;
   const isOfWitness = scenario.witness !== undefined && dice.chance(WITNESS_PERCENT);
   const weights = isOfWitness ? WITNESS_WEIGHTS[scenario.witness] : (scenario.faults ?? WEIGHTS);
-  const name = dice.weighted<string>(weights) as FaultName;
+  // The dice are thrown for a given step too, so that its details are those of the first time.
+  const drawnName = dice.weighted<string>(weights) as FaultName;
   const leader = machines.find(({ server }) => server?.isLeader);
   const anyone = dice.pick(machines) as SimMachine;
-  const machine = dice.chance(scenario.leaderPercent) ? (leader ?? anyone) : anyone;
+  const drawnTarget = dice.chance(scenario.leaderPercent) ? 'leader' : anyone.name;
+  const { fault: name = drawnName, machine: target = drawnTarget } = given ?? {};
+  assert.ok(name in FAULTS, `there is no such fault: ${name}`);
+  const machine =
+    (target === 'leader' ? leader : machines.find((each) => each.name === target)) ?? anyone;
   const fault: Fault = FAULTS[name];
   const struck = fault.strike(machine, simulation, dice) ?? undefined;
-  return { what: `${machine.name}: ${name}`, struck };
+  return { fault: name, machine: target, what: `${machine.name}: ${name}`, struck };
 }

@@ -6,15 +6,20 @@
  *     npm run sim -- --minutes 60 --witness       only two members with a witness
  *     npm run sim -- --seed 17                    one again, reduced to what it takes if it fails
  *     npm run sim -- --seed 17 --verbose          and what its members say
+ *     npm run sim -- --seed 17 --keep NAME        stores its scenario for the tests
+ *     npm run sim -- --scenario NAME              plays a stored one
  */
 import { parseArgs } from 'node:util';
 import { type Logger, silentLogger } from '../../src/base/logger.js';
+import { keep, readKept } from './kept.js';
 import { type Outcome, reduce, simulate } from './run.js';
 import { Situations } from './situations.js';
 
 const { values } = parseArgs({
   options: {
     seed: { type: 'string' },
+    keep: { type: 'string' },
+    scenario: { type: 'string' },
     count: { type: 'string' },
     every: { type: 'string', default: '1' },
     minutes: { type: 'string' },
@@ -47,23 +52,27 @@ function print(seed: number, { simulation, transcript, error }: Outcome): void {
   console.log(error);
 }
 
-const first = Number(values.seed ?? Date.now() % 1_000_000_000);
+const kept = values.scenario === undefined ? undefined : readKept(values.scenario);
+const first = Number(values.seed ?? kept?.seed ?? Date.now() % 1_000_000_000);
 const every = Number(values.every);
 const most = Number(values.count ?? (values.minutes === undefined ? 1 : Number.POSITIVE_INFINITY));
 const endMs = performance.now() + Number(values.minutes ?? 1e9) * 60_000;
 const without = new Set(values.without.split(',').filter(Boolean));
 const loggerOf = values.verbose ? printer : () => silentLogger;
 const bias = values.witness ? { members: 2 } : {};
+if (values.keep !== undefined && most !== 1) throw new Error('--keep takes one seed');
 const situations = new Situations();
 let failures = 0;
 let lives = 0;
 for (; lives < most && performance.now() < endMs; lives++) {
-  const plan = { seed: first + lives * every, bias, without, loggerOf };
+  const plan = { ...kept, seed: first + lives * every, bias, without, loggerOf };
   const outcome = await simulate(plan);
   situations.add(outcome.simulation.situations);
   if (outcome.error !== undefined) failures++;
   const isReduced = outcome.error !== undefined && !values.verbose;
-  if (most === 1 || isReduced) print(plan.seed, isReduced ? await reduce(plan, outcome) : outcome);
+  const shortest = isReduced ? await reduce(plan, outcome) : outcome;
+  if (most === 1 || isReduced) print(plan.seed, shortest);
+  if (values.keep !== undefined) keep(values.keep, plan.seed, shortest);
 }
 if (most > 1) {
   for (const [name, times] of situations.counts) console.log(`${times}`.padStart(8), name);

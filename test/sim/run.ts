@@ -1,12 +1,14 @@
 import type { Logger } from '../../src/base/logger.js';
 import { Dice } from '../durability/support/dice.js';
 import { strike } from './faults.js';
-import { type Bias, scenarioOf } from './scenario.js';
+import { type Bias, type Scenario, type Step, scenarioOf } from './scenario.js';
 import { Simulation } from './simulation.js';
 
 export interface Plan {
   readonly seed: number;
   readonly bias?: Bias;
+  /** Takes the place of the scenario that seed and bias would choose. */
+  readonly scenario?: Scenario;
   /**
    * What is left out, steps by their number and readers by their name: a failure is easier to understand with
    * less.
@@ -21,32 +23,40 @@ export interface Outcome {
   readonly transcript: readonly string[];
   /** What could be left out. */
   readonly parts: readonly string[];
+  readonly script: readonly Step[];
   readonly error: unknown;
 }
 
 /** Lets a cluster live through what a seed has in store for it, and checks everything. */
-export async function simulate({ seed, bias, without, loggerOf }: Plan): Promise<Outcome> {
-  const whole = scenarioOf(seed, bias);
+export async function simulate(plan: Plan): Promise<Outcome> {
+  const { seed, bias, without, loggerOf } = plan;
+  const whole = plan.scenario ?? scenarioOf(seed, bias);
   const readers = whole.readers.filter((name) => without?.has(name) !== true);
   const scenario = { ...whole, readers };
   const simulation = new Simulation({ seed, scenario, loggerOf });
   const { scheduler } = simulation;
   const transcript: string[] = [];
   const parts: string[] = [...readers];
+  const script: Step[] = [];
   const note = (text: string): void => {
     transcript.push(`${scheduler.nowMs.toFixed(3)} ${text}`);
   };
-  const outcome = (error?: unknown): Outcome => ({ simulation, transcript, parts, error });
+  const outcome = (error?: unknown): Outcome => ({ simulation, transcript, parts, script, error });
   try {
     if (new Dice(seed).chance(80)) await simulation.recover();
-    for (let step = 0; step < scenario.steps; step++) {
+    for (let index = 0; index < (scenario.script?.length ?? scenario.steps); index++) {
+      const given = scenario.script?.[index];
+      const number = given?.number ?? index;
       // Each has its own chances, so that it stays what it is without the others.
-      const own = new Dice(seed * 101 + step);
-      if (without?.has(String(step))) continue;
-      parts.push(String(step));
-      const { what, struck } = strike(simulation, own);
-      note(`${step}. ${what}`);
-      await simulation.run(own.exponential(scenario.stepMs), struck);
+      const own = new Dice(seed * 101 + number);
+      if (without?.has(String(number))) continue;
+      parts.push(String(number));
+      const { fault, machine, what, struck } = strike(simulation, own, given);
+      const drawnMs = own.exponential(scenario.stepMs);
+      const durationMs = given?.durationMs ?? drawnMs;
+      script.push({ number, fault, machine, durationMs });
+      note(`${number}. ${what}`);
+      await simulation.run(durationMs, struck);
     }
     note('everything works again');
     await simulation.recover();

@@ -17,12 +17,25 @@ export type Reader = (typeof READERS)[number];
 /** Short durations are as likely as long ones: many things are over soon, and elections are quick. */
 type Duration = readonly [shortestMs: number, longestMs: number];
 
+/** A fault as it was played. */
+export interface Step {
+  /** Together with the seed, it decides the details of the fault. */
+  readonly number: number;
+  readonly fault: FaultName;
+  /** A machine's name, or `leader`. */
+  readonly machine: string;
+  /** Until the next step. */
+  readonly durationMs: number;
+}
+
 /** What a cluster is like, and what may happen to it. */
 export interface Scenario {
   /** How many members found it. */
   readonly members: number;
   /** So many things go wrong, one after the other. */
   readonly steps: number;
+  /** These steps are played, and none are drawn. */
+  readonly script?: readonly Step[];
   /** From one to the next. */
   readonly stepMs: Duration;
   /** What is wrong stays so for so long. */

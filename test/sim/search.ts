@@ -27,7 +27,7 @@ export async function searchBug(
   const takeOut = bug.plant();
   try {
     for (let seeds = 1; ; seeds++) {
-      const plan = { seed: first + seeds, loggerOf: () => silentLogger };
+      const plan = { seed: first + seeds - 1, loggerOf: () => silentLogger };
       const { error } = await simulate(isBiased ? { ...plan, bias: bug.bias } : plan);
       if (error !== undefined || isOver(seeds)) return { seeds, error };
     }

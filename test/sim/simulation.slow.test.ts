@@ -1,34 +1,39 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { assertLives, planOf } from './lives.js';
-import { PLANTED_BUGS } from './planted/index.js';
+import { silentLogger } from '../../src/base/logger.js';
+import { sized } from '../support/size.js';
+import { keptNames, readKept, textToKeep } from './kept.js';
 import { simulate } from './run.js';
-import { searchBug } from './search.js';
 
-/** Seeds that once failed. */
-const FAILED_ONCE: readonly number[] = [856569017, 95816897, 55665806, 543140271];
-/**
- * A planted bug shows in one of 25 such clusters or more, so it is found in these whatever
- * becomes of the scenarios.
- */
-const MOST_SEEDS = 1000;
+/** The timing within the steps moves with the code, so a scenario is played with several timings. */
+const TIMINGS = sized({ quick: 1, full: 25, long: 1000 });
+
+const loggerOf = () => silentLogger;
 
 test('a seed gives the same lives again', async () => {
-  const [first, second] = [await simulate(planOf(7)), await simulate(planOf(7))];
+  const plan = { seed: 7, loggerOf };
+  const [first, second] = [await simulate(plan), await simulate(plan)];
   assert.deepEqual(first.transcript, second.transcript);
   assert.equal(first.simulation.scheduler.happenings, second.simulation.scheduler.happenings);
 });
 
-test('seeds that once failed pass', async () => {
-  for (const seed of FAILED_ONCE) await assertLives(seed);
+test('a kept scenario repeats its run, although the seed would now draw other faults', async () => {
+  const first = await simulate({ seed: 7, bias: { steps: 4 }, without: new Set('1'), loggerOf });
+  const { seed, scenario } = JSON.parse(textToKeep(7, first));
+  const changed = { ...scenario, faults: { 'nothing happens': 1 }, stepMs: [1, 2] };
+  const second = await simulate({ seed, scenario: changed, loggerOf });
+  assert.deepEqual(second.transcript, first.transcript);
+  assert.equal(second.simulation.scheduler.happenings, first.simulation.scheduler.happenings);
 });
 
-for (const name of Object.keys(PLANTED_BUGS)) {
-  test(`simulations find that ${name}`, async (context) => {
-    const first = 0;
-    const isOver = (seeds: number): boolean => seeds >= MOST_SEEDS;
-    const { seeds, error } = await searchBug(name, { isBiased: true, first, isOver });
-    assert.ok(error !== undefined, `nothing shows in ${seeds} clusters from ${first} on`);
-    context.diagnostic(`in cluster ${seeds}: ${String(error).split('\n')[0]}`);
+for (const name of keptNames()) {
+  test(`a cluster lives through the scenario ${name}`, async () => {
+    const { seed: first, scenario } = readKept(name);
+    for (let seed = first; seed < first + TIMINGS; seed++) {
+      const { error, script, transcript } = await simulate({ seed, scenario, loggerOf });
+      const again = `npm run sim -- --scenario ${name} --seed ${seed}`;
+      assert.equal(error, undefined, [again, ...transcript, error].join('\n'));
+      assert.deepEqual(script, scenario.script);
+    }
   });
 }

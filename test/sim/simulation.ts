@@ -38,6 +38,7 @@ export interface SimulationOptions {
 
 /** A cluster with its clients, in one process and in virtual time. The same seed gives the same lives. */
 export class Simulation {
+  /** With the members' options as they were drawn. */
   readonly scenario: Scenario;
   readonly dice: Dice;
   readonly scheduler = new Scheduler();
@@ -60,7 +61,6 @@ export class Simulation {
   #second = { endMs: 0, happenings: 0 };
 
   constructor({ seed, scenario, loggerOf }: SimulationOptions) {
-    this.scenario = scenario;
     this.dice = new Dice(seed);
     const { dice, scheduler } = this;
     this.network = new SimNetwork(dice, scheduler);
@@ -76,6 +76,7 @@ export class Simulation {
     const names = Array.from({ length: scenario.members }, (_, index) => `m${index + 1}`);
     const learnerReads = seed % 2 === 0;
     const server = { ...serverOptions(dice), learnerReads, ...scenario.server };
+    this.scenario = { ...scenario, server };
     this.#createMachine = (name, members) => {
       const clockRate = 1 + (dice.below(2001) - 1000) / 1e5;
       const cluster = { initialMembers: members.map(memberAt), advertisePeerUrls: [urlOf(name)] };
