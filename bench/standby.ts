@@ -79,14 +79,14 @@ async function run(cleanup: CleanupList): Promise<void> {
 
   const history: Write[] = [];
   const writing = Array.from({ length: WRITERS }, (_, writer) =>
-    writeUntilGone(connect(cleanup, members[writer % 3] ?? first), `/load/${writer}`, history),
+    writeUntilGone(connect(cleanup, members[writer % 3] ?? first), `/load/${writer}`, history, 0),
   );
   await delay(LOAD_MS);
   const lostMs = Date.now();
   const followed = followedRevision(dataFolder);
   await Promise.all([...members.map((member) => member.kill()), ...writing]);
   const missingMs = (revision: number): number =>
-    lostMs - (history.find((write) => (write.revision ?? 0) > revision)?.atMs ?? lostMs);
+    lostMs - (history.find((write) => (write.revision ?? 0) > revision)?.sentMs ?? lostMs);
   const rate = Math.round(history.length / (LOAD_MS / 1000));
   console.log(`lost at ${rate} puts/s, with the standby ${seconds(missingMs(followed))} behind`);
 

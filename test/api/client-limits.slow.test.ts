@@ -8,9 +8,9 @@ import { Lock } from '../../src/proto/generated/v3lockpb.js';
 import { waitUntil } from '../cluster/support/cluster.js';
 import { EtcdClient, prefixEnd, type WatchStream } from '../support/etcd-client.js';
 import { type MemberOptions, preloading, startMember } from '../support/member.js';
+import { isLong } from '../support/size.js';
 
 /** The defaults of the limits by number take minutes to reach. */
-const isLong = process.env.KVORUM_TEST_LONG === '1';
 
 /** Starts a member as in a container of 256 MiB. Each call of the result opens a connection. */
 async function start(t: TestContext, options: MemberOptions): Promise<() => EtcdClient> {

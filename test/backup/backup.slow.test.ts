@@ -83,6 +83,21 @@ test('of several members one writes, and the next goes on when it dies', async (
   assert.equal(first.bases + second.bases, 1);
 });
 
+test('the backup is never more than five seconds behind, whenever its writer dies', async () => {
+  for (let deathMs = 6000; deathMs < 8000; deathMs += 300) {
+    const storage = new MemoryStorage();
+    const log = new SharedLog('a');
+    const members = [0, 1, 2].map((rank) => new SavedMember(storage, log, rank, false));
+    // The entry with the index n is written after n tenths of a second.
+    for (let nowMs = 100; nowMs <= deathMs + 8000; nowMs += 100) {
+      await live(members.slice(nowMs < deathMs ? 0 : 1), 100, () => log.write());
+      const savedIndex = Number(/\d+$/.exec((await savedRanges(storage)).join()) ?? 0);
+      const behindMs = nowMs - savedIndex * 100;
+      assert.ok(behindMs <= 5000, `${behindMs} ms behind at ${nowMs}, with a death at ${deathMs}`);
+    }
+  }
+});
+
 test('after a pause in which its clocks stood still, a member moves no moment', async () => {
   const storage = new MemoryStorage();
   const log = new SharedLog('a');

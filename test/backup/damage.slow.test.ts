@@ -6,7 +6,8 @@ import { pathToFileURL } from 'node:url';
 import { KV, Maintenance } from '../../src/proto/generated/etcdserverpb.js';
 import { temporaryFolder } from '../support/folders.js';
 import { startMember } from '../support/member.js';
-import { backupMetric, connect, etcdutl, eventually, untilHealth, untilSaved } from './saved.js';
+import { waitUntil } from '../support/wait.js';
+import { backupMetric, connect, etcdutl, untilHealth, untilSaved } from './saved.js';
 
 const filesIn = (folder: string, part: string): string[] =>
   readdirSync(folder, { recursive: true, encoding: 'utf8' })
@@ -21,15 +22,15 @@ describe('a real member checks its backup', { concurrency: true }, () => {
     const member = await startMember(t, { flags: [`--backup-url=${url}`] });
     const revision = await connect(t, member).put('a', 'b');
     await untilSaved(url, revision);
-    await eventually('the first hash', () => filesIn(folder, '/hash-').length > 0);
+    await waitUntil('the first hash', () => filesIn(folder, '/hash-').length > 0);
     const lostMs = Date.now();
     for (const name of readdirSync(folder)) rmSync(join(folder, name), { recursive: true });
-    await eventually(
+    await waitUntil(
       'the damage',
       async () => (await backupMetric(member, 'damage_found_total')) > 0,
     );
     assert.match(member.output, /"error".*the backup cannot be restored.*is missing/);
-    await eventually(
+    await waitUntil(
       'a restorable moment',
       async () => (await backupMetric(member, 'restorable_timestamp_seconds')) * 1000 > lostMs,
     );
@@ -44,7 +45,7 @@ describe('a real member checks its backup', { concurrency: true }, () => {
     const url = pathToFileURL(folder).href;
     const member = await startMember(t, { flags: [`--backup-url=${url}`] });
     const client = connect(t, member);
-    await eventually('the first hash', () => filesIn(folder, '/hash-').length > 0);
+    await waitUntil('the first hash', () => filesIn(folder, '/hash-').length > 0);
     for (let count = 0; count < 30; count++) await client.put(`key ${count % 7}`, `${count}`);
     const revision = await client.delete('key 1').then(() => client.put('last', 'word'));
     await client.call(KV.methods.compact, { revision: 20, physical: true });
@@ -52,7 +53,7 @@ describe('a real member checks its backup', { concurrency: true }, () => {
     // A start checks the backup at once.
     await member.stop();
     await member.start();
-    const path = await eventually('the next hash', () =>
+    const path = await waitUntil('the next hash', () =>
       filesIn(folder, '/hash-').find((file) => readFileSync(file, 'utf8').includes(`:${hash},`)),
     );
     await untilSaved(url, await connect(t, member).put('later', 'word'));

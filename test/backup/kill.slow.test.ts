@@ -8,28 +8,34 @@ import { EtcdClient } from '../support/etcd-client.js';
 import { temporaryFolder } from '../support/folders.js';
 import { type Member, startMember } from '../support/member.js';
 import { seed } from '../support/seed.js';
+import { sized } from '../support/size.js';
 import {
   assertAsKnown,
   assertOfTime,
-  MAX_BEHIND_MS,
+  untilNextSaved,
   type Write,
   writeUntilGone,
 } from './known-writes.js';
 import { etcdutl, savedChains } from './saved.js';
 
-const ROUNDS = process.env.KVORUM_TEST_LONG === '1' ? 50 : 2;
+const ROUNDS = sized({ quick: 2, full: 2, long: 50 });
 const WRITERS = 8;
 const dice = new Dice(seed);
 
 /** Writes for a random time, then kills the member; everything that clients were told before. */
-async function writeAndKill(member: Member, round: number): Promise<Write[]> {
+async function writeAndKill(member: Member, url: string, round: number): Promise<Write[]> {
   const client = new EtcdClient(member.clientAddress);
   const history: Write[] = [];
   const writing = Array.from({ length: WRITERS }, (_, writer) =>
     writeUntilGone(client, `${round}/${writer}`, history),
   );
+  // Twice, so that there are times between a saved write and the backup's end.
+  await untilNextSaved(url, history);
+  await untilNextSaved(url, history);
   // The moment of the kill is random on purpose.
-  await new Promise((resolve) => setTimeout(resolve, dice.between(3000, 10_000)));
+  await new Promise((resolve) =>
+    setTimeout(resolve, dice.below(sized({ quick: 1000, full: 7000 }))),
+  );
   await member.kill();
   await Promise.all(writing);
   client.close();
@@ -57,7 +63,7 @@ async function restoreAndCompare(
   return restored;
 }
 
-test('what a killed member has left in its backup is what clients know, to the last seconds', async (context) => {
+test('what a killed member has left in its backup is what clients know', async (context) => {
   context.diagnostic(`again with KVORUM_TEST_SEED=${seed}`);
   const folder = temporaryFolder(context);
   mkdirSync(join(folder, 'backup'));
@@ -68,21 +74,18 @@ test('what a killed member has left in its backup is what clients know, to the l
   const history: Write[] = [];
   for (let round = 0; round < ROUNDS; round++) {
     if (!member.isRunning) await member.start();
-    history.push(...(await writeAndKill(member, round)));
-    const killedMs = history.at(-1)?.atMs ?? 0;
+    history.push(...(await writeAndKill(member, url, round)));
     const dataFolder = join(folder, 'restored');
     const newest = await restoreAndCompare(context, url, dataFolder, history);
-    const lost = history.filter(({ revision = 0 }) => revision > newest);
-    const behindMs = Math.max(0, ...lost.map(({ atMs }) => killedMs - atMs));
-    context.diagnostic(`killed after ${history.length} writes, ${behindMs} ms behind`);
-    assert.ok(behindMs <= MAX_BEHIND_MS, `${behindMs} ms behind`);
+    assertOfTime(history, newest, Date.now());
 
     const [{ base, end } = assert.fail()] = await savedChains(url);
     const revision = dice.between(base.revision, end.revision);
     const byRevision = `--revision=${revision}`;
     assert.equal(await restoreAndCompare(context, url, dataFolder, history, byRevision), revision);
     // Also one at which no member was alive.
-    const unixMs = dice.between(base.unixMs, end.unixMs);
+    const firstSavedMs = history.find(({ savedMs }) => savedMs)?.savedMs ?? assert.fail();
+    const unixMs = dice.between(firstSavedMs, end.unixMs);
     const at = `--at=${new Date(unixMs).toISOString()}`;
     assertOfTime(history, await restoreAndCompare(context, url, dataFolder, history, at), unixMs);
   }

@@ -1,13 +1,19 @@
 import assert from 'node:assert/strict';
+import { setTimeout as delay } from 'node:timers/promises';
 import type { KeyValue } from '../../src/proto/generated/mvccpb.js';
 import type { EtcdClient } from '../support/etcd-client.js';
+import { sized } from '../support/size.js';
+import { waitUntil } from '../support/wait.js';
+import { untilSaved } from './saved.js';
 
 /** A write as its client knows it; without a revision nobody knows what became of it. */
 export interface Write {
   readonly key: string;
   readonly value: string;
   readonly revision: number | undefined;
-  readonly atMs: number;
+  readonly sentMs: number;
+  /** When the test saw it in the backup, if it has looked. */
+  savedMs?: number;
 }
 
 /** Writes to a key of its own until the member is gone. */
@@ -15,34 +21,49 @@ export async function writeUntilGone(
   client: EtcdClient,
   key: string,
   history: Write[],
+  pauseMs = sized({ quick: 40, full: 0 }),
 ): Promise<void> {
   for (let count = 0; ; count++) {
     const value = `${count} ${'x'.repeat(count % 500)}`;
+    if (pauseMs > 0) await delay(pauseMs);
+    const sentMs = Date.now();
     try {
       const revision = await client.put(key, value);
-      history.push({ key, value, revision, atMs: Date.now() });
+      history.push({ key, value, revision, sentMs });
     } catch {
-      history.push({ key, value, revision: undefined, atMs: Date.now() });
+      history.push({ key, value, revision: undefined, sentMs });
       return;
     }
   }
 }
 
-/** In long mode the machine is the test's alone; else it may stand still for seconds. */
-const isLong = process.env.KVORUM_TEST_LONG === '1';
-/** So much of the last writes may be lost with a cluster. */
-export const MAX_BEHIND_MS = isLong ? 5000 : 30_000;
-/** How much later than a client a member may see the time at which a write was there. */
-const EXACT_TO_MS = isLong ? 2000 : 10_000;
+/** Waits until the backup has a write that is yet to be sent, and notes that. Returns the time. */
+export async function untilNextSaved(
+  url: string,
+  history: readonly Write[],
+  variables: NodeJS.ProcessEnv = {},
+): Promise<number> {
+  const startMs = Date.now();
+  const write = await waitUntil('a write', () =>
+    history.find(({ sentMs, revision }) => sentMs > startMs && revision !== undefined),
+  );
+  await untilSaved(url, write.revision ?? assert.fail(), undefined, variables);
+  write.savedMs = Date.now();
+  return write.savedMs;
+}
 
-/** The revision that was restored for a time must be the one of that time, as far as clients know. */
+/**
+ * The state of a time has all that was saved by then, and nothing that was sent later. How soon a
+ * write is saved depends on the machine: backup.slow.test.ts shows that in virtual time.
+ */
 export function assertOfTime(history: readonly Write[], restored: number, unixMs: number): void {
-  const known = history.filter(({ revision }) => revision !== undefined);
-  const late = known.filter(({ atMs }) => atMs < unixMs - EXACT_TO_MS);
-  const missing = late.find(({ revision = 0 }) => revision > restored);
+  const saved = history.filter(({ savedMs = Infinity }) => savedMs <= unixMs);
+  assert.notEqual(saved.length, 0, 'nothing is known of that time');
+  const missing = saved.find(({ revision = 0 }) => revision > restored);
   assert.equal(missing, undefined, 'a write from before that time is missing');
-  const early = known.filter(({ atMs }) => atMs > unixMs + EXACT_TO_MS);
-  const later = early.find(({ revision = 0 }) => revision <= restored);
+  const later = history.find(
+    ({ sentMs, revision = Infinity }) => sentMs > unixMs && revision <= restored,
+  );
   assert.equal(later, undefined, 'a write from after that time is there');
 }
 

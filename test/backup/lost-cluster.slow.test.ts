@@ -2,8 +2,6 @@ import assert from 'node:assert/strict';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
-import { openStorage, readCatalog } from '../../src/backup/index.js';
-import { systemClock } from '../../src/base/clock.js';
 import { Maintenance } from '../../src/proto/generated/etcdserverpb.js';
 import { Dice } from '../durability/support/dice.js';
 import { EtcdClient } from '../support/etcd-client.js';
@@ -11,17 +9,19 @@ import { temporaryFolder } from '../support/folders.js';
 import { type Member, startMember } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
 import { seed } from '../support/seed.js';
+import { isLong, sized } from '../support/size.js';
 import {
   assertAsKnown,
   assertOfTime,
-  MAX_BEHIND_MS,
+  untilNextSaved,
   type Write,
   writeUntilGone,
 } from './known-writes.js';
 import { startS3Server } from './s3-server.js';
 import { etcdutlWith } from './saved.js';
 
-const ROUNDS = process.env.KVORUM_TEST_LONG === '1' ? 50 : 1;
+const ROUNDS = isLong ? 50 : 1;
+const LONGEST_LIFE_MS = sized({ quick: 1000, full: 10_000 });
 const NAMES = ['a', 'b', 'c'];
 const URL = 's3://backups/cluster';
 const dice = new Dice(seed);
@@ -45,42 +45,28 @@ async function killWriter(
   await members[ids.indexOf(first)]?.kill();
 }
 
-async function untilSaved({ clientPort }: Member): Promise<void> {
-  for (;;) {
-    const text = await (await fetch(`http://127.0.0.1:${clientPort}/metrics`)).text();
-    const behind = /^kvorum_backup_behind_seconds (\S+)/m.exec(text)?.[1];
-    if (Number(behind) * 1000 < MAX_BEHIND_MS) return;
-    await sleep(200);
-  }
-}
-
-/** When the whole store was saved for the first time in the newest history. */
-async function firstSavedMs(environment: Readonly<Record<string, string>>): Promise<number> {
-  const histories = await readCatalog(await openStorage(URL, environment), systemClock);
-  return histories.at(-1)?.bases[0]?.unixMs ?? assert.fail('nothing was saved');
-}
-
-/** Writes for a random time and kills all members, one of them earlier. Returns when the last one ended. */
+/** Writes for a random time and kills all members, one of them earlier. Returns a time that is saved. */
 async function writeAndKill(
   members: readonly Member[],
   round: number,
   history: Write[],
+  environment: Record<string, string>,
 ): Promise<number> {
   const clients = members.map((member) => new EtcdClient(member.clientAddress));
   const writing = clients.map((client, writer) =>
     writeUntilGone(client, `${round}/${writer}`, history),
   );
+  const firstSavedMs = await untilNextSaved(URL, history, environment);
   // The moments of both kills are random on purpose.
-  await sleep(dice.between(6000, 12_000));
-  // As long as the whole store is not saved once, all members say that the backup is behind.
-  await Promise.any(members.map(untilSaved));
+  await sleep(dice.below(LONGEST_LIFE_MS));
   await killWriter(members, clients);
-  await sleep(dice.below(12_000));
+  const unixMs = dice.between(firstSavedMs, Date.now());
+  await untilNextSaved(URL, history, environment);
+  await sleep(dice.below(LONGEST_LIFE_MS));
   await Promise.all(members.map((member) => member.kill()));
   await Promise.all(writing);
-  const endMs = Date.now();
   for (const client of clients) client.close();
-  return endMs;
+  return unixMs;
 }
 
 /** Three members that live, lose everything, and are restored. */
@@ -167,17 +153,12 @@ test('three members are lost with their disks, and restored from a bucket', asyn
   const cluster = new Cluster(context, await freePorts(2 * NAMES.length), environment);
   let history: Write[] = [];
   for (let round = 0; round < ROUNDS; round++) {
-    const endMs = await writeAndKill(await cluster.start(), round, history);
+    const unixMs = await writeAndKill(await cluster.start(), round, history, environment);
     cluster.loseDisks();
 
     const revision = await cluster.restore();
-    const lost = history.filter((write) => (write.revision ?? 0) > revision);
-    const behindMs = Math.max(0, ...lost.map(({ atMs }) => endMs - atMs));
-    context.diagnostic(`round ${round}: ${history.length} writes, ${behindMs} ms behind`);
-    assert.ok(behindMs <= MAX_BEHIND_MS, `${behindMs} ms behind`);
+    assertOfTime(history, revision, Date.now());
 
-    const savedMs = await firstSavedMs(environment);
-    const unixMs = savedMs + (dice.below(1000) / 1000) * (endMs - savedMs - behindMs);
     const past = await cluster.lookBack(unixMs);
     assertAsKnown(past.kvs, history, past.revision);
     assertOfTime(history, past.revision, unixMs);

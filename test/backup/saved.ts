@@ -1,4 +1,3 @@
-import assert from 'node:assert/strict';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Chain, chainsOf, openStorage, readCatalog } from '../../src/backup/index.js';
@@ -8,6 +7,7 @@ import { type CommandResult, runCommand } from '../support/command.js';
 import { EtcdClient } from '../support/etcd-client.js';
 import type { Member } from '../support/member.js';
 import { repositoryRoot } from '../support/repository.js';
+import { waitUntil } from '../support/wait.js';
 
 type Variables = Readonly<Record<string, string>>;
 
@@ -24,39 +24,27 @@ export async function untilSaved(
   variables: NodeJS.ProcessEnv = {},
 ): Promise<void> {
   const storage = await openStorage(url, variables, key);
-  for (;;) {
+  await waitUntil(`revision ${revision} in the backup`, async () => {
     const histories = await readCatalog(storage, systemClock);
-    const isSaved = histories.some((history) => {
+    return histories.some((history) => {
       const lastIndex = chainsOf(history).at(-1)?.end.index ?? -1;
       return [...history.segments].some(
         (log) => log.revision >= revision && log.index <= lastIndex,
       );
     });
-    if (isSaved) return;
-    await new Promise((resolve) => setTimeout(resolve, 100));
-  }
-}
-
-/** Asks again and again until there is a result; fails after a minute. */
-export async function eventually<Result>(
-  what: string,
-  ask: () => Promise<Result | undefined | false> | Result | undefined | false,
-): Promise<Result> {
-  for (const endMs = performance.now() + 60_000; performance.now() < endMs; ) {
-    const result = await ask();
-    if (result !== undefined && result !== false) return result;
-    await new Promise((resolve) => setTimeout(resolve, 100));
-  }
-  throw new Error(`the test has waited in vain for ${what}`);
+  });
 }
 
 /** Waits until the backup's line of `/readyz?verbose` matches. */
 export async function untilHealth({ clientUrl }: Member, pattern: RegExp): Promise<void> {
   let text = '';
-  await eventually(String(pattern), async () => {
-    text = await (await fetch(`${clientUrl}/readyz/backup?verbose`)).text();
-    return pattern.test(text);
-  }).catch((error: Error) => assert.fail(`${error.message}: ${text}`));
+  await waitUntil(
+    () => `${pattern} in ${text}`,
+    async () => {
+      text = await (await fetch(`${clientUrl}/readyz/backup?verbose`)).text();
+      return pattern.test(text);
+    },
+  );
 }
 
 /** The value of `kvorum_backup_<name>`. */

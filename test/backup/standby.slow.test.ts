@@ -18,8 +18,15 @@ import { temporaryFolder } from '../support/folders.js';
 import { startMember } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
 import { repositoryRoot } from '../support/repository.js';
-import { assertAsKnown, MAX_BEHIND_MS, type Write, writeUntilGone } from './known-writes.js';
-import { connect, etcdutl, eventually, followedRevision, untilSaved } from './saved.js';
+import { waitUntil } from '../support/wait.js';
+import {
+  assertAsKnown,
+  assertOfTime,
+  untilNextSaved,
+  type Write,
+  writeUntilGone,
+} from './known-writes.js';
+import { connect, etcdutl, followedRevision, untilSaved } from './saved.js';
 
 const BUMP = 1_000_000_000;
 
@@ -35,7 +42,7 @@ const stateOf = (dataDir: string) => JSON.parse(readFileSync(statePath(dataDir),
 
 async function untilFollowed(dataDir: string, revision: number): Promise<void> {
   const isThere = () => followedRevision(dataDir) >= revision;
-  await eventually(`revision ${revision} in the standby`, isThere);
+  await waitUntil(`revision ${revision} in the standby`, isThere);
 }
 
 const promote = (url: string, dataDir: string, ...flags: string[]) =>
@@ -70,16 +77,15 @@ describe('a standby', { concurrency: 3 }, () => {
     const refused = await promote(url, dataFolder);
     assert.match(refused.stderr, /still writes to the backup: stop it first.* add --force/);
     await untilFollowed(dataFolder, history.at(-1)?.revision ?? assert.fail());
+    await untilNextSaved(url, history);
     await member.kill();
     await writing;
-    const lostMs = Date.now();
 
     const { stdout, stderr } = await promote(url, dataFolder);
     const revision = Number(/holds revision (\d+)/.exec(stdout)?.[1] ?? assert.fail(stderr));
     assert.equal((await follower.end()).exitCode, 0);
     assert.deepEqual(readdirSync(dataFolder), ['member']);
-    const firstLost = history.find((write) => (write.revision ?? 0) > revision);
-    assert.ok(lostMs - (firstLost?.atMs ?? lostMs) <= MAX_BEHIND_MS);
+    assertOfTime(history, revision, Date.now());
 
     const promoted = await startMember(t, { dataFolder });
     assert.doesNotMatch(promoted.output, /reading all records/);
@@ -210,7 +216,7 @@ describe('a standby', { concurrency: 3 }, () => {
     rmSync(newestSegment(folder));
     follow(t, url, dataFolder);
     await untilFollowed(dataFolder, await client.put('third', 'word'));
-    await eventually('the old store to go', () => !existsSync(join(dataFolder, 'standby', store)));
+    await waitUntil('the old store to go', () => !existsSync(join(dataFolder, 'standby', store)));
   });
 
   test('completes a promotion that was killed before it noted a segment, or at its end', async (t) => {
@@ -244,7 +250,7 @@ describe('a standby', { concurrency: 3 }, () => {
     const [right, wrong] = [keyFlag('1'), keyFlag('2')];
     await startMember(t, { flags: [`--backup-url=${url}`, right] });
     const isSaved = async () => (await etcdutl('backup', 'verify', url, right)).exitCode === 0;
-    await eventually('a base', isSaved);
+    await waitUntil('a base', isSaved);
     const dataDir = `--data-dir=${temporaryFolder(t)}`;
     const { exitCode, stderr } = await etcdutl('backup', 'follow', url, dataDir, wrong);
     assert.equal(exitCode, 1);

@@ -198,7 +198,8 @@ async function endWhileWaiting(t: TestContext, launcher: readonly string[] = [])
   const { endpoint, peerUrl, flags } = await memberFlags(t);
   const [absent] = await freePorts(1);
   const cluster = `--initial-cluster=m1=${peerUrl},m2=http://127.0.0.1:${absent}`;
-  const run = start(t, [...flags, cluster], {}, launcher);
+  // It must not sit out a request, which with this takes longer than the test waits for anything.
+  const run = start(t, [...flags, cluster, '--election-timeout=50000'], {}, launcher);
   const isAlive = (): Promise<boolean> =>
     fetch(`http://${endpoint}/livez`).then(
       ({ ok }) => ok,
@@ -208,15 +209,12 @@ async function endWhileWaiting(t: TestContext, launcher: readonly string[] = [])
   const { pid } = run.child;
   const children = readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8');
   process.kill(Number(launcher.length === 0 ? pid : children), 'SIGTERM');
-  const beganMs = performance.now();
   const { code, signal, stderr } = await finish(run);
-  // Less than any of the waits that it must not sit out: a request's takes 7 s.
-  assert.ok(performance.now() - beganMs < 6000);
   assert.match(stderr, /"received signal; shutting down"/);
   return { code, signal };
 }
 
-test('a member that waits for others ends by the signal, too', async (t) => {
+test('a member that waits for others ends by the signal, too', { timeout: 60_000 }, async (t) => {
   assert.deepEqual(await endWhileWaiting(t), { code: null, signal: 'SIGTERM' });
 });
 

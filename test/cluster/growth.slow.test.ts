@@ -7,10 +7,11 @@ import { type AddressInfo, connect, createServer } from 'node:net';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { Cluster, KV, Maintenance } from '../../src/proto/generated/etcdserverpb.js';
-import { privateMemoryBytes } from '../load/support/process-memory.js';
+import { COUNTED, censusOf } from '../support/census.js';
 import { EtcdClient } from '../support/etcd-client.js';
 import { type Member, type MemberOptions, preloading, startMember } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
+import { sized } from '../support/size.js';
 import { waitUntil } from './support/cluster.js';
 
 const MB = 1e6;
@@ -63,9 +64,10 @@ function storeBytesOnDisk({ dataFolder }: Member): number {
 }
 
 test('what is deleted and compacted does not count against the quota', async (context) => {
-  const { client } = await start(context, { flags: [`--quota-backend-bytes=${100 * MB}`] });
+  const quotaMb = sized({ quick: 20, full: 100 });
+  const { client } = await start(context, { flags: [`--quota-backend-bytes=${quotaMb * MB}`] });
   for (let round = 0; round < 3; round++) {
-    await write(client, 55, () => `events/${round}`);
+    await write(client, (55 * quotaMb) / 100, () => `events/${round}`);
     await deleteAndCompact(client, 'events');
   }
   assert.deepEqual((await status(client)).errors, []);
@@ -73,7 +75,8 @@ test('what is deleted and compacted does not count against the quota', async (co
 
 test('the space of dead data comes back without a command, and the rest stays', async (context) => {
   const { member, client } = await start(context, {});
-  await write(client, 240, (mb) => (mb % 16 === 0 ? 'kept' : 'gone'));
+  const keptMb = sized({ quick: 8, full: 15 });
+  await write(client, 16 * keptMb, (mb) => (mb % 16 === 0 ? 'kept' : 'gone'));
   await deleteAndCompact(client, 'gone');
   const { dbSizeInUse } = await status(client);
   assert.ok(dbSizeInUse < 20 * MB, `${dbSizeInUse} bytes in use`);
@@ -83,19 +86,25 @@ test('the space of dead data comes back without a command, and the rest stays', 
   const again = new EtcdClient(member.clientAddress);
   context.after(() => again.close());
   const { kvs } = await again.range('', PATIENT);
-  assert.equal(kvs.length, 15 * PUTS_PER_MB);
+  assert.equal(kvs.length, keptMb * PUTS_PER_MB);
   assert.ok(kvs.every(({ value }) => value.equals(VALUE)));
 });
 
 test('keys that would outgrow the memory are refused, and deleting them helps', async (context) => {
-  const { member, client: first } = await start(context, { environment: inContainerOf(256) });
+  const NODE_OPTIONS = `${inContainerOf(256).NODE_OPTIONS} ${COUNTED.NODE_OPTIONS}`;
+  const { member, client: first } = await start(context, { environment: { NODE_OPTIONS } });
+  // The heap has a limit of 96 MiB.
+  const assertFits = async () => {
+    const { bufferBytes } = await censusOf(member);
+    context.diagnostic(`${bufferBytes >> 20} MiB in buffers`);
+    assert.ok(bufferBytes < (256 - 96) << 20);
+  };
   const longKeys = (from: number) =>
     Array.from({ length: 128 }, (_, n) => `keys/${from + n}`.padEnd(2000, 'x'));
   let count = 0;
   const fill = async () => {
     for (; count < 200_000; count += 128) {
       await putAll(first, longKeys(count), Buffer.alloc(0));
-      assert.ok(privateMemoryBytes(member) < 256 << 20, `out of memory at ${count} keys`);
     }
   };
   await assert.rejects(fill, /space exceeded: the key index .*--quota-memory-bytes/);
@@ -103,9 +112,10 @@ test('keys that would outgrow the memory are refused, and deleting them helps', 
   const metrics = await (await fetch(`${member.clientUrl}/metrics`)).text();
   assert.match(metrics, /^kvorum_index_memory_quota_ratio 1/m);
 
+  await assertFits();
   await member.kill();
   await member.start();
-  assert.ok(privateMemoryBytes(member) < 256 << 20, 'out of memory at the start');
+  await assertFits();
   const client = new EtcdClient(member.clientAddress);
   context.after(() => client.close());
   const all = { key: Buffer.from('keys/'), rangeEnd: Buffer.from('keys0'), countOnly: true };

@@ -3,17 +3,9 @@ import { test } from 'node:test';
 import { Cluster } from './support/cluster.js';
 import type { ClusterMember } from './support/cluster-member.js';
 
-/** More than an election takes on a busy machine, and less than a write that got lost waits (7 s). */
-const LONGEST_WAIT_MS = 5000;
-
-/** One write after the other until `isDone`; none may fail or wait long. */
+/** One write after the other until `isDone`; none may fail. test/sim/pauses tells how long they wait. */
 async function write({ client }: ClusterMember, isDone: () => boolean): Promise<void> {
-  while (!isDone()) {
-    const startMs = performance.now();
-    await client.put('key', 'value');
-    const tookMs = performance.now() - startMs;
-    assert.ok(tookMs < LONGEST_WAIT_MS, `a write took ${tookMs} ms`);
-  }
+  while (!isDone()) await assert.doesNotReject(client.put('key', 'value'));
 }
 
 const cases = [
@@ -25,7 +17,7 @@ const cases = [
 ];
 
 for (const { title, leave } of cases) {
-  test(`when the leader ${title}, no write through another member is lost or waits for it`, async (context) => {
+  test(`when the leader ${title}, no write through another member is lost`, async (context) => {
     const cluster = await Cluster.start(context, {
       size: 3,
       flags: ['--strict-reconfig-check=false'],

@@ -1,33 +1,42 @@
-/** Requests that ask for much work do not cost a leader its followers. */
+/** Requests that ask for much work, in a cluster. test/load/others-wait shows that heartbeats get their turns. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
-import { KV, Maintenance } from '../../src/proto/generated/etcdserverpb.js';
+import { type TestContext, test } from 'node:test';
+import { KV } from '../../src/proto/generated/etcdserverpb.js';
 import { fillStore } from '../load/support/fill.js';
-import { HEAVY_READS, HEAVY_WRITES, NESTED_HEAVY_WRITES } from '../load/support/heavy-requests.js';
-import { privateMemoryBytes } from '../load/support/process-memory.js';
+import { HEAVY_REQUESTS } from '../load/support/heavy-requests.js';
+import { CENSUS_FLAG, censusOf } from '../support/census.js';
+import { serverUnderTest } from '../support/programs.js';
+import { sized } from '../support/size.js';
 import { Cluster, waitUntil } from './support/cluster.js';
-import { isLong } from './support/run.js';
 
-const KEYS = isLong ? 100_000 : 30_000;
+const KEYS = sized({ quick: 5000, full: 30_000, long: 100_000 });
 
-test(`with ${KEYS} keys no request ends the term of a leader`, async (context) => {
-  const cluster = await Cluster.start(context, { size: 3 });
-  const { client } = await cluster.waitForLeader();
-  const termOf = async (): Promise<number> =>
-    (await client.call(Maintenance.methods.status, {})).raftTerm;
-  await fillStore(client, KEYS);
-  const term = await termOf();
-  for (const { name, path, bytes } of [...HEAVY_READS, ...HEAVY_WRITES, ...NESTED_HEAVY_WRITES]) {
+/** Three members that no slow machine makes elect again: the leader has the longest timeout. */
+async function startSteady(context: TestContext, program = serverUnderTest()) {
+  const cluster = await Cluster.start(context, { size: 3, leader: 0, program });
+  const [, leader, follower] = cluster.members;
+  assert.ok(leader && follower);
+  await cluster.lead(leader);
+  return { cluster, client: leader.client, follower };
+}
+
+test(`with ${KEYS} keys, all members hold the same after the heavy requests`, async (context) => {
+  const { cluster, client } = await startSteady(context);
+  // Some requests read revision 100.
+  while ((await client.put('early', '')) < 100 - KEYS / 100);
+  for (const { path, bytes } of HEAVY_REQUESTS) {
     await fillStore(client, KEYS);
     await client.grpc.unary(path, bytes, { timeoutMs: 120_000 });
-    assert.equal(await termOf(), term, name);
   }
+  const revision = await client.put('last', 'word');
+  const hashes = await Promise.all(cluster.members.map((each) => cluster.hashAt(each, revision)));
+  assert.equal(new Set(hashes).size, 1);
 });
 
 test('a follower does not read the ranges of a write, nor again after a restart', async (context) => {
-  const cluster = await Cluster.start(context, { size: 3 });
-  const { client } = await cluster.waitForLeader();
-  const follower = await cluster.follower();
+  const own = serverUnderTest();
+  const leadingArguments = [CENSUS_FLAG, ...own.leadingArguments];
+  const { client, follower } = await startSteady(context, { ...own, leadingArguments });
   await fillStore(client, 20_000);
   // 900 different ranges over all keys would take gigabytes.
   const all = { key: Buffer.from([0]), rangeEnd: Buffer.from([0]) };
@@ -46,7 +55,11 @@ test('a follower does not read the ranges of a write, nor again after a restart'
       'the write',
       async () => (await follower.client.get('small').catch(() => {}))?.version === 1,
     );
-    assert.ok(privateMemoryBytes(follower) < 300 * 2 ** 20);
+    const metrics = await (await fetch(`http://${follower.clientAddress}/metrics`)).text();
+    const ranges = Number(/^etcd_mvcc_range_total (\d+)/m.exec(metrics)?.[1]);
+    const { objects, bufferBytes } = await censusOf(follower);
+    assert.ok(ranges < 30, `${ranges} ranges were read`);
+    assert.ok(objects < 100_000 && bufferBytes < 64 << 20, `${objects} and ${bufferBytes}`);
   };
   await hasApplied();
   await follower.kill();

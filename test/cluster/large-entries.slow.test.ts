@@ -12,13 +12,14 @@ import {
 import type { Init } from '../../src/proto/wire.js';
 import { Dice } from '../durability/support/dice.js';
 import { GrpcError } from '../support/grpc.js';
+import { isFull, sized } from '../support/size.js';
 import { Cluster, waitUntil } from './support/cluster.js';
 import type { ClusterMember } from './support/cluster-member.js';
-import { isLong, seed } from './support/run.js';
+import { seed } from './support/run.js';
 
 /** More than a member changes in one turn. */
 const KEYS = 4200;
-const FAULTS = isLong ? 20 : 3;
+const FAULTS = sized({ quick: 2, full: 3, long: 20 });
 const ALL = { key: Buffer.from('k'), rangeEnd: Buffer.from('l') };
 const keys = Array.from({ length: KEYS }, (_, index) => Buffer.from(`k${10_000 + index}`));
 
@@ -52,6 +53,7 @@ class Board {
     while (!this.isStopped) {
       try {
         await action();
+        if (!isFull) await delay(400);
       } catch (error) {
         // Nobody knows what became of it: whole or not at all.
         if (!(error instanceof GrpcError)) throw error;

@@ -89,31 +89,40 @@ test('an etcd that comes last can read what the others have logged', { skip }, a
   );
 });
 
-test('an etcd among the first founders knows the password', { skip }, async (t) => {
-  assert.ok(etcd);
-  const programs = [serverUnderTest(), etcd, serverUnderTest()];
-  const cluster = await Cluster.start(t, { size: 3, lateCount: 1, flags, programs });
-  const [own, foreign] = cluster.members;
-  assert.ok(own && foreign);
-  await addRoot(own);
-  await untilAccepted(foreign);
-});
+for (const [leader, name] of ['kvorum', 'etcd'].entries()) {
+  test(`an etcd among the first founders knows the password, if ${name} leads`, {
+    skip,
+  }, async (t) => {
+    assert.ok(etcd);
+    const programs = [serverUnderTest(), etcd, serverUnderTest()];
+    const cluster = await Cluster.start(t, { size: 3, lateCount: 1, leader, flags, programs });
+    const [own, foreign] = cluster.members;
+    assert.ok(own && foreign);
+    await addRoot(own);
+    await untilAccepted(foreign);
+  });
+}
 
-test('an etcd that was away does not let root in without a password', { skip }, async (t) => {
-  assert.ok(etcd);
-  const programs = [etcd, ...Array.from({ length: 4 }, () => serverUnderTest())];
-  const cluster = await Cluster.start(t, { size: 5, lateCount: 1, flags, programs });
-  const [foreign, own] = cluster.members;
-  assert.ok(own && foreign);
-  await foreign.kill();
-  await cluster.waitForLeader();
-  await addRoot(own);
-  await foreign.start();
-  await waitUntil('the etcd to ask for a user', () =>
-    foreign.client.get('key').then(
-      () => false,
-      (error) => /user name is empty/.test(error.message),
-    ),
-  );
-  await assert.rejects(logIn(foreign, ''), /authentication failed/);
-});
+for (const [leader, name] of ['etcd', 'kvorum'].entries()) {
+  test(`an etcd that was away does not let root in without a password, if ${name} has led`, {
+    skip,
+  }, async (t) => {
+    assert.ok(etcd);
+    const programs = [etcd, ...Array.from({ length: 4 }, () => serverUnderTest())];
+    const cluster = await Cluster.start(t, { size: 5, lateCount: 1, leader, flags, programs });
+    const [foreign, own] = cluster.members;
+    assert.ok(own && foreign);
+    await cluster.lead(own);
+    await foreign.kill();
+    await cluster.waitForLeader();
+    await addRoot(own);
+    await foreign.start();
+    await waitUntil('the etcd to ask for a user', () =>
+      foreign.client.get('key').then(
+        () => false,
+        (error) => /user name is empty/.test(error.message),
+      ),
+    );
+    await assert.rejects(logIn(foreign, ''), /authentication failed/);
+  });
+}

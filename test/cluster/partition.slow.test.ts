@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { KV } from '../../src/proto/generated/etcdserverpb.js';
 import { GrpcError } from '../support/grpc.js';
+import { sized } from '../support/size.js';
 import { Cluster } from './support/cluster.js';
 import type { ClusterMember } from './support/cluster-member.js';
 import type { PeerNetwork } from './support/peer-network.js';
@@ -57,7 +58,7 @@ test('the others do not hear the leader, while it hears them; then the other way
 test('connections break in the middle of a record, on a network with delays', async (context) => {
   const { run, cluster, network } = await start(context);
   const names = namesOf(cluster.members);
-  for (let round = 0; round < 8 * ROUNDS; round++) {
+  for (let round = 0; round < sized({ quick: 3, full: 8, long: 32 }); round++) {
     const [one = '', other = ''] = run.dice.distinct(2, names.length).map((at) => names[at] ?? '');
     network.delay(one, other, run.dice.below(30));
     network.reset(one, other);

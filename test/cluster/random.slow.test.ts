@@ -1,10 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
+import { sized } from '../support/size.js';
 import type { ClusterMember } from './support/cluster-member.js';
-import { ClusterRun, isLong } from './support/run.js';
+import { ClusterRun } from './support/run.js';
 
-const STEPS = Number(process.env.KVORUM_TEST_STEPS ?? (isLong ? 60 : 3));
+const STEPS = Number(process.env.KVORUM_TEST_STEPS ?? sized({ quick: 2, full: 3, long: 60 }));
 
 const FAULTS = {
   kill: 4,

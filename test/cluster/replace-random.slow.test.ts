@@ -15,8 +15,9 @@ import { type Member, startMember } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
 import { repositoryRoot } from '../support/repository.js';
 import { seed } from '../support/seed.js';
+import { sized } from '../support/size.js';
 
-const ROUNDS = process.env.KVORUM_TEST_LONG === '1' ? 30 : 2;
+const ROUNDS = sized({ quick: 1, full: 2, long: 30 });
 const ETCDCTL = join(repositoryRoot, 'bin', 'etcdctl');
 const WRITERS = 4;
 const dice = new Dice(seed);

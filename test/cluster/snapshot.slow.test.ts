@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { etcdVersion, serverUnderTest } from '../support/programs.js';
+import { sized } from '../support/size.js';
 import type { ClusterMember } from './support/cluster-member.js';
 import { ClusterRun, isLong } from './support/run.js';
 
@@ -12,7 +13,7 @@ const ROUNDS = isLong ? 4 : 1;
 const keepsMany = etcdVersion(serverUnderTest()).startsWith('3.4.');
 const LAG_ENTRIES = keepsMany ? 6000 : 300;
 const FLAGS = ['--snapshot-count=50', ...(keepsMany ? [] : ['--snapshot-catchup-entries=20'])];
-const KILLS = isLong ? 5 : 3;
+const KILLS = sized({ quick: 1, full: 3, long: 5 });
 const KILL_WITHIN_MS = [1, 30, 300];
 
 test('a member that lags too far gets a snapshot, though it is killed while it installs one', async (context) => {

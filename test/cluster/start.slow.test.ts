@@ -14,7 +14,7 @@ import { ClusterRun } from './support/run.js';
 
 for (const size of [3, 5]) {
   test(`${size} members of one --initial-cluster serve as one`, async (context) => {
-    const run = await ClusterRun.start(context, { size });
+    const run = await ClusterRun.start(context, { size, leader: 0 });
     const { cluster } = run;
     const leader = await cluster.waitForLeader();
     for (const member of cluster.members) {

@@ -2,11 +2,12 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Auth } from '../../src/proto/generated/etcdserverpb.js';
 import type { GrpcCallOptions } from '../support/grpc.js';
+import { sized } from '../support/size.js';
 import { Cluster } from './support/cluster.js';
 import type { ClusterMember } from './support/cluster-member.js';
 
 const { methods } = Auth;
-const ROUNDS = 20;
+const ROUNDS = sized({ quick: 5, full: 20 });
 
 async function login({ client }: ClusterMember, name: string): Promise<GrpcCallOptions> {
   const { token } = await client.call(methods.authenticate, { name, password: name });

@@ -8,6 +8,7 @@ import { GrpcClient, GrpcError } from '../support/grpc.js';
 import { type Member, startMember } from '../support/member.js';
 import { carrierUnderTest } from '../support/programs.js';
 import { testDataPath } from '../support/repository.js';
+import { isLong } from '../support/size.js';
 import { encodeBytesField } from '../support/wire.js';
 import { readTrace, splitHeader, type TraceCall, type TraceLine } from './apiserver-trace.js';
 import { ReplayedWatch } from './trace-watch.js';
@@ -18,7 +19,6 @@ const TRACE_PATH =
 /** Where the member is killed; another seed kills it elsewhere. */
 const SEED = Number(process.env.KVORUM_TEST_SEED ?? '1');
 const KILLS = 3;
-const isLong = process.env.KVORUM_TEST_LONG === '1';
 const EVENT_TIMEOUT_MS = 30_000;
 const COMPACTION = 'etcdserverpb.KV/Compact';
 const TRANSACTION = 'etcdserverpb.KV/Txn';

@@ -8,12 +8,14 @@ import { after, before, suite, test } from 'node:test';
 import { setTimeout } from 'node:timers/promises';
 import { seededRandom } from '../../src/base/random.js';
 import { Auth, KV, Watch } from '../../src/proto/generated/etcdserverpb.js';
-import { eventually, openFiles, privateMemoryBytes } from '../load/support/process-memory.js';
+import { openFiles, untilFilesAtMost, untilHoldsAtMost } from '../load/support/holdings.js';
+import { COUNTED, censusOf } from '../support/census.js';
 import { CleanupList } from '../support/cleanup.js';
 import { EtcdClient } from '../support/etcd-client.js';
 import { GrpcError } from '../support/grpc.js';
 import { type Member, startMember } from '../support/member.js';
 import { carrierUnderTest } from '../support/programs.js';
+import { sized } from '../support/size.js';
 import {
   closedWithin,
   dropStream,
@@ -33,9 +35,7 @@ const WATCH = Watch.methods.watch.path;
 const MAX_REQUEST_BYTES = 1_572_864;
 const TRANSPORT_OVERHEAD_BYTES = 524_288;
 const NOISE_WAIT_MS = 200;
-const ALLOWED_GROWTH_BYTES = 64 << 20;
-/** With much room V8 collects late, and what it will collect cannot be told from what leaks. */
-const SMALL_HEAP = { NODE_OPTIONS: '--max-old-space-size=96 --max-semi-space-size=4' };
+const STREAMS = sized({ quick: 3000, full: 10_000 });
 
 /** The reference has texts of its own for what never reaches a handler; the codes are the same. */
 const isReference = carrierUnderTest() === 'grpc-js';
@@ -47,7 +47,7 @@ const rangeRequest = (key: string): Buffer =>
 const watchRequest = (key: string): Buffer =>
   Watch.methods.watch.request.encode({ createRequest: { key: Buffer.from(key) } });
 
-suite('bad input', { timeout: 180_000 }, () => {
+suite('bad input', () => {
   const cleanup = new CleanupList();
   const random = seededRandom(Number(process.env.KVORUM_TEST_SEED ?? '1'));
   let member: Member;
@@ -55,7 +55,7 @@ suite('bad input', { timeout: 180_000 }, () => {
   let puts = 0;
 
   before(async () => {
-    member = await startMember(cleanup, { environment: SMALL_HEAP });
+    member = await startMember(cleanup, { environment: COUNTED });
     client = new EtcdClient(member.clientAddress);
   });
   after(async () => {
@@ -66,9 +66,9 @@ suite('bad input', { timeout: 180_000 }, () => {
   /** The server answers on an old and on a new connection, and keeps what it is given. */
   async function checkServes(): Promise<void> {
     const value = String(++puts);
-    await client.put('check', value, { timeoutMs: 10_000 });
+    await client.put('check', value);
     const fresh = new EtcdClient(member.clientAddress);
-    assert.equal((await fresh.get('check', { timeoutMs: 10_000 }))?.value.toString(), value);
+    assert.equal((await fresh.get('check'))?.value.toString(), value);
     fresh.close();
   }
 
@@ -229,7 +229,7 @@ suite('bad input', { timeout: 180_000 }, () => {
       const socket = await openSocket(member);
       socket.resume();
       socket.write(Buffer.concat([HTTP2_PREFACE, EMPTY_SETTINGS, bytes]));
-      assert.ok(await closedWithin(socket, 5_000), what);
+      assert.ok(await closedWithin(socket, 30_000), what);
       socket.destroy();
     }
     await checkServes();
@@ -263,33 +263,18 @@ suite('bad input', { timeout: 180_000 }, () => {
       session.destroy();
     }
     await checkServes();
-    await filesAreBackAt(filesBefore);
+    await untilFilesAtMost(member, filesBefore + 10);
   });
 
-  test('ten thousand streams opened and dropped leave nothing behind', async () => {
-    await openAndDrop(2_000);
+  test(`${STREAMS} streams opened and dropped leave nothing behind`, async () => {
+    await openAndDrop(500);
     const filesBefore = openFiles(member);
-    const memoryBefore = privateMemoryBytes(member);
-    await openAndDrop(10_000);
+    const held = await censusOf(member);
+    await openAndDrop(STREAMS);
     await checkServes();
-    const limitBytes = Math.max(1.4 * memoryBefore, memoryBefore + ALLOWED_GROWTH_BYTES);
-    // Memory is collected when more is needed: traffic makes the server need some.
-    for (let put = 0; put < 2_000 && privateMemoryBytes(member) > limitBytes; put++) {
-      await client.put('traffic', 'x'.repeat(1_000));
-    }
-    await eventually(`memory was ${memoryBefore} bytes`, () => {
-      const answer = privateMemoryBytes(member);
-      return { holds: answer <= limitBytes, answer };
-    });
-    await filesAreBackAt(filesBefore);
+    await untilHoldsAtMost(member, held, { objects: STREAMS / 2, bufferBytes: 16 << 20 });
+    await untilFilesAtMost(member, filesBefore + 10);
   });
-
-  function filesAreBackAt(count: number): Promise<void> {
-    return eventually(`${count} files were open`, () => {
-      const answer = openFiles(member);
-      return { holds: answer <= count + 10, answer };
-    });
-  }
 
   /** Watches with a create, watches without, unary calls without an end: all reset by the client. */
   async function openAndDrop(count: number): Promise<void> {

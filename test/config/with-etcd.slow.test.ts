@@ -15,9 +15,10 @@ import { verifyFounder } from '../../src/discovery/own-urls.js';
 import fc from '../support/fast-check.js';
 import { temporaryFolder } from '../support/folders.js';
 import { etcdVersion, missingProgramNotice, oracleServer, programAt } from '../support/programs.js';
+import { sized } from '../support/size.js';
 import { configurationFile, url, urlLists } from './forms.js';
 
-const FORMS = process.env.KVORUM_TEST_LONG === '1' ? 1500 : 60;
+const FORMS = sized({ quick: 15, full: 60, long: 1500 });
 const etcd = oracleServer()?.command ?? '';
 const options = { skip: etcd === '' && missingProgramNotice('etcd') };
 

@@ -4,14 +4,14 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { EtcdClient } from '../support/etcd-client.js';
 import { type Member, startMember } from '../support/member.js';
 import { seed } from '../support/seed.js';
+import { sized } from '../support/size.js';
 import { Dice } from './support/dice.js';
 import { Observer } from './support/observer.js';
 import { Settlement } from './support/settlement.js';
 import { Verifier } from './support/verify.js';
 import { type Compactions, Workload } from './support/workload.js';
 
-const isLong = process.env.KVORUM_TEST_LONG === '1';
-const KILLS = Number(process.env.KVORUM_TEST_KILLS ?? (isLong ? '60' : '5'));
+const KILLS = Number(process.env.KVORUM_TEST_KILLS ?? sized({ quick: 2, full: 5, long: 60 }));
 /** The load runs for up to this long before the kill. */
 const LONGEST_LOAD_MS = 2500;
 /** A start takes about half a second; kills fall into all parts of it. */

@@ -12,6 +12,7 @@ import { EtcdClient } from '../support/etcd-client.js';
 import { temporaryFolder } from '../support/folders.js';
 import { type Member, startMember } from '../support/member.js';
 import { seed } from '../support/seed.js';
+import { isLong } from '../support/size.js';
 import {
   backendFolder,
   copyDataFolder,
@@ -25,7 +26,6 @@ import { countKnownContent, type KnownWrite, writeKnownContent } from './support
 import { memberOn } from './support/members.js';
 import { type StartOutcome, startOutcome } from './support/start-outcome.js';
 
-const isLong = process.env.KVORUM_TEST_LONG === '1';
 const CASES_OF_A_KIND = Number(process.env.KVORUM_TEST_CASES ?? (isLong ? '12' : '1'));
 const WRITES = 120;
 const SECTOR_BYTES = 512;

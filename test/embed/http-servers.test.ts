@@ -51,7 +51,7 @@ function silentServer(count: number): { http: Server; responses: Promise<ServerR
   return { http: http as Server, responses: arrived };
 }
 
-describe('a connection with several requests', { timeout: 10_000 }, () => {
+describe('a connection with several requests', () => {
   test('ends all of them when the client disconnects', async (t) => {
     const { http, responses } = silentServer(20);
     const client = await connectTo(http, t);
@@ -135,7 +135,7 @@ describe('a connection with several requests', { timeout: 10_000 }, () => {
   });
 });
 
-describe('a client that does not finish the head of its request', { timeout: 10_000 }, () => {
+describe('a client that does not finish the head of its request', () => {
   const handler = (): void => {};
   for (const [name, http] of [
     ['at the client port', createHttp1Server({ handler })],
@@ -152,7 +152,7 @@ describe('a client that does not finish the head of its request', { timeout: 10_
   }
 });
 
-describe('gRPC over an HTTP/2 connection for plain HTTP', { timeout: 10_000 }, () => {
+describe('gRPC over an HTTP/2 connection for plain HTTP', () => {
   const GRPC = { ':method': 'POST', ':path': '/a.B/C', 'content-type': 'application/grpc' };
 
   async function connectPlain(t: TestContext): Promise<ClientHttp2Session> {

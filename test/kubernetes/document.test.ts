@@ -101,20 +101,19 @@ test('values that are no objects are shown as what they are', () => {
   assert.equal(shown('\xff\x00'), '!!binary /wA=\n');
 });
 
-test('long numbers keep their digits, whatever stands beside them', { timeout: 10_000 }, () => {
+test('long numbers keep their digits, whatever stands beside them', () => {
   const shown = (json: string) => toDocument(Buffer.from(json), USUAL).text;
   const number = '12345678901234567890';
   assert.equal(shown(`["\\udfff1", ${number}]`), `- "\\udfff1"\n- ${number}\n`);
-  // Once this took a minute.
-  const long = `number ${'#'.repeat(200_000)}`;
+  // At this length, quadratic work would not end within the runner's limit.
+  const long = `number ${'#'.repeat(1_000_000)}`;
   assert.equal(shown(`["${long}", ${number}]`), `- '${long}'\n- ${number}\n`);
 });
 
-test('a string without an end takes no time, whatever else it contains', () => {
-  const value = Buffer.from(`{"${'\\"'.repeat(100_000)}${'1'.repeat(16)}`);
-  const beganMs = performance.now();
+test('a string without an end is read once, whatever else it contains', () => {
+  // A search from each of these quotes would take hours, and the runner would end the file.
+  const value = Buffer.from(`{"${'\\"'.repeat(2_000_000)}${'1'.repeat(16)}`);
   assert.equal(toDocument(value, USUAL).is, 'text');
-  assert.ok(performance.now() - beganMs < 5000);
 });
 
 test('no value can end its comment and go on as YAML, or control the terminal', () => {

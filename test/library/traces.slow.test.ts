@@ -11,20 +11,12 @@ import { FREE_URL, settingsOf } from '../../src/library/settings.js';
 import { runCommand } from '../support/command.js';
 import { temporaryFolder } from '../support/folders.js';
 import { repositoryRoot } from '../support/repository.js';
+import { sized } from '../support/size.js';
 
 const LIBRARY = pathToFileURL(join(repositoryRoot, 'dist/src/library/index.js')).href;
-
-/**
- * With these, V8 neither makes nor drops code for functions that have run before. Optimized code
- * counts as heap, grows by a megabyte over 35 servers, and arrives when a thread has time for it.
- */
-const STEADY_CODE = [
-  '--no-opt',
-  '--no-maglev',
-  '--no-sparkplug',
-  '--no-flush-bytecode',
-  '--no-lazy-feedback-allocation',
-];
+const CENSUS = new URL('../support/census.js', import.meta.url);
+/** Of five servers each. */
+const ROUNDS = sized({ quick: 1, full: 7 });
 
 interface Run {
   /** What the program wrote, as JSON. */
@@ -107,12 +99,13 @@ interface State {
   readonly openFiles: number;
   readonly resources: readonly string[];
   readonly listeners: number;
-  readonly heapMegabytes: number;
+  readonly objects: number;
 }
 
-test('of 50 servers that were started and stopped nothing is left', async (t) => {
+test('of servers that were started and stopped nothing is left', async (t) => {
   const program = `
     import { readdirSync } from 'node:fs';
+    import { takeCensus } from '${CENSUS}';
     import { request } from 'node:http';
     const ask = (url, body) => new Promise((resolve, reject) => {
       request(url, { agent: false, method: body ? 'POST' : 'GET' }, (response) => {
@@ -130,20 +123,21 @@ test('of 50 servers that were started and stopped nothing is left', async (t) =>
       for (let round = 0; round < rounds; round++) await Promise.all(Array.from({ length: 5 }, use));
       // What is closed lets go of its memory a few turns later.
       for (let turn = 0; turn < 10; turn++) await new Promise((resolve) => setImmediate(resolve));
-      gc();
       return {
         openFiles: readdirSync('/proc/self/fd').length,
         resources: process.getActiveResourcesInfo().sort(),
         listeners: process.eventNames().reduce((sum, name) => sum + process.listenerCount(name), 0),
-        heapMegabytes: process.memoryUsage().heapUsed / 2 ** 20,
+        objects: takeCensus().objects,
       };
     };
-    console.log(JSON.stringify([await fiveTimes(3), await fiveTimes(7)]));
+    console.log(JSON.stringify([await fiveTimes(1), await fiveTimes(${ROUNDS})]));
   `;
-  const { output, files } = await run(t, program, ['--expose-gc', ...STEADY_CODE]);
+  const { output, files } = await run(t, program, ['--disable-warning=ExperimentalWarning']);
   const [early, late] = output as [State, State];
-  assert.deepEqual({ ...late, heapMegabytes: 0 }, { ...early, heapMegabytes: 0 });
-  const growthMegabytes = late.heapMegabytes - early.heapMegabytes;
-  assert.ok(growthMegabytes < 0.5, `35 servers left ${growthMegabytes} MB`);
+  assert.deepEqual({ ...late, objects: 0 }, { ...early, objects: 0 });
+  // A server has thousands.
+  const left = (late.objects - early.objects) / (5 * ROUNDS);
+  t.diagnostic(`${left} objects a server`);
+  assert.ok(left < 20, `each server left ${left} objects`);
   assert.deepEqual(files, []);
 });

@@ -5,9 +5,8 @@ import { Observer } from '../durability/support/observer.js';
 import { EtcdClient } from '../support/etcd-client.js';
 import { startMember } from '../support/member.js';
 import { seed } from '../support/seed.js';
+import { isLong, sized } from '../support/size.js';
 import { ApiserverLoad, type ApiserverLoadOptions } from './support/apiserver-load.js';
-
-const isLong = process.env.KVORUM_TEST_LONG === '1';
 
 const OPTIONS: ApiserverLoadOptions = isLong
   ? {
@@ -20,8 +19,8 @@ const OPTIONS: ApiserverLoadOptions = isLong
       compactionIntervalMs: 3000,
     }
   : {
-      objects: 1200,
-      operations: 2500,
+      objects: sized({ quick: 600, full: 1200 }),
+      operations: sized({ quick: 500, full: 2500 }),
       workers: 16,
       eventTtlSeconds: 4,
       leaseReuseMs: 1000,

@@ -14,7 +14,8 @@ import { temporaryFolder } from '../support/folders.js';
 import { type Member, startMember } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
 import { type Program, requireProgram, serverUnderTest } from '../support/programs.js';
-import { eventually, openFiles } from './support/process-memory.js';
+import { waitUntil } from '../support/wait.js';
+import { openFiles, untilFilesAtMost } from './support/holdings.js';
 
 const PRLIMIT = 'prlimit';
 const MAX_FILES = 400;
@@ -54,10 +55,7 @@ async function openMany(context: TestContext, port: number, count: number): Prom
 
 async function closeAll(member: Member, sockets: readonly Socket[], filesBefore: number) {
   for (const socket of sockets) socket.destroy();
-  await eventually('open files', () => {
-    const answer = openFiles(member);
-    return { holds: answer <= filesBefore + 5, answer };
-  });
+  await untilFilesAtMost(member, filesBefore + 5);
 }
 
 test('connections leave files for the data, for probes and for other members', async (context) => {
@@ -70,10 +68,10 @@ test('connections leave files for the data, for probes and for other members', a
     ...(await openMany(context, member.clientPort, MAX_FILES)),
     ...(await openMany(context, member.peerPort, MAX_FILES)),
   ];
-  await eventually('refused connections', () => {
-    const answer = sockets.filter(({ closed }) => closed).length;
-    return { holds: answer > MAX_FILES, answer };
-  });
+  await waitUntil(
+    'refused connections',
+    () => sockets.filter(({ closed }) => closed).length > MAX_FILES,
+  );
   const held = openFiles(member) - filesBefore;
   assert.ok(held > 100 && held < MAX_FILES - RESERVED_FILES, `${held} connections`);
   assert.match(member.output, /"rejected connection: too many open connections"/);
@@ -107,21 +105,16 @@ test('a member comes back although somebody holds every connection to the peer p
     return lines.findLast((line) => line.includes('"stream-writer-type"')) ?? '';
   };
   await openMany(context, Number(new URL(besieged.peerUrl).port), MAX_FILES);
-  await eventually('closed connections', () => ({
-    holds: besieged.output.includes('too many open connections'),
-    answer: besieged.output,
-  }));
+  await waitUntil('closed connections', () =>
+    besieged.output.includes('too many open connections'),
+  );
   assert.match(lastWord(), /"established TCP streaming connection/);
   await other.kill();
-  await eventually('lost streams', () => ({
-    holds: lastWord().includes('"lost TCP streaming connection'),
-    answer: lastWord(),
-  }));
+  await waitUntil('lost streams', () => lastWord().includes('"lost TCP streaming connection'));
   await other.start();
-  await eventually('new streams', () => ({
-    holds: lastWord().includes('"established TCP streaming connection'),
-    answer: lastWord(),
-  }));
+  await waitUntil('new streams', () =>
+    lastWord().includes('"established TCP streaming connection'),
+  );
 });
 
 test('without a file left for a connection the others are served on', async (context) => {
@@ -136,10 +129,7 @@ test('without a file left for a connection the others are served on', async (con
   };
   await limitFiles(filesBefore + 10);
   const sockets = await openMany(context, member.clientPort, 100);
-  await eventually('refused connections', () => {
-    const answer = sockets.filter(({ closed }) => closed).length;
-    return { holds: answer > 50, answer };
-  });
+  await waitUntil('refused connections', () => sockets.filter(({ closed }) => closed).length > 50);
   for (let round = 0; round < 20; round++) await client.put('a', `round ${round}`);
   await limitFiles(MAX_FILES);
   await closeAll(member, sockets, filesBefore);
@@ -176,10 +166,7 @@ test('snapshots that nobody reads leave files for the data, and places for those
     stream.on('error', ({ details }: ServiceError) => refusals.push(details));
     return stream;
   });
-  await eventually('refused snapshots', () => ({
-    holds: refusals.length >= 280,
-    answer: refusals.length,
-  }));
+  await waitUntil('refused snapshots', () => refusals.length >= 280);
   assert.deepEqual(new Set(refusals), new Set(['etcdserver: too many requests']));
   assert.ok(openFiles(member) < filesBefore + 50, `${openFiles(member)} open files`);
   for (const stream of streams) stream.cancel();

@@ -1,103 +1,88 @@
+/**
+ * What others wait for while a member works on a heavy request, counted in calls of the source's methods.
+ * bench/others-wait measures the same in milliseconds.
+ */
 import assert from 'node:assert/strict';
-import { after, before, describe, it, type TestContext } from 'node:test';
-import { Watch, WatchRequest } from '../../src/proto/generated/etcdserverpb.js';
+import { after, before, describe, it, mock, type TestContext } from 'node:test';
+import { silentLogger } from '../../src/base/logger.js';
+import { startServer } from '../../src/embed/index.js';
+import { FREE_URL, settingsOf } from '../../src/library/settings.js';
+import { KvorumServer } from '../../src/server/index.js';
 import { CleanupList } from '../support/cleanup.js';
 import { EtcdClient } from '../support/etcd-client.js';
-import { startMember } from '../support/member.js';
-import { fillStore } from './support/fill.js';
-import {
-  HEAVY_READS,
-  HEAVY_WRITES,
-  type HeavyRequest,
-  NESTED_HEAVY_WRITES,
-  SIMILAR_HEAVY_WRITES,
-} from './support/heavy-requests.js';
-import { Prober, type Waits } from './support/prober.js';
+import { FaultPoints } from '../support/fault-points.js';
+import { temporaryFolder } from '../support/folders.js';
+import { sized } from '../support/size.js';
+import { turns } from '../support/wait.js';
+import { fillStore, watchOneKey } from './support/fill.js';
+import { HEAVY_REQUESTS } from './support/heavy-requests.js';
 
-const isLong = process.env.KVORUM_TEST_LONG === '1';
-const KEYS = 100_000;
-const WATCHES = isLong ? 200_000 : 50_000;
-/** The store is filled again before each of them, which takes most of the time. */
-const WRITES = isLong ? [...HEAVY_WRITES, ...SIMILAR_HEAVY_WRITES] : HEAVY_WRITES;
-/** As long as others may wait, beside what the machine itself lets them wait. */
-const LIMITS = { readMs: 100, writeMs: 250 };
-/** These apply thousands of transactions as well as the delete, and a write cannot pass an entry. */
-const NESTED_LIMITS = { ...LIMITS, writeMs: 500 };
-/** A slow disk disturbs some of them; a turn that is too long is there every time. */
-const TRIES = 8;
+const KEYS = sized({ quick: 20_000, full: 100_000 });
+const WATCHES = sized({ quick: 20_000, full: 50_000, long: 200_000 });
+/**
+ * Reads and heartbeats wait for one turn of the event loop. A slice of work makes about 300,000 calls, and
+ * a turn may hold the end of one and the next. This limit is the same for every size.
+ */
+const MOST_CALLS_IN_A_TURN = 650_000;
+/** A write cannot pass an entry that is being applied. To delete a key takes about 45 calls. */
+const MOST_CALLS_BEFORE_A_WRITE = 55 * KEYS + MOST_CALLS_IN_A_TURN;
 
 const cleanup = new CleanupList();
 let client: EtcdClient;
-let prober: Prober;
+let server: KvorumServer;
+let points: FaultPoints;
 
 before(async () => {
-  // The heavy requests themselves may take as long as a busy machine needs.
-  const flags = ['--heartbeat-interval=2000', '--election-timeout=20000'];
-  const member = await startMember(cleanup, { flags });
-  client = new EtcdClient(member.clientAddress);
+  points = await FaultPoints.in(['mvcc', 'server/kv', 'server/apply', 'api']);
+  const flags = {
+    'data-dir': temporaryFolder(cleanup),
+    'listen-client-urls': FREE_URL,
+    'listen-peer-urls': FREE_URL,
+    // How long a request may take follows the election timeout.
+    'heartbeat-interval': 2000,
+    'election-timeout': 20_000,
+  };
+  const { config, settle } = await settingsOf(flags, {});
+  const open = mock.method(KvorumServer, 'open');
+  const running = await startServer(config, { logger: silentLogger, settle });
+  cleanup.after(() => running.stop());
+  server = await (open.mock.calls[0]?.result ?? assert.fail());
+  client = new EtcdClient(new URL(running.clientUrls[0] ?? '').host);
   cleanup.after(() => client.close());
-  await fill();
-  prober = new Prober(cleanup, { address: member.clientAddress, pid: member.pid ?? 0 });
 });
 
 after(() => cleanup.run());
 
-const fill = (): Promise<void> => fillStore(client, KEYS);
-/** The span in which the waits of an idle member are measured. */
-const pause = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 200));
-
-const isWithin = (waits: Waits, quiet: Waits, limits: Waits): boolean =>
-  waits.readMs <= limits.readMs + quiet.readMs && waits.writeMs <= limits.writeMs + quiet.writeMs;
-
-const textOf = ({ readMs, writeMs }: Waits): string =>
-  `${readMs.toFixed(0)} ms to read and ${writeMs.toFixed(0)} ms to write`;
-
-/** Fails if others have to wait too long, whenever it is tried. Otherwise tells the waits. */
-async function assertBriefly(
-  t: TestContext,
-  act: () => Promise<unknown>,
-  prepare = pause,
-  limits = LIMITS,
-): Promise<void> {
-  const tries: string[] = [];
-  for (let attempt = 0; attempt < TRIES; attempt++) {
-    await prepare();
-    const quiet = await prober.waitsDuring(pause);
-    const waits = await prober.waitsDuring(act);
-    tries.push(`${textOf(waits)} (${textOf(quiet)} when nothing happens)`);
-    if (isWithin(waits, quiet, limits)) return t.diagnostic(`others waited ${tries.join(', ')}`);
+async function assertOthersGoOn(t: TestContext, work: Promise<unknown>): Promise<void> {
+  let isDone = false;
+  void Promise.allSettled([work]).then(() => (isDone = true));
+  const isApplying = (): boolean => server.appliedIndex < server.committedIndex;
+  const calls = { all: 0, inATurn: 0, beforeAWrite: 0 };
+  while (!isDone) {
+    const [first, wasApplying] = [points.calls, isApplying()];
+    await turns();
+    const count = points.calls - first;
+    calls.all += count;
+    calls.inATurn = Math.max(calls.inATurn, count);
+    if (wasApplying || isApplying()) calls.beforeAWrite += count;
   }
-  assert.fail(`others waited ${tries.join(', ')}`);
+  await work;
+  t.diagnostic(`calls: ${JSON.stringify(calls)}`);
+  assert.ok(calls.all > 10_000, 'the work is not counted');
+  assert.ok(calls.inATurn <= MOST_CALLS_IN_A_TURN, `${calls.inATurn} calls in a turn`);
+  assert.ok(calls.beforeAWrite <= MOST_CALLS_BEFORE_A_WRITE, `${calls.beforeAWrite} calls`);
 }
 
-describe(`with ${KEYS} keys others wait at most 100 ms to read and 250 ms to write for`, () => {
-  const call = ({ path, bytes }: HeavyRequest) =>
-    client.grpc.unary(path, bytes, { timeoutMs: 120_000 });
-  for (const request of HEAVY_READS) {
-    it(request.name, (t) => assertBriefly(t, () => call(request)));
-  }
-  for (const request of WRITES) {
-    it(request.name, (t) => assertBriefly(t, () => call(request), fill));
-  }
-  for (const request of NESTED_HEAVY_WRITES) {
-    it(`${request.name} (500 ms to write)`, (t) =>
-      assertBriefly(t, () => call(request), fill, NESTED_LIMITS));
+describe(`with ${KEYS} keys, others wait only for a part of`, () => {
+  for (const { name, path, bytes } of HEAVY_REQUESTS) {
+    it(name, async (t) => {
+      await fillStore(client, KEYS);
+      await assertOthersGoOn(t, client.grpc.unary(path, bytes, { timeoutMs: 120_000 }));
+    });
   }
 
   it(`one put that ${WATCHES} watches of one stream see`, async (t) => {
-    const stream = client.grpc.bidirectional(Watch.methods.watch.path);
-    const create = WatchRequest.encode({ createRequest: { key: Buffer.from('seen') } });
-    for (let made = 0; made < WATCHES; made += 1000) {
-      for (let count = 0; count < 1000; count++) stream.send(create);
-      // The server hears a client only while that reads its answers.
-      assert.ok(await stream.until(() => stream.received.length >= made, 60_000));
-    }
-    assert.ok(await stream.until(() => stream.received.length === WATCHES, 60_000));
-    await assertBriefly(t, async () => {
-      const before = stream.received.length;
-      await client.put('seen', '1');
-      assert.ok(await stream.until(() => stream.received.length >= before + WATCHES, 60_000));
-    });
-    stream.cancel();
+    const putToAll = await watchOneKey(t, client, WATCHES);
+    await assertOthersGoOn(t, putToAll());
   });
 });

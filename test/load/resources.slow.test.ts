@@ -6,31 +6,30 @@ import { type TestContext, test } from 'node:test';
 import { Lease, LeaseKeepAliveRequest, Watch } from '../../src/proto/generated/etcdserverpb.js';
 import { groupByRevision } from '../durability/support/history.js';
 import { valueBytes } from '../durability/support/operations.js';
+import { COUNTED, censusOf } from '../support/census.js';
 import { EtcdClient, prefixEnd } from '../support/etcd-client.js';
 import { type Member, preloading, startMember } from '../support/member.js';
-import { eventually, openFiles, privateMemoryBytes } from './support/process-memory.js';
+import { sized } from '../support/size.js';
+import { growthOf, openFiles, untilFilesAtMost, untilHoldsAtMost } from './support/holdings.js';
 import { SlowWatch } from './support/slow-watch.js';
 
-const isLong = process.env.KVORUM_TEST_LONG === '1';
+const STREAMS = sized({ quick: 1000, full: 10_000 });
 const MIB = 1 << 20;
 const VALUE_BYTES = 100_000;
-/** 200 MB in the long mode. */
-const UNREAD_WRITES = isLong ? 2000 : 500;
-/** With much room V8 collects late, and what it will collect cannot be told from what leaks. */
-const SMALL_HEAP = { NODE_OPTIONS: '--max-old-space-size=96 --max-semi-space-size=4' };
+const UNREAD_WRITES = sized({ quick: 250, full: 500, long: 2000 });
 /** Caches that are full after little writing, so that what comes on top shows. */
 const SMALL_CACHES = [
   '--backend-cache-bytes=16777216',
   '--snapshot-count=100',
   '--snapshot-catchup-entries=10',
 ];
-const NEEDS_PROC = process.platform === 'linux' ? false : 'memory is read from /proc';
+const NEEDS_PROC = process.platform === 'linux' ? false : 'only Linux tells what a member holds';
 
 async function start(
   context: TestContext,
   flags: readonly string[] = [],
 ): Promise<{ member: Member; client: EtcdClient }> {
-  const member = await startMember(context, { flags, environment: SMALL_HEAP });
+  const member = await startMember(context, { flags, environment: COUNTED });
   const client = new EtcdClient(member.clientAddress);
   context.after(() => client.close());
   return { member, client };
@@ -41,32 +40,21 @@ async function requireServes(client: EtcdClient, key: string): Promise<void> {
   assert.equal((await client.get(key))?.modRevision, revision);
 }
 
-/** Garbage collection returns memory when it likes: after some more of the same at the latest. */
-async function requireMemoryBelow(member: Member, limitBytes: number): Promise<void> {
-  await eventually('memory', () => {
-    const held = privateMemoryBytes(member);
-    const answer = `${Math.round(held / MIB)} of ${Math.round(limitBytes / MIB)} MiB`;
-    return { holds: held < limitBytes, answer };
-  });
-}
-
-test('10,000 streams opened and dropped leave nothing behind', {
+test(`${STREAMS} streams opened and dropped leave nothing behind`, {
   skip: NEEDS_PROC,
 }, async (context) => {
   const { member, client } = await start(context);
   const filesBefore = openFiles(member);
-  const rounds: number[] = [];
+  await openAndDrop(member, 8, true);
+  await requireServes(client, 'a');
+  const before = await censusOf(member);
   for (let round = 0; round < 10; round++) {
-    await openAndDrop(member, 1000, round % 2 === 0);
+    await openAndDrop(member, STREAMS / 10, round % 2 === 0);
     await requireServes(client, 'a');
-    rounds.push(privateMemoryBytes(member));
   }
-  context.diagnostic(`MiB after each 1,000: ${rounds.map((bytes) => Math.round(bytes / MIB))}`);
-  await requireMemoryBelow(member, (rounds[2] ?? 0) + 24 * MIB);
-  await eventually('open files', () => {
-    const answer = openFiles(member);
-    return { holds: answer <= filesBefore + 5, answer };
-  });
+  const allowed = { objects: STREAMS / 2, bufferBytes: 8 * MIB };
+  context.diagnostic(JSON.stringify(await untilHoldsAtMost(member, before, allowed)));
+  await untilFilesAtMost(member, filesBefore + 5);
 });
 
 /** Watches and keep-alives on one connection; dropped one by one or with the connection. */
@@ -103,7 +91,7 @@ test('idle and half-open connections cost little, and go', {
   const { member, client } = await start(context);
   await requireServes(client, 'before');
   const filesBefore = openFiles(member);
-  const before = privateMemoryBytes(member);
+  const before = await censusOf(member);
   const beginnings = [
     Buffer.alloc(0),
     PREFACE.subarray(0, 10),
@@ -112,25 +100,22 @@ test('idle and half-open connections cost little, and go', {
     Buffer.concat([PREFACE, EMPTY_SETTINGS, BEGUN_HEADERS]),
     Buffer.from('GET /health HTTP/1.1\r\nHost: a\r\n'),
   ];
-  const count = isLong ? 3000 : 1200;
+  const count = sized({ quick: 300, full: 1200, long: 3000 });
   const sockets: Socket[] = [];
   for (let number = 0; number < count; number++) {
     sockets.push(await openSocket(member, beginnings[number % beginnings.length]));
   }
   await requireServes(client, 'while they are there');
-  const perConnection = (privateMemoryBytes(member) - before) / count;
-  context.diagnostic(`${Math.round(perConnection / 1024)} KiB a connection`);
-  assert.ok(perConnection < 128 * 1024);
+  const { objects, bufferBytes } = await growthOf(member, before);
+  context.diagnostic(`${objects / count} objects and ${bufferBytes / count} bytes a connection`);
+  assert.ok(objects / count < 200 && bufferBytes / count < 64 * 1024);
   for (const [number, socket] of sockets.entries()) {
     if (number % 2 === 0) socket.destroy();
     else socket.end();
   }
   await requireServes(client, 'after');
   for (const socket of sockets) socket.destroy();
-  await eventually('open files', () => {
-    const answer = openFiles(member);
-    return { holds: answer <= filesBefore + 5, answer };
-  });
+  await untilFilesAtMost(member, filesBefore + 5);
   await requireServes(client, 'at the end');
 });
 
@@ -148,11 +133,8 @@ test('a watcher that does not read costs a bounded memory, and misses nothing', 
 }, async (context) => {
   const { member, client } = await start(context, SMALL_CACHES);
   // The same load without a slow watcher first: what it takes is not the watcher's doing.
-  let before = 0;
-  for (let round = 0; round < 3; round++) {
-    await writeMuch(client, 'watched/', Math.floor(UNREAD_WRITES / 3));
-    before = Math.max(before, privateMemoryBytes(member));
-  }
+  await writeMuch(client, 'watched/', UNREAD_WRITES);
+  const before = await censusOf(member);
   const slow = await SlowWatch.open(member.clientUrl, {
     key: Buffer.from('watched/'),
     rangeEnd: prefixEnd('watched/'),
@@ -173,13 +155,11 @@ test('a watcher that does not read costs a bounded memory, and misses nothing', 
     return seen >= last;
   };
   assert.ok(await quick.stream.until(isSeen, 60_000), `another watcher is at ${seen} of ${last}`);
-  const grown = privateMemoryBytes(member) - before;
-  const total = (UNREAD_WRITES * VALUE_BYTES) / MIB;
-  context.diagnostic(`${Math.round(grown / MIB)} MiB for ${Math.round(total)} MiB unread`);
-  assert.ok(grown < 48 * MIB, `${Math.round(grown / MIB)} MiB more`);
+  const allowed = { objects: 10_000, bufferBytes: 24 * MIB };
+  context.diagnostic(JSON.stringify(await untilHoldsAtMost(member, before, allowed)));
 
   await slow.readUntil(last, 120_000);
-  await requireMemoryBelow(member, before + 96 * MIB);
+  await untilHoldsAtMost(member, before, allowed);
   assert.deepEqual(
     slow.revisions.map(({ revision }) => revision),
     Array.from({ length: UNREAD_WRITES }, (_, index) => first + index),
@@ -193,13 +173,14 @@ test('a watcher that asks for progress without end and reads nothing is no longe
 }, async (context) => {
   const { member, client } = await start(context);
   await requireServes(client, 'before');
-  const before = privateMemoryBytes(member);
+  const before = await censusOf(member);
   const slow = await SlowWatch.open(member.clientUrl, { key: Buffer.from('watched') });
   context.after(() => slow.close());
   for (let asked = 0; await slow.askForProgress(10_000); asked += 10_000) {
     assert.ok(asked < 2_000_000, 'the requests are still taken');
   }
-  await requireMemoryBelow(member, before + 48 * MIB);
+  const allowed = { objects: 20_000, bufferBytes: 16 * MIB };
+  context.diagnostic(JSON.stringify(await untilHoldsAtMost(member, before, allowed)));
   await requireServes(client, 'meanwhile');
 });
 
@@ -223,28 +204,29 @@ test('a member in a small container keeps within its memory, also after a restar
 }, async (context) => {
   const limitBytes = 256 * MIB;
   const container = preloading(`process.constrainedMemory = () => ${limitBytes}`);
-  const NODE_OPTIONS = `${SMALL_HEAP.NODE_OPTIONS} ${container.NODE_OPTIONS}`;
+  const NODE_OPTIONS = `${COUNTED.NODE_OPTIONS} ${container.NODE_OPTIONS}`;
   const member = await startMember(context, { environment: { NODE_OPTIONS } });
   const held: number[] = [];
-  for (let run = 0; run < 2; run++) {
+  for (let run = 0; run < sized({ quick: 1, full: 2 }); run++) {
     const client = new EtcdClient(member.clientAddress);
     context.after(() => client.close());
     for (let round = 0; round < 3; round++) {
       await writeMuch(client, `small/${round}/`, 500);
-      held.push(privateMemoryBytes(member));
+      held.push((await censusOf(member)).bufferBytes);
     }
     await member.stop();
     await member.start();
-    held.push(privateMemoryBytes(member));
+    held.push((await censusOf(member)).bufferBytes);
   }
   context.diagnostic(`MiB: ${held.map((bytes) => Math.round(bytes / MIB))}`);
-  assert.ok(Math.max(...held) < limitBytes);
+  // The heap has its own limit, and Node.js and LevelDB need the rest.
+  assert.ok(Math.max(...held) < limitBytes / 2);
 });
 
 test('thousands of watchers each get their own events', { skip: NEEDS_PROC }, async (context) => {
-  const { member, client } = await start(context);
+  const { client } = await start(context);
   const streams = 20;
-  const perStream = isLong ? 1000 : 250;
+  const perStream = sized({ quick: 100, full: 250, long: 1000 });
   const key = (stream: number, number: number): string => `w/${stream}/${number}`;
   const watches = Array.from({ length: streams }, (_, stream) => {
     const watch = client.watch();
@@ -279,5 +261,4 @@ test('thousands of watchers each get their own events', { skip: NEEDS_PROC }, as
     watch.cancel();
   }
   await requireServes(client, 'at the end');
-  context.diagnostic(`${Math.round(privateMemoryBytes(member) / MIB)} MiB`);
 });

@@ -5,6 +5,7 @@ import { type Random, seededRandom } from '../../src/base/random.js';
 import type { MvccStore, WatchRequest, WatchSink, WatchStream } from '../../src/mvcc/index.js';
 import { Event } from '../../src/proto/generated/mvccpb.js';
 import fc from '../support/fast-check.js';
+import { sized } from '../support/size.js';
 import { turns, until } from '../support/wait.js';
 import { MemoryStore } from './memory-store.js';
 import { Model, type ModelOperation } from './model.js';
@@ -231,7 +232,7 @@ test('every watcher gets exactly the events it asked for, in order, however slow
       },
     ),
     {
-      numRuns: process.env.KVORUM_TEST_LONG ? 3000 : 300,
+      numRuns: sized({ quick: 60, full: 300, long: 3000 }),
       // A watcher at just the revision of one compaction, who is later cut off by the next.
       examples: [[857099798, 75, 300, 4]],
     },

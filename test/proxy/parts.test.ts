@@ -1,7 +1,5 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
 import { silentLogger } from '../../src/base/logger.js';
 import {
   KV,
@@ -19,6 +17,7 @@ import { relay } from '../../src/proxy/grpc/relay.js';
 import { callerHeaders } from '../../src/proxy/grpc/upstream.js';
 import { EventBatch, FragmentJoiner } from '../../src/proxy/grpc/watch/event-batch.js';
 import { RecentEvents } from '../../src/proxy/grpc/watch/recent-events.js';
+import { runCommand } from '../support/command.js';
 
 test('a range without an end ends with its namespace', () => {
   const rangeOf = (namespace: string): RangeRequest => {
@@ -156,19 +155,18 @@ test('of all recent events the oldest are forgotten first', () => {
   assert.deepEqual(forgotten, ['a1', 'b2']);
 });
 
-test('small events count with the memory that they take', () => {
-  setFlagsFromString('--expose-gc');
-  const collectGarbage: () => void = runInNewContext('gc');
-  const usedBytes = (): number => {
-    collectGarbage();
-    const { heapUsed, arrayBuffers } = process.memoryUsage();
-    return heapUsed + arrayBuffers;
-  };
-  const beforeBytes = usedBytes();
-  const batches = Array.from({ length: 20_000 }, (_, index) => batch(index));
-  const takenBytes = usedBytes() - beforeBytes;
-  const countedBytes = batches.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
-  assert.ok(takenBytes < 1.5 * countedBytes, `${countedBytes} counted, ${takenBytes} taken`);
+test('small events count with the memory that they take: 40 MB of them fit a heap of 64', async () => {
+  const program = `
+    import { EventBatch } from '${new URL('../../src/proxy/grpc/watch/event-batch.js', import.meta.url)}';
+    const at = ${at};
+    const batches = [];
+    for (let countedBytes = 0; countedBytes < 40e6; countedBytes += batches.at(-1).sizeBytes) {
+      batches.push(new EventBatch(Buffer.alloc(0), [at(batches.length)]));
+    }
+  `;
+  const flags = ['--max-old-space-size=64', '--input-type=module', '--eval'];
+  const { exitCode, stderr } = await runCommand(process.execPath, [...flags, program]);
+  assert.equal(exitCode, 0, stderr);
 });
 
 const at = (modRevision: number): Event => {

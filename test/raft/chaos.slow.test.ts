@@ -1,5 +1,6 @@
 import { test } from 'node:test';
 import fc from '../support/fast-check.js';
+import { isLong, sized } from '../support/size.js';
 import { Chaos, type ChaosPlan } from './support/chaos.js';
 
 /**
@@ -8,10 +9,9 @@ import { Chaos, type ChaosPlan } from './support/chaos.js';
  * (support/safety.ts), and in the end the group must recover.
  */
 
-const isLong = process.env.KVORUM_TEST_LONG === '1';
 const seedText = process.env.KVORUM_TEST_SEED;
 const parameters = {
-  numRuns: isLong ? 5_000 : 200,
+  numRuns: sized({ quick: 40, full: 200, long: 5000 }),
   // The short run is the same every time; the long one looks for new trouble.
   ...(seedText === undefined ? (isLong ? {} : { seed: 1917 }) : { seed: Number(seedText) }),
   ...(isLong ? { interruptAfterTimeLimit: 90_000 } : {}),

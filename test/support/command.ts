@@ -1,5 +1,6 @@
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { PATIENCE_MS } from './wait.js';
 
 /** How a command ended and what it wrote. */
 export interface CommandResult {
@@ -77,12 +78,12 @@ export class RunningCommand {
   }
 
   /** Waits until standard output holds `text`; throws with what it holds after `timeoutMs`. */
-  waitForOutput(text: string, timeoutMs = 10_000): Promise<void> {
+  waitForOutput(text: string, timeoutMs = PATIENCE_MS): Promise<void> {
     return this.waitFor(text, () => this.stdout, timeoutMs);
   }
 
   /** The same for standard error. */
-  waitForError(text: string, timeoutMs = 10_000): Promise<void> {
+  waitForError(text: string, timeoutMs = PATIENCE_MS): Promise<void> {
     return this.waitFor(text, () => this.stderr, timeoutMs);
   }
 

@@ -14,6 +14,7 @@ import {
   type GrpcCallOptions,
   GrpcClient,
 } from './grpc.js';
+import { PATIENCE_MS } from './wait.js';
 
 /** The generated description of a method, e.g. `KV.methods.put`. */
 export interface Method<Request, Response> {
@@ -129,7 +130,7 @@ export class WatchStream {
   async waitFor(
     what: string,
     condition: (stream: WatchStream) => boolean,
-    timeoutMs = 10_000,
+    timeoutMs = PATIENCE_MS,
   ): Promise<void> {
     if (await this.stream.until(() => condition(this), timeoutMs)) return;
     const ending = this.stream.ending?.message ?? 'still open';
@@ -139,7 +140,7 @@ export class WatchStream {
   }
 
   /** Waits until `count` events have come and returns them. */
-  async waitForEvents(count: number, timeoutMs = 10_000): Promise<Event[]> {
+  async waitForEvents(count: number, timeoutMs = PATIENCE_MS): Promise<Event[]> {
     await this.waitFor(`${count} events`, (stream) => stream.events.length >= count, timeoutMs);
     return this.events;
   }

@@ -18,7 +18,11 @@ type Method = (this: unknown, ...values: unknown[]) => unknown;
  * thrown. Nobody lists them: a class that is written tomorrow has its points as well.
  */
 export class FaultPoints {
+  /** How often any point was passed: a measure of work that is the same on every machine. */
+  calls = 0;
   private passed = 0;
+  /** The names of the points that were passed, while they are listed. */
+  private names: string[] | undefined;
   private failing = 0;
   private isArmed = false;
   private lastPoint = '';
@@ -38,10 +42,13 @@ export class FaultPoints {
     return points;
   }
 
-  /** Runs `action` and counts the points it passes; with `only`, those of this name. */
-  count(action: () => void, only = ''): number {
+  /** Runs `action` and names the points it passes, in order; with `only`, those of this name. */
+  list(action: () => void, only = ''): string[] {
+    const names: string[] = [];
+    this.names = names;
     this.arm(Number.POSITIVE_INFINITY, action, only);
-    return this.passed;
+    this.names = undefined;
+    return names;
   }
 
   /** Runs `action`, which meets an exception at the point with this number, from 1 on. Returns its name. */
@@ -91,6 +98,7 @@ export class FaultPoints {
   private covered(original: Method, label: string): Method {
     const points = this;
     return function (this: unknown, ...values: unknown[]): unknown {
+      points.calls++;
       if (points.isArmed) points.pass(label);
       return original.apply(this, values);
     };
@@ -99,6 +107,7 @@ export class FaultPoints {
   private pass(label: string): void {
     if (this.only !== '' && label !== this.only) return;
     this.passed++;
+    this.names?.push(label);
     if (this.passed !== this.failing) return;
     this.lastPoint = label;
     throw new InjectedFault(`thrown at point ${this.failing}, ${label}`);

@@ -67,18 +67,21 @@ test('a member that runs alone replaces the one that is lost for good', async (t
   assert.equal((await newcomer.client.get('key'))?.value.toString(), 'written alone');
 });
 
-test('beside an etcd, the witness is not used', async (t) => {
-  const etcd = oracleServer();
-  if (etcd === undefined) return t.skip(missingProgramNotice('etcd'));
-  const url = folderUrl(t);
-  const cluster = await Cluster.start(t, {
-    size: 2,
-    programs: [serverUnderTest(), etcd],
-    memberFlags: [[`--witness-url=${url}`], []],
+for (const [leader, name] of ['kvorum', 'etcd'].entries()) {
+  test(`beside an etcd, the witness is not used, if ${name} leads`, async (t) => {
+    const etcd = oracleServer();
+    if (etcd === undefined) return t.skip(missingProgramNotice('etcd'));
+    const url = folderUrl(t);
+    const cluster = await Cluster.start(t, {
+      size: 2,
+      leader,
+      programs: [serverUnderTest(), etcd],
+      memberFlags: [[`--witness-url=${url}`], []],
+    });
+    const [own = assert.fail(), other = assert.fail()] = cluster.members;
+    await untilState(own, 'unused', /m2 is an etcd/);
+    await own.client.put('key', 'value');
+    assert.equal((await other.client.get('key'))?.value.toString(), 'value');
+    assert.doesNotMatch(readdirSync(fileURLToPath(url)).join(), /witness/);
   });
-  const [own = assert.fail(), other = assert.fail()] = cluster.members;
-  await untilState(own, 'unused', /m2 is an etcd/);
-  await own.client.put('key', 'value');
-  assert.equal((await other.client.get('key'))?.value.toString(), 'value');
-  assert.doesNotMatch(readdirSync(fileURLToPath(url)).join(), /witness/);
-});
+}

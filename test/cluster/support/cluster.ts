@@ -28,6 +28,11 @@ export interface ClusterOptions {
   flags?: readonly string[];
   /** One list for each founding member, in turn, instead of `flags`. */
   memberFlags?: readonly (readonly string[])[];
+  /**
+   * The position of the founder that wins the first election. The others campaign only after most of a
+   * minute, so use {@link Cluster.lead} before this one goes.
+   */
+  leader?: number;
   /** Peers reach each other through `cluster.network`, which can be cut; default false. */
   withNetwork?: boolean;
 }
@@ -39,6 +44,8 @@ export interface AddOptions {
   flags?: readonly string[];
 }
 
+/** etcd allows no longer timeout. */
+const NO_CANDIDATE = ['--election-timeout=50000', '--initial-election-tick-advance=false'];
 const STATUS_TIMEOUT_MS = 1000;
 /** How long to wait between two questions, at first and at most: many take milliseconds, elections seconds. */
 const POLL_MS = { first: 10, longest: 200 };
@@ -74,14 +81,16 @@ export class Cluster {
     cleanup.after(() => cluster.end());
     for (let index = 0; index < options.size; index++) {
       const program = options.programs?.[index % options.programs.length] ?? cluster.program;
-      const flags = options.memberFlags?.[index % options.memberFlags.length] ?? cluster.flags;
+      const own = options.memberFlags?.[index % options.memberFlags.length] ?? cluster.flags;
+      const flags = (options.leader ?? index) === index ? own : [...own, ...NO_CANDIDATE];
       cluster.current.push(await cluster.newMember(`m${index + 1}`, { program, flags }));
     }
     const initial = cluster.current.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join();
     for (const member of cluster.current) member.create(initial, 'new');
     const punctual = cluster.current.slice(0, options.size - (options.lateCount ?? 0));
     await Promise.all(punctual.map((member) => member.start()));
-    await cluster.waitForLeader();
+    const leader = await cluster.waitForLeader();
+    if (options.leader !== undefined) assert.equal(punctual.indexOf(leader), options.leader);
     return cluster;
   }
 
@@ -116,6 +125,16 @@ export class Cluster {
     });
     assert.ok(leader !== undefined);
     return leader;
+  }
+
+  /** Makes a member the leader. */
+  async lead(member: ClusterMember): Promise<void> {
+    await waitUntil(`${member.name} to lead`, async () => {
+      const leader = await this.waitForLeader();
+      if (leader === member) return true;
+      await leader.client.call(Maintenance.methods.moveLeader, { targetId: member.id });
+      return false;
+    });
   }
 
   /** A member that does not lead. */

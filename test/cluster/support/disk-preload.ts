@@ -23,6 +23,8 @@ const systemOpen = fs.open as Open;
 const systemClose = fs.close;
 
 function delayMs(): number {
+  // An exception for each write would cost more than the write.
+  if (!fs.existsSync(delayFile)) return 0;
   try {
     return Number(fs.readFileSync(delayFile, 'utf8'));
   } catch {

@@ -4,6 +4,7 @@ import { Dice } from '../../durability/support/dice.js';
 import { CleanupList } from '../../support/cleanup.js';
 import { etcdVersion, type Program } from '../../support/programs.js';
 import { seed } from '../../support/seed.js';
+import { sized } from '../../support/size.js';
 import { Cluster, type ClusterOptions, waitUntil } from './cluster.js';
 import { Load, type LoadOptions } from './load.js';
 import { checkRegisters } from './register.js';
@@ -15,8 +16,12 @@ import { readRevisions, Watcher } from './watcher.js';
 export const isLong = process.env.KVORUM_TEST_LONG === '1';
 export { seed };
 
-const LOAD: LoadOptions = { workers: isLong ? 10 : 6, longestPauseMs: 25 };
-const PROGRESS_WRITES = isLong ? 150 : 30;
+const LOAD: LoadOptions = sized({
+  quick: { workers: 4, longestPauseMs: 150 },
+  full: { workers: 6, longestPauseMs: 25 },
+  long: { workers: 10, longestPauseMs: 25 },
+});
+const PROGRESS_WRITES = sized({ quick: 10, full: 30, long: 150 });
 /** How often the members are compared until nothing was written meanwhile. */
 const MAX_COMPARISONS = 5;
 

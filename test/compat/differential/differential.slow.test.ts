@@ -11,19 +11,21 @@ import {
   oracleServer,
   serverUnderTest,
 } from '../../support/programs.js';
+import { sized } from '../../support/size.js';
 import { generateProgram, type Theme, themesFor } from './generate.js';
 import { capabilitiesOf } from './known-differences.js';
 import { oracleTimedOut, ServerEndedError, ServerPair } from './pair.js';
 import type { Program } from './program.js';
 import { type Finding, runOnFreshPair, shrink } from './shrink.js';
 
-const isLong = process.env.KVORUM_TEST_LONG === '1';
 const FIRST_SEED = Number(process.env.KVORUM_TEST_SEED ?? '1');
 /** Over the reference carrier the same answers are asked for again: fewer programs show a difference in it. */
-const USUAL_PROGRAMS = carrierUnderTest() === 'native' ? '240' : '80';
-const PROGRAMS = Number(
-  process.env.KVORUM_DIFFERENTIAL_PROGRAMS ?? (isLong ? '2500' : USUAL_PROGRAMS),
-);
+const USUAL_PROGRAMS = sized({
+  quick: '32',
+  full: carrierUnderTest() === 'native' ? '240' : '80',
+  long: '2500',
+});
+const PROGRAMS = Number(process.env.KVORUM_DIFFERENTIAL_PROGRAMS ?? USUAL_PROGRAMS);
 /** Themes to run, separated by commas; default: what the server has. */
 const THEMES_GIVEN = process.env.KVORUM_DIFFERENTIAL_THEMES?.split(',') as Theme[] | undefined;
 /** A file with one program, to be run instead. */

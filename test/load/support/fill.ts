@@ -1,4 +1,6 @@
-import { KV } from '../../../src/proto/generated/etcdserverpb.js';
+import assert from 'node:assert/strict';
+import { KV, Watch, WatchRequest } from '../../../src/proto/generated/etcdserverpb.js';
+import type { Cleanup } from '../../support/cleanup.js';
 import type { EtcdClient } from '../../support/etcd-client.js';
 
 const PUTS_PER_TXN = 100;
@@ -21,4 +23,23 @@ export async function fillStore(client: EtcdClient, keys: number): Promise<void>
     });
     await client.call(KV.methods.txn, { success });
   }
+}
+
+/** Opens so many watches of one key on one stream. Returns a function that puts it and waits for all events. */
+export async function watchOneKey(cleanup: Cleanup, client: EtcdClient, watches: number) {
+  const stream = client.grpc.bidirectional(Watch.methods.watch.path);
+  cleanup.after(() => stream.cancel());
+  const receive = async (count: number): Promise<void> =>
+    assert.ok(await stream.until(() => stream.received.length >= count, 60_000));
+  const create = WatchRequest.encode({ createRequest: { key: Buffer.from('seen') } });
+  for (let made = 1; made <= watches; made++) {
+    stream.send(create);
+    // The server hears a client only while that reads its answers.
+    if (made % 1000 === 0 || made === watches) await receive(made);
+  }
+  return async (): Promise<void> => {
+    const before = stream.received.length;
+    await client.put('seen', '1');
+    await receive(before + watches);
+  };
 }

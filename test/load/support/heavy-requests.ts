@@ -10,6 +10,7 @@ import {
   TxnRequest,
 } from '../../../src/proto/generated/etcdserverpb.js';
 import type { Init } from '../../../src/proto/wire.js';
+import { isFull } from '../../support/size.js';
 
 /** A small request that asks for much work. */
 export interface HeavyRequest {
@@ -45,7 +46,7 @@ function compares(count: number, make: (index: number) => Init<Compare>): Init<C
 const everything = { requestDeleteRange: ALL };
 
 /** Writes that touch every key. Each leaves nothing behind, so the store is to be filled before it. */
-export const HEAVY_WRITES: readonly HeavyRequest[] = [
+const HEAVY_WRITES: readonly HeavyRequest[] = [
   {
     name: 'a delete of everything that wants to know what it was',
     path: KV.methods.deleteRange.path,
@@ -61,7 +62,7 @@ export const HEAVY_WRITES: readonly HeavyRequest[] = [
 ];
 
 /** Deletes of everything among thousands of nested transactions. */
-export const NESTED_HEAVY_WRITES: readonly HeavyRequest[] = [
+const NESTED_HEAVY_WRITES: readonly HeavyRequest[] = [
   txn('3600 deletes of everything', {
     success: times(60, () => ({ requestTxn: { success: times(60, () => everything) } })),
   }),
@@ -85,7 +86,7 @@ export const NESTED_HEAVY_WRITES: readonly HeavyRequest[] = [
 ];
 
 /** More of them, which are like those above in most of what they do. */
-export const SIMILAR_HEAVY_WRITES: readonly HeavyRequest[] = [
+const SIMILAR_HEAVY_WRITES: readonly HeavyRequest[] = [
   {
     name: 'a delete of everything',
     path: KV.methods.deleteRange.path,
@@ -101,7 +102,7 @@ export const SIMILAR_HEAVY_WRITES: readonly HeavyRequest[] = [
 ];
 
 /** Reads of every odd shape, for a store whose values are `value-…` and whose revision is beyond 100. */
-export const HEAVY_READS: readonly HeavyRequest[] = [
+const HEAVY_READS: readonly HeavyRequest[] = [
   range('everything', {}),
   range('everything, by value', { sortTarget: SortTarget.VALUE, sortOrder: DESCEND }),
   range('the newest key', { sortTarget: SortTarget.CREATE, sortOrder: DESCEND, limit: 1 }),
@@ -145,3 +146,14 @@ export const HEAVY_READS: readonly HeavyRequest[] = [
     })),
   }),
 ];
+
+/** The store is filled again after each write, which takes most of the time. */
+export const HEAVY_REQUESTS: readonly HeavyRequest[] = [
+  ...HEAVY_READS,
+  ...HEAVY_WRITES,
+  ...NESTED_HEAVY_WRITES,
+  ...(isFull ? SIMILAR_HEAVY_WRITES : []),
+];
+
+/** How long a request may take follows the election timeout. */
+export const PATIENT_FLAGS = ['--heartbeat-interval=2000', '--election-timeout=20000'];

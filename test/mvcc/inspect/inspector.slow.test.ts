@@ -3,6 +3,7 @@ import { describe, it } from 'node:test';
 import { type Random, seededRandom } from '../../../src/base/random.js';
 import { ALL_KEYS, type KeyInterval, type MvccStore } from '../../../src/mvcc/index.js';
 import fc from '../../support/fast-check.js';
+import { sized } from '../../support/size.js';
 import { transact } from '../history.js';
 import { MemoryStore } from '../memory-store.js';
 import { Model, type ModelOperation } from '../model.js';
@@ -149,7 +150,7 @@ it('random histories are told as their slow twin tells them, while others write 
       }
       await store.close();
     }),
-    { numRuns: 40 },
+    { numRuns: sized({ quick: 8, full: 40 }) },
   );
 });
 

@@ -16,10 +16,11 @@ import { MemoryStore } from '../../mvcc/memory-store.js';
 import { Model } from '../../mvcc/model.js';
 import { openStore } from '../../mvcc/support.js';
 import fc from '../../support/fast-check.js';
+import { sized } from '../../support/size.js';
 import { carryOut, expectedAnswer, expectedToHold } from './reference.js';
 import { RandomRequests } from './requests.js';
 
-const numRuns = process.env.KVORUM_TEST_LONG ? 2000 : 150;
+const numRuns = sized({ quick: 40, full: 150, long: 2000 });
 
 /** Few entries fit into a slice of such a store, so that every answer meets the writes after it. */
 const SMALL_SLICES = { sliceWork: 1, cacheSizeBytes: 2000 };

@@ -11,6 +11,7 @@ import { decodeInternalRequest, RequestKind } from '../../../src/proto/internal-
 import { EntryType } from '../../../src/raft/index.js';
 import { FaultPoints, InjectedFault } from '../../support/fault-points.js';
 import { temporaryFolderInMemory } from '../../support/folders.js';
+import { sized } from '../../support/size.js';
 import { AppliedMember, type AppliedMemberOptions, type Digest } from './applied-member.js';
 import { COMMANDS, type Command, deleteOf, PAIRS, PRELUDE, putOf, revokeOf } from './entries.js';
 
@@ -98,17 +99,34 @@ async function failEverywhere(
   trouble: Trouble = {},
 ) {
   const { log, copy, expected } = await prepare(test, commands);
-  const count = await countPoints(copy('counted'), log, trouble);
+  const names = await listPoints(copy('counted'), log, trouble);
   // Most points leave the very same files, and a start on them is more than half of the work.
   const digests = new Map<string, Promise<Digest>>();
-  await forEachPoint(count, async (point) => {
+  await forEachPoint(pointsToTry(names), async (point) => {
     const torn = copy(`torn-${point}`);
     const thrownAt = await applyWithFault(torn, log, point, trouble);
     const files = fingerprintOf(torn);
     if (!digests.has(files)) digests.set(files, digestOf(torn, log));
     assert.deepEqual(await digests.get(files), expected, `after a throw in ${thrownAt}`);
   });
-  return count;
+  return names.length;
+}
+
+/** The methods that have thrown for an earlier command. */
+const tried = new Set<string>();
+
+/**
+ * At full size, all. Otherwise four that are spread over the entry, and the first and the last call of
+ * each method that has not thrown yet.
+ */
+function pointsToTry(names: readonly string[]): number[] {
+  const stride = sized({ quick: Math.ceil(names.length / 4), full: 1 });
+  const chosen = names.flatMap((name, index) => {
+    const isAtEdge = index === names.indexOf(name) || index === names.lastIndexOf(name);
+    return index % stride === 0 || (isAtEdge && !tried.has(name)) ? [index + 1] : [];
+  });
+  for (const name of names) tried.add(name);
+  return chosen;
 }
 
 describe('an exception while an entry is applied leaves nothing behind', () => {
@@ -167,24 +185,27 @@ describe('a read that fails while an entry is applied leaves nothing behind', ()
 });
 
 /** Starts wait for the disk, so many members are opened side by side; only one at a time applies. */
-async function forEachPoint(count: number, run: (point: number) => Promise<void>): Promise<void> {
-  let next = 1;
+async function forEachPoint(
+  chosen: number[],
+  run: (point: number) => Promise<void>,
+): Promise<void> {
+  const waiting = chosen.values();
   const runner = async (): Promise<void> => {
-    while (next <= count) await run(next++);
+    for (const point of waiting) await run(point);
   };
   await Promise.all(Array.from({ length: MEMBERS_SIDE_BY_SIDE }, runner));
 }
 
-async function countPoints(
+async function listPoints(
   folder: string,
   log: readonly Command[],
   trouble: Trouble,
-): Promise<number> {
+): Promise<string[]> {
   const member = await openAndReplay(folder, log.slice(0, -1), trouble);
   member.watchAll();
-  const count = points.count(() => void member.loop.apply(lastOf(log)), trouble.only);
+  const names = points.list(() => void member.loop.apply(lastOf(log)), trouble.only);
   await member.close();
-  return count;
+  return names;
 }
 
 /** Applies the last entry with an exception at a point, and ends the member. Returns the point's name. */

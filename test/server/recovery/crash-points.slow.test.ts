@@ -10,12 +10,11 @@ import { type Entry, EntryType } from '../../../src/raft/index.js';
 import { DatabaseSnapshot } from '../../../src/server/snapshots/database-snapshot.js';
 import { copyDataFolder } from '../../durability/support/data-folder.js';
 import { makeTemporaryFolder, removeFolder } from '../../support/folders.js';
+import { isFull, isLong } from '../../support/size.js';
 import { until } from '../../support/wait.js';
 import { Follower, type FollowerOptions, type Leader, putEntry } from './follower.js';
 import { type Moment, Moments } from './moments.js';
 
-/** KVORUM_TEST_LONG=1: the second end comes between any two writes, too. */
-const isLong = process.env.KVORUM_TEST_LONG === '1';
 const SNAPSHOT_INDEX = 30;
 const LAST_INDEX = 40;
 /** What is applied stays in memory: the log alone has it at the next start. */
@@ -77,6 +76,7 @@ describe('a member that ends between any two writes', () => {
   /** The second life, on a directory that a crash left, and the opening of what the next one leaves. */
   async function goOn(dataDir: string, moment: Moment, options: FollowerOptions): Promise<void> {
     const third: Leader = { term: 4, log };
+    // In a long run, the second end comes between any two writes, too.
     const recorded = new Moments(dataDir, isLong ? 'all' : 'none');
     const once = await recorded.open(options);
     await requireSound(once, moment);
@@ -104,14 +104,15 @@ describe('a member that ends between any two writes', () => {
     assert.deepEqual(await stateOf(follower), expected.get(follower.appliedIndex));
   }
 
-  for (const [what, folderOf, options] of [
-    ['by a kill', ({ killed }: Moment) => killed, LAGGING],
-    ['by a loss of power', ({ withoutPower }: Moment) => withoutPower, LAGGING],
-    ['by a kill, and then cuts its log', ({ killed }: Moment) => killed, CUTTING],
+  for (const [way, what, folderOf, options] of [
+    [0, 'by a kill', ({ killed }: Moment) => killed, LAGGING],
+    [1, 'by a loss of power', ({ withoutPower }: Moment) => withoutPower, LAGGING],
+    [2, 'by a kill, and then cuts its log', ({ killed }: Moment) => killed, CUTTING],
   ] as const) {
     it(`${what}, opens and goes on, ends once more, and agrees with the others`, async (test) => {
       const failed: string[] = [];
-      const left = [...moments.entries()];
+      // At quick size, each way takes another third of the moments.
+      const left = [...moments.entries()].filter(([number]) => isFull || number % 3 === way);
       const work = async (): Promise<void> => {
         for (let next = left.pop(); next !== undefined; next = left.pop()) {
           const [number, moment] = next;

@@ -23,6 +23,7 @@ import { WriteQueue } from '../../../src/storage/backend/write-queue.js';
 import { nodeDisk } from '../../../src/storage/disk.js';
 import fc from '../../support/fast-check.js';
 import { temporaryFolder } from '../../support/folders.js';
+import { sized } from '../../support/size.js';
 import { applyEntry, findInconsistency, revisionKey } from './entries.js';
 
 const dependencies = { clock: systemClock, logger: silentLogger };
@@ -182,7 +183,7 @@ describe('the store', () => {
         assert.equal(backend.consistentIndex, index);
         await backend.close();
       }),
-      { numRuns: 30 },
+      { numRuns: sized({ quick: 6, full: 30 }) },
     );
   });
 });

@@ -20,6 +20,7 @@ import { ManifestReader } from '../../../src/storage/backend/leveldb/index.js';
 import { type Disk, nodeDisk } from '../../../src/storage/disk.js';
 import fc from '../../support/fast-check.js';
 import { temporaryFolder } from '../../support/folders.js';
+import { sized } from '../../support/size.js';
 import { revisionKey } from './entries.js';
 
 type Content = Map<BucketName, [string, string][]>;
@@ -150,7 +151,7 @@ describe('a frozen state', () => {
         await backend.close();
       },
     );
-    await fc.assert(property, { numRuns: 40 });
+    await fc.assert(property, { numRuns: sized({ quick: 8, full: 40 }) });
   });
 
   it('stays the same while LevelDB merges tables under it and writes go on', async (test) => {

@@ -11,6 +11,7 @@ import { visitFolder } from '../../../src/storage/backend/table-reader.js';
 import { type Disk, nodeDisk } from '../../../src/storage/disk.js';
 import fc from '../../support/fast-check.js';
 import { temporaryFolder } from '../../support/folders.js';
+import { sized } from '../../support/size.js';
 import { revisionKey } from './entries.js';
 
 function openAt(path: string, disk: Disk = nodeDisk): Promise<Backend> {
@@ -153,7 +154,7 @@ describe('visiting all records of a bucket', () => {
       }
       await backend.close();
     });
-    await fc.assert(property, { numRuns: 40 });
+    await fc.assert(property, { numRuns: sized({ quick: 8, full: 40 }) });
   });
 
   it('shows many records of many tables in order', async (test) => {

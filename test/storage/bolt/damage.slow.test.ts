@@ -7,6 +7,7 @@ import { before, describe, it } from 'node:test';
 import { BoltCorruptError, BoltFile } from '../../../src/storage/bolt/index.js';
 import { type Meta, writeMeta } from '../../../src/storage/bolt/meta.js';
 import fc from '../../support/fast-check.js';
+import { sized } from '../../support/size.js';
 import { BytesFile, type Content, fileOf, numberedPairs } from './support.js';
 
 const PAGE_BYTES = 4096;
@@ -72,7 +73,7 @@ describe('a damaged file', () => {
         for (const bit of bits) flip(damaged, bit);
         await readsOrRefuses(damaged);
       }),
-      { numRuns: 300 },
+      { numRuns: sized({ quick: 60, full: 300 }) },
     );
   });
 
@@ -87,7 +88,7 @@ describe('a damaged file', () => {
         for (const [page, bit] of places) flip(damaged, page * PAGE_BYTES * 8 + bit);
         await readsOrRefuses(damaged);
       }),
-      { numRuns: 500 },
+      { numRuns: sized({ quick: 100, full: 500 }) },
     );
   });
 
@@ -100,7 +101,7 @@ describe('a damaged file', () => {
         if (renumber) damaged.writeBigUInt64LE(BigInt(to), to * PAGE_BYTES);
         await readsOrRefuses(damaged);
       }),
-      { numRuns: 300 },
+      { numRuns: sized({ quick: 60, full: 300 }) },
     );
   });
 

@@ -14,6 +14,7 @@ import {
 import { nodeDisk } from '../../../src/storage/disk.js';
 import fc from '../../support/fast-check.js';
 import { temporaryFolder } from '../../support/folders.js';
+import { sized } from '../../support/size.js';
 import { checkPages } from './page-census.js';
 import {
   BytesFile,
@@ -124,7 +125,7 @@ describe('a written file', () => {
         checkPages(file);
         assert.deepEqual(await readContent(file), content);
       }),
-      { numRuns: 60 },
+      { numRuns: sized({ quick: 12, full: 60 }) },
     );
   });
 });

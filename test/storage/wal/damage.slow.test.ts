@@ -22,6 +22,7 @@ import {
 } from '../../../src/storage/wal/index.js';
 import fc from '../../support/fast-check.js';
 import { ManualClock } from '../../support/manual-clock.js';
+import { sized } from '../../support/size.js';
 import { MemoryDisk } from '../support/memory-disk.js';
 
 const OPTIONS = { directory: '/wal', segmentSizeBytes: 8192 };
@@ -277,7 +278,7 @@ describe('a loss of power', () => {
           assert.deepEqual(read.map(plain), entries.slice(0, read.length).map(plain));
         },
       ),
-      { numRuns: 150 },
+      { numRuns: sized({ quick: 30, full: 150 }) },
     );
   });
 });
@@ -325,7 +326,7 @@ describe('random bytes', () => {
         assert.deepEqual(opened.entries, []);
         await opened.wal.close();
       }),
-      { numRuns: 500 },
+      { numRuns: sized({ quick: 100, full: 500 }) },
     );
   });
 });

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { GrpcClient, GrpcError } from '../../support/grpc.js';
+import { PATIENCE_MS } from '../../support/wait.js';
 import { RawClient, requestWith } from './raw-client.js';
 import { serveGrpcJs, serveHttp2 } from './service.js';
 
@@ -83,7 +84,7 @@ for (const [name, serve] of Object.entries(CARRIERS)) {
       );
       const stream = client.bidirectional('test.Echo/Open', { timeoutMs: 100 });
       await witness.until(() => witness.closed === 1);
-      assert.ok(await stream.until(() => stream.ending?.code === 4, 5000));
+      assert.ok(await stream.until(() => stream.ending?.code === 4, PATIENCE_MS));
     });
 
     it('may cancel', async (context) => {
@@ -92,7 +93,7 @@ for (const [name, serve] of Object.entries(CARRIERS)) {
       context.after(() => client.close());
       const stream = client.bidirectional('test.Echo/Chat');
       stream.send(Buffer.from('hello'));
-      assert.ok(await stream.until(() => stream.received.length === 1, 5000));
+      assert.ok(await stream.until(() => stream.received.length === 1, PATIENCE_MS));
       stream.cancel();
       await witness.until(() => witness.closed === 1);
       assert.equal(stream.ending?.code, 1);
@@ -118,7 +119,7 @@ for (const [name, serve] of Object.entries(CARRIERS)) {
       const client = new GrpcClient(`127.0.0.1:${port}`);
       context.after(() => client.close());
       const stream = client.bidirectional('test.Echo/Refuse');
-      assert.ok(await stream.until(() => stream.ending !== undefined, 5000));
+      assert.ok(await stream.until(() => stream.ending !== undefined, PATIENCE_MS));
       assert.deepEqual([stream.ending?.code, stream.ending?.details], [7, 'not you']);
       assert.equal(witness.closed, 1);
     });
@@ -129,7 +130,7 @@ for (const [name, serve] of Object.entries(CARRIERS)) {
       context.after(() => client.close());
       const stream = client.bidirectional('test.Echo/Chat');
       stream.send(Buffer.alloc(2_097_153));
-      assert.ok(await stream.until(() => stream.ending !== undefined, 5000));
+      assert.ok(await stream.until(() => stream.ending !== undefined, PATIENCE_MS));
       assert.equal(
         `${stream.ending?.code} ${stream.ending?.details}`,
         '8 grpc: received message larger than max (2097153 vs. 2097152)',

@@ -2,12 +2,13 @@ import assert from 'node:assert/strict';
 import { connect, createServer } from 'node:net';
 import { describe, it, type TestContext } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
 import { CLIENT_PREFACE, FrameType } from '../../../src/transport/http2/protocol.js';
 import { createHttp2Carrier, type RpcMethod } from '../../../src/transport/index.js';
+import { type Census, takeCensus } from '../../support/census.js';
 import { GrpcClient } from '../../support/grpc.js';
 import { seed } from '../../support/seed.js';
+import { sized } from '../../support/size.js';
+import { PATIENCE_MS, waitUntil } from '../../support/wait.js';
 import { Dice } from './fuzz/dice.js';
 import { randomFrames, randomSettings } from './fuzz/random-frames.js';
 import { changedSession, readSessions } from './fuzz/recorded-sessions.js';
@@ -20,23 +21,10 @@ import { CARRIER_OPTIONS, listenFor, strictLogger, testMethods, Witness } from '
  * KVORUM_TEST_LONG makes it ten minutes and more; KVORUM_TEST_SEED repeats a run.
  */
 
-const isLong = process.env.KVORUM_TEST_LONG !== undefined;
-const DURATION_MS = isLong ? 11 * 60_000 : 4000;
+const CONNECTIONS = sized({ quick: 1000, full: 4000, long: 500_000 });
 const CLIENTS_AT_ONCE = 20;
 /** By then every pool and cache has its size. */
-const SETTLED_AFTER = isLong ? 20_000 : 300;
-const SAMPLE_EVERY_MS = DURATION_MS / 40;
-/**
- * Between the lowest values of the two halves: what is in flight goes up and down, leaks only up. In a
- * few seconds much of it is the program's own warming up.
- */
-const MAX_RSS_GROWTH_BYTES = isLong ? 100e6 : 200e6;
-const MAX_HEAP_GROWTH_BYTES = isLong ? 15e6 : 40e6;
-/** A well-behaved client waits so long at most. */
-const PATIENCE_MS = 10_000;
-
-setFlagsFromString('--expose-gc');
-const collectGarbage = runInNewContext('gc') as () => void;
+const SETTLED_AFTER = sized({ quick: 300, full: 300, long: 20_000 });
 
 /** Methods that recorded clients of etcd call. */
 function etcdMethods(witness: Witness): RpcMethod[] {
@@ -140,7 +128,9 @@ function live(port: number, dice: Dice): Promise<void> {
       }
       setTimeout(hangUp, hangUpMs);
       // A server that does not hang up in turn is not what is looked for here.
-      setTimeout(() => socket.destroy(), 2000).unref();
+      if (socket.destroyed) return;
+      const timer = setTimeout(() => socket.destroy(), 2000).unref();
+      socket.once('close', () => clearTimeout(timer));
     };
     socket.on('connect', () => void send());
   });
@@ -182,83 +172,41 @@ function settle(witness: Witness): void {
   for (const answer of witness.late.splice(0)) answer(Buffer.from('late'));
 }
 
-interface Memory {
-  readonly rss: number;
-  readonly heapUsed: number;
-}
-
-async function memory(): Promise<Memory> {
-  collectGarbage();
-  // Buffers are freed in a later turn.
-  await sleep(20);
-  collectGarbage();
-  return process.memoryUsage();
-}
-
-/** The least of each kind among samples. */
-function lowest(samples: readonly Memory[]): Memory {
-  return {
-    rss: Math.min(...samples.map(({ rss }) => rss)),
-    heapUsed: Math.min(...samples.map(({ heapUsed }) => heapUsed)),
-  };
-}
-
-async function eventually(condition: () => boolean | Promise<boolean>): Promise<boolean> {
-  for (let tried = 0; tried < 500; tried++) {
-    if (await condition()) return true;
-    await sleep(10);
-  }
-  return false;
-}
-
-const mega = (bytes: number): string => `${Math.round(bytes / 1e6)} MB`;
-
 describe('random and changed frames', () => {
-  it(`neither crash, hang nor swell the server (seed ${seed})`, {
-    timeout: DURATION_MS + 120_000,
-  }, async (context) => {
+  it(`neither crash, hang nor swell the server (seed ${seed})`, async (context) => {
     const { port, witness, connections } = await serve(context);
     const neighbour = new Neighbour(port);
     context.after(() => neighbour.close());
-    const end = Date.now() + DURATION_MS;
     let lives = 0;
-    const samples: Memory[] = [];
-    let nextSampleMs = 0;
-    // On a busy machine it takes longer until there is something to compare.
-    const goesOn = (): boolean => Date.now() < end || samples.length < 2;
-    const clients = async (): Promise<void> => {
-      while (goesOn()) {
-        // Each life has a seed of its own, so that what happens beside it does not change it.
-        await live(port, new Dice(seed + lives++));
-        if (lives % 100 === 0) settle(witness);
-      }
-    };
-    const neighbours = async (): Promise<void> => {
-      while (goesOn()) {
-        await neighbour.ask();
-        if (lives >= SETTLED_AFTER && Date.now() >= nextSampleMs) {
-          samples.push(await memory());
-          nextSampleMs = Date.now() + SAMPLE_EVERY_MS;
+    const heldAfter = async (count: number): Promise<Census> => {
+      const clients = async (): Promise<void> => {
+        while (lives < count) {
+          // Each life has a seed of its own, so that what happens beside it does not change it.
+          await live(port, new Dice(seed + lives++));
+          if (lives % 100 === 0) settle(witness);
         }
-        await sleep(5);
-      }
+      };
+      const neighbours = async (): Promise<void> => {
+        for (; lives < count; await sleep(5)) await neighbour.ask();
+      };
+      await Promise.all([neighbours(), ...Array.from({ length: CLIENTS_AT_ONCE }, clients)]);
+      // The neighbour's connection and stream stay open.
+      await waitUntil('the end of all connections', async () => (await connections()) === 1);
+      settle(witness);
+      await waitUntil('the end of all streams', () => witness.opened - witness.closed === 1);
+      return takeCensus();
     };
-    await Promise.all([neighbours(), ...Array.from({ length: CLIENTS_AT_ONCE }, clients)]);
-    assert.ok(await eventually(async () => (await connections()) === 1), 'connections are left');
-    settle(witness);
-    // The neighbour's stream is the one that is still open.
-    const isEven = (): boolean => witness.opened - witness.closed === 1;
-    assert.ok(await eventually(isEven), `${witness.opened} opened, ${witness.closed} closed`);
-    samples.push(await memory());
-    const half = Math.floor(samples.length / 2);
-    const first = lowest(samples.slice(0, half));
-    const last = lowest(samples.slice(half));
-    context.diagnostic(
-      `${lives} connections, ${neighbour.answers} answers beside them; ` +
-        `memory at least ${mega(first.rss)}, heap ${mega(first.heapUsed)} in the first half; ` +
-        `${mega(last.rss)}, ${mega(last.heapUsed)} in the second`,
+    const first = await heldAfter(SETTLED_AFTER);
+    let last = await heldAfter(CONNECTIONS);
+    const story = (): string => `from ${JSON.stringify(first)} to ${JSON.stringify(last)}`;
+    // Timers hold on to the last connections for a moment.
+    await waitUntil(
+      () => `less growth than ${story()}`,
+      () => {
+        last = takeCensus();
+        return last.objects < first.objects + 3000 && last.bufferBytes < first.bufferBytes + 16e6;
+      },
     );
-    assert.ok(last.rss < first.rss + MAX_RSS_GROWTH_BYTES, `${first.rss} to ${last.rss}`);
-    assert.ok(last.heapUsed < first.heapUsed + MAX_HEAP_GROWTH_BYTES, 'the heap has grown');
+    context.diagnostic(`${neighbour.answers} answers beside them; ${story()}`);
   });
 });

@@ -1,9 +1,9 @@
 /** Reads and writes a key again and again and notes the longest waits: see {@link Prober}. */
 import { parentPort, workerData } from 'node:worker_threads';
-import { KV } from '../../../src/proto/generated/etcdserverpb.js';
-import { EtcdClient } from '../../support/etcd-client.js';
-import { queuedMs } from '../../support/run-queue.js';
+import { KV } from '../../src/proto/generated/etcdserverpb.js';
+import { EtcdClient } from '../../test/support/etcd-client.js';
 import type { Probed, Waits } from './prober.js';
+import { queuedMs } from './run-queue.js';
 
 const { address, pid } = workerData as Probed;
 const reader = new EtcdClient(address);

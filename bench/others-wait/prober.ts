@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
-import type { Cleanup } from '../../support/cleanup.js';
+import type { Cleanup } from '../../test/support/cleanup.js';
 
 /** The longest that somebody had to wait for one key, without the times at which the machine was busy with others. */
 export interface Waits {
