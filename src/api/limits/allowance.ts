@@ -1,4 +1,4 @@
-import { EtcdError } from '../../base/errors.js';
+import { EtcdError, type EtcdErrorName, GrpcCode, RpcError } from '../../base/errors.js';
 import type { LimitedLog } from '../../base/limited-log.js';
 
 /** The value of a flag, where 0 means no limit, and its name. */
@@ -7,6 +7,8 @@ export type Limit = readonly [value: number, flag: string];
 export interface AllowanceOptions {
   /** The beginning of the text that explains a refusal. */
   readonly refusal: string;
+  /** etcd's error for it, if there is one. Otherwise the explanation is the error's text. */
+  readonly error?: EtcdErrorName;
   readonly count: Limit;
   readonly bytes: Limit;
   /** The share that one client may take; 0: all. */
@@ -55,13 +57,15 @@ export class Allowance<Client> {
 
   /**
    * Counts one more until the function that is returned is called.
-   * @throws EtcdError RequestTooManyRequests at a limit
+   * @throws RpcError at a limit
    */
   take(client: Client, sizeBytes: number): () => void {
     const refusal = this.refusalOf(client, sizeBytes);
     if (refusal !== undefined) {
+      const { error } = this.#options;
+      if (error === undefined) throw new RpcError(GrpcCode.resourceExhausted, refusal);
       this.#log?.warn('refused a request', { reason: refusal });
-      throw new EtcdError('RequestTooManyRequests', refusal);
+      throw new EtcdError(error, refusal);
     }
     this.add(client, sizeBytes);
     return () => this.remove(client, sizeBytes);

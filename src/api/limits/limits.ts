@@ -32,6 +32,7 @@ export function waitingCallsAllowance(limits: ClientLimits, log?: LimitedLog): A
   return new Allowance(
     {
       refusal: 'too many calls wait for a lock or an election',
+      error: 'RequestTooManyRequests',
       count: [limits.maxWaitingLocks, '--max-waiting-locks'],
       bytes: [limits.maxWaitingLockBytes, '--max-waiting-lock-bytes'],
       clientPercent: limits.maxClientPercent,
