@@ -11,7 +11,9 @@ import { systemNameService } from '../../src/transport/tls/certificate-rules.js'
 import { readTlsClient, tlsDialer } from '../../src/transport/tls/dialer.js';
 import { requireOwnEtcdctl } from '../cli/tls-client.js';
 import {
+  constraint,
   dns,
+  email,
   type Form,
   formOf,
   Id,
@@ -19,7 +21,9 @@ import {
   planOf,
   set,
   Usage,
+  uri,
   usages,
+  names as withNames,
 } from '../compat/tls/certificate-forms.js';
 import { answers, speaksTo } from '../compat/tls/judges.js';
 import { der, hex, integer, keysOf, nameOf, sequence, TRUE } from '../compat/tls/mint.js';
@@ -190,8 +194,44 @@ test('a name that OpenSSL cannot read does not hide the address of a peer', asyn
 });
 
 test('the log tells why a trusted authority does not count', async (t) => {
-  const old = form('old', ({ root }) => (root.serial = hex('80')));
+  const old = form('old', ({ root }) => set(Id.names, sequence(uri(':a')))(root));
   const { server, port } = await start(t, filesOf(t, old.trusted).tls);
   await assert.rejects(exchange(t, port, showing(old)));
-  assert.match((await server.line()).error, /trusted one is unreadable: x509: negative serial/);
+  assert.match((await server.line()).error, /trusted one is unreadable: x509: invalid subject alt/);
+});
+
+test('a negative serial number is admitted with one warning, and can be revoked', async (t) => {
+  const old = (serial: string) =>
+    form('old', ({ root, leaf }) => {
+      root.serial = hex('80');
+      leaf.serial = hex(serial);
+    });
+  const [sound, revoked] = [old('01'), old('ff7f')];
+  const { tls, write } = filesOf(t, sound.trusted);
+  const entries = sequence(sequence(der(2, hex('ff7f'))));
+  const revocationListFile = write('crl', sequence(sequence(sequence(), sequence(), entries)));
+  const { server, port } = await start(t, { ...tls, revocationListFile });
+  for (const one of [sound, sound]) assert.equal(await exchange(t, port, showing(one)), 'hello');
+  assert.equal(server.lines.length, 1);
+  assert.match(JSON.stringify(server.lines), /negative serial number.*etcd 3.7 refuses/);
+  await assert.rejects(exchange(t, port, showing(revoked)));
+  assert.match(JSON.stringify(server.lines), /serial ff7f revoked/);
+});
+
+test('a malformed name is admitted as in etcd 3.4, unless its kind is restricted', async (t) => {
+  const { port } = await start(t, filesOf(t).tls);
+  const below = (excluded: Buffer, name: Buffer) =>
+    form('ours', (plan) => {
+      constraint(0xa1, excluded)(middle(plan), plan);
+      withNames(name)(plan.leaf, plan);
+    });
+  const ask = (excluded: Buffer, name: Buffer) => exchange(t, port, showing(below(excluded, name)));
+  const network = der(0x87, hex('0a000000ff000000'));
+  for (const name of [dns('.a.test'), email('me@.a.test'), uri('urn:a'), uri('x://[a]')]) {
+    assert.equal(await ask(network, name), 'hello');
+    await assert.rejects(ask(der(name.readUInt8(0), 'b.test'), name), String(name));
+  }
+  for (const name of [dns('a.test.'), email('me'), uri('x://a:b')]) {
+    await assert.rejects(ask(network, name), String(name));
+  }
 });

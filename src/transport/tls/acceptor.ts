@@ -153,7 +153,7 @@ export class TlsAcceptor {
     const secureContext = createSecureContext(serverContext(tls, credentials));
     if (!requiresClientCertificates(tls)) return { secureContext, verifier: undefined };
     const authorities = credentials.authorities ?? readSystemAuthorities();
-    return { secureContext, verifier: new Verifier(authorities, 'client', this.#clock) };
+    return { secureContext, verifier: new Verifier(authorities, 'client', this.#clock, this.#log) };
   }
 
   #admit(applicant: Applicant, verifier: Verifier | undefined): void {

@@ -15,7 +15,9 @@ const EXTENSIONS = 0xa3;
 export interface Certificate extends Extensions, PublicKey {
   readonly x509: X509Certificate;
   readonly version: number;
+  /** Its bytes read without a sign, as in `RevokedSerials`. */
   readonly serial: bigint;
+  readonly hasNegativeSerial: boolean;
   /** The encoded names. Go compares their bytes, not their meaning. */
   readonly issuer: string;
   readonly subject: string;
@@ -41,7 +43,6 @@ export function readCertificate(der: Buffer): Certificate {
     const fields = certificateFields(der);
     const { version, serial, algorithm, validity, extensions, signature } = fields;
     if (version < 1 || version > 3) throw new TlsError('x509: invalid version');
-    if (serial < 0n) throw new TlsError('x509: negative serial number');
     // Go would overlook them, and with them the limits that the issuer has meant to set.
     if (extensions !== undefined && version < 3) throw new RangeError('extensions need version 3');
     if (signature.read(Tag.sequence).hex !== algorithm.hex) throw new RangeError('two algorithms');
@@ -50,7 +51,8 @@ export function readCertificate(der: Buffer): Certificate {
     return {
       x509,
       version,
-      serial,
+      serial: fields.unsignedSerial,
+      hasNegativeSerial: serial < 0n,
       issuer: encodedName(fields.issuer),
       subject: encodedName(fields.subject),
       encodedKey: fields.key.hex,
@@ -73,6 +75,7 @@ export function certificateFields(der: Buffer) {
     const signed = whole.read(Tag.sequence);
     const fields = {
       version: (signed.readOptional(VERSION)?.readNumber() ?? 0) + 1,
+      unsignedSerial: new DerReader(signed.bytes).read(Tag.integer).unsigned,
       serial: signed.readInteger(),
       algorithm: signed.read(Tag.sequence),
       issuer: signed.read(Tag.sequence),

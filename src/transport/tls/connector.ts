@@ -1,6 +1,7 @@
 import type { NetConnectOpts } from 'node:net';
 import { createSecureContext } from 'node:tls';
 import type { Clock } from '../../base/clock.js';
+import { LimitedLog } from '../../base/limited-log.js';
 import type { Logger } from '../../base/logger.js';
 import { checkAllowed } from './certificate-rules.js';
 import { clientContext, clientFiles, ReloadingContext } from './contexts.js';
@@ -24,6 +25,7 @@ export class TlsConnector {
     this.#tls = tls;
     this.#alerts = new RefusalAlerts(tls, dependencies);
     if (!hasNoCertificate(tls)) checkTlsOptions(tls);
+    const log = new LimitedLog(dependencies);
     this.#context = new ReloadingContext(
       {
         tls,
@@ -33,7 +35,7 @@ export class TlsConnector {
           secureContext: createSecureContext(clientContext(tls, credentials)),
           verifier: tls.isSelfSigned
             ? undefined
-            : verifierOfServers(credentials.authorities, dependencies.clock),
+            : verifierOfServers(credentials.authorities, dependencies.clock, log),
         }),
       },
       dependencies,

@@ -15,6 +15,7 @@ import { readKeyPair } from './key-pair.js';
 import { checkServerName, indicatedName } from './names.js';
 import { guardSocket } from './sent-certificates.js';
 import { readSystemAuthorities } from './system-authorities.js';
+import type { WarningLog } from './tolerated-flaws.js';
 import { Verifier } from './verifier.js';
 
 /** What a client shows, and whom it trusts. */
@@ -81,11 +82,12 @@ export function secured(socket: TLSSocket): Promise<TLSSocket> {
 export function verifierOfServers(
   authorities: Authorities | undefined,
   clock: Clock,
+  log?: WarningLog,
 ): Pick<Verifier, 'verify'> {
   let verifier: Verifier | undefined;
   return {
     verify(socket, check) {
-      verifier ??= new Verifier(authorities ?? readSystemAuthorities(), 'server', clock);
+      verifier ??= new Verifier(authorities ?? readSystemAuthorities(), 'server', clock, log);
       return verifier.verify(socket, check);
     },
   };

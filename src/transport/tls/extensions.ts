@@ -1,7 +1,7 @@
 import { isIP } from 'node:net';
 import { type DerReader, Tag } from './der.js';
 import { TlsError } from './errors.js';
-import { hostOf, isDomain, mailboxOf } from './name-syntax.js';
+import { isDomain, isUriToOldGo, mailboxOf } from './name-syntax.js';
 
 /** The tags of the kinds of names that Go knows (RFC 5280 §4.2.1.6). */
 export const NameKind = { email: 0x81, dns: 0x82, uri: 0x86, address: 0x87 } as const;
@@ -160,7 +160,7 @@ const isAscii = (bytes: Buffer): boolean => bytes.every((byte) => byte < 0x80);
 
 function isName({ kind, bytes }: GeneralName): boolean {
   if (kind === NameKind.address) return bytes.length === 4 || bytes.length === 16;
-  return isAscii(bytes) && (kind !== NameKind.uri || hostOf(bytes.toString()) !== undefined);
+  return isAscii(bytes) && (kind !== NameKind.uri || isUriToOldGo(bytes.toString()));
 }
 
 function isConstraint({ kind, bytes }: GeneralName): boolean {

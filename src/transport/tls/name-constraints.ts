@@ -1,7 +1,7 @@
 import { isIP } from 'node:net';
 import type { Certificate } from './certificate.js';
 import { type GeneralName, NameKind } from './extensions.js';
-import { hostOf, isDomain, mailboxOf } from './name-syntax.js';
+import { hostOf, isDomain, isDomainToOldGo, mailboxOf } from './name-syntax.js';
 
 const KINDS: Readonly<Record<number, string>> = {
   [NameKind.email]: 'email address',
@@ -18,29 +18,43 @@ const MAX_COMPARISONS = 250_000;
  * undefined if all may. As in Go, subjects are not restricted.
  */
 export function nameViolation(chain: readonly Certificate[]): string | undefined {
+  const leafNames = new Set(chain[0]?.names);
   for (const [index, { permittedNames = [], excludedNames = [] }] of chain.entries()) {
     const count = permittedNames.length + excludedNames.length;
     if (count === 0) continue;
     const below = chain.slice(0, index).flatMap(({ names = [] }) => names);
     if (below.length * count > MAX_COMPARISONS) return 'too many names and constraints';
     for (const name of below) {
-      const violation = violationOf(name, permittedNames, excludedNames);
+      const isOfLeaf = leafNames.has(name);
+      const violation = violationOf(name, isOfLeaf, permittedNames, excludedNames);
       if (violation !== undefined) return `${KINDS[name.kind]} ${shown(name)} ${violation}`;
     }
   }
   return undefined;
 }
 
+/** Go 1.26 refuses such a name below constraints of any kind. */
+export const isUnmatchable = (name: GeneralName): boolean =>
+  name.kind !== NameKind.address && matcherOf(name) === undefined;
+
+/** What Go 1.19 asks of the names of a leaf below constraints of another kind. */
+function isNameToOldGo({ kind, bytes }: GeneralName): boolean {
+  const text = bytes.toString('latin1');
+  if (kind === NameKind.email) return mailboxOf(text, isDomainToOldGo) !== undefined;
+  return kind !== NameKind.dns || isDomainToOldGo(text);
+}
+
 function violationOf(
   name: GeneralName,
+  isOfLeaf: boolean,
   permittedNames: readonly GeneralName[],
   excludedNames: readonly GeneralName[],
 ): string | undefined {
   const ofKind = (names: readonly GeneralName[]): Buffer[] =>
     names.filter(({ kind }) => kind === name.kind).map(({ bytes }) => bytes);
   const [permitted, excluded] = [ofKind(permittedNames), ofKind(excludedNames)];
-  if (name.kind === NameKind.address && permitted.length + excluded.length === 0) return undefined;
-  // As in Go, a malformed name is refused below constraints of any kind.
+  const isRestricted = permitted.length + excluded.length > 0;
+  if (!isRestricted && (!isOfLeaf || isNameToOldGo(name))) return undefined;
   const isWithin = matcherOf(name);
   if (isWithin === undefined) return 'cannot be matched against constraints';
   if (permitted.length > 0 && !permitted.some(isWithin)) {

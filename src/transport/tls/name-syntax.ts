@@ -44,13 +44,19 @@ export function readCommonName(name: DerReader): string {
 export const isDomain = (text: string): boolean =>
   text === '' || text.split('.').every((label) => /^[!-~]+$/.test(label));
 
+/** Go 1.19 overlooks a dot at the beginning. */
+export const isDomainToOldGo = (text: string): boolean => isDomain(text.replace(/^\./, ''));
+
 /** RFC 5321 §4.1.2, but a backslash also quotes outside of quotation marks. */
 const MAILBOX = /^(?:"((?:[^"\\\t]|\\.)*)"|((?:[\w!#-'*+./=?^`{-~-]|\\.)+))@(.*)$/s;
 
 /** Undefined if the address is malformed. */
-export function mailboxOf(text: string): { user: string; domain: string } | undefined {
+export function mailboxOf(
+  text: string,
+  isSoundDomain = isDomain,
+): { user: string; domain: string } | undefined {
   const [, quoted, plain = '', domain] = MAILBOX.exec(text) ?? [];
-  if (domain === undefined || !isDomain(domain)) return undefined;
+  if (domain === undefined || !isSoundDomain(domain)) return undefined;
   const user = (quoted ?? plain).replace(/\\(.)/gs, '$1');
   const isMalformed = quoted === undefined ? user.split('.').includes('') : /[\0\r\n]/.test(user);
   return isMalformed ? undefined : { user, domain: domain.toLowerCase() };
@@ -61,17 +67,30 @@ const URI = /^(?:([a-z][a-z0-9+.-]*):)?(?:\/\/([^/?#]*))?([^?#]*)[^#]*(.*)$/is;
 const BAD_ESCAPE = /%(?![0-9a-f]{2})/i;
 const HOST = /^(?:[\w!"$&-.:-=>\]~]|%25)*$/;
 
-/** The host of a URI, without its port; '' if it has none, undefined if the URI is malformed. */
-export function hostOf(uri: string): string | undefined {
-  const [, scheme = '', authority, path = '', fragment = ''] = URI.exec(uri) ?? [];
+/** Undefined if something other than the host and its port is malformed. */
+function splitUri(uri: string): { scheme: string; withPort: string } | undefined {
+  const [, scheme = '', authority = '', path = '', fragment = ''] = URI.exec(uri) ?? [];
   if (/[^ -~]/.test(uri.slice(0, uri.length - fragment.length))) return undefined;
   const isOpaque = scheme !== '' && !path.startsWith('/');
   if (BAD_ESCAPE.test(isOpaque ? fragment : path + fragment)) return undefined;
-  if (authority === undefined) return scheme === '' && /^[^/]*:/.test(path) ? undefined : '';
+  if (scheme === '' && /^[^/]*:/.test(path)) return undefined;
   const user = authority.slice(0, authority.lastIndexOf('@') + 1);
   if (/[^\w!$-.:;=@~]/.test(user) || BAD_ESCAPE.test(user)) return undefined;
-  const withPort = authority.slice(user.length);
-  if (!isDomain(withPort)) return undefined;
+  return { scheme, withPort: authority.slice(user.length) };
+}
+
+/** Go 1.19 hardly looks at the brackets and colons in a host. */
+export function isUriToOldGo(uri: string): boolean {
+  const { withPort } = splitUri(uri) ?? {};
+  if (withPort === undefined || !isDomainToOldGo(withPort)) return false;
+  const ending = withPort.startsWith('[') ? /\](?::\d*)?$/ : /^[^:]*$|:\d*$/;
+  return ending.test(withPort) && HOST.test(withPort.replaceAll('[', ']'));
+}
+
+/** The host of a URI, without its port; '' if it has none, undefined if the URI is malformed. */
+export function hostOf(uri: string): string | undefined {
+  const { scheme = '', withPort } = splitUri(uri) ?? {};
+  if (withPort === undefined || !isDomain(withPort)) return undefined;
   const host = withPort.replace(/:\d*$/, '');
   const [, address, zone = ''] = /^\[([^%]*)(%25.+)?\]$/.exec(host) ?? [];
   if (address !== undefined) return isIPv6(address) && HOST.test(zone) ? host : undefined;

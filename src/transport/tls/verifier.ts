@@ -5,6 +5,7 @@ import { readCertificate } from './certificate.js';
 import { findChain, type Role } from './chain.js';
 import { TlsError } from './errors.js';
 import { type HandshakenSocket, keyOf, SentCertificates } from './sent-certificates.js';
+import { type WarningLog, warnAboutToleratedFlaw } from './tolerated-flaws.js';
 
 /** Limit of the chains that are remembered, so that a client who comes back costs no signatures. */
 const MAX_KNOWN_CHAINS = 1024;
@@ -24,13 +25,20 @@ export class Verifier {
   readonly #authorities: Authorities;
   readonly #role: Role;
   readonly #clock: Pick<Clock, 'unixMs'>;
+  readonly #log: WarningLog | undefined;
   readonly #sent: SentCertificates;
   readonly #known = new Map<string, Verified>();
 
-  constructor(authorities: Authorities, role: Role, clock: Pick<Clock, 'unixMs' | 'nowMs'>) {
+  constructor(
+    authorities: Authorities,
+    role: Role,
+    clock: Pick<Clock, 'unixMs' | 'nowMs'>,
+    log?: WarningLog,
+  ) {
     this.#authorities = authorities;
     this.#role = role;
     this.#clock = clock;
+    this.#log = log;
     this.#sent = new SentCertificates(clock);
   }
 
@@ -73,6 +81,7 @@ export class Verifier {
     if (leaf === undefined) throw new TlsError('x509: no certificate');
     const [authorities, role] = [this.#authorities, this.#role];
     const chain = findChain({ leaf, intermediates, authorities, role, unixMs });
+    if (this.#log) warnAboutToleratedFlaw(chain, intermediates, this.#log);
     return {
       leaf: leaf.x509,
       serials: certificates.map(({ serial }) => serial),

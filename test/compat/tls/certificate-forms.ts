@@ -342,9 +342,8 @@ export function randomForm(dice: Dice, name: string, hasNewGo: boolean): Form {
     });
     if (!hasNewGo && chosen.some(({ needsNewGo }) => needsNewGo)) continue;
     const has = (pattern: RegExp): boolean => chosen.some((trait) => pattern.test(trait.name));
-    // Older releases of Go overlook a malformed name of a kind that no constraint restricts.
-    if (!hasNewGo && has(/urn:a/)) continue;
-    // This differs on purpose: see docs/compatibility.md.
+    // These two differ on purpose: see docs/compatibility.md.
+    if (hasNewGo && has(/urn:a/)) continue;
     if (has(/::ffff/) && has(/^excludes .*\//)) continue;
     // The tests' own client does not show a certificate whose signature the server has not listed.
     if (has(/^trusted|in turn/) && has(/ed448|sha1$|sha224|PSS/)) continue;

@@ -8,6 +8,7 @@ import type { Role } from '../../../src/transport/tls/chain.js';
 import { TlsError } from '../../../src/transport/tls/errors.js';
 import { isForHost } from '../../../src/transport/tls/names.js';
 import { pemBlocks } from '../../../src/transport/tls/pem.js';
+import type { WarningLog } from '../../../src/transport/tls/tolerated-flaws.js';
 import { Verifier } from '../../../src/transport/tls/verifier.js';
 import { requireOwnEtcdctl } from '../../cli/tls-client.js';
 import { serverUnderTest } from '../../support/programs.js';
@@ -20,13 +21,29 @@ import { type Batch, batchOf, digestOf, RECORD_FILE, type Recording } from './re
 const recording: Recording = JSON.parse(readFileSync(RECORD_FILE, 'utf8'));
 const ALL = [...recording.batches.keys()];
 
-/** What we may refuse though etcd admits it: see docs/compatibility.md. Nothing is excused the other way. */
+/** What we may refuse though etcd admits it: see docs/compatibility.md. */
 const STRICTER = [
   // A time without seconds, which newer releases of OpenSSL refuse in the handshake.
   /ends at "4912312359Z"/,
   /extensions in version 1/,
   /^(?=.*::ffff)(?=.*excludes (addresses|\S+\/\d))/,
 ];
+
+/** What we may admit though etcd refuses it: only with this warning, and only a form with this trait. */
+const TOLERATED = [
+  { warning: /^negative serial number$/, trait: /: serial "(80|ff|ff7f)"/ },
+  { warning: /^malformed name /, trait: /(: |with )(name|mail|URI) |urn:a|: 551d11 30/ },
+];
+
+function isTolerated(form: Form, role: Role): boolean {
+  let reason = '';
+  verdictOf(form, role, {
+    warn: (_, fields) => {
+      reason = String(fields.reason);
+    },
+  });
+  return TOLERATED.some(({ warning, trait }) => warning.test(reason) && trait.test(form.title));
+}
 
 async function compare(
   indexes: readonly number[],
@@ -38,12 +55,14 @@ async function compare(
     const theirs = recording.batches[index];
     assert.ok(theirs?.digest === digestOf(forms), 'the generator has changed: record again');
     const ours = await judge(forms);
-    for (const [at, { title }] of forms.entries()) {
+    for (const [at, form] of forms.entries()) {
+      const { title } = form;
       for (const role of ['client', 'server'] as const) {
         if (theirs[role][at] === '-' || ours[role][at] === '-') continue;
         const isAdmitted = theirs[role][at] === 'y';
         if (isAdmitted === (ours[role][at] === 'y')) continue;
         if (isAdmitted && STRICTER.some((pattern) => pattern.test(title))) continue;
+        if (!isAdmitted && isTolerated(form, role)) continue;
         differences.push(`etcd ${theirs[role][at]}, we ${ours[role][at]}: ${role} ${title}`);
       }
     }
@@ -51,10 +70,10 @@ async function compare(
   assert.ok(differences.length === 0, differences.join('\n'));
 }
 
-function verdictOf({ cert, trusted }: Form, role: Role): string {
+function verdictOf({ cert, trusted }: Form, role: Role, log?: WarningLog): string {
   const decode = (text: string): Buffer[] => pemBlocks(Buffer.from(text)).map(({ der }) => der);
   try {
-    const { leaf } = new Verifier(new Authorities(decode(trusted)), role, systemClock).judge(
+    const { leaf } = new Verifier(new Authorities(decode(trusted)), role, systemClock, log).judge(
       decode(cert),
     );
     return role === 'client' || isForHost(leaf, '127.0.0.1') ? 'y' : 'n';
@@ -64,7 +83,7 @@ function verdictOf({ cert, trusted }: Form, role: Role): string {
   }
 }
 
-test('the verifier admits the chains that etcd has admitted, and no others', () =>
+test('the verifier admits the chains that etcd has admitted, and others only with a warning', () =>
   // The first four batches have every trait once.
   compare(sized({ quick: ALL.slice(0, 4), full: ALL }), async (forms) => ({
     client: forms.map((form) => verdictOf(form, 'client')).join(''),
