@@ -84,13 +84,16 @@ function wrongType({ value, line }: YamlEntry, target: string, advice?: string):
 
 /**
  * Sets `flags` from the text of a configuration file. Null keeps the default.
- * @returns a warning for everything in the file that has no effect
+ * @returns a warning for everything in the file that has no effect or is doubtful
  * @throws StartError exit code 1
  */
 export async function applyFile(text: string, flags: FlagSet): Promise<Notice[]> {
-  const { root, unreadLine } = await parseYaml(text);
+  const { root, unreadLine, controlLine } = await parseYaml(text);
   const notices = applySection('', { value: root, line: 1 }, flags);
   if (root === null) notices.push(warning('the configuration file has no settings', {}));
+  if (controlLine !== undefined) {
+    notices.push(warning('the configuration file has a control character', { line: controlLine }));
+  }
   if (unreadLine !== undefined) {
     const message = 'only the first document of the configuration file is read';
     notices.push(warning(message, { line: unreadLine, advice: 'Remove the --- above this line.' }));
@@ -119,7 +122,7 @@ function applySection(section: string, entry: YamlEntry, flags: FlagSet): Notice
     const name = key.toLowerCase();
     const path = pathOf(section, name);
     const flag = flagOf(section, name);
-    if (flag !== undefined) applyValue(path, flag, item, flags);
+    if (flag !== undefined) applyValue(path, flag, fromBase60(flag, item, notices), flags);
     else if (Object.hasOwn(NESTED, path)) notices.push(...applySection(path, item, flags));
     else if (section === '' && findLegacyFlag(name)) applyLegacy(name, item, flags);
     else notices.push(unknownKey(section, key, item.line));
@@ -166,6 +169,17 @@ function adviceForKey(section: string, name: string): string | undefined {
   if (isFlagName(name)) return `Did you mean ${name}, without indentation?`;
   const near = nearestName(name, keysOf(section));
   return near === undefined ? undefined : `Did you mean ${pathOf(section, near)}?`;
+}
+
+/** In YAML 1.1, `5:00` is 300. Not for a duration, where that would be nanoseconds. */
+function fromBase60(name: FlagName, entry: YamlEntry, notices: Notice[]): YamlEntry {
+  const { value: text, line } = entry;
+  if (!/^u?int/.test(FLAG_TABLE[name].fileType) || typeof text !== 'string') return entry;
+  if (!/^\d{1,20}(?::[0-5]?\d){1,10}$/.test(text)) return entry;
+  const value = text.split(':').reduce((sum, digit) => 60n * sum + BigInt(digit), 0n);
+  const advice = `Write ${value}.`;
+  notices.push(warning('a number in the configuration file is read in base 60', { line, advice }));
+  return { value, line };
 }
 
 function applyValue<Name extends FlagName>(

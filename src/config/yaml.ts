@@ -19,6 +19,8 @@ export interface YamlFile {
   readonly root: YamlValue;
   /** Where a further document with content begins, which etcd does not read. */
   readonly unreadLine: number | undefined;
+  /** Where the first control character stands, which etcd refuses. */
+  readonly controlLine: number | undefined;
 }
 
 /** `<<` copies entries, so a small file could ask for very many. */
@@ -32,13 +34,9 @@ export async function parseYaml(given: string): Promise<YamlFile> {
   // Loaded only if there is a file, because loading the parser takes time.
   const yaml = await import('yaml');
   const text = withPlainBreaks(given);
-  const control = text.search(/(?![\t\n])\p{Cc}/u);
-  if (control >= 0) {
-    throw syntaxError(
-      text.slice(0, control).split('\n').length,
-      'control characters are not allowed',
-    );
-  }
+  // Zeros are what a crash leaves in the place of settings.
+  const zeroLine = firstLineWith(text, /\0/);
+  if (zeroLine !== undefined) throw syntaxError(zeroLine, 'control characters are not allowed');
   const lineCounter = new yaml.LineCounter();
   const lineAt = (offset: number): number => lineCounter.linePos(offset).line;
   const [first, ...others] = yaml.parseAllDocuments(withStrictLayout(text, yaml), {
@@ -51,7 +49,13 @@ export async function parseYaml(given: string): Promise<YamlFile> {
   return {
     root: new ValueReader(yaml, lineAt).read(first?.contents ?? null),
     unreadLine: unread?.contents ? lineAt(unread.contents.range[0]) : undefined,
+    controlLine: firstLineWith(text, /(?![\t\n])\p{Cc}/u),
   };
+}
+
+function firstLineWith(text: string, pattern: RegExp): number | undefined {
+  const offset = text.search(pattern);
+  return offset < 0 ? undefined : text.slice(0, offset).split('\n').length;
 }
 
 class ValueReader {
@@ -90,11 +94,12 @@ class ValueReader {
       const line = this.#lineOf(pair.key);
       const key = this.read(pair.key);
       const value = this.read(pair.value);
-      if (typeof key === 'object') throw syntaxError(line, 'invalid map key');
+      // Such as `{{ tls }}`, from a template that was not filled in.
+      if (key instanceof Map) throw syntaxError(line, 'invalid map key');
       if (key === '<<' && this.#yaml.isScalar(pair.key) && pair.key.type === 'PLAIN') {
         this.#merge(mapping, value, line);
       } else {
-        mapping.set(String(key), { value, line });
+        mapping.set(Array.isArray(key) ? '[...]' : String(key), { value, line });
       }
     }
     return mapping;

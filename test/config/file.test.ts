@@ -68,6 +68,8 @@ test('a file that cannot be read is refused with line and cause', async () => {
     '\nname: \ufffd': /line 2: invalid UTF-8/,
     '  name: a\nmax-wals: 3': /line 2: Unexpected/,
     'name: a\n<<: 1': /line 2: map merge/,
+    'client-transport-security: {{ tls }}': /line 1: invalid map key/,
+    'watch-progress-notify-interval: 1:30': /line 1/,
     'name=a': /cannot unmarshal string .* \(line 1\)/,
     [`x: ${'['.repeat(20_000)}${']'.repeat(20_000)}`]: /line 1: /,
   };
@@ -91,6 +93,22 @@ test('whatever a file says in vain gets a warning', async () => {
     assert.match((await read(file)).warnings, warning);
   }
   assert.doesNotMatch((await read('name: a\n---\n# end\n')).warnings, /configuration file/);
+});
+
+test('what etcd refuses gets a warning if its meaning is plain', async () => {
+  const cases = {
+    'max-wals: 90\n# \x1b[0m\x02\x18\x1f': /control character.*"line":2/,
+    'max-wals: 90\n~: 1': /"key":"null","line":2/,
+    'max-wals: 90\n[name]: a': /unknown key.*"line":2/,
+    'max-wals: 1:30': /base 60.*Write 90/,
+  };
+  for (const [file, warning] of Object.entries(cases)) {
+    const { name, maxWals, warnings } = await read(file);
+    assert.deepEqual([name, maxWals], ['default', 90]);
+    assert.match(warnings, warning);
+  }
+  const { authToken } = await read('auth-token-ttl: 1:00:00');
+  assert.deepEqual(authToken, { kind: 'simple', ttlMs: 3_600_000 });
 });
 
 test('times may have a unit', async () => {

@@ -71,6 +71,8 @@ test('a file that etcd reads gives the same settings', options, async (t) => {
     if (/converting YAML/.test(ours) && /!\S*[,[\]]/.test(text)) return undefined;
     // On purpose: etcd drops in silence what follows the brace that closes the settings.
     if (/at node end/.test(ours) && /}[^{]*}/.test(text) && !/x:|<</.test(text)) return undefined;
+    // On purpose: a number may be in base 60.
+    if (/election-timeout:\s+\d+:\d/.test(text)) return undefined;
     return {
       form: text,
       theirs: valueIn(error),
