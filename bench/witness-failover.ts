@@ -13,12 +13,13 @@ import assert from 'node:assert/strict';
 import { parseArgs } from 'node:util';
 import { Maintenance } from '../src/proto/generated/etcdserverpb.js';
 import { startMinio } from '../test/backup/s3-server.js';
-import { Cluster, waitUntil } from '../test/cluster/support/cluster.js';
+import { Cluster } from '../test/cluster/support/cluster.js';
 import type { ClusterMember } from '../test/cluster/support/cluster-member.js';
 import { type ApiServer, startApiServer } from '../test/kubernetes/support/api-server.js';
 import type { KubernetesClient, List } from '../test/kubernetes/support/client.js';
 import { CleanupList } from '../test/support/cleanup.js';
 import { findOnPath, missingProgramNotice } from '../test/support/programs.js';
+import { waitUntil } from '../test/support/wait.js';
 import { pairAt, serverWith, untilReady, untilState } from '../test/witness/pair.js';
 import { median } from './measures.js';
 
@@ -50,9 +51,9 @@ class Writer {
     clearInterval(this.#timer);
   }
 
-  progress(): Promise<void> {
+  async progress(): Promise<void> {
     const wanted = this.acknowledged.length + STEP_WRITES;
-    return waitUntil('more writes', () => this.acknowledged.length >= wanted);
+    await waitUntil('more writes', () => this.acknowledged.length >= wanted);
   }
 
   /** The longest time between two answers, of which the second came after `startMs`. */

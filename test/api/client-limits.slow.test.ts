@@ -5,10 +5,10 @@ import { WATCH_BYTES } from '../../src/base/client-limits.js';
 import { Auth, KV, Lease } from '../../src/proto/generated/etcdserverpb.js';
 import { Election } from '../../src/proto/generated/v3electionpb.js';
 import { Lock } from '../../src/proto/generated/v3lockpb.js';
-import { waitUntil } from '../cluster/support/cluster.js';
 import { EtcdClient, prefixEnd, type WatchStream } from '../support/etcd-client.js';
 import { type MemberOptions, preloading, startMember } from '../support/member.js';
 import { isLong } from '../support/size.js';
+import { waitUntil } from '../support/wait.js';
 
 /** The defaults of the limits by number take minutes to reach. */
 

@@ -8,9 +8,8 @@ import { FolderRecords, KEPT_VERSIONS } from '../../src/backup/storage/folder-re
 import { systemClock } from '../../src/base/clock.js';
 import { systemRandom } from '../../src/base/random.js';
 import { type Disk, nodeDisk } from '../../src/storage/disk.js';
-import { waitUntil } from '../cluster/support/cluster.js';
 import { temporaryFolderInMemory } from '../support/folders.js';
-import { until } from '../support/wait.js';
+import { until, waitUntil } from '../support/wait.js';
 
 const CONFLICT = { outcome: 'conflict' };
 const bytes = (text: string): Buffer => Buffer.from(text);

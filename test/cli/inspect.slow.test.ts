@@ -3,10 +3,10 @@ import assert from 'node:assert/strict';
 import { readFileSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { waitUntil } from '../cluster/support/cluster.js';
 import { temporaryFolder } from '../support/folders.js';
 import { startMember } from '../support/member.js';
 import { missingProgramNotice, oracleServer, type Program } from '../support/programs.js';
+import { waitUntil } from '../support/wait.js';
 import { etcdctl } from './golden-replay.js';
 
 /** Four folders and a key, one of them with a history. */

@@ -7,7 +7,8 @@ import { silentLogger } from '../../src/base/logger.js';
 import { KV, Maintenance } from '../../src/proto/generated/etcdserverpb.js';
 import { Backend, Bucket } from '../../src/storage/backend/index.js';
 import { GrpcError } from '../support/grpc.js';
-import { Cluster, waitUntil } from './support/cluster.js';
+import { waitUntil } from '../support/wait.js';
+import { Cluster } from './support/cluster.js';
 import type { ClusterMember } from './support/cluster-member.js';
 
 const CORRUPT = 2;
@@ -157,7 +158,7 @@ test('a downgrade takes the cluster one version down, and its end up again', asy
   }
   await waitUntil('version 3.6', allAre('3.6.0'));
   // An etcd 3.6 that joins must not be sent the entries with the higher version.
-  const hasCutLog = (member: ClusterMember, times: number): Promise<void> =>
+  const hasCutLog = (member: ClusterMember, times: number) =>
     waitUntil(`cut ${times} of the log of ${member.name}`, async () => {
       const files = readdirSync(join(member.dataFolder, 'member', 'snap'));
       return files.filter((file) => file.endsWith('.snap')).length >= times;

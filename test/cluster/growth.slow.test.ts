@@ -12,7 +12,7 @@ import { EtcdClient } from '../support/etcd-client.js';
 import { type Member, type MemberOptions, preloading, startMember } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
 import { sized } from '../support/size.js';
-import { waitUntil } from './support/cluster.js';
+import { waitUntil } from '../support/wait.js';
 
 const MB = 1e6;
 const VALUE = randomBytes(25_000);

@@ -7,7 +7,8 @@ import { HEAVY_REQUESTS } from '../load/support/heavy-requests.js';
 import { CENSUS_FLAG, censusOf } from '../support/census.js';
 import { serverUnderTest } from '../support/programs.js';
 import { sized } from '../support/size.js';
-import { Cluster, waitUntil } from './support/cluster.js';
+import { waitUntil } from '../support/wait.js';
+import { Cluster } from './support/cluster.js';
 
 const KEYS = sized({ quick: 5000, full: 30_000, long: 100_000 });
 

@@ -3,7 +3,8 @@ import { test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Lease } from '../../src/proto/generated/etcdserverpb.js';
 import { sized } from '../support/size.js';
-import { Cluster, waitUntil } from './support/cluster.js';
+import { waitUntil } from '../support/wait.js';
+import { Cluster } from './support/cluster.js';
 import { LeaseKeeper } from './support/lease-keeper.js';
 import { ClusterRun } from './support/run.js';
 

@@ -13,7 +13,8 @@ import type { Init } from '../../src/proto/wire.js';
 import { Dice } from '../durability/support/dice.js';
 import { GrpcError } from '../support/grpc.js';
 import { isFull, sized } from '../support/size.js';
-import { Cluster, waitUntil } from './support/cluster.js';
+import { waitUntil } from '../support/wait.js';
+import { Cluster } from './support/cluster.js';
 import type { ClusterMember } from './support/cluster-member.js';
 import { seed } from './support/run.js';
 

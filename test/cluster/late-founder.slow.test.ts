@@ -10,7 +10,8 @@ import {
   oracleServer,
   serverUnderTest,
 } from '../support/programs.js';
-import { Cluster, waitUntil } from './support/cluster.js';
+import { waitUntil } from '../support/wait.js';
+import { Cluster } from './support/cluster.js';
 import type { ClusterMember } from './support/cluster-member.js';
 
 const { methods } = Auth;
@@ -20,7 +21,7 @@ const flags = ['--bcrypt-cost=4'];
 const etcd = oracleServer();
 const skip = etcd === undefined && missingProgramNotice('etcd');
 
-function untilClusterVersion({ clientAddress }: ClusterMember, version: string): Promise<void> {
+function untilClusterVersion({ clientAddress }: ClusterMember, version: string) {
   return waitUntil(`the cluster version ${version}`, async () => {
     const answer = await fetch(`http://${clientAddress}/version`);
     return (await answer.text()).includes(`"etcdcluster":"${version}"`);
@@ -41,7 +42,7 @@ async function logIn({ client }: ClusterMember, password: string): Promise<strin
 }
 
 /** Waits until the member has applied the last step of {@link addRoot}, and accepts the password. */
-function untilAccepted(member: ClusterMember): Promise<void> {
+function untilAccepted(member: ClusterMember) {
   return waitUntil('a login', () => logIn(member, PASSWORD).then(Boolean, () => false));
 }
 

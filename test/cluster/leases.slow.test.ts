@@ -9,7 +9,8 @@ import {
   Maintenance,
 } from '../../src/proto/generated/etcdserverpb.js';
 import { GrpcError } from '../support/grpc.js';
-import { Cluster, waitUntil } from './support/cluster.js';
+import { waitUntil } from '../support/wait.js';
+import { Cluster } from './support/cluster.js';
 import type { ClusterMember } from './support/cluster-member.js';
 
 const { leaseGrant, leaseKeepAlive, leaseTimeToLive, leaseLeases } = Lease.methods;

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Cluster as ClusterService, Maintenance } from '../../src/proto/generated/etcdserverpb.js';
-import { ClusterRun, isLong } from './support/run.js';
+import { isLong } from '../support/size.js';
+import { ClusterRun } from './support/run.js';
 
 /** With the check, a change waits until all members were connected for five seconds. */
 const FLAGS = isLong ? [] : ['--strict-reconfig-check=false'];

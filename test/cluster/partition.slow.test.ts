@@ -2,11 +2,11 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { KV } from '../../src/proto/generated/etcdserverpb.js';
 import { GrpcError } from '../support/grpc.js';
-import { sized } from '../support/size.js';
+import { isLong, sized } from '../support/size.js';
 import { Cluster } from './support/cluster.js';
 import type { ClusterMember } from './support/cluster-member.js';
 import type { PeerNetwork } from './support/peer-network.js';
-import { ClusterRun, isLong } from './support/run.js';
+import { ClusterRun } from './support/run.js';
 
 const ROUNDS = isLong ? 4 : 1;
 

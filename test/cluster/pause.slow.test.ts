@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ClusterRun, isLong } from './support/run.js';
+import { isLong } from '../support/size.js';
+import { ClusterRun } from './support/run.js';
 
 const ROUNDS = isLong ? 5 : 1;
 

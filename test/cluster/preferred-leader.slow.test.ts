@@ -1,6 +1,7 @@
 import { test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
-import { Cluster, waitUntil } from './support/cluster.js';
+import { waitUntil } from '../support/wait.js';
+import { Cluster } from './support/cluster.js';
 
 /** How often members look who leads, and some time for a busy machine. */
 const CHECK_PERIOD_MS = 7000;

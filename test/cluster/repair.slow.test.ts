@@ -16,7 +16,8 @@ import {
   metricOf,
   tablesWithBalance,
 } from '../durability/support/damage.js';
-import { Cluster, waitUntil } from './support/cluster.js';
+import { waitUntil } from '../support/wait.js';
+import { Cluster } from './support/cluster.js';
 import type { ClusterMember } from './support/cluster-member.js';
 
 const repairsOf = (member: ClusterMember) =>

@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { etcdVersion, serverUnderTest } from '../support/programs.js';
-import { sized } from '../support/size.js';
+import { isLong, sized } from '../support/size.js';
 import type { ClusterMember } from './support/cluster-member.js';
-import { ClusterRun, isLong } from './support/run.js';
+import { ClusterRun } from './support/run.js';
 
 const ROUNDS = isLong ? 4 : 1;
 /** etcd 3.4 always keeps 5000 entries for members that lag. */

@@ -9,7 +9,8 @@ import { restoreSnapshot } from '../../src/server/restore/index.js';
 import { EtcdClient } from '../support/etcd-client.js';
 import { temporaryFolder } from '../support/folders.js';
 import { startMember } from '../support/member.js';
-import { Cluster, waitUntil } from './support/cluster.js';
+import { waitUntil } from '../support/wait.js';
+import { Cluster } from './support/cluster.js';
 import { ClusterRun } from './support/run.js';
 
 for (const size of [3, 5]) {

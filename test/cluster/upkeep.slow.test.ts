@@ -3,7 +3,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { KV, Maintenance } from '../../src/proto/generated/etcdserverpb.js';
 import { temporaryFolder } from '../support/folders.js';
-import { Cluster, waitUntil } from './support/cluster.js';
+import { waitUntil } from '../support/wait.js';
+import { Cluster } from './support/cluster.js';
 
 const textAt = async (url: string): Promise<string> => (await fetch(url)).text();
 

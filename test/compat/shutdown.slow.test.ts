@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { KV, Watch } from '../../src/proto/generated/etcdserverpb.js';
-import { waitUntil } from '../cluster/support/cluster.js';
 import { EtcdClient } from '../support/etcd-client.js';
 import { startMember } from '../support/member.js';
+import { waitUntil } from '../support/wait.js';
 import { message, RawClient, requestWith } from '../transport/http2/raw-client.js';
 
 const GOAWAY = 7;

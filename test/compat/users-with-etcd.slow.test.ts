@@ -15,7 +15,7 @@ import {
   Maintenance,
   type SnapshotResponse,
 } from '../../src/proto/generated/etcdserverpb.js';
-import { Cluster, waitUntil } from '../cluster/support/cluster.js';
+import { Cluster } from '../cluster/support/cluster.js';
 import type { ClusterMember } from '../cluster/support/cluster-member.js';
 import { Dice } from '../durability/support/dice.js';
 import { peerHash } from '../interop/peer-hash.js';
@@ -36,6 +36,7 @@ import {
   serverUnderTest,
 } from '../support/programs.js';
 import { repositoryRoot } from '../support/repository.js';
+import { waitUntil } from '../support/wait.js';
 
 const CHANGES = 300;
 const LETTERS = [...'abcdefghijkl'].map((letter) => Buffer.from(letter));

@@ -4,12 +4,12 @@ import { cpSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { Maintenance } from '../../src/proto/generated/etcdserverpb.js';
-import { waitUntil } from '../cluster/support/cluster.js';
 import { runCommand } from '../support/command.js';
 import { EtcdClient } from '../support/etcd-client.js';
 import { temporaryFolder } from '../support/folders.js';
 import { startMember } from '../support/member.js';
 import { repositoryRoot } from '../support/repository.js';
+import { waitUntil } from '../support/wait.js';
 import {
   BALANCE,
   backendOf,

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { waitUntil } from '../cluster/support/cluster.js';
 import { startApiServer } from '../kubernetes/support/api-server.js';
+import { waitUntil } from '../support/wait.js';
 import { CHART, EVERYTHING, helm, IMAGE, render, type StatefulSet } from './chart.js';
 
 const NAMESPACE = '/api/v1/namespaces/default';

@@ -4,9 +4,9 @@ import { readFileSync } from 'node:fs';
 import { get } from 'node:https';
 import { test } from 'node:test';
 import { startS3Server } from '../backup/s3-server.js';
-import { waitUntil } from '../cluster/support/cluster.js';
 import { CertificateAuthority } from '../support/certificates.js';
 import { EtcdClient } from '../support/etcd-client.js';
+import { waitUntil } from '../support/wait.js';
 import { bringUp, type Pod, podsOf, tlsSecret } from './pods.js';
 
 const WAIT_MS = 120_000;

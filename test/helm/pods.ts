@@ -3,13 +3,13 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { waitUntil } from '../cluster/support/cluster.js';
 import type { CertificateAuthority } from '../support/certificates.js';
 import type { Cleanup } from '../support/cleanup.js';
 import { type CommandResult, runCommand } from '../support/command.js';
 import { makeTemporaryFolder, removeFolder } from '../support/folders.js';
 import { freePorts } from '../support/ports.js';
 import { repositoryRoot } from '../support/repository.js';
+import { waitUntil } from '../support/wait.js';
 import { type Container, render, type StatefulSet } from './chart.js';
 
 /** Secrets by name, each with its keys. */

@@ -9,11 +9,12 @@ import {
   Lease,
   Maintenance,
 } from '../../src/proto/generated/etcdserverpb.js';
-import { type Cluster, waitUntil } from '../cluster/support/cluster.js';
+import type { Cluster } from '../cluster/support/cluster.js';
 import type { ClusterMember } from '../cluster/support/cluster-member.js';
 import { type EtcdClient, prefixEnd } from '../support/etcd-client.js';
 import { GrpcError } from '../support/grpc.js';
 import { freePorts } from '../support/ports.js';
+import { waitUntil } from '../support/wait.js';
 
 /** Revisions that a compaction leaves: the watch may lag so far. */
 const KEPT_REVISIONS = 500;

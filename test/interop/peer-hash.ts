@@ -1,6 +1,6 @@
 import { request } from 'node:http';
-import { waitUntil } from '../cluster/support/cluster.js';
 import type { ClusterMember } from '../cluster/support/cluster-member.js';
+import { waitUntil } from '../support/wait.js';
 
 interface Answer {
   readonly status: number;

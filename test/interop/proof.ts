@@ -1,10 +1,11 @@
 import assert from 'node:assert/strict';
 import { Maintenance } from '../../src/proto/generated/etcdserverpb.js';
-import { type AddOptions, Cluster, waitUntil } from '../cluster/support/cluster.js';
+import { type AddOptions, Cluster } from '../cluster/support/cluster.js';
 import type { ClusterMember } from '../cluster/support/cluster-member.js';
 import { Dice } from '../durability/support/dice.js';
 import type { Cleanup } from '../support/cleanup.js';
 import type { Program } from '../support/programs.js';
+import { waitUntil } from '../support/wait.js';
 import * as everyRequest from './every-request.js';
 import { Ledger } from './ledger.js';
 import { peerHash } from './peer-hash.js';

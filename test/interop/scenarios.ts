@@ -3,10 +3,10 @@ import {
   DowngradeRequest_DowngradeAction,
   Maintenance,
 } from '../../src/proto/generated/etcdserverpb.js';
-import { waitUntil } from '../cluster/support/cluster.js';
 import type { ClusterMember } from '../cluster/support/cluster-member.js';
 import type { Cleanup } from '../support/cleanup.js';
 import type { Program } from '../support/programs.js';
+import { waitUntil } from '../support/wait.js';
 import { Proof, type ProofOptions } from './proof.js';
 import type { Report } from './report.js';
 import { findUsers, storeUsers } from './users.js';

@@ -6,12 +6,13 @@ import {
   Maintenance,
   type StatusResponse,
 } from '../../src/proto/generated/etcdserverpb.js';
-import { Cluster, waitUntil } from '../cluster/support/cluster.js';
+import { Cluster } from '../cluster/support/cluster.js';
 import type { ClusterMember } from '../cluster/support/cluster-member.js';
 import { Dice } from '../durability/support/dice.js';
 import type { Cleanup } from '../support/cleanup.js';
 import type { EtcdClient } from '../support/etcd-client.js';
 import { type GrpcCallOptions, GrpcError } from '../support/grpc.js';
+import { waitUntil } from '../support/wait.js';
 import { peerHash } from './peer-hash.js';
 import type { ProofOptions } from './proof.js';
 import type { Report } from './report.js';

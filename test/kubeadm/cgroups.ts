@@ -9,7 +9,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { hasCode } from '../../src/storage/disk.js';
-import { waitUntil } from '../cluster/support/cluster.js';
+import { waitUntil } from '../support/wait.js';
 
 /** A cgroup competes for the processors like one process, and a node has several busy ones. */
 const CPU_SHARES = 4 * 1024;

@@ -5,10 +5,10 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
-import { waitUntil } from '../cluster/support/cluster.js';
 import { CertificateAuthority } from '../support/certificates.js';
 import { CleanupList } from '../support/cleanup.js';
 import { temporaryFolder } from '../support/folders.js';
+import { waitUntil } from '../support/wait.js';
 import { type ApiServer, startApiServer, startControllerManager } from './support/api-server.js';
 import type { KubernetesClient, KubernetesObject, List } from './support/client.js';
 import { Store, succeeded } from './support/store.js';
@@ -44,7 +44,7 @@ async function startControlPlane(): Promise<void> {
   await startControllerManager(cleanup, server);
 }
 
-const eventually = (what: string, condition: () => boolean | Promise<boolean>): Promise<void> =>
+const eventually = (what: string, condition: () => boolean | Promise<boolean>) =>
   waitUntil(what, condition, PATIENCE_MS);
 
 const namesOf = (objects: readonly KubernetesObject[]): string[] =>
@@ -78,7 +78,7 @@ function deployment(name: string, replicas: number) {
   return { metadata: { name }, spec: { replicas, selector: { matchLabels: labels }, template } };
 }
 
-function untilPods(app: string, count: number): Promise<void> {
+function untilPods(app: string, count: number) {
   const pods = `${NAMESPACES}/default/pods?labelSelector=app=${app}`;
   return eventually(`${count} pods of ${app}`, async () => (await namesAt(pods)).length === count);
 }

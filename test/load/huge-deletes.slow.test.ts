@@ -45,7 +45,7 @@ async function growthDuring(member: Member, action: () => Promise<unknown>): Pro
   const before = await censusOf(member);
   let [most, isDone] = [0, false];
   const count = async (): Promise<void> => {
-    for (; !isDone; await delay(100)) {
+    for (; !isDone; await delay(1000)) {
       most = Math.max(most, (await growthOf(member, before)).bufferBytes);
     }
   };

@@ -12,13 +12,12 @@ import { Cluster, KV, Lease, Watch, WatchRequest } from '../../src/proto/generat
 import { Election } from '../../src/proto/generated/v3electionpb.js';
 import { Lock } from '../../src/proto/generated/v3lockpb.js';
 import type { GrpcProxy } from '../../src/proxy/grpc/grpc-proxy.js';
-import { waitUntil } from '../cluster/support/cluster.js';
 import { TcpProxy } from '../peer/support/tcp-proxy.js';
 import { CleanupList } from '../support/cleanup.js';
 import { EtcdClient, type WatchStream } from '../support/etcd-client.js';
 import { GrpcError } from '../support/grpc.js';
 import { type Member, startMember } from '../support/member.js';
-import { until } from '../support/wait.js';
+import { until, waitUntil } from '../support/wait.js';
 import { type ProxyOptions, proxyFor } from './support/start-proxy.js';
 
 suite('the gRPC proxy', { timeout: 120_000 }, () => {

@@ -1,7 +1,6 @@
 /** The parts of docs/reference.md that the built programs tell. */
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { waitUntil } from '../cluster/support/cluster.js';
 import { flagsIn, type HelpPage, helpPages, outputOf } from '../promises/surface.js';
 import type { Cleanup } from '../support/cleanup.js';
 import { RunningCommand } from '../support/command.js';
@@ -9,6 +8,7 @@ import { temporaryFolder } from '../support/folders.js';
 import { startMember } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
 import { repositoryRoot } from '../support/repository.js';
+import { waitUntil } from '../support/wait.js';
 import { code, type Parts, table } from './page.js';
 
 const longFlags = (help: string): string =>

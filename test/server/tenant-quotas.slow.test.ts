@@ -5,10 +5,10 @@ import { Permission_Type } from '../../src/proto/generated/authpb.js';
 import { Auth, KV, Maintenance } from '../../src/proto/generated/etcdserverpb.js';
 import { Lock } from '../../src/proto/generated/v3lockpb.js';
 import { WriteAllowance } from '../../src/server/tenant-quotas/write-allowance.js';
-import { waitUntil } from '../cluster/support/cluster.js';
 import { EtcdClient } from '../support/etcd-client.js';
 import { ManualClock } from '../support/manual-clock.js';
 import { startMember } from '../support/member.js';
+import { waitUntil } from '../support/wait.js';
 
 /** Adds the users root and guest, whose names are their passwords. Returns how they log in. */
 async function enableUsers(client: EtcdClient) {

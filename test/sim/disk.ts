@@ -224,8 +224,6 @@ export class ProcessDisk implements DatabaseDisk {
     await this.#change(dirname(path), (entries) => entries.set(basename(path), new SimFolder()));
   }
 
-  async makePrivate(): Promise<void> {}
-
   async link(): Promise<void> {
     throw new Error('not simulated: links');
   }

@@ -10,9 +10,10 @@ import { pathToFileURL } from 'node:url';
 import { openRecords } from '../../src/backup/index.js';
 import { listen } from '../backup/s3-relay.js';
 import { NO_CREDENTIALS } from '../backup/s3-server.js';
-import { Cluster, waitUntil } from '../cluster/support/cluster.js';
+import { Cluster } from '../cluster/support/cluster.js';
 import { temporaryFolder } from '../support/folders.js';
 import { startMember } from '../support/member.js';
+import { waitUntil } from '../support/wait.js';
 import { httpText, pairAt, serverWith, untilReady, untilState } from './pair.js';
 
 test('a witness that is missing, emptied or shared is noticed, and stops nobody', async (t) => {

@@ -3,11 +3,13 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { startS3Server } from '../backup/s3-server.js';
 import { etcdutlWith, untilSaved } from '../backup/saved.js';
-import { Cluster, waitUntil } from '../cluster/support/cluster.js';
-import { ClusterRun, isLong } from '../cluster/support/run.js';
+import { Cluster } from '../cluster/support/cluster.js';
+import { ClusterRun } from '../cluster/support/run.js';
 import { runCommand } from '../support/command.js';
 import { freePorts } from '../support/ports.js';
 import { repositoryRoot } from '../support/repository.js';
+import { isLong } from '../support/size.js';
+import { waitUntil } from '../support/wait.js';
 import {
   folderUrl,
   httpText,

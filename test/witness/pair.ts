@@ -2,11 +2,12 @@
 import assert from 'node:assert/strict';
 import { pathToFileURL } from 'node:url';
 import type { WitnessStatus } from '../../src/server/index.js';
-import { type Cluster, type ClusterOptions, waitUntil } from '../cluster/support/cluster.js';
+import type { Cluster, ClusterOptions } from '../cluster/support/cluster.js';
 import type { ClusterMember } from '../cluster/support/cluster-member.js';
 import type { Cleanup } from '../support/cleanup.js';
 import { temporaryFolder } from '../support/folders.js';
 import { type Program, serverUnderTest } from '../support/programs.js';
+import { waitUntil } from '../support/wait.js';
 
 /** Whoever serves `/readyz` and `/metrics`. */
 type Monitored = Pick<ClusterMember, 'clientAddress'>;

@@ -13,6 +13,7 @@ import { makeTemporaryFolder, removeFolder } from '../../support/folders.js';
 import { GrpcError } from '../../support/grpc.js';
 import { freePorts } from '../../support/ports.js';
 import { type Program, serverUnderTest } from '../../support/programs.js';
+import { waitUntil } from '../../support/wait.js';
 import { ClusterMember } from './cluster-member.js';
 import { PeerNetwork } from './peer-network.js';
 import { type AcceptedConnection, processBehind } from './sockets.js';
@@ -47,10 +48,6 @@ export interface AddOptions {
 /** etcd allows no longer timeout. */
 const NO_CANDIDATE = ['--election-timeout=50000', '--initial-election-tick-advance=false'];
 const STATUS_TIMEOUT_MS = 1000;
-/** How long to wait between two questions, at first and at most: many take milliseconds, elections seconds. */
-const POLL_MS = { first: 10, longest: 200 };
-/** Only what never comes is late: the machine may be busy with other things. */
-const WAIT_MS = 60_000;
 /** Reconfiguration is refused for some seconds after a member (re)connects. */
 const RECONFIGURATION_WAIT_MS = 40_000;
 
@@ -270,17 +267,3 @@ export class Cluster {
 
 /** Unavailable, deadline exceeded, and "not ready yet" (FailedPrecondition). */
 const PASSING_CODES: ReadonlySet<number> = new Set([4, 9, 14]);
-
-/** Asks until it holds, ever less often: a long wait is a tenth longer. Throws when it does not for a minute. */
-export async function waitUntil(
-  what: string,
-  condition: () => boolean | Promise<boolean>,
-  timeoutMs = WAIT_MS,
-): Promise<void> {
-  const startMs = performance.now();
-  while (!(await condition())) {
-    const waitedMs = performance.now() - startMs;
-    if (waitedMs > timeoutMs) throw new Error(`waited ${timeoutMs} ms for ${what}`);
-    await delay(Math.min(POLL_MS.first + waitedMs / 10, POLL_MS.longest));
-  }
-}

@@ -5,15 +5,14 @@ import { CleanupList } from '../../support/cleanup.js';
 import { etcdVersion, type Program } from '../../support/programs.js';
 import { seed } from '../../support/seed.js';
 import { sized } from '../../support/size.js';
-import { Cluster, type ClusterOptions, waitUntil } from './cluster.js';
+import { waitUntil } from '../../support/wait.js';
+import { Cluster, type ClusterOptions } from './cluster.js';
 import { Load, type LoadOptions } from './load.js';
 import { checkRegisters } from './register.js';
 import { checkRevisions } from './revision-check.js';
 import type { Revisions } from './revisions.js';
 import { readRevisions, Watcher } from './watcher.js';
 
-/** KVORUM_TEST_LONG=1: more rounds and more load. */
-export const isLong = process.env.KVORUM_TEST_LONG === '1';
 export { seed };
 
 const LOAD: LoadOptions = sized({

@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { waitUntil } from '../../cluster/support/cluster.js';
 import { findOnPath } from '../../support/programs.js';
+import { waitUntil } from '../../support/wait.js';
 
 /** Enough to explain a failure. */
 const KEPT_OUTPUT_CHARACTERS = 20_000;

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
-import { waitUntil } from '../../cluster/support/cluster.js';
 import type { CertificateAuthority } from '../../support/certificates.js';
 import type { Cleanup } from '../../support/cleanup.js';
 import { type CommandResult, runCommand } from '../../support/command.js';
@@ -8,6 +7,7 @@ import { makeTemporaryFolder, removeFolder } from '../../support/folders.js';
 import { Member } from '../../support/member.js';
 import { freePorts } from '../../support/ports.js';
 import { repositoryRoot } from '../../support/repository.js';
+import { waitUntil } from '../../support/wait.js';
 
 /** Only what never comes is late: the machine may be busy with other things. */
 const PATIENCE_MS = 120_000;

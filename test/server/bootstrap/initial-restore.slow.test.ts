@@ -5,11 +5,11 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { chainsOf, openStorage, readCatalog, readKey } from '../../../src/backup/index.js';
 import { systemClock } from '../../../src/base/clock.js';
-import { waitUntil } from '../../cluster/support/cluster.js';
 import type { Cleanup } from '../../support/cleanup.js';
 import { EtcdClient } from '../../support/etcd-client.js';
 import { temporaryFolder } from '../../support/folders.js';
 import { startMember } from '../../support/member.js';
+import { waitUntil } from '../../support/wait.js';
 
 const readyTimeoutMs = 120_000;
 

@@ -10,6 +10,7 @@ import { Dice } from '../../durability/support/dice.js';
 import { removeFolder, temporaryFolder } from '../../support/folders.js';
 import { type Member, startMember } from '../../support/member.js';
 import type { Program } from '../../support/programs.js';
+import { isLong } from '../../support/size.js';
 import { killAtWork, writeAgain } from './load.js';
 import {
   copyData,
@@ -19,7 +20,6 @@ import {
   type Holdings,
   holdingsAfter,
   holdingsOf,
-  isLong,
   migrate,
   TIMEOUT_MS,
 } from './support.js';

@@ -17,8 +17,9 @@ import { Member, startMember } from '../../support/member.js';
 import { freePorts } from '../../support/ports.js';
 import { missingProgramNotice, oracleServer } from '../../support/programs.js';
 import { seed } from '../../support/seed.js';
+import { isLong } from '../../support/size.js';
 import { fill, killAtWork } from './load.js';
-import { copyData, type Holdings, holdingsAfter, isLong, migrate, TIMEOUT_MS } from './support.js';
+import { copyData, type Holdings, holdingsAfter, migrate, TIMEOUT_MS } from './support.js';
 
 const KILLS = Number(process.env.KVORUM_TEST_KILLS ?? (isLong ? 100 : 1));
 /** So many that most of a start is the conversion. */

@@ -5,8 +5,9 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { Maintenance } from '../../../src/proto/generated/etcdserverpb.js';
-import { Cluster, waitUntil } from '../../cluster/support/cluster.js';
+import { Cluster } from '../../cluster/support/cluster.js';
 import { etcdVersion } from '../../support/programs.js';
+import { waitUntil } from '../../support/wait.js';
 import { etcdReleases } from './support.js';
 
 const etcd = etcdReleases().find(

@@ -23,8 +23,8 @@ import {
   programAt,
 } from '../../support/programs.js';
 import { testDataPath } from '../../support/repository.js';
+import { isLong } from '../../support/size.js';
 
-export const isLong = process.env.KVORUM_TEST_LONG === '1';
 /** How many directories a test makes. */
 export const DIRECTORIES = Number(process.env.KVORUM_TEST_DIRECTORIES ?? (isLong ? 8 : 1));
 /** The short run is always the same, the long one looks for new trouble. */
