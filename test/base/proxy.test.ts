@@ -47,6 +47,7 @@ test('gRPC follows the same rules, with the proxy for https', () => {
   for (const name of ['HTTPS_PROXY', 'https_proxy', 'grpc_proxy']) {
     assert.equal(grpcRoute('a.test:1', { [name]: 'p' }).target, 'dns:p:80');
   }
+  assert.equal(grpcRoute('a.test:1', { HTTPS_PROXY: 'p' }).target, 'a.test:1');
   assert.equal(grpcRoute('a.test:1', { http_proxy: 'p' }).target, 'a.test:1');
   for (const target of ['localhost:1', 'unix:/a', 'a.corp.test:1']) {
     assert.equal(grpcRoute(target, { https_proxy: 'p', NO_PROXY: 'corp.test' }).target, target);
@@ -72,7 +73,7 @@ test('a gRPC call passes the tunnel of a proxy', async (t) => {
     pipeline(socket, connect(port, '127.0.0.1'), socket, () => {});
   });
   const { target, options } = grpcRoute('a.test:1', {
-    HTTPS_PROXY: `u:p%40@127.0.0.1:${await listen(proxy)}`,
+    https_proxy: `u:p%40@127.0.0.1:${await listen(proxy)}`,
   });
   const client = new Client(target, credentials.createInsecure(), options);
   t.after(() => client.close());

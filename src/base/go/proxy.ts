@@ -63,16 +63,17 @@ export interface GrpcRoute {
 }
 
 /**
- * The way to a gRPC server. As in Go, HTTPS_PROXY counts also without TLS. grpc-js does not choose,
- * since it has other rules; the two variables of its own are honoured.
+ * The way to a gRPC server. As in Go, https_proxy counts also without TLS. grpc-js does not choose,
+ * since it has other rules; the two variables of its own are honoured. HTTPS_PROXY does not count:
+ * deployments set it for their backup, and rely on reaching a collector directly.
  */
 export function grpcRoute(target: string, environment: NodeJS.ProcessEnv): GrpcRoute {
   const direct = { target, options: { 'grpc.enable_http_proxy': 0 } };
   const address = target.replace(/^dns:(?!\d+$)\/*/, '');
   if (address.startsWith('unix:') || !URL.canParse(`https://${address}`)) return direct;
-  const { grpc_proxy, HTTPS_PROXY, https_proxy, no_grpc_proxy, NO_PROXY, no_proxy } = environment;
+  const { grpc_proxy, https_proxy, no_grpc_proxy, NO_PROXY, no_proxy } = environment;
   const proxy = proxyFor(new URL(`https://${address}`), {
-    HTTPS_PROXY: grpc_proxy || HTTPS_PROXY || https_proxy,
+    HTTPS_PROXY: grpc_proxy || https_proxy,
     NO_PROXY: no_grpc_proxy || [NO_PROXY, no_proxy].join(),
   });
   // grpc-js speaks nothing else to a proxy.
