@@ -1,11 +1,15 @@
 // A reporter for node:test that writes one line of JSON for each test that has ended.
 import { inspect } from 'node:util';
 
+/** The last line. A process that exits between two tests does not write it. */
+export const END = 'end';
+
 export default async function* report(events) {
   for await (const { type, data } of events) {
     const result = resultOf(type, data);
     if (result !== undefined) yield `${JSON.stringify({ name: data.name, ...result })}\n`;
   }
+  yield `${END}\n`;
 }
 
 function resultOf(type, data) {

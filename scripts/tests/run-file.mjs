@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { constants, tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
+import { END } from './reporter.mjs';
 
 /** So many of its last lines explain the failure of a whole file. */
 const LAST_LINES = 25;
@@ -53,6 +54,8 @@ export async function runFile(file, { environment, limitSeconds }) {
 
   const output = readFileSync(outputPath, 'utf8');
   const lines = readFileSync(resultsPath, 'utf8').split('\n').slice(0, -1);
+  if (lines.at(-1) === END) lines.pop();
+  else trouble ??= 'it ended before its tests';
   const results = lines.map((line) => JSON.parse(line));
   if (results.length === 0) trouble ??= 'it has run no test';
   const isExplained = child.exitCode === 1 && results.some(({ outcome }) => outcome === 'failed');

@@ -1,0 +1,39 @@
+/** No fault of a test file may leave the run green. */
+import assert from 'node:assert/strict';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { runCommand } from './command.js';
+import { temporaryFolder } from './folders.js';
+import { repositoryRoot } from './repository.js';
+
+const PASS = "test('good', () => {});";
+const CASES = [
+  ['passes', PASS, 0, /^1 passed, 0 failed, 0 skipped$/m],
+  ['fails', "test('bad', () => { throw new Error('why'); });", 1, /: bad\n +Error: why/],
+  ['skips', "test('lazy', { skip: 'later' }, () => {});", 1, /may not be skipped: later/],
+  ['has no test', '', 1, /the whole file/],
+  [
+    'is killed',
+    `${PASS} test('end', () => process.kill(process.pid, 9));`,
+    1,
+    /ended with SIGKILL/,
+  ],
+  [
+    'exits between two tests',
+    `${PASS} test('end', () => new Promise(() => setTimeout(process.exit, 100, 0)));`,
+    1,
+    /ended before its tests/,
+  ],
+] as const;
+
+for (const [what, program, expectedCode, expectedText] of CASES) {
+  test(`the runner ends with ${expectedCode} after a file that ${what}`, async (t) => {
+    const file = join(temporaryFolder(t), 'one.test.js');
+    writeFileSync(file, `const { test } = require('node:test'); ${program}`);
+    const runner = join(repositoryRoot, 'scripts', 'run-tests.mjs');
+    const { exitCode, stdout } = await runCommand(process.execPath, [runner, file]);
+    assert.match(stdout, expectedText);
+    assert.equal(exitCode, expectedCode);
+  });
+}
