@@ -28,7 +28,7 @@ jobs:
       - name: Install the programs that the tests use
         run: |
           micromamba create -q -y -p "$RUNNER_TEMP/tools" -c conda-forge \
-            kubernetes-server kubernetes-helm actionlint
-          echo "$RUNNER_TEMP/tools/bin" >> "$GITHUB_PATH"
+            kubernetes-server=1.34.3 kubernetes-helm=4.2.0 actionlint=1.7.12
+          echo "PATH=$PATH:$RUNNER_TEMP/tools/bin" >> "$GITHUB_ENV"
       - run: npm ci
       - run: KVORUM_TEST_FULL=1 node scripts/run-tests.mjs dist/test/package

@@ -1,6 +1,7 @@
 // Packs `kvorum` and `kvorum-alone` from what is built; the clone is only read. tar packs, because
 // `npm pack` spends a minute of CPU on the 8,000 files. test/package/install.full.test.ts checks
 // that both choose the same files.
+import { execFileSync } from 'node:child_process';
 import { existsSync, lstatSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { aloneManifest } from '../alone-manifest.mjs';
@@ -37,6 +38,10 @@ function filesOf(manifest) {
 
 export async function makePackages(release, programs) {
   if (!existsSync(join(root, 'dist', 'programs'))) throw new Error('nothing is built: run npm ci');
+  const built = execFileSync(process.execPath, [join(root, 'bin', 'etcd'), '--version']);
+  if (!built.includes(`Git SHA: ${release.commit?.slice(0, 7) ?? 'unknown'}`)) {
+    throw new Error('what is built is of another commit: run npm run build');
+  }
   const whole = manifestOf(release);
   const input = filesOf(whole).join('\0');
   // Plain files only: a registry may refuse entries for folders and links.

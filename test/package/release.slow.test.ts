@@ -34,6 +34,9 @@ test('the files of a release', async (t) => {
   const manifestOf = async (name: string) =>
     JSON.parse(await output('tar', '--occurrence', '-xzOf', packed(name), 'package/package.json'));
 
+  const ofAnother = ['KVORUM_COMMIT=1234567', process.execPath, main, '--folder=.', 'packages'];
+  await assert.rejects(output('env', ...ofAnother), /of another commit/);
+
   const before = changeTimesMs();
   await release('packages', 'archive', '--fast');
   assert.deepEqual(changeTimesMs(), before);
