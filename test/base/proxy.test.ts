@@ -44,7 +44,7 @@ test('the scheme chooses the variable, upper case first, and a proxy speaks http
 });
 
 test('gRPC follows the same rules, with the proxy for https', () => {
-  for (const name of ['HTTPS_PROXY', 'https_proxy', 'grpc_proxy']) {
+  for (const name of ['https_proxy', 'grpc_proxy']) {
     assert.equal(grpcRoute('a.test:1', { [name]: 'p' }).target, 'dns:p:80');
   }
   assert.equal(grpcRoute('a.test:1', { HTTPS_PROXY: 'p' }).target, 'a.test:1');
