@@ -40,6 +40,8 @@ export class Workshop {
       npm_config_fund: 'false',
       npm_config_update_notifier: 'false',
     };
+    // The runner has set these aside.
+    this.environment.NODE_EXTRA_CA_CERTS ??= process.env.KVORUM_TEST_EXTRA_CA_CERTS;
   }
 
   /** Runs a program in a folder. Rejects, with its output, if it fails. */
