@@ -57,9 +57,7 @@ const COMPAT_TESTS = [
 ].map((name) => join(TESTS, 'compat', `${name}.slow.test.js`));
 
 /** More than there are processors: many tests wait, for an election or the end of a lease. */
-const FILES_AT_ONCE = Number(
-  process.env.KVORUM_TEST_FILES_AT_ONCE ?? Math.max(4, availableParallelism() + 2),
-);
+const FILES_AT_ONCE = Number(process.env.KVORUM_TEST_FILES_AT_ONCE ?? availableParallelism() + 3);
 if (!Number.isInteger(FILES_AT_ONCE) || FILES_AT_ONCE < 1) {
   console.error('KVORUM_TEST_FILES_AT_ONCE must be a whole number, at least 1.');
   process.exit(1);

@@ -7,6 +7,7 @@ import { silentLogger } from '../../src/base/logger.js';
 import { KV, Maintenance } from '../../src/proto/generated/etcdserverpb.js';
 import { Backend, Bucket } from '../../src/storage/backend/index.js';
 import { GrpcError } from '../support/grpc.js';
+import { sized } from '../support/size.js';
 import { waitUntil } from '../support/wait.js';
 import { Cluster } from './support/cluster.js';
 import type { ClusterMember } from './support/cluster-member.js';
@@ -100,7 +101,7 @@ test('members whose data agrees are left alone by all checks', async (context) =
     '--compact-hash-check-time=200ms',
   ];
   const cluster = await Cluster.start(context, { size: 3, flags });
-  for (let round = 0; round < 5; round++) {
+  for (let round = 0; round < sized({ quick: 2, full: 5 }); round++) {
     const leader = await cluster.waitForLeader();
     let revision = 0;
     for (let index = 0; index < 20; index++) {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Cluster as ClusterService, Maintenance } from '../../src/proto/generated/etcdserverpb.js';
-import { isLong } from '../support/size.js';
+import { isLong, sized } from '../support/size.js';
 import { ClusterRun } from './support/run.js';
 
 /** With the check, a change waits until all members were connected for five seconds. */
@@ -50,16 +50,18 @@ test('the last member that is left starts again alone, even if it is killed righ
   await last.client.put('key', 'value');
 });
 
-test('a cluster grows from one member to three to five and shrinks back to one', async (context) => {
+const JOINERS = sized({ quick: ['m2', 'm3'], full: ['m2', 'm3', 'm4', 'm5'] });
+
+test(`a cluster grows from one member to ${JOINERS.length + 1} and shrinks back to one`, async (context) => {
   const run = await ClusterRun.start(context, { size: 1, flags: FLAGS });
   const { cluster } = run;
-  for (const name of ['m2', 'm3', 'm4', 'm5']) {
+  for (const name of JOINERS) {
     await cluster.add(name);
     await run.progress(10);
   }
   const leader = await cluster.waitForLeader();
-  // The leader of five goes first, then any.
-  for (const member of [leader, ...cluster.others(leader).slice(0, 3)]) {
+  // The leader goes first, then any.
+  for (const member of [leader, ...cluster.others(leader).slice(1)]) {
     await cluster.remove(member);
     await run.progress(10);
   }

@@ -16,6 +16,7 @@ import {
   metricOf,
   tablesWithBalance,
 } from '../durability/support/damage.js';
+import { breathe, sampled } from '../support/size.js';
 import { waitUntil } from '../support/wait.js';
 import { Cluster } from './support/cluster.js';
 import type { ClusterMember } from './support/cluster-member.js';
@@ -76,6 +77,7 @@ test('a leader and a follower meet damage under writes, and serve again without 
   const writing = cluster.members.map(async ({ client, name }) => {
     for (let count = 0; isWriting; count++) {
       const key = `written/${name}/${count}`;
+      await breathe();
       const wait = () => new Promise((resolve) => setTimeout(resolve, 50));
       await client.put(key, '', { timeoutMs: 2000 }).then(() => acknowledged.push(key), wait);
     }
@@ -116,7 +118,7 @@ test('a leader and a follower meet damage under writes, and serve again without 
 test('each kind of damage at rest is repaired by the next start', async (context) => {
   const cluster = await startBank(context);
   const victim = await cluster.follower();
-  for (const [name, damage] of Object.entries(DAMAGES)) {
+  for (const [name, damage] of sampled(Object.entries(DAMAGES), 6)) {
     await victim.stop();
     damage(victim.dataFolder);
     await (await cluster.waitForLeader(cluster.others(victim))).client.put('missed', name);

@@ -9,11 +9,12 @@ import { restoreSnapshot } from '../../src/server/restore/index.js';
 import { EtcdClient } from '../support/etcd-client.js';
 import { temporaryFolder } from '../support/folders.js';
 import { startMember } from '../support/member.js';
+import { sampled } from '../support/size.js';
 import { waitUntil } from '../support/wait.js';
 import { Cluster } from './support/cluster.js';
 import { ClusterRun } from './support/run.js';
 
-for (const size of [3, 5]) {
+for (const size of sampled([3, 5], 2)) {
   test(`${size} members of one --initial-cluster serve as one`, async (context) => {
     const run = await ClusterRun.start(context, { size, leader: 0 });
     const { cluster } = run;

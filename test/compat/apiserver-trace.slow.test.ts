@@ -7,7 +7,7 @@ import { GrpcClient, GrpcError } from '../support/grpc.js';
 import { type Member, startMember } from '../support/member.js';
 import { carrierUnderTest } from '../support/programs.js';
 import { testDataPath } from '../support/repository.js';
-import { isLong } from '../support/size.js';
+import { isLong, sized } from '../support/size.js';
 import { waitUntil } from '../support/wait.js';
 import { encodeBytesField } from '../support/wire.js';
 import { readTrace, splitHeader, type TraceCall, type TraceLine } from './apiserver-trace.js';
@@ -18,7 +18,7 @@ const TRACE_PATH =
   process.env.KVORUM_APISERVER_TRACE ?? testDataPath('apiserver', 'apiserver-1.jsonl.br');
 /** Where the member is killed; another seed kills it elsewhere. */
 const SEED = Number(process.env.KVORUM_TEST_SEED ?? '1');
-const KILLS = 3;
+const KILLS = sized({ quick: 1, full: 3 });
 const EVENT_TIMEOUT_MS = 30_000;
 const COMPACTION = 'etcdserverpb.KV/Compact';
 const TRANSACTION = 'etcdserverpb.KV/Txn';

@@ -11,6 +11,7 @@ import { startMember } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
 import { findOnPath, missingProgramNotice } from '../support/programs.js';
 import { repositoryRoot } from '../support/repository.js';
+import { sampled } from '../support/size.js';
 import { examplesOf, type Step } from './examples.js';
 import { Shell } from './shell.js';
 
@@ -158,7 +159,7 @@ const SETUPS = [
   { name: 'with a password', start: startWithPassword, adapt: withPassword },
 ];
 
-for (const { name, start, adapt } of SETUPS) {
+for (const { name, start, adapt } of sampled(SETUPS, 3)) {
   const skip = start === startSecured && !findOnPath('openssl') && missingProgramNotice('openssl');
   test(`yesterday’s state comes back, in part and as a whole, ${name}`, {
     skip,

@@ -19,6 +19,7 @@ import { makeTemporaryFolder, removeFolder, temporaryFolder } from '../support/f
 import { type Member, startMember } from '../support/member.js';
 import { missingProgramNotice, oracleServer } from '../support/programs.js';
 import { seed } from '../support/seed.js';
+import { sampled } from '../support/size.js';
 import { backendFolder, copyDataFolder, snapFolder, walFolder } from './support/data-folder.js';
 import { Dice } from './support/dice.js';
 import { countKnownContent, type KnownWrite, writeKnownContent } from './support/known-content.js';
@@ -152,7 +153,7 @@ describe(`a backend that is damaged or gone (seed ${seed})`, () => {
       forFiles(folder, /\.ldb$/, (path) => flipBit(path, 0.4)),
     "LevelDB's logs removed": (folder) => forFiles(folder, /\.log$/, (path) => rmSync(path)),
   };
-  for (const [name, damage] of Object.entries(damages)) {
+  for (const [name, damage] of sampled(Object.entries(damages), 3)) {
     test(`${name}: all is served, or nothing`, (context) =>
       servesAllOrNothing(context, cutLog, damage));
   }

@@ -12,7 +12,7 @@ import { EtcdClient } from '../support/etcd-client.js';
 import { temporaryFolder } from '../support/folders.js';
 import { type Member, startMember } from '../support/member.js';
 import { seed } from '../support/seed.js';
-import { isLong } from '../support/size.js';
+import { isLong, sampled } from '../support/size.js';
 import {
   backendFolder,
   copyDataFolder,
@@ -156,7 +156,7 @@ describe(`a damaged log (again with KVORUM_TEST_SEED=${seed})`, () => {
     inBackend = await makeContent([], 'stop');
   });
 
-  for (const [name, damage] of Object.entries(TORN)) {
+  for (const [name, damage] of sampled(Object.entries(TORN), 2)) {
     test(`${name}: all before it is served`, (context) =>
       forCases(name, async (dice) => {
         const torn = unmarked(damage);
@@ -167,7 +167,7 @@ describe(`a damaged log (again with KVORUM_TEST_SEED=${seed})`, () => {
       }));
   }
 
-  for (const [name, damage] of Object.entries(DAMAGED)) {
+  for (const [name, damage] of sampled(Object.entries(DAMAGED), 2)) {
     test(`${name}: all before it is served, or nothing`, (context) =>
       forCases(name, async (dice) => {
         const { outcome, member, durable } = await startDamaged(context, onlyInLog, damage, dice);
@@ -176,7 +176,7 @@ describe(`a damaged log (again with KVORUM_TEST_SEED=${seed})`, () => {
       }));
   }
 
-  for (const [name, damage] of Object.entries({ ...TORN, ...DAMAGED })) {
+  for (const [name, damage] of sampled(Object.entries({ ...TORN, ...DAMAGED }), 4)) {
     test(`${name}, when the backend has everything: served whole, or not at all`, (context) =>
       forCases(name, async (dice) => {
         const { outcome, member } = await startDamaged(context, inBackend, damage, dice);

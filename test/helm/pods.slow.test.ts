@@ -6,6 +6,7 @@ import { test } from 'node:test';
 import { startS3Server } from '../backup/s3-server.js';
 import { CertificateAuthority } from '../support/certificates.js';
 import { EtcdClient } from '../support/etcd-client.js';
+import { breathe, sampled, sized } from '../support/size.js';
 import { waitUntil } from '../support/wait.js';
 import { bringUp, type Pod, podsOf, tlsSecret } from './pods.js';
 
@@ -98,6 +99,7 @@ test('three pods with mutual TLS, users and an encrypted backup in S3', async (t
     let isWriting = true;
     const writing = (async () => {
       for (let count = 0; isWriting; count++) {
+        await breathe();
         const name = `key-${count}`;
         const revision = await client.put(name, 'value').catch(() => undefined);
         if (revision !== undefined) acknowledged.push(name);
@@ -108,7 +110,11 @@ test('three pods with mutual TLS, users and an encrypted backup in S3', async (t
     try {
       for (const pod of [first, second]) {
         const count = acknowledged.length;
-        await waitUntil('writes', () => acknowledged.length > count + 20, WAIT_MS);
+        await waitUntil(
+          'writes',
+          () => acknowledged.length > count + sized({ quick: 5, full: 20 }),
+          WAIT_MS,
+        );
         await pod.loseVolume();
         await bringUp(pods);
       }
@@ -145,7 +151,7 @@ test('three pods with mutual TLS, users and an encrypted backup in S3', async (t
   });
 
   await t.test('restore their backup after the loss of all volumes, each time', async () => {
-    for (const round of [1, 2]) {
+    for (const round of sampled([1, 2], 2)) {
       await etcdctl(third, 'put', `round-${round}`, 'value');
       acknowledged.push(`round-${round}`);
       const { revision } = await stateOf(third);

@@ -8,6 +8,7 @@ import { after, before, describe, test } from 'node:test';
 import { CertificateAuthority } from '../support/certificates.js';
 import { CleanupList } from '../support/cleanup.js';
 import { temporaryFolder } from '../support/folders.js';
+import { sized } from '../support/size.js';
 import { waitUntil } from '../support/wait.js';
 import { type ApiServer, startApiServer, startControllerManager } from './support/api-server.js';
 import type { KubernetesClient, KubernetesObject, List } from './support/client.js';
@@ -141,7 +142,7 @@ describe('a control plane', () => {
     }
     const written: string[] = [];
     const write = async (prefix: string): Promise<void> => {
-      for (const name of numbered(prefix, 10)) {
+      for (const name of numbered(prefix, sized({ quick: 3, full: 10 }))) {
         for (const path of paths) await createSurely(path, { metadata: { name } });
         written.push(name);
       }
@@ -156,7 +157,10 @@ describe('a control plane', () => {
     await write('last');
     for (const watch of watches) {
       const seen = () => watch.events.map(({ type, object }) => `${type} ${object.metadata.name}`);
-      await eventually('the last event', () => !watch.isOpen || seen().includes('ADDED last-009'));
+      await eventually(
+        'the last event',
+        () => !watch.isOpen || seen().includes(`ADDED ${written.at(-1)}`),
+      );
       assert.deepEqual(
         seen().filter((event) => event !== 'ADDED kube-root-ca.crt'),
         written.map((name) => `ADDED ${name}`),

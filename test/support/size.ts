@@ -9,3 +9,13 @@ export function sized<T>({ quick, full, long = full }: { quick: T; full: T; long
   if (isLong) return long;
   return isFull ? full : quick;
 }
+
+/** Variants of one test: all of them at full size, otherwise the first and then every `stride`th. */
+export function sampled<T>(variants: readonly T[], stride: number): T[] {
+  return variants.filter((_, index) => isFull || index % stride === 0);
+}
+
+/** A writer that never pauses takes a whole processor. At quick size, it waits here between two writes. */
+export async function breathe(): Promise<void> {
+  if (!isFull) await new Promise((resolve) => setTimeout(resolve, 100));
+}
