@@ -1,5 +1,6 @@
 /** The `etcd3` package from npm, an independent client: what its users do must work. */
 import assert from 'node:assert/strict';
+import { createHook } from 'node:async_hooks';
 import { once } from 'node:events';
 import { after, before, suite, test } from 'node:test';
 import { setTimeout } from 'node:timers/promises';
@@ -7,7 +8,19 @@ import { Etcd3, EtcdLockFailedError, type IKeyValue } from 'etcd3';
 import { CleanupList } from '../support/cleanup.js';
 import { type Member, startMember } from '../support/member.js';
 
-suite('the etcd3 client', { timeout: 60_000 }, () => {
+// The library never ends some of its timers (keep-alives of leases whose lock or election is over),
+// and they would keep this process for ever.
+const timers: NodeJS.Timeout[] = [];
+let isOver = false;
+createHook({
+  init(_id, type, _trigger, timer: NodeJS.Timeout) {
+    if (type !== 'Timeout') return;
+    if (isOver) process.nextTick(() => timer.unref());
+    else timers.push(timer);
+  },
+}).enable();
+
+suite('the etcd3 client', () => {
   const cleanup = new CleanupList();
   let member: Member;
   let client: Etcd3;
@@ -19,9 +32,8 @@ suite('the etcd3 client', { timeout: 60_000 }, () => {
   after(async () => {
     client.close();
     await cleanup.run();
-    // The library never ends some of its timers (keep-alives of leases whose lock or election is
-    // over), and they would keep this process for ever. All results are in by then.
-    globalThis.setTimeout(() => process.exit(), 500);
+    for (const timer of timers) timer.unref();
+    isOver = true;
   });
 
   test('put and get, as string, number, JSON and buffer', async () => {
@@ -110,9 +122,10 @@ suite('the etcd3 client', { timeout: 60_000 }, () => {
 
   test('a lease that nobody keeps alive takes its keys with it', async () => {
     const lease = client.lease(2, { autoKeepAlive: false });
-    await lease.put('expire/a').value('x');
     const watcher = await client.watch().key('expire/a').create();
-    const [deleted] = (await once(watcher, 'delete')) as [IKeyValue];
+    const deletion = once(watcher, 'delete');
+    await lease.put('expire/a').value('x');
+    const [deleted] = (await deletion) as [IKeyValue];
     assert.equal(deleted.key.toString(), 'expire/a');
     await watcher.cancel();
     lease.release();
