@@ -18,7 +18,7 @@ import {
 } from './known-writes.js';
 import { etcdutl, savedChains } from './saved.js';
 
-const ROUNDS = sized({ quick: 2, full: 2, long: 50 });
+const ROUNDS = sized({ quick: 1, full: 2, long: 50 });
 const WRITERS = 8;
 const dice = new Dice(seed);
 

@@ -8,6 +8,7 @@ import { pipeline } from 'node:stream';
 import test, { type TestContext } from 'node:test';
 import { CertificateAuthority, requireOpenssl } from '../support/certificates.js';
 import { preloading, startMember } from '../support/member.js';
+import { UNLESS_FULL } from '../support/size.js';
 import { type Answer, listen, type Misbehaviour, s3Error, startRelay } from './s3-relay.js';
 import { sdkAt, startS3Server } from './s3-server.js';
 import { backupMetric, connect, etcdutlWith, untilHealth, untilSaved } from './saved.js';
@@ -89,7 +90,7 @@ test('a backup in a bucket', { concurrency: 3 }, async (t) => {
   };
 
   await Promise.all([
-    t.test('a PUT that is never answered is sent again', async (t) => {
+    t.test('a PUT that is never answered is sent again', { skip: UNLESS_FULL }, async (t) => {
       const relay = await startRelay(t, direct);
       let puts = 0;
       relay.misbehave = ({ method }) => (method === 'PUT' && puts++ === 0 ? 'hang' : undefined);
@@ -113,6 +114,7 @@ test('a backup in a bucket', { concurrency: 3 }, async (t) => {
 
     t.test(
       'a base in parts and its restore outlast passing errors, and a cut answer',
+      { skip: UNLESS_FULL },
       async (t) => {
         const relay = await startRelay(t, direct);
         const url = 's3://backups/parts';

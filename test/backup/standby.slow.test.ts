@@ -18,6 +18,7 @@ import { temporaryFolder } from '../support/folders.js';
 import { startMember } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
 import { repositoryRoot } from '../support/repository.js';
+import { UNLESS_FULL } from '../support/size.js';
 import { waitUntil } from '../support/wait.js';
 import {
   assertAsKnown,
@@ -101,7 +102,9 @@ describe('a standby', { concurrency: 3 }, () => {
     assert.match((await promote(url, dataFolder)).stderr, /is promoted already/);
   });
 
-  test('of each member reaches the position of the first, although the old cluster goes on', async (t) => {
+  test('of each member reaches the position of the first, although the old cluster goes on', {
+    skip: UNLESS_FULL,
+  }, async (t) => {
     const { url, client } = await startSaved(t);
     const ports = await freePorts(2);
     const urls = ports.map((port) => `http://127.0.0.1:${port}`);
@@ -141,7 +144,9 @@ describe('a standby', { concurrency: 3 }, () => {
     assert.equal(hashes.size, 1);
   });
 
-  test('follows a restored cluster, and can be forced when the backup is gone', async (t) => {
+  test('follows a restored cluster, and can be forced when the backup is gone', {
+    skip: UNLESS_FULL,
+  }, async (t) => {
     const { folder, url, member, client } = await startSaved(t);
     const dataFolder = temporaryFolder(t);
     const follower = follow(t, url, dataFolder);

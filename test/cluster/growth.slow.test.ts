@@ -11,7 +11,7 @@ import { COUNTED, censusOf } from '../support/census.js';
 import { EtcdClient } from '../support/etcd-client.js';
 import { type Member, type MemberOptions, preloading, startMember } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
-import { sized } from '../support/size.js';
+import { sized, UNLESS_FULL } from '../support/size.js';
 import { waitUntil } from '../support/wait.js';
 
 const MB = 1e6;
@@ -73,10 +73,11 @@ test('what is deleted and compacted does not count against the quota', async (co
   assert.deepEqual((await status(client)).errors, []);
 });
 
-test('the space of dead data comes back without a command, and the rest stays', async (context) => {
+test('the space of dead data comes back without a command, and the rest stays', {
+  skip: UNLESS_FULL,
+}, async (context) => {
   const { member, client } = await start(context, {});
-  const keptMb = sized({ quick: 8, full: 15 });
-  await write(client, 16 * keptMb, (mb) => (mb % 16 === 0 ? 'kept' : 'gone'));
+  await write(client, 240, (mb) => (mb % 16 === 0 ? 'kept' : 'gone'));
   await deleteAndCompact(client, 'gone');
   const { dbSizeInUse } = await status(client);
   assert.ok(dbSizeInUse < 20 * MB, `${dbSizeInUse} bytes in use`);
@@ -86,7 +87,7 @@ test('the space of dead data comes back without a command, and the rest stays', 
   const again = new EtcdClient(member.clientAddress);
   context.after(() => again.close());
   const { kvs } = await again.range('', PATIENT);
-  assert.equal(kvs.length, keptMb * PUTS_PER_MB);
+  assert.equal(kvs.length, 15 * PUTS_PER_MB);
   assert.ok(kvs.every(({ value }) => value.equals(VALUE)));
 });
 
@@ -150,7 +151,9 @@ async function gateForSnapshots(context: TestContext, port: number) {
   return gate;
 }
 
-test('a learner needs one snapshot, though more is written meanwhile than fits into memory', async (context) => {
+test('a learner needs one snapshot, though more is written meanwhile than fits into memory', {
+  skip: UNLESS_FULL,
+}, async (context) => {
   const flags = ['--election-timeout=5000', '--heartbeat-interval=500'];
   const { member: leader, client } = await start(context, {
     flags: [...flags, '--snapshot-count=16', '--snapshot-catchup-entries=8'],

@@ -6,11 +6,11 @@ import { fillStore } from '../load/support/fill.js';
 import { HEAVY_REQUESTS } from '../load/support/heavy-requests.js';
 import { CENSUS_FLAG, censusOf } from '../support/census.js';
 import { serverUnderTest } from '../support/programs.js';
-import { sized } from '../support/size.js';
+import { isLong, UNLESS_FULL } from '../support/size.js';
 import { waitUntil } from '../support/wait.js';
 import { Cluster } from './support/cluster.js';
 
-const KEYS = sized({ quick: 5000, full: 30_000, long: 100_000 });
+const KEYS = isLong ? 100_000 : 30_000;
 
 /** Three members that no slow machine makes elect again: the leader has the longest timeout. */
 async function startSteady(context: TestContext, program = serverUnderTest()) {
@@ -21,10 +21,10 @@ async function startSteady(context: TestContext, program = serverUnderTest()) {
   return { cluster, client: leader.client, follower };
 }
 
-test(`with ${KEYS} keys, all members hold the same after the heavy requests`, async (context) => {
+test(`with ${KEYS} keys, all members hold the same after the heavy requests`, {
+  skip: UNLESS_FULL,
+}, async (context) => {
   const { cluster, client } = await startSteady(context);
-  // Some requests read revision 100.
-  while ((await client.put('early', '')) < 100 - KEYS / 100);
   for (const { path, bytes } of HEAVY_REQUESTS) {
     await fillStore(client, KEYS);
     await client.grpc.unary(path, bytes, { timeoutMs: 120_000 });

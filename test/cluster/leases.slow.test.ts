@@ -9,6 +9,7 @@ import {
   Maintenance,
 } from '../../src/proto/generated/etcdserverpb.js';
 import { GrpcError } from '../support/grpc.js';
+import { UNLESS_FULL } from '../support/size.js';
 import { waitUntil } from '../support/wait.js';
 import { Cluster } from './support/cluster.js';
 import type { ClusterMember } from './support/cluster-member.js';
@@ -105,7 +106,9 @@ test('leases: a new leader gives them their time again, and they are renewed thr
   assert.equal(await follower.client.get('key of 7'), undefined);
 });
 
-test('leases: what a leader decided while it handed over does not end them under the next one', async (context) => {
+test('leases: what a leader decided while it handed over does not end them under the next one', {
+  skip: UNLESS_FULL,
+}, async (context) => {
   const flags = ['--heartbeat-interval=100', '--election-timeout=4000'];
   const cluster = await Cluster.start(context, { size: 3, withNetwork: true, flags });
   const { network } = cluster;
@@ -137,7 +140,9 @@ test('leases: what a leader decided while it handed over does not end them under
   assert.ok((await successor.client.get('key of 7')) !== undefined);
 });
 
-test('leases: what a leader promises that does not know of the next one is kept', async (context) => {
+test('leases: what a leader promises that does not know of the next one is kept', {
+  skip: UNLESS_FULL,
+}, async (context) => {
   const flags = ['--heartbeat-interval=100', '--election-timeout=4000'];
   const cluster = await Cluster.start(context, { size: 3, withNetwork: true, flags });
   const { network } = cluster;

@@ -1,14 +1,16 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Cluster as ClusterService, Maintenance } from '../../src/proto/generated/etcdserverpb.js';
-import { isLong, sized } from '../support/size.js';
+import { isLong, sized, UNLESS_FULL } from '../support/size.js';
 import { ClusterRun } from './support/run.js';
 
 /** With the check, a change waits until all members were connected for five seconds. */
 const FLAGS = isLong ? [] : ['--strict-reconfig-check=false'];
 const ROUNDS = isLong ? 3 : 1;
 
-test('a member that lost its disk is removed, and replaced under its name with a new data directory', async (context) => {
+test('a member that lost its disk is removed, and replaced under its name with a new data directory', {
+  skip: UNLESS_FULL,
+}, async (context) => {
   const run = await ClusterRun.start(context, { size: 3, flags: FLAGS });
   const { cluster } = run;
   for (let round = 0; round < ROUNDS; round++) {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { KV } from '../../src/proto/generated/etcdserverpb.js';
 import { GrpcError } from '../support/grpc.js';
-import { isLong, sized } from '../support/size.js';
+import { isLong, sized, UNLESS_FULL } from '../support/size.js';
 import { Cluster } from './support/cluster.js';
 import type { ClusterMember } from './support/cluster-member.js';
 import type { PeerNetwork } from './support/peer-network.js';
@@ -35,7 +35,9 @@ test('a follower is cut off and comes back; then the leader; then everybody', as
   await run.finish();
 });
 
-test('the others do not hear the leader, while it hears them; then the other way round', async (context) => {
+test('the others do not hear the leader, while it hears them; then the other way round', {
+  skip: UNLESS_FULL,
+}, async (context) => {
   const { run, cluster, network } = await start(context);
   for (let round = 0; round < ROUNDS; round++) {
     const silent = await cluster.waitForLeader();

@@ -16,7 +16,7 @@ import {
   metricOf,
   tablesWithBalance,
 } from '../durability/support/damage.js';
-import { breathe, sampled } from '../support/size.js';
+import { breathe, UNLESS_FULL } from '../support/size.js';
 import { waitUntil } from '../support/wait.js';
 import { Cluster } from './support/cluster.js';
 import type { ClusterMember } from './support/cluster-member.js';
@@ -115,10 +115,12 @@ test('a leader and a follower meet damage under writes, and serve again without 
   );
 });
 
-test('each kind of damage at rest is repaired by the next start', async (context) => {
+test('each kind of damage at rest is repaired by the next start', {
+  skip: UNLESS_FULL,
+}, async (context) => {
   const cluster = await startBank(context);
   const victim = await cluster.follower();
-  for (const [name, damage] of sampled(Object.entries(DAMAGES), 6)) {
+  for (const [name, damage] of Object.entries(DAMAGES)) {
     await victim.stop();
     damage(victim.dataFolder);
     await (await cluster.waitForLeader(cluster.others(victim))).client.put('missed', name);
@@ -135,7 +137,9 @@ test('each kind of damage at rest is repaired by the next start', async (context
   await assertAllSame(cluster);
 });
 
-test('while the others are away a damaged member says so, can be stopped, and waits', async (context) => {
+test('while the others are away a damaged member says so, can be stopped, and waits', {
+  skip: UNLESS_FULL,
+}, async (context) => {
   const cluster = await startBank(context);
   const victim = await cluster.follower();
   for (const other of cluster.others(victim)) await other.kill();
@@ -156,7 +160,9 @@ test('while the others are away a damaged member says so, can be stopped, and wa
   await waitForBalance(victim);
 });
 
-test('a member that differs from the majority is repaired; without a majority the alarm is raised', async (context) => {
+test('a member that differs from the majority is repaired; without a majority the alarm is raised', {
+  skip: UNLESS_FULL,
+}, async (context) => {
   const cluster = await startBank(context, ['--state-check-interval=200ms']);
   const alarms = async () =>
     (await (await cluster.waitForLeader()).client.call(Maintenance.methods.alarm, {})).alarms;

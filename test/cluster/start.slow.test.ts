@@ -9,7 +9,7 @@ import { restoreSnapshot } from '../../src/server/restore/index.js';
 import { EtcdClient } from '../support/etcd-client.js';
 import { temporaryFolder } from '../support/folders.js';
 import { startMember } from '../support/member.js';
-import { sampled } from '../support/size.js';
+import { sampled, UNLESS_FULL } from '../support/size.js';
 import { waitUntil } from '../support/wait.js';
 import { Cluster } from './support/cluster.js';
 import { ClusterRun } from './support/run.js';
@@ -41,7 +41,9 @@ test('a member that was started before its --initial-cluster was set says that i
   assert.match(output, /is a cluster of its own and does not join the others in --initial-cluster/);
 });
 
-test('a member whose data is gone is not let in with its old flags, but told the way', async (context) => {
+test('a member whose data is gone is not let in with its old flags, but told the way', {
+  skip: UNLESS_FULL,
+}, async (context) => {
   const cluster = await Cluster.start(context, { size: 3 });
   const lost = await cluster.follower();
   await lost.kill();
@@ -94,7 +96,9 @@ test('a member whose data is gone does not help to elect one that lacks writes',
   assert.equal((await other.client.get('key'))?.value.toString(), 'acknowledged');
 });
 
-test('a member that has begun anew alone stops when the others of its old cluster return', async (context) => {
+test('a member that has begun anew alone stops when the others of its old cluster return', {
+  skip: UNLESS_FULL,
+}, async (context) => {
   const cluster = await Cluster.start(context, { size: 1 });
   const first = await cluster.waitForLeader();
   const others = [await cluster.add('second'), await cluster.add('third')];

@@ -9,6 +9,7 @@ import { EtcdClient } from '../support/etcd-client.js';
 import { temporaryFolder } from '../support/folders.js';
 import { startMember } from '../support/member.js';
 import { repositoryRoot } from '../support/repository.js';
+import { UNLESS_FULL } from '../support/size.js';
 import { waitUntil } from '../support/wait.js';
 import {
   BALANCE,
@@ -95,7 +96,7 @@ test('the scrub finds what nobody reads', async (context) => {
   assert.match(member.output, NAMED);
 });
 
-test('a defragmentation does not hide damage', async (context) => {
+test('a defragmentation does not hide damage', { skip: UNLESS_FULL }, async (context) => {
   const { member, client } = await startBank(context, FLAGS);
   DAMAGES['a changed byte'](member.dataFolder);
   await assert.rejects(client.call(Maintenance.methods.defragment, {}));
@@ -115,7 +116,9 @@ test('a member whose log is still complete builds its store again', async (conte
   rmSync(`${backendOf(member.dataFolder)}.damaged`, { recursive: true });
 });
 
-test('a large store with a zeroed page does not end its process for ever', async (context) => {
+test('a large store with a zeroed page does not end its process for ever', {
+  skip: UNLESS_FULL,
+}, async (context) => {
   const { member, client } = await startBank(context, FLAGS, 80);
   const checkpoints = () => metricOf(member.clientAddress, 'kvorum_index_checkpoints_total');
   await waitUntil('a checkpoint', async () => (await checkpoints()) > 0);

@@ -153,7 +153,7 @@ describe(`a backend that is damaged or gone (seed ${seed})`, () => {
       forFiles(folder, /\.ldb$/, (path) => flipBit(path, 0.4)),
     "LevelDB's logs removed": (folder) => forFiles(folder, /\.log$/, (path) => rmSync(path)),
   };
-  for (const [name, damage] of sampled(Object.entries(damages), 3)) {
+  for (const [name, damage] of sampled(Object.entries(damages), 5)) {
     test(`${name}: all is served, or nothing`, (context) =>
       servesAllOrNothing(context, cutLog, damage));
   }

@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { startS3Server } from '../backup/s3-server.js';
 import { CertificateAuthority } from '../support/certificates.js';
 import { EtcdClient } from '../support/etcd-client.js';
-import { breathe, sampled, sized } from '../support/size.js';
+import { breathe, sampled, sized, UNLESS_FULL } from '../support/size.js';
 import { waitUntil } from '../support/wait.js';
 import { bringUp, type Pod, podsOf, tlsSecret } from './pods.js';
 
@@ -129,26 +129,34 @@ test('three pods with mutual TLS, users and an encrypted backup in S3', async (t
     assert.ok((await stateOf(first)).revision < BUMP, 'nothing was restored');
   });
 
-  await t.test('complete a replacement that is interrupted by a kill', async () => {
-    await first.loseVolume();
-    first.start();
-    await waitUntil('a new id', () => /starting local member/.test(first.output), WAIT_MS);
-    await first.kill();
-    await bringUp(pods);
-    await assertAllHaveTheWrites();
-  });
+  await t.test(
+    'complete a replacement that is interrupted by a kill',
+    { skip: UNLESS_FULL },
+    async () => {
+      await first.loseVolume();
+      first.start();
+      await waitUntil('a new id', () => /starting local member/.test(first.output), WAIT_MS);
+      await first.kill();
+      await bringUp(pods);
+      await assertAllHaveTheWrites();
+    },
+  );
 
-  await t.test('wait after the loss of two volumes, and then join the survivor', async () => {
-    await third.kill();
-    await loseAll([first, second]);
-    first.start();
-    second.start();
-    await waitUntil('the wait', () => /only when all answer/.test(first.output), WAIT_MS);
-    third.start('--force-new-cluster');
-    await bringUp(pods);
-    await assertAllHaveTheWrites();
-    assert.ok((await stateOf(first)).revision < BUMP, 'nothing was restored');
-  });
+  await t.test(
+    'wait after the loss of two volumes, and then join the survivor',
+    { skip: UNLESS_FULL },
+    async () => {
+      await third.kill();
+      await loseAll([first, second]);
+      first.start();
+      second.start();
+      await waitUntil('the wait', () => /only when all answer/.test(first.output), WAIT_MS);
+      third.start('--force-new-cluster');
+      await bringUp(pods);
+      await assertAllHaveTheWrites();
+      assert.ok((await stateOf(first)).revision < BUMP, 'nothing was restored');
+    },
+  );
 
   await t.test('restore their backup after the loss of all volumes, each time', async () => {
     for (const round of sampled([1, 2], 2)) {
@@ -164,7 +172,7 @@ test('three pods with mutual TLS, users and an encrypted backup in S3', async (t
     assert.match(await etcdctl(first, 'auth', 'status'), /Status: true/);
   });
 
-  await t.test('restore nothing at a later start', async () => {
+  await t.test('restore nothing at a later start', { skip: UNLESS_FULL }, async () => {
     await etcdctl(first, 'put', 'last', 'value');
     const state = await stateOf(first);
     await Promise.all(pods.map((pod) => pod.kill()));

@@ -8,7 +8,7 @@ import { after, before, describe, test } from 'node:test';
 import { CertificateAuthority } from '../support/certificates.js';
 import { CleanupList } from '../support/cleanup.js';
 import { temporaryFolder } from '../support/folders.js';
-import { sized } from '../support/size.js';
+import { UNLESS_FULL } from '../support/size.js';
 import { waitUntil } from '../support/wait.js';
 import { type ApiServer, startApiServer, startControllerManager } from './support/api-server.js';
 import type { KubernetesClient, KubernetesObject, List } from './support/client.js';
@@ -132,7 +132,9 @@ describe('a control plane', () => {
     assert.equal(JSON.parse(stored).size, 2);
   });
 
-  test('watches get every write once and in order while each member is killed as leader', async (t) => {
+  test('watches get every write once and in order while each member is killed as leader', {
+    skip: UNLESS_FULL,
+  }, async (t) => {
     const namespace = await newNamespace('watched');
     const paths = [`${namespace}/secrets`, `${namespace}/configmaps`];
     const watches = [];
@@ -142,7 +144,7 @@ describe('a control plane', () => {
     }
     const written: string[] = [];
     const write = async (prefix: string): Promise<void> => {
-      for (const name of numbered(prefix, sized({ quick: 3, full: 10 }))) {
+      for (const name of numbered(prefix, 10)) {
         for (const path of paths) await createSurely(path, { metadata: { name } });
         written.push(name);
       }

@@ -12,8 +12,8 @@ import { growthOf } from './support/holdings.js';
 const ALL = { key: Buffer.from([0]), rangeEnd: Buffer.from([0]) };
 const LONG = { timeoutMs: 120_000 };
 const MB = 1_000_000;
-const KEYS = sized({ quick: 150_000, full: 500_000 });
-const LARGE_VALUES = sized({ quick: 60, full: 400 });
+const KEYS = sized({ quick: 120_000, full: 500_000 });
+const LARGE_VALUES = sized({ quick: 40, full: 400 });
 
 /** Puts so many keys with short values, in as few transactions as possible. */
 async function putMany(client: EtcdClient, keys: number, keysPerTxn: number): Promise<void> {

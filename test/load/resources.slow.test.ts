@@ -9,7 +9,7 @@ import { valueBytes } from '../durability/support/operations.js';
 import { COUNTED, censusOf } from '../support/census.js';
 import { EtcdClient, prefixEnd } from '../support/etcd-client.js';
 import { type Member, preloading, startMember } from '../support/member.js';
-import { sized } from '../support/size.js';
+import { sized, UNLESS_FULL } from '../support/size.js';
 import { growthOf, openFiles, untilFilesAtMost, untilHoldsAtMost } from './support/holdings.js';
 import { SlowWatch } from './support/slow-watch.js';
 
@@ -200,14 +200,14 @@ async function writeMuch(client: EtcdClient, prefix: string, count: number): Pro
 }
 
 test('a member in a small container keeps within its memory, also after a restart', {
-  skip: NEEDS_PROC,
+  skip: NEEDS_PROC || UNLESS_FULL,
 }, async (context) => {
   const limitBytes = 256 * MIB;
   const container = preloading(`process.constrainedMemory = () => ${limitBytes}`);
   const NODE_OPTIONS = `${COUNTED.NODE_OPTIONS} ${container.NODE_OPTIONS}`;
   const member = await startMember(context, { environment: { NODE_OPTIONS } });
   const held: number[] = [];
-  for (let run = 0; run < sized({ quick: 1, full: 2 }); run++) {
+  for (let run = 0; run < 2; run++) {
     const client = new EtcdClient(member.clientAddress);
     context.after(() => client.close());
     for (let round = 0; round < 3; round++) {

@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { currentSurface, promisedSurface } from './surface.js';
+import { assertPageHas } from '../reference/page.js';
+import { partsFromPrograms } from '../reference/programs.js';
+import { currentSurface, matches, promisedSurface, textsIn } from './surface.js';
 
 test('the public surface only grows', async (t) => {
   const current = new Set(await currentSurface(t));
@@ -17,4 +19,16 @@ test('the public surface only grows', async (t) => {
     const advice = 'These are new. To promise them for good: npm run surface, and commit the list.';
     assert.ok(added.length === 0, [advice, ...added].join('\n'));
   });
+});
+
+// It is here because it needs the same help pages, each of which takes a process.
+test('the reference has the commands and metrics of the programs', async (context) => {
+  const parts = await partsFromPrograms(context);
+  assertPageHas(parts);
+  // A metric that only some flag switches on needs that flag in programs.ts.
+  const named = matches(textsIn('src', '.ts').join('\n'), /'(kvorum_\w+)'/g);
+  assert.deepEqual(
+    named.filter((name) => !parts.metrics?.includes(`\`${name}\``)),
+    [],
+  );
 });

@@ -89,7 +89,14 @@ async function helpPagesOf(command: string): Promise<HelpPage[]> {
   return pages;
 }
 
-export async function helpPages(): Promise<HelpPage[]> {
+let knownPages: Promise<HelpPage[]> | undefined;
+
+export function helpPages(): Promise<HelpPage[]> {
+  knownPages ??= readHelpPages();
+  return knownPages;
+}
+
+async function readHelpPages(): Promise<HelpPage[]> {
   const pages: HelpPage[] = [];
   // `kvorum` hands all other commands to these programs.
   const own = ['kvorum call', 'kvorum status'];

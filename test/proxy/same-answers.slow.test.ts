@@ -14,7 +14,7 @@ import type { PlainValue } from '../compat/differential/schema.js';
 import { type Program as Executable, etcdVersion, serverUnderTest } from '../support/programs.js';
 import { sized } from '../support/size.js';
 
-const PROGRAMS = Number(process.env.KVORUM_PROXY_PROGRAMS ?? sized({ quick: 4, full: 16 }));
+const PROGRAMS = Number(process.env.KVORUM_PROXY_PROGRAMS ?? sized({ quick: 2, full: 16 }));
 const FIRST_SEED = Number(process.env.KVORUM_TEST_SEED ?? '1');
 
 /** Themes to run, separated by commas. */

@@ -6,7 +6,7 @@ import { strike } from './faults.js';
 import { scenarioOf } from './scenario.js';
 import { Simulation } from './simulation.js';
 
-const LIVES = sized({ quick: 6, full: 30, long: 2000 });
+const LIVES = sized({ quick: 2, full: 30, long: 2000 });
 
 async function live(seed: number): Promise<void> {
   const dice = new Dice(seed);

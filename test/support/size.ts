@@ -19,3 +19,6 @@ export function sampled<T>(variants: readonly T[], stride: number): T[] {
 export async function breathe(): Promise<void> {
   if (!isFull) await new Promise((resolve) => setTimeout(resolve, 100));
 }
+
+/** For `skip`, in a costly test that has no smaller size. */
+export const UNLESS_FULL = !isFull && 'runs at full size';

@@ -8,7 +8,7 @@ import { ClusterRun } from '../cluster/support/run.js';
 import { runCommand } from '../support/command.js';
 import { freePorts } from '../support/ports.js';
 import { repositoryRoot } from '../support/repository.js';
-import { isLong } from '../support/size.js';
+import { isLong, UNLESS_FULL } from '../support/size.js';
 import { waitUntil } from '../support/wait.js';
 import {
   folderUrl,
@@ -56,8 +56,11 @@ test('with a bucket as witness, either member is killed and no write is lost', a
   if (variables !== undefined) await loseInTurn(t, 's3://backups/pair', variables, 'kill');
 });
 
-test('with a folder as witness, either member freezes and serves nothing stale', (t) =>
-  loseInTurn(t, folderUrl(t), {}, 'pause'));
+test(
+  'with a folder as witness, either member freezes and serves nothing stale',
+  { skip: UNLESS_FULL },
+  (t) => loseInTurn(t, folderUrl(t), {}, 'pause'),
+);
 
 test('a member runs alone and is lost too', async (t) => {
   const url = folderUrl(t);

@@ -5,6 +5,7 @@ import { fileURLToPath } from 'node:url';
 import { Cluster } from '../cluster/support/cluster.js';
 import { ClusterRun } from '../cluster/support/run.js';
 import { missingProgramNotice, oracleServer, serverUnderTest } from '../support/programs.js';
+import { UNLESS_FULL } from '../support/size.js';
 import { folderUrl, httpText, pairAt, rereadFlags, untilReady, untilState } from './pair.js';
 
 test('rolling restarts switch the witness on and off', async (t) => {
@@ -37,7 +38,9 @@ test('rolling restarts switch the witness on and off', async (t) => {
   await run.finish();
 });
 
-test('a cluster grows to three, and uses its witness again when it has two', async (t) => {
+test('a cluster grows to three, and uses its witness again when it has two', {
+  skip: UNLESS_FULL,
+}, async (t) => {
   // Without the check, a member can be added before the others have been connected for 5 s.
   const run = await ClusterRun.start(t, pairAt(folderUrl(t), '--strict-reconfig-check=false'));
   const { cluster } = run;

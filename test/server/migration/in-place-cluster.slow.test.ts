@@ -21,6 +21,7 @@ import { GrpcError } from '../../support/grpc.js';
 import { Member, type MemberOptions } from '../../support/member.js';
 import { freePorts } from '../../support/ports.js';
 import { etcdVersion, type Program, serverUnderTest } from '../../support/programs.js';
+import { UNLESS_FULL } from '../../support/size.js';
 import { until } from '../../support/wait.js';
 import { clientOf, etcdReleases } from './support.js';
 
@@ -220,7 +221,7 @@ for (const { name, program, skip } of etcdReleases()) {
       await cluster.check();
     });
 
-    it('take over from a cluster that has cut its log', async (test) => {
+    it('take over from a cluster that has cut its log', { skip: UNLESS_FULL }, async (test) => {
       if (program === undefined) return;
       const version = etcdVersion(program).split('.', 2).join('.');
       if (!WITHIN_REACH.includes(version)) {

@@ -8,6 +8,7 @@ import { Auth, Cluster } from '../../../src/proto/generated/etcdserverpb.js';
 import { temporaryFolder } from '../../support/folders.js';
 import { type Member, type MemberOptions, startMember } from '../../support/member.js';
 import { missingProgramNotice, oracleServer } from '../../support/programs.js';
+import { UNLESS_FULL } from '../../support/size.js';
 import { clientOf, holdingsAfter, holdingsOf } from './support.js';
 
 const etcd = oracleServer();
@@ -19,7 +20,9 @@ const SEGMENT_BYTES = 64 * 1024 * 1024;
 const LARGE_BYTES = 2_000_000;
 
 describe('etcd and this member in turns', { skip }, () => {
-  it('etcd has cut the log behind this member’s backend and removed what lay before', async (test) => {
+  it('etcd has cut the log behind this member’s backend and removed what lay before', {
+    skip: UNLESS_FULL,
+  }, async (test) => {
     const dataFolder = join(temporaryFolder(test), 'data');
     const flags = ['--snapshot-count=10', '--max-wals=1', '--max-request-bytes=3000000'];
     await put(test, await startEtcd(test, { dataFolder }), 'first', 'of etcd');

@@ -111,8 +111,8 @@ describe('a member that ends between any two writes', () => {
   ] as const) {
     it(`${what}, opens and goes on, ends once more, and agrees with the others`, async (test) => {
       const failed: string[] = [];
-      // At quick size, each way takes another third of the moments.
-      const left = [...moments.entries()].filter(([number]) => isFull || number % 3 === way);
+      // At quick size, each way takes another ninth of the moments.
+      const left = [...moments.entries()].filter(([number]) => isFull || number % 9 === 3 * way);
       const work = async (): Promise<void> => {
         for (let next = left.pop(); next !== undefined; next = left.pop()) {
           const [number, moment] = next;

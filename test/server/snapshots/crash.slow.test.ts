@@ -12,6 +12,7 @@ import { type MemberData, openMemberData } from '../../../src/server/member-data
 import { Backend, BackendLockedError } from '../../../src/storage/backend/index.js';
 import { type Disk, nodeDisk } from '../../../src/storage/disk.js';
 import { makeTemporaryFolder, removeFolder, temporaryFolder } from '../../support/folders.js';
+import { sampled } from '../../support/size.js';
 import {
   type CrashStep,
   closeMember,
@@ -76,7 +77,7 @@ describe('a member that is killed while it takes a snapshot', () => {
   before(() => foundMember(dataDirectoryIn(founded)));
   after(() => removeFolder(founded));
 
-  for (const step of BEFORE_THE_RECORD) {
+  for (const step of sampled(BEFORE_THE_RECORD, 4)) {
     it(`has its old state after "${step}", and can take the snapshot again`, async (test) => {
       const dataDir = dataDirectoryIn(temporaryFolder(test));
       cpSync(dataDirectoryIn(founded), dataDir, { recursive: true });
@@ -94,7 +95,7 @@ describe('a member that is killed while it takes a snapshot', () => {
     });
   }
 
-  for (const step of AFTER_THE_RECORD) {
+  for (const step of sampled(AFTER_THE_RECORD, 3)) {
     it(`has the new state after "${step}"`, async (test) => {
       const dataDir = dataDirectoryIn(temporaryFolder(test));
       cpSync(dataDirectoryIn(founded), dataDir, { recursive: true });

@@ -26,6 +26,7 @@ import { followChain } from '../../../src/storage/backend/leveldb/logs.js';
 import { HEADER_BYTES } from '../../../src/storage/backend/record-checksum.js';
 import { type Disk, nodeDisk } from '../../../src/storage/disk.js';
 import { temporaryFolder } from '../../support/folders.js';
+import { sized } from '../../support/size.js';
 import { applyEntry, findInconsistency } from './entries.js';
 
 /** The size of the blocks in LevelDB's logs. */
@@ -45,7 +46,7 @@ const logsOf = (path: string): string[] =>
 describe('a killed process', () => {
   it('leaves whole entries up to some index, and all that was flushed', async (test) => {
     const path = join(temporaryFolder(test), 'backend');
-    for (let round = 0; round < 8; round++) {
+    for (let round = 0; round < sized({ quick: 2, full: 8 }); round++) {
       const flushed = await runAndKill(path, 5 + systemRandom.below(250));
       const backend = await open(path);
       assert.ok(backend.consistentIndex >= flushed, `${backend.consistentIndex} < ${flushed}`);
@@ -80,7 +81,7 @@ describe('a machine that lost power', () => {
     const folder = temporaryFolder(test);
     const original = join(folder, 'original');
     const synced = await writeInTwoParts(original);
-    for (let seed = 0; seed < 60; seed++) {
+    for (let seed = 0; seed < sized({ quick: 12, full: 60 }); seed++) {
       const copy = join(folder, `copy-${seed}`);
       cpSync(original, copy, { recursive: true });
       const [log] = logsOf(copy);

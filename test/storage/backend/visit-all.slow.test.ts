@@ -258,7 +258,7 @@ describe('visiting all records of a bucket', () => {
     const whole = readFileSync(table);
     const records = await visited(backend, 'key');
     // The last blocks are of other buckets, which are not looked at.
-    for (let at = 0; at < whole.length - 8192; at += 997) {
+    for (let at = 0; at < whole.length - 8192; at += sized({ quick: 4999, full: 997 })) {
       const damaged = Buffer.from(whole);
       damaged.writeUInt8(damaged.readUInt8(at) ^ (1 << (at % 8)), at);
       writeFileSync(table, damaged);

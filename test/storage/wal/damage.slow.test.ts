@@ -144,7 +144,7 @@ describe('a damaged log', () => {
 
   it('with one bit of it changed is refused: nothing is cut off that was durable', async () => {
     for (let offset = 0; offset < log.length; offset++) {
-      for (let bit = 0; bit < 8; bit++) {
+      for (const bit of sized({ quick: [offset % 8], full: [0, 1, 2, 3, 4, 5, 6, 7] })) {
         const damaged = Buffer.from(log.bytes);
         damaged.writeUInt8(damaged.readUInt8(offset) ^ (1 << bit), offset);
         const disk = new MemoryDisk();
