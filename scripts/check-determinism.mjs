@@ -23,6 +23,8 @@ const OUTSIDE = {
 const ALLOWED = {
   'base/clock.ts': ['timers', 'time'],
   'base/random.ts': ['randomness'],
+  // Its methods only have the names of Node's timers.
+  'base/scope.ts': ['timers'],
   'storage/disk.ts': ['disk'],
   'storage/file-locks.ts': ['disk'],
   'peer/connector.ts': ['network'],

@@ -59,8 +59,12 @@ function processClock(isBackground: boolean): Clock {
   };
 }
 
-/** Resolves after `durationMs`. It cannot be cancelled. */
-export function sleep(clock: Pick<Clock, 'setTimeout'>, durationMs: number): Promise<void> {
+/** Resolves after `durationMs`. If the clock is a `Scope`, it rejects when that closes. */
+export function sleep(
+  clock: Pick<Clock, 'setTimeout'> & { sleep?(durationMs: number): Promise<void> },
+  durationMs: number,
+): Promise<void> {
+  if (clock.sleep !== undefined) return clock.sleep(durationMs);
   return new Promise((resolve) => {
     clock.setTimeout(resolve, durationMs);
   });
