@@ -53,17 +53,19 @@ const MODULES = {
 
 /** The folders and files of src/server, from the bottom up: each imports only those before it. */
 const SERVER_ORDER = [
-  ...['options', 'metrics', 'kv', 'state', 'bootstrap', 'replication', 'own-requests'],
+  ...['options', 'metrics', 'kv', 'state', 'start/directory', 'replication', 'own-requests'],
+  ...['snapshots', 'restore', 'migration', 'member-data', 'member-snapshots', 'peer-link'],
   ...[
-    'snapshots',
-    'restore',
-    'migration',
-    'repair',
-    'member-data',
-    'member-snapshots',
-    'peer-link',
+    'version',
+    'membership',
+    'apply',
+    'backup',
+    'start',
+    'replica',
+    'member-core',
+    'leases',
+    'logins',
   ],
-  ...['version', 'membership', 'apply', 'backup', 'replica', 'member-core', 'leases', 'logins'],
   ...['corruption', 'auto-compaction', 'tenant-quotas', 'space-alarm', 'revision-times', 'witness'],
   ...['cluster-services', 'member-services', 'backend-tasks', 'server', 'index'],
 ];
@@ -82,7 +84,7 @@ function* typescriptFiles(folder) {
 }
 
 const moduleOf = (file) => relative(source, file).split('/')[0];
-const partOf = (file) => relative(source, file).split('/')[1].replace(/\.ts$/, '');
+const partOf = (file) => /^server\/(start\/directory|[^/.]+)/.exec(relative(source, file))[1];
 const rankOf = (file) => SERVER_ORDER.indexOf(partOf(file));
 const IMPORT =
   /^\s*(?:import|export)\b[^;'"]*?from\s+['"](\.[^'"]+)['"]|\bimport\(\s*['"](\.[^'"]+)['"]\s*\)/gm;

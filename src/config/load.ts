@@ -1,8 +1,8 @@
 import { existsSync, readdirSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
-import { join } from 'node:path';
 import { asError } from '../base/errors.js';
 import { goQuote } from '../base/go/text.js';
+import { layoutOf } from '../base/layout.js';
 import { buildConfig } from './build.js';
 import { adviceForPositional, parseCommandLine } from './command-line.js';
 import type { Config } from './config.js';
@@ -99,7 +99,7 @@ function start(
   try {
     const { values, given } = flags;
     const dataDir = values['data-dir'] || `${values.name}.etcd`;
-    const walDir = values['wal-dir'] || join(dataDir, 'member', 'wal');
+    const walDir = layoutOf(dataDir, values['wal-dir']).walFolder;
     notices.push(...flags.applyLegacyValues(() => dependencies.hasLog?.(walDir) === true));
     const discovers =
       values['discovery-srv'] !== '' ||

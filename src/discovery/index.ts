@@ -1,7 +1,7 @@
 import { getServers } from 'node:dns/promises';
-import { join } from 'node:path';
 import type { Clock } from '../base/clock.js';
 import { errorText } from '../base/errors.js';
+import { layoutOf } from '../base/layout.js';
 import type { Logger } from '../base/logger.js';
 import { systemNames } from '../base/system-names.js';
 import {
@@ -64,7 +64,7 @@ export async function discoverCluster(
   dependencies: DiscoveryDependencies,
 ): Promise<Config> {
   if (!usesDiscovery(config)) return config;
-  const walDir = config.walDir === '' ? join(config.dataDir, 'member', 'wal') : config.walDir;
+  const walDir = layoutOf(config.dataDir, config.walDir).walFolder;
   const isKnown = await walExists(nodeDisk, walDir);
   if (config.discovery.srvDomain !== '') {
     return isKnown ? config : await discoverBySrv(config, dependencies);

@@ -3,8 +3,8 @@ import type { Clock } from '../base/clock.js';
 import type { Logger } from '../base/logger.js';
 import { type Config, startFailed } from '../config/index.js';
 import { BlankPeerHandler } from '../http/index.js';
-import { InitialRestore } from '../server/backup/initial-restore.js';
 import type { ServerDependencies, ServerOptions } from '../server/index.js';
+import { InitialRestore } from '../server/start/initial-restore.js';
 import { nodeDisk } from '../storage/disk.js';
 import type { Listeners } from './listeners.js';
 

@@ -1,5 +1,5 @@
-import { join } from 'node:path';
 import type { Clock } from '../base/clock.js';
+import { certificateFolder } from '../base/layout.js';
 import type { Logger } from '../base/logger.js';
 import { type Config, type ListenUrl, startFailed, type TlsConfig } from '../config/index.js';
 import type { PeerTls, PeerUrl } from '../peer/index.js';
@@ -44,7 +44,7 @@ export function tlsOptions(
     const files = translateErrors(() =>
       selfSignedFiles(
         {
-          folder: join(config.dataDir, 'fixtures', side),
+          folder: certificateFolder(config.dataDir, side),
           hosts: urls.map(hostPort),
           validityYears: config.selfSignedCertValidityYears,
         },

@@ -19,7 +19,7 @@ import {
   ReplacementRefusedError,
   ReplacementsDisabledError,
 } from '../server/membership/index.js';
-import type { StateDonor } from '../server/repair/index.js';
+import type { StateDonor } from '../server/snapshots/state-donor.js';
 import { refuseOtherMethods, sendText, versionText } from './answers.js';
 import { withBody } from './peer-body.js';
 import { hashAnswer, type OwnHash, parseHashRequest } from './peer-hashkv.js';

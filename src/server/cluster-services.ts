@@ -14,7 +14,7 @@ import {
   Replacements,
 } from './membership/index.js';
 import { requestTimeoutMs, type ServerOptions } from './options.js';
-import { StateDonor } from './repair/index.js';
+import { StateDonor } from './snapshots/state-donor.js';
 import { Downgrades, VersionMonitor } from './version/index.js';
 import { Witness, WitnessSwitch } from './witness/index.js';
 

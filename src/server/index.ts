@@ -1,6 +1,5 @@
 export { BackendReplacedError, damageBehind } from '../storage/backend/index.js';
 export { requestName } from './apply/request-name.js';
-export { DataDirectoryError } from './bootstrap/data-directory.js';
 export { comparesTooMuch } from './kv/compare.js';
 export {
   checkRevision,
@@ -21,6 +20,8 @@ export type {
 } from './options.js';
 export { KvorumServer } from './server.js';
 export { DatabaseSnapshot } from './snapshots/database-snapshot.js';
+export { DataDirectoryError } from './start/directory/errors.js';
+export { Restarts } from './start/restarts.js';
 export { type Alarms, AlarmType } from './state/alarms.js';
 export { leaseGrantCost, putCost, txnCost } from './state/quota.js';
 export { announcedVersion, isKnownAt } from './state/releases.js';

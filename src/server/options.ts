@@ -1,5 +1,5 @@
 import type { TokenOptions } from '../auth/index.js';
-import type { ConditionalRecords } from '../backup/index.js';
+import type { BackupStorage, ConditionalRecords } from '../backup/index.js';
 import type { Clock } from '../base/clock.js';
 import type { Logger } from '../base/logger.js';
 import type { Random } from '../base/random.js';
@@ -47,6 +47,8 @@ export interface ServerOptions {
   readonly autoReplace?: boolean;
   /** Make this member the only one of its cluster, with the data that it has. */
   readonly forceNewCluster: boolean;
+  /** The same for one member and one end of its log: `<name>@<term>.<index>`. */
+  readonly forceNewClusterOnce?: string | undefined;
   readonly advertiseClientUrls: readonly string[];
   readonly tickMs: number;
   /** Ticks without a leader until an election. */
@@ -126,6 +128,8 @@ export interface ServerDependencies {
   readonly announcer?: { announce(standing: Standing): void };
   /** Provides the data with which a new cluster begins. */
   readonly restorer?: Restorer;
+  /** The location of `--backup-url`. */
+  readonly backup?: BackupStorage | undefined;
   readonly repairs?: Repairs;
   readonly witness?: WitnessPlace | undefined;
 }
@@ -141,7 +145,9 @@ export interface Repairs {
   /** From the moment when damage is found until the data is open again. */
   isUnderWay: boolean;
   completed: number;
-  /** Ends a repair. */
+  /** Whether this process has had the member open. */
+  hasOpened?: boolean;
+  /** Ends a start. */
   readonly signal: AbortSignal;
 }
 

@@ -6,7 +6,6 @@ import { type Cluster, formatId, type Member } from '../membership/index.js';
 import type { ListedMember, PeerNetwork, PeerStatistics, RaftTransport } from '../peer/index.js';
 import { type Message, MessageType, type NodeId } from '../raft/index.js';
 import type { Backend } from '../storage/backend/index.js';
-import { DataDirectoryError, REPLACE_MEMBER } from './bootstrap/data-directory.js';
 import { CommitHold } from './replication/commit-hold.js';
 import type { LeaderLoss } from './replication/leader-loss.js';
 import type { RaftDriver } from './replication/raft-driver.js';
@@ -17,6 +16,7 @@ import {
   type PeerFormats,
   SnapshotTraffic,
 } from './snapshots/index.js';
+import { DataDirectoryError, REPLACE_MEMBER } from './start/directory/errors.js';
 
 export interface PeerLinkOptions {
   readonly memberId: NodeId;

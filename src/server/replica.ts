@@ -11,8 +11,6 @@ import {
   type SoftState,
 } from '../raft/index.js';
 import { ApplyLoop, type ApplyObserver } from './apply/apply-loop.js';
-import { DataDirectoryError, REPLACE_MEMBER } from './bootstrap/data-directory.js';
-import { appliedPosition, createRaftNode, saveConfState } from './bootstrap/raft-node.js';
 import type { MemberData } from './member-data.js';
 import { MemberSnapshots } from './member-snapshots.js';
 import { ConfChangeApplier, type ConfChangeOutcome } from './membership/index.js';
@@ -29,6 +27,8 @@ import { RequestIds } from './replication/request-id.js';
 import { RequestTimeouts } from './replication/request-timeouts.js';
 import { StoreWatch } from './replication/store-watch.js';
 import { type LogHolds, PeerFormats } from './snapshots/index.js';
+import { DataDirectoryError, REPLACE_MEMBER } from './start/directory/errors.js';
+import { appliedPosition, createRaftNode, saveConfState } from './start/raft-node.js';
 
 /**
  * Limits of the requests that are in progress at the same time: their number and total size. On a slow disk, each byte takes up

@@ -12,13 +12,11 @@ import { NOBODY, type Requester, type RequestKind } from '../proto/internal-requ
 import { type Backend, damageBehind } from '../storage/backend/index.js';
 import { BackendTasks } from './backend-tasks.js';
 import { MemberBackupSource } from './backup/member-source.js';
-import { BootstrapError } from './bootstrap/errors.js';
-import { FounderGate } from './bootstrap/founders.js';
 import type { Scrub, StateCheck } from './corruption/index.js';
 import type { MemberLeases } from './leases/index.js';
 import type { Logins } from './logins.js';
 import type { MemberCore } from './member-core.js';
-import { type MemberData, openMemberData } from './member-data.js';
+import type { MemberData } from './member-data.js';
 import { MemberServices } from './member-services.js';
 import {
   type ConfChangeOutcome,
@@ -30,7 +28,6 @@ import {
 import type { MemberMetrics } from './metrics.js';
 import type { ServerDependencies, ServerOptions } from './options.js';
 import { OwnRequests } from './own-requests.js';
-import type { StateDonor } from './repair/index.js';
 import { Replica, type ReplicaOwner } from './replica.js';
 import { canonicalRequest } from './replication/canonical-request.js';
 import type { ReadCallback } from './replication/linearizable-reads.js';
@@ -38,6 +35,10 @@ import { unlessDiskHangs } from './replication/log-watch.js';
 import type { ProposalCallback } from './replication/proposals.js';
 import type { RevisionTimes } from './revision-times.js';
 import type { SnapshotTraffic } from './snapshots/index.js';
+import type { StateDonor } from './snapshots/state-donor.js';
+import { BootstrapError } from './start/directory/errors.js';
+import { FounderGate } from './start/founders.js';
+import { openMemberData } from './start/open.js';
 import type { Alarms } from './state/alarms.js';
 import type { DowngradeInfo } from './state/downgrade-state.js';
 import type { Quota } from './state/quota.js';

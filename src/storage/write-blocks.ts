@@ -1,4 +1,5 @@
-import { type DiskFile, promised } from './disk.js';
+import { dirname } from 'node:path';
+import { type Disk, type DiskFile, promised } from './disk.js';
 
 /** Small blocks are combined to this size. Only one such buffer is in memory at a time. */
 const WRITE_BYTES = 1 << 20;
@@ -38,4 +39,12 @@ export async function writeBlocks(
   }
   if (waitingBytes > 0) await flush();
   await promised((done) => file.sync(done));
+}
+
+/** Creates or replaces a file durably. A crash leaves the old content or the new one. */
+export async function writeSmallFile(disk: Disk, path: string, text: string): Promise<void> {
+  const file = await disk.open(`${path}.tmp`, 'create');
+  await writeBlocks(file, [Buffer.from(text)]).finally(() => file.close());
+  await disk.rename(`${path}.tmp`, path);
+  await disk.syncDirectory(dirname(path));
 }

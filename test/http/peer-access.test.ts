@@ -6,7 +6,7 @@ import { warnOfOpenPeerPort } from '../../src/embed/exposure.js';
 import { peerHandlerOf } from '../../src/embed/peer-handler.js';
 import { Auth } from '../../src/proto/generated/etcdserverpb.js';
 import { PromotionAccess } from '../../src/server/membership/index.js';
-import { SimCluster } from '../server/bootstrap/sim-cluster.js';
+import { SimCluster } from '../server/start/sim-cluster.js';
 import { SimClient } from '../sim/client.js';
 import { askHandler } from '../sim/http-exchange.js';
 

@@ -1,5 +1,6 @@
 import { dirname } from 'node:path';
 import { createRpcService, type RpcService } from '../../src/api/index.js';
+import { backendFolder } from '../../src/base/layout.js';
 import type { Logger } from '../../src/base/logger.js';
 import { seededRandom } from '../../src/base/random.js';
 import { peerHandlerOf } from '../../src/embed/peer-handler.js';
@@ -7,7 +8,6 @@ import { BlankPeerHandler } from '../../src/http/index.js';
 import type { Repairs } from '../../src/server/index.js';
 import { KvorumServer, type ServerOptions } from '../../src/server/index.js';
 import type { Restorer } from '../../src/server/options.js';
-import { backendFolder } from '../../src/server/state/state.js';
 import { damageBehind } from '../../src/storage/backend/index.js';
 import type { Dice } from '../durability/support/dice.js';
 import { ProcessDisk, SimDisk } from './disk.js';

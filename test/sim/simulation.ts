@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import type { Logger } from '../../src/base/logger.js';
-import { DataDirectoryError } from '../../src/server/bootstrap/data-directory.js';
 import type { InitialMember, KvorumServer } from '../../src/server/index.js';
+import { DataDirectoryError } from '../../src/server/start/directory/errors.js';
 import { Dice } from '../durability/support/dice.js';
 import { Clients } from './clients.js';
 import type { Strike } from './disk.js';

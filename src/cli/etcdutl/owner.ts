@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { lchown, lstat, readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Logger } from '../../base/logger.js';
-import { LOST_AND_FOUND, type Targets } from '../../server/restore/new-member.js';
+import { LOST_AND_FOUND, type Targets } from '../../server/start/directory/new-member.js';
 
 interface Owner {
   readonly uid: number;

@@ -1,5 +1,5 @@
-import { join } from 'node:path';
 import type { Clock } from '../../base/clock.js';
+import { certificateFolder } from '../../base/layout.js';
 import type { Logger } from '../../base/logger.js';
 import {
   commonName,
@@ -76,7 +76,7 @@ export function servingTls(
     return { ...common, certFile, keyFile, trustedCaFile };
   }
   if (!settings.autoTls) return undefined;
-  const folder = join(settings.dataDir, 'fixtures', 'proxy');
+  const folder = certificateFolder(settings.dataDir, 'proxy');
   const { host, validityYears } = settings;
   const files = selfSignedFiles({ folder, hosts: [host], validityYears }, dependencies);
   return { ...common, ...files, isSelfSigned: true };

@@ -3,13 +3,13 @@ import type { Clock } from '../../base/clock.js';
 import { formatId } from '../../membership/index.js';
 import { type Entry, entriesSizeBytes } from '../../raft/index.js';
 import { readEntries } from '../../storage/wal/index.js';
-import { asEntry } from '../bootstrap/raft-log.js';
 import type { MemberData } from '../member-data.js';
 import type { DiskLog } from '../replication/disk-log.js';
 import type { LinearizableReads } from '../replication/linearizable-reads.js';
 import type { RaftDriver } from '../replication/raft-driver.js';
 import { DatabaseSnapshot } from '../snapshots/database-snapshot.js';
 import type { LogHolds } from '../snapshots/index.js';
+import { asEntry } from '../start/directory/log-metadata.js';
 
 export interface MemberBackupSourceDependencies {
   readonly holds: LogHolds;

@@ -14,8 +14,6 @@ import {
 import { nodeDisk } from '../../storage/disk.js';
 import { makeFolder } from '../../storage/make-folder.js';
 import { writeBlocks } from '../../storage/write-blocks.js';
-import { foundingOf } from '../bootstrap/founding.js';
-import { checkRestoreTargets, NewMember } from '../restore/new-member.js';
 import {
   fillMember,
   type RestoreDependencies,
@@ -23,6 +21,8 @@ import {
 } from '../restore/restore-snapshot.js';
 import { SnapshotFile } from '../restore/snapshot-file.js';
 import { convertDatabase } from '../snapshots/convert.js';
+import { foundingOf } from '../start/directory/founding.js';
+import { checkRestoreTargets, NewMember } from '../start/directory/new-member.js';
 import { Replay, type ReplayDependencies } from './replay.js';
 import { chooseRevisionBump } from './revision-bump.js';
 

@@ -1,13 +1,14 @@
 import { dirname, join } from 'node:path';
 import { errorText } from '../../base/errors.js';
+import { RETIRED_DATABASE } from '../../base/layout.js';
 import type { Logger } from '../../base/logger.js';
 import type { Disk } from '../../storage/disk.js';
-import { writeMarker } from '../bootstrap/member-marker.js';
+import { writeMarker } from '../start/directory/member-marker.js';
 import { MIN_CLUSTER_VERSION } from '../state/releases.js';
 import { readDatabaseFacts } from './etcd-database.js';
 
 /** Where etcd's database is kept when etcd can no longer start with it. */
-export const retiredDatabase = (snapFolder: string): string => join(snapFolder, 'db.etcd');
+export const retiredDatabase = (snapFolder: string): string => join(snapFolder, RETIRED_DATABASE);
 
 interface RollbackDependencies {
   readonly disk: Disk;

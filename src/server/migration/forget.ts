@@ -1,11 +1,10 @@
-import { join } from 'node:path';
 import type { Clock } from '../../base/clock.js';
+import { backendFolder, layoutOf } from '../../base/layout.js';
 import type { Logger } from '../../base/logger.js';
 import { Backend, BackendLockedError } from '../../storage/backend/index.js';
 import type { Disk } from '../../storage/disk.js';
 import { newestSnapshotEntry } from '../../storage/wal/index.js';
-import { findEtcdDatabase, tryToWriteMarker } from '../bootstrap/member-marker.js';
-import { backendFolder } from '../state/state.js';
+import { findEtcdDatabase, tryToWriteMarker } from '../start/directory/member-marker.js';
 import { MigrationRefusedError } from './errors.js';
 import { readDatabaseFacts } from './etcd-database.js';
 import { retiredDatabase } from './etcd-rollback.js';
@@ -40,14 +39,13 @@ export async function forgetEtcd(
   dependencies: ForgetDependencies,
 ): Promise<Forgotten> {
   const { disk } = dependencies;
-  const snapFolder = join(dataDir, 'member', 'snap');
+  const { snapFolder, walFolder } = layoutOf(dataDir, walDir);
   const path = (await findEtcdDatabase(snapFolder, disk)) ?? retiredDatabase(snapFolder);
   if (!(await disk.exists(path))) {
     throw new MigrationRefusedError(`there is no database of etcd in ${snapFolder}`);
   }
   if (await disk.isLocked(path))
     throw new MigrationRefusedError(`${path} is used by a running etcd`);
-  const walFolder = walDir === '' ? join(dataDir, 'member', 'wal') : walDir;
   if (path !== retiredDatabase(snapFolder)) {
     await refuseIfNeeded(path, walFolder, backendFolder(dataDir), dependencies);
   } else if (!(await disk.exists(backendFolder(dataDir)))) {

@@ -1,5 +1,5 @@
-import { join } from 'node:path';
 import type { Clock } from '../../base/clock.js';
+import { backendFolder, layoutOf } from '../../base/layout.js';
 import { silentLogger } from '../../base/logger.js';
 import { CorruptStoreError, type KeyValueHash } from '../../mvcc/index.js';
 import { BoltCorruptError } from '../../storage/bolt/index.js';
@@ -7,9 +7,8 @@ import type { Disk } from '../../storage/disk.js';
 import { isLocked } from '../../storage/file-locks.js';
 import { Snapshotter } from '../../storage/snap/index.js';
 import { listSegments } from '../../storage/wal/index.js';
-import { findEtcdDatabase } from '../bootstrap/member-marker.js';
 import { withStoreOfFile } from '../restore/file-hash.js';
-import { backendFolder } from '../state/state.js';
+import { findEtcdDatabase } from '../start/directory/member-marker.js';
 import { checkRecord } from './convert-source.js';
 import { MigrationRefusedError, notEnoughSpace, refuseRemoved } from './errors.js';
 import { type DatabaseFacts, readDatabaseFacts } from './etcd-database.js';
@@ -109,8 +108,7 @@ async function examineDirectory(
   { dataDir, walDir }: { readonly dataDir: string; readonly walDir: string },
   disk: Disk,
 ): Promise<Examined> {
-  const snapFolder = join(dataDir, 'member', 'snap');
-  const walFolder = walDir === '' ? join(dataDir, 'member', 'wal') : walDir;
+  const { snapFolder, walFolder } = layoutOf(dataDir, walDir);
   const etcdDatabase = await findEtcdDatabase(snapFolder, disk);
   if (etcdDatabase === undefined) {
     throw new MigrationRefusedError(`${dataDir} contains no data of etcd`);

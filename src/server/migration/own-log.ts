@@ -1,7 +1,7 @@
 import type { Backend } from '../../storage/backend/index.js';
 import type { Disk } from '../../storage/disk.js';
 import { type LogContent, readLog, startingSnapshot, walExists } from '../../storage/wal/index.js';
-import { logMismatch } from '../bootstrap/log-mismatch.js';
+import { logMismatch } from '../start/directory/log-mismatch.js';
 import { MigrationRefusedError } from './errors.js';
 
 /** The log of a member from its last snapshot record on, or only where it begins. */

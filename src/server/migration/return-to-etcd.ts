@@ -1,5 +1,6 @@
 import { dirname, join } from 'node:path';
 import type { Clock } from '../../base/clock.js';
+import { backendFolder, DATABASE, layoutOf, memberLayoutOf } from '../../base/layout.js';
 import type { Logger } from '../../base/logger.js';
 import { formatId } from '../../membership/index.js';
 import { Backend, Bucket, type FrozenState, recordsOf } from '../../storage/backend/index.js';
@@ -8,12 +9,11 @@ import { makeFolder } from '../../storage/make-folder.js';
 import { Snapshotter } from '../../storage/snap/index.js';
 import { createWal, type LogContent } from '../../storage/wal/index.js';
 import { writeBlocks } from '../../storage/write-blocks.js';
-import { decodeMetadata } from '../bootstrap/log-metadata.js';
-import { isVacant, NewMember, type Targets } from '../restore/new-member.js';
 import { DatabaseSnapshot } from '../snapshots/database-snapshot.js';
 import { membershipOf } from '../snapshots/frozen-membership.js';
 import { recoverStagedBackend, StagingFolder } from '../snapshots/index.js';
-import { backendFolder } from '../state/state.js';
+import { decodeMetadata } from '../start/directory/log-metadata.js';
+import { isVacant, NewMember, type Targets } from '../start/directory/new-member.js';
 import { MigrationRefusedError, refuseRemoved } from './errors.js';
 import { readOwnLog } from './own-log.js';
 import { hasOwnData } from './take-over.js';
@@ -63,7 +63,7 @@ export async function returnToEtcd(
   const { dataDir, outputDir } = options;
   const { disk, clock, logger } = dependencies;
   const path = backendFolder(dataDir);
-  const walFolder = options.walDir === '' ? join(dataDir, 'member', 'wal') : options.walDir;
+  const { walFolder } = layoutOf(dataDir, options.walDir);
   if (!(await disk.exists(dirname(path))) || !(await hasOwnData(path, disk))) {
     throw new MigrationRefusedError(`${dataDir} contains no data of kvorum`);
   }
@@ -104,8 +104,8 @@ async function completeInstallation(
   walFolder: string,
   { disk, clock, logger }: ReturnDependencies,
 ): Promise<void> {
-  const member = join(dataDir, 'member');
-  const snapshotter = new Snapshotter({ directory: join(member, 'snap') }, { disk, logger });
+  const { memberFolder: member, snapFolder } = layoutOf(dataDir);
+  const snapshotter = new Snapshotter({ directory: snapFolder }, { disk, logger });
   const staging = new StagingFolder(member, disk);
   const options = { walFolder, backendPath: backendFolder(dataDir) };
   await recoverStagedBackend(options, { staging, snapshotter, disk, clock, logger });
@@ -170,9 +170,9 @@ async function build(
 ): Promise<void> {
   const { disk } = dependencies;
   await NewMember.build(targetsAt(outputDir), disk, async ({ folder }) => {
-    const snapFolder = join(folder, 'snap');
+    const { snapFolder } = memberLayoutOf(folder);
     await makeFolder(snapFolder, disk);
-    await writeDatabase(join(snapFolder, 'db'), database, dependencies);
+    await writeDatabase(join(snapFolder, DATABASE), database, dependencies);
     await writeLog(folder, database, log, dependencies);
     await disk.syncDirectory(snapFolder);
   });
@@ -202,14 +202,11 @@ async function writeLog(
 ): Promise<void> {
   const { consistentIndex: index, term } = database;
   const { confState, v2Store } = await database.membership();
-  const directory = join(memberFolder, 'wal');
+  const { walFolder: directory, snapFolder } = memberLayoutOf(memberFolder);
   const wal = await createWal({ directory }, { disk, clock, logger }, metadata);
   try {
     if (index > 0) {
-      const snapshotter = new Snapshotter(
-        { directory: join(memberFolder, 'snap') },
-        { disk, logger },
-      );
+      const snapshotter = new Snapshotter({ directory: snapFolder }, { disk, logger });
       await snapshotter.save({ index, term, confState, data: v2Store });
       await promised((done) => wal.saveSnapshot({ index, term, confState }, done));
     }

@@ -9,8 +9,7 @@ import {
   type WalSnapshot,
   walExists,
 } from '../../storage/wal/index.js';
-import { decodeMetadata } from '../bootstrap/log-metadata.js';
-import { asEntry } from '../bootstrap/raft-log.js';
+import { asEntry, decodeMetadata } from '../start/directory/log-metadata.js';
 import { type DatabaseFacts, readDatabaseFacts } from './etcd-database.js';
 import { correctedMembers } from './etcd-membership.js';
 import { unknownReleaseReason } from './releases.js';

@@ -7,9 +7,9 @@ import { BackendLockedError, moveIntoPlace, removeReplaced } from '../../storage
 import { BoltCorruptError } from '../../storage/bolt/index.js';
 import type { Disk } from '../../storage/disk.js';
 import { startingSnapshot, WalError, walExists } from '../../storage/wal/index.js';
-import { DataDirectoryError, REPLACE_MEMBER } from '../bootstrap/data-directory.js';
 import { SnapshotRefusedError } from '../snapshots/errors.js';
 import { consistentIndexOf } from '../snapshots/recovery.js';
+import { DataDirectoryError, REPLACE_MEMBER } from '../start/directory/errors.js';
 import { convertSource } from './convert-source.js';
 import { notEnoughSpace } from './errors.js';
 import { readDatabaseFacts } from './etcd-database.js';

@@ -1,9 +1,9 @@
 import { existsSync } from 'node:fs';
 import { type Clock, sleep } from '../../base/clock.js';
+import { backendFolder } from '../../base/layout.js';
 import type { Logger } from '../../base/logger.js';
 import { Backend, BackendLockedError } from '../../storage/backend/index.js';
-import { backendFolder } from '../state/state.js';
-import { RestoreError } from './errors.js';
+import { RestoreError } from '../start/directory/errors.js';
 
 const RETRY_INTERVAL_MS = 100;
 

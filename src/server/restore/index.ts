@@ -6,8 +6,9 @@
  * await restoreSnapshot({ snapshotPath: 'backup.db', dataDir, … }, { clock, logger });
  * ```
  */
+
+export { RestoreError } from '../start/directory/errors.js';
 export { defragmentOffline, type OfflineDefragmentOptions } from './defragment.js';
-export { RestoreError } from './errors.js';
 export { hashKvOfFile } from './file-hash.js';
 export type { RestoreDependencies, RestoreOptions } from './restore-snapshot.js';
 export { restoreSnapshot } from './restore-snapshot.js';

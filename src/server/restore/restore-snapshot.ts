@@ -14,12 +14,12 @@ import {
 import { type Disk, nodeDisk } from '../../storage/disk.js';
 import { Snapshotter } from '../../storage/snap/index.js';
 import { simpleConfState } from '../../storage/wal/index.js';
-import { type Founding, foundingOf } from '../bootstrap/founding.js';
 import type { InitialMember } from '../options.js';
+import { type Founding, foundingOf } from '../start/directory/founding.js';
+import { FOUNDING_TERM, restoredIndex, writeFoundingLog } from '../start/directory/founding-log.js';
+import { checkRestoreTargets, NewMember, type Targets } from '../start/directory/new-member.js';
 import { AlarmType } from '../state/alarms.js';
 import { CONF_STATE_KEY, confStateJson } from '../state/conf-state.js';
-import { FOUNDING_TERM, restoredIndex, writeFoundingLog } from './founding-log.js';
-import { checkRestoreTargets, NewMember, type Targets } from './new-member.js';
 import { SnapshotFile } from './snapshot-file.js';
 
 export interface RestoreOptions extends Targets {

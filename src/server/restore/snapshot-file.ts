@@ -2,8 +2,8 @@ import { createHash } from 'node:crypto';
 import { basename, dirname, join, resolve } from 'node:path';
 import { type BoltBucket, BoltFile } from '../../storage/bolt/index.js';
 import type { Disk, DiskFile } from '../../storage/disk.js';
-import { isMarker } from '../bootstrap/member-marker.js';
-import { RestoreError } from './errors.js';
+import { RestoreError } from '../start/directory/errors.js';
+import { isMarker } from '../start/directory/member-marker.js';
 
 /** SHA-256. */
 const DIGEST_BYTES = 32;

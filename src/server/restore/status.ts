@@ -7,7 +7,7 @@ import {
   mainOfRevisionKey,
 } from '../../mvcc/revision-key.js';
 import { nodeDisk } from '../../storage/disk.js';
-import { RestoreError } from './errors.js';
+import { RestoreError } from '../start/directory/errors.js';
 import { SnapshotFile } from './snapshot-file.js';
 
 /** The output of `snapshot status` for a file. */

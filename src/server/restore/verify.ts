@@ -1,11 +1,11 @@
+import { backendFolder } from '../../base/layout.js';
 import {
   assertNoDamageNoted,
   type CheckProgress,
   checkFolder,
 } from '../../storage/backend/index.js';
 import { nodeDisk } from '../../storage/disk.js';
-import { backendFolder } from '../state/state.js';
-import { RestoreError } from './errors.js';
+import { RestoreError } from '../start/directory/errors.js';
 
 /**
  * Verifies the tables of a member's store, one in each step. It changes nothing, so the member may run.

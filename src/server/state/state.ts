@@ -1,4 +1,3 @@
-import { join } from 'node:path';
 import {
   type AuthBucket,
   type AuthRecord,
@@ -7,6 +6,7 @@ import {
   enabledRecord,
   type Tokens,
 } from '../../auth/index.js';
+import { backendFolder } from '../../base/layout.js';
 import { Lessor } from '../../lease/index.js';
 import { Cluster } from '../../membership/index.js';
 import { MvccStore } from '../../mvcc/index.js';
@@ -36,11 +36,6 @@ export interface MemberState {
   readonly cluster: Cluster;
   readonly downgrade: DowngradeState;
   readonly quota: Quota;
-}
-
-/** The path of the backend. */
-export function backendFolder(dataDir: string): string {
-  return join(dataDir, 'member', 'backend');
 }
 
 /** Opens the backend. Throws if another process has it open, or it cannot be read. */

@@ -6,10 +6,10 @@ import type { Random } from '../../base/random.js';
 import { type Cluster, formatId } from '../../membership/index.js';
 import { NO_NODE, type NodeId } from '../../raft/index.js';
 import type { Backend } from '../../storage/backend/index.js';
-import { BootstrapError } from '../bootstrap/errors.js';
 import type { WitnessPlace } from '../options.js';
 import type { LinearizableReads } from '../replication/linearizable-reads.js';
 import type { RaftDriver } from '../replication/raft-driver.js';
+import { BootstrapError } from '../start/directory/errors.js';
 import { keepsConditions } from './conditions.js';
 import { encodeReport, type Report } from './report.js';
 import {

@@ -1,16 +1,15 @@
 /** Keeps damage known across starts, whatever LevelDB makes of the files meanwhile. */
 import { join } from 'node:path';
+import { DAMAGE_NOTE } from '../../base/layout.js';
 import { type Disk, readWholeFile } from '../disk.js';
 import { writeBlocks } from '../write-blocks.js';
 import type { CheckedDatabase } from './checked-database.js';
 import { BackendCorruptError, RecordDamagedError } from './errors.js';
 
-/** In the store's folder, where LevelDB ignores it. */
-const NOTE_NAME = 'DAMAGED';
 const MAX_NOTE_BYTES = 4096;
 
 export async function noteDamage(disk: Disk, folder: string, damage: Error): Promise<void> {
-  const file = await disk.open(join(folder, NOTE_NAME), 'create');
+  const file = await disk.open(join(folder, DAMAGE_NOTE), 'create');
   const text = Buffer.from(damage.message).subarray(0, MAX_NOTE_BYTES);
   await writeBlocks(file, [text]).finally(() => file.close());
   await disk.syncDirectory(folder);
@@ -34,7 +33,7 @@ export async function noteWithItsTable(
 
 /** @throws BackendCorruptError if damage was noted */
 export async function assertNoDamageNoted(disk: Disk, folder: string): Promise<void> {
-  const note = join(folder, NOTE_NAME);
+  const note = join(folder, DAMAGE_NOTE);
   if (!(await disk.exists(note))) return;
   const text = Buffer.from(await readWholeFile(disk, note, MAX_NOTE_BYTES)).toString();
   throw new BackendCorruptError(`${text.trim() || 'backend: damaged'} (noted in ${note})`);

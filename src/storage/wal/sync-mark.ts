@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import type { Clock } from '../../base/clock.js';
 import { crc32c } from '../../base/crc32c.js';
 import { errorText } from '../../base/errors.js';
+import { SYNC_MARK } from '../../base/layout.js';
 import type { Logger } from '../../base/logger.js';
 import { type Disk, hasCode, promised } from '../disk.js';
 import { WalDirectoryError, WalTornError } from './errors.js';
@@ -21,7 +22,7 @@ const CRC_AT = 16;
 /** How long the mark may lag behind entries, so that no append pays for it. */
 const MARK_DELAY_MS = 100;
 
-export const syncMarkPath = (directory: string): string => join(directory, 'synced');
+export const syncMarkPath = (directory: string): string => join(directory, SYNC_MARK);
 
 /** The log has been durable up to this offset of this segment. */
 export class SyncMark {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { ReplacementRequest } from '../../../src/peer/index.js';
-import { SimCluster } from '../bootstrap/sim-cluster.js';
+import { SimCluster } from '../start/sim-cluster.js';
 
 const FIVE = ['a', 'b', 'c', 'd', 'e'];
 

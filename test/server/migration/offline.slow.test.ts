@@ -6,10 +6,13 @@ import { describe, it, type TestContext } from 'node:test';
 import { systemClock } from '../../../src/base/clock.js';
 import { silentLogger } from '../../../src/base/logger.js';
 import { formatId } from '../../../src/membership/index.js';
-import { decodeMetadata, encodeMetadata } from '../../../src/server/bootstrap/log-metadata.js';
-import { isMarker } from '../../../src/server/bootstrap/member-marker.js';
 import { readDatabaseFacts } from '../../../src/server/migration/etcd-database.js';
 import { checkMigration, forgetEtcd, returnToEtcd } from '../../../src/server/migration/index.js';
+import {
+  decodeMetadata,
+  encodeMetadata,
+} from '../../../src/server/start/directory/log-metadata.js';
+import { isMarker } from '../../../src/server/start/directory/member-marker.js';
 import { BackendLockedError } from '../../../src/storage/backend/index.js';
 import { nodeDisk, promised } from '../../../src/storage/disk.js';
 import { createWal, readLog, startingSnapshot } from '../../../src/storage/wal/index.js';

@@ -14,7 +14,7 @@ import {
   encodeConfChange,
   MemoryStorage,
 } from '../../../src/raft/index.js';
-import { forceNewCluster } from '../../../src/server/bootstrap/force-new-cluster.js';
+import { forceNewCluster } from '../../../src/server/start/force-new-cluster.js';
 import { membersAfter } from '../../../src/server/state/log-membership.js';
 import { createWal, nodeDisk, openWal } from '../../../src/storage/wal/index.js';
 import { temporaryFolder } from '../../support/folders.js';

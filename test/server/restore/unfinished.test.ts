@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'node:test';
-import { prepareDataDirectory } from '../../../src/server/bootstrap/data-directory.js';
+import { prepareDataDirectory } from '../../../src/server/start/data-directory.js';
 import { nodeDisk } from '../../../src/storage/disk.js';
 import { temporaryFolder } from '../../support/folders.js';
 

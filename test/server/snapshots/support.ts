@@ -8,17 +8,14 @@ import { systemRandom } from '../../../src/base/random.js';
 import { HttpPeerNetwork, NodePeerConnector } from '../../../src/peer/index.js';
 import { type ConfState, EMPTY_CONF_STATE, type Snapshot } from '../../../src/raft/index.js';
 import type { ServerOptions } from '../../../src/server/index.js';
-import {
-  type MemberData,
-  type MemberDataDependencies,
-  openMemberData,
-} from '../../../src/server/member-data.js';
+import type { MemberData } from '../../../src/server/member-data.js';
 import {
   IncomingSnapshots,
   type IncomingStep,
   type InstallStep,
   SnapshotInstaller,
 } from '../../../src/server/snapshots/index.js';
+import { type MemberDataDependencies, openMemberData } from '../../../src/server/start/open.js';
 import { nodeDisk } from '../../../src/storage/disk.js';
 import { testDataPath } from '../../support/repository.js';
 

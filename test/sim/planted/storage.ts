@@ -2,10 +2,10 @@
 
 import { CheckpointLoader } from '../../../src/mvcc/checkpoint/load.js';
 import { RevisionGaps } from '../../../src/mvcc/revision-gaps.js';
-import { StateDonor } from '../../../src/server/repair/index.js';
 import { FileSnapshot } from '../../../src/server/snapshots/file-snapshot.js';
 import { IncomingSnapshots } from '../../../src/server/snapshots/incoming-snapshots.js';
 import { SnapshotInstaller } from '../../../src/server/snapshots/install.js';
+import { StateDonor } from '../../../src/server/snapshots/state-donor.js';
 import { BUCKET_PREFIXES } from '../../../src/storage/backend/buckets.js';
 import { CheckpointFile } from '../../../src/storage/backend/checkpoint-file.js';
 import type { Backend } from '../../../src/storage/backend/index.js';

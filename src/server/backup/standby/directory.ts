@@ -1,11 +1,11 @@
 import { join } from 'node:path';
 import { BackupError, type Position } from '../../../backup/index.js';
+import { STANDBY_FOLDER, UNFINISHED_MEMBER } from '../../../base/layout.js';
 import { Backend, BackendLockedError } from '../../../storage/backend/index.js';
 import { readWholeFile } from '../../../storage/disk.js';
 import { makeFolder } from '../../../storage/make-folder.js';
 import { writeBlocks } from '../../../storage/write-blocks.js';
-import { STANDBY_FOLDER, UNFINISHED_MEMBER } from '../../bootstrap/data-directory.js';
-import { isVacant } from '../../restore/new-member.js';
+import { isVacant } from '../../start/directory/new-member.js';
 import type { ReplayDependencies } from '../replay.js';
 
 const MAX_STATE_BYTES = 1 << 16;

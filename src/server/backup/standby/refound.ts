@@ -5,13 +5,17 @@ import { Backend, Bucket } from '../../../storage/backend/index.js';
 import { makeFolder } from '../../../storage/make-folder.js';
 import { Snapshotter } from '../../../storage/snap/index.js';
 import { simpleConfState } from '../../../storage/wal/index.js';
-import type { Founding } from '../../bootstrap/founding.js';
-import { FOUNDING_TERM, restoredIndex, writeFoundingLog } from '../../restore/founding-log.js';
 import {
   CLUSTER_VERSION_KEY,
   isLeftAlarm,
   SCHEDULED_COMPACTION_KEY,
 } from '../../restore/restore-snapshot.js';
+import type { Founding } from '../../start/directory/founding.js';
+import {
+  FOUNDING_TERM,
+  restoredIndex,
+  writeFoundingLog,
+} from '../../start/directory/founding-log.js';
 import { CONF_STATE_KEY, confStateJson } from '../../state/conf-state.js';
 import { Replay, type ReplayDependencies } from '../replay.js';
 

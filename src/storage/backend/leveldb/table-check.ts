@@ -1,5 +1,6 @@
 /** Verifies the checksums of a database's tables, which LevelDB's binding never does. */
 import { join } from 'node:path';
+import { START_COUNT } from '../../../base/layout.js';
 import { ProtoReader } from '../../../proto/wire.js';
 import { type Disk, hasCode } from '../../disk.js';
 import { BUCKET_PREFIXES } from '../buckets.js';
@@ -18,8 +19,6 @@ const MAX_NAMED_KEYS = 10;
 const MAX_NAME_BYTES = 200;
 /** Verified at every start: it takes some ten milliseconds. */
 const SMALL_BYTES = 32 << 20;
-/** Its length counts the starts since the last orderly end. LevelDB ignores it. */
-const STARTS_NAME = 'STARTS';
 const MAX_UNCHECKED_STARTS = 3;
 
 export interface CheckProgress {
@@ -133,7 +132,7 @@ function reachesInto({ firstKey, lastKey }: TableFile, { gte, lt }: StoreRange):
 export async function checkBeforeOpening(source: TableSource): Promise<void> {
   const { disk, path } = source;
   const tables = await tablesOf(source);
-  const starts = await disk.fileSizeBytes(join(path, STARTS_NAME)).catch(() => 0);
+  const starts = await disk.fileSizeBytes(join(path, START_COUNT)).catch(() => 0);
   const isThorough = starts >= MAX_UNCHECKED_STARTS || sizeOf(tables) <= SMALL_BYTES;
   if (isThorough) for await (const _ of checkTables(source));
   else for (const table of tables) await checkTable(source, table);
@@ -141,13 +140,13 @@ export async function checkBeforeOpening(source: TableSource): Promise<void> {
 }
 
 async function countStarts({ disk, path }: TableSource, starts: number): Promise<void> {
-  const file = await disk.open(join(path, STARTS_NAME), 'create');
+  const file = await disk.open(join(path, START_COUNT), 'create');
   await file.truncate(starts).finally(() => file.close());
 }
 
 /** Call it when the database is closed, while its folder is still this one's. */
 export function forgetStarts({ disk, path }: TableSource): Promise<void> {
-  return disk.removeTree(join(path, STARTS_NAME)).catch(() => {});
+  return disk.removeTree(join(path, START_COUNT)).catch(() => {});
 }
 
 /** Like {@link checkTables}, for a database that this process has not opened. */

@@ -11,13 +11,8 @@ import {
   type StateRequest,
 } from '../../peer/index.js';
 import { type Backend, DATA_FORMAT } from '../../storage/backend/index.js';
-import {
-  DatabaseSnapshot,
-  FileSnapshot,
-  includesMember,
-  type SentState,
-} from '../snapshots/index.js';
 import { confStateJson } from '../state/conf-state.js';
+import { DatabaseSnapshot, FileSnapshot, includesMember, type SentState } from './index.js';
 
 const PIECE_BYTES = 4 << 20;
 /** A frozen state keeps deleted records on disk. */

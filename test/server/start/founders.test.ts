@@ -3,8 +3,8 @@ import { test } from 'node:test';
 import { silentLogger } from '../../../src/base/logger.js';
 import type { Answer, PeerRequests } from '../../../src/peer/index.js';
 import { PeerRequestError } from '../../../src/peer/index.js';
-import { FounderGate } from '../../../src/server/bootstrap/founders.js';
-import { foundingOf } from '../../../src/server/bootstrap/founding.js';
+import { foundingOf } from '../../../src/server/start/directory/founding.js';
+import { FounderGate } from '../../../src/server/start/founders.js';
 import { ManualClock } from '../../support/manual-clock.js';
 
 const OPTIONS = {

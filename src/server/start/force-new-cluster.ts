@@ -11,9 +11,9 @@ import {
   NO_NODE,
   type NodeId,
 } from '../../raft/index.js';
+import type { RaftLog } from '../member-data.js';
 import { membersAfter } from '../state/log-membership.js';
-import { BootstrapError } from './errors.js';
-import type { RaftLog } from './raft-log.js';
+import { BootstrapError } from './directory/errors.js';
 import type { AppliedPosition } from './raft-node.js';
 
 /** Time limit for asking another member. */

@@ -11,8 +11,8 @@ import {
 } from '../../peer/index.js';
 import type { InitialMember } from '../options.js';
 import { MIN_CLUSTER_VERSION, NEWEST_RELEASE } from '../state/releases.js';
-import { BootstrapError } from './errors.js';
-import type { Identity } from './founding.js';
+import { BootstrapError } from './directory/errors.js';
+import type { Identity } from './directory/founding.js';
 
 /** A running cluster to which this member belongs. */
 export interface Joining extends Identity {

@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { sleep } from '../../base/clock.js';
 import { errorText } from '../../base/errors.js';
+import { backendFolder } from '../../base/layout.js';
 import type { Logger } from '../../base/logger.js';
 import {
   ClusterQueries,
@@ -23,13 +24,13 @@ import {
   type WalSnapshot,
   walExists,
 } from '../../storage/wal/index.js';
-import { DataDirectoryError, type MemberFolders } from '../bootstrap/data-directory.js';
-import { decodeMetadata } from '../bootstrap/log-metadata.js';
 import type { ServerDependencies, ServerOptions } from '../options.js';
 import { IncomingSnapshots, StagingFolder } from '../snapshots/index.js';
 import { parseConfState } from '../state/conf-state.js';
-import { backendFolder } from '../state/state.js';
 import { replaceAdvice, restoreAdvice } from './advice.js';
+import type { MemberFolders } from './data-directory.js';
+import { DataDirectoryError } from './directory/errors.js';
+import { decodeMetadata } from './directory/log-metadata.js';
 import { isOnlyMember, knownPeerUrls } from './known-peers.js';
 
 const QUERY_TIMEOUT_MS = 2000;

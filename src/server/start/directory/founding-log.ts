@@ -1,12 +1,12 @@
-import type { Clock } from '../../base/clock.js';
-import type { Logger } from '../../base/logger.js';
-import { ConfChangeType, EMPTY_BYTES, EntryType, encodeConfChange } from '../../raft/index.js';
-import type { Disk } from '../../storage/disk.js';
-import type { Snapshotter } from '../../storage/snap/index.js';
-import { encodeV2Store } from '../../storage/snap/index.js';
-import { createWal, simpleConfState, type Wal } from '../../storage/wal/index.js';
-import { type Founding, foundingPeers } from '../bootstrap/founding.js';
-import { encodeMetadata } from '../bootstrap/log-metadata.js';
+import type { Clock } from '../../../base/clock.js';
+import type { Logger } from '../../../base/logger.js';
+import { ConfChangeType, EMPTY_BYTES, EntryType, encodeConfChange } from '../../../raft/index.js';
+import type { Disk } from '../../../storage/disk.js';
+import type { Snapshotter } from '../../../storage/snap/index.js';
+import { encodeV2Store } from '../../../storage/snap/index.js';
+import { createWal, simpleConfState, type Wal } from '../../../storage/wal/index.js';
+import { type Founding, foundingPeers } from './founding.js';
+import { encodeMetadata } from './log-metadata.js';
 
 /** The term of the initial entries. */
 export const FOUNDING_TERM = 1;

@@ -1,7 +1,7 @@
 /** The commands with which a person replaces data that the member cannot repair. */
 import { dirname, join, resolve, sep } from 'node:path';
+import { DAMAGED_MEMBER } from '../../base/layout.js';
 import { syncMarkPath } from '../../storage/wal/index.js';
-import { DAMAGED_MEMBER } from '../bootstrap/data-directory.js';
 import type { ServerOptions } from '../options.js';
 
 const quoted = (text: string): string =>

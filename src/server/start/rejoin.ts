@@ -7,9 +7,9 @@ import {
   PeerRequestError,
 } from '../../peer/index.js';
 import type { ServerOptions } from '../options.js';
-import { BootstrapError } from './errors.js';
+import { BootstrapError } from './directory/errors.js';
+import { foundingOf } from './directory/founding.js';
 import { confirmWithQuorum } from './founders.js';
-import { foundingOf } from './founding.js';
 import {
   checkVersions,
   findByUrls,

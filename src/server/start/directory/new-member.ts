@@ -1,9 +1,9 @@
 import { join, relative } from 'node:path';
-import type { Disk } from '../../storage/disk.js';
-import { makeFolder } from '../../storage/make-folder.js';
-import { DAMAGED_MEMBER, UNFINISHED_MEMBER } from '../bootstrap/data-directory.js';
-import { writeMarker } from '../bootstrap/member-marker.js';
+import { DAMAGED_MEMBER, UNFINISHED_MEMBER } from '../../../base/layout.js';
+import type { Disk } from '../../../storage/disk.js';
+import { makeFolder } from '../../../storage/make-folder.js';
 import { RestoreError } from './errors.js';
+import { writeMarker } from './member-marker.js';
 
 /** A new ext4 file system has this folder. */
 export const LOST_AND_FOUND = 'lost+found';

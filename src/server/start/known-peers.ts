@@ -7,8 +7,8 @@ import {
 } from '../../raft/index.js';
 import { decodeV2Members, type Snapshotter } from '../../storage/snap/index.js';
 import type { LogContent, LogEntry, WalSnapshot } from '../../storage/wal/index.js';
-import { asEntry } from '../bootstrap/raft-log.js';
 import type { ServerOptions } from '../options.js';
+import { asEntry } from './directory/log-metadata.js';
 
 /**
  * The peer URLs of other members, without the backend: from the log, the newest snapshot file and

@@ -1,27 +1,10 @@
 import { join, resolve } from 'node:path';
+import { STANDBY_FOLDER, UNFINISHED_MEMBER } from '../../base/layout.js';
 import type { Disk } from '../../storage/disk.js';
 import { makeFolder } from '../../storage/make-folder.js';
 import { listSegments } from '../../storage/wal/index.js';
-import { findEtcdDatabase } from './member-marker.js';
-
-/** The data directory cannot be used. The message names the file and a solution. */
-export class DataDirectoryError extends Error {
-  override readonly name = 'DataDirectoryError';
-}
-
-/** The advice if a part of the data is missing. */
-export const REPLACE_MEMBER =
-  'remove this member with "etcdctl member remove", empty its data directory and add it again with ' +
-  '"etcdctl member add"; a cluster of one is restored from a snapshot';
-
-/** In the data directory, followed by a time: what a person has set aside on a member's advice. */
-export const DAMAGED_MEMBER = 'member.damaged-';
-
-/** The member's folder while a restore creates it; renamed to `member` when it is complete. */
-export const UNFINISHED_MEMBER = 'member.part';
-
-/** The folder in which `backup follow` keeps its store until that is promoted. */
-export const STANDBY_FOLDER = 'standby';
+import { DataDirectoryError } from './directory/errors.js';
+import { findEtcdDatabase } from './directory/member-marker.js';
 
 /** What an interrupted `backup restore` of an earlier kvorum leaves, next to the data directory. */
 const unfinishedRestore = (dataDir: string): string => `${resolve(dataDir)}.restoring`;

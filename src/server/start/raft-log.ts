@@ -2,15 +2,8 @@ import { join } from 'node:path';
 import type { Clock } from '../../base/clock.js';
 import type { Logger } from '../../base/logger.js';
 import { formatId } from '../../membership/index.js';
-import { ClusterQueries, type ListedMember, type PeerNetwork } from '../../peer/index.js';
-import {
-  type BootstrapPeer,
-  type ConfState,
-  EMPTY_CONF_STATE,
-  type Entry,
-  EntryType,
-  MemoryStorage,
-} from '../../raft/index.js';
+import { ClusterQueries, type PeerNetwork } from '../../peer/index.js';
+import { EMPTY_CONF_STATE, MemoryStorage } from '../../raft/index.js';
 import type { Disk } from '../../storage/disk.js';
 import {
   createWal,
@@ -19,40 +12,21 @@ import {
   removeWal,
   startingSnapshot,
   syncMarkPath,
-  type Wal,
   WalDirectoryError,
   type WalFailedError,
   walExists,
 } from '../../storage/wal/index.js';
+import type { RaftLog } from '../member-data.js';
 import type { MemberMetrics } from '../metrics.js';
 import type { InitialMember, ServerDependencies } from '../options.js';
-import { BootstrapError } from './errors.js';
+import { BootstrapError } from './directory/errors.js';
+import { type Founding, foundingOf, foundingPeers, type Identity } from './directory/founding.js';
+import { asEntry, decodeMetadata, encodeMetadata } from './directory/log-metadata.js';
+import { tryToWriteMarker } from './directory/member-marker.js';
 import { FirstStart } from './first-start.js';
-import { type Founding, foundingOf, foundingPeers, type Identity } from './founding.js';
 import { isMarkedAsFounding, markFounding, removeFoundingMark } from './founding-mark.js';
 import { type Joining, joinCluster } from './join.js';
-import { decodeMetadata, encodeMetadata } from './log-metadata.js';
-import { tryToWriteMarker } from './member-marker.js';
 import { asideFolder, EMPTY_ORIGIN, RestoredAside, readOrigin } from './origin.js';
-
-/** A member's log at the start, and the member's identity. */
-export interface RaftLog {
-  readonly wal: Wal;
-  readonly storage: MemoryStorage;
-  readonly memberId: bigint;
-  readonly clusterId: bigint;
-  /** The founding members if a new cluster starts now; otherwise empty. */
-  readonly bootstrapPeers: readonly BootstrapPeer[];
-  /** The other members if this member joins a cluster now; otherwise empty. */
-  readonly remotes: readonly ListedMember[];
-  /** The state with which this member has founded its cluster; '' if it has joined one. */
-  readonly origin: string;
-  /** The configuration and index at which the log starts. */
-  readonly confState: ConfState;
-  readonly snapshotIndex: number;
-  /** The last entry of the previous run, and when the log was last written; undefined if unknown. */
-  readonly earlier?: { readonly index: number; readonly unixMs: number } | undefined;
-}
 
 export interface RaftLogOptions {
   readonly dataDir: string;
@@ -260,19 +234,4 @@ function refuseToFoundAlone(options: RaftLogOptions, { clusterId }: Identity): v
     'this member has not yet founded the cluster of its first start: repeat the --initial-cluster of then, or empty ' +
       'its data directory to found a cluster of one',
   );
-}
-
-const ENTRY_TYPES: ReadonlySet<number> = new Set(Object.values(EntryType));
-const isEntryType = (type: number): type is EntryType => ENTRY_TYPES.has(type);
-
-/** Converts an entry to Raft's type. Throws if Raft does not know its type. */
-export function asEntry(logged: {
-  readonly type: number;
-  readonly term: number;
-  readonly index: number;
-  readonly data: Uint8Array;
-}): Entry {
-  const { type, term, index, data } = logged;
-  if (!isEntryType(type)) throw new Error(`entry ${index} of the log has the unknown type ${type}`);
-  return { type, term, index, data };
 }

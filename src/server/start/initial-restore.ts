@@ -12,11 +12,11 @@ import type { Clock } from '../../base/clock.js';
 import type { Logger } from '../../base/logger.js';
 import { formatId } from '../../membership/index.js';
 import type { Disk } from '../../storage/disk.js';
-import { BootstrapError } from '../bootstrap/errors.js';
-import { type FoundingOptions, foundingOf } from '../bootstrap/founding.js';
+import { restoreBackup } from '../backup/restore-backup.js';
+import { chooseRevisionBump } from '../backup/revision-bump.js';
 import type { Restorer } from '../options.js';
-import { restoreBackup } from './restore-backup.js';
-import { chooseRevisionBump } from './revision-bump.js';
+import { BootstrapError } from './directory/errors.js';
+import { type FoundingOptions, foundingOf } from './directory/founding.js';
 
 export interface InitialRestoreOptions extends FoundingOptions {
   /** The id of the saved cluster; '' for this one, or else the only one there. */

@@ -2,8 +2,8 @@ import { type Clock, sleep } from '../../base/clock.js';
 import { errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
 import { ClusterQueries, type PeerNetwork, PeerRequestError } from '../../peer/index.js';
-import { BootstrapError } from './errors.js';
-import type { Identity } from './founding.js';
+import { BootstrapError } from './directory/errors.js';
+import type { Identity } from './directory/founding.js';
 import { type JoinOptions, listUnlessServed } from './join.js';
 
 /** Timeout of a request to another founder. Over a slow network, a TLS connection alone may take seconds. */

@@ -4,10 +4,11 @@
  * etcd would start on either, and restore either, without this member's data.
  */
 import { join } from 'node:path';
-import { errorText } from '../../base/errors.js';
-import type { Logger } from '../../base/logger.js';
-import { type Disk, readFully } from '../../storage/disk.js';
-import { writeBlocks } from '../../storage/write-blocks.js';
+import { errorText } from '../../../base/errors.js';
+import { DATABASE } from '../../../base/layout.js';
+import type { Logger } from '../../../base/logger.js';
+import { type Disk, readFully } from '../../../storage/disk.js';
+import { writeSmallFile } from '../../../storage/write-blocks.js';
 
 /** The file is known by this line, so it cannot change. */
 const FIRST_LINE = Buffer.from('This is a member of kvorum, and this file is not its database.\n');
@@ -18,16 +19,8 @@ const ADVICE = Buffer.from(
 
 /** Writes the marker, unless `snapFolder` has a `db`. A crash leaves all of it or nothing. */
 export async function writeMarker(snapFolder: string, disk: Disk): Promise<void> {
-  const path = join(snapFolder, 'db');
-  if (await disk.exists(path)) return;
-  const file = await disk.open(`${path}.tmp`, 'create');
-  try {
-    await writeBlocks(file, [FIRST_LINE, ADVICE]);
-  } finally {
-    await file.close();
-  }
-  await disk.rename(`${path}.tmp`, path);
-  await disk.syncDirectory(snapFolder);
+  const path = join(snapFolder, DATABASE);
+  if (!(await disk.exists(path))) await writeSmallFile(disk, path, `${FIRST_LINE}${ADVICE}`);
 }
 
 /** The member itself needs no marker, so it starts without one if the disk is full. */
@@ -57,6 +50,6 @@ export async function findEtcdDatabase(
   snapFolder: string,
   disk: Disk,
 ): Promise<string | undefined> {
-  const path = join(snapFolder, 'db');
+  const path = join(snapFolder, DATABASE);
   return (await disk.exists(path)) && !(await isMarker(path, disk)) ? path : undefined;
 }

@@ -1,6 +1,6 @@
-import { clusterId, encodeMember, type Member, memberId } from '../../membership/index.js';
-import type { BootstrapPeer } from '../../raft/index.js';
-import type { InitialMember } from '../options.js';
+import { clusterId, encodeMember, type Member, memberId } from '../../../membership/index.js';
+import type { BootstrapPeer } from '../../../raft/index.js';
+import type { InitialMember } from '../../options.js';
 
 /** The ids of a member and its cluster, and the founding members. */
 export interface Identity {

@@ -1,4 +1,4 @@
-import type { Backend } from '../../storage/backend/index.js';
+import type { Backend } from '../../../storage/backend/index.js';
 
 /** A log that a backend may belong to. */
 export interface LogExtent {

@@ -1,0 +1,71 @@
+/** Every path in a data directory. Earlier versions and other programs know them: none may change. */
+import { join, resolve } from 'node:path';
+
+/** In the data directory, followed by a time: what a person has set aside on a member's advice. */
+export const DAMAGED_MEMBER = 'member.damaged-';
+/** The member's folder while a restore creates it; renamed to `member` when it is complete. */
+export const UNFINISHED_MEMBER = 'member.part';
+/** The folder in which `backup follow` keeps its store until that is promoted. */
+export const STANDBY_FOLDER = 'standby';
+export const MEMBER_FOLDER = 'member';
+
+/** In the log's folder: how far the log has been durable. */
+export const SYNC_MARK = 'synced';
+/** In the backend: names damage that was found. With it, the store does not open. */
+export const DAMAGE_NOTE = 'DAMAGED';
+/** In the backend: its length counts the starts since the last orderly end. */
+export const START_COUNT = 'STARTS';
+/** In the snap folder: the database of an etcd that can still start here, or a text in its place. */
+export const DATABASE = 'db';
+/** In the snap folder: etcd's database once it is outdated. */
+export const RETIRED_DATABASE = 'db.etcd';
+
+/** The paths in the folder `member`, or in one that will become it. */
+export interface MemberLayout {
+  readonly memberFolder: string;
+  readonly walFolder: string;
+  readonly snapFolder: string;
+  readonly backendPath: string;
+  /** What the last repair has set aside. */
+  readonly damagedBackend: string;
+  /** Empty; until its next start, tells that the member has begun to found its cluster. */
+  readonly foundingMark: string;
+  /** The moment of a backup that the first start has restored. */
+  readonly originFile: string;
+}
+
+export interface Layout extends MemberLayout {
+  /** A data directory with the restore of a first start, until all founders have agreed on it. */
+  readonly initialRestore: string;
+  readonly standbyFolder: string;
+  /** What interrupted restores leave; the second one is of kvorum 0.1. */
+  readonly unfinishedRestores: readonly string[];
+}
+
+/** `walDir` is `--wal-dir`, or empty. */
+export function memberLayoutOf(memberFolder: string, walDir = ''): MemberLayout {
+  return {
+    memberFolder,
+    walFolder: walDir || join(memberFolder, 'wal'),
+    snapFolder: join(memberFolder, 'snap'),
+    backendPath: join(memberFolder, 'backend'),
+    damagedBackend: join(memberFolder, 'backend.damaged'),
+    foundingMark: join(memberFolder, 'founding'),
+    originFile: join(memberFolder, 'origin'),
+  };
+}
+
+export function layoutOf(dataDir: string, walDir = ''): Layout {
+  return {
+    ...memberLayoutOf(join(dataDir, MEMBER_FOLDER), walDir),
+    initialRestore: join(dataDir, 'initial-restore'),
+    standbyFolder: join(dataDir, STANDBY_FOLDER),
+    unfinishedRestores: [join(dataDir, UNFINISHED_MEMBER), `${resolve(dataDir)}.restoring`],
+  };
+}
+
+export const backendFolder = (dataDir: string): string => layoutOf(dataDir).backendPath;
+
+/** The certificates of `--auto-tls` for one kind of connection. */
+export const certificateFolder = (dataDir: string, side: string): string =>
+  join(dataDir, 'fixtures', side);
