@@ -1,6 +1,7 @@
 import type { RequestListener } from 'node:http';
 import type { Socket } from 'node:net';
 import { createPeerHandler } from '../http/index.js';
+import type { MemberFacts } from '../peer/index.js';
 import type { KvorumServer } from '../server/index.js';
 import { DATA_FORMAT } from '../storage/backend/index.js';
 
@@ -20,33 +21,32 @@ export function peerHandlerOf(
       await server.promotionAccess.check(id, token);
       return await server.membershipChanges.promoteLocally(id);
     },
-    forwardedPromotions: () => server.forwardedPromotions,
+    facts: () => factsOf(server),
     replace: (request) => server.replacements.replace(request),
     donor: server.donor,
     checkState: (revision) => server.stateCheck.checkSelf(revision),
-    get standing() {
-      return server.standing;
-    },
     hashKv: async (revision) => ({
       ...(await server.store.hashByRevision(revision)),
       currentRevision: server.store.revision,
     }),
-    get hasHadLeader() {
-      return server.hasHadLeader;
-    },
-    leaderPriority: server.options.leaderPriority,
-    get witnessReport() {
-      return server.witnessReport;
-    },
-    storeTraits: {
-      dataFormat: DATA_FORMAT,
-      comparesHashes: server.options.compactHashCheckTimeMs > 0,
-    },
-    reachableMembers: () =>
-      [...server.peerStatistics].flatMap(([id, { activeSinceMs }]) =>
-        activeSinceMs === undefined ? [] : [id],
-      ),
     isDowngradeEnabled: () => server.downgrades.isEnabled(),
     leases: server.leases.peerAnswers,
   });
+}
+
+function factsOf(server: KvorumServer): MemberFacts {
+  const { options, appliedIndex } = server;
+  const { isReadable, revision, compactedRevision } = server.store;
+  return {
+    standing: server.standing,
+    hasHadLeader: server.hasHadLeader,
+    leaderPriority: options.leaderPriority,
+    witness: server.witnessReport ?? null,
+    store: { dataFormat: DATA_FORMAT, comparesHashes: options.compactHashCheckTimeMs > 0 },
+    position: isReadable ? { appliedIndex, revision, compactedRevision } : null,
+    reachable: [...server.peerStatistics].flatMap(([id, { activeSinceMs }]) =>
+      activeSinceMs === undefined ? [] : [id],
+    ),
+    promoting: server.forwardedPromotions,
+  };
 }

@@ -5,8 +5,11 @@ import {
   decodePieceRequest,
   decodeReplacementRequest,
   decodeStateRequest,
+  encodeFacts,
   encodeStanding,
   encodeStateOffer,
+  FACT_VIEWS,
+  type MemberFacts,
   PeerRequestError,
   type ReplacementRequest,
   STATE_PATH,
@@ -39,27 +42,15 @@ export interface PeerServices {
   raft(request: IncomingMessage, response: ServerResponse): boolean;
   /** Promotes a learner to a voting member; only the leader can do it. */
   promote(id: bigint, token: string | undefined): Promise<readonly Member[]>;
-  /** The learners whose promotion this member is asking of the leader. */
-  forwardedPromotions(): readonly bigint[];
+  facts(): MemberFacts;
   /** Gives a member without data a new identity. */
   replace(request: ReplacementRequest): Promise<readonly Member[]>;
   /** Sends the whole state. */
   readonly donor: Pick<StateDonor, 'offer' | 'piece'>;
   /** Begins to compare this member's keys with those of the others. */
   checkState(revision: number): void;
-  readonly standing: Standing;
   /** The hash at a revision; 0 means the current one. */
   hashKv(revision: number): Promise<OwnHash>;
-  /** Whether the cluster has ever had a leader, as far as this member knows. */
-  readonly hasHadLeader: boolean;
-  /** If another member has a higher priority, it takes over the leadership. */
-  readonly leaderPriority: number;
-  /** What it tells of its witness; undefined without `--witness-url`. */
-  readonly witnessReport?: string | undefined;
-  /** The format of its data, and whether it compares the hashes of compactions. */
-  readonly storeTraits: { readonly dataFormat: number; readonly comparesHashes: boolean };
-  /** The other members that this one can reach. */
-  reachableMembers(): readonly bigint[];
   /** Whether a downgrade of the cluster is in progress; a linearizable read. */
   isDowngradeEnabled(): Promise<boolean>;
   readonly leases: {
@@ -69,6 +60,9 @@ export interface PeerServices {
 }
 
 type Answer = (request: IncomingMessage, response: ServerResponse, path: string) => void;
+
+type View = keyof typeof FACT_VIEWS;
+const isView = (route: PeerRoute): route is View => route in FACT_VIEWS;
 
 const PROMOTE_PREFIX = '/members/promote/';
 const STANDING_PATH = '/kvorum/standing';
@@ -82,7 +76,8 @@ export function createPeerHandler(server: PeerSource, services: PeerServices): R
   const raft: Answer = (request, response) => {
     if (!services.raft(request, response)) answerNotFound(request, response);
   };
-  const answers: Record<PeerRoute, Answer> = {
+  const viewOf = (route: View) => kvorumAnswerer(() => FACT_VIEWS[route].write(services.facts()));
+  const answers: Record<Exclude<PeerRoute, View>, Answer> = {
     '/raft': raft,
     '/raft/probing': raft,
     '/raft/snapshot': raft,
@@ -92,12 +87,7 @@ export function createPeerHandler(server: PeerSource, services: PeerServices): R
     '/members': (request, response) => answerMembers(server, clusterId, request, response),
     '/members/hashkv': hashAnswerer(services, clusterId),
     '/downgrade/enabled': downgradeAnswerer(services, clusterId),
-    '/kvorum/has-had-leader': kvorumAnswerer(() => String(services.hasHadLeader)),
-    '/kvorum/leader-priority': kvorumAnswerer(() => String(services.leaderPriority)),
-    '/kvorum/has-witness': kvorumAnswerer(() => services.witnessReport ?? ''),
-    '/kvorum/store-traits': kvorumAnswerer(() => traitsText(services.storeTraits)),
-    '/kvorum/reachable-members': kvorumAnswerer(() => idsText(services.reachableMembers())),
-    [STANDING_PATH]: kvorumAnswerer(() => encodeStanding(services.standing)),
+    '/kvorum/member': kvorumAnswerer(() => encodeFacts(services.facts())),
     '/kvorum/replace-member': replaceAnswerer(services),
     [STATE_PATH]: postAnswerer((body) =>
       services.donor.offer(decodeStateRequest(body)).then(encodeStateOffer),
@@ -106,15 +96,13 @@ export function createPeerHandler(server: PeerSource, services: PeerServices): R
     '/kvorum/check-state': postAnswerer((body) => checkState(services, body)),
     '/leases': leaseAnswerer((body) => leases.keepAlive(body)),
     '/leases/internal': leaseAnswerer((body) => leases.timeToLive(body)),
-    '/kvorum/member': kvorumAnswerer(
-      () => `{"promoting":${idsText(services.forwardedPromotions())}}`,
-    ),
     [PROMOTE_PREFIX]: promoteAnswerer(services, clusterId),
   };
   return (request, response) => {
     const path = (request.url ?? '/').replace(/[?#].*$/, '');
     const route = peerRouteOf(path);
     if (route === undefined) answerNotFound(request, response);
+    else if (isView(route)) viewOf(route)(request, response, path);
     else answers[route](request, response, path);
   };
 }
@@ -205,9 +193,6 @@ function kvorumAnswerer(answer: () => string): Answer {
     if (!refuseOtherMethods(request, response)) sendText(response, 200, answer());
   };
 }
-
-const idsText = (ids: readonly bigint[]): string =>
-  JSON.stringify(ids.map((id) => id.toString(16)));
 
 function answerVersion(
   server: PeerSource,
@@ -352,8 +337,4 @@ function decoded(text: string): string {
   } catch {
     return text;
   }
-}
-
-function traitsText({ dataFormat, comparesHashes }: PeerServices['storeTraits']): string {
-  return `data-format=${dataFormat}&compares-hashes=${comparesHashes}`;
 }

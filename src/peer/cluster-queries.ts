@@ -6,11 +6,13 @@ import type { Clock } from '../base/clock.js';
 import type { NodeId } from '../raft/index.js';
 import { PeerRequestError } from './errors.js';
 import { headerText, parseId } from './headers.js';
+import { integerField, objectFields, parseJson, stringList } from './json.js';
+import { FACT_DECODERS, FACT_VIEWS, type FactName, type MemberFacts } from './member-facts.js';
 import type { PeerNetwork, PeerRequests } from './network.js';
 import { parsePeerUrl } from './peer-url.js';
 import { encodeReplacementRequest, type ReplacementRequest } from './replacement-request.js';
 import type { Answer } from './request-scope.js';
-import { decodeStanding, type Standing } from './standing.js';
+import type { Standing } from './standing.js';
 
 /** A replacement takes a read and two changes of the membership, each with its own time limit. */
 const REPLACEMENT_TIMEOUT_MS = 30_000;
@@ -79,7 +81,7 @@ export interface ClusterQueriesDependencies {
 
 /**
  * Sends requests to one member at a time. The caller chooses the member and decides what a missing response
- * means.
+ * means. All methods reject with PeerRequestError, PeerUrlError, or the system's error.
  */
 export class ClusterQueries {
   readonly #timeoutMs: number;
@@ -92,10 +94,7 @@ export class ClusterQueries {
     this.#network = dependencies.network;
   }
 
-  /**
-   * The members known to the one at `url`, and the id of their cluster.
-   * @throws PeerRequestError, PeerUrlError, or the system's error
-   */
+  /** The members known to the one at `url`, and the id of their cluster. */
   async members(url: string): Promise<ListedCluster> {
     const answer = await this.#get(url, '/members');
     const clusterId = parseId(headerText(answer.headers, 'x-etcd-cluster-id'));
@@ -103,10 +102,7 @@ export class ClusterQueries {
     return { clusterId, members: parseMembers(answer.body.toString('utf8')) };
   }
 
-  /**
-   * The versions of the member at `url`.
-   * @throws PeerRequestError, PeerUrlError, or the system's error
-   */
+  /** The versions of the member at `url`. */
   async version(url: string): Promise<MemberVersions> {
     const answer = await this.#get(url, '/version');
     const fields = objectFields(parseJson(answer.body.toString('utf8')));
@@ -119,33 +115,51 @@ export class ClusterQueries {
     return { server, cluster, storage: typeof storage === 'string' ? storage : undefined };
   }
 
-  /**
-   * Whether a downgrade is in progress in the cluster of the member at `url`.
-   * @throws PeerRequestError, PeerUrlError, or the system's error
-   */
+  /** Whether a downgrade is in progress in the cluster of the member at `url`. */
   async isDowngradeEnabled(url: string): Promise<boolean> {
     return asBoolean(await this.#get(url, '/downgrade/enabled'));
   }
 
   /**
-   * Whether the cluster of the member at `url` has ever had a leader, as far as that member knows; undefined if it does
-   * not tell, such as an etcd.
-   * @throws PeerRequestError, PeerUrlError, or the system's error
+   * A fact about a member, from the first of its URLs that answers. Undefined if it does not tell: it
+   * is an etcd, or a kvorum from before that fact. Silence is no answer, and rejects.
    */
-  async hasHadLeader(url: string): Promise<boolean | undefined> {
-    const answer = await this.exchange(url, { method: 'GET', path: '/kvorum/has-had-leader' });
-    if (answer.status === 404) return undefined;
-    return asBoolean(expectOk(answer));
+  fact<Name extends FactName>(
+    urls: readonly string[],
+    name: Name,
+  ): Promise<MemberFacts[Name] | undefined> {
+    const ask = async (url: string): Promise<MemberFacts[Name] | undefined> => {
+      const text = await this.#getIfKnown(url, '/kvorum/member');
+      const json = objectFields(parseJson(text ?? '{}')).get(name);
+      return json === undefined ? await this.#view(url, name) : FACT_DECODERS[name](json);
+    };
+    return Promise.any(urls.map(ask)).catch((all: AggregateError) =>
+      Promise.reject(all.errors[0] ?? all),
+    );
   }
 
-  /**
-   * The standing of the member at `url`; undefined if it does not tell, such as an etcd.
-   * @throws PeerRequestError, PeerUrlError, or the system's error
-   */
-  async standing(url: string): Promise<Standing | undefined> {
-    const answer = await this.exchange(url, { method: 'GET', path: '/kvorum/standing' });
-    if (answer.status === 404) return undefined;
-    return decodeStanding(objectFields(parseJson(expectOk(answer).body.toString('utf8'))));
+  /** Like {@link fact}, but in one request to a member of any version. */
+  hasHadLeader(url: string): Promise<boolean | undefined> {
+    return this.#view(url, 'hasHadLeader');
+  }
+
+  /** Like {@link fact}; a member without data tells only this. */
+  standing(url: string): Promise<Standing | undefined> {
+    return this.#view(url, 'standing');
+  }
+
+  async #view<Name extends FactName>(
+    url: string,
+    name: Name,
+  ): Promise<MemberFacts[Name] | undefined> {
+    const [path, view] = Object.entries(FACT_VIEWS).find(([, { fact }]) => fact === name) ?? [];
+    const text = path && (await this.#getIfKnown(url, path));
+    return text === undefined ? undefined : FACT_DECODERS[name](view?.read(text));
+  }
+
+  async #getIfKnown(url: string, path: string): Promise<string | undefined> {
+    const answer = await this.exchange(url, { method: 'GET', path });
+    return answer.status === 404 ? undefined : expectOk(answer).body.toString('utf8');
   }
 
   /**
@@ -159,66 +173,6 @@ export class ClusterQueries {
     });
     if (answer.status === 404) throw new PeerRequestError('it does not know --auto-replace', 404);
     return parseMembers(expectOk(answer).body.toString('utf8'));
-  }
-
-  /**
-   * The `--leader-priority` of the member at `url`; 0 if it is an etcd, which has none.
-   * @throws PeerRequestError, PeerUrlError, or the system's error
-   */
-  async leaderPriority(url: string): Promise<number> {
-    const answer = await this.exchange(url, { method: 'GET', path: '/kvorum/leader-priority' });
-    if (answer.status === 404) return 0;
-    const priority = Number(expectOk(answer).body.toString('utf8'));
-    if (!Number.isSafeInteger(priority))
-      throw new PeerRequestError('the response is not a priority');
-    return priority;
-  }
-
-  /**
-   * What the member at `url` tells of its witness; empty if it has none, undefined if it knows none.
-   * @throws PeerRequestError, PeerUrlError, or the system's error
-   */
-  async witnessReport(url: string): Promise<string | undefined> {
-    const answer = await this.exchange(url, { method: 'GET', path: '/kvorum/has-witness' });
-    return answer.status === 404 ? undefined : expectOk(answer).body.toString('utf8');
-  }
-
-  /**
-   * How the member at `url` keeps its store; undefined if it does not tell, such as an etcd.
-   * @throws PeerRequestError, PeerUrlError, or the system's error
-   */
-  async storeTraits(
-    url: string,
-  ): Promise<{ dataFormat: number; comparesHashes: boolean } | undefined> {
-    const answer = await this.exchange(url, { method: 'GET', path: '/kvorum/store-traits' });
-    if (answer.status === 404) return undefined;
-    const traits = new URLSearchParams(expectOk(answer).body.toString('utf8'));
-    return {
-      dataFormat: Number(traits.get('data-format') ?? Number.NaN),
-      comparesHashes: traits.get('compares-hashes') !== 'false',
-    };
-  }
-
-  /**
-   * The members that the one at `url` can reach; undefined if it does not tell, such as an etcd.
-   * @throws PeerRequestError, PeerUrlError, or the system's error
-   */
-  async reachableMembers(url: string): Promise<ReadonlySet<NodeId> | undefined> {
-    const answer = await this.exchange(url, { method: 'GET', path: '/kvorum/reachable-members' });
-    if (answer.status === 404) return undefined;
-    const texts = stringList(parseJson(expectOk(answer).body.toString('utf8')));
-    return new Set(texts.flatMap((text) => parseId(text) ?? []));
-  }
-
-  /**
-   * The learners whose promotion the member at `url` is asking for; undefined if it does not tell.
-   * @throws PeerRequestError, PeerUrlError, or the system's error
-   */
-  async forwardedPromotions(url: string): Promise<ReadonlySet<NodeId> | undefined> {
-    const answer = await this.exchange(url, { method: 'GET', path: '/kvorum/member' });
-    if (answer.status === 404) return undefined;
-    const fields = objectFields(parseJson(expectOk(answer).body.toString('utf8')));
-    return new Set(stringList(fields.get('promoting')).flatMap((text) => parseId(text) ?? []));
   }
 
   /**
@@ -248,10 +202,7 @@ export class ClusterQueries {
     };
   }
 
-  /**
-   * Asks the member at `url` to compare its keys at a revision with those of the others.
-   * @throws PeerRequestError, PeerUrlError, or the system's error
-   */
+  /** Asks the member at `url` to compare its keys at a revision with those of the others. */
   async askToCheck(url: string, revision: number): Promise<void> {
     const body = Buffer.from(JSON.stringify({ revision }));
     expectOk(await this.exchange(url, { method: 'POST', path: '/kvorum/check-state', body }));
@@ -332,29 +283,4 @@ export function parseMembers(text: string): ListedMember[] {
       isLearner: fields.get('isLearner') === true,
     };
   });
-}
-
-function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch (error) {
-    throw new PeerRequestError('the answer is not JSON', undefined, String(error));
-  }
-}
-
-function objectFields(value: unknown): Map<string, unknown> {
-  if (typeof value !== 'object' || value === null) throw new PeerRequestError('not an object');
-  return new Map<string, unknown>(Object.entries(value));
-}
-
-/** An integer that is omitted if it is 0. */
-function integerField(fields: ReadonlyMap<string, unknown>, name: string): number {
-  const value = fields.get(name) ?? 0;
-  if (!Number.isSafeInteger(value)) throw new PeerRequestError(`${name} is not an integer`);
-  return Number(value);
-}
-
-function stringList(value: unknown): string[] {
-  if (!Array.isArray(value)) return [];
-  return value.filter((element): element is string => typeof element === 'string');
 }

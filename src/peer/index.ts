@@ -28,6 +28,13 @@ export {
   PeerUrlError,
 } from './errors.js';
 export { parseId } from './headers.js';
+export {
+  encodeFacts,
+  FACT_VIEWS,
+  type MemberFacts,
+  type StorePosition,
+  type WitnessReport,
+} from './member-facts.js';
 export { decodeMessage } from './message-decoder.js';
 export { encodeMessage } from './message-encoder.js';
 export {

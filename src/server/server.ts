@@ -7,7 +7,12 @@ import type { Logger } from '../base/logger.js';
 import type { Lessor } from '../lease/index.js';
 import type { Cluster } from '../membership/index.js';
 import type { MvccStore } from '../mvcc/index.js';
-import { ClusterQueries, type PeerStatistics, type Standing } from '../peer/index.js';
+import {
+  ClusterQueries,
+  type PeerStatistics,
+  type Standing,
+  type WitnessReport,
+} from '../peer/index.js';
 import { NOBODY, type Requester, type RequestKind } from '../proto/internal-request.js';
 import { type Backend, damageBehind } from '../storage/backend/index.js';
 import { BackendTasks } from './backend-tasks.js';
@@ -334,7 +339,7 @@ export class KvorumServer {
   }
 
   /** For the other member; undefined without `--witness-url`. */
-  get witnessReport(): string | undefined {
+  get witnessReport(): WitnessReport | undefined {
     return this.#services.cluster.witness?.report;
   }
 

@@ -9,6 +9,7 @@ import { PromotionAccess } from '../../src/server/membership/index.js';
 import { SimCluster } from '../server/start/sim-cluster.js';
 import { SimClient } from '../sim/client.js';
 import { askHandler } from '../sim/http-exchange.js';
+import { telling } from '../support/facts.js';
 
 async function enableUsers(cluster: SimCluster): Promise<void> {
   const root = new SimClient(cluster.a, cluster.scheduler);
@@ -50,11 +51,16 @@ test('a member that replaces itself gets its vote without a token', async () => 
 
 test('a promotion without a token needs a member that confirms it, or one that cannot tell', async () => {
   const { auth, callers, cluster } = (await clusterWithUsers()).server;
-  const accessIf = (forwardedPromotions: () => Promise<Set<bigint> | undefined>) =>
-    new PromotionAccess({ auth, callers, cluster, queries: { forwardedPromotions } });
-  await accessIf(async () => new Set([5n])).check(5n, undefined);
+  const accessIf = (tell: () => Promise<bigint[] | undefined>) =>
+    new PromotionAccess({
+      auth,
+      callers,
+      cluster,
+      queries: telling(async () => ({ promoting: await tell() })),
+    });
+  await accessIf(async () => [5n]).check(5n, undefined);
   await accessIf(async () => undefined).check(5n, undefined);
-  await assert.rejects(accessIf(async () => new Set([6n])).check(5n, undefined), /denied/);
+  await assert.rejects(accessIf(async () => [6n]).check(5n, undefined), /denied/);
   await assert.rejects(accessIf(() => Promise.reject(new Error('down'))).check(5n, 'x'), /denied/);
   const silent = accessIf(() => new Promise(() => {}));
   const checks = Array.from({ length: 17 }, () => silent.check(5n, undefined));

@@ -8,6 +8,7 @@ import { createPeerHandler, type PeerServices } from '../../src/http/index.js';
 import { CompactedError, FutureRevisionError } from '../../src/mvcc/index.js';
 import { ReplacementRefusedError } from '../../src/server/membership/index.js';
 import type { Cleanup } from '../support/cleanup.js';
+import { FACTS } from '../support/facts.js';
 
 const MEMBER = {
   id: 2351210287194768527n,
@@ -47,13 +48,8 @@ function createServices(overrides: Partial<PeerServices> = {}): PeerServices {
       const hashRevision = revision === 0 ? 2 : revision;
       return { hash: 1910070934, compactRevision: -1, hashRevision, currentRevision: 2 };
     },
-    hasHadLeader: true,
-    forwardedPromotions: () => [],
+    facts: () => FACTS,
     replace: () => Promise.reject(new Error('unused')),
-    standing: { clusterId: 1n, stage: 'running', origin: '' },
-    leaderPriority: 3,
-    storeTraits: { dataFormat: 1, comparesHashes: false },
-    reachableMembers: () => [0x8e9e05c52164694dn, 1n],
     isDowngradeEnabled: async () => false,
     leases: {
       keepAlive: async () => ({ status: 404, text: 'lease not found' }),
@@ -121,6 +117,22 @@ describe('The peer port', () => {
   it('tells a founder whether there has been a leader', async (t) => {
     const ask = await listen(t, createServices());
     assert.equal((await ask('GET', '/kvorum/has-had-leader')).text, 'true');
+  });
+
+  it('tells all facts at once, and those of store and witness as kvorum 0.1 reads them', async (t) => {
+    const ask = await listen(t, createServices());
+    assert.deepEqual(
+      Object.keys(JSON.parse((await ask('GET', '/kvorum/member')).text)),
+      Object.keys(FACTS),
+    );
+    assert.equal(
+      (await ask('GET', '/kvorum/store-traits')).text,
+      'data-format=1&compares-hashes=false',
+    );
+    assert.equal(
+      (await ask('GET', '/kvorum/has-witness')).text,
+      'applied=9&lineage=12e4&epoch=7&troubled=false',
+    );
   });
 
   it('tells its standing', async (t) => {

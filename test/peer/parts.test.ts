@@ -7,7 +7,10 @@ import { silentLogger } from '../../src/base/logger.js';
 import { orderAppends } from '../../src/peer/inbox.js';
 import {
   ClusterQueries,
+  encodeFacts,
+  FACT_VIEWS,
   HttpPeerNetwork,
+  type MemberFacts,
   NodePeerConnector,
   parseId,
   parseMembers,
@@ -16,6 +19,7 @@ import { PeerStatus } from '../../src/peer/peer-status.js';
 import { parsePeerUrl, parsePeerUrls, UrlPicker } from '../../src/peer/peer-url.js';
 import { parseVersion } from '../../src/peer/semantic-version.js';
 import { createMessage, MessageType } from '../../src/raft/index.js';
+import { FACTS } from '../support/facts.js';
 import fc from '../support/fast-check.js';
 import { ManualClock } from '../support/manual-clock.js';
 import { connections } from './recorded.js';
@@ -175,16 +179,37 @@ describe('cluster queries', { timeout: 20_000 }, () => {
     assert.ok(members.every((member) => member.peerUrls.length === 1));
   });
 
-  test('a member tells whom it reaches, an etcd does not', async (t) => {
-    const { queries, url } = await querying(t, (request, response) => {
-      if (request.url === '/kvorum/reachable-members') response.end('["8e9e05c52164694d","1"]');
-    });
-    assert.deepEqual(await queries.reachableMembers(url), new Set([0x8e9e05c52164694dn, 1n]));
-    const etcd = await querying(t, (_request, response) => {
-      response.statusCode = 404;
-      response.end('404 page not found\n');
-    });
-    assert.equal(await etcd.queries.reachableMembers(etcd.url), undefined);
+  test('a member tells all facts, a kvorum 0.1 those that have a route, and an etcd none', async (t) => {
+    const toldBy = async (
+      routes: Record<string, { write(facts: MemberFacts): string }>,
+      facts: MemberFacts,
+    ) => {
+      const { queries, url } = await querying(t, (request, response) => {
+        const text = routes[request.url ?? '']?.write(facts);
+        response.writeHead(text === undefined ? 404 : 200).end(text);
+      });
+      const names = Object.keys(facts) as (keyof MemberFacts)[];
+      const told = await Promise.all(
+        names.map(async (name) => [name, await queries.fact(['no url', url], name)]),
+      );
+      return Object.fromEntries(told.filter(([, fact]) => fact !== undefined));
+    };
+    for (const facts of [FACTS, { ...FACTS, witness: null, position: null }]) {
+      const { position: _, promoting: __, ...old } = facts;
+      assert.deepEqual(await toldBy({ '/kvorum/member': { write: encodeFacts } }, facts), facts);
+      assert.deepEqual(await toldBy(FACT_VIEWS, facts), old);
+    }
+    assert.deepEqual(await toldBy({}, FACTS), {});
+  });
+
+  test('a failure or a value of another kind is not taken for a missing fact', async (t) => {
+    const failing = await querying(t, (_, response) => void response.writeHead(503).end());
+    await assert.rejects(failing.queries.fact([failing.url], 'store'), /503/);
+    const odd = await querying(
+      t,
+      (_, response) => void response.end('{"store":{"dataFormat":"2"}}'),
+    );
+    await assert.rejects(odd.queries.fact([odd.url], 'store'), /not a number/);
   });
 
   test('fields that are left out are empty', () => {

@@ -24,6 +24,7 @@ import { NOBODY, RequestKind } from '../../src/proto/internal-request.js';
 import { MemberLeases } from '../../src/server/leases/index.js';
 import { LeadershipCheck } from '../../src/server/leases/leadership-check.js';
 import { OwnRequests } from '../../src/server/own-requests.js';
+import { FACTS } from '../support/facts.js';
 import { ManualClock } from '../support/manual-clock.js';
 
 const URL = 'http://leader';
@@ -671,13 +672,8 @@ describe('Lease requests between members', () => {
         checkState: () => assert.fail(),
         promote: () => Promise.reject(new Error('unused')),
         hashKv: () => Promise.reject(new Error('unused')),
-        leaderPriority: 0,
-        storeTraits: { dataFormat: 1, comparesHashes: false },
-        reachableMembers: () => [],
-        hasHadLeader: true,
-        forwardedPromotions: () => [],
+        facts: () => FACTS,
         replace: () => Promise.reject(new Error('unused')),
-        standing: { clusterId: 1n, stage: 'running', origin: '' },
         isDowngradeEnabled: async () => false,
         leases: leader.leases.peerAnswers,
       },

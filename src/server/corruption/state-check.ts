@@ -34,7 +34,7 @@ export interface StateCheckDependencies {
   readonly backend: Pick<Backend, 'liveBytes' | 'reportDamage'>;
   readonly cluster: Pick<Cluster, 'membersExcept' | 'clusterId'>;
   readonly peerHashes: Pick<PeerHashes, 'at'>;
-  readonly queries: Pick<ClusterQueries, 'storeTraits' | 'askToCheck'>;
+  readonly queries: Pick<ClusterQueries, 'fact' | 'askToCheck'>;
   readonly requests: Pick<OwnRequests, 'raiseAlarm'>;
   readonly driver: Pick<RaftDriver, 'isLeader'>;
   readonly clock: Clock;
@@ -157,7 +157,7 @@ export class StateCheck {
   async #canAllRepair(): Promise<boolean> {
     const { cluster, queries } = this.#dependencies;
     const answers = cluster.membersExcept(this.#options.memberId).map(({ peerUrls }) =>
-      Promise.any(peerUrls.map((url) => queries.storeTraits(url))).then(
+      queries.fact(peerUrls, 'store').then(
         (traits) => traits !== undefined && traits.dataFormat >= REPAIRING_FORMAT,
         () => true,
       ),

@@ -31,7 +31,7 @@ export interface PreferredLeaderDependencies {
   readonly logger: Logger;
   readonly cluster: Pick<Cluster, 'member' | 'members' | 'votingMembers'>;
   readonly driver: Pick<RaftDriver, 'leader'>;
-  readonly queries: Pick<ClusterQueries, 'leaderPriority' | 'reachableMembers'>;
+  readonly queries: Pick<ClusterQueries, 'fact'>;
   readonly peers: Pick<PeerLink, 'activeSinceMs'>;
   readonly reads: Pick<LinearizableReads, 'ready'>;
   readonly leadership: Pick<Leadership, 'takeOver'>;
@@ -92,10 +92,10 @@ export class PreferredLeader {
    */
   async #reachesOthers(): Promise<boolean> {
     const { cluster, peers, queries } = this.#dependencies;
-    const reachable = await this.#askLeader((url) => queries.reachableMembers(url));
+    const reachable = await queries.fact(this.#leaderUrls, 'reachable');
     return cluster.members().every(({ id }) => {
       const isReached = id === this.#options.localId || peers.activeSinceMs(id) !== undefined;
-      return isReached || reachable?.has(id) === false;
+      return isReached || reachable?.includes(id) === false;
     });
   }
 
@@ -143,21 +143,12 @@ export class PreferredLeader {
     return isVoter && metrics.logHungMs + metrics.storeHungMs === 0;
   }
 
-  #priorityOfLeader(): Promise<number> {
-    return this.#askLeader((url) => this.#dependencies.queries.leaderPriority(url));
+  async #priorityOfLeader(): Promise<number> {
+    return (await this.#dependencies.queries.fact(this.#leaderUrls, 'leaderPriority')) ?? 0;
   }
 
-  /** Tries each URL of the leader. */
-  async #askLeader<T>(ask: (url: string) => Promise<T>): Promise<T> {
+  get #leaderUrls(): readonly string[] {
     const { cluster, driver } = this.#dependencies;
-    let failure: unknown = new Error('the leader has no address');
-    for (const url of cluster.member(driver.leader)?.peerUrls ?? []) {
-      try {
-        return await ask(url);
-      } catch (error) {
-        failure = error;
-      }
-    }
-    throw failure;
+    return cluster.member(driver.leader)?.peerUrls ?? [];
   }
 }

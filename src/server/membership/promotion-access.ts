@@ -10,7 +10,7 @@ export interface PromotionAccessDependencies {
   readonly auth: Pick<AuthState, 'isEnabled' | 'checkAdmin'>;
   readonly callers: Pick<Callers, 'of'>;
   readonly cluster: Pick<Cluster, 'members'>;
-  readonly queries: Pick<ClusterQueries, 'forwardedPromotions'>;
+  readonly queries: Pick<ClusterQueries, 'fact'>;
 }
 
 /**
@@ -35,9 +35,9 @@ export class PromotionAccess {
     // This member too: it may have become the leader while it was forwarding.
     const urls = cluster.members().flatMap(({ peerUrls }) => peerUrls);
     const confirmations = urls.map(async (url) => {
-      const ids = await queries.forwardedPromotions(url);
+      const ids = await queries.fact([url], 'promoting');
       // An etcd or a kvorum 0.1 does not tell, and its requests must keep working.
-      if (ids !== undefined && !ids.has(learnerId)) throw refusal;
+      if (ids !== undefined && !ids.includes(learnerId)) throw refusal;
     });
     this.#surveyCount++;
     void Promise.allSettled(confirmations).then(() => this.#surveyCount--);

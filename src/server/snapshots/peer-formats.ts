@@ -1,6 +1,6 @@
 import type { Clock } from '../../base/clock.js';
 import type { Cluster } from '../../membership/index.js';
-import type { ClusterQueries } from '../../peer/index.js';
+import type { ClusterQueries, MemberFacts } from '../../peer/index.js';
 import { DATA_FORMAT } from '../../storage/backend/index.js';
 
 /** A store this small is read in a moment, so its compactions keep their hashes as etcd's do. */
@@ -20,7 +20,7 @@ export interface PeerFormatsDependencies {
   readonly cluster: Pick<Cluster, 'member' | 'membersExcept'>;
   readonly backend: { readonly liveBytes: number };
   readonly clock: Clock;
-  readonly queries: Pick<ClusterQueries, 'storeTraits'>;
+  readonly queries: Pick<ClusterQueries, 'fact'>;
 }
 
 /**
@@ -68,11 +68,8 @@ export class PeerFormats {
     });
   }
 
-  #ask(id: bigint): ReturnType<ClusterQueries['storeTraits']> {
+  #ask(id: bigint): Promise<MemberFacts['store'] | undefined> {
     const { cluster, queries } = this.#dependencies;
-    const urls = cluster.member(id)?.peerUrls ?? [];
-    return Promise.any(urls.map((url) => queries.storeTraits(url))).catch((error: AggregateError) =>
-      Promise.reject(error.errors[0] ?? error),
-    );
+    return queries.fact(cluster.member(id)?.peerUrls ?? [], 'store');
   }
 }

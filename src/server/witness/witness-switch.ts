@@ -3,11 +3,10 @@ import { errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
 import type { Random } from '../../base/random.js';
 import { type Cluster, formatId, type Member } from '../../membership/index.js';
-import type { ClusterQueries } from '../../peer/index.js';
+import type { ClusterQueries, WitnessReport } from '../../peer/index.js';
 import type { NodeId } from '../../raft/index.js';
 import type { MembershipChanges } from '../membership/index.js';
 import type { RaftDriver } from '../replication/raft-driver.js';
-import { decodeReport, type Report } from './report.js';
 import type { Witness } from './witness.js';
 
 const CHECK_INTERVAL_MS = 1000;
@@ -19,7 +18,7 @@ export interface WitnessSwitchDependencies {
   readonly logger: Logger;
   readonly cluster: Pick<Cluster, 'witness' | 'votingMembers' | 'membersExcept'>;
   readonly driver: Pick<RaftDriver, 'isLeader' | 'committedIndex' | 'matchIndex' | 'isReplicating'>;
-  readonly queries: Pick<ClusterQueries, 'witnessReport'>;
+  readonly queries: Pick<ClusterQueries, 'fact'>;
   readonly membership: Pick<MembershipChanges, 'setWitness'>;
   /** Undefined without `--witness-url`. */
   readonly witness: Pick<Witness, 'obstacle' | 'partner' | 'needsEpoch' | 'began'> | undefined;
@@ -28,7 +27,7 @@ export interface WitnessSwitchDependencies {
 /** Why the cluster cannot have a witness, or else what the other voter tells of it. */
 interface Survey {
   readonly obstacle?: string;
-  readonly partner?: Report;
+  readonly partner?: WitnessReport;
 }
 
 /**
@@ -118,15 +117,15 @@ export class WitnessSwitch {
 
   async #ask({ id, name, peerUrls, isLearner }: Member): Promise<Survey> {
     const { queries } = this.#dependencies;
-    const answer = Promise.any(peerUrls.map((url) => queries.witnessReport(url)));
+    const answer = queries.fact(peerUrls, 'witness');
     // A learner that is down is asked when it is back.
-    const report = await (isLearner ? answer.catch(() => '') : answer);
+    const report = await (isLearner ? answer.catch(() => null) : answer);
     const member = `the member ${name === '' ? formatId(id) : name}`;
     if (report === undefined) {
       return { obstacle: `${member} is an etcd, or a kvorum that knows no witness` };
     }
     if (isLearner) return {};
-    if (report === '') return { obstacle: `${member} runs without --witness-url` };
-    return { partner: decodeReport(report) };
+    if (report === null) return { obstacle: `${member} runs without --witness-url` };
+    return { partner: report };
   }
 }

@@ -4,6 +4,7 @@ import { errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
 import type { Random } from '../../base/random.js';
 import { type Cluster, formatId } from '../../membership/index.js';
+import type { WitnessReport } from '../../peer/index.js';
 import { NO_NODE, type NodeId } from '../../raft/index.js';
 import type { Backend } from '../../storage/backend/index.js';
 import type { WitnessPlace } from '../options.js';
@@ -11,7 +12,6 @@ import type { LinearizableReads } from '../replication/linearizable-reads.js';
 import type { RaftDriver } from '../replication/raft-driver.js';
 import { BootstrapError } from '../start/directory/errors.js';
 import { keepsConditions } from './conditions.js';
-import { encodeReport, type Report } from './report.js';
 import {
   ALONE,
   type Finding,
@@ -60,7 +60,7 @@ export class Witness {
   /** Why the cluster does not switch the witness on, if that is known. */
   obstacle: string | undefined;
   /** What the other voter has told last, while there is no obstacle. */
-  partner: Report | undefined;
+  partner: WitnessReport | undefined;
   readonly #options: WitnessOptions;
   readonly #dependencies: WitnessDependencies;
   readonly #records: TimedRecords;
@@ -109,11 +109,11 @@ export class Witness {
     return { ...this.#verdict(), writes: this.#writes };
   }
 
-  get report(): string {
+  get report(): WitnessReport {
     const { backend, cluster } = this.#dependencies;
     const { lineage = '', epoch = 0 } = cluster.witness ?? {};
     const isTroubled = this.#ownVerdict().state === 'unusable';
-    return encodeReport({ appliedIndex: backend.consistentIndex, lineage, epoch, isTroubled });
+    return { appliedIndex: backend.consistentIndex, lineage, epoch, isTroubled };
   }
 
   /** Whether there is no record of the present epoch nor of anybody else, or a voter lacks the epoch. */

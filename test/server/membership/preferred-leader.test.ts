@@ -3,6 +3,7 @@ import { test } from 'node:test';
 import { silentLogger } from '../../../src/base/logger.js';
 import { PreferredLeader } from '../../../src/server/membership/preferred-leader.js';
 import { unsavedCluster } from '../../membership/unsaved-cluster.js';
+import { telling } from '../../support/facts.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { turns } from '../../support/wait.js';
 
@@ -30,13 +31,10 @@ function createPreferredLeader() {
     { localId: 1n, priority: 5, electionTimeoutMs: 1000 },
     {
       ...{ clock, logger: silentLogger, cluster: unsavedCluster(members), driver: member },
-      queries: {
-        async leaderPriority(url) {
-          if (url.includes('unreachable')) throw new Error('connection refused');
-          return 0;
-        },
-        reachableMembers: async () => new Set(member.reachedByLeader),
-      },
+      queries: telling(async (url) => {
+        if (url.includes('unreachable')) throw new Error('connection refused');
+        return { leaderPriority: 0, reachable: member.reachedByLeader };
+      }),
       peers: { activeSinceMs: (id) => (member.reached.includes(id) ? 0 : undefined) },
       reads: {
         ready: () => new Promise<void>((resolve) => clock.setTimeout(resolve, member.lagMs)),

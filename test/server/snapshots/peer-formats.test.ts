@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { PeerFormats } from '../../../src/server/snapshots/peer-formats.js';
 import { DATA_FORMAT } from '../../../src/storage/backend/index.js';
+import { telling } from '../../support/facts.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { turns } from '../../support/wait.js';
 
@@ -16,7 +17,11 @@ function setUp({ liveBytes = 1e9, comparesHashes = false } = {}) {
   const formats = new PeerFormats(
     { memberId: 1n, comparesHashes },
     {
-      ...{ clock, backend: { liveBytes }, queries: { storeTraits: () => peer.answer() } },
+      ...{
+        clock,
+        backend: { liveBytes },
+        queries: telling(async () => ({ store: await peer.answer() })),
+      },
       cluster: { member: () => member, membersExcept: () => [member] },
     },
   );

@@ -1,0 +1,123 @@
+/** What a kvorum tells about itself at `GET /kvorum/member`, in JSON with ids in hexadecimal. */
+import { PeerRequestError } from './errors.js';
+import { parseId } from './headers.js';
+import { objectFields, parseJson, stringList } from './json.js';
+import { decodeStanding, encodeStanding, type Standing } from './standing.js';
+
+export interface MemberFacts {
+  readonly standing: Standing;
+  /** Whether the cluster has ever had a leader, as far as the member knows. */
+  readonly hasHadLeader: boolean;
+  /** `--leader-priority` */
+  readonly leaderPriority: number;
+  /** Null without `--witness-url`. */
+  readonly witness: WitnessReport | null;
+  /** The format of its data, and whether it compares the hashes of compactions. */
+  readonly store: { readonly dataFormat: number; readonly comparesHashes: boolean };
+  /** Null while a snapshot replaces its state. */
+  readonly position: StorePosition | null;
+  /** The other members that it can reach. */
+  readonly reachable: readonly bigint[];
+  /** The learners whose promotion it is asking of the leader. */
+  readonly promoting: readonly bigint[];
+}
+
+/** Safety never rests on it. */
+export interface WitnessReport {
+  readonly appliedIndex: number;
+  /** The member's `WitnessUse` at that index; empty and 0 if it has none. */
+  readonly lineage: string;
+  readonly epoch: number;
+  /** Whether its own look at the witness has shown a problem. */
+  readonly isTroubled: boolean;
+}
+
+export interface StorePosition {
+  readonly appliedIndex: number;
+  readonly revision: number;
+  readonly compactedRevision: number;
+}
+
+export type FactName = keyof MemberFacts;
+
+export function encodeFacts(facts: MemberFacts): string {
+  return toJson({ ...facts, standing: JSON.parse(encodeStanding(facts.standing)) });
+}
+
+/** Each throws PeerRequestError if the value is not of its kind. */
+export const FACT_DECODERS: { [Name in FactName]: (json: unknown) => MemberFacts[Name] } = {
+  standing: (json) => decodeStanding(objectFields(json)),
+  hasHadLeader: (json) => like(false, json),
+  leaderPriority: (json) => like(0, json),
+  witness: (json) =>
+    json === null
+      ? null
+      : like({ appliedIndex: 0, lineage: '', epoch: 0, isTroubled: false }, json),
+  store: (json) => like({ dataFormat: 0, comparesHashes: false }, json),
+  position: (json) =>
+    json === null ? null : like({ appliedIndex: 0, revision: 0, compactedRevision: 0 }, json),
+  reachable: idList,
+  promoting: idList,
+};
+
+/** A route that tells one fact. kvorum 0.1 has only these. */
+interface FactView {
+  readonly fact: FactName;
+  readonly write: (facts: MemberFacts) => string;
+  /** Gives what `/kvorum/member` would have. */
+  readonly read: (text: string) => unknown;
+}
+
+export const FACT_VIEWS = {
+  '/kvorum/standing': { ...jsonView('standing'), write: (facts) => encodeStanding(facts.standing) },
+  '/kvorum/has-had-leader': jsonView('hasHadLeader'),
+  '/kvorum/leader-priority': jsonView('leaderPriority'),
+  '/kvorum/reachable-members': jsonView('reachable'),
+  '/kvorum/store-traits': queryView('store', {
+    dataFormat: 'data-format',
+    comparesHashes: 'compares-hashes',
+  }),
+  '/kvorum/has-witness': queryView('witness', {
+    appliedIndex: 'applied',
+    lineage: 'lineage',
+    epoch: 'epoch',
+    isTroubled: 'troubled',
+  }),
+} satisfies Record<string, FactView>;
+
+function jsonView(fact: FactName): FactView {
+  return { fact, write: (facts) => toJson(facts[fact]), read: parseJson };
+}
+
+/** A query string, in which the fields have these `keys`; empty for null. */
+function queryView(fact: 'store' | 'witness', keys: Record<string, string>): FactView {
+  return {
+    fact,
+    write: (facts) =>
+      Object.entries(facts[fact] ?? {})
+        .map(([field, value]) => `${keys[field]}=${value}`)
+        .join('&'),
+    read(text) {
+      if (text === '') return null;
+      const query = new URLSearchParams(text);
+      const value = (key: string): unknown =>
+        key === 'lineage' ? query.get(key) : parseJson(query.get(key) ?? '');
+      return Object.fromEntries(Object.entries(keys).map(([field, key]) => [field, value(key)]));
+    },
+  };
+}
+
+function toJson(value: unknown): string {
+  return JSON.stringify(value, (_, each) => (typeof each === 'bigint' ? each.toString(16) : each));
+}
+
+function idList(json: unknown): bigint[] {
+  return stringList(json).flatMap((text) => parseId(text) ?? []);
+}
+
+/** Checks that `json` has the type of `example`, and each of its fields too. */
+function like<T extends object | number | boolean>(example: T, json: unknown): T {
+  if (typeof json !== typeof example) throw new PeerRequestError(`not a ${typeof example}`);
+  for (const [name, value] of Object.entries(example)) like(value, objectFields(json).get(name));
+  return json as T;
+}
