@@ -7,6 +7,19 @@ export const DAMAGED_MEMBER = 'member.damaged-';
 export const UNFINISHED_MEMBER = 'member.part';
 /** The folder in which `backup follow` keeps its store until that is promoted. */
 export const STANDBY_FOLDER = 'standby';
+/** In that folder: the standby's position. */
+export const STANDBY_STATE = 'state.json';
+/** In that folder: an empty LevelDB, whose lock is held by the command that uses the store. */
+export const STANDBY_LOCK = 'lock';
+/** In that folder: asks the follower to release the lock. */
+export const PROMOTION_REQUEST = 'promote';
+/** In that folder, followed by the history and entry of a base: has a backend, and becomes `member`. */
+export const STANDBY_STORE = 'store-';
+/**
+ * etcd ignores `member.part` and would start without data. But it takes a data directory with this
+ * folder for one of its old proxy: 3.6 refuses to start, and older versions start no member.
+ */
+export const UNFINISHED_FOR_ETCD = 'proxy';
 export const MEMBER_FOLDER = 'member';
 
 /** In the log's folder: how far the log has been durable. */
@@ -32,6 +45,8 @@ export interface MemberLayout {
   readonly foundingMark: string;
   /** The moment of a backup that the first start has restored. */
   readonly originFile: string;
+  /** Empty; tells `backup follow` that its standby has become this member. */
+  readonly promotedMark: string;
 }
 
 export interface Layout extends MemberLayout {
@@ -52,6 +67,7 @@ export function memberLayoutOf(memberFolder: string, walDir = ''): MemberLayout 
     damagedBackend: join(memberFolder, 'backend.damaged'),
     foundingMark: join(memberFolder, 'founding'),
     originFile: join(memberFolder, 'origin'),
+    promotedMark: join(memberFolder, 'promoted'),
   };
 }
 

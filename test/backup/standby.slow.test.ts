@@ -86,6 +86,7 @@ describe('a standby', { concurrency: 3 }, () => {
     const revision = Number(/holds revision (\d+)/.exec(stdout)?.[1] ?? assert.fail(stderr));
     assert.equal((await follower.end()).exitCode, 0);
     assert.deepEqual(readdirSync(dataFolder), ['member']);
+    assert.match(readFileSync(join(dataFolder, 'member/snap/db'), 'utf8'), /a member of kvorum/);
     assertOfTime(history, revision, Date.now());
 
     const promoted = await startMember(t, { dataFolder });

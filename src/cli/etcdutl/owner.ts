@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 import { lchown, lstat, readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import { layoutOf } from '../../base/layout.js';
 import type { Logger } from '../../base/logger.js';
 import { LOST_AND_FOUND, type Targets } from '../../server/start/directory/new-member.js';
 
@@ -18,7 +19,7 @@ export async function forOwnerOf<T>(dataDir: string, work: () => Promise<T>): Pr
     return await work();
   } finally {
     const owner = await otherOwnerOf(dataDir);
-    if (owner !== undefined) await give(join(dataDir, 'member'), owner);
+    if (owner !== undefined) await give(layoutOf(dataDir).memberFolder, owner);
   }
 }
 
@@ -30,7 +31,7 @@ export async function forOwnersOf<T>(
 ): Promise<T> {
   const handOver = prepareHandOver(dataDir, walDir, logger);
   const result = await restore();
-  await handOver(join(dataDir, 'member'));
+  await handOver(layoutOf(dataDir).memberFolder);
   if (walDir !== '') await handOver(walDir);
   return result;
 }

@@ -1,4 +1,3 @@
-import { join } from 'node:path';
 import {
   BackupError,
   type BackupStorage,
@@ -9,6 +8,7 @@ import {
   readNewestHash,
   type StoreHash,
 } from '../../backup/index.js';
+import { backendFolder } from '../../base/layout.js';
 import { Replay, type ReplayDependencies } from './replay.js';
 import { type ReplayObserver, restoreBackup } from './restore-backup.js';
 
@@ -53,7 +53,7 @@ export async function rehearseRestore(
     },
     dependencies,
   );
-  const restored = await Replay.open(join(dataDir, 'member', 'backend'), dependencies);
+  const restored = await Replay.open(backendFolder(dataDir), dependencies);
   try {
     observer.checkRestored(await restored.hash());
   } finally {

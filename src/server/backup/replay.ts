@@ -1,15 +1,13 @@
 import type { StoreHash } from '../../backup/index.js';
 import { type Clock, sleep } from '../../base/clock.js';
 import type { Logger } from '../../base/logger.js';
-import { systemRandom } from '../../base/random.js';
+import { type Random, systemRandom } from '../../base/random.js';
 import { EMPTY_CONF_STATE, type Entry } from '../../raft/index.js';
 import { Backend } from '../../storage/backend/index.js';
 import type { Disk } from '../../storage/disk.js';
-import { writeBlocks } from '../../storage/write-blocks.js';
 import { ApplyLoop } from '../apply/apply-loop.js';
 import { ConfChangeApplier } from '../membership/index.js';
 import { MemberMetrics } from '../metrics.js';
-import { DatabaseSnapshot } from '../snapshots/database-snapshot.js';
 import { type MemberState, restoreState, type StateOptions } from '../state/state.js';
 
 const CHECKPOINT_POLL_MS = 10;
@@ -27,6 +25,8 @@ export interface ReplayDependencies {
   readonly disk: Disk;
   readonly clock: Clock;
   readonly logger: Logger;
+  /** Default: the system's. */
+  readonly random?: Random | undefined;
 }
 
 /**
@@ -36,7 +36,7 @@ export interface ReplayDependencies {
  * ```ts
  * const replay = await Replay.open(backendFolder, dependencies);
  * for (const entry of entries) await replay.apply(entry);
- * await replay.writeTo('state.db');
+ * await replay.sync();
  * ```
  */
 export class Replay {
@@ -84,7 +84,7 @@ export class Replay {
     const { disk, clock, logger } = dependencies;
     const backend = await Backend.open({ path }, { disk, clock, logger });
     try {
-      const tools = { clock, logger, random: systemRandom };
+      const tools = { clock, logger, random: dependencies.random ?? systemRandom };
       return new Replay(
         await restoreState({ ...OPTIONS, ...options }, tools, backend, 0n),
         dependencies,
@@ -133,18 +133,6 @@ export class Replay {
     if (entry.index <= backend.consistentIndex) return;
     if (backend.isFull) await backend.whenNotFull();
     await this.#loop.apply(entry);
-  }
-
-  /** Writes the state as a database file. */
-  async writeTo(path: string): Promise<void> {
-    const database = await DatabaseSnapshot.open(this.#state.backend);
-    const file = await this.#dependencies.disk.open(path, 'create');
-    try {
-      await writeBlocks(file, database.blocks());
-    } finally {
-      await file.close();
-      await database.close();
-    }
   }
 
   async close(): Promise<void> {

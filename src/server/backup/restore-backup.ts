@@ -1,4 +1,3 @@
-import { join } from 'node:path';
 import {
   BackupError,
   type BackupStorage,
@@ -12,17 +11,12 @@ import {
   readSegment,
 } from '../../backup/index.js';
 import { nodeDisk } from '../../storage/disk.js';
-import { makeFolder } from '../../storage/make-folder.js';
 import { writeBlocks } from '../../storage/write-blocks.js';
-import {
-  fillMember,
-  type RestoreDependencies,
-  type RestoreOptions,
-} from '../restore/restore-snapshot.js';
-import { SnapshotFile } from '../restore/snapshot-file.js';
+import type { RestoreDependencies, RestoreOptions } from '../restore/restore-snapshot.js';
 import { convertDatabase } from '../snapshots/convert.js';
 import { foundingOf } from '../start/directory/founding.js';
 import { checkRestoreTargets, NewMember } from '../start/directory/new-member.js';
+import { refoundStore } from '../start/directory/refound.js';
 import { Replay, type ReplayDependencies } from './replay.js';
 import { chooseRevisionBump } from './revision-bump.js';
 
@@ -53,11 +47,10 @@ export interface Restored extends Position, Pick<RestorePlan, 'isLate' | 'nextUn
 
 /**
  * Makes the data directory of a member out of a continuous backup, as the store was at a moment.
- * The files of the first two steps lie in the unfinished member, and go before it is complete.
  *
  * 1. The nearest base before the moment becomes a backend.
  * 2. What the log has from there on is applied to it, up to the moment.
- * 3. What comes of it is restored as a snapshot is.
+ * 3. It becomes the store of a new cluster.
  *
  * Tells what was restored.
  * @throws BackupError, RestoreError, or the error of the disk or storage
@@ -65,10 +58,10 @@ export interface Restored extends Position, Pick<RestorePlan, 'isLate' | 'nextUn
 export async function restoreBackup(
   storage: BackupStorage,
   options: BackupRestoreOptions,
-  dependencies: RestoreDependencies,
+  dependencies: RestoreDependencies & Pick<ReplayDependencies, 'random'>,
 ): Promise<Restored> {
-  const { disk = nodeDisk, clock, logger } = dependencies;
-  const tools = { disk, clock, logger: logger.child('server/backup') };
+  const { disk = nodeDisk, clock, random, logger } = dependencies;
+  const tools = { disk, clock, random, logger: logger.child('server/backup') };
   const { dataDir, walDir, histories, newestRevision, initialMembers, moment } = options;
   const cluster = foundingOf(options);
   await checkRestoreTargets(dataDir, walDir, disk);
@@ -76,27 +69,16 @@ export async function restoreBackup(
   const { revisionBump = chooseRevisionBump(plan.base.revision, newestRevision, initialMembers) } =
     options;
   return NewMember.build(options, disk, async (member) => {
-    const work = join(member.folder, 'backup');
-    await makeFolder(work, disk);
-    const snapshotPath = join(work, 'state.db');
+    const { backendPath } = member.layout;
     logger.info('reading the last base before that moment', { name: plan.base.name });
-    const position = await replayTo(options, snapshotPath, plan, { ...tools, storage });
+    const position = await replayTo(options, backendPath, plan, { ...tools, storage });
     const { expectedRevision = position.revision } = moment;
     if (position.revision !== expectedRevision) {
       throw new BackupError(
         `the backup has revision ${position.revision} at that time, not ${expectedRevision}`,
       );
     }
-    const file = await SnapshotFile.open(snapshotPath, disk);
-    try {
-      await file.checkPages();
-      // All that it was made of was checked.
-      const restored = { ...options, snapshotPath, skipHashCheck: true, revisionBump };
-      await fillMember(member, { file, cluster }, restored, dependencies);
-    } finally {
-      await file.close();
-    }
-    await disk.removeTree(work);
+    await refoundStore(member, { cluster, revision: position.revision, revisionBump }, tools);
     const { isLate, nextUnixMs } = plan;
     return { ...position, isLate, nextUnixMs, revisionBump };
   });
@@ -123,15 +105,14 @@ export async function unpackBase(
   await disk.removeTree(path);
 }
 
-/** Writes the state at the end of a plan as a database file. */
+/** Makes a backend with the state at the end of a plan. */
 async function replayTo(
   { moment, observer }: BackupRestoreOptions,
-  path: string,
+  backendPath: string,
   { base, segments, last }: RestorePlan,
   tools: ReplayDependencies & { readonly storage: BackupStorage },
 ): Promise<Position> {
-  const { storage, disk, logger } = tools;
-  const backendPath = `${path}.backend`;
+  const { storage, logger } = tools;
   await unpackBase(base, backendPath, tools);
   const replay = await Replay.open(backendPath, tools);
   const { revision: lastRevision = Number.POSITIVE_INFINITY } = moment;
@@ -155,10 +136,9 @@ async function replayTo(
     if (!isThere)
       throw new BackupError(`the backup does not lead there: it ends with revision ${revision}`);
     await observer?.ended(replay);
-    await replay.writeTo(path);
+    await replay.sync();
     return { index, revision, unixMs };
   } finally {
     await replay.close();
-    await disk.removeTree(backendPath);
   }
 }

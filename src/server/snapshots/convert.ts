@@ -67,7 +67,7 @@ const isBucketName = (name: string): name is BucketName =>
 export async function convertDatabase(
   databasePath: string,
   folder: string,
-  expected: ExpectedPosition,
+  expected: Partial<ExpectedPosition>,
   dependencies: ConvertDependencies,
 ): Promise<void> {
   const { disk, clock, logger } = dependencies;
@@ -91,7 +91,7 @@ export async function convertDatabase(
         if (isBucketName(bucket.name)) await copyBucket(bucket, bucket.name, target, dependencies);
         else logger.warn('ignored an unknown bucket of a snapshot', { bucket: bucket.name });
       }
-      if (meta.index !== expected.index) {
+      if (meta.index !== (expected.index ?? meta.index)) {
         throw new SnapshotRefusedError(
           `the database holds the state after entry ${meta.index}, not ${expected.index}`,
         );
@@ -100,7 +100,7 @@ export async function convertDatabase(
         backend.put(Bucket.meta, CONF_STATE_KEY, confStateJson(expected.confState));
         forgetRemovals(backend, expected.confState);
       }
-      backend.closeEntry(meta.index, expected.term === 0 ? meta.term : expected.term);
+      backend.closeEntry(meta.index, expected.term || meta.term);
       await backend.sync();
     } finally {
       await backend.close();

@@ -1,10 +1,19 @@
 import { join } from 'node:path';
 import { BackupError, type Position } from '../../../backup/index.js';
-import { STANDBY_FOLDER, UNFINISHED_MEMBER } from '../../../base/layout.js';
+import {
+  layoutOf,
+  memberLayoutOf,
+  PROMOTION_REQUEST,
+  STANDBY_FOLDER,
+  STANDBY_LOCK,
+  STANDBY_STATE,
+  STANDBY_STORE,
+  UNFINISHED_MEMBER,
+} from '../../../base/layout.js';
 import { Backend, BackendLockedError } from '../../../storage/backend/index.js';
 import { readWholeFile } from '../../../storage/disk.js';
 import { makeFolder } from '../../../storage/make-folder.js';
-import { writeBlocks } from '../../../storage/write-blocks.js';
+import { writeSmallFile } from '../../../storage/write-blocks.js';
 import { isVacant } from '../../start/directory/new-member.js';
 import type { ReplayDependencies } from '../replay.js';
 
@@ -26,18 +35,7 @@ export interface StandbyState extends Position {
   readonly revisionBump?: number;
 }
 
-/**
- * The data directory of a standby:
- *
- * ```
- * member.part/          keeps a member from starting here without data
- * standby/lock/         an empty LevelDB, whose lock is held by the command that uses the store
- * standby/state.json    see StandbyState
- * standby/<store>/      has `backend`, and becomes `member`
- * standby/promote       asks the follower to release the lock
- * member/promoted       tells a follower that it is done
- * ```
- */
+/** The data directory of a standby. An empty `member.part` keeps a member from starting here without data. */
 export class StandbyDirectory {
   readonly dataDir: string;
   readonly folder: string;
@@ -50,14 +48,14 @@ export class StandbyDirectory {
   }
 
   backendOf({ store }: Pick<StandbyState, 'store'>): string {
-    return join(this.folder, store, 'backend');
+    return memberLayoutOf(join(this.folder, store)).backendPath;
   }
 
   /** @throws BackupError if the directory has other content */
   async checkUsable(): Promise<void> {
     const { disk } = this.#dependencies;
     const isUsable =
-      !(await disk.exists(join(this.dataDir, 'member'))) &&
+      !(await disk.exists(layoutOf(this.dataDir).memberFolder)) &&
       ((await disk.exists(this.folder)) ||
         (await isVacant({ dataDir: this.dataDir, walDir: '' }, disk)));
     if (isUsable) return;
@@ -72,7 +70,10 @@ export class StandbyDirectory {
   /** Returns the function that releases the lock; undefined if another process has it. */
   async lock(): Promise<(() => Promise<void>) | undefined> {
     try {
-      const lock = await Backend.open({ path: join(this.folder, 'lock') }, this.#dependencies);
+      const lock = await Backend.open(
+        { path: join(this.folder, STANDBY_LOCK) },
+        this.#dependencies,
+      );
       return () => lock.close();
     } catch (error) {
       if (error instanceof BackendLockedError) return undefined;
@@ -83,7 +84,7 @@ export class StandbyDirectory {
   /** Undefined if the standby has no store yet. */
   async readState(): Promise<StandbyState | undefined> {
     const { disk } = this.#dependencies;
-    const path = join(this.folder, 'state.json');
+    const path = join(this.folder, STANDBY_STATE);
     if (!(await disk.exists(path))) return undefined;
     const state = parseState(Buffer.from(await readWholeFile(disk, path, MAX_STATE_BYTES)));
     if (state !== undefined) return state;
@@ -92,61 +93,43 @@ export class StandbyDirectory {
 
   async writeState(state: StandbyState): Promise<void> {
     const { disk } = this.#dependencies;
-    const path = join(this.folder, 'state.json');
-    await this.#write(`${path}.part`, `${JSON.stringify(state, undefined, 2)}\n`);
-    await disk.rename(`${path}.part`, path);
-    await disk.syncDirectory(this.folder);
+    const text = `${JSON.stringify(state, undefined, 2)}\n`;
+    await writeSmallFile(disk, join(this.folder, STANDBY_STATE), text);
   }
 
   /** Removes the stores that were replaced or never completed. */
   async removeStoresExcept(store: string | undefined): Promise<void> {
     const { disk } = this.#dependencies;
     for (const name of await disk.readDirectory(this.folder)) {
-      if (name.startsWith('store-') && name !== store)
+      if (name.startsWith(STANDBY_STORE) && name !== store)
         await disk.removeTree(join(this.folder, name));
     }
   }
 
   async requestPromotion(): Promise<void> {
-    await this.#write(join(this.folder, 'promote'), '');
+    await writeSmallFile(this.#dependencies.disk, join(this.folder, PROMOTION_REQUEST), '');
   }
 
   async withdrawRequest(): Promise<void> {
-    await this.#dependencies.disk.removeTree(join(this.folder, 'promote'));
+    await this.#dependencies.disk.removeTree(join(this.folder, PROMOTION_REQUEST));
   }
 
   async checkRequested(): Promise<boolean> {
     const { disk, clock } = this.#dependencies;
-    const writtenMs = await disk.writtenUnixMs(join(this.folder, 'promote')).catch(() => undefined);
+    const writtenMs = await disk
+      .writtenUnixMs(join(this.folder, PROMOTION_REQUEST))
+      .catch(() => undefined);
     return writtenMs !== undefined && Math.abs(clock.unixMs() - writtenMs) < REQUEST_MS;
   }
 
   checkPromoted(): Promise<boolean> {
-    return this.#dependencies.disk.exists(join(this.dataDir, 'member', 'promoted'));
-  }
-
-  /** One rename makes the store a member. */
-  async becomeMember({ store }: StandbyState): Promise<void> {
-    const { disk } = this.#dependencies;
-    await this.#write(join(this.folder, store, 'promoted'), '');
-    await disk.syncDirectory(join(this.folder, store));
-    await disk.rename(join(this.folder, store), join(this.dataDir, 'member'));
-    await disk.syncDirectory(this.dataDir);
+    return this.#dependencies.disk.exists(layoutOf(this.dataDir).promotedMark);
   }
 
   /** Removes all that only a standby needs. */
   async remove(): Promise<void> {
     await this.#dependencies.disk.removeTree(this.folder);
     await this.#dependencies.disk.removeTree(join(this.dataDir, UNFINISHED_MEMBER));
-  }
-
-  async #write(path: string, text: string): Promise<void> {
-    const file = await this.#dependencies.disk.open(path, 'create');
-    try {
-      await writeBlocks(file, [Buffer.from(text)]);
-    } finally {
-      await file.close();
-    }
   }
 }
 

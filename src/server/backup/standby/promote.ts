@@ -2,11 +2,13 @@ import { join } from 'node:path';
 import { BackupError, listPieces, type Position } from '../../../backup/index.js';
 import { sleep } from '../../../base/clock.js';
 import { errorText } from '../../../base/errors.js';
+import { writeSmallFile } from '../../../storage/write-blocks.js';
 import { type Founding, type FoundingOptions, foundingOf } from '../../start/directory/founding.js';
-import { LOST_AND_FOUND, type Targets } from '../../start/directory/new-member.js';
+import { LOST_AND_FOUND, NewMember, type Targets } from '../../start/directory/new-member.js';
+import { refoundStore } from '../../start/directory/refound.js';
+import { Replay } from '../replay.js';
 import { chooseRevisionBump } from '../revision-bump.js';
 import { StandbyDirectory, type StandbyState } from './directory.js';
-import { refoundStore } from './refound.js';
 import { Standby, type StandbyDependencies, StandbyStoreError } from './standby.js';
 
 /**
@@ -43,7 +45,7 @@ export interface Promoted extends Position, StandbyPosition {
  * 2. The follower releases the directory, and the last segments are applied.
  * 3. `state.json` notes the promotion. If it fails before this, the follower goes on; after this,
  *    only another promotion can complete it.
- * 4. The store gets its new revision and members, and a log (`refound.ts`).
+ * 4. The store gets its new revision and members, and a log (`refoundStore`).
  * 5. A rename makes it the member.
  *
  * @throws BackupError if it is refused
@@ -109,10 +111,21 @@ async function promoteLocked(
   await directory.writeState({ ...state, revisionBump });
   const folder = join(directory.folder, state.store);
   const { walDir } = options;
-  await refoundStore({ folder, walDir, cluster, revision, revisionBump, isResumed }, dependencies);
-  for (const path of walDir === '' ? [folder] : [folder, walDir]) await options.handOver(path);
-  await directory.becomeMember(state);
+  await NewMember.complete(folder, options, dependencies.disk, async (member) => {
+    const { backendPath, promotedMark } = member.layout;
+    // After an interruption the checkpoint may exist, and then none would become due.
+    const whenRaised = isResumed ? undefined : () => writeCheckpoint(backendPath, dependencies);
+    await refoundStore(member, { cluster, revision, revisionBump, whenRaised }, dependencies);
+    await writeSmallFile(dependencies.disk, promotedMark, '');
+    for (const path of walDir === '' ? [folder] : [folder, walDir]) await options.handOver(path);
+  });
   return { history, index, revision, unixMs, revisionBump };
+}
+
+/** Without it, the first start would read the whole store. */
+async function writeCheckpoint(path: string, dependencies: StandbyDependencies): Promise<void> {
+  const replay = await Replay.open(path, dependencies, { checkpointDueBytes: 1 });
+  await replay.whenCheckpointed().finally(() => replay.close());
 }
 
 async function readState(directory: StandbyDirectory): Promise<StandbyState> {

@@ -1,18 +1,19 @@
 import { join, relative } from 'node:path';
-import { DAMAGED_MEMBER, UNFINISHED_MEMBER } from '../../../base/layout.js';
+import {
+  DAMAGED_MEMBER,
+  layoutOf,
+  MEMBER_FOLDER,
+  type MemberLayout,
+  memberLayoutOf,
+  UNFINISHED_FOR_ETCD,
+  UNFINISHED_MEMBER,
+} from '../../../base/layout.js';
 import type { Disk } from '../../../storage/disk.js';
 import { makeFolder } from '../../../storage/make-folder.js';
 import { RestoreError } from './errors.js';
-import { writeMarker } from './member-marker.js';
 
 /** A new ext4 file system has this folder. */
 export const LOST_AND_FOUND = 'lost+found';
-
-/**
- * etcd ignores `member.part` and would start without data. But it takes a data directory with this
- * folder for one of its old proxy: 3.6 refuses to start, and older versions start no member.
- */
-const UNFINISHED_FOR_ETCD = 'proxy';
 
 /** Where a member's data goes. */
 export interface Targets {
@@ -32,7 +33,7 @@ export async function isVacant(targets: Targets, disk: Disk): Promise<boolean> {
   if (isForEtcd && names.includes(UNFINISHED_MEMBER)) remains.push(UNFINISHED_FOR_ETCD);
   // The volume of the log may be mounted in this one.
   const logName = walDir === '' ? undefined : relative(dataDir, walDir);
-  if (logName !== undefined && logName !== 'member') remains.push(logName);
+  if (logName !== undefined && logName !== MEMBER_FOLDER) remains.push(logName);
   return names.every((name) => remains.includes(name) || name.startsWith(DAMAGED_MEMBER));
 }
 
@@ -65,15 +66,15 @@ export async function checkRestoreTargets(
 export class NewMember {
   /** Becomes `member`. */
   readonly folder: string;
+  /** The paths in that folder. */
+  readonly layout: MemberLayout;
   readonly #targets: Targets;
   readonly #disk: Disk;
   #undoLog: (() => Promise<void>) | undefined;
 
-  private constructor(targets: Targets, disk: Disk) {
-    this.folder = join(
-      targets.dataDir,
-      targets.isForEtcd ? UNFINISHED_FOR_ETCD : UNFINISHED_MEMBER,
-    );
+  private constructor(folder: string, targets: Targets, disk: Disk) {
+    this.folder = folder;
+    this.layout = memberLayoutOf(folder);
     this.#targets = targets;
     this.#disk = disk;
   }
@@ -85,8 +86,7 @@ export class NewMember {
     fill: (member: NewMember) => Promise<T>,
   ): Promise<T> {
     const { dataDir } = targets;
-    const member = new NewMember(targets, disk);
-    const { folder } = member;
+    const folder = join(dataDir, targets.isForEtcd ? UNFINISHED_FOR_ETCD : UNFINISHED_MEMBER);
     const isNew = !(await disk.exists(dataDir));
     const marker = join(dataDir, UNFINISHED_MEMBER);
     const wasInterrupted = await disk.exists(marker);
@@ -95,23 +95,36 @@ export class NewMember {
     try {
       if (folder !== marker) await makeFolder(folder, disk);
       await empty(folder, disk);
-      result = await fill(member);
-      if (!targets.isForEtcd) {
-        await makeFolder(join(folder, 'snap'), disk);
-        await writeMarker(join(folder, 'snap'), disk);
-      }
-      await disk.syncDirectory(folder);
-      await disk.rename(folder, join(dataDir, 'member'));
+      result = await NewMember.complete(folder, targets, disk, fill);
     } catch (error) {
-      await member.#undoLog?.();
       if (wasInterrupted) await empty(folder, disk);
       else for (const path of new Set([folder, marker])) await disk.removeTree(path);
       // A server may have been started there meanwhile, so do not delete its data.
       if (isNew && (await disk.readDirectory(dataDir)).length === 0) await disk.removeTree(dataDir);
       throw error;
     }
-    await disk.syncDirectory(dataDir);
     if (folder !== marker) await disk.removeTree(marker);
+    return result;
+  }
+
+  /** Steps 2 and 3 for a folder within the data directory. If `fill` fails, the folder stays. */
+  static async complete<T>(
+    folder: string,
+    targets: Targets,
+    disk: Disk,
+    fill: (member: NewMember) => Promise<T>,
+  ): Promise<T> {
+    const member = new NewMember(folder, targets, disk);
+    let result: T;
+    try {
+      result = await fill(member);
+      await disk.syncDirectory(folder);
+      await disk.rename(folder, layoutOf(targets.dataDir).memberFolder);
+    } catch (error) {
+      await member.#undoLog?.();
+      throw error;
+    }
+    await disk.syncDirectory(targets.dataDir);
     return result;
   }
 
@@ -122,7 +135,7 @@ export class NewMember {
   async claimWalFolder(): Promise<string> {
     const { walDir } = this.#targets;
     const disk = this.#disk;
-    if (walDir === '') return join(this.folder, 'wal');
+    if (walDir === '') return this.layout.walFolder;
     await checkWalDir(walDir, disk, false);
     const isNew = !(await disk.exists(walDir));
     await makeFolder(walDir, disk);
