@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { silentLogger } from '../../src/base/logger.js';
 import type { WitnessStatus } from '../../src/server/index.js';
-import { encodeRecord } from '../../src/server/witness/stored-record.js';
+import { encodeRecord, KNOCK } from '../../src/server/witness/stored-record.js';
 import type { SimMachine } from './member.js';
 import { type Bias, scenarioOf } from './scenario.js';
 import { Simulation } from './simulation.js';
@@ -193,6 +193,54 @@ describe('two members with a witness', () => {
     const [leader, follower] = pair.byRole;
     await pair.says(leader, 'unusable', /before a restore/);
     await pair.says(follower, 'unusable');
+  });
+
+  for (const [what, change] of Object.entries({
+    'the cluster before a restore': { lineage: 'another' },
+    'a later state than the one that was forced': { epoch: 1_000_000 },
+  })) {
+    it(`take the place of ${what}, whose members cannot use it then`, async () => {
+      const pair = await Pair.ready();
+      const old = { ...(pair.witness.record ?? assert.fail()), ...change };
+      pair.witness.put(encodeRecord(old));
+      const [leader, follower] = pair.byRole;
+      await pair.says(leader, 'unusable');
+      await pair.says(follower, 'unusable');
+      await pair.says(follower, 'ready');
+      assert.notEqual(pair.witness.record?.lineage, old.lineage);
+      leader.kill();
+      await pair.says(follower, 'alone');
+    });
+  }
+
+  it('leave the place to another cluster that answers their knock', async () => {
+    const pair = await Pair.ready();
+    const theirs = { ...(pair.witness.record ?? assert.fail()), lineage: 'another' };
+    pair.witness.put(encodeRecord(theirs));
+    await pair.until(() => pair.witness.record?.leader === KNOCK);
+    assert.deepEqual(pair.witness.record, {
+      ...theirs,
+      leader: KNOCK,
+      sequence: theirs.sequence + 1,
+    });
+    const answer = { ...theirs, sequence: theirs.sequence + 2 };
+    pair.witness.put(encodeRecord(answer));
+    await pair.run(15_000, undefined);
+    assert.deepEqual(pair.witness.record, answer);
+  });
+
+  it('answer a knock, together and alone', async () => {
+    const pair = await Pair.ready();
+    const [leader, follower] = pair.byRole;
+    for (const state of ['ready', 'alone'] as const) {
+      await pair.says(leader, state);
+      const record = pair.witness.record ?? assert.fail();
+      pair.witness.put(encodeRecord({ ...record, leader: KNOCK, sequence: record.sequence + 1 }));
+      await pair.until(() => pair.witness.record?.leader !== KNOCK, 6000);
+      assert.deepEqual(pair.witness.record?.members, record.members);
+      await pair.writes(leader);
+      follower.kill();
+    }
   });
 
   it('do not believe a record with a changed byte', async () => {

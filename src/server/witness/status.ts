@@ -18,7 +18,9 @@ export interface WitnessStatus {
 
 /** What the last look at the witness has shown. */
 export type Finding =
-  | { readonly kind: 'unread' | 'missing' | 'unreadable' | 'foreign' | 'ignoresConditions' }
+  | { readonly kind: 'unread' | 'missing' | 'unreadable' | 'ignoresConditions' }
+  /** Records of another cluster; `abandoned` if it has not answered a knock. */
+  | { readonly kind: 'foreign' | 'abandoned'; readonly record: StoredRecord }
   | { readonly kind: 'away'; readonly cause: string }
   /** Records of this cluster: of its epoch, of an earlier or later one, or older than one seen before. */
   | {
@@ -40,8 +42,9 @@ const PROBLEMS = {
   rolledBack: `the record of the witness was replaced by an older one; ${RENEWAL}`,
   unreadable: 'the record of the witness cannot be read: delete it while both members are well',
   foreign:
-    'the witness has the record of another cluster, or of this one before a restore: name ' +
-    'another place, or delete the record if that cluster is gone',
+    'the witness has the record of another cluster, or of this one before a restore: it is replaced ' +
+    'within seconds unless that cluster answers; if it does, name another place, or stop it and ' +
+    'delete the record',
 } as const;
 
 export const SETTING_UP: Verdict = { state: 'unused', reason: 'the witness is not set up yet' };
@@ -69,6 +72,7 @@ const BEHIND: Verdict = {
 export function verdictOn(finding: Finding, localId: NodeId): Verdict {
   switch (finding.kind) {
     case 'unread':
+    case 'abandoned':
       return SETTING_UP;
     case 'away':
       return { state: 'unusable', reason: `the witness cannot be used: ${finding.cause}` };

@@ -10,6 +10,9 @@ export interface StoredRecord extends WitnessRecord {
   readonly sequence: number;
 }
 
+/** In the place of `leader`, an id that Raft reserves: another cluster asks whether the record is in use. */
+export const KNOCK = 0xffff_ffff_ffff_ffffn;
+
 const FORMAT = 'kvorum-witness-1';
 
 export function encodeRecord(record: StoredRecord): Buffer {

@@ -21,7 +21,9 @@ export interface WitnessSwitchDependencies {
   readonly queries: Pick<ClusterQueries, 'fact'>;
   readonly membership: Pick<MembershipChanges, 'setWitness'>;
   /** Undefined without `--witness-url`. */
-  readonly witness: Pick<Witness, 'obstacle' | 'partner' | 'needsEpoch' | 'began'> | undefined;
+  readonly witness:
+    | Pick<Witness, 'obstacle' | 'partner' | 'needsEpoch' | 'began' | 'lineage'>
+    | undefined;
 }
 
 /** Why the cluster cannot have a witness, or else what the other voter tells of it. */
@@ -84,11 +86,10 @@ export class WitnessSwitch {
       witness.partner = partner;
     }
     if (this.#isStopped || !this.#isOnBoth(committedIndex)) return;
-    const lineage =
-      cluster.witness?.lineage || partner?.lineage || random.bytes(LINEAGE_BYTES).toString('hex');
     if (obstacle !== undefined) {
-      if (this.#isOn) await membership.setWitness(lineage, false);
+      if (this.#isOn) await membership.setWitness(cluster.witness?.lineage ?? '', false);
     } else if (witness?.needsEpoch === true) {
+      const lineage = witness.lineage || random.bytes(LINEAGE_BYTES).toString('hex');
       witness.began(await membership.setWitness(lineage, true));
     }
   }

@@ -22,7 +22,7 @@ import {
   verdictOn,
   type WitnessStatus,
 } from './status.js';
-import { decodeRecord, encodeRecord, type StoredRecord } from './stored-record.js';
+import { decodeRecord, encodeRecord, KNOCK, type StoredRecord } from './stored-record.js';
 import { TimedRecords } from './timed-records.js';
 
 const RECORD_NAME = 'witness';
@@ -32,6 +32,8 @@ const WATCHFUL_MS = 1000;
 const URGENT_MS = 200;
 /** The leader has this long to write the record of a new epoch before its absence is a problem. */
 const SETUP_MS = 10_000;
+/** A leader that lives has read its record twice in this time. */
+const KNOCK_MS = 2 * CALM_MS + WATCHFUL_MS;
 
 export interface WitnessOptions {
   readonly localId: NodeId;
@@ -55,6 +57,13 @@ export interface WitnessDependencies {
 /**
  * Connects Raft with the witness: reads the record, makes sure that it is this cluster's, and writes
  * what Raft asks for, always on the condition that the record is still the one that was read.
+ *
+ * The record of another cluster may be what a restore has left behind:
+ *
+ * 1. The leader **knocks**: it marks that record, and changes nothing that Raft reads.
+ * 2. A leader of that cluster removes the mark, and so keeps its place.
+ * 3. Otherwise the record is **abandoned**, and a new lineage replaces it. To the old cluster that is
+ *    like a deletion, so it is safe even if one of its members lives: none can claim any more.
  */
 export class Witness {
   /** Why the cluster does not switch the witness on, if that is known. */
@@ -73,6 +82,8 @@ export class Witness {
   #epochSinceMs = 0;
   /** The epoch whose first record this member may write. */
   #ownEpoch = 0;
+  /** The last knock that was seen on another cluster's record, and since when without a break. */
+  #knock: { lineage: string; version: string; sinceMs: number } | undefined;
   #writes = 0;
   #isBusy = false;
   #lookedAtMs = Number.NEGATIVE_INFINITY;
@@ -118,8 +129,16 @@ export class Witness {
 
   /** Whether there is no record of the present epoch nor of anybody else, or a voter lacks the epoch. */
   get needsEpoch(): boolean {
-    const lacksRecord = ['missing', 'earlier', 'rolledBack'].includes(this.#finding.kind);
+    const lacksRecord = ['missing', 'earlier', 'rolledBack', 'abandoned'].includes(
+      this.#finding.kind,
+    );
     return this.#ownEpoch === 0 && (lacksRecord || this.#isForgotten());
+  }
+
+  /** The lineage of the next epoch; empty if it takes a new one. An abandoned record may have this cluster's. */
+  get lineage(): string {
+    if (this.#finding.kind === 'abandoned') return '';
+    return this.#dependencies.cluster.witness?.lineage ?? this.partner?.lineage ?? '';
   }
 
   /** An etcd or an older kvorum drops the `witness` attribute of the members in its own store. */
@@ -183,6 +202,8 @@ export class Witness {
     void this.#look()
       .catch((error: unknown) => {
         this.#finding = { kind: 'away', cause: errorText(error) };
+        // The other cluster may not have been able to answer.
+        if (this.#knock !== undefined) this.#knock.version = '';
       })
       .finally(() => {
         this.#isBusy = false;
@@ -218,14 +239,19 @@ export class Witness {
     if (this.#ownEpoch !== 0) return await this.#writeFirst(finding, version);
     this.#finding = finding;
     if (finding.kind === 'earlier') return await this.#retire(finding.record, version);
+    if (finding.kind === 'foreign') return await this.#knockOnce(finding.record, version);
     // An old record may list the other member, so the one that runs alone writes its own again.
     const isUsable =
       finding.kind === 'current' || (finding.kind === 'rolledBack' && driver.leadsAlone);
-    const next = isUsable ? driver.witnessRead(finding.record) : undefined;
-    if (!isUsable || next === undefined) return;
+    if (!isUsable) return;
+    const next = driver.witnessRead(finding.record);
     const sequence = (this.#newest ?? finding.record).sequence + 1;
-    const { lineage } = finding.record;
-    if (await this.#write({ ...next, lineage, sequence }, version)) driver.witnessWritten(next);
+    const { lineage, leader } = finding.record;
+    if (next !== undefined) {
+      if (await this.#write({ ...next, lineage, sequence }, version)) driver.witnessWritten(next);
+    } else if (leader === KNOCK && driver.isLeader && finding.kind === 'current') {
+      await this.#write({ ...finding.record, leader: this.#options.localId, sequence }, version);
+    }
   }
 
   #examine(found: VersionedRecord | undefined): Finding {
@@ -233,21 +259,38 @@ export class Witness {
     if (found === undefined) return { kind: 'missing' };
     const record = decodeRecord(found.bytes);
     if (record === undefined) return { kind: 'unreadable' };
-    if (record.lineage !== this.#dependencies.cluster.witness?.lineage) return { kind: 'foreign' };
+    const { cluster, driver } = this.#dependencies;
+    if (record.lineage !== cluster.witness?.lineage) return this.#foreign(record, found);
     if (this.#epoch === 0 || record.epoch < this.#epoch) return { kind: 'earlier', record };
     if (record.epoch > this.#epoch) {
       // A leader knows all epochs, unless its cluster was forced from an old copy.
-      return this.#dependencies.driver.isLeader ? { kind: 'foreign' } : { kind: 'later', record };
+      return driver.isLeader ? this.#foreign(record, found) : { kind: 'later', record };
     }
     if (record.sequence < (this.#newest?.sequence ?? 0)) return { kind: 'rolledBack', record };
     this.#newest = record;
     return { kind: 'current', record };
   }
 
+  #foreign(record: StoredRecord, { version }: VersionedRecord): Finding {
+    if (record.leader !== KNOCK) return { kind: 'foreign', record };
+    const nowMs = this.#dependencies.clock.nowMs();
+    if (this.#knock?.version !== version) {
+      this.#knock = { lineage: record.lineage, version, sinceMs: nowMs };
+    }
+    return { kind: nowMs - this.#knock.sinceMs < KNOCK_MS ? 'foreign' : 'abandoned', record };
+  }
+
+  /** A cluster that has answered is not asked again: it would lose its place at its next outage. */
+  async #knockOnce(record: StoredRecord, version: string | undefined): Promise<void> {
+    const wantsPlace = this.#dependencies.driver.isLeader && this.partner !== undefined;
+    if (!wantsPlace || this.#knock?.lineage === record.lineage) return;
+    await this.#write({ ...record, leader: KNOCK, sequence: record.sequence + 1 }, version);
+  }
+
   /** The first record lists nobody. Raft lists both when it knows that both are complete. */
   async #writeFirst(finding: Finding, version: string | undefined): Promise<void> {
     const use = this.#dependencies.cluster.witness;
-    const isFree = finding.kind === 'missing' || finding.kind === 'earlier';
+    const isFree = ['missing', 'earlier', 'abandoned'].includes(finding.kind);
     const isDue = use?.epoch === this.#ownEpoch && isFree;
     this.#ownEpoch = 0;
     this.#finding = { kind: 'unread' };
