@@ -189,6 +189,13 @@ export class MembershipChanges {
     }
   }
 
+  /** Proposes this learner's promotion without the leader's check. The caller knows that it has caught up. */
+  promoteSelf(): Promise<readonly Member[]> {
+    return this.#change({ kind: 'promote', id: this.#options.localId }, () =>
+      checkPromotion(this.#dependencies.cluster.votingMembers()),
+    );
+  }
+
   #promote(id: bigint): Promise<readonly Member[]> {
     return this.#change({ kind: 'promote', id }, async () => {
       await this.#untilApplied();

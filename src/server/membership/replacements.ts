@@ -1,11 +1,13 @@
+import type { AuthState } from '../../auth/index.js';
 import type { Clock } from '../../base/clock.js';
 import { errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
 import { type Cluster, formatId, type Member } from '../../membership/index.js';
-import type { ReplacementRequest } from '../../peer/index.js';
+import type { ClusterQueries, ReplacementRequest } from '../../peer/index.js';
 import type { InitialMember } from '../options.js';
 import type { PeerLink } from '../peer-link.js';
 import type { LinearizableReads } from '../replication/linearizable-reads.js';
+import type { RaftDriver } from '../replication/raft-driver.js';
 import { learnerLimit } from './learner-limit.js';
 import type { MembershipChanges } from './membership-changes.js';
 import { checkAddition, checkRemoval } from './strict-reconfig.js';
@@ -28,7 +30,10 @@ export interface ReplacementDependencies {
   readonly cluster: Cluster;
   readonly peers: Pick<PeerLink, 'activeSinceMs'>;
   readonly reads: Pick<LinearizableReads, 'ready'>;
-  readonly membership: Pick<MembershipChanges, 'add' | 'remove' | 'promote'>;
+  readonly membership: Pick<MembershipChanges, 'add' | 'remove' | 'promote' | 'promoteSelf'>;
+  readonly auth: Pick<AuthState, 'isEnabled'>;
+  readonly driver: Pick<RaftDriver, 'leader'>;
+  readonly queries: Pick<ClusterQueries, 'fact'>;
 }
 
 /** A replacement was refused before anything was changed. The message says why. */
@@ -51,7 +56,8 @@ export class ReplacementsDisabledError extends ReplacementRefusedError {
  *
  * 1. The member that it asks removes its old id.
  * 2. That one adds a learner with its URLs, and tells it the new id.
- * 3. When it has caught up, the learner asks for its own promotion.
+ * 3. When it has caught up, the learner asks for its own promotion. An etcd with users would want
+ *    root's token for that, so under such a leader it proposes the change itself.
  *
  * The membership alone tells what is left to do, so any member may crash between two steps.
  */
@@ -145,14 +151,24 @@ export class Replacements {
   }
 
   async #promote(): Promise<void> {
-    const { membership, logger } = this.#dependencies;
+    const { membership, reads, logger } = this.#dependencies;
     try {
-      await membership.promote(this.#options.localId);
+      if (await this.#leaderWantsToken()) {
+        await reads.ready();
+        await membership.promoteSelf();
+      } else await membership.promote(this.#options.localId);
     } catch (error) {
       if (this.#isStopped || errorText(error) === this.#promotionFailure) return;
       this.#promotionFailure = errorText(error);
       logger.info('this learner waits for its promotion', { reason: this.#promotionFailure });
     }
+  }
+
+  async #leaderWantsToken(): Promise<boolean> {
+    const { auth, cluster, driver, queries } = this.#dependencies;
+    const leader = cluster.member(driver.leader);
+    if (!auth.isEnabled || leader === undefined) return false;
+    return (await queries.fact(leader.peerUrls, 'hasHadLeader')) === undefined;
   }
 
   stop(): void {

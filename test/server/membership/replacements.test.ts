@@ -1,6 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { ReplacementRequest } from '../../../src/peer/index.js';
+import { ClusterQueries, type ReplacementRequest } from '../../../src/peer/index.js';
+import { Auth } from '../../../src/proto/generated/etcdserverpb.js';
+import { PromotionAccess } from '../../../src/server/membership/index.js';
+import { SimClient } from '../../sim/client.js';
 import { SimCluster } from '../start/sim-cluster.js';
 
 const FIVE = ['a', 'b', 'c', 'd', 'e'];
@@ -90,4 +93,17 @@ test('a member makes one replacement at a time', async () => {
   const first = replace(cluster);
   await assert.rejects(replace(cluster), /another replacement is in progress/);
   assert.equal((await cluster.settle(first)).length, 5);
+});
+
+test('a replacement gets its vote although the leader is an etcd that wants a token for that', async (t) => {
+  const cluster = await SimCluster.serving();
+  const root = new SimClient(cluster.a, cluster.scheduler);
+  const { userAdd, userGrantRole, authEnable } = Auth.methods;
+  await cluster.settle(root.call(userAdd, { name: 'root', options: { noPassword: true } }));
+  await cluster.settle(root.call(userGrantRole, { user: 'root', role: 'root' }));
+  await cluster.settle(root.call(authEnable, {}));
+  t.mock.method(ClusterQueries.prototype, 'fact', async () => undefined);
+  t.mock.method(PromotionAccess.prototype, 'check', () => Promise.reject(new Error('no token')));
+  cluster.wipe(cluster.c);
+  await cluster.untilWhole();
 });
