@@ -24,7 +24,7 @@ export function peerHandlerOf(
     facts: () => factsOf(server),
     replace: (request) => server.replacements.replace(request),
     donor: server.donor,
-    checkState: (revision) => server.stateCheck.checkSelf(revision),
+    checkState: () => server.stateCheck.checkSelf(),
     hashKv: async (revision) => ({
       ...(await server.store.hashByRevision(revision)),
       currentRevision: server.store.revision,

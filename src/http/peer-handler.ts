@@ -48,7 +48,7 @@ export interface PeerServices {
   /** Sends the whole state. */
   readonly donor: Pick<StateDonor, 'offer' | 'piece'>;
   /** Begins to compare this member's keys with those of the others. */
-  checkState(revision: number): void;
+  checkState(): void;
   /** The hash at a revision; 0 means the current one. */
   hashKv(revision: number): Promise<OwnHash>;
   /** Whether a downgrade of the cluster is in progress; a linearizable read. */
@@ -177,7 +177,7 @@ function postAnswerer(answer: (body: Buffer) => Promise<Buffer>): Answer {
 async function checkState(services: PeerServices, body: Buffer): Promise<Buffer> {
   const revision = parseHashRequest(body) ?? 0;
   if (revision <= 0) throw new PeerRequestError('invalid revision', 400);
-  services.checkState(revision);
+  services.checkState();
   return Buffer.alloc(0);
 }
 

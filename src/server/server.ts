@@ -324,7 +324,7 @@ export class KvorumServer {
     return this.#services.scrub;
   }
 
-  get stateCheck(): Pick<StateCheck, 'checkSelf' | 'agreements'> {
+  get stateCheck(): Pick<StateCheck, 'checkSelf' | 'agreements' | 'incompleteChecks'> {
     return this.#services.cluster.stateCheck;
   }
 

@@ -100,6 +100,18 @@ const refusal = (status: number, text: string) => (): Error =>
 const silent = (): Error => new Error('connect ECONNREFUSED');
 
 describe('The initial corruption check', () => {
+  it('says that it has passed only if every peer was compared', async () => {
+    for (const [peer, hasPassed] of [
+      [() => theirs(10, 7), true],
+      [silent, false],
+      [() => theirs(99, 7, 4), false],
+    ] as const) {
+      const { checker, told } = createChecker({ peers: [() => theirs(10, 7), peer] });
+      await checker.initialCheck();
+      assert.equal(told.join().includes('passed'), hasPassed);
+    }
+  });
+
   it('lets a member start whose peers have the same, or cannot tell', async () => {
     const { checker, asked } = createChecker({
       peers: [

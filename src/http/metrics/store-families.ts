@@ -92,8 +92,13 @@ function disk(server: KvorumServer): Family[] {
     ),
     counter(
       'kvorum_state_checks_total',
-      'Comparisons of the keys with other members, begun by this one, that found no difference.',
+      'Comparisons of the keys with all other members, begun by this one, that found no difference.',
       () => server.stateCheck.agreements,
+    ),
+    counter(
+      'kvorum_state_checks_incomplete_total',
+      'Comparisons of the keys, begun by this member, that failed or had to leave a member out.',
+      () => server.stateCheck.incompleteChecks,
     ),
     gauge(
       'kvorum_disk_backend_hung_seconds',

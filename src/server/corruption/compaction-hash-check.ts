@@ -25,7 +25,7 @@ export function checkCompactionHash(
   own: KeyValueHash,
   peers: readonly PeerHash[],
 ): CompactionHashOutcome {
-  const membersByHash = new Map<number, bigint[]>([[own.hash, [memberId]]]);
+  const hashes = new Map([[memberId, own.hash]]);
   const skipped: SkippedPeer[] = [];
   for (const peer of peers) {
     const { hash } = peer;
@@ -36,19 +36,22 @@ export function checkCompactionHash(
       const reason = `${peerRevision} doesn't match leader's CompactRevision ${own.compactRevision}`;
       skipped.push({ peer, reason });
     } else {
-      const ids = membersByHash.get(hash.hash) ?? [];
-      ids.push(peer.peer.id);
-      membersByHash.set(hash.hash, ids);
+      hashes.set(peer.peer.id, hash.hash);
     }
   }
-  if (membersByHash.size === 1) {
-    return { kind: skipped.length === 0 ? 'consistent' : 'incomplete', skipped };
+  const suspects = outvoted(hashes, peers.length + 1);
+  if (suspects.length > 0) return { kind: 'mismatch', skipped, suspects };
+  return { kind: skipped.length === 0 ? 'consistent' : 'incomplete', skipped };
+}
+
+/** In the place of a member: no majority agrees. */
+export const EVERYBODY = 0n;
+
+/** The members whose state differs from that of most of all members, silent ones included; or {@link EVERYBODY}. */
+export function outvoted(states: ReadonlyMap<bigint, unknown>, memberCount: number): bigint[] {
+  for (const state of states.values()) {
+    const others = [...states.keys()].filter((id) => states.get(id) !== state);
+    if (others.length === 0 || states.size - others.length > memberCount / 2) return others;
   }
-  // Members that did not answer count too: a hash is considered correct only if a majority of all members has
-  // it.
-  const quorum = Math.floor((peers.length + 1) / 2) + 1;
-  const groups = [...membersByHash.values()];
-  const majority = groups.find((ids) => ids.length >= quorum);
-  const suspects = majority === undefined ? [0n] : groups.filter((ids) => ids !== majority).flat();
-  return { kind: 'mismatch', skipped, suspects };
+  return [EVERYBODY];
 }

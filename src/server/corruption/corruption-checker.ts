@@ -57,8 +57,11 @@ export class CorruptionChecker {
     if (mismatches > 0) {
       throw new DataInconsistencyError(`${self} found data inconsistency with peers`);
     }
-    const passed = 'initial corruption checking passed; no corruption';
-    this.#logger.info(passed, { 'local-member-id': self });
+    const compared = peers.filter(({ hash }) => hash?.hash === own.hash).length;
+    const fields = { 'local-member-id': self, 'number-of-peers-checked': compared };
+    if (compared < peers.length)
+      this.#logger.warn('initial corruption check is incomplete', fields);
+    else this.#logger.info('initial corruption checking passed; no corruption', fields);
   }
 
   /** The leader compares the data of all members at its current revision, and raises at most one alarm. */
@@ -87,8 +90,8 @@ export class CorruptionChecker {
     }
     const [suspect] = suspects;
     if (suspect !== undefined) void requests.raiseAlarm(suspect, AlarmType.corrupt);
-    const answered = peers.filter(({ hash }) => hash !== undefined).length;
-    const fields = { 'number-of-peers-checked': answered };
+    const compared = peers.filter(({ hash }) => isComparable(first, hash)).length;
+    const fields = { 'number-of-peers-checked': compared };
     this.#logger.info('finished peer corruption check', fields);
   }
 
@@ -178,11 +181,14 @@ function periodicDifference(
   if (hash.compactRevision > second.compactRevision) {
     return "compact revision from follower must be less than or equal to leader's";
   }
-  const isComparable = hash.compactRevision === first.compactRevision && first.isEmpty !== true;
-  if (isComparable && hash.hash !== first.hash) {
+  if (isComparable(first, hash) && hash.hash !== first.hash) {
     return 'same compact revision then hashes must match';
   }
   return undefined;
+}
+
+function isComparable(own: KeyValueHash, theirs: PeerHash['hash']): boolean {
+  return theirs?.compactRevision === own.compactRevision && own.isEmpty !== true;
 }
 
 function facts(own: KeyValueHash, { peer, hash }: PeerHash): Record<string, unknown> {

@@ -1,27 +1,22 @@
-import type { Clock } from '../../base/clock.js';
 import { errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
+import { Scope } from '../../base/scope.js';
 import { type Cluster, formatId } from '../../membership/index.js';
-import type { MvccStore } from '../../mvcc/index.js';
 import type { ClusterQueries } from '../../peer/index.js';
 import type { Backend } from '../../storage/backend/index.js';
 import type { OwnRequests } from '../own-requests.js';
 import type { RaftDriver } from '../replication/raft-driver.js';
 import { AlarmType } from '../state/alarms.js';
-import { checkCompactionHash } from './compaction-hash-check.js';
-import { hashRefusal, type PeerHashes } from './peer-hashes.js';
+import { EVERYBODY } from './compaction-hash-check.js';
+import { type Comparison, type ComparisonDependencies, compareMembers } from './comparison.js';
 
 /** A hash reads the whole store, so a large one is compared less often: this much per second on average. */
 const BYTES_PER_SECOND = 256 << 10;
 /** The slowest hash that is waited for. */
 const SLOWEST_BYTES_PER_MS = 2000;
 const MIN_TIMEOUT_MS = 10_000;
-/** Time for the others to apply the revision. */
-const HEAD_START_MS = 1000;
 /** Members of earlier formats cannot repair themselves. */
 const REPAIRING_FORMAT = 2;
-/** In the place of a member: no majority agrees. */
-const EVERYBODY = 0n;
 
 export interface StateCheckOptions {
   readonly memberId: bigint;
@@ -29,23 +24,13 @@ export interface StateCheckOptions {
   readonly intervalMs: number;
 }
 
-export interface StateCheckDependencies {
-  readonly store: Pick<MvccStore, 'hashByRevision' | 'revision'>;
-  readonly backend: Pick<Backend, 'liveBytes' | 'reportDamage'>;
+export interface StateCheckDependencies extends ComparisonDependencies {
+  readonly backend: Pick<Backend, 'liveBytes'> & { reportDamage(cause: Error): unknown };
   readonly cluster: Pick<Cluster, 'membersExcept' | 'clusterId'>;
-  readonly peerHashes: Pick<PeerHashes, 'at'>;
   readonly queries: Pick<ClusterQueries, 'fact' | 'askToCheck'>;
   readonly requests: Pick<OwnRequests, 'raiseAlarm'>;
-  readonly driver: Pick<RaftDriver, 'isLeader'>;
-  readonly clock: Clock;
+  readonly driver: Pick<RaftDriver, 'isLeader' | 'committedIndex'>;
   readonly logger: Logger;
-}
-
-interface Comparison {
-  /** Those who differ from a majority that agrees, or {@link EVERYBODY}. */
-  readonly differing: readonly bigint[];
-  /** Those who do not have the revision: they are behind, or count differently. */
-  readonly behind: readonly bigint[];
 }
 
 /**
@@ -54,19 +39,21 @@ interface Comparison {
  * that is not possible, a difference that is seen twice raises CORRUPT.
  */
 export class StateCheck {
-  /** Comparisons in which all that answered were the same. */
+  /** Comparisons in which all members were the same. */
   agreements = 0;
+  /** Comparisons that have found no difference, but have failed or left a member out. */
+  incompleteChecks = 0;
   readonly #options: StateCheckOptions;
   readonly #dependencies: StateCheckDependencies;
   readonly #logger: Logger;
   #lastMs = 0;
   #isBusy = false;
-  #cancel = (): void => {};
-  #cancelHeadStart = (): void => {};
+  readonly #scope: Scope;
 
   constructor(options: StateCheckOptions, dependencies: StateCheckDependencies) {
     this.#options = options;
-    this.#dependencies = dependencies;
+    this.#scope = new Scope(dependencies.clock);
+    this.#dependencies = { ...dependencies, clock: this.#scope };
     this.#logger = dependencies.logger.child('server/corruption');
   }
 
@@ -75,7 +62,7 @@ export class StateCheck {
     const { intervalMs, memberId } = this.#options;
     if (intervalMs <= 0) return;
     this.#lastMs = clock.nowMs();
-    this.#cancel = clock.setInterval(() => {
+    clock.setInterval(() => {
       const isDue = clock.nowMs() - this.#lastMs >= (1000 * backend.liveBytes) / BYTES_PER_SECOND;
       if (!isDue || !driver.isLeader || cluster.membersExcept(memberId).length === 0) return;
       this.#alone(() => this.#checkAll());
@@ -83,13 +70,12 @@ export class StateCheck {
   }
 
   stop(): void {
-    this.#cancel();
-    this.#cancelHeadStart();
+    this.#scope.close();
   }
 
   /** The leader suspects this member. */
-  checkSelf(revision: number): void {
-    this.#alone(() => this.#checkSelf(revision));
+  checkSelf(): void {
+    this.#alone(() => this.#checkSelf());
   }
 
   #alone(check: () => Promise<void>): void {
@@ -97,7 +83,9 @@ export class StateCheck {
     this.#isBusy = true;
     void check()
       .catch((error: unknown) => {
-        this.#logger.info('the members were not compared', { error: errorText(error) });
+        if (this.#scope.isClosed) return;
+        this.incompleteChecks++;
+        this.#logger.warn('the members were not compared', { error: errorText(error) });
       })
       .finally(() => {
         this.#isBusy = false;
@@ -105,52 +93,39 @@ export class StateCheck {
   }
 
   async #checkAll(): Promise<void> {
-    const { store, clock, requests } = this.#dependencies;
-    const { revision } = store;
-    await new Promise<void>((resolve) => {
-      this.#cancelHeadStart = clock.setTimeout(resolve, HEAD_START_MS);
-    });
-    const { differing, behind } = await this.#compare(revision);
+    const { clock, requests } = this.#dependencies;
+    const { revision, differing, doubtful } = await this.#compare();
     this.#lastMs = clock.nowMs();
-    if (differing.length + behind.length === 0) return;
+    if (differing.length + doubtful.length === 0) return;
     if (!differing.includes(EVERYBODY) && (await this.#canAllRepair())) {
-      for (const id of [...differing, ...behind]) await this.#askToCheck(id, revision);
+      await Promise.all([...differing, ...doubtful].map((id) => this.#askToCheck(id, revision)));
     } else if (differing.length > 0) {
-      const again = await this.#compare(revision);
+      const again = await this.#compare();
       for (const id of again.differing) void requests.raiseAlarm(id, AlarmType.corrupt);
     }
   }
 
-  async #checkSelf(asked: number): Promise<void> {
-    const { store, backend } = this.#dependencies;
-    const revision = Math.min(asked, store.revision);
-    if (!(await this.#compare(revision)).differing.includes(this.#options.memberId)) return;
-    backend.reportDamage(
+  async #checkSelf(): Promise<void> {
+    const { revision, differing } = await this.#compare();
+    if (!differing.includes(this.#options.memberId)) return;
+    this.#dependencies.backend.reportDamage(
       new Error(`the keys at revision ${revision} differ from those on a majority of the members`),
     );
   }
 
-  async #compare(revision: number): Promise<Comparison> {
-    const { store, backend, peerHashes } = this.#dependencies;
-    const timeoutMs = MIN_TIMEOUT_MS + Math.ceil(backend.liveBytes / SLOWEST_BYTES_PER_MS);
-    // At the same time, since hashes on two sides of a compaction cannot be compared.
-    const [own, peers] = await Promise.all([
-      store.hashByRevision(revision),
-      peerHashes.at(revision, timeoutMs),
-    ]);
-    const behind = peers.flatMap(({ peer, error }) =>
-      hashRefusal(error) === 'future' ? peer.id : [],
-    );
-    // Without keys, the hash depends on how far a compaction has come.
-    if (own.isEmpty === true) return { differing: [], behind: [] };
-    const outcome = checkCompactionHash(this.#options.memberId, own, peers);
-    if (outcome.kind !== 'mismatch') {
-      if (outcome.skipped.length < peers.length) this.agreements++;
-      return { differing: [], behind };
-    }
-    const fields = { revision, 'member-ids': outcome.suspects.map(formatId) };
-    this.#logger.error('the keys of the members differ', fields);
-    return { differing: outcome.suspects, behind };
+  async #compare(): Promise<Comparison> {
+    const { liveBytes } = this.#dependencies.backend;
+    const timeoutMs = MIN_TIMEOUT_MS + Math.ceil(liveBytes / SLOWEST_BYTES_PER_MS);
+    const comparison = await compareMembers(this.#options.memberId, timeoutMs, this.#dependencies);
+    const { revision, differing, uncompared } = comparison;
+    const about = (ids: readonly bigint[]) => ({ revision, 'member-ids': ids.map(formatId) });
+    if (differing.length > 0) {
+      this.#logger.error('the keys of the members differ', about(differing));
+    } else if (uncompared.length > 0) {
+      this.incompleteChecks++;
+      this.#logger.warn('some members were not compared', about(uncompared));
+    } else this.agreements++;
+    return comparison;
   }
 
   /** One that does not answer is not in the way. */
@@ -168,7 +143,7 @@ export class StateCheck {
   async #askToCheck(id: bigint, revision: number): Promise<void> {
     const { cluster, queries } = this.#dependencies;
     const { memberId } = this.#options;
-    if (id === memberId) return await this.#checkSelf(revision);
+    if (id === memberId) return await this.#checkSelf();
     const urls = cluster.membersExcept(memberId).find((member) => member.id === id)?.peerUrls ?? [];
     await Promise.any(urls.map((url) => queries.askToCheck(url, revision)));
   }
