@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { type Clock, nextTurn } from '../base/clock.js';
 import { EtcdError } from '../base/errors.js';
-import { RequestSlots } from '../base/request-slots.js';
+import { Semaphore } from '../base/semaphore.js';
 import { Maintenance, SnapshotRequest, SnapshotResponse } from '../proto/generated/etcdserverpb.js';
 import { DatabaseSnapshot, type KvorumServer } from '../server/index.js';
 import {
@@ -35,7 +35,7 @@ export type SnapshotSource = {
 
 /** Maintenance.Snapshot: sends the database as a file, followed by its SHA-256. */
 export function snapshotMethod(server: SnapshotSource, clock: Clock): StreamMethod {
-  const dependencies = { server, clock, places: new RequestSlots(MAX_OPEN, MAX_WAITING) };
+  const dependencies = { server, clock, places: new Semaphore(MAX_OPEN, MAX_WAITING) };
   return {
     kind: 'server',
     path: Maintenance.methods.snapshot.path,
@@ -47,7 +47,7 @@ export function snapshotMethod(server: SnapshotSource, clock: Clock): StreamMeth
 interface SnapshotDependencies {
   readonly server: SnapshotSource;
   readonly clock: Clock;
-  readonly places: RequestSlots;
+  readonly places: Semaphore;
 }
 
 class SnapshotCall implements StreamReceiver {

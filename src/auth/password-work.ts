@@ -2,7 +2,7 @@ import { availableParallelism } from 'node:os';
 import { Worker } from 'node:worker_threads';
 import type { Clock } from '../base/clock.js';
 import { EtcdError, GrpcCode, RpcError } from '../base/errors.js';
-import { RequestSlots } from '../base/request-slots.js';
+import { Semaphore } from '../base/semaphore.js';
 
 /** A task for a worker thread. */
 export type PasswordTask =
@@ -74,9 +74,10 @@ class Thread {
  */
 export class PasswordWork {
   readonly #clock: Clock;
-  readonly #slots = new RequestSlots(MAX_THREADS, MAX_WAITING);
+  readonly #slots = new Semaphore(MAX_THREADS, MAX_WAITING);
   readonly #idle: Thread[] = [];
   readonly #busy = new Set<Thread>();
+  #isStopped = false;
 
   constructor(dependencies: { readonly clock: Clock }) {
     this.#clock = dependencies.clock;
@@ -102,13 +103,14 @@ export class PasswordWork {
 
   /** Ends all threads. Unfinished tasks fail with `Stopped`. */
   stop(): void {
-    this.#slots.stop();
+    this.#isStopped = true;
     for (const thread of [...this.#idle.splice(0), ...this.#busy]) thread.end();
   }
 
   async #run(task: PasswordTask): Promise<PasswordAnswer> {
     if (!(await this.#slots.take())) throw new EtcdError('RequestTooManyRequests');
     try {
+      if (this.#isStopped) throw new EtcdError('Stopped');
       return await this.#runInThread(task);
     } finally {
       this.#slots.release();

@@ -1,4 +1,5 @@
 import type { Clock } from './clock.js';
+import { TokenBucket } from './token-bucket.js';
 
 /** Work of this length never has to give way: an API server that starts lists everything, and should not wait. */
 const BURST_MS = 500;
@@ -27,7 +28,7 @@ export interface FairShareDependencies {
 export class FairShare {
   readonly #clock: Clock;
   readonly #store: FairShareDependencies['store'];
-  #allowanceMs = BURST_MS;
+  readonly #allowanceMs: TokenBucket;
   #countedAtMs: number;
   #revision: number;
   #writeSeenAtMs = Number.NEGATIVE_INFINITY;
@@ -36,20 +37,22 @@ export class FairShare {
     this.#clock = clock;
     this.#store = store;
     this.#countedAtMs = clock.nowMs();
+    this.#allowanceMs = new TokenBucket(BURST_MS, 1000 * SHARE, this.#countedAtMs);
     this.#revision = store.revision;
   }
 
   /** Whether the work has to pause, as of the last {@link count}. */
   get mustGiveWay(): boolean {
-    return this.#allowanceMs < 0 && this.#countedAtMs - this.#writeSeenAtMs < WRITERS_EXPECTED_MS;
+    return (
+      this.#allowanceMs.tokens < 0 && this.#countedAtMs - this.#writeSeenAtMs < WRITERS_EXPECTED_MS
+    );
   }
 
   /** Counts a step of the work that has just ended. */
   count(tookMs: number): void {
     const nowMs = this.#clock.nowMs();
-    const earnedMs = (nowMs - this.#countedAtMs) * SHARE;
-    const allowanceMs = Math.min(BURST_MS, this.#allowanceMs + earnedMs) - tookMs;
-    this.#allowanceMs = Math.max(-MAX_DEBT_MS, allowanceMs);
+    this.#allowanceMs.refill(nowMs);
+    this.#allowanceMs.spend(tookMs, MAX_DEBT_MS);
     // The write may have been at any time since the last step, so take the earliest.
     if (this.#store.revision !== this.#revision) this.#writeSeenAtMs = this.#countedAtMs;
     this.#revision = this.#store.revision;

@@ -1,5 +1,5 @@
 import { EtcdError } from './errors.js';
-import { RequestSlots } from './request-slots.js';
+import { Semaphore } from './semaphore.js';
 
 /** Limit of different waiting computations: more than anybody needs, and cheap to store. */
 const MAX_WAITING = 32;
@@ -10,7 +10,7 @@ const MAX_WAITING = 32;
  * callers wait for at most two computations.
  */
 export class SharedWork<T> {
-  readonly #slots = new RequestSlots(1, MAX_WAITING);
+  readonly #slots = new Semaphore(1, MAX_WAITING);
   /** Computations that have not started yet. */
   readonly #planned = new Map<number, Promise<T>>();
 

@@ -1,4 +1,5 @@
 import { type Clock, sleep } from '../base/clock.js';
+import { Semaphore } from '../base/semaphore.js';
 import { TurnQueue } from '../base/turn-queue.js';
 import { StoreClosedError } from './errors.js';
 import type { KeySpace } from './key-space.js';
@@ -28,10 +29,9 @@ export class LongReads {
   readonly #sliceWork: number;
   readonly #dependencies: LongReadsDependencies;
   /** Reads that wait until they may start, in the order of their calls. */
-  readonly #places: (() => void)[] = [];
+  readonly #places = new Semaphore(MAX_UNDER_WAY);
   /** Started reads wait here for their next turn. */
   readonly #turns: TurnQueue;
-  #underWay = 0;
   /** A long read has already run in this turn of the event loop. */
   #isTurnTaken = false;
 
@@ -69,8 +69,7 @@ export class LongReads {
     const { space, pins, clock } = this.#dependencies;
     const { epoch } = space;
     const release = pins.pin(oldest);
-    if (isUrgent || this.#underWay < MAX_UNDER_WAY) this.#underWay++;
-    else await new Promise<void>((resolve) => this.#places.push(resolve));
+    if (!this.#places.takeNow(isUrgent)) await this.#places.take();
     try {
       for (;;) {
         await this.#turn(isUrgent);
@@ -83,15 +82,8 @@ export class LongReads {
       }
     } finally {
       release();
-      this.#leave();
+      this.#places.release();
     }
-  }
-
-  /** Lets the next waiting read start. */
-  #leave(): void {
-    const next = this.#underWay <= MAX_UNDER_WAY ? this.#places.shift() : undefined;
-    if (next === undefined) this.#underWay--;
-    else next();
   }
 
   #turn(isUrgent: boolean): Promise<void> {

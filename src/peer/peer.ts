@@ -162,7 +162,7 @@ function dropped(
 ): void {
   status.counters.sentFailures++;
   context.reports.unreachable(id);
-  context.throttledLog.warn(
+  context.limitedLog.warnAbout(
     formatNodeId(id),
     'dropped internal Raft message since sending buffer is full',
     {

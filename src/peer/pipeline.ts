@@ -103,12 +103,12 @@ export class Pipeline {
   }
 
   #failed(error: unknown): void {
-    const { handlers, reports, throttledLog } = this.#context;
+    const { handlers, reports, limitedLog } = this.#context;
     const peerId = formatNodeId(this.#peerId);
     this.#status.counters.sentFailures++;
     this.#status.deactivate('write', 'pipeline', errorText(error));
     reports.unreachable(this.#peerId);
-    throttledLog.warn(peerId, 'failed to post a Raft message', {
+    limitedLog.warnAbout(peerId, 'failed to post a Raft message', {
       'remote-peer-id': peerId,
       error: errorText(error),
     });

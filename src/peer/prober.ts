@@ -55,7 +55,7 @@ export class Prober {
   async #probe(): Promise<void> {
     if (this.#isWaiting) return;
     this.#isWaiting = true;
-    const { clock, settings, throttledLog } = this.#context;
+    const { clock, settings, limitedLog } = this.#context;
     const fields = { 'remote-peer-id': formatNodeId(this.#peerId) };
     const startMs = clock.nowMs();
     try {
@@ -71,14 +71,14 @@ export class Prober {
           ? tookMs
           : this.#roundTripMs + SMOOTHING * (tookMs - this.#roundTripMs);
       if (difference > MAX_CLOCK_DIFFERENCE_MS) {
-        throttledLog.warn(fields['remote-peer-id'], 'prober found high clock drift', {
+        limitedLog.warnAbout(fields['remote-peer-id'], 'prober found high clock drift', {
           ...fields,
           'clock-drift-ms': Math.round(difference),
         });
       }
     } catch (error) {
       if (!this.#isStopped) {
-        throttledLog.warn(fields['remote-peer-id'], 'prober detected unhealthy status', {
+        limitedLog.warnAbout(fields['remote-peer-id'], 'prober detected unhealthy status', {
           ...fields,
           error: errorText(error),
         });

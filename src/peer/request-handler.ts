@@ -189,7 +189,7 @@ export class RequestHandler {
 
   #warn(request: IncomingMessage, message: string, fields: Record<string, unknown>): void {
     const sender = headerText(request.headers, 'x-server-from').slice(0, 32);
-    this.#context.throttledLog.warn(sender, message, {
+    this.#context.limitedLog.warnAbout(sender, message, {
       'local-member-id': formatNodeId(this.#context.settings.memberId),
       'remote-peer-server-name': sender,
       'remote-address': remoteAddress(request),

@@ -133,7 +133,7 @@ export class StreamReader {
 
   #take(message: Message): void {
     if (isLinkHeartbeat(message)) return;
-    const { settings, inbox, throttledLog } = this.#context;
+    const { settings, inbox, limitedLog } = this.#context;
     const fault =
       message.from === this.#peerId || isForwardable(message)
         ? messageFault(message, settings.memberId)
@@ -143,7 +143,7 @@ export class StreamReader {
       return;
     }
     this.#status.counters.receivedFailures++;
-    throttledLog.warn(formatNodeId(this.#peerId), 'refused a Raft message', {
+    limitedLog.warnAbout(formatNodeId(this.#peerId), 'refused a Raft message', {
       ...this.#fields(),
       'message-type': message.type,
       error: fault,
@@ -152,7 +152,7 @@ export class StreamReader {
 
   /** Determines the error when the response is not a stream. */
   async #refused(response: IncomingMessage): Promise<Error> {
-    const { settings, throttledLog, handlers } = this.#context;
+    const { settings, limitedLog, handlers } = this.#context;
     const status = response.statusCode ?? 0;
     this.#status.answered();
     // Do not read the body here: a stream never ends.
@@ -178,7 +178,7 @@ export class StreamReader {
           body,
         );
       case 412:
-        throttledLog.warn(
+        limitedLog.warnAbout(
           `${formatNodeId(this.#peerId)} ${this.#kind}`,
           'request sent was ignored by remote peer',
           {
@@ -190,7 +190,7 @@ export class StreamReader {
         );
         return new PeerRequestError(body, status, body);
       case 401:
-        throttledLog.warn(
+        limitedLog.warnAbout(
           `${formatNodeId(this.#peerId)} ${this.#kind}`,
           'the remote peer refuses the certificate of this member',
           { ...this.#fields(), error: body },

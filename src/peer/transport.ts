@@ -1,5 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { errorText } from '../base/errors.js';
+import { LimitedLog } from '../base/limited-log.js';
 import { formatNodeId, type Message, MessageType, NO_NODE, type NodeId } from '../raft/index.js';
 import { NodePeerConnector } from './connector.js';
 import type { PeerContext } from './context.js';
@@ -17,7 +18,6 @@ import type { PeerCounters } from './peer-status.js';
 import { parsePeerUrls } from './peer-url.js';
 import { Reports } from './reports.js';
 import { RequestHandler } from './request-handler.js';
-import { ThrottledLog } from './throttled-log.js';
 
 /** Limit of unknown senders that are stored, because anyone can claim to be one. */
 const MAX_REMOTES = 128;
@@ -48,7 +48,7 @@ export class PeerTransport {
       settings: toSettings(options),
       clock,
       logger,
-      throttledLog: new ThrottledLog({ clock, logger }),
+      limitedLog: new LimitedLog({ clock, logger }),
       connector: dependencies.connector ?? new NodePeerConnector(options.tls),
       handlers,
       inbox: new Inbox({ clock, receive: (messages) => handlers.receive(messages) }),
@@ -146,18 +146,18 @@ export class PeerTransport {
    * and a lagging one for members that it has not heard of. Invalid URLs are logged and ignored.
    */
   addRemote(id: NodeId, urls: readonly string[]): void {
-    const { logger, handlers, settings, throttledLog } = this.#context;
+    const { logger, handlers, settings, limitedLog } = this.#context;
     if (this.#isStopped || id === settings.memberId || id === NO_NODE) return;
     if (this.#peers.has(id) || this.#remotes.has(id) || handlers.isRemoved(id)) return;
     if (this.#remotes.size >= MAX_REMOTES) {
-      throttledLog.warn('', 'ignored a remote peer: too many are stored', this.#fields(id));
+      limitedLog.warnAbout('', 'ignored a remote peer: too many are stored', this.#fields(id));
       return;
     }
     try {
       this.#remotes.set(id, new Remote(id, parsePeerUrls(urls), this.#context));
       logger.info('added new remote peer', this.#fields(id, urls));
     } catch (error) {
-      throttledLog.warn(formatNodeId(id), 'ignored a remote peer', {
+      limitedLog.warnAbout(formatNodeId(id), 'ignored a remote peer', {
         ...this.#fields(id, urls),
         error: errorText(error),
       });

@@ -1,14 +1,14 @@
 import type { Clock } from '../../base/clock.js';
 import { GrpcCode, RpcError } from '../../base/errors.js';
+import type { Semaphore } from '../../base/semaphore.js';
+import type { TurnQueue } from '../../base/turn-queue.js';
 import { JsonMessageError } from '../../proto/json/json-text.js';
 import { encodeJson } from '../../proto/json/json-to-proto.js';
 import type { MessageType } from '../../proto/json/message-type.js';
 import type { CallContext, MemoryBudget, RpcMethod } from '../../transport/index.js';
-import type { CallSlots } from './call-slots.js';
 import type { Exchange } from './exchange.js';
 import { IncompleteMessage } from './incomplete-message.js';
 import { Parts } from './parts.js';
-import type { SharedTurns } from './shared-turns.js';
 
 /** A JSON text may be this many times larger than the maximum message; base64 adds a third. */
 const JSON_FACTOR = 2;
@@ -17,8 +17,8 @@ export interface CallDependencies {
   readonly clock: Clock;
   /** The memory limit for unread data of all connections. */
   readonly memory: MemoryBudget;
-  readonly slots: CallSlots;
-  readonly turns: SharedTurns;
+  readonly slots: Semaphore;
+  readonly turns: TurnQueue;
   /** Size limit of messages from clients. */
   readonly maxReceiveBytes: number;
 }

@@ -1,18 +1,18 @@
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { GrpcCode, RpcError } from '../../base/errors.js';
+import { Semaphore } from '../../base/semaphore.js';
+import { TurnQueue } from '../../base/turn-queue.js';
 import { METHOD_TYPES } from '../../proto/generated/descriptors.js';
 import { MessageType } from '../../proto/json/message-type.js';
 import type { RpcMethod } from '../../transport/index.js';
 import { unexpected } from '../../transport/index.js';
 import { isFromForeignPage } from '../access.js';
 import type { CallDependencies, CallSetup } from './call.js';
-import { CallSlots } from './call-slots.js';
 import { sendError } from './errors.js';
 import { type Exchange, HttpExchange } from './exchange.js';
 import { RequestContext } from './request-context.js';
 import { GATEWAY_ROUTES } from './routes.js';
-import { SharedTurns } from './shared-turns.js';
 import { GatewayStream } from './stream-call.js';
 import { UnaryCall } from './unary-call.js';
 import { WebSockets } from './web-socket.js';
@@ -46,8 +46,9 @@ export class Gateway {
     const { maxReceiveBytes, maxConcurrentCalls } = options;
     this.#dependencies = {
       ...{ clock, memory, maxReceiveBytes },
-      slots: new CallSlots(maxConcurrentCalls),
-      turns: new SharedTurns(clock),
+      // etcd's gateway is a client of its member, so --max-concurrent-streams limits it. Connections limit what waits.
+      slots: new Semaphore(maxConcurrentCalls),
+      turns: new TurnQueue({ clock }),
     };
     this.#webSockets = new WebSockets({ maxFrameBytes: maxReceiveBytes * 2 });
     const byPath = new Map(methods.map((method) => [method.path, method]));

@@ -1,4 +1,5 @@
 import type { Clock } from '../../base/clock.js';
+import type { TurnQueue } from '../../base/turn-queue.js';
 import type { MessageType } from '../../proto/json/message-type.js';
 import { JsonPrinter } from '../../proto/json/proto-to-json.js';
 import {
@@ -9,7 +10,6 @@ import {
 } from '../../transport/index.js';
 import type { Exchange } from './exchange.js';
 import { MessageFields } from './message-fields.js';
-import type { SharedTurns } from './shared-turns.js';
 
 /** Characters per write: half a millisecond of work. */
 const PART_LENGTH = 256 * 1024;
@@ -25,7 +25,7 @@ export interface JsonSenderDependencies {
   readonly clock: Clock;
   /** The memory limit for unread data of all connections. */
   readonly memory: MemoryBudget;
-  readonly turns: SharedTurns;
+  readonly turns: TurnQueue;
 }
 
 /** A message that is being sent, with the text before and after it. */
@@ -169,7 +169,7 @@ export class JsonSender {
 
   #planNextTurn(): void {
     this.#isPlanned = true;
-    this.#dependencies.turns.plan(() => {
+    this.#dependencies.turns.add(() => {
       this.#isPlanned = false;
       this.#sendMore();
     });

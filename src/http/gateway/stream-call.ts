@@ -1,4 +1,5 @@
 import { GrpcCode, RpcError } from '../../base/errors.js';
+import type { SlotUser } from '../../base/semaphore.js';
 import {
   type CallContext,
   type Message,
@@ -15,7 +16,6 @@ import {
   sizeError,
   WholeBody,
 } from './call.js';
-import type { SlotUser } from './call-slots.js';
 import { ANSWER_HEADERS, errorLine, httpStatusOf, JSON_HEADERS, sendError } from './errors.js';
 import type { ExchangeListener } from './exchange.js';
 import { IncompleteMessage } from './incomplete-message.js';
@@ -214,7 +214,7 @@ export class GatewayStream implements ExchangeListener, StreamCall, SlotUser {
 
   #takeSlot(): void {
     this.#hasSlot = true;
-    this.#dependencies.slots.take(this);
+    this.#dependencies.slots.enter(this);
   }
 
   /** The method has finished with this call. */
@@ -226,7 +226,7 @@ export class GatewayStream implements ExchangeListener, StreamCall, SlotUser {
     receiver?.closed();
     if (!this.#hasSlot) return;
     this.#hasSlot = false;
-    this.#dependencies.slots.release(this);
+    this.#dependencies.slots.leave(this);
   }
 
   #attempt(act: () => void): void {

@@ -1,5 +1,6 @@
 import type { RpcError } from '../../base/errors.js';
 import { EtcdError } from '../../base/errors.js';
+import type { SlotUser } from '../../base/semaphore.js';
 import { JsonPrinter } from '../../proto/json/proto-to-json.js';
 import {
   bytesOf,
@@ -18,7 +19,6 @@ import {
   readMessage,
   WholeBody,
 } from './call.js';
-import type { SlotUser } from './call-slots.js';
 import { ANSWER_HEADERS, sendError } from './errors.js';
 import type { ExchangeListener } from './exchange.js';
 import { JsonSender } from './json-sender.js';
@@ -65,7 +65,7 @@ export class UnaryCall implements ExchangeListener, Responder, SlotUser {
     this.#attempt(() => {
       this.#message = readMessage(request, json, maxReceiveBytes);
       this.#hasSlot = true;
-      slots.take(this);
+      slots.enter(this);
     });
   }
 
@@ -123,7 +123,7 @@ export class UnaryCall implements ExchangeListener, Responder, SlotUser {
     this.#streamCall?.cancel();
     if (!this.#hasSlot) return;
     this.#hasSlot = false;
-    this.#dependencies.slots.release(this);
+    this.#dependencies.slots.leave(this);
   }
 
   #attempt(act: () => void): void {

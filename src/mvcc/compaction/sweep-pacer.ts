@@ -1,4 +1,5 @@
 import type { Clock } from '../../base/clock.js';
+import { TokenBucket } from '../../base/token-bucket.js';
 
 /** Below this write rate, a sweep at full speed disturbs nobody. */
 const QUIET_REVISIONS_PER_SECOND = 1000;
@@ -39,8 +40,8 @@ export class SweepPacer {
   private writesPerSecond = 0;
   private lastMs: number;
   private lastRevision: number;
-  /** When all records processed so far should be finished at the chosen speed. */
-  private dueMs: number;
+  /** The time by which the sweep is behind the chosen speed. */
+  private readonly savedMs: TokenBucket;
 
   constructor(options: SweepPacerOptions, dependencies: SweepPacerDependencies) {
     const { records, intervalMs } = options;
@@ -51,19 +52,19 @@ export class SweepPacer {
     this.dependencies = dependencies;
     this.lastMs = dependencies.clock.nowMs();
     this.lastRevision = dependencies.revision();
-    this.dueMs = this.lastMs;
+    this.savedMs = new TokenBucket(MAX_SAVED_MS, 1000, this.lastMs);
+    this.savedMs.spend(MAX_SAVED_MS);
   }
 
   /** How long to wait after processing this many more records, in milliseconds; 0 while nobody writes. */
   waitMs(records: number): number {
     const nowMs = this.dependencies.clock.nowMs();
     this.observe(nowMs);
-    if (this.writesPerSecond < QUIET_REVISIONS_PER_SECOND || this.dependencies.isAwaited()) {
-      this.dueMs = nowMs;
-      return 0;
-    }
-    this.dueMs = Math.max(this.dueMs, nowMs - MAX_SAVED_MS) + (records * 1000) / this.pace;
-    return Math.max(0, this.dueMs - nowMs);
+    const isFree =
+      this.writesPerSecond < QUIET_REVISIONS_PER_SECOND || this.dependencies.isAwaited();
+    this.savedMs.refill(nowMs);
+    this.savedMs.spend(isFree ? this.savedMs.tokens : (records * 1000) / this.pace);
+    return Math.max(0, -this.savedMs.tokens);
   }
 
   private observe(nowMs: number): void {

@@ -1,6 +1,6 @@
 import type { Clock } from '../../base/clock.js';
 import { EtcdError } from '../../base/errors.js';
-import { RequestSlots } from '../../base/request-slots.js';
+import { Semaphore } from '../../base/semaphore.js';
 import { AbandonedError } from '../errors.js';
 import type { KeySpace } from '../key-space.js';
 import type { Slice, Steps } from '../slice.js';
@@ -53,7 +53,7 @@ export class Inspector {
   readonly #clock: Clock;
   readonly #store: InspectorDependencies['store'];
   /** A count visits all keys. Only one runs at a time, so that other long reads get their turns. */
-  readonly #counts = new RequestSlots(1, MAX_WAITING_COUNTS);
+  readonly #counts = new Semaphore(1, MAX_WAITING_COUNTS);
 
   constructor({ space, clock, store }: InspectorDependencies) {
     this.#space = space;

@@ -1,5 +1,5 @@
 import { EtcdError, GrpcCode, RpcError } from '../../base/errors.js';
-import { RequestSlots } from '../../base/request-slots.js';
+import { Semaphore } from '../../base/semaphore.js';
 import type { ClusterQueries } from '../../peer/index.js';
 import {
   LeaseKeepAliveRequest,
@@ -32,7 +32,7 @@ export class LeaseExpiredError extends RpcError {
 /** Sends requests about leases, which only the leader can answer, to its peer port. */
 export class LeaseForwarding {
   readonly #queries: Pick<ClusterQueries, 'exchange'>;
-  readonly #slots = new RequestSlots(MAX_CONCURRENT, MAX_QUEUED);
+  readonly #slots = new Semaphore(MAX_CONCURRENT, MAX_QUEUED);
 
   constructor(dependencies: { readonly queries: Pick<ClusterQueries, 'exchange'> }) {
     this.#queries = dependencies.queries;
@@ -63,11 +63,6 @@ export class LeaseForwarding {
     if (answer?.id !== id) throw unusable('TTL id mismatch');
     const { ttl, grantedTtl, keys } = answer;
     return { id, ttlSeconds: ttl, grantedTtlSeconds: grantedTtl, keys };
-  }
-
-  /** Ends all waits. */
-  stop(): void {
-    this.#slots.stop();
   }
 
   /** The body of the response; undefined if the lease does not exist. */

@@ -110,7 +110,6 @@ export class LeaseRequests {
   stop(): void {
     this.#isStopped = true;
     this.#dependencies.primary.stop();
-    this.#dependencies.forwarding.stop();
   }
 
   /** If the lease has expired, fails only when it makes sense to ask again. */
@@ -171,7 +170,8 @@ export class LeaseRequests {
         const route = (): ReturnType<Route> => {
           const url = driver.isLeader ? undefined : cluster.member(driver.leader)?.peerUrls[place];
           const timeoutMs = Math.min(MAX_ATTEMPT_MS, deadlineMs - clock.nowMs());
-          if (url === undefined || timeoutMs <= 0 || caller.isGone) return undefined;
+          if (url === undefined || timeoutMs <= 0 || caller.isGone || this.#isStopped)
+            return undefined;
           return { url, timeoutMs };
         };
         try {

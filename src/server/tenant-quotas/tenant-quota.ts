@@ -1,7 +1,7 @@
 import type { Clock } from '../../base/clock.js';
 import { prefixEnd } from '../../base/prefix-end.js';
 import type { QuotaRule } from '../../base/quota-rule.js';
-import type { RequestSlots } from '../../base/request-slots.js';
+import type { Semaphore } from '../../base/semaphore.js';
 import {
   ALL_KEYS,
   type Inspector,
@@ -21,7 +21,7 @@ export interface TenantQuotaDependencies {
   };
   readonly clock: Clock;
   /** The quotas take turns to count, because the store counts only a few prefixes at a time. */
-  readonly turns: RequestSlots;
+  readonly turns: Semaphore;
 }
 
 /** The keys of a tenant: those below a prefix, or those in ascending ranges without overlaps. */

@@ -3,7 +3,7 @@ import type { AuthState, KeyRanges } from '../../auth/index.js';
 import { EtcdError, errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
 import { PREFIX_RULES, type QuotaRule, ROLE_RULES } from '../../base/quota-rule.js';
-import { RequestSlots } from '../../base/request-slots.js';
+import { Semaphore } from '../../base/semaphore.js';
 import type { MvccStore } from '../../mvcc/index.js';
 import type { PutRequest, TxnRequest } from '../../proto/generated/etcdserverpb.js';
 import type { Requester } from '../../proto/internal-request.js';
@@ -60,7 +60,7 @@ export class TenantQuotas {
 
   constructor(dependencies: TenantQuotasDependencies) {
     // Only one quota counts at a time. The number of those that wait is limited by that of the rules.
-    this.#dependencies = { ...dependencies, turns: new RequestSlots(1, Number.POSITIVE_INFINITY) };
+    this.#dependencies = { ...dependencies, turns: new Semaphore(1) };
     this.#logger = dependencies.logger.child('server/tenant-quotas');
     const reading = { store: dependencies.store, logger: this.#logger };
     this.#prefixRules = new StoredRules(PREFIX_RULES, reading);

@@ -8,13 +8,18 @@ import type { Carrier, CarrierOptions } from '../carrier.js';
 import { startDrainTimer } from '../drain-timer.js';
 import type { ClientIdentity, RpcMethod } from '../handler.js';
 import { Connection, type ConnectionOptions } from './connection.js';
-import { ConnectionPacer } from './connection-pacer.js';
 import { FlushQueue } from './flush-queue.js';
 import { Compressor } from './grpc/compressor.js';
 import { MethodTable } from './grpc/method-table.js';
 import { DEFAULT_HTTP2_LIMITS, type Http2Limits } from './limits.js';
 import { MemoryBudget } from './memory-budget.js';
 import { TimerWheel } from './timer-wheel.js';
+
+/**
+ * Node reports all ready sockets in one turn, so a thousand clients that begin or end together would delay all others by
+ * tens of milliseconds. So many steps keep up with new connections. One whose step waits is not read from.
+ */
+const CONNECTION_STEPS_PER_TURN = 16;
 
 export interface Http2CarrierOptions extends CarrierOptions {
   /** Limits that differ from {@link DEFAULT_HTTP2_LIMITS}. */
@@ -52,7 +57,7 @@ class SocketCarrier implements Carrier {
   readonly #deadlines: TimerWheel;
   readonly #timers: TimerWheel;
   readonly #flushQueue = new FlushQueue();
-  readonly #pacer: ConnectionPacer;
+  readonly #pacer: TurnQueue;
   readonly #largeOutput: TurnQueue;
   readonly #longAnswers: TurnQueue;
   readonly #compressor: Compressor;
@@ -74,7 +79,7 @@ class SocketCarrier implements Carrier {
     this.#clock = dependencies.clock ?? systemClock;
     this.#logger = dependencies.logger ?? silentLogger;
     const clock = this.#clock;
-    this.#pacer = new ConnectionPacer(clock);
+    this.#pacer = new TurnQueue({ clock }, CONNECTION_STEPS_PER_TURN);
     this.#compressor = new Compressor(clock);
     this.#largeOutput = new TurnQueue({ clock });
     this.#longAnswers = new TurnQueue({ clock, fairShare: dependencies.fairShare });

@@ -4,7 +4,6 @@ import { errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
 import type { TurnQueue } from '../../base/turn-queue.js';
 import type { ClientIdentity } from '../handler.js';
-import type { ConnectionPacer } from './connection-pacer.js';
 import { FloodGuard } from './flood-guard.js';
 import type { Flushable, FlushQueue } from './flush-queue.js';
 import { FrameReader } from './frame-reader.js';
@@ -42,7 +41,7 @@ export interface ConnectionDependencies {
   readonly timers: TimerWheel;
   readonly flushQueue: FlushQueue;
   /** For the first input of connections, and their ends. */
-  readonly pacer: ConnectionPacer;
+  readonly pacer: TurnQueue;
   /** Connections that send much wait here, so that all of them together send only one part per turn. */
   readonly largeOutput: TurnQueue;
   /**
@@ -183,7 +182,7 @@ export class Connection implements Flushable {
     });
     // When gRPC clients close their side, they no longer read either. Node must not close ours before its turn.
     socket.allowHalfOpen = true;
-    socket.on('end', () => pacer.add(() => this.#onClosed()));
+    socket.on('end', () => pacer.run(() => this.#onClosed()));
     socket.resume();
   }
 
@@ -248,7 +247,7 @@ export class Connection implements Flushable {
     this.#firstReadsLeft--;
     this.#waitingReads++;
     if (mustWait) this.#socket.pause();
-    pacer.add(() => {
+    pacer.run(() => {
       this.#waitingReads--;
       this.#onData(bytes);
       if (mustWait && this.#waitingReads === 0 && !this.#isPaused) this.#socket.resume();

@@ -1,6 +1,6 @@
+import { TokenBucket } from '../../base/token-bucket.js';
 import type { Http2Limits } from './limits.js';
 import { ConnectionError, ErrorCode } from './protocol.js';
-import { RateLimit } from './rate-limit.js';
 import type { Sender } from './sender.js';
 
 /**
@@ -20,10 +20,10 @@ export class FloodGuard {
   readonly #sender: Sender;
   readonly #nowMs: () => number;
   readonly #resetBurst: number;
-  readonly #resets: RateLimit;
-  readonly #idleFrames: RateLimit;
-  readonly #settings: RateLimit;
-  readonly #unpackedBytes: RateLimit;
+  readonly #resets: TokenBucket;
+  readonly #idleFrames: TokenBucket;
+  readonly #settings: TokenBucket;
+  readonly #unpackedBytes: TokenBucket;
   #creditedFrames = 0;
 
   constructor(limits: Http2Limits, sender: Sender, nowMs: () => number) {
@@ -31,14 +31,14 @@ export class FloodGuard {
     this.#sender = sender;
     this.#nowMs = nowMs;
     this.#resetBurst = limits.resetBurst;
-    this.#resets = new RateLimit(limits.resetBurst, limits.resetsPerSecond, now);
-    this.#idleFrames = new RateLimit(limits.idleFrameBurst, limits.idleFramesPerSecond, now);
-    this.#unpackedBytes = new RateLimit(
+    this.#resets = new TokenBucket(limits.resetBurst, limits.resetsPerSecond, now);
+    this.#idleFrames = new TokenBucket(limits.idleFrameBurst, limits.idleFramesPerSecond, now);
+    this.#unpackedBytes = new TokenBucket(
       limits.unpackedBurstBytes,
       limits.unpackedBytesPerSecond,
       now,
     );
-    this.#settings = new RateLimit(limits.settingsBurst, limits.settingsPerSecond, now);
+    this.#settings = new TokenBucket(limits.settingsBurst, limits.settingsPerSecond, now);
   }
 
   /**

@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict';
 import { Socket } from 'node:net';
 import { test } from 'node:test';
-import { CallSlots } from '../../../src/http/gateway/call-slots.js';
+import { Semaphore } from '../../../src/base/semaphore.js';
+import { TurnQueue } from '../../../src/base/turn-queue.js';
 import type { Exchange, ExchangeListener } from '../../../src/http/gateway/exchange.js';
 import { Parts } from '../../../src/http/gateway/parts.js';
-import { SharedTurns } from '../../../src/http/gateway/shared-turns.js';
 import { GatewayStream } from '../../../src/http/gateway/stream-call.js';
 import { UnaryCall } from '../../../src/http/gateway/unary-call.js';
 import { MessageType } from '../../../src/proto/json/message-type.js';
@@ -52,7 +52,7 @@ function setUp(limitBytes: number) {
   const memory = new MemoryBudget(limitBytes);
   const dependencies = {
     ...{ clock, memory, maxReceiveBytes: 1_000_000 },
-    ...{ slots: new CallSlots(100), turns: new SharedTurns(clock) },
+    ...{ slots: new Semaphore(100), turns: new TurnQueue({ clock }) },
   };
   const open = (method: RpcMethod): TestExchange => {
     const exchange = new TestExchange();

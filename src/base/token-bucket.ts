@@ -1,5 +1,5 @@
-/** A token bucket: limits the number of events at once, and the average rate per second. */
-export class RateLimit {
+/** Limits the number of events at once, and the average rate per second. */
+export class TokenBucket {
   #burst: number;
   readonly #perMs: number;
   #tokens: number;
@@ -12,6 +12,11 @@ export class RateLimit {
     this.#refilledAtMs = nowMs;
   }
 
+  /** As of the last refill; negative after more was spent than there was. */
+  get tokens(): number {
+    return this.#tokens;
+  }
+
   /** Takes one token; returns false if there is none. Reads the clock only when the bucket is empty. */
   take(nowMs: () => number): boolean {
     if (!this.hasToken(nowMs)) return false;
@@ -21,13 +26,13 @@ export class RateLimit {
 
   /** Whether a token is available. */
   hasToken(nowMs: () => number): boolean {
-    if (this.#tokens < 1) this.#refill(nowMs());
+    if (this.#tokens < 1) this.refill(nowMs());
     return this.#tokens >= 1;
   }
 
   /** Removes tokens for work that is already done, possibly more than there are. */
-  spend(tokens: number): void {
-    this.#tokens -= tokens;
+  spend(tokens: number, maxDebt = Number.POSITIVE_INFINITY): void {
+    this.#tokens = Math.max(-maxDebt, this.#tokens - tokens);
   }
 
   /** Adds tokens for useful work. */
@@ -42,9 +47,9 @@ export class RateLimit {
     this.#burst = burst;
   }
 
-  #refill(nowMs: number): void {
-    const earned = (nowMs - this.#refilledAtMs) * this.#perMs;
-    this.#tokens = Math.min(this.#burst, this.#tokens + earned);
+  /** Adds what the time since the last refill has earned. */
+  refill(nowMs: number): void {
+    this.earn((nowMs - this.#refilledAtMs) * this.#perMs);
     this.#refilledAtMs = nowMs;
   }
 }
