@@ -60,14 +60,14 @@ const SERVER_ORDER = [
     'membership',
     'apply',
     'backup',
-    'start',
+    'raft-node',
     'replica',
     'member-core',
     'leases',
     'logins',
   ],
   ...['corruption', 'auto-compaction', 'tenant-quotas', 'space-alarm', 'revision-times', 'witness'],
-  ...['cluster-services', 'member-services', 'backend-tasks', 'server', 'index'],
+  ...['start', 'cluster-services', 'member-services', 'backend-tasks', 'server', 'index'],
 ];
 
 const root = resolve(import.meta.dirname ?? dirname(new URL(import.meta.url).pathname), '..');

@@ -24,6 +24,7 @@ export {
 } from './catalog.js';
 export { BackupError, DamageError, WrongKeyError } from './errors.js';
 export { type HashRecord, readNewestHash } from './hash-record.js';
+export { identifiesHistory } from './known-pieces.js';
 export type { Piece, Position } from './pieces.js';
 export {
   type Moment,

@@ -41,6 +41,8 @@ export interface MemberLayout {
   readonly backendPath: string;
   /** What the last repair has set aside. */
   readonly damagedBackend: string;
+  /** What a start is working on; of no use afterwards. */
+  readonly scratchFolder: string;
   /** Empty; until its next start, tells that the member has begun to found its cluster. */
   readonly foundingMark: string;
   /** The moment of a backup that the first start has restored. */
@@ -65,6 +67,7 @@ export function memberLayoutOf(memberFolder: string, walDir = ''): MemberLayout 
     snapFolder: join(memberFolder, 'snap'),
     backendPath: join(memberFolder, 'backend'),
     damagedBackend: join(memberFolder, 'backend.damaged'),
+    scratchFolder: join(memberFolder, 'scratch'),
     foundingMark: join(memberFolder, 'founding'),
     originFile: join(memberFolder, 'origin'),
     promotedMark: join(memberFolder, 'promoted'),

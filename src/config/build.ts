@@ -12,7 +12,7 @@ import type {
   LoggingConfig,
   TlsConfig,
 } from './config.js';
-import { startFailed } from './errors.js';
+import { invalidConfig, startFailed } from './errors.js';
 import { resolveGates } from './feature-gates.js';
 import type { FlagValues } from './flags.js';
 import { initialRestoreConfig } from './initial-restore.js';
@@ -159,6 +159,7 @@ export function buildConfig(values: FlagValues): Config {
     leaderPriority: values['leader-priority'],
     unsafeNoFsync: values['unsafe-no-fsync'],
     forceNewCluster: values['force-new-cluster'],
+    forceNewClusterOnce: occasion(values['force-new-cluster-once']),
     memoryMlock: values['memory-mlock'],
     listenClientUrls: values['listen-client-urls'].urls.map(toListenUrl),
     listenClientHttpUrls: values['listen-client-http-urls'].urls.map(toListenUrl),
@@ -245,4 +246,12 @@ function clientLimits(values: FlagValues): ClientLimits {
     maxRoles: values['max-roles'],
     maxAuthBytes: values['max-auth-bytes'],
   };
+}
+
+function occasion(text: string): string {
+  if (text === '' || /^.+@\d+\.\d+(\.[0-9a-f]+)?$/s.test(text)) return text;
+  throw invalidConfig(
+    '--force-new-cluster-once is the "occasion" in the line "restarting local member" of the ' +
+      `survivor's log, like m1@7.4711.9c2e01ab, not ${goQuote(text)}`,
+  );
 }

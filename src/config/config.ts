@@ -98,6 +98,7 @@ export interface Config {
   readonly leaderPriority: number;
   readonly unsafeNoFsync: boolean;
   readonly forceNewCluster: boolean;
+  readonly forceNewClusterOnce?: string;
   readonly memoryMlock: boolean;
 
   readonly listenClientUrls: readonly ListenUrl[];

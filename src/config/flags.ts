@@ -307,6 +307,10 @@ const FEATURES = {
 
 const UNSAFE = {
   'force-new-cluster': toggle(false, 'become the only member of a new cluster'),
+  'force-new-cluster-once': text(
+    '',
+    'the same for one occasion, as a member logs it; may stay set (not in etcd)',
+  ),
   'unsafe-no-fsync': toggle(false, 'do not wait for the disk: a crash may lose acknowledged data'),
 };
 

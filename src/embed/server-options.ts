@@ -28,6 +28,7 @@ export function serverOptions(config: Config, logger: Logger): ServerOptions {
     learnerReads: config.learnerReads,
     autoReplace: config.autoReplace === true,
     forceNewCluster: config.forceNewCluster,
+    forceNewClusterOnce: config.forceNewClusterOnce,
     advertiseClientUrls: config.advertiseClientUrls,
     tickMs: config.heartbeatIntervalMs,
     electionTicks: Math.floor(config.electionTimeoutMs / config.heartbeatIntervalMs),
@@ -58,6 +59,7 @@ export function serverOptions(config: Config, logger: Logger): ServerOptions {
     stateCheckIntervalMs: config.stateCheckIntervalMs ?? DEFAULT_STATE_CHECK_MS,
     scrubIntervalMs: config.scrubIntervalMs ?? DEFAULT_SCRUB_MS,
     backupUrl: config.backup.url,
+    backupKeyFile: config.backup.encryptionKeyFile,
     corruptCheckTimeMs: config.corruptCheckTimeMs,
     compactHashCheckTimeMs: config.featureGates.CompactHashCheck
       ? config.compactHashCheckTimeMs

@@ -120,6 +120,7 @@ export async function startMember(
       network,
       repairs,
       ...first,
+      backup: storage,
       witness,
     });
   } catch (error) {

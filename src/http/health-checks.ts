@@ -57,7 +57,8 @@ export function livenessChecks(server: HealthSource): Record<string, HealthCheck
 
 /** Whether clients should use this member. */
 export function readinessChecks(
-  server: HealthSource & Pick<KvorumServer, 'isVoter' | 'witnessStatus'>,
+  server: HealthSource &
+    Pick<KvorumServer, 'isVoter' | 'witnessStatus' | 'options' | 'forceDanger'>,
   backup?: BackupHealth,
 ): Record<string, HealthCheck> {
   return {
@@ -85,6 +86,9 @@ export function readinessChecks(
       // A member that joins learns its role from the log, possibly while the other checks wait.
       if (!server.isVoter) throw new Error('this member does not know whether it has a vote');
     },
+    ...(server.options.forceNewCluster && {
+      force_new_cluster: async () => server.forceDanger && new Warning(server.forceDanger),
+    }),
     // Only informative, too: a member that runs alone is the one that clients need.
     ...(server.witnessStatus && { witness: async () => witnessResult(server.witnessStatus) }),
   };

@@ -47,7 +47,7 @@ export interface ServerOptions {
   readonly autoReplace?: boolean;
   /** Make this member the only one of its cluster, with the data that it has. */
   readonly forceNewCluster: boolean;
-  /** The same for one member and one end of its log: `<name>@<term>.<index>`. */
+  /** The same for one member and one end of its log (`start/occasion.ts`). */
   readonly forceNewClusterOnce?: string | undefined;
   readonly advertiseClientUrls: readonly string[];
   readonly tickMs: number;
@@ -102,6 +102,7 @@ export interface ServerOptions {
   readonly scrubIntervalMs?: number;
   /** Where continuous backups are, for the advice if the data is lost. */
   readonly backupUrl?: string;
+  readonly backupKeyFile?: string;
   /** How often it compares the hashes of compactions; 0: never. */
   readonly compactHashCheckTimeMs: number;
   /** Regularly write the remaining time of long leases to the log. */
@@ -151,8 +152,17 @@ export interface Repairs {
   readonly signal: AbortSignal;
 }
 
+/** A cluster at the end of its backup. */
+export interface SavedCluster {
+  readonly members: readonly InitialMember[];
+  readonly newestPiece: string;
+}
+
 /** A backup to restore at the first start. Its methods throw BootstrapError. */
 export interface Restorer {
+  readonly url?: string;
+  /** Undefined if the new cluster is a copy of the saved one, and does not take its place. */
+  savedCluster?(scratchFolder: string): Promise<SavedCluster | undefined>;
   /** Whether there is no backup, and the cluster may begin without one. */
   allowsEmpty(): Promise<boolean>;
   /**

@@ -16,6 +16,7 @@ import { MemberSnapshots } from './member-snapshots.js';
 import { ConfChangeApplier, type ConfChangeOutcome } from './membership/index.js';
 import { requestTimeoutMs, type ServerDependencies, type ServerOptions } from './options.js';
 import { PeerLink } from './peer-link.js';
+import { appliedPosition, createRaftNode, saveConfState } from './raft-node.js';
 import type { DiskLog } from './replication/disk-log.js';
 import { HeartbeatWatch } from './replication/heartbeat-watch.js';
 import { LeaderLoss } from './replication/leader-loss.js';
@@ -28,7 +29,6 @@ import { RequestTimeouts } from './replication/request-timeouts.js';
 import { StoreWatch } from './replication/store-watch.js';
 import { type LogHolds, PeerFormats } from './snapshots/index.js';
 import { DataDirectoryError, REPLACE_MEMBER } from './start/directory/errors.js';
-import { appliedPosition, createRaftNode, saveConfState } from './start/raft-node.js';
 
 /**
  * Limits of the requests that are in progress at the same time: their number and total size. On a slow disk, each byte takes up

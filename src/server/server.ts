@@ -43,7 +43,7 @@ import type { SnapshotTraffic } from './snapshots/index.js';
 import type { StateDonor } from './snapshots/state-donor.js';
 import { BootstrapError } from './start/directory/errors.js';
 import { FounderGate } from './start/founders.js';
-import { openMemberData } from './start/open.js';
+import { openMemberData } from './start/index.js';
 import type { Alarms } from './state/alarms.js';
 import type { DowngradeInfo } from './state/downgrade-state.js';
 import type { Quota } from './state/quota.js';
@@ -268,6 +268,12 @@ export class KvorumServer {
     return { clusterId, stage: isRunning ? 'running' : 'founded', origin: isRunning ? '' : origin };
   }
 
+  /** Why `--force-new-cluster` must not stay set; undefined if it is not, or can do no harm. */
+  get forceDanger(): string | undefined {
+    if (!this.options.forceNewCluster || this.cluster.memberCount < 2) return undefined;
+    return 'this member was started with --force-new-cluster: remove it, or a start at which the others do not answer splits the cluster';
+  }
+
   get replacements(): Replacements {
     return this.#services.cluster.replacements;
   }
@@ -451,6 +457,8 @@ export class KvorumServer {
 
   #confChangeDecided(index: number, outcome: ConfChangeOutcome): void {
     this.#services.cluster.membership.applied(index, outcome);
+    const danger = outcome.change?.kind === 'add' ? this.forceDanger : undefined;
+    if (danger !== undefined) this.#logger.warn(danger);
     if (outcome.removedSelf) this.#stopAsRemoved(REMOVED_STOP_DELAY_MS);
   }
 

@@ -4,7 +4,7 @@ import { mkdirSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'node:test';
 import { checkRestoreTargets } from '../../src/server/start/directory/new-member.js';
-import { openMemberData } from '../../src/server/start/open.js';
+import { openMemberData } from '../../src/server/start/index.js';
 import { nodeDisk } from '../../src/storage/disk.js';
 import { ObservedDisk } from '../storage/support/observed-disk.js';
 import { temporaryFolder } from '../support/folders.js';

@@ -1,15 +1,17 @@
-/** The commands with which a person replaces data that the member cannot repair. */
+/** The commands with which a person goes on where a member cannot. */
 import { dirname, join, resolve, sep } from 'node:path';
-import { DAMAGED_MEMBER } from '../../base/layout.js';
-import { syncMarkPath } from '../../storage/wal/index.js';
-import type { ServerOptions } from '../options.js';
+import { DAMAGED_MEMBER, layoutOf } from '../../base/layout.js';
+import { syncMarkPath, walExists } from '../../storage/wal/index.js';
+import type { InitialMember, ServerOptions } from '../options.js';
+import type { Start } from './context.js';
+import type { Plan, Remedy } from './plan.js';
 
 const quoted = (text: string): string =>
   /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 
 export type AdviceOptions = Pick<
   ServerOptions,
-  'dataDir' | 'walDir' | 'name' | 'advertisePeerUrls' | 'backupUrl' | 'autoReplace'
+  'dataDir' | 'walDir' | 'name' | 'advertisePeerUrls' | 'autoReplace' | 'initialMembers'
 >;
 
 /** What the commands depend on besides the options. */
@@ -19,13 +21,53 @@ export interface Situation {
   readonly unixMs: number;
 }
 
+/** One sentence for each remedy of a plan. Each ends with its command. */
+export async function adviceFor({ kind, remedies = [] }: Plan, start: Start): Promise<string[]> {
+  if (remedies.length === 0) return [];
+  const { options, layout, disk, restorer, startedUnixMs: unixMs } = start;
+  const { name, advertisePeerUrls, initialMembers, backupUrl = '', dataDir } = options;
+  const situation = {
+    hasLog: kind === 'found' || (await walExists(disk, layout.walFolder)),
+    unixMs,
+  };
+  const alone = [{ name, peerUrls: advertisePeerUrls }];
+  const restore = (source: string, members: readonly InitialMember[]): string =>
+    `${setAside(options, situation)} && etcdutl ${source} ${memberFlags(options, members)}`;
+  const key = options.backupKeyFile
+    ? ` ${quoted(`--backup-encryption-key-file=${options.backupKeyFile}`)}`
+    : '';
+  const backup = (url: string): string => `backup restore ${quoted(url)}${key}`;
+  const salvaged = quoted(`${asidePath(dataDir, unixMs)}.db`);
+  const texts: Record<Remedy, string> = {
+    promote: `with the URL of the backup that it follows: kvorum backup promote URL${key} ${memberFlags(options, initialMembers)}`,
+    replace: replaceAdvice(options, situation),
+    salvage:
+      `if no other copy is left, go on alone with what can be read here: etcdutl snapshot salvage ${salvaged} ` +
+      `${folderFlags(options)} && ${restore(`snapshot restore ${salvaged} ${RAISE_REVISIONS}`, alone)}`,
+    restore: `a cluster of one is restored with: ${restore(backupUrl ? backup(backupUrl) : 'snapshot restore FILE', alone)}`,
+    force:
+      'if the quorum is lost for good, restart a member that has data, and then start it with ' +
+      '--force-new-cluster-once set to the "occasion" in its log',
+    'found-anyway': restorer?.url
+      ? `if all data is lost for good, stop the founders, and on each run: ${restore(backup(restorer.url), initialMembers)}`
+      : `to begin empty without them, start the founders with --auto-replace=false and a new --initial-cluster-token`,
+  };
+  return remedies.map((remedy) => texts[remedy]);
+}
+
+/** Clients may have seen writes that are lost. */
+const RAISE_REVISIONS = '--bump-revision=1000000000 --mark-compacted';
+
+const asidePath = (dataDir: string, unixMs: number): string =>
+  join(dataDir, `${DAMAGED_MEMBER}${Math.floor(unixMs / 1000)}`);
+
 const isWithin = (path: string, folder: string): boolean =>
   `${resolve(path)}${sep}`.startsWith(`${resolve(folder)}${sep}`);
 
 /** Within the data directory, which may be the only place that can be written. */
 function setAside({ dataDir, walDir }: AdviceOptions, { hasLog, unixMs }: Situation): string {
-  const member = join(dataDir, 'member');
-  const aside = quoted(join(dataDir, `${DAMAGED_MEMBER}${Math.floor(unixMs / 1000)}`));
+  const member = layoutOf(dataDir).memberFolder;
+  const aside = quoted(asidePath(dataDir, unixMs));
   const move = `mv ${quoted(member)} ${aside}`;
   if (walDir === '' || isWithin(walDir, member)) return move;
   // A restore needs the folder empty.
@@ -37,26 +79,27 @@ function setAside({ dataDir, walDir }: AdviceOptions, { hasLog, unixMs }: Situat
   return `${move} && mv ${quoted(walDir)}/*.wal ${aside} && ${unmark}`;
 }
 
-/** For a cluster of one. */
-export function restoreAdvice(options: AdviceOptions, situation: Situation): string {
-  const { backupUrl = '', dataDir, walDir, name, advertisePeerUrls } = options;
-  const source = backupUrl === '' ? 'snapshot restore FILE' : `backup restore ${quoted(backupUrl)}`;
+function folderFlags({ dataDir, walDir }: AdviceOptions): string {
+  const flags = [`--data-dir=${dataDir}`, ...(walDir === '' ? [] : [`--wal-dir=${walDir}`])];
+  return flags.map(quoted).join(' ');
+}
+
+function memberFlags(options: ServerOptions, members: readonly InitialMember[]): string {
+  const cluster = members.flatMap(({ name, peerUrls }) => peerUrls.map((url) => `${name}=${url}`));
   const flags = [
-    ...[
-      `--data-dir=${dataDir}`,
-      ...(walDir === '' ? [] : [`--wal-dir=${walDir}`]),
-      `--name=${name}`,
-    ],
-    `--initial-cluster=${advertisePeerUrls.map((url) => `${name}=${url}`).join(',')}`,
-    `--initial-advertise-peer-urls=${advertisePeerUrls.join(',')}`,
+    `--name=${options.name}`,
+    `--initial-cluster=${cluster.join()}`,
+    `--initial-cluster-token=${options.initialClusterToken}`,
+    `--initial-advertise-peer-urls=${options.advertisePeerUrls.join()}`,
   ];
-  return `a cluster of one is restored with: ${setAside(options, situation)} && etcdutl ${source} ${flags.map(quoted).join(' ')}`;
+  return `${folderFlags(options)} ${flags.map(quoted).join(' ')}`;
 }
 
 /** For a member of a larger cluster, which gets a new id, since its votes and acknowledgements are lost. */
 export function replaceAdvice(options: AdviceOptions, situation: Situation): string {
   const { autoReplace, name, advertisePeerUrls } = options;
-  if (autoReplace === true)
+  // With flags that name nobody else, it might found an empty cluster.
+  if (autoReplace === true && options.initialMembers.length > 1)
     return `replace this member and start it again: ${setAside(options, situation)}`;
   const urls = quoted(`--peer-urls=${advertisePeerUrls.join(',')}`);
   return (

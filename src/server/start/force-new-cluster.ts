@@ -1,6 +1,5 @@
 import type { Logger } from '../../base/logger.js';
-import { type Cluster, encodePromotion, formatId } from '../../membership/index.js';
-import { ClusterQueries, type ClusterQueriesDependencies } from '../../peer/index.js';
+import { encodePromotion, formatId } from '../../membership/index.js';
 import {
   type ConfChange,
   ConfChangeType,
@@ -12,48 +11,23 @@ import {
   type NodeId,
 } from '../../raft/index.js';
 import type { RaftLog } from '../member-data.js';
-import { membersAfter } from '../state/log-membership.js';
+import type { AppliedPosition } from '../raft-node.js';
+import { addressesAfter, type MemberAddress, membersAfter } from '../state/log-membership.js';
 import { BootstrapError } from './directory/errors.js';
-import type { AppliedPosition } from './raft-node.js';
 
-/** Time limit for asking another member. */
-const ASK_TIMEOUT_MS = 5000;
-
-/**
- * Checks that the quorum is really lost. The flag may have stayed in a service's settings: at its next start, this member
- * would remove the others, with all that they have written meanwhile.
- * @throws BootstrapError if this member and those that answer are a quorum
- */
-export async function refuseIfQuorumLives(
-  { memberId, clusterId }: Pick<RaftLog, 'memberId' | 'clusterId'>,
-  cluster: Pick<Cluster, 'votingMembers'>,
-  dependencies: ClusterQueriesDependencies,
-): Promise<void> {
-  const voters = cluster.votingMembers();
-  const queries = new ClusterQueries({ timeoutMs: ASK_TIMEOUT_MS }, dependencies);
-  const isAlive = async (url: string): Promise<boolean> => {
-    try {
-      return (await queries.members(url)).clusterId === clusterId;
-    } catch {
-      return false;
-    }
+/** The voters at the end of the log. The store may be far behind that, or empty after a repair. */
+export function votersOf(
+  log: RaftLog,
+  applied: AppliedPosition,
+  stored: readonly MemberAddress[],
+): { isVoter: boolean; otherVoters: MemberAddress[] } {
+  const last = log.storage.lastIndex();
+  const areLearners = membersAt(log, applied, last);
+  const members = addressesAfter(stored, entriesUpTo(log, applied, last));
+  return {
+    isVoter: areLearners.get(log.memberId) === false,
+    otherVoters: members.filter(({ id }) => id !== log.memberId && areLearners.get(id) === false),
   };
-  try {
-    const others = voters.filter(({ id }) => id !== memberId);
-    const answers = await Promise.all(
-      others.map(async ({ peerUrls }) => (await Promise.all(peerUrls.map(isAlive))).includes(true)),
-    );
-    const alive = answers.filter(Boolean).length;
-    // A learner does not count for the quorum.
-    const own = voters.length - others.length;
-    if (alive === 0 || alive + own <= voters.length / 2) return;
-    throw new BootstrapError(
-      `${alive} of the ${others.length} other members answer, so the cluster has a quorum: remove --force-new-cluster, ` +
-        'which would delete them and what they have written',
-    );
-  } finally {
-    queries.close();
-  }
 }
 
 /**
@@ -125,12 +99,15 @@ export async function forceNewCluster(
 const idOf = ({ nodeId }: ConfChange): string => formatId(nodeId);
 
 /** The members after the entries up to `last`, and whether each of them is a learner. */
-function membersAt(
-  { storage, confState }: RaftLog,
+function membersAt(log: RaftLog, applied: AppliedPosition, last: number): Map<NodeId, boolean> {
+  return membersAfter(applied.confState ?? log.confState, entriesUpTo(log, applied, last));
+}
+
+function entriesUpTo(
+  { storage }: RaftLog,
   applied: AppliedPosition,
   last: number,
-): Map<NodeId, boolean> {
+): readonly Entry[] {
   const first = Math.max(applied.index + 1, storage.firstIndex());
-  const entries = storage.entries(first, last + 1, Number.MAX_SAFE_INTEGER) ?? [];
-  return membersAfter(applied.confState ?? confState, entries);
+  return first > last ? [] : (storage.entries(first, last + 1, Number.MAX_SAFE_INTEGER) ?? []);
 }

@@ -102,7 +102,7 @@ export class FounderGate {
     this.#reported.add(url + error);
     this.#logger.warn(
       'waiting for other members: this one has no data, and most of them must confirm that it has never served; if they ' +
-        'are lost for good, start one that has data with --force-new-cluster, and add this one',
+        'are lost for good, start one that has data with --force-new-cluster-once, and add this one',
       { address: url, error },
     );
   }

@@ -14,9 +14,10 @@ import { formatId } from '../../membership/index.js';
 import type { Disk } from '../../storage/disk.js';
 import { restoreBackup } from '../backup/restore-backup.js';
 import { chooseRevisionBump } from '../backup/revision-bump.js';
-import type { Restorer } from '../options.js';
+import type { Restorer, SavedCluster } from '../options.js';
 import { BootstrapError } from './directory/errors.js';
 import { type FoundingOptions, foundingOf } from './directory/founding.js';
+import { readSavedCluster } from './saved-cluster.js';
 
 export interface InitialRestoreOptions extends FoundingOptions {
   /** The id of the saved cluster; '' for this one, or else the only one there. */
@@ -70,6 +71,26 @@ export class InitialRestore implements Restorer {
     // A mistyped prefix looks like a first installation.
     logger.warn('there is no backup to restore, so this member begins empty', { url: storage.url });
     return true;
+  }
+
+  get url(): string {
+    return this.#dependencies.storage.url;
+  }
+
+  savedCluster(scratchFolder: string): Promise<SavedCluster | undefined> {
+    const { storage, clock } = this.#dependencies;
+    const { clusterId, members } = foundingOf(this.#options);
+    const ownUrls = members.flatMap(({ peerUrls }) => peerUrls);
+    return explained(async () => {
+      const histories = await readCatalog(storage, clock);
+      if (histories.length === 0) return undefined;
+      const cluster = this.#chooseCluster(histories, formatId(clusterId));
+      const saved = await readSavedCluster(storage, cluster, scratchFolder, this.#dependencies);
+      const savedUrls = saved?.members.flatMap(({ peerUrls }) => peerUrls) ?? [];
+      const isOwn =
+        cluster === formatId(clusterId) || savedUrls.some((url) => ownUrls.includes(url));
+      return isOwn ? saved : undefined;
+    });
   }
 
   restore(dataDir: string, origin: string | undefined): Promise<string> {

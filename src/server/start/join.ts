@@ -163,11 +163,11 @@ async function matchMembers(
 }
 
 /** The member with these peer URLs. Names are resolved only if no text is equal. */
-export async function findByUrls(
-  members: readonly ListedMember[],
+export async function findByUrls<Found extends InitialMember>(
+  members: readonly Found[],
   urls: readonly string[],
   queries: Names,
-): Promise<ListedMember | undefined> {
+): Promise<Found | undefined> {
   return (
     members.find(({ peerUrls }) => urlKey(peerUrls) === urlKey(urls)) ??
     (await findAsync(members, ({ peerUrls }) => sameUrls(peerUrls, urls, queries)))

@@ -1,3 +1,4 @@
+import { decodeMember, type Member } from '../../membership/index.js';
 import {
   ConfChangeType,
   type ConfState,
@@ -27,4 +28,32 @@ export function membersAfter(
     else if (change.type === ConfChangeType.addLearnerNode) members.set(change.nodeId, true);
   }
   return members;
+}
+
+export type MemberAddress = Pick<Member, 'id' | 'name' | 'peerUrls'>;
+
+/** Where the members are after the changes in some entries. Removals count up to `committedIndex`. */
+export function addressesAfter(
+  before: readonly MemberAddress[],
+  entries: Iterable<Entry>,
+  committedIndex = Number.POSITIVE_INFINITY,
+): MemberAddress[] {
+  const members = new Map(before.map((member) => [member.id, member]));
+  for (const entry of entries) {
+    const change = entry.type === EntryType.normal ? undefined : confChangeOfEntry(entry);
+    if (change === undefined || isConfChangeV2(change)) continue;
+    const id = change.nodeId;
+    if (change.type === ConfChangeType.removeNode) {
+      if (entry.index <= committedIndex) members.delete(id);
+      continue;
+    }
+    try {
+      const { name, peerUrls } = decodeMember(Buffer.from(change.context).toString());
+      // A promotion has no URLs.
+      if (peerUrls.length > 0) members.set(id, { id, name, peerUrls });
+    } catch {
+      // Members refuse such a change.
+    }
+  }
+  return [...members.values()];
 }

@@ -13,6 +13,7 @@ export interface StoredRecord extends WitnessRecord {
 /** In the place of `leader`, an id that Raft reserves: another cluster asks whether the record is in use. */
 export const KNOCK = 0xffff_ffff_ffff_ffffn;
 
+export const RECORD_NAME = 'witness';
 const FORMAT = 'kvorum-witness-1';
 
 export function encodeRecord(record: StoredRecord): Buffer {

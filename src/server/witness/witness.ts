@@ -22,10 +22,15 @@ import {
   verdictOn,
   type WitnessStatus,
 } from './status.js';
-import { decodeRecord, encodeRecord, KNOCK, type StoredRecord } from './stored-record.js';
+import {
+  decodeRecord,
+  encodeRecord,
+  KNOCK,
+  RECORD_NAME,
+  type StoredRecord,
+} from './stored-record.js';
 import { TimedRecords } from './timed-records.js';
 
-const RECORD_NAME = 'witness';
 /** Pauses between reads: while all is well, while not, and while Raft waits for the witness. */
 const CALM_MS = 5000;
 const WATCHFUL_MS = 1000;

@@ -29,6 +29,7 @@ export {
   WalSnapshotError,
   WalTornError,
 } from './errors.js';
+export { readLogReach } from './log-reach.js';
 export type { OpenedWal } from './open.js';
 export { createWal, openWal, removeWal } from './open.js';
 export { ENTRY_OVERHEAD_BYTES, type LogPiece } from './read-ahead.js';

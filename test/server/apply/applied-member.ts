@@ -10,7 +10,7 @@ import { hashBuckets } from '../../../src/server/corruption/backend-hash.js';
 import type { ApplyResult } from '../../../src/server/kv/results.js';
 import { ConfChangeApplier } from '../../../src/server/membership/index.js';
 import { MemberMetrics } from '../../../src/server/metrics.js';
-import { saveConfState } from '../../../src/server/start/raft-node.js';
+import { saveConfState } from '../../../src/server/raft-node.js';
 import { type MemberState, openBackend, restoreState } from '../../../src/server/state/state.js';
 import { LoneNode } from '../../raft/support/lone-node.js';
 import { memberOptions } from '../snapshots/support.js';

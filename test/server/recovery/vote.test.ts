@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { encodeMetadata } from '../../../src/server/start/directory/log-metadata.js';
-import { openMemberData } from '../../../src/server/start/open.js';
+import { openMemberData } from '../../../src/server/start/index.js';
 import { createWal, nodeDisk } from '../../../src/storage/wal/index.js';
 import { makeTemporaryFolder, removeFolder } from '../../support/folders.js';
 import { closeMember, memberDependencies, memberOptions } from '../snapshots/support.js';

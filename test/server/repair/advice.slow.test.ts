@@ -22,7 +22,15 @@ for (const [wal, hasLog] of [
     const dataDir = join(root, 'my data');
     const walDir = wal === '' ? '' : join(root, wal);
     const walFolder = walDir || join(dataDir, 'member', 'wal');
-    const options = { dataDir, walDir, name: 'a', advertisePeerUrls: [], autoReplace: true };
+    const initialMembers = ['a', 'b'].map((name) => ({ name, peerUrls: [] }));
+    const options = {
+      initialMembers,
+      dataDir,
+      walDir,
+      name: 'a',
+      advertisePeerUrls: [],
+      autoReplace: true,
+    };
     for (const unixMs of [1000, 2000, 3000]) {
       mkdirSync(join(dataDir, 'member', 'backend'), { recursive: true });
       mkdirSync(walFolder, { recursive: true });

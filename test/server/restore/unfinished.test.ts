@@ -2,13 +2,16 @@ import assert from 'node:assert/strict';
 import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'node:test';
-import { prepareDataDirectory } from '../../../src/server/start/data-directory.js';
-import { nodeDisk } from '../../../src/storage/disk.js';
+import { openMemberData } from '../../../src/server/start/index.js';
 import { temporaryFolder } from '../../support/folders.js';
+import { closeMember, memberDependencies, memberOptions } from '../snapshots/support.js';
+
+const open = (dataDir: string) =>
+  openMemberData(memberOptions(dataDir), memberDependencies()).then(closeMember);
 
 test('a member does not start without data after an interrupted restore', async (context) => {
   const dataDir = join(temporaryFolder(context), 'data');
-  const prepare = () => prepareDataDirectory(dataDir, '', { disk: nodeDisk });
+  const prepare = () => open(dataDir);
   for (const left of [`${dataDir}.restoring`, join(dataDir, 'member.part')]) {
     mkdirSync(left, { recursive: true });
     await assert.rejects(prepare(), /was left by an interrupted restore: run the restore again/);
@@ -24,7 +27,7 @@ test('a member does not start on a standby, and names the command that promotes 
   const dataDir = temporaryFolder(t);
   for (const name of ['member.part', 'standby']) mkdirSync(join(dataDir, name));
   await assert.rejects(
-    prepareDataDirectory(dataDir, '', { disk: nodeDisk }),
-    /is a standby that has not been promoted: run "kvorum backup promote" first$/,
+    open(dataDir),
+    /is a standby that has not been promoted: run "kvorum backup promote" first; .*: kvorum backup promote URL --data-dir=/,
   );
 });

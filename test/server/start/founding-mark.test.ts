@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { InitialMember, ServerOptions } from '../../../src/server/options.js';
-import { openMemberData } from '../../../src/server/start/open.js';
+import { openMemberData } from '../../../src/server/start/index.js';
 import { temporaryFolder } from '../../support/folders.js';
 import { closeMember, memberDependencies, memberOptions } from '../snapshots/support.js';
 

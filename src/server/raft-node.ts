@@ -1,10 +1,10 @@
-import type { Logger } from '../../base/logger.js';
-import type { Random } from '../../base/random.js';
-import { type ConfState, type MemoryStorage, RawNode } from '../../raft/index.js';
-import { type Backend, Bucket } from '../../storage/backend/index.js';
-import type { RaftLog } from '../member-data.js';
-import type { ServerOptions } from '../options.js';
-import { CONF_STATE_KEY, confStateJson, parseConfState } from '../state/conf-state.js';
+import type { Logger } from '../base/logger.js';
+import type { Random } from '../base/random.js';
+import { type ConfState, type MemoryStorage, RawNode } from '../raft/index.js';
+import { type Backend, Bucket } from '../storage/backend/index.js';
+import type { RaftLog } from './member-data.js';
+import type { ServerOptions } from './options.js';
+import { CONF_STATE_KEY, confStateJson, parseConfState } from './state/conf-state.js';
 
 /**
  * Limit of bytes in the leader's log that are not applied yet. Together with one more batch, they stay below

@@ -1,0 +1,104 @@
+/** All that a plan depends on, as plain values. */
+import type { Standing } from '../../peer/index.js';
+import type { InitialMember } from '../options.js';
+
+/**
+ * An origin names the state with which a cluster begins. All founders must have the same one: their
+ * logs begin with the same entries, so Raft would not notice a difference. This one has no keys.
+ */
+export const EMPTY_ORIGIN = 'empty';
+/** What `etcdutl` has restored. Nobody else can tell what that is. */
+export const UNKNOWN_ORIGIN = 'unknown';
+
+/** A member that has never promised anything. */
+export interface BlankFolder {
+  readonly kind: 'blank';
+  /** It has begun to found another cluster than that of its flags. */
+  readonly hasOtherFounding: boolean;
+}
+
+export interface WholeFolder {
+  readonly kind: 'whole';
+  /** False if its log is empty, or has only what a first start has restored. */
+  readonly hasCluster: boolean;
+  readonly isVoter: boolean;
+  /** Whether `--force-new-cluster-once` names this member and the end of its log. */
+  readonly order: 'none' | 'current' | 'outdated';
+}
+
+/** The log is sound; the store is damaged or missing. */
+export interface DamagedFolder {
+  readonly kind: 'damaged';
+  readonly problem: string;
+  /** `short`: never truncated. `complete`: its files still have every entry. */
+  readonly history: 'short' | 'complete' | 'partial';
+  readonly hasOthers: boolean;
+}
+
+export interface UnusableFolder {
+  readonly kind: 'standby' | 'unfinished' | 'locked' | 'broken-log';
+  readonly problem: string;
+}
+
+/** Its newest state is in the database of an etcd. */
+export interface EtcdFolder {
+  readonly kind: 'etcd';
+}
+
+export type FolderFacts = BlankFolder | WholeFolder | DamagedFolder | UnusableFolder | EtcdFolder;
+
+export interface StartFlags {
+  readonly name: string;
+  /** The names of `--initial-cluster`, sorted. */
+  readonly founders: readonly string[];
+  readonly isExisting: boolean;
+  readonly autoReplace: boolean;
+  readonly hasRestoreUrl: boolean;
+  readonly hasBackupUrl: boolean;
+  readonly isForced: boolean;
+  /** This process has had the member open before. */
+  readonly isRestart: boolean;
+}
+
+export interface PeerFacts extends InitialMember {
+  readonly namedBy: 'flags' | 'backup' | 'log';
+  /** `silent` also if it answers for another cluster. */
+  readonly stage: Standing['stage'] | 'silent';
+  readonly origin: string;
+  /** Why it counts as silent. */
+  readonly problem: string;
+}
+
+/** What peers, backup and witness say. */
+export interface Surroundings {
+  readonly peers: readonly PeerFacts[];
+  /** Whether `--backup-url` has data of this cluster. */
+  readonly backup: 'none' | 'saved' | 'unreadable';
+  /** Why the members that it names cannot be read just now; otherwise ''. */
+  readonly backupProblem: string;
+  /** False if there is a backup to restore, or has to be one. */
+  readonly allowsEmpty: boolean;
+  /** The ids of others that the witness lists. */
+  readonly witnessed: readonly string[];
+  /** Since this start began, all others have told it that they know of no leader. */
+  readonly hasSeenFounding: boolean;
+}
+
+export type RepairKind = 'repair-from-log' | 'repair-from-peer' | 'repair-from-backup';
+
+export interface PlanFailure {
+  readonly text: string;
+  /** Another attempt would end in the same way. */
+  readonly isFinal: boolean;
+}
+
+/** What this start has done so far. */
+export interface StartProgress {
+  /** The origin that it has prepared and announced; '' if none. */
+  origin: string;
+  /** A wait forgets those that are not final. */
+  failures: { [Kind in RepairKind | 'rejoin']?: PlanFailure };
+  repairs: number;
+  waits: number;
+  hasConverted: boolean;
+}

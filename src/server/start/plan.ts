@@ -1,0 +1,242 @@
+/** Decides how a member starts. It has no effects; docs/architecture.md shows it as a diagram. */
+import {
+  type BlankFolder,
+  type DamagedFolder,
+  EMPTY_ORIGIN,
+  type FolderFacts,
+  type RepairKind,
+  type StartFlags,
+  type StartProgress,
+  type Surroundings,
+  UNKNOWN_ORIGIN,
+  type WholeFolder,
+} from './facts.js';
+
+export const PLAN_KINDS = [
+  'restart',
+  'force',
+  'take-over',
+  'found',
+  'join',
+  'rejoin',
+  'offer-empty',
+  'restore',
+  'found-restored',
+  'repair-from-log',
+  'repair-from-peer',
+  'repair-from-backup',
+  'wait',
+  'refuse',
+] as const;
+
+export type PlanKind = (typeof PLAN_KINDS)[number];
+
+/** What a person can do; `advice.ts` has the commands. */
+export type Remedy = 'promote' | 'replace' | 'salvage' | 'restore' | 'force' | 'found-anyway';
+
+export interface Plan {
+  readonly kind: PlanKind;
+  readonly reason: string;
+  /** A person should know of it. */
+  readonly isAlarming?: boolean;
+  readonly remedies?: readonly Remedy[];
+  /** For `restore`: what another member has chosen; undefined if this one chooses. */
+  readonly origin?: string;
+}
+
+/** A start gives up after so many repairs, each of which has left a damaged store. */
+const MAX_REPAIRS = 3;
+const FOR_LOST_DATA = ['replace', 'salvage', 'restore'] as const;
+
+function refuse(reason: string, ...remedies: Remedy[]): Plan {
+  return { kind: 'refuse', reason, remedies };
+}
+
+function wait(reason: string, ...remedies: Remedy[]): Plan {
+  return { kind: 'wait', reason, remedies, isAlarming: true };
+}
+
+export function planStart(
+  folder: FolderFacts,
+  flags: StartFlags,
+  surroundings: Surroundings,
+  progress: Readonly<StartProgress>,
+): Plan {
+  switch (folder.kind) {
+    case 'whole':
+      return planWithData(folder, flags, surroundings);
+    case 'damaged':
+      return planRepair(folder, flags, progress);
+    case 'blank':
+      return planWithoutData(folder, flags, surroundings, progress);
+    case 'etcd':
+      return { kind: 'take-over', reason: 'an etcd has run here last' };
+    case 'broken-log':
+      return refuse(folder.problem, ...FOR_LOST_DATA);
+    case 'standby':
+      return refuse(folder.problem, 'promote');
+    case 'unfinished':
+    case 'locked':
+      return refuse(folder.problem);
+  }
+}
+
+export function isOrderedToForce(folder: WholeFolder, flags: StartFlags): boolean {
+  if (flags.isRestart) return false;
+  return folder.order === 'current' || (flags.isForced && folder.hasCluster);
+}
+
+/** `peers` are the other voters. */
+function planWithData(folder: WholeFolder, flags: StartFlags, { peers }: Surroundings): Plan {
+  if (!isOrderedToForce(folder, flags)) {
+    const remark = '; --force-new-cluster-once is for another occasion, and has no effect';
+    const reason = `this member has data${folder.order === 'outdated' ? remark : ''}`;
+    return { kind: 'restart', reason };
+  }
+  const alive = peers.filter(({ stage }) => stage !== 'silent').length;
+  const own = Number(folder.isVoter);
+  const count = `${alive} of the ${peers.length} other members answer`;
+  if (alive === 0 || 2 * (alive + own) <= peers.length + own) {
+    return { kind: 'force', reason: `a new cluster is ordered, and ${count}` };
+  }
+  const lives = `${count}, so the cluster has a quorum`;
+  if (flags.isForced) {
+    return refuse(
+      `${lives}: remove --force-new-cluster, which would delete them and what they have written`,
+    );
+  }
+  const reason = `${lives}: --force-new-cluster-once has no effect`;
+  return { kind: 'restart', reason, isAlarming: true };
+}
+
+/** Tries the copies in the order of their cost. */
+function planRepair(
+  { problem, history, hasOthers }: DamagedFolder,
+  flags: StartFlags,
+  { failures, repairs }: Readonly<StartProgress>,
+): Plan {
+  const remedies = FOR_LOST_DATA.filter((remedy) => hasOthers || remedy !== 'replace');
+  if (repairs >= MAX_REPAIRS) return refuse(problem, ...remedies);
+  const ways: RepairKind[] = [];
+  if (history === 'short') ways.push('repair-from-log');
+  if (hasOthers) ways.push('repair-from-peer');
+  if (history === 'complete') ways.push('repair-from-log');
+  if (flags.hasBackupUrl) ways.push('repair-from-backup');
+  const kind = ways.find((way) => failures[way] === undefined);
+  if (kind !== undefined)
+    return { kind, reason: `the store is damaged: ${problem}`, isAlarming: true };
+  const reason = [problem, ...ways.map((way) => failures[way]?.text)].join('; ');
+  // Whoever forces a new cluster has given the others up.
+  const areGivenUp = flags.isForced && !flags.isRestart;
+  const hasHope = hasOthers && !areGivenUp && !failures['repair-from-peer']?.isFinal;
+  return (hasHope ? wait : refuse)(reason, ...remedies);
+}
+
+/** Whether a member without data asks the others before it has a log, and needs all their answers. */
+export function asksFirst(flags: StartFlags, backup: Surroundings['backup']): boolean {
+  if (flags.autoReplace && flags.founders.length > 1) return true;
+  return !flags.isExisting && (flags.hasRestoreUrl || backup === 'saved');
+}
+
+function planWithoutData(
+  { hasOtherFounding }: BlankFolder,
+  flags: StartFlags,
+  surroundings: Surroundings,
+  progress: Readonly<StartProgress>,
+): Plan {
+  const { peers, backup, backupProblem, witnessed } = surroundings;
+  const asks = asksFirst(flags, backup);
+  if (flags.isExisting && !asks) return { kind: 'join', reason: 'this member is new' };
+  if (flags.isExisting || peers.some(({ stage }) => stage === 'running')) {
+    const failure = progress.failures.rejoin;
+    if (!failure) return { kind: 'rejoin', reason: 'this member has no data, and its cluster has' };
+    return wait(
+      `this member has no data, and cannot join its cluster yet: ${failure.text}`,
+      'force',
+    );
+  }
+  const isAlone = flags.founders.length === 1;
+  if (isAlone && hasOtherFounding) {
+    return refuse(
+      'this member has not yet founded the cluster of its first start: repeat the ' +
+        '--initial-cluster of then, or empty its data directory to found a cluster of one',
+    );
+  }
+  // A majority is not enough: it may be those that have lost their disks.
+  const silent = peers.filter(({ stage }) => stage === 'silent');
+  if (silent.length > 0) {
+    const whom = silent.map(
+      ({ name, namedBy, problem }) => `${name} (in the ${namedBy}: ${problem})`,
+    );
+    const reason = `${WAITS_FOR} ${whom.join(', ')}: a cluster is founded only when all answer`;
+    return wait(reason, 'force', 'found-anyway');
+  }
+  if (backupProblem !== '') {
+    return wait(`${WAITS_FOR} the backup to tell its members: ${backupProblem}`, 'found-anyway');
+  }
+  if (isAlone && peers.length === 0 && witnessed.length > 0) {
+    return wait(
+      `${WAITS_FOR} ${witnessed.join(', ')}, whom the witness lists; if that member is lost for ` +
+        'good, start this one once without --witness-url',
+      'replace',
+    );
+  }
+  return asks ? planAgreement(flags, surroundings, progress.origin) : foundEmpty(surroundings);
+}
+
+const WAITS_FOR = 'this member has no data, and waits for';
+
+/**
+ * All have answered, and none has had a leader. The founders agree on an origin in three steps:
+ *
+ * 1. The first member by name chooses it, unless a member has founded the cluster already.
+ * 2. Each member prepares that state beside its own folder, and then announces it.
+ * 3. A member takes its data when it has asked all others after that and found the same origin.
+ *
+ * Of two members that take their data, one has announced its origin before the other asked, so
+ * their origins are equal. A crash before the third step leaves a member without data.
+ */
+function planAgreement(flags: StartFlags, surroundings: Surroundings, prepared: string): Plan {
+  const { peers, allowsEmpty } = surroundings;
+  const founders = peers.filter(({ namedBy, stage }) => namedBy === 'flags' || stage === 'founded');
+  const behind = founders.filter(({ origin }) => origin === '' || origin !== prepared);
+  if (prepared !== '' && behind.length === 0) {
+    if (prepared === EMPTY_ORIGIN) return foundEmpty(surroundings);
+    return { kind: 'found-restored', reason: `all founders have restored ${prepared}` };
+  }
+  const lead =
+    founders.find(({ stage }) => stage === 'founded') ??
+    founders.find(({ name }) => name === flags.founders[0]);
+  if (lead === undefined && prepared === '') {
+    return { kind: allowsEmpty ? 'offer-empty' : 'restore', reason: 'no member has data' };
+  }
+  if (lead === undefined || lead.origin === '' || lead.origin === prepared) {
+    return wait(
+      `${WAITS_FOR} ${behind.map(({ name }) => name).join(', ')} to prepare the same data`,
+    );
+  }
+  const { name, origin } = lead;
+  const hindered = (obstacle: string): Plan => wait(`${WAITS_FOR} ${name}: it ${obstacle}`);
+  if (origin === UNKNOWN_ORIGIN)
+    return hindered('was restored with etcdutl: restore this member, too');
+  if (origin === EMPTY_ORIGIN) {
+    if (allowsEmpty) return { kind: 'offer-empty', reason: `${name} begins without data` };
+    return hindered('begins without data: set the same --initial-restore-url on all members');
+  }
+  if (flags.hasRestoreUrl)
+    return { kind: 'restore', origin, reason: `${name} has restored ${origin}` };
+  return hindered('restores a backup: set --initial-restore-url here, too');
+}
+
+/** People begin anew at an old `--backup-url`, and a member does not depend on its backup. */
+function foundEmpty({ backup }: Surroundings): Plan {
+  const reason = 'no member is known to have data, so the cluster starts without keys';
+  if (backup === 'none') return { kind: 'found', reason };
+  const doubt = backup === 'saved' ? 'has earlier data of it' : 'cannot be read';
+  return {
+    kind: 'found',
+    reason: `${reason}, although --backup-url ${doubt}`,
+    isAlarming: true,
+    remedies: backup === 'saved' ? ['restore'] : [],
+  };
+}

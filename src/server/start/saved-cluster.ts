@@ -1,0 +1,87 @@
+import { join } from 'node:path';
+import {
+  type BackupStorage,
+  DamageError,
+  farthest,
+  type Piece,
+  piecesOf,
+  planRestore,
+  readBaseFile,
+  readCatalog,
+  readSegment,
+} from '../../backup/index.js';
+import type { Clock } from '../../base/clock.js';
+import { DATABASE } from '../../base/layout.js';
+import { decodeMember } from '../../membership/index.js';
+import { Bucket } from '../../storage/backend/index.js';
+import { BoltFile } from '../../storage/bolt/index.js';
+import type { Disk } from '../../storage/disk.js';
+import { makeFolder } from '../../storage/make-folder.js';
+import { writeBlocks } from '../../storage/write-blocks.js';
+import type { InitialMember, SavedCluster } from '../options.js';
+import { addressesAfter, type MemberAddress } from '../state/log-membership.js';
+
+interface Dependencies {
+  readonly disk: Disk;
+  readonly clock: Clock;
+}
+
+/**
+ * The members of a cluster at the end of its backup; undefined if nothing of it is saved.
+ * @throws BackupError, or the error of the disk or storage
+ */
+export async function readSavedCluster(
+  storage: BackupStorage,
+  cluster: string,
+  scratchFolder: string,
+  dependencies: Dependencies,
+): Promise<SavedCluster | undefined> {
+  const histories = await readCatalog(storage, dependencies.clock, cluster);
+  const newest = histories.at(-1);
+  if (newest === undefined) return undefined;
+  // The newest history need not be the one that is restored, and the members of either may live.
+  const plan = await planRestore(storage, histories, {}).catch(() => undefined);
+  const restored = histories.find(({ name }) => name === plan?.base.history);
+  const named = new Map<string, InitialMember>();
+  for (const history of new Set([
+    newest,
+    restored ?? histories.findLast(({ bases }) => bases.length > 0) ?? newest,
+  ])) {
+    const base = history.bases.at(-1);
+    let members = base ? await membersOfBase(storage, base, scratchFolder, dependencies) : [];
+    for (const segment of history.segments) {
+      if (segment.index <= (base?.index ?? 0)) continue;
+      // Another member may have saved the same entries. If not, a restore says so.
+      const content = await readSegment(storage, segment).catch((error: unknown) => {
+        if (!(error instanceof DamageError)) throw error;
+      });
+      members = addressesAfter(members, content?.entries ?? []);
+    }
+    for (const { name, peerUrls } of members) {
+      named.set(peerUrls.join(), { name: name || peerUrls.join(), peerUrls });
+    }
+  }
+  return { members: [...named.values()], newestPiece: farthest(piecesOf(newest))?.name ?? '' };
+}
+
+async function membersOfBase(
+  storage: BackupStorage,
+  base: Piece,
+  scratchFolder: string,
+  { disk }: Dependencies,
+): Promise<MemberAddress[]> {
+  await makeFolder(scratchFolder, disk);
+  const file = await disk.open(join(scratchFolder, DATABASE), 'create');
+  try {
+    await writeBlocks(file, readBaseFile(storage, base));
+    const buckets = await (await BoltFile.open(file)).buckets();
+    const members: MemberAddress[] = [];
+    for await (const batch of buckets.find(({ name }) => name === Bucket.members)?.scan() ?? []) {
+      for (const [, value] of batch) members.push(decodeMember(value.toString()));
+    }
+    return members;
+  } finally {
+    await file.close();
+    await disk.removeTree(scratchFolder);
+  }
+}

@@ -1,0 +1,188 @@
+import { DamageError, listPieces, WrongKeyError } from '../../backup/index.js';
+import { errorText } from '../../base/errors.js';
+import { formatId } from '../../membership/index.js';
+import type { InitialMember, SavedCluster } from '../options.js';
+import { decodeRecord, RECORD_NAME } from '../witness/stored-record.js';
+import { TimedRecords } from '../witness/timed-records.js';
+import type { Start } from './context.js';
+import { foundingOf } from './directory/founding.js';
+import type { PeerFacts, Surroundings } from './facts.js';
+import type { Inspected } from './inspect.js';
+import { findByUrls } from './join.js';
+import { asksFirst, isOrderedToForce } from './plan.js';
+import { readSavedCluster } from './saved-cluster.js';
+
+/** A member does not depend on its backup, so one that hangs holds up a founding only so long. */
+const BACKUP_TIMEOUT_MS = 3000;
+
+const NOTHING: Surroundings = {
+  peers: [],
+  backup: 'none',
+  backupProblem: '',
+  allowsEmpty: true,
+  witnessed: [],
+  hasSeenFounding: false,
+};
+
+type Named = Pick<PeerFacts, 'name' | 'peerUrls' | 'namedBy'>;
+
+/** Asks peers, backup and witness, as far as the plan for a folder can depend on them. */
+export class Survey {
+  readonly #folder: Inspected;
+  readonly #start: Start;
+  #known = NOTHING;
+  #saved: SavedCluster | undefined;
+  /** Nobody who could write to the backup has been out of sight since it was read. */
+  #isBackupRead = false;
+
+  constructor(folder: Inspected, start: Start) {
+    this.#folder = folder;
+    this.#start = start;
+  }
+
+  async take(): Promise<Surroundings> {
+    const folder = this.#folder;
+    const { flags, progress } = this.#start;
+    if (folder.kind === 'whole' && isOrderedToForce(folder, flags)) {
+      const asked = folder.otherVoters.map((voter) => this.#askVoter(voter, folder.log.clusterId));
+      return { ...NOTHING, peers: await Promise.all(asked) };
+    }
+    if (folder.kind === 'blank' && !progress.failures.rejoin) await this.#askWithoutData();
+    return this.#known;
+  }
+
+  #learn(facts: Partial<Surroundings>): void {
+    this.#known = { ...this.#known, ...facts };
+  }
+
+  async #askWithoutData(): Promise<void> {
+    const start = this.#start;
+    const { flags, progress } = start;
+    if (!flags.isExisting && this.#known === NOTHING)
+      this.#learn({ backup: await this.#findBackup() });
+    if (asksFirst(flags, this.#known.backup)) {
+      announceOrigin(progress.origin, start);
+      if (flags.isExisting) return;
+      let isQuiet = await this.#askAll();
+      if (isQuiet && !this.#isBackupRead) {
+        await this.#readBackup();
+        isQuiet = await this.#askAll();
+      }
+      this.#isBackupRead = isQuiet && this.#known.backupProblem === '';
+      if (isQuiet) this.#learn({ hasSeenFounding: true });
+    }
+    if (!flags.isExisting && flags.founders.length === 1) await this.#askWitness();
+  }
+
+  /** Whether all answer, and none has had a leader. One that runs ends the wait for the rest. */
+  async #askAll(): Promise<boolean> {
+    const { options, queries } = this.#start;
+    const { initialMembers } = options;
+    const named = initialMembers
+      .filter(({ name }) => name !== options.name)
+      .map((member): Named => ({ ...member, namedBy: 'flags' }));
+    for (const member of this.#saved?.members ?? []) {
+      const founder = await findByUrls(initialMembers, member.peerUrls, queries);
+      if (founder === undefined) named.push({ ...member, namedBy: 'backup' });
+    }
+    const peers = await new Promise<PeerFacts[]>((resolve) => {
+      const asked = named.map(async (member) => {
+        const peer = await this.#ask(member);
+        if (peer.stage === 'running') resolve([peer]);
+        return peer;
+      });
+      void Promise.all(asked).then(resolve);
+    });
+    this.#learn({ peers });
+    return peers.every(({ stage }) => stage !== 'running' && stage !== 'silent');
+  }
+
+  async #ask(member: Named): Promise<PeerFacts> {
+    const { options, queries } = this.#start;
+    const { clusterId } = foundingOf(options);
+    // One that does not tell, such as an etcd, is asked for a quorum's word instead.
+    const running = { clusterId, stage: 'running', origin: '' } as const;
+    let problem = '';
+    for (const url of member.peerUrls) {
+      try {
+        const { clusterId: told, stage, origin } = (await queries.standing(url)) ?? running;
+        // The flags of a member that has joined later do not give it the cluster's id.
+        const isEmptied = member.namedBy === 'backup' && stage === 'blank';
+        if (told === clusterId || isEmptied) return { ...member, stage, origin, problem: '' };
+        problem = `its cluster, ${formatId(told)}, has another --initial-cluster or token`;
+      } catch (error) {
+        problem = errorText(error);
+      }
+    }
+    return { ...member, stage: 'silent', origin: '', problem };
+  }
+
+  async #askVoter(voter: InitialMember, clusterId: bigint): Promise<PeerFacts> {
+    const { queries } = this.#start;
+    const asked = voter.peerUrls.map((url) => queries.members(url).catch(() => undefined));
+    const isAlive = (await Promise.all(asked)).some((listed) => listed?.clusterId === clusterId);
+    return {
+      ...voter,
+      namedBy: 'log',
+      stage: isAlive ? 'running' : 'silent',
+      origin: '',
+      problem: '',
+    };
+  }
+
+  async #findBackup(): Promise<Surroundings['backup']> {
+    const { backup, options, scope } = this.#start;
+    if (backup === undefined) return 'none';
+    const find = async (): Promise<Surroundings['backup']> => {
+      const cluster = formatId(foundingOf(options).clusterId);
+      for await (const _ of listPieces(backup, scope, cluster)) return 'saved';
+      return 'none';
+    };
+    const found = Promise.race([find(), scope.sleep(BACKUP_TIMEOUT_MS)]);
+    return (await found.catch(() => undefined)) ?? 'unreadable';
+  }
+
+  async #readBackup(): Promise<void> {
+    const start = this.#start;
+    const { restorer, backup, options, layout, logger } = start;
+    const allowsEmpty = (await restorer?.allowsEmpty()) ?? true;
+    let saved = allowsEmpty ? undefined : await restorer?.savedCluster?.(layout.scratchFolder);
+    if (saved === undefined && backup !== undefined && this.#known.backup === 'saved') {
+      const cluster = formatId(foundingOf(options).clusterId);
+      try {
+        saved = await readSavedCluster(backup, cluster, layout.scratchFolder, start);
+      } catch (error) {
+        const isLasting = error instanceof DamageError || error instanceof WrongKeyError;
+        if (!isLasting) return this.#learn({ backupProblem: errorText(error) });
+        logger.warn('cannot read which members the backup names', { error: errorText(error) });
+        saved = this.#saved;
+      }
+    }
+    // The others have run meanwhile, so what is prepared lacks their writes.
+    if (saved?.newestPiece !== this.#saved?.newestPiece) announceOrigin('', start);
+    this.#saved = saved;
+    this.#learn({ allowsEmpty, backupProblem: '' });
+  }
+
+  /** If the witness is away, its last answer stands. */
+  async #askWitness(): Promise<void> {
+    const { witness, options, logger, scope } = this.#start;
+    if (witness === undefined) return;
+    const { memberId } = foundingOf(options);
+    try {
+      const found = await new TimedRecords(witness.records, scope).read(RECORD_NAME);
+      const listed = (found && decodeRecord(found.bytes))?.members ?? [];
+      this.#learn({ witnessed: listed.filter((id) => id !== memberId).map(formatId) });
+    } catch (error) {
+      if (this.#start.progress.waits > 0) return;
+      logger.warn('cannot read which members the witness lists', { error: errorText(error) });
+    }
+  }
+}
+
+/** Tells those who ask that this member has no data, and what it has prepared. */
+export function announceOrigin(origin: string, { options, progress, announcer }: Start): void {
+  progress.origin = origin;
+  const stage = origin === '' ? 'blank' : 'prepared';
+  announcer?.announce({ clusterId: foundingOf(options).clusterId, stage, origin });
+}
