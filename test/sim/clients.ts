@@ -53,6 +53,7 @@ export class Clients {
   readonly #pastIsRead: Promise<void> | undefined;
   #writers = 0;
   #isStopped = false;
+  #hasOneHistory = true;
   #failure: unknown;
 
   /** `machines` are those of the cluster at any time. */
@@ -153,13 +154,24 @@ export class Clients {
     return undefined;
   }
 
+  get hasOneHistory(): boolean {
+    return this.#hasOneHistory;
+  }
+
+  /** A loss of writes was accepted. From now on only the ledger knows what must be there. */
+  forgetHistory(): void {
+    this.#hasOneHistory = false;
+    this.stopReading();
+  }
+
   /** Somebody watches from this revision on. */
   watchFrom(revision: number): void {
-    this.#partWatcher.beginAt(Math.max(FIRST_REVISION + 1, revision));
+    if (this.#hasOneHistory) this.#partWatcher.beginAt(Math.max(FIRST_REVISION + 1, revision));
   }
 
   /** Whether all who watch have been told of everything up to this revision. */
   haveHeardOf(revision: number): boolean {
+    if (!this.#hasOneHistory) return true;
     if (this.seenRevision < revision) return false;
     return this.#partWatcher.hasHeardOf(revision);
   }
@@ -175,6 +187,7 @@ export class Clients {
 
   /** Throws if all that clients have seen does not come from one history; `revisions` must be complete. */
   checkHistory(): void {
+    if (!this.#hasOneHistory) return;
     checkRevisions(this.revisions, this.load.operations);
     checkRegisters(this.load.operations);
     assert.equal(this.seenRevision, this.revisions.last);

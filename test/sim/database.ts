@@ -2,6 +2,7 @@ import { BUCKET_PREFIXES, type BucketName } from '../../src/storage/backend/buck
 import type { Database, OpenDatabase } from '../../src/storage/backend/database.js';
 import { BackendCorruptError } from '../../src/storage/backend/errors.js';
 import type { FrozenFiles } from '../../src/storage/backend/frozen-state.js';
+import { BackendLockedError } from '../../src/storage/backend/index.js';
 import type {
   StoreBatch,
   StoreRange,
@@ -11,7 +12,7 @@ import type { CheckProgress, RecordVisitor } from '../../src/storage/backend/lev
 import { prefixedRange, type SnapshotPosition } from '../../src/storage/backend/scan.js';
 import { fileOf, type StoreFile } from '../../src/storage/backend/store-files.js';
 import type { SimDisk } from './disk.js';
-import { type Node, systemError } from './files.js';
+import { type Node, type SimFolder, systemError } from './files.js';
 import type { Life } from './life.js';
 import { type Change, lowerBound, type RecordsView, StoredRecords } from './stored-records.js';
 
@@ -82,19 +83,23 @@ function visitRange(
 export function openSimDatabase(disk: SimDisk, life: Life): OpenDatabase {
   return async ({ path }) => {
     const folder = disk.folder(path);
+    if (folder.lockedBy?.isAlive) throw new BackendLockedError(`backend: ${path} is in use`);
     folder.records ??= recordsOfFile(disk.find(`${path}/${RECORDS_FILE}`));
     if (folder.records.hasLostFile) throw new BackendCorruptError('backend: a table is missing');
-    return new SimDatabase(folder.records, disk, life);
+    folder.lockedBy = life;
+    return new SimDatabase(folder, folder.records, disk, life);
   };
 }
 
 /** What LevelDB is to the backend, in memory: batches are whole, and durable once they are synced. */
 class SimDatabase implements Database {
+  readonly #folder: SimFolder;
   readonly #records: StoredRecords;
   readonly #disk: SimDisk;
   readonly #life: Life;
 
-  constructor(records: StoredRecords, disk: SimDisk, life: Life) {
+  constructor(folder: SimFolder, records: StoredRecords, disk: SimDisk, life: Life) {
+    this.#folder = folder;
     this.#records = records;
     this.#disk = disk;
     this.#life = life;
@@ -189,5 +194,7 @@ class SimDatabase implements Database {
     return new SimFrozenFiles(position, this.#records);
   }
 
-  async close(): Promise<void> {}
+  async close(): Promise<void> {
+    if (this.#folder.lockedBy === this.#life) this.#folder.lockedBy = undefined;
+  }
 }

@@ -190,7 +190,9 @@ export class ProcessDisk implements DatabaseDisk {
     const disk = this.#disk;
     if (disk.isOutOfHandles) throw systemError('EMFILE', path);
     if (mode === 'create') {
-      await this.#change(dirname(path), (entries) => entries.set(basename(path), new SimFile()));
+      const file = new SimFile();
+      file.createdUnixMs = this.#life.unixMs();
+      await this.#change(dirname(path), (entries) => entries.set(basename(path), file));
     }
     return new ProcessFile(disk.file(path), disk, this.#life);
   }
@@ -203,8 +205,10 @@ export class ProcessDisk implements DatabaseDisk {
     return this.#disk.file(path).sizeBytes;
   }
 
-  async writtenUnixMs(): Promise<undefined> {
-    return undefined;
+  /** Later writes do not count. */
+  async writtenUnixMs(path: string): Promise<number | undefined> {
+    const node = this.#disk.find(path);
+    return node?.kind === 'file' ? node.createdUnixMs : undefined;
   }
 
   async isLocked(): Promise<boolean> {

@@ -24,16 +24,19 @@ export async function turnIntoEtcd(
   if (snapFolder?.kind !== 'folder' || memberFolder?.kind !== 'folder') return;
   if (disk.databaseOf(backendPath) === undefined) return;
   const life = new Life(machine.clock, scheduler);
-  const backend = await Backend.open(
-    { path: backendPath },
-    { clock: life, logger: silentLogger, disk: new ProcessDisk(disk, life) },
-  );
   const file = new SimFile();
-  const snapshot = await DatabaseSnapshot.open(backend);
-  for await (const block of snapshot.blocks()) file.writeThrough(block, file.sizeBytes);
-  await snapshot.close();
-  await backend.close();
-  life.end();
+  try {
+    const backend = await Backend.open(
+      { path: backendPath },
+      { clock: life, logger: silentLogger, disk: new ProcessDisk(disk, life) },
+    );
+    const snapshot = await DatabaseSnapshot.open(backend);
+    for await (const block of snapshot.blocks()) file.writeThrough(block, file.sizeBytes);
+    await snapshot.close();
+    await backend.close();
+  } finally {
+    life.end();
+  }
   if (dice.chance(50)) damageNewest(snapFolder.names, (name) => snapFolder.get(name));
   snapFolder.change((entries) => entries.set('db', file));
   snapFolder.sync();

@@ -7,6 +7,7 @@ import { turnIntoEtcd } from './etcd-data.js';
 import { endSoon, type Fault, later, startLater } from './fault.js';
 import type { SimMachine } from './member.js';
 import type { SimNetwork } from './network.js';
+import { RECOVERY_FAULTS, recoveryWeights } from './recovery/faults.js';
 import type { Step } from './scenario.js';
 import type { Simulation } from './simulation.js';
 import { toEarlierFormat } from './store-changes.js';
@@ -195,11 +196,12 @@ const FAULTS = {
   },
   ...DAMAGE_FAULTS,
   ...WITNESS_FAULTS,
+  ...RECOVERY_FAULTS,
   'it was an earlier version, and is upgraded': {
     weight: 3,
     async strike(machine, simulation, dice) {
       await machine.stop();
-      if (machine.isAlive || machine.isInCare) return;
+      if (machine.isAlive || machine.isInCare || machine.isDisabled) return;
       toEarlierFormat(machine, dice);
       startLater(simulation, dice, machine);
     },
@@ -208,7 +210,7 @@ const FAULTS = {
     weight: 3,
     async strike(machine, simulation, dice) {
       await machine.stop();
-      if (machine.isAlive || machine.isInCare) return;
+      if (machine.isAlive || machine.isInCare || machine.isDisabled) return;
       if (machine.hasDamagedStore) return startLater(simulation, dice, machine);
       // Nobody starts it meanwhile.
       machine.isInCare = true;
@@ -352,7 +354,8 @@ const FAULTS = {
       // Those who watch everything must not miss anything.
       const seen = clients.seenRevision;
       const anyRevision = dice.between(1, seen);
-      const revision = dice.chance(50) ? (clients.newestDelete(seen) ?? anyRevision) : anyRevision;
+      const known = dice.chance(50) ? (clients.newestDelete(seen) ?? anyRevision) : anyRevision;
+      const revision = clients.hasOneHistory ? known : (machine.server?.store.revision ?? 1);
       const request = { revision, physical: dice.chance(50) };
       new SimClient(machine, scheduler).call(KV.methods.compact, request).then(
         () => clients.watchFrom(revision),
@@ -389,7 +392,26 @@ const WEIGHTS: Readonly<Record<string, number>> = Object.fromEntries(
   Object.entries(FAULTS).map(([name, { weight }]) => [name, weight]),
 );
 
-/** In a life with a witness, so many faults are those that only such lives have. */
+export const FAULT_NAMES = Object.keys(FAULTS);
+
+/** These count on a quorum that stays, or on one history. Disasters take their place. */
+const NOT_WITH_DISASTERS = [
+  ...Object.keys(DAMAGE_FAULTS),
+  ...([
+    'the machine is lost, and replaced',
+    'a guest joins',
+    'a guest joins, and nobody but it hears the leader',
+    'its state is backed up, and restored elsewhere',
+  ] satisfies FaultName[]),
+];
+
+function usualWeights(simulation: Simulation): Readonly<Record<string, number>> {
+  const weights: Record<string, number> = { ...WEIGHTS, ...recoveryWeights(simulation) };
+  if (simulation.scenario.hasDisasters) for (const name of NOT_WITH_DISASTERS) weights[name] = 0;
+  return weights;
+}
+
+/** In a life of two members with a witness, so many faults are those that only such lives have. */
 const WITNESS_PERCENT = 40;
 
 /** Something goes wrong, by chance or as `given`. `struck` resolves when it has. */
@@ -397,13 +419,16 @@ export function strike(
   simulation: Simulation,
   dice: Dice,
   given?: Step,
+  label = '',
 ): Pick<Step, 'fault' | 'machine'> & {
-  readonly what: string;
   readonly struck: Promise<void> | undefined;
 } {
   const { machines, scenario } = simulation;
-  const isOfWitness = scenario.witness !== undefined && dice.chance(WITNESS_PERCENT);
-  const weights = isOfWitness ? WITNESS_WEIGHTS[scenario.witness] : (scenario.faults ?? WEIGHTS);
+  const isOfWitness =
+    scenario.witness !== undefined && scenario.members === 2 && dice.chance(WITNESS_PERCENT);
+  const weights = isOfWitness
+    ? WITNESS_WEIGHTS[scenario.witness]
+    : (scenario.faults ?? usualWeights(simulation));
   // The dice are thrown for a given step too, so that its details are those of the first time.
   const drawnName = dice.weighted<string>(weights) as FaultName;
   const leader = machines.find(({ server }) => server?.isLeader);
@@ -414,6 +439,8 @@ export function strike(
   const machine =
     (target === 'leader' ? leader : machines.find((each) => each.name === target)) ?? anyone;
   const fault: Fault = FAULTS[name];
+  simulation.note(`${label}${machine.name}: ${name}`);
+  simulation.coverage.struck(machine, name);
   const struck = fault.strike(machine, simulation, dice) ?? undefined;
-  return { fault: name, machine: target, what: `${machine.name}: ${name}`, struck };
+  return { fault: name, machine: target, struck };
 }

@@ -14,6 +14,7 @@ export function systemError(code: string, path: string): Error {
 /** A file of pages; those that nothing was written to hold zeros and take no memory. */
 export class SimFile {
   readonly kind = 'file';
+  createdUnixMs: number | undefined;
   #pages = new Map<number, Buffer>();
   /** Pages as they are on disk, where that is not what they hold. */
   #unsynced = new Map<number, Buffer | undefined>();
@@ -146,6 +147,8 @@ export class SimFolder {
   readonly kind = 'folder';
   /** The records of a database that has this folder. */
   records: StoredRecords | undefined;
+  /** The process that has that database open. */
+  lockedBy: { readonly isAlive: boolean } | undefined;
   #entries = new Map<string, Node>();
   /** What a loss of power may leave: every state since the last sync. */
   #unsynced: Map<string, Node>[] = [];

@@ -20,7 +20,7 @@ function hashOf(store: MvccStore): number {
 }
 
 /** Disks fail, and data may be missing; no member may end because it contradicts itself. */
-function isDefect(failure: unknown): boolean {
+export function isDefect(failure: unknown): boolean {
   // Raft has found that a member lacks what it has promised: that one should not have started.
   if (failure instanceof Error && failure.cause instanceof RaftInvariantError) return true;
   return DEFECTS.some((type) => failure instanceof type);
@@ -42,13 +42,18 @@ export class Invariants {
     takeViolation();
   }
 
+  /** After a restore or a forced start, terms and indexes occur again. */
+  forgetHistory(): void {
+    for (const known of [this.#leaders, this.#states, this.#seen]) known.clear();
+  }
+
   /** Throws if something does not hold. */
   check(machines: readonly SimMachine[]): void {
     const violation = takeViolation();
     if (violation !== undefined) throw violation;
     for (const machine of machines) {
-      const { name, life, server, failure, repairs } = machine;
-      if (repairs.isUnderWay && !machine.mayRepair)
+      const { name, life, server, failure } = machine;
+      if (machine.isRepairing && !machine.mayRepair)
         throw new Error(`${life} repairs a store that nobody has damaged`);
       if (isDefect(failure)) throw new Error(`${life} has ended: ${String(failure)}`);
       if (server === undefined) continue;

@@ -4,6 +4,7 @@
  *     npm run sim -- --minutes 60                 new seeds, on and on
  *     npm run sim -- --count 1000 --every 2       so many, every other one
  *     npm run sim -- --minutes 60 --witness       only two members with a witness
+ *     npm run sim -- --minutes 60 --disasters     only lives with disasters; --features: the same clusters without
  *     npm run sim -- --seed 17                    one again, reduced to what it takes if it fails
  *     npm run sim -- --seed 17 --verbose          and what its members say
  *     npm run sim -- --seed 17 --keep NAME        stores its scenario for the tests
@@ -11,7 +12,9 @@
  */
 import { parseArgs } from 'node:util';
 import { type Logger, silentLogger } from '../../src/base/logger.js';
+import { FAULT_NAMES } from './faults.js';
 import { keep, readKept } from './kept.js';
+import { COMMANDS } from './recovery/coverage.js';
 import { type Outcome, reduce, simulate } from './run.js';
 import { Situations } from './situations.js';
 
@@ -25,15 +28,19 @@ const { values } = parseArgs({
     minutes: { type: 'string' },
     without: { type: 'string', default: '' },
     witness: { type: 'boolean', default: false },
+    disasters: { type: 'boolean', default: false },
+    features: { type: 'boolean', default: false },
     verbose: { type: 'boolean', default: false },
   },
 });
 
-function printer(name: string): Logger {
+function printer(name: string, time: { readonly nowMs: number }): Logger {
   const print =
     (level: string) =>
     (message: string, fields = {}): void =>
-      console.log(`    ${name} ${level}: ${message} ${JSON.stringify(fields)}`);
+      console.log(
+        `    ${time.nowMs.toFixed(0)} ${name} ${level}: ${message} ${JSON.stringify(fields)}`,
+      );
   const logger: Logger = {
     ...{ debug() {}, info: print('info'), warn: print('warn'), error: print('error') },
     child: () => logger,
@@ -48,6 +55,10 @@ function print(seed: number, { simulation, transcript, error }: Outcome): void {
       `${scheduler.happenings} happenings, ${clients.load.operations.length} operations, ${clients.revisions.last} revisions`,
   );
   if (error === undefined) return;
+  const { members, features = [], witness, readers } = simulation.scenario;
+  console.log(
+    [`${members} members`, ...features, ...(witness ? ['witness'] : []), ...readers].join(', '),
+  );
   console.log(transcript.join('\n'));
   console.log(error);
 }
@@ -59,7 +70,10 @@ const most = Number(values.count ?? (values.minutes === undefined ? 1 : Number.P
 const endMs = performance.now() + Number(values.minutes ?? 1e9) * 60_000;
 const without = new Set(values.without.split(',').filter(Boolean));
 const loggerOf = values.verbose ? printer : () => silentLogger;
-const bias = values.witness ? { members: 2 } : {};
+const bias = {
+  ...(values.witness && { members: 2 }),
+  ...((values.disasters || values.features) && { hasDisasters: values.disasters }),
+};
 if (values.keep !== undefined && most !== 1) throw new Error('--keep takes one seed');
 const situations = new Situations();
 let failures = 0;
@@ -76,6 +90,7 @@ for (; lives < most && performance.now() < endMs; lives++) {
 }
 if (most > 1) {
   for (const [name, times] of situations.counts) console.log(`${times}`.padStart(8), name);
+  console.log(situations.coverage.report([...COMMANDS], FAULT_NAMES).join('\n'));
   const step = every === 1 ? '' : `, every ${every}.`;
   console.log(`${lives} seeds from ${first} on${step}, ${failures} failed`);
 }

@@ -1,31 +1,58 @@
 import { dirname } from 'node:path';
 import { createRpcService, type RpcService } from '../../src/api/index.js';
+import { Backup } from '../../src/backup/index.js';
 import { backendFolder } from '../../src/base/layout.js';
 import type { Logger } from '../../src/base/logger.js';
+import { silentLogger } from '../../src/base/logger.js';
 import { seededRandom } from '../../src/base/random.js';
 import { peerHandlerOf } from '../../src/embed/peer-handler.js';
+import { HealthChecks, readinessChecks } from '../../src/http/health-checks.js';
 import { BlankPeerHandler } from '../../src/http/index.js';
-import type { Repairs } from '../../src/server/index.js';
-import { KvorumServer, type ServerOptions } from '../../src/server/index.js';
+import {
+  KvorumServer,
+  type ServerDependencies,
+  type ServerOptions,
+} from '../../src/server/index.js';
 import type { Restorer } from '../../src/server/options.js';
-import { damageBehind } from '../../src/storage/backend/index.js';
+import { InitialRestore } from '../../src/server/start/initial-restore.js';
+import { Restarts, type Stoppable } from '../../src/server/start/restarts.js';
 import type { Dice } from '../durability/support/dice.js';
 import { ProcessDisk, SimDisk } from './disk.js';
+import { askHandler } from './http-exchange.js';
 import { Life, type MachineClock } from './life.js';
 import { ProcessNetwork, type SimNetwork } from './network.js';
+import { BUCKET_URL, HIDDEN_STORAGE, type SimBucket } from './recovery/bucket.js';
+import type { COMMANDS } from './recovery/coverage.js';
 import type { Scheduler } from './scheduler.js';
 import type { SimWitness } from './witness.js';
 
 /** 18 December 2026, when nothing particular happens. */
 const UNIX_ORIGIN_MS = 1_797_552_000_000;
 
-const DATA_DIR = '/data';
+export const DATA_DIR = '/data';
+const READYZ = { method: 'GET', path: '/readyz', headers: {}, body: undefined };
+
+/** What a command has of its machine. */
+export interface Tools {
+  readonly disk: ProcessDisk;
+  readonly clock: Life;
+  readonly logger: Logger;
+}
+
+export interface LogEnd {
+  readonly term: number;
+  readonly index: number;
+}
 
 export interface World {
   readonly dice: Dice;
   readonly scheduler: Scheduler;
   readonly network: SimNetwork;
   readonly witness?: SimWitness | undefined;
+  /** Stands for `--backup-url`. */
+  readonly bucket?: SimBucket | undefined;
+  /** The bucket is also the `--initial-restore-url`, which is optional. */
+  readonly restoresAtFirst?: boolean;
   /** How long a member takes to read its keys. */
   readonly loadMs: number | undefined;
   /** Where the member on a machine logs to. */
@@ -53,12 +80,24 @@ export class SimMachine {
   hasServed = false;
   /** Whether its next start names the witness, if the world has one. */
   hasWitness = true;
+  /** Whether its next start has a quota of memory that is used up. */
+  isShortOfMemory = false;
+  /** What its last start has logged. */
+  logEnd: LogEnd | undefined;
+  /** The plan of the start, or the command, that is under way. */
+  plan: string | undefined;
+  #isDisabled = false;
   readonly #world: World;
   readonly #options: MachineOptions;
   #lives = 0;
   /** Options that are others than at the beginning. */
   #changes: Partial<ServerOptions> = {};
+  /** The member's process, with its starts. */
+  #process: { readonly life: Life; readonly restarts: Restarts; running?: Stoppable } | undefined;
+  /** One start within that process. Its connections end with it. */
   #life: Life | undefined;
+  readonly #commands = new Set<Life>();
+  #readiness: HealthChecks | undefined;
   #server: KvorumServer | undefined;
   #service: RpcService | undefined;
   /** Why the member ended that nobody had ended; undefined while it runs. */
@@ -67,11 +106,6 @@ export class SimMachine {
   mayRepair = false;
   /** Its store is gone, or a repair has begun. */
   lacksStore = false;
-  readonly repairs: Repairs = {
-    isUnderWay: false,
-    completed: 0,
-    signal: new AbortController().signal,
-  };
 
   constructor(options: MachineOptions, world: World) {
     this.name = options.name;
@@ -90,10 +124,32 @@ export class SimMachine {
     return backendFolder(DATA_DIR);
   }
 
+  /** The flags of its next process. */
+  get options(): ServerOptions {
+    return {
+      ...{ ...this.#options.server, name: this.name, dataDir: DATA_DIR },
+      ...(this.#world.bucket && { backupUrl: BUCKET_URL }),
+      ...(this.isShortOfMemory && { quotaMemoryBytes: 1 }),
+      ...this.#changes,
+    };
+  }
+
+  get isRepairing(): boolean {
+    return this.lacksStore || this.#process?.restarts.isUnderWay === true;
+  }
+
+  get isDisabled(): boolean {
+    return this.#isDisabled;
+  }
+
+  get isDamaged(): boolean {
+    return this.disk.isDamaged || this.hasDamagedStore;
+  }
+
   get hasDamagedStore(): boolean {
     if (!this.mayRepair) return false;
     const hasNote = this.disk.find(`${this.backendPath}/DAMAGED`) !== undefined;
-    const isLost = this.lacksStore || this.repairs.isUnderWay || hasNote;
+    const isLost = this.isRepairing || hasNote;
     return isLost || this.disk.databaseOf(this.backendPath)?.isDamaged === true;
   }
 
@@ -109,7 +165,7 @@ export class SimMachine {
   }
 
   get isAlive(): boolean {
-    return this.#life?.isAlive === true;
+    return this.#process?.life.isAlive === true;
   }
 
   get process(): Life | undefined {
@@ -118,72 +174,178 @@ export class SimMachine {
 
   /** The member, once it has opened its data. */
   get server(): KvorumServer | undefined {
-    return this.isAlive ? this.#server : undefined;
+    return this.#life?.isAlive ? this.#server : undefined;
   }
 
   /** What clients can call, once the member is ready. */
   get service(): RpcService | undefined {
-    return this.isAlive ? this.#service : undefined;
+    return this.#life?.isAlive ? this.#service : undefined;
   }
 
-  /** Begins a life, if there is none; it goes on by itself. */
+  /** Starts the process, if there is none; it goes on by itself. */
   start(): void {
-    if (this.isAlive) return;
+    if (this.isAlive || this.#isDisabled) return;
     this.failure = undefined;
+    this.lacksStore = this.isRepairing;
+    const life = new Life(this.clock, this.#world.scheduler);
+    const restarts = new Restarts(life);
+    this.#process = { life, restarts };
+    const process = this.#process;
+    const { options } = this;
+    const ended = (error: unknown): void => {
+      if (!life.isAlive) return;
+      this.#endProcess();
+      this.failure = error;
+    };
+    restarts
+      .run(() => (life.isAlive ? this.#startOnce(options, restarts) : Promise.reject()))
+      .then((running) => {
+        process.running = running;
+        return running.stopped;
+      })
+      .then(ended, ended);
+  }
+
+  /** As `startMember` in src/embed/start-server.ts, without the sockets. */
+  async #startOnce(options: ServerOptions, repairs: Restarts): Promise<Stoppable> {
     this.#lives++;
     const life = new Life(this.clock, this.#world.scheduler);
     this.#life = life;
     this.#server = undefined;
     this.#service = undefined;
-    this.#run(life).catch((error: unknown) => this.#ended(life, error));
+    this.#readiness = undefined;
+    const network = new ProcessNetwork(this.name, this.#world.network, life);
+    const dependencies = { ...this.#dependencies(options, life, network), repairs };
+    try {
+      const server = await KvorumServer.open(options, dependencies);
+      this.#server = server;
+      this.lacksStore = false;
+      network.serve(peerHandlerOf(server));
+      return await this.#serve(server, life, dependencies);
+    } catch (error) {
+      life.end();
+      throw error;
+    }
   }
 
-  async #run(life: Life): Promise<void> {
-    const { dice, network, loggerOf } = this.#world;
-    const logger = loggerOf(this);
-    const ways = new ProcessNetwork(this.name, network, life);
-    const options = {
-      ...this.#options.server,
-      name: this.name,
-      dataDir: DATA_DIR,
-      ...this.#changes,
-    };
-    const disk = new ProcessDisk(this.disk, life);
-    const restorer = this.#options.restorerOf?.(disk, life);
-    const records = this.hasWitness ? this.#world.witness?.recordsFor(this.name, life) : undefined;
-    const server = await KvorumServer.open(options, {
+  #dependencies(options: ServerOptions, life: Life, network: ProcessNetwork): ServerDependencies {
+    const { dice, witness, bucket, restoresAtFirst } = this.#world;
+    const tools = this.#toolsOf(life);
+    const restorer =
+      bucket && restoresAtFirst
+        ? new InitialRestore(
+            { ...options, cluster: '', unixMs: undefined, isOptional: true },
+            { ...tools, storage: bucket.storageFor(life), hiddenStorage: HIDDEN_STORAGE },
+          )
+        : this.#options.restorerOf?.(tools.disk, life);
+    const records = this.hasWitness ? witness?.recordsFor(this.name, life) : undefined;
+    // If its only source is away, a lone founder founds an empty cluster, as documented.
+    const isSpared = (): boolean =>
+      !restoresAtFirst && !this.hasServed && options.initialMembers.length === 1;
+    return {
+      ...{ ...tools, network, ...(restorer && { restorer }) },
+      ...(bucket && { backup: bucket.storageFor(life, isSpared) }),
       witness: records && { url: 's3://bucket/witness', records },
-      ...{ clock: life, logger, network: ways },
       random: seededRandom(dice.below(2 ** 32)),
-      ...{ disk, ...(restorer && { restorer }) },
-      repairs: this.repairs,
-      announcer: new BlankPeerHandler((handler) => ways.serve(handler)),
-    });
-    this.#server = server;
-    this.lacksStore = false;
-    void server.stopped.then((error) => this.#ended(life, error));
-    ways.serve(peerHandlerOf(server));
+      announcer: new BlankPeerHandler((handler) => network.serve(handler)),
+    };
+  }
+
+  #toolsOf(life: Life): Tools {
+    return {
+      disk: new ProcessDisk(this.disk, life),
+      clock: life,
+      logger: this.#world.loggerOf(this),
+    };
+  }
+
+  async #serve(
+    server: KvorumServer,
+    life: Life,
+    { clock, logger }: ServerDependencies,
+  ): Promise<Stoppable> {
+    const { bucket } = this.#world;
+    const source = server.backupSource;
     await server.start();
-    await server.ready;
+    const backup =
+      bucket &&
+      new Backup(bucket.options, { storage: bucket.storageFor(life), source, clock, logger });
+    backup?.start();
+    const stopped = server.stopped.then((failure) => {
+      life.end();
+      if (failure !== undefined) throw failure;
+    });
+    this.#readiness = new HealthChecks('readyz', readinessChecks(server, backup), silentLogger);
+    const isReady = await Promise.race([server.ready.then(() => true), stopped]);
+    if (!isReady) throw new Error('the member stopped before it was ready');
     this.hasServed = true;
+    this.plan = undefined;
     this.#service = createRpcService(server, { clock: life });
+    const stop = async (): Promise<void> => {
+      await backup?.stop();
+      await server.stop();
+    };
+    return { stop, stopped };
   }
 
-  #ended(life: Life, error: unknown): void {
-    if (!life.isAlive) return;
-    life.end();
-    this.failure = error;
-    // As `embed/restarts.ts` does.
-    if (damageBehind(error) === undefined) return;
-    this.repairs.isUnderWay = true;
-    this.#world.scheduler.after(1, () => {
-      if (!this.isInCare && this.#life === life) this.start();
+  /** The text of `/readyz?verbose`; undefined unless the member is ready. */
+  askReady(): Promise<string | undefined> {
+    const [life, checks] = [this.#life, this.#readiness];
+    return new Promise((resolve) => {
+      if (!life?.isAlive || checks === undefined) return resolve(undefined);
+      const forget = life.atEnd(() => resolve(undefined));
+      life.later(0, async () => {
+        const query = new URLSearchParams('verbose');
+        const { status, body } = await askHandler(
+          (request, response) => checks.handle(request, response, READYZ.path, query),
+          READYZ,
+        );
+        forget();
+        resolve(status === 200 ? body.toString() : undefined);
+      });
     });
   }
 
-  /** Ends the process at once, as by SIGKILL: what the kernel has of its writes stays. */
-  kill(): void {
+  /** Runs a command in a process of its own; rejects if that is killed. */
+  runCommand<Result>(
+    plan: (typeof COMMANDS)[number],
+    run: (tools: Tools) => Promise<Result>,
+  ): Promise<Result> {
+    const life = new Life(this.clock, this.#world.scheduler);
+    const tools = this.#toolsOf(life);
+    this.#commands.add(life);
+    tools.logger.info('start plan', { plan });
+    return new Promise<Result>((resolve, reject) => {
+      life.atEnd(() => reject(new Error('killed')));
+      run(tools).then(resolve, reject);
+    }).finally(() => {
+      this.#commands.delete(life);
+      this.plan = undefined;
+      life.end();
+    });
+  }
+
+  #endProcess(): void {
+    this.plan = undefined;
     this.#life?.end();
+    this.#process?.life.end();
+  }
+
+  /** Ends all processes at once, as by SIGKILL: what the kernel has of their writes stays. */
+  kill(): void {
+    this.#endProcess();
+    for (const life of this.#commands) life.end();
+  }
+
+  /** The member is ended, and nothing starts it until {@link enable}. */
+  disable(): void {
+    this.#isDisabled = true;
+    this.#endProcess();
+  }
+
+  enable(): void {
+    this.#isDisabled = false;
+    this.start();
   }
 
   /** The machine loses power. */
@@ -192,20 +354,30 @@ export class SimMachine {
     this.disk.losePower();
   }
 
-  /** A new machine of this name, with an empty disk, is to run with these options. */
-  renew(changes: Partial<ServerOptions>): void {
+  /** It gets an empty disk, and keeps its flags. */
+  loseDisk(): void {
     this.kill();
     this.disk = new SimDisk(this.#world.dice, this.#world.loadMs);
     this.hasServed = false;
     this.lacksStore = false;
-    this.repairs.isUnderWay = false;
+    this.#process = undefined;
+  }
+
+  /** Changes flags for its next process. */
+  configure(changes: Partial<ServerOptions>): void {
+    this.#changes = { ...this.#changes, ...changes };
+  }
+
+  /** A new machine of this name, with an empty disk, is to run with these options. */
+  renew(changes: Partial<ServerOptions>): void {
+    this.loseDisk();
     this.#changes = changes;
   }
 
   /** The process ends as it is told to. */
   async stop(): Promise<void> {
-    const life = this.#life;
-    await this.#server?.stop();
-    life?.end();
+    const process = this.#process;
+    await (this.service === undefined ? this.server : process?.running)?.stop();
+    if (process === this.#process) this.#endProcess();
   }
 }

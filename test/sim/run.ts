@@ -1,8 +1,7 @@
-import type { Logger } from '../../src/base/logger.js';
 import { Dice } from '../durability/support/dice.js';
 import { strike } from './faults.js';
 import { type Bias, type Scenario, type Step, scenarioOf } from './scenario.js';
-import { Simulation } from './simulation.js';
+import { Simulation, type SimulationOptions } from './simulation.js';
 
 export interface Plan {
   readonly seed: number;
@@ -14,7 +13,7 @@ export interface Plan {
    * less.
    */
   readonly without?: ReadonlySet<string>;
-  readonly loggerOf: (name: string) => Logger;
+  readonly loggerOf: SimulationOptions['loggerOf'];
 }
 
 export interface Outcome {
@@ -34,16 +33,14 @@ export async function simulate(plan: Plan): Promise<Outcome> {
   const readers = whole.readers.filter((name) => without?.has(name) !== true);
   const scenario = { ...whole, readers };
   const simulation = new Simulation({ seed, scenario, loggerOf });
-  const { scheduler } = simulation;
-  const transcript: string[] = [];
+  const { transcript } = simulation;
   const parts: string[] = [...readers];
   const script: Step[] = [];
-  const note = (text: string): void => {
-    transcript.push(`${scheduler.nowMs.toFixed(3)} ${text}`);
-  };
   const outcome = (error?: unknown): Outcome => ({ simulation, transcript, parts, script, error });
   try {
-    if (new Dice(seed).chance(80)) await simulation.recover();
+    // Only the operator of disasters copes with faults while the cluster grows.
+    const mustGrow = simulation.has('grown') && !scenario.hasDisasters;
+    if (new Dice(seed).chance(80) || mustGrow) await simulation.recover();
     for (let index = 0; index < (scenario.script?.length ?? scenario.steps); index++) {
       const given = scenario.script?.[index];
       const number = given?.number ?? index;
@@ -51,20 +48,19 @@ export async function simulate(plan: Plan): Promise<Outcome> {
       const own = new Dice(seed * 101 + number);
       if (without?.has(String(number))) continue;
       parts.push(String(number));
-      const { fault, machine, what, struck } = strike(simulation, own, given);
+      const { fault, machine, struck } = strike(simulation, own, given, `${number}. `);
       const drawnMs = own.exponential(scenario.stepMs);
       const durationMs = given?.durationMs ?? drawnMs;
       script.push({ number, fault, machine, durationMs });
-      note(`${number}. ${what}`);
       await simulation.run(durationMs, struck);
     }
-    note('everything works again');
+    simulation.note('everything works again');
     await simulation.recover();
-    note(simulation.describe());
+    simulation.note(simulation.describe());
     await simulation.finish();
     return outcome();
   } catch (error) {
-    note(simulation.describe());
+    simulation.note(simulation.describe());
     return outcome(error ?? new Error('failed with nothing'));
   }
 }

@@ -14,6 +14,17 @@ export const READERS = [
 ] as const;
 export type Reader = (typeof READERS)[number];
 
+/** How a cluster may be set up. A standby and an initial restore bring a backup with them. */
+export const FEATURES = [
+  'grown',
+  'auto-replace',
+  'initial restore',
+  'backup',
+  'standby',
+  'memory quota',
+] as const;
+export type Feature = (typeof FEATURES)[number];
+
 /** Short durations are as likely as long ones: many things are over soon, and elections are quick. */
 type Duration = readonly [shortestMs: number, longestMs: number];
 
@@ -30,7 +41,7 @@ export interface Step {
 
 /** What a cluster is like, and what may happen to it. */
 export interface Scenario {
-  /** How many members found it. */
+  /** How many members it has. They found it together, unless it is `grown` from the first. */
   readonly members: number;
   /** So many things go wrong, one after the other. */
   readonly steps: number;
@@ -57,6 +68,9 @@ export interface Scenario {
   readonly loadMs?: number;
   /** The members have a witness. One that is `meddled` with may be emptied, or switched off. */
   readonly witness?: 'kept' | 'meddled';
+  readonly features?: readonly Feature[];
+  /** Disks are lost and damaged without regard to the quorum. It needs `features`, be they none. */
+  readonly hasDisasters?: boolean;
   /** Options that are not left to chance. */
   readonly server?: Partial<ServerOptions>;
 }
@@ -67,6 +81,8 @@ export type Bias = Partial<Scenario>;
 const LONG_PERCENT = 5;
 const THEME_PERCENT = 20;
 const PAIR_PERCENT = 5;
+const FEATURES_PERCENT = 20;
+const DISASTERS_PERCENT = 0;
 /** Sometimes a member reads its keys for longer than an election takes: the others must not wait for it. */
 const SLOW_LOAD_PERCENT = 15;
 const SLOW_LOAD_MS = 1500;
@@ -83,10 +99,36 @@ export function scenarioOf(seed: number, bias: Bias = {}): Scenario {
   const theme = dice.chance(THEME_PERCENT) ? dice.pick(THEMES) : undefined;
   // With dice of its own, so that all else stays as it was.
   const loadMs = new Dice(seed ^ 0x10ad).chance(SLOW_LOAD_PERCENT) ? SLOW_LOAD_MS : 0;
+  const featureDice = new Dice(seed ^ 0xfea7);
+  const hasFeatures = featureDice.chance(FEATURES_PERCENT) && bias.members === undefined;
+  if (hasFeatures || bias.hasDisasters !== undefined) {
+    return { ...withFeatures({ ...chosen, loadMs }, featureDice, bias), ...bias };
+  }
   const pairDice = new Dice(seed ^ 0x2a1b);
   const isPair =
     bias.members === 2 || (bias.members === undefined && pairDice.chance(PAIR_PERCENT));
   return { ...chosen, loadMs, ...theme, ...(isPair && pair(pairDice)), ...bias };
+}
+
+/** Each is drawn by itself, so that all combinations occur. */
+function withFeatures(plain: Scenario, dice: Dice, bias: Bias): Scenario {
+  const isDrawn = dice.chance(DISASTERS_PERCENT);
+  const { hasDisasters = isDrawn } = bias;
+  const others = hasDisasters ? [] : plain.readers.filter((name) => name !== 'users');
+  return {
+    ...plain,
+    members: dice.pick([1, 1, 2, 2, 2, 3, 3, 3, 4, 5]) ?? 3,
+    features: FEATURES.filter(() => dice.chance(40)),
+    ...(dice.chance(50) && { witness: 'kept' }),
+    readers: dice.chance(25) ? [...others, 'users'] : others,
+    hasDisasters,
+    steps: dice.between(2, 6),
+    stepMs: [50, 4000],
+    faultMs: [50, 5000],
+    // These lives are long, so their clients are slow.
+    writers: 1,
+    longestPauseMs: hasDisasters ? 1000 : 300,
+  };
 }
 
 /** It takes time to give up the other member, and to take it back. */

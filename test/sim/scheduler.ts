@@ -58,8 +58,8 @@ export class Scheduler {
       this.#nowMs = next.atMs;
       this.happenings++;
       next.run();
+      await promisesSettled();
       if (this.#needsTurn || this.happenings % HAPPENINGS_PER_TURN === 0) await turnEnded();
-      else await promisesSettled();
       this.#needsTurn = false;
     }
     return true;

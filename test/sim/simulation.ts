@@ -5,11 +5,16 @@ import { DataDirectoryError } from '../../src/server/start/directory/errors.js';
 import { Dice } from '../durability/support/dice.js';
 import { Clients } from './clients.js';
 import type { Strike } from './disk.js';
-import { Invariants } from './invariants.js';
+import { Invariants, isDefect } from './invariants.js';
 import { SimMachine, type World } from './member.js';
 import { SimNetwork } from './network.js';
 import { Operator } from './operator.js';
-import type { Scenario } from './scenario.js';
+import { SimBucket } from './recovery/bucket.js';
+import { drill, untilReady } from './recovery/drill.js';
+import { Ledger } from './recovery/ledger.js';
+import { Rescuer } from './recovery/rescuer.js';
+import { Standbys } from './recovery/standbys.js';
+import type { Feature, Scenario } from './scenario.js';
 import { Scheduler } from './scheduler.js';
 import { serverOptions } from './server-options.js';
 import { Situations } from './situations.js';
@@ -17,6 +22,8 @@ import { SimWitness } from './witness.js';
 
 /** In so much virtual time a cluster whose machines all work must be of use again. */
 const RECOVERY_MS = 60_000;
+/** So much longer may it take if an operator has to come, and to add one member after the other. */
+const RESCUE_MS = 60_000;
 /** A fault that waits for a write may wait so long, and one that waits for anything else so long. */
 const LONGEST_WRITE_WAIT_MS = 1000;
 const LONGEST_WAIT_MS = 5000;
@@ -33,7 +40,7 @@ const MOST_RESTARTS = 5;
 export interface SimulationOptions {
   readonly seed: number;
   readonly scenario: Scenario;
-  readonly loggerOf: (name: string) => Logger;
+  readonly loggerOf: (name: string, time: Pick<Scheduler, 'nowMs'>) => Logger;
 }
 
 /** A cluster with its clients, in one process and in virtual time. The same seed gives the same lives. */
@@ -47,7 +54,17 @@ export class Simulation {
   readonly witness: SimWitness;
   readonly clients: Clients;
   readonly situations = new Situations();
-  readonly #founders: readonly SimMachine[];
+  readonly coverage = this.situations.coverage;
+  /** What has happened, line by line. */
+  readonly transcript: string[] = [];
+  /** The members that `--initial-cluster` lists at first. */
+  readonly founders: readonly SimMachine[];
+  /** Only lives with features have these. */
+  readonly bucket: SimBucket | undefined;
+  readonly standbys: readonly SimMachine[];
+  readonly rescuer: Rescuer | undefined;
+  readonly #ledger: Ledger | undefined;
+  readonly #members: readonly SimMachine[];
   /** Comes now and then. */
   readonly #guest: SimMachine;
   #isGuestThere = false;
@@ -55,7 +72,11 @@ export class Simulation {
   areFaultsOver = true;
   readonly #operator: Operator;
   readonly #invariants = new Invariants();
-  readonly #createMachine: (name: string, members: readonly string[]) => SimMachine;
+  readonly #createMachine: (
+    name: string,
+    members: readonly string[],
+    isSpare?: boolean,
+  ) => SimMachine;
   #spares = 0;
   /** The one that passes, and how much had happened before it. */
   #second = { endMs: 0, happenings: 0 };
@@ -64,43 +85,82 @@ export class Simulation {
     this.dice = new Dice(seed);
     const { dice, scheduler } = this;
     this.network = new SimNetwork(dice, scheduler);
-    this.witness = new SimWitness(dice, scheduler, (name) =>
-      this.machines.some((each) => each.name === name && (each.isInCare || isDamaged(each))),
+    this.witness = new SimWitness(
+      dice,
+      scheduler,
+      (name) =>
+        !scenario.hasDisasters &&
+        this.machines.some((each) => each.name === name && (each.isInCare || each.isDamaged)),
     );
     const world: World = {
-      witness: scenario.witness && this.witness,
       ...{ dice, scheduler, network: this.network, loadMs: scenario.loadMs },
       loggerOf: (machine) =>
-        this.situations.listen(machine, () => this.machines, loggerOf(machine.life)),
+        this.situations.listen(machine, () => this.machines, loggerOf(machine.life, scheduler)),
     };
     const names = Array.from({ length: scenario.members }, (_, index) => `m${index + 1}`);
     const learnerReads = seed % 2 === 0;
-    const server = { ...serverOptions(dice), learnerReads, ...scenario.server };
+    const replaces = scenario.features?.includes('auto-replace') && { autoReplace: true };
+    const server = { ...serverOptions(dice), learnerReads, ...replaces, ...scenario.server };
     this.scenario = { ...scenario, server };
-    this.#createMachine = (name, members) => {
+    const restoresAtFirst = this.has('initial restore');
+    const hasBackup = restoresAtFirst || this.has('backup') || this.has('standby');
+    this.bucket = hasBackup ? new SimBucket(dice, scheduler) : undefined;
+    const places = {
+      witness: scenario.witness && this.witness,
+      bucket: this.bucket,
+      restoresAtFirst,
+    };
+    this.#createMachine = (name, members, isSpare = false) => {
       const clockRate = 1 + (dice.below(2001) - 1000) / 1e5;
       const cluster = { initialMembers: members.map(memberAt), advertisePeerUrls: [urlOf(name)] };
       // In a third of the clusters, some machines rather lead than others.
       const leaderPriority = seed % 3 === 1 ? name.charCodeAt(name.length - 1) % 3 : 0;
       const options = { ...server, ...cluster, leaderPriority };
-      return new SimMachine({ name, clockRate, server: options }, world);
+      return new SimMachine(
+        { name, clockRate, server: options },
+        isSpare ? world : { ...world, ...places },
+      );
     };
-    this.#founders = names.map((name) => this.#createMachine(name, names));
+    const listed = this.has('grown') ? names.slice(0, 1) : names;
+    this.#members = names.map((name) => this.#createMachine(name, listed));
+    this.founders = this.#members.slice(0, listed.length);
+    for (const machine of this.#members.slice(listed.length)) {
+      machine.configure({ initialClusterState: 'existing', initialMembers: names.map(memberAt) });
+      machine.disable();
+    }
     this.#guest = this.#createMachine('guest', names);
     this.#operator = new Operator(() => this.machines, scheduler);
     for (const machine of this.machines) machine.start();
     this.clients = new Clients(() => this.machines, scenario, dice, scheduler);
+    this.standbys =
+      this.bucket && this.has('standby') ? new Standbys(this, this.bucket).machines : [];
+    this.#ledger = scenario.features && new Ledger(this);
+    this.rescuer = this.#ledger && new Rescuer(this, this.#ledger);
+  }
+
+  has(feature: Feature): boolean {
+    return this.scenario.features?.includes(feature) === true;
+  }
+
+  note(text: string): void {
+    this.transcript.push(`${this.scheduler.nowMs.toFixed(3)} ${text}`);
+  }
+
+  /** No member runs, and what comes next may lack writes of the past. */
+  beginHistory(): void {
+    this.#invariants.forgetHistory();
+    this.clients.forgetHistory();
   }
 
   /** Those of the cluster. */
   get machines(): readonly SimMachine[] {
-    return this.#isGuestThere ? [...this.#founders, this.#guest] : this.#founders;
+    return this.#isGuestThere ? [...this.#members, this.#guest] : this.#members;
   }
 
   /** A machine that belongs to no cluster yet. */
-  spareMachine(): SimMachine {
-    const name = `spare${++this.#spares}`;
-    return this.#createMachine(name, [name]);
+  spareMachine(kind = 'spare'): SimMachine {
+    const name = `${kind}${++this.#spares}`;
+    return this.#createMachine(name, [name], true);
   }
 
   /** Whether the others can do without this machine's disk: they all have theirs and have served, and no operator is at work. */
@@ -119,7 +179,7 @@ export class Simulation {
 
   #areFineWithout(machine: SimMachine): boolean {
     return this.machines.every(
-      (each) => !each.isInCare && (each === machine || (each.hasServed && !isDamaged(each))),
+      (each) => !each.isInCare && (each === machine || (each.hasServed && !each.isDamaged)),
     );
   }
 
@@ -128,6 +188,9 @@ export class Simulation {
     this.#invariants.check(this.machines);
     this.#checkPace();
     this.clients.check();
+    const failure = this.#ledger?.failure ?? this.rescuer?.failure;
+    if (failure !== undefined) throw failure;
+    for (const standby of this.standbys) if (isDefect(standby.failure)) throw standby.failure;
   }
 
   /** Throws if members keep each other busy with nothing. */
@@ -146,10 +209,13 @@ export class Simulation {
       isStruck = true;
     });
     const endMs = this.scheduler.nowMs + durationMs;
-    await this.scheduler.runUntil(() => {
-      this.check();
-      return isStruck && this.scheduler.nowMs >= endMs;
-    }, durationMs + LONGEST_WAIT_MS);
+    await this.scheduler.runUntil(
+      () => {
+        this.check();
+        return isStruck && this.scheduler.nowMs >= endMs;
+      },
+      durationMs + (this.scenario.hasDisasters ? RESCUE_MS : LONGEST_WAIT_MS),
+    );
   }
 
   /** Something happens to a machine in the middle of a write, unless faults are over by then. */
@@ -206,8 +272,10 @@ export class Simulation {
     this.areFaultsOver = true;
     this.network.healAll();
     this.witness.heal();
+    this.bucket?.heal();
     for (const machine of this.machines) {
-      if (!machine.hasWitness) machine.kill();
+      if (!machine.hasWitness || machine.isShortOfMemory) machine.kill();
+      machine.isShortOfMemory = false;
       machine.hasWitness = true;
       machine.disk.heal();
       machine.process?.goOn();
@@ -216,25 +284,31 @@ export class Simulation {
     const wanted = load.acknowledgedWrites + PROGRESS_WRITES;
     const restarts = new Map<SimMachine, number>();
     let restartAtMs = 0;
-    const isServing = await this.scheduler.runUntil(() => {
-      this.check();
-      if (this.scheduler.nowMs >= restartAtMs) {
-        restartAtMs = this.scheduler.nowMs + RESTART_MS;
-        for (const machine of this.machines) {
-          if (machine.isAlive || machine.isInCare) continue;
-          const count = restarts.get(machine) ?? 0;
-          assert.ok(count < MOST_RESTARTS, `a member does not start: ${this.describe()}`);
-          restarts.set(machine, count + 1);
-          this.#restart(machine);
+    const isServing = await this.scheduler.runUntil(
+      () => {
+        this.check();
+        // With disasters, members refuse to start until the operator comes; he has them restarted.
+        if (!this.scenario.hasDisasters && this.scheduler.nowMs >= restartAtMs) {
+          restartAtMs = this.scheduler.nowMs + RESTART_MS;
+          for (const machine of this.machines) {
+            if (machine.isAlive || machine.isInCare || machine.isDisabled) continue;
+            const count = restarts.get(machine) ?? 0;
+            assert.ok(count < MOST_RESTARTS, `a member does not start: ${this.describe()}`);
+            restarts.set(machine, count + 1);
+            this.#restart(machine);
+          }
         }
-      }
-      const areServing = this.machines.every(
-        (each) => each.service && !each.isInCare && !each.hasDamagedStore,
-      );
-      const isReady = ({ witnessStatus }: KvorumServer): boolean =>
-        witnessStatus === undefined || witnessStatus.state === 'ready';
-      return areServing && this.#all(isReady).every(Boolean) && load.acknowledgedWrites >= wanted;
-    }, RECOVERY_MS);
+        if (this.rescuer?.isDone === false) return false;
+        const areServing = this.machines.every(
+          (each) => each.service && !each.isInCare && !each.hasDamagedStore,
+        );
+        const isReady = ({ witnessStatus }: KvorumServer): boolean =>
+          witnessStatus === undefined ||
+          witnessStatus.state === (this.machines.length === 2 ? 'ready' : 'unused');
+        return areServing && this.#all(isReady).every(Boolean) && load.acknowledgedWrites >= wanted;
+      },
+      RECOVERY_MS + (this.scenario.hasDisasters ? RESCUE_MS : 0),
+    );
     assert.ok(isServing, `the cluster does not serve: ${this.describe()}`);
   }
 
@@ -243,7 +317,7 @@ export class Simulation {
     const { leases, backups } = this.clients;
     for (const client of leases) client.stop();
     let isStopped = false;
-    void this.clients.stopWriting().then(() => {
+    void Promise.all([this.clients.stopWriting(), this.#ledger?.stop()]).then(() => {
       isStopped = true;
     });
     await this.#reach(() => isStopped && backups.areDone, 'clients do not end');
@@ -266,6 +340,24 @@ export class Simulation {
     );
     this.clients.stopReading();
     await this.#reach(() => this.#all(isAtRest).every(Boolean), 'something is left of requests');
+    const ledger = this.#ledger;
+    if (ledger !== undefined) await this.#complete(untilReady(this, ledger), '/readyz is not ok');
+    this.rescuer?.stop();
+    const stops = this.machines.map((machine) => machine.stop());
+    await this.#complete(Promise.all(stops), 'a member does not stop');
+    if (ledger !== undefined) await this.#complete(drill(this, ledger), 'a restore does not end');
+  }
+
+  async #complete(work: Promise<unknown>, complaint: string): Promise<void> {
+    let isSettled = false;
+    const settled = (): void => {
+      isSettled = true;
+    };
+    work.then(settled, settled);
+    // The work may schedule nothing before its first promises are settled.
+    this.scheduler.after(0, () => {});
+    await this.#reach(() => isSettled, complaint);
+    await work;
   }
 
   #all<T>(see: (server: KvorumServer) => T): T[] {
@@ -302,8 +394,6 @@ export class Simulation {
   }
 }
 
-const isDamaged = (machine: SimMachine): boolean =>
-  machine.disk.isDamaged || machine.hasDamagedStore;
 const urlOf = (name: string): string => `http://${name}:2380`;
 const memberAt = (name: string): InitialMember => ({ name, peerUrls: [urlOf(name)] });
 

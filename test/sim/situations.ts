@@ -1,5 +1,6 @@
 import type { LogFields, Logger } from '../../src/base/logger.js';
 import type { SimMachine } from './member.js';
+import { Coverage } from './recovery/coverage.js';
 
 /** What a member logs in a rare situation, and what we call that. */
 const BY_MESSAGE: ReadonlyMap<string, string> = new Map([
@@ -58,10 +59,12 @@ export class Situations {
   readonly counts = new Map<string, number>(
     [...BY_MESSAGE.values(), FORWARDED, WHILE_COMPACTING, GUEST_LEADS].map((name) => [name, 0]),
   );
+  readonly coverage = new Coverage();
   /** The last compaction that each machine has finished. */
   readonly #compacted = new Map<SimMachine, unknown>();
 
   add(other: Situations): void {
+    this.coverage.add(other.coverage);
     for (const [name, count] of other.counts) this.#count(name, count);
   }
 
@@ -89,7 +92,15 @@ export class Situations {
     machines: () => readonly SimMachine[],
   ): void {
     if (message === 'finished scheduled compaction') this.#compacted.set(machine, fields?.revision);
-    else if (message === 'log starts to restore snapshot') {
+    else if (message === 'start plan') {
+      machine.plan = String(fields?.plan);
+      this.coverage.began(machine, machine.plan);
+    } else if (message === 'restarting local member') {
+      machine.logEnd = {
+        term: Number(fields?.['last-term']),
+        index: Number(fields?.['last-index']),
+      };
+    } else if (message === 'log starts to restore snapshot') {
       const revision = machine.server?.store.compactedRevision ?? 0;
       const isCompacting = revision > 0 && revision !== this.#compacted.get(machine);
       if (isCompacting) this.#count(WHILE_COMPACTING, 1);

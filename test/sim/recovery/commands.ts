@@ -1,0 +1,96 @@
+/** `etcdutl backup`, as a person uses it: again after a failure, with the options that its error names. */
+import { type Moment, readCatalog } from '../../../src/backup/index.js';
+import { restoreBackup } from '../../../src/server/backup/restore-backup.js';
+import { type Promoted, promoteStandby } from '../../../src/server/backup/standby/promote.js';
+import type { ServerOptions } from '../../../src/server/index.js';
+import { DATA_DIR, type SimMachine } from '../member.js';
+import { HIDDEN_STORAGE, OUTAGE_TEXT, type SimBucket } from './bucket.js';
+
+export type Founder = Pick<ServerOptions, 'name' | 'initialMembers' | 'initialClusterToken'>;
+
+const TARGETS = { dataDir: DATA_DIR, walDir: '' };
+
+function advisedBump(text: string): number | undefined {
+  const bump = /--bump-revision=(\d+)/.exec(text)?.[1];
+  return bump === undefined ? undefined : Number(bump);
+}
+
+/** Restores the members of one cluster. The first one prints the options for the others. */
+export class Restore {
+  readonly #bucket: SimBucket;
+  #moment: Moment = {};
+  #revisionBump: number | undefined;
+
+  constructor(bucket: SimBucket) {
+    this.#bucket = bucket;
+  }
+
+  /** One attempt. */
+  async run(machine: SimMachine): Promise<void> {
+    try {
+      const { unixMs, revision, revisionBump } = await this.#restore(machine);
+      this.#moment = { unixMs, expectedRevision: revision };
+      this.#revisionBump = revisionBump;
+    } catch (error) {
+      const text = String(error);
+      this.#revisionBump ??= advisedBump(text);
+      const time = /(?:--at=|the writes after |the writes between \S+ and )(\S+Z)/.exec(text)?.[1];
+      if (time !== undefined) this.#moment = { unixMs: Date.parse(time), ...this.#moment };
+      // It was killed before it could print its result.
+      if (/not empty/.test(text)) machine.loseDisk();
+      throw error;
+    }
+  }
+
+  #restore(machine: SimMachine): ReturnType<typeof restoreBackup> {
+    return machine.runCommand('backup restore', async (tools) => {
+      const storage = this.#bucket.storageFor(tools.clock);
+      const histories = await readCatalog(storage, tools.clock);
+      const pieces = histories.flatMap(({ bases, segments }) => [...bases, ...segments]);
+      const newestRevision = Math.max(0, ...pieces.map(({ revision }) => revision));
+      const choice = { moment: this.#moment, revisionBump: this.#revisionBump };
+      const options = { ...machine.options, ...TARGETS, ...choice, histories, newestRevision };
+      return restoreBackup(storage, options, tools);
+    });
+  }
+}
+
+/** Promotes the standbys of one cluster, likewise. */
+export class Promotion {
+  readonly #bucket: SimBucket;
+  #first: Promoted | undefined;
+  #revisionBump: number | undefined;
+  #isForced = false;
+
+  constructor(bucket: SimBucket) {
+    this.#bucket = bucket;
+  }
+
+  /** One attempt; false if this standby cannot become a member of that cluster. */
+  async run(standby: SimMachine, founder: Founder): Promise<boolean> {
+    try {
+      this.#first = await this.#promote(standby, founder);
+      this.#revisionBump = this.#first.revisionBump;
+      return true;
+    } catch (error) {
+      const text = String(error);
+      if (/has no store|not at --position|promoted already/.test(text)) return false;
+      this.#revisionBump ??= advisedBump(text);
+      // He waits for a backup that is away, and for a cluster that still writes.
+      this.#isForced ||=
+        /--force/.test(text) && !text.includes(OUTAGE_TEXT) && !/still writes/.test(text);
+      throw error;
+    }
+  }
+
+  #promote(standby: SimMachine, founder: Founder): Promise<Promoted> {
+    const isForced = this.#isForced;
+    const choice = { isForced, position: this.#first, revisionBump: this.#revisionBump };
+    const options = { ...founder, ...TARGETS, ...choice, timeoutMs: 0, handOver: async () => {} };
+    return standby.runCommand('backup promote', (tools) => {
+      // With --force, an outage would cost saved writes, as documented.
+      const storage = this.#bucket.storageFor(tools.clock, () => isForced);
+      return promoteStandby(options, { ...tools, storage, hiddenStorage: HIDDEN_STORAGE });
+    });
+  }
+}

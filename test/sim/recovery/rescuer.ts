@@ -1,0 +1,307 @@
+import { DataDirectoryError } from '../../../src/server/start/directory/errors.js';
+import { isDefect } from '../invariants.js';
+import type { LogEnd, SimMachine } from '../member.js';
+import type { Simulation } from '../simulation.js';
+import type { SimBucket } from './bucket.js';
+import { Promotion, Restore } from './commands.js';
+import { Growth } from './growth.js';
+import type { Ledger } from './ledger.js';
+
+const LOOK_MS = 200;
+const RESTART_MS = 1000;
+/** How long a cluster is out of service until he acts. */
+const LATE_MS = [1000, 15_000] as const;
+
+/** Another disaster has come, so he looks at everything anew. */
+class Overtaken extends Error {}
+
+/**
+ * The operator of docs/emergencies.md. He comes late, and leaves flags in place.
+ *
+ * - While a quorum answers, he replaces the machines that do not replace themselves.
+ * - If half of the machines are lost or damaged and no quorum answers, he forces the best survivor.
+ * - Without a survivor, he promotes the standbys or restores the backup.
+ *
+ * He does the last two once for each disaster, so a recovery that does not work fails the life.
+ */
+export class Rescuer {
+  failure: unknown;
+  readonly #simulation: Simulation;
+  readonly #ledger: Ledger;
+  readonly #growth: Growth;
+  #doing = '';
+  #disasters = 0;
+  /** The last disaster that he has acted on. */
+  #handled = 0;
+  #struckMs = 0;
+  #lateMs = 0;
+  #isRescuing = false;
+  #isStopped = false;
+  /** All disks were lost, and the members' flags must bring the cluster back. */
+  #expectsSelfHelp = false;
+
+  constructor(simulation: Simulation, ledger: Ledger) {
+    this.#simulation = simulation;
+    this.#ledger = ledger;
+    this.#growth = new Growth(simulation);
+    for (const machine of simulation.machines) if (machine.isDisabled) this.#growth.miss(machine);
+    this.#watch().catch((error: unknown) => {
+      this.failure = error;
+    });
+    if (simulation.scenario.hasDisasters) void this.#restartFailed();
+  }
+
+  get isDone(): boolean {
+    return this.#growth.missing.size === 0 && !this.#isRescuing && !this.#ledger.isSuspended;
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  /** Something was lost or damaged, without regard to the quorum. */
+  alert(): void {
+    const { scheduler, dice } = this.#simulation;
+    this.#disasters++;
+    this.#struckMs = scheduler.nowMs;
+    this.#lateMs = dice.between(...LATE_MS);
+    this.#expectsSelfHelp = false;
+  }
+
+  /** The machines lose their disks. Those that may be started without data keep their flags. */
+  loseDisks(chosen: readonly SimMachine[]): void {
+    const { machines } = this.#simulation;
+    const served = machines.filter(({ hasServed }) => hasServed);
+    // A member that has never served is no survivor.
+    const takesLast = served.length > 0 && served.every((each) => chosen.includes(each));
+    const lost = takesLast ? machines : chosen;
+    const isNamed = this.#backupNamesAll();
+    this.alert();
+    for (const machine of lost) {
+      machine.loseDisk();
+      this.#growth.miss(machine);
+    }
+    if (lost.length === machines.length) this.#lostAll();
+    else {
+      for (const machine of this.#growth.missing.keys()) {
+        if (!machine.hasServed && this.#wouldFound(machine, isNamed)) machine.disable();
+      }
+    }
+  }
+
+  #lostAll(): void {
+    const { machines, bucket } = this.#simulation;
+    const restores = this.#simulation.has('initial restore');
+    this.#acceptBackup();
+    this.#ledger.isSuspended = bucket?.hasBase === true && !restores;
+    this.#expectsSelfHelp =
+      restores &&
+      machines.every(
+        ({ isDisabled, options }) => !isDisabled && options.initialClusterState === 'new',
+      );
+  }
+
+  #backupNamesAll(): boolean {
+    const saved = this.#simulation.bucket?.savedKeys();
+    const { wholeSinceMs } = this.#growth;
+    return this.#ledger.owed.some(({ key, sentMs }) => sentMs > wholeSinceMs && saved?.has(key));
+  }
+
+  /** The two cases in which docs/cluster.md warns that members without data found an empty cluster. */
+  #wouldFound({ options }: SimMachine, isNamed: boolean): boolean {
+    const { initialClusterState, initialMembers, autoReplace } = options;
+    if (initialClusterState === 'existing') return false;
+    if (initialMembers.length === 1) return !isNamed;
+    if (autoReplace === true || this.#simulation.has('initial restore')) return false;
+    const blank = this.#simulation.machines.filter(({ hasServed }) => !hasServed);
+    return 2 * blank.length > initialMembers.length;
+  }
+
+  /** As a service manager does. */
+  async #restartFailed(): Promise<void> {
+    for (;;) {
+      await this.#simulation.scheduler.sleep(RESTART_MS);
+      if (this.#isStopped) return;
+      const { machines, areFaultsOver } = this.#simulation;
+      for (const machine of machines) {
+        if (!machine.isInCare && (areFaultsOver || machine.failure !== undefined)) machine.start();
+      }
+    }
+  }
+
+  async #watch(): Promise<void> {
+    const { scheduler, scenario } = this.#simulation;
+    while (scenario.hasDisasters || !this.isDone) {
+      await scheduler.sleep(LOOK_MS);
+      if (this.#isStopped) return;
+      const { machines } = this.#simulation;
+      if (this.isDone && machines.every(({ service }) => service)) continue;
+      if (scheduler.nowMs < this.#struckMs + this.#lateMs) continue;
+      const isGivenUp = this.#isRescuing || this.#ledger.isSuspended;
+      if (!isGivenUp && (await this.#growth.advance())) this.#setAsideRefused();
+      else if (isGivenUp || this.#isQuorumLost()) {
+        await this.#rescue().catch((error: unknown) => {
+          if (!(error instanceof Overtaken)) throw error;
+        });
+      }
+    }
+  }
+
+  /** As the refusal advises. */
+  #setAsideRefused(): void {
+    const refusing = this.#simulation.machines.filter(refusesData);
+    if (refusing.length > 0) this.loseDisks(refusing);
+  }
+
+  #isQuorumLost(): boolean {
+    const { machines, scheduler } = this.#simulation;
+    const { missing, answeredMs } = this.#growth;
+    if (this.#handled === this.#disasters) return false;
+    if (scheduler.nowMs < Math.max(answeredMs, this.#struckMs) + this.#lateMs) return false;
+    const asksForHelp = ({ failure }: SimMachine) => /--initial-restore/.test(String(failure));
+    if (this.#expectsSelfHelp && !machines.some(asksForHelp)) return false;
+    const sound = machines.filter((each) => !missing.has(each) && !each.isDamaged);
+    return 2 * sound.length <= machines.length;
+  }
+
+  async #rescue(): Promise<void> {
+    const { machines } = this.#simulation;
+    this.#isRescuing = true;
+    this.#note('stops all members');
+    this.#handled = this.#disasters;
+    for (const machine of machines) machine.disable();
+    await this.#until(() => machines.every(({ isInCare }) => !isInCare));
+    const survivor = this.#ledger.isSuspended ? undefined : await this.#findSurvivor();
+    for (const machine of machines) {
+      if (machine === survivor?.machine) continue;
+      machine.loseDisk();
+      this.#growth.miss(machine);
+    }
+    await (survivor === undefined ? this.#beginAnew() : this.#force(survivor.machine, survivor));
+    this.#isRescuing = false;
+  }
+
+  /** Starts each one, to read where its log ends. */
+  async #findSurvivor(): Promise<(LogEnd & { machine: SimMachine }) | undefined> {
+    const found: (LogEnd & { machine: SimMachine })[] = [];
+    for (const machine of this.#simulation.machines) {
+      if (!machine.hasServed || machine.hasDamagedStore) continue;
+      this.#note(`looks at ${machine.name}`);
+      machine.enable();
+      const isOver = () =>
+        machine.server !== undefined || refusesData(machine) || machine.hasDamagedStore;
+      await this.#until(isOver, 1);
+      const { server, logEnd } = machine;
+      const isMember = server?.cluster.isRemoved(server.memberId) === false;
+      if (isMember && logEnd !== undefined) found.push({ machine, ...logEnd });
+      machine.disable();
+    }
+    return found.sort((a, b) => b.term - a.term || b.index - a.index)[0];
+  }
+
+  async #force(survivor: SimMachine, end: LogEnd): Promise<void> {
+    const { machines } = this.#simulation;
+    this.#ledger.keepOnly(({ term, index }) => term <= end.term && index <= end.index);
+    this.#simulation.beginHistory();
+    this.#growth.missing.delete(survivor);
+    const startOthers = (): void => {
+      for (const machine of machines) if (!this.#wouldFound(machine, false)) machine.enable();
+    };
+    //ONCE
+    this.#note(`starts ${survivor.name} with --force-new-cluster`);
+    survivor.configure({ forceNewCluster: true });
+    survivor.enable();
+    try {
+      await this.#until(() => survivor.service !== undefined);
+    } finally {
+      // Its process keeps the flag.
+      survivor.configure({ forceNewCluster: false });
+    }
+    startOthers();
+  }
+
+  /** The founders get their first flags again, so the cluster has the same id. */
+  async #beginAnew(): Promise<void> {
+    const { founders, bucket, witness } = this.#simulation;
+    this.#acceptBackup();
+    this.#ledger.isSuspended = false;
+    const initialMembers = founders.map(({ name, peerUrl }) => ({ name, peerUrls: [peerUrl] }));
+    for (const each of founders) each.configure({ initialClusterState: 'new', initialMembers });
+    if (bucket?.hasBase !== true) {
+      this.#note('founds an empty cluster');
+      bucket?.empty();
+      witness.empty();
+    } else if (!(await this.#promote(bucket))) {
+      const restore = new Restore(bucket);
+      for (const each of founders)
+        await this.#insist(`restores ${each.name}`, () => restore.run(each));
+    }
+    for (const machine of founders) {
+      // What a command has said is done is durable.
+      machine.losePower();
+      this.#growth.missing.delete(machine);
+      machine.enable();
+    }
+  }
+
+  /** The standbys take the founders' addresses, and new ones are set up. */
+  async #promote(bucket: SimBucket): Promise<boolean> {
+    const { founders, standbys } = this.#simulation;
+    if (standbys.length === 0) return false;
+    const promotion = new Promotion(bucket);
+    const pairs = standbys.map((standby, at) => ({ standby, founder: founders[at] as SimMachine }));
+    const disks = [];
+    try {
+      for (const { standby, founder } of pairs) {
+        const promote = (): Promise<boolean> => promotion.run(standby, founder.options);
+        if (!(await this.#insist(`promotes ${standby.name}`, promote))) return false;
+        disks.push({ founder, disk: standby.disk });
+        standby.loseDisk();
+      }
+    } finally {
+      for (const standby of standbys) standby.loseDisk();
+    }
+    for (const { founder, disk } of disks) founder.disk = disk;
+    return true;
+  }
+
+  #acceptBackup(): void {
+    const saved = this.#simulation.bucket?.savedKeys();
+    this.#ledger.keepOnly(({ key }) => saved?.has(key) === true);
+    this.#simulation.beginHistory();
+  }
+
+  async #insist<Result>(what: string, attempt: () => Promise<Result>): Promise<Result> {
+    this.#note(what);
+    for (;;) {
+      try {
+        const result = await attempt();
+        await this.#pause(0);
+        return result;
+      } catch (error) {
+        if (error instanceof Overtaken || isDefect(error)) throw error;
+        this.#note(`${what} again, after ${String(error)}`);
+      }
+      await this.#pause(RESTART_MS);
+    }
+  }
+
+  async #until(isReached: () => boolean, firstMs = LOOK_MS): Promise<void> {
+    for (let pauseMs = firstMs; !isReached(); pauseMs = Math.min(pauseMs + 1, LOOK_MS)) {
+      await this.#pause(pauseMs);
+    }
+  }
+
+  async #pause(durationMs: number): Promise<void> {
+    await this.#simulation.scheduler.sleep(durationMs);
+    if (this.#handled !== this.#disasters) throw new Overtaken();
+  }
+
+  #note(doing: string): void {
+    if (doing !== this.#doing) this.#simulation.note(`the operator ${doing}`);
+    this.#doing = doing;
+  }
+}
+
+const refusesData = (machine: SimMachine): boolean =>
+  machine.failure instanceof DataDirectoryError && machine.isDamaged;
