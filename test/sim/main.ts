@@ -12,6 +12,7 @@
  */
 import { parseArgs } from 'node:util';
 import { type Logger, silentLogger } from '../../src/base/logger.js';
+import { PLAN_KINDS } from '../../src/server/start/plan.js';
 import { FAULT_NAMES } from './faults.js';
 import { keep, readKept } from './kept.js';
 import { COMMANDS } from './recovery/coverage.js';
@@ -90,7 +91,7 @@ for (; lives < most && performance.now() < endMs; lives++) {
 }
 if (most > 1) {
   for (const [name, times] of situations.counts) console.log(`${times}`.padStart(8), name);
-  console.log(situations.coverage.report([...COMMANDS], FAULT_NAMES).join('\n'));
+  console.log(situations.coverage.report([...PLAN_KINDS, ...COMMANDS], FAULT_NAMES).join('\n'));
   const step = every === 1 ? '' : `, every ${every}.`;
   console.log(`${lives} seeds from ${first} on${step}, ${failures} failed`);
 }

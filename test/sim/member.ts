@@ -42,6 +42,8 @@ export interface Tools {
 export interface LogEnd {
   readonly term: number;
   readonly index: number;
+  /** For `--force-new-cluster-once`. */
+  readonly occasion: string;
 }
 
 export interface World {
@@ -53,6 +55,8 @@ export interface World {
   readonly bucket?: SimBucket | undefined;
   /** The bucket is also the `--initial-restore-url`, which is optional. */
   readonly restoresAtFirst?: boolean;
+  /** Backup and witness always answer a lone founder without data, which would found an empty cluster otherwise. */
+  readonly sparesLoneFounders?: boolean;
   /** How long a member takes to read its keys. */
   readonly loadMs: number | undefined;
   /** Where the member on a machine logs to. */
@@ -238,10 +242,11 @@ export class SimMachine {
             { ...tools, storage: bucket.storageFor(life), hiddenStorage: HIDDEN_STORAGE },
           )
         : this.#options.restorerOf?.(tools.disk, life);
-    const records = this.hasWitness ? witness?.recordsFor(this.name, life) : undefined;
-    // If its only source is away, a lone founder founds an empty cluster, as documented.
     const isSpared = (): boolean =>
-      !restoresAtFirst && !this.hasServed && options.initialMembers.length === 1;
+      this.#world.sparesLoneFounders === true &&
+      !this.hasServed &&
+      options.initialMembers.length === 1;
+    const records = this.hasWitness ? witness?.recordsFor(this.name, life, isSpared) : undefined;
     return {
       ...{ ...tools, network, ...(restorer && { restorer }) },
       ...(bucket && { backup: bucket.storageFor(life, isSpared) }),

@@ -109,6 +109,7 @@ export class Simulation {
       witness: scenario.witness && this.witness,
       bucket: this.bucket,
       restoresAtFirst,
+      sparesLoneFounders: this.has('grown') && !restoresAtFirst,
     };
     this.#createMachine = (name, members, isSpare = false) => {
       const clockRate = 1 + (dice.below(2001) - 1000) / 1e5;

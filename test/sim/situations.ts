@@ -14,7 +14,6 @@ const BY_MESSAGE: ReadonlyMap<string, string> = new Map([
   ['the store is damaged', 'a running member finds damage'],
   ['repaired the store', 'a store is repaired'],
   ['sending the state to a member whose store is damaged', 'a member helps with a repair'],
-  ['no member has sent its state', 'a repair waits for the others'],
   ['ignored snapshot', 'a snapshot brings nothing new'],
   ['replace the unstable entries', 'entries are replaced before they are durable'],
   ['found conflict', 'entries of a former leader are replaced'],
@@ -99,6 +98,7 @@ export class Situations {
       machine.logEnd = {
         term: Number(fields?.['last-term']),
         index: Number(fields?.['last-index']),
+        occasion: String(fields?.occasion),
       };
     } else if (message === 'log starts to restore snapshot') {
       const revision = machine.server?.store.compactedRevision ?? 0;

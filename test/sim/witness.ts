@@ -20,6 +20,8 @@ export class SimWitness {
   /** So many reads are answered with an earlier record, as by a cache. */
   stalePercent = 0;
   ignoresConditions = false;
+  /** Those that have not arrived yet. */
+  callsUnderWay = 0;
   /** All that the record has been, the present last. */
   readonly history: VersionedRecord[] = [];
   readonly #dice: Dice;
@@ -59,11 +61,14 @@ export class SimWitness {
   }
 
   /** What a process calls. A call that is under way arrives even if the process has given up or ended. */
-  recordsFor(machine: string, life: Life): ConditionalRecords {
+  recordsFor(machine: string, life: Life, isSpared = (): boolean => false): ConditionalRecords {
     const call = <Result>(signal: AbortSignal | undefined, serve: () => Result): Promise<Result> =>
       new Promise((resolve, reject) => {
+        if (isSpared()) return void life.later(1, () => resolve(serve()));
+        this.callsUnderWay++;
         signal?.addEventListener('abort', () => reject(signal.reason));
         this.#scheduler.after(this.#dice.between(1, this.requestMs), () => {
+          this.callsUnderWay--;
           if (this.cutOff.has(machine)) return;
           const answerMs = this.#dice.between(1, this.answerMs);
           if (this.isAway) {

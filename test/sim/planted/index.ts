@@ -3,6 +3,7 @@ import { KNOWN_BUGS } from './known.js';
 import { LEASE_BUGS } from './leases.js';
 import type { PlantedBug } from './plant.js';
 import { RAFT_BUGS } from './raft.js';
+import { START_BUGS } from './starts.js';
 import { STORAGE_BUGS } from './storage.js';
 import { WATCH_BUGS } from './watches.js';
 import { WITNESS_BUGS } from './witness.js';
@@ -15,5 +16,6 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
   ...LEASE_BUGS,
   ...WATCH_BUGS,
   ...WITNESS_BUGS,
+  ...START_BUGS,
   ...KNOWN_BUGS,
 };

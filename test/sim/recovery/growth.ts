@@ -87,7 +87,8 @@ export class Growth {
     if (isListed && machine.server?.isVoter && machine.server.hasHadLeader) return true;
     if (autoReplace !== true || (learnerReads && initialClusterState === 'existing')) return false;
     const others = this.#simulation.machines.filter((each) => !this.missing.has(each));
-    const known = others.filter((other) => initialMembers.length === 1 || lists(machine, other));
+    const asksBackup = initialMembers.length === 1 && this.#simulation.bucket !== undefined;
+    const known = others.filter((other) => asksBackup || lists(machine, other));
     return known.some((other) => isListed || lists(other, machine));
   }
 }

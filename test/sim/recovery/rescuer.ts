@@ -75,7 +75,7 @@ export class Rescuer {
     // A member that has never served is no survivor.
     const takesLast = served.length > 0 && served.every((each) => chosen.includes(each));
     const lost = takesLast ? machines : chosen;
-    const isNamed = this.#backupNamesAll();
+    const isNamed = this.#simulation.bucket ? this.#backupNamesAll() : this.#witnessNamesAll();
     this.alert();
     for (const machine of lost) {
       machine.loseDisk();
@@ -105,6 +105,12 @@ export class Rescuer {
     const saved = this.#simulation.bucket?.savedKeys();
     const { wholeSinceMs } = this.#growth;
     return this.#ledger.owed.some(({ key, sentMs }) => sentMs > wholeSinceMs && saved?.has(key));
+  }
+
+  #witnessNamesAll(): boolean {
+    const { machines, witness } = this.#simulation;
+    const areReady = machines.every(({ server }) => server?.witnessStatus?.state === 'ready');
+    return areReady && witness.record?.members.length === 2 && witness.callsUnderWay === 0;
   }
 
   /** The two cases in which docs/cluster.md warns that members without data found an empty cluster. */
@@ -207,7 +213,13 @@ export class Rescuer {
     const startOthers = (): void => {
       for (const machine of machines) if (!this.#wouldFound(machine, false)) machine.enable();
     };
-    //ONCE
+    if (this.#simulation.dice.chance(50)) {
+      this.#note(`starts all with --force-new-cluster-once=${end.occasion}`);
+      for (const machine of machines) machine.configure({ forceNewClusterOnce: end.occasion });
+      survivor.enable();
+      startOthers();
+      return await this.#until(() => survivor.service !== undefined);
+    }
     this.#note(`starts ${survivor.name} with --force-new-cluster`);
     survivor.configure({ forceNewCluster: true });
     survivor.enable();

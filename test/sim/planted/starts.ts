@@ -1,0 +1,32 @@
+/** What has gone wrong where two ways to start meet. */
+import { InitialRestore } from '../../../src/server/start/initial-restore.js';
+import { Restarts } from '../../../src/server/start/restarts.js';
+import { instead, type PlantedBug } from './plant.js';
+
+const { run } = Restarts.prototype;
+
+export const START_BUGS: Readonly<Record<string, PlantedBug>> = {
+  'a repair forces a new cluster again': {
+    plant: instead(Restarts.prototype, 'run', {
+      value(this: Restarts, startOnce: Parameters<typeof run>[0]) {
+        return run.call(this, () => {
+          this.hasOpened = false;
+          return startOnce();
+        });
+      },
+    }),
+    bias: {
+      ...{ hasDisasters: true, members: 3, features: [], steps: 3, leaderPercent: 100 },
+      faults: { 'most disks are lost': 1, 'its store is damaged, and the others are silent': 1 },
+    },
+  },
+  'a founder restores the backup beside the cluster that has grown from it': {
+    plant: instead(InitialRestore.prototype, 'savedCluster', {
+      value: async () => ({ members: [], newestPiece: '' }),
+    }),
+    bias: {
+      ...{ hasDisasters: true, members: 3, features: ['grown', 'initial restore'], steps: 2 },
+      faults: { 'its disk is lost, and the others are silent': 1 },
+    },
+  },
+};
