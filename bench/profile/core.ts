@@ -65,7 +65,6 @@ export async function profileCore(options: BenchOptions): Promise<void> {
       await profileWorkload(methods, workload, options);
     }
   } finally {
-    service.stop();
     await server.stop();
   }
 }

@@ -42,10 +42,9 @@ export interface RpcDependencies {
   readonly auditLogPath?: string | undefined;
 }
 
-/** All gRPC methods of a member, and the function that stops them. */
+/** All gRPC methods of a member. */
 export interface RpcService {
   readonly methods: readonly RpcMethod[];
-  stop(): void;
 }
 
 export function createRpcService(
@@ -62,7 +61,7 @@ export function createRpcService(
   const { electionTicks, tickMs } = server.options;
   const hasLeader = (): boolean => server.leaderId !== 0n;
   const watch = new LeaderWatch({
-    clock,
+    clock: server.scope,
     hasLeader,
     hasRecentLeader: () => server.hasRecentLeader,
     electionTimeoutMs: electionTicks * tickMs,
@@ -77,7 +76,7 @@ export function createRpcService(
   const methods = [
     ...kvMethods(server, headers, clock),
     ...watchMethods(server, headers, clock, limits.watches),
-    ...leaseMethods(server, headers, server.leases.requests, clock, limits.leases),
+    ...leaseMethods(server, headers, server.leases.requests, server.scope, limits.leases),
     ...clusterMethods(server, headers),
     ...maintenanceMethods(server, headers, { clock, serving }),
     ...concurrencyMethods(server, headers, limits),
@@ -91,7 +90,6 @@ export function createRpcService(
       (inner, wrap) => wrap?.(inner) ?? inner,
       methods,
     ),
-    stop: () => watch.stop(),
   };
 }
 

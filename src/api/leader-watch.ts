@@ -24,7 +24,6 @@ export class LeaderWatch {
   readonly #dependencies: LeaderWatchDependencies;
   readonly #calls = new Set<StreamCall>();
   #leaderlessChecks = 0;
-  #cancel: (() => void) | undefined;
 
   constructor(dependencies: LeaderWatchDependencies) {
     this.#dependencies = dependencies;
@@ -32,11 +31,7 @@ export class LeaderWatch {
 
   start(): void {
     const { clock, electionTimeoutMs } = this.#dependencies;
-    this.#cancel = clock.setInterval(() => this.#check(), electionTimeoutMs);
-  }
-
-  stop(): void {
-    this.#cancel?.();
+    clock.setInterval(() => this.#check(), electionTimeoutMs);
   }
 
   /** Whether this member knows a leader. */

@@ -1,10 +1,10 @@
-import type { Clock } from '../base/clock.js';
 import { EtcdError } from '../base/errors.js';
+import { backOffMs, type Scope } from '../base/scope.js';
 
 /** After this many wrong passwords in a row, attempts are delayed. Fewer are treated as typing errors. */
 export const UNDELAYED_FAILURES = 5;
-const FIRST_PAUSE_MS = 200;
 export const MAX_PAUSE_MS = 3000;
+const PAUSES = { firstMs: 200, longestMs: MAX_PAUSE_MS };
 /** Limit of waiting attempts from one source; a client that sends more is guessing. */
 export const MAX_WAITING = 10;
 /** Limit of sources whose failures are remembered. Beyond that, the oldest are forgotten. */
@@ -25,13 +25,11 @@ interface Source {
  * addresses.
  */
 export class LoginThrottle {
-  readonly #clock: Clock;
+  readonly #scope: Scope;
   readonly #sources = new Map<string, Source>();
-  /** Cancel functions of the waiting attempts. Their timers keep the process alive. */
-  readonly #cancels = new Set<() => void>();
 
-  constructor(dependencies: { readonly clock: Clock }) {
-    this.#clock = dependencies.clock;
+  constructor(dependencies: { readonly scope: Scope }) {
+    this.#scope = dependencies.scope;
   }
 
   /** Resolves when the attempt may start. Rejects with EtcdError RequestTooManyRequests if too many wait. */
@@ -39,34 +37,17 @@ export class LoginThrottle {
     const source = this.#sources.get(nameOf(address, userName));
     if (source === undefined || source.failures < UNDELAYED_FAILURES) return;
     if (source.waiting >= MAX_WAITING) throw new EtcdError('RequestTooManyRequests');
-    const nowMs = this.#clock.nowMs();
+    const nowMs = this.#scope.nowMs();
     const startMs = Math.max(nowMs, source.nextMs);
     source.nextMs = startMs + pauseMs(source.failures);
     if (startMs === nowMs) return;
     source.waiting++;
-    await this.#pause(startMs - nowMs);
+    await this.#scope.sleep(startMs - nowMs);
     source.waiting--;
   }
 
-  /** Ends all waits. */
-  stop(): void {
-    for (const cancel of this.#cancels) cancel();
-  }
-
-  #pause(durationMs: number): Promise<void> {
-    return new Promise((resolve) => {
-      const over = (): void => {
-        cancelTimer();
-        this.#cancels.delete(over);
-        resolve();
-      };
-      const cancelTimer = this.#clock.setTimeout(over, durationMs);
-      this.#cancels.add(over);
-    });
-  }
-
   failed(address: string, userName: string): void {
-    const nowMs = this.#clock.nowMs();
+    const nowMs = this.#scope.nowMs();
     const name = nameOf(address, userName);
     const source = this.#sources.get(name) ?? { failures: 0, waiting: 0, nextMs: 0, lastMs: 0 };
     source.failures++;
@@ -89,6 +70,5 @@ export class LoginThrottle {
 const nameOf = (address: string, userName: string): string => `${address} ${userName}`;
 
 function pauseMs(failures: number): number {
-  if (failures < UNDELAYED_FAILURES) return 0;
-  return Math.min(MAX_PAUSE_MS, FIRST_PAUSE_MS * 2 ** (failures - UNDELAYED_FAILURES));
+  return backOffMs(PAUSES, Math.max(0, failures + 1 - UNDELAYED_FAILURES));
 }

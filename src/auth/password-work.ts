@@ -1,7 +1,7 @@
 import { availableParallelism } from 'node:os';
 import { Worker } from 'node:worker_threads';
-import type { Clock } from '../base/clock.js';
 import { EtcdError, GrpcCode, RpcError } from '../base/errors.js';
+import type { Scope } from '../base/scope.js';
 import { Semaphore } from '../base/semaphore.js';
 
 /** A task for a worker thread. */
@@ -73,14 +73,17 @@ class Thread {
  * second. A few run at a time, some wait, and further ones are refused.
  */
 export class PasswordWork {
-  readonly #clock: Clock;
+  readonly #scope: Scope;
   readonly #slots = new Semaphore(MAX_THREADS, MAX_WAITING);
   readonly #idle: Thread[] = [];
   readonly #busy = new Set<Thread>();
-  #isStopped = false;
 
-  constructor(dependencies: { readonly clock: Clock }) {
-    this.#clock = dependencies.clock;
+  constructor(dependencies: { readonly scope: Scope }) {
+    this.#scope = dependencies.scope;
+    // Unfinished tasks fail with `Stopped`.
+    this.#scope.onClose(() => {
+      for (const thread of [...this.#idle.splice(0), ...this.#busy]) thread.end();
+    });
   }
 
   /**
@@ -101,16 +104,10 @@ export class PasswordWork {
     return isCorrect;
   }
 
-  /** Ends all threads. Unfinished tasks fail with `Stopped`. */
-  stop(): void {
-    this.#isStopped = true;
-    for (const thread of [...this.#idle.splice(0), ...this.#busy]) thread.end();
-  }
-
   async #run(task: PasswordTask): Promise<PasswordAnswer> {
     if (!(await this.#slots.take())) throw new EtcdError('RequestTooManyRequests');
     try {
-      if (this.#isStopped) throw new EtcdError('Stopped');
+      this.#scope.signal.throwIfAborted();
       return await this.#runInThread(task);
     } finally {
       this.#slots.release();
@@ -123,7 +120,7 @@ export class PasswordWork {
     idle?.cancelEnd();
     const thread = idle === undefined || idle.isOver ? new Thread() : idle;
     this.#busy.add(thread);
-    const cancelTimeout = this.#clock.setTimeout(() => thread.end(), MAX_TASK_MS);
+    const cancelTimeout = this.#scope.setTimeout(() => thread.end(), MAX_TASK_MS);
     try {
       return await thread.ask(task);
     } finally {
@@ -135,7 +132,7 @@ export class PasswordWork {
 
   /** Keeps an idle thread for a while, for the next task. */
   #keep(thread: Thread): void {
-    thread.cancelEnd = this.#clock.setTimeout(() => {
+    thread.cancelEnd = this.#scope.setTimeout(() => {
       this.#idle.splice(this.#idle.indexOf(thread), 1);
       thread.end();
     }, IDLE_MS);

@@ -25,10 +25,6 @@ export class CoarseTime {
     return this.#nowMs;
   }
 
-  stop(): void {
-    this.#ticks.stop();
-  }
-
   #tick(): boolean {
     this.#nowMs = this.#clock.nowMs();
     const wasAsked = this.#isAsked;

@@ -45,7 +45,7 @@ export async function createClientService(
   dependencies: ServeDependencies,
 ): Promise<{ grpc: GrpcService; openGateway: OpenGateway }> {
   const { logger, clock, http } = dependencies;
-  const { methods, stop } = observedMethods(server, config, dependencies);
+  const { methods } = observedMethods(server, config, dependencies);
   const maxReceiveBytes = config.maxRequestBytes + RECEIVE_MARGIN_BYTES;
   const certificatesNameUsers = config.clientTls.clientCertAuth;
   const memory = new MemoryBudget(DEFAULT_HTTP2_LIMITS.maxMemoryBytes);
@@ -72,7 +72,6 @@ export async function createClientService(
   const grpc = {
     carrier,
     http: config.listenClientHttpUrls.length === 0 ? http.clients : undefined,
-    stop,
     hasPendingCalls: () => http.hasPendingCalls,
     certificatesNameUsers,
   };

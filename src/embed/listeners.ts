@@ -33,7 +33,6 @@ interface Answerers {
   readonly http2: Carrier | undefined;
   /** HTTP/2 without gRPC; undefined: not supported on these listeners. */
   readonly plainHttp2: (() => Http2Server) | undefined;
-  readonly stop: () => void;
   /** Whether some calls are not answered yet. */
   readonly hasPendingCalls?: () => boolean;
   /** Whether the certificates of clients identify users. */
@@ -41,8 +40,7 @@ interface Answerers {
 }
 
 /** What answers on the client port. */
-export interface GrpcService
-  extends Pick<Answerers, 'stop' | 'hasPendingCalls' | 'certificatesNameUsers'> {
+export interface GrpcService extends Pick<Answerers, 'hasPendingCalls' | 'certificatesNameUsers'> {
   readonly carrier: Carrier;
   /** Undefined if plain HTTP has listeners of its own. */
   readonly http: HttpService | undefined;
@@ -167,7 +165,7 @@ export class Listeners {
   serveHttp(service: HttpService): void {
     const http1 = createHttp1Server(service);
     const plainHttp2 = plainHttp2ServerOf(service);
-    this.#serve({ http1, http2: undefined, plainHttp2, stop() {}, certificatesNameUsers: false });
+    this.#serve({ http1, http2: undefined, plainHttp2, certificatesNameUsers: false });
   }
 
   /** Serves other members. */
@@ -178,7 +176,6 @@ export class Listeners {
       http1,
       http2: undefined,
       plainHttp2: undefined,
-      stop() {},
       certificatesNameUsers: false,
     });
   }
@@ -188,7 +185,6 @@ export class Listeners {
    * answered.
    */
   async close(): Promise<void> {
-    this.#answerers?.stop();
     await this.#answerers?.http2?.drain(DRAIN_TIMEOUT_MS, this.#answerers.hasPendingCalls);
     this.#answerers?.http1?.closeAllConnections();
     this.#answerers?.http1?.close();

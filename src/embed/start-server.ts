@@ -172,10 +172,9 @@ async function serve(
   const backup = storage && startBackup(storage, config, { server, clock, logger });
   void server.stopped.then(() => backup?.stop());
   const http = new MemberHttp(httpOptions(config), {
-    ...{ server, backup, clock },
+    ...{ server, backup, clock: server.scope },
     logger: logger.child('http'),
   });
-  void server.stopped.then(() => http.stop());
   if (config.enablePprof) serveProfiles(config, http, server, tools);
   sockets.metrics.serveHttp({ handler: http.metricsHandler });
   // 6. Wait for a leader, then serve clients.

@@ -101,11 +101,6 @@ export class MemberHttp {
     this.#profiles = profiles;
   }
 
-  stop(): void {
-    this.#calls.stop();
-    this.#roundTrips.stop();
-  }
-
   /** Created, with its library loaded, when the metrics are requested for the first time. */
   async #createRegistry(features: readonly FeatureState[]): Promise<MetricsRegistry> {
     const { MetricsRegistry } = await import('./metrics/registry.js');

@@ -199,7 +199,7 @@ export class Cluster {
         this.#setWitness(voterCount === 2 ? change.witness : { ...change.witness, epoch: 0 });
         break;
     }
-    // Should the same two be the only voters again, their record knows nothing of the time between.
+    // A change of the voters ends the epoch: the record would be outdated if the same pair returned.
     const { witness } = this;
     if (witness !== undefined && this.votingMembers().length !== voterCount) {
       this.#setWitness({ ...witness, epoch: 0 });

@@ -1,11 +1,11 @@
-import type { Clock } from '../base/clock.js';
+import type { Scope } from '../base/scope.js';
 import { type Message, MessageType } from '../raft/index.js';
 
 /** At most this many messages are passed on together. */
 const MAX_BATCH_LENGTH = 4096;
 
 export interface InboxDependencies {
-  readonly clock: Clock;
+  readonly scope: Scope;
   receive(messages: readonly Message[]): void;
 }
 
@@ -18,36 +18,29 @@ export class Inbox {
   readonly #dependencies: InboxDependencies;
   #messages: Message[] = [];
   #isScheduled = false;
-  #isStopped = false;
 
   constructor(dependencies: InboxDependencies) {
     this.#dependencies = dependencies;
   }
 
   add(message: Message): void {
-    if (this.#isStopped) return;
     this.#messages.push(message);
     if (this.#messages.length >= MAX_BATCH_LENGTH) {
       this.#deliver();
     } else if (!this.#isScheduled) {
       this.#isScheduled = true;
       // This runs after all readable sockets were read, and before the event loop waits again.
-      this.#dependencies.clock.setImmediate(() => {
+      this.#dependencies.scope.setImmediate(() => {
         this.#isScheduled = false;
         this.#deliver();
       });
     }
   }
 
-  stop(): void {
-    this.#isStopped = true;
-    this.#messages = [];
-  }
-
   #deliver(): void {
     const batch = this.#messages;
-    if (batch.length === 0) return;
     this.#messages = [];
+    if (batch.length === 0 || this.#dependencies.scope.isClosed) return;
     orderAppends(batch);
     this.#dependencies.receive(batch);
   }

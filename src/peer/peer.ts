@@ -105,11 +105,7 @@ export class Peer {
   }
 
   stop(): void {
-    for (const reader of this.#readers) reader.stop();
     for (const writer of Object.values(this.#writers)) writer.stop();
-    this.#pipeline.stop();
-    this.#snapshots.stop();
-    this.#prober.stop();
     this.#scope.close();
   }
 }
@@ -144,7 +140,6 @@ export class Remote {
   }
 
   stop(): void {
-    this.#pipeline.stop();
     this.#scope.close();
   }
 }

@@ -30,7 +30,6 @@ export class Pipeline {
   readonly #scope: RequestScope;
   #waiting: Message[] = [];
   #activeCount = 0;
-  #isStopped = false;
 
   constructor(peerId: NodeId, dependencies: PipelineDependencies) {
     this.#peerId = peerId;
@@ -42,7 +41,7 @@ export class Pipeline {
 
   /** Queues `message`; returns false if too many are waiting. */
   enqueue(message: Message): boolean {
-    if (this.#isStopped) return false;
+    if (this.#scope.isClosed) return false;
     if (this.#activeCount < CONCURRENT_POSTS) {
       this.#activeCount++;
       void this.#work(message);
@@ -53,15 +52,10 @@ export class Pipeline {
     return true;
   }
 
-  stop(): void {
-    this.#isStopped = true;
-    this.#waiting = [];
-  }
-
   async #work(first: Message): Promise<void> {
     for (
       let message: Message | undefined = first;
-      message !== undefined;
+      message !== undefined && !this.#scope.isClosed;
       message = this.#waiting.shift()
     ) {
       await this.#post(message);
@@ -96,7 +90,7 @@ export class Pipeline {
       // The member may refuse the streams meanwhile, because it does not know this one yet.
       this.#status.heard();
     } catch (error) {
-      if (this.#isStopped) return;
+      if (this.#scope.isClosed) return;
       this.#picker.unreachable(url);
       this.#failed(error);
     }

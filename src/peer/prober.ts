@@ -25,9 +25,6 @@ export class Prober {
   readonly #picker: UrlPicker;
   readonly #scope: RequestScope;
   #roundTripMs: number | undefined;
-  #cancelInterval: (() => void) | undefined;
-  #isWaiting = false;
-  #isStopped = false;
 
   constructor(peerId: NodeId, dependencies: ProberDependencies) {
     this.#peerId = peerId;
@@ -42,19 +39,11 @@ export class Prober {
   }
 
   start(): void {
-    const { clock, settings } = this.#context;
-    this.#cancelInterval = clock.setInterval(() => void this.#probe(), settings.probeIntervalMs);
-  }
-
-  stop(): void {
-    this.#isStopped = true;
-    this.#cancelInterval?.();
+    this.#scope.every(this.#context.settings.probeIntervalMs, () => this.#probe());
   }
 
   /** Never rejects. */
   async #probe(): Promise<void> {
-    if (this.#isWaiting) return;
-    this.#isWaiting = true;
     const { clock, settings, limitedLog } = this.#context;
     const fields = { 'remote-peer-id': formatNodeId(this.#peerId) };
     const startMs = clock.nowMs();
@@ -77,14 +66,12 @@ export class Prober {
         });
       }
     } catch (error) {
-      if (!this.#isStopped) {
+      if (!this.#scope.isClosed) {
         limitedLog.warnAbout(fields['remote-peer-id'], 'prober detected unhealthy status', {
           ...fields,
           error: errorText(error),
         });
       }
-    } finally {
-      this.#isWaiting = false;
     }
   }
 }

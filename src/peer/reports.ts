@@ -1,9 +1,9 @@
-import type { Clock } from '../base/clock.js';
+import type { Scope } from '../base/scope.js';
 import type { NodeId } from '../raft/index.js';
 import type { PeerHandlers } from './options.js';
 
 export interface ReportsDependencies {
-  readonly clock: Clock;
+  readonly scope: Scope;
   readonly handlers: Pick<PeerHandlers, 'reportUnreachable' | 'reportSnapshot'>;
 }
 
@@ -12,15 +12,14 @@ export interface ReportsDependencies {
  * when Raft must not be called. Several losses in one turn cause one report.
  */
 export class Reports {
-  readonly #clock: Clock;
+  readonly #scope: Scope;
   readonly #handlers: ReportsDependencies['handlers'];
   readonly #unreachable = new Set<NodeId>();
   #snapshots: { readonly id: NodeId; readonly succeeded: boolean }[] = [];
   #isScheduled = false;
-  #isStopped = false;
 
   constructor(dependencies: ReportsDependencies) {
-    this.#clock = dependencies.clock;
+    this.#scope = dependencies.scope;
     this.#handlers = dependencies.handlers;
   }
 
@@ -34,19 +33,15 @@ export class Reports {
     this.#schedule();
   }
 
-  stop(): void {
-    this.#isStopped = true;
-  }
-
   #schedule(): void {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
-    this.#clock.setImmediate(() => this.#deliver());
+    this.#scope.setImmediate(() => this.#deliver());
   }
 
   #deliver(): void {
     this.#isScheduled = false;
-    if (this.#isStopped) return;
+    if (this.#scope.isClosed) return;
     const unreachable = [...this.#unreachable];
     const snapshots = this.#snapshots;
     this.#unreachable.clear();

@@ -1,5 +1,6 @@
 import type { ClientRequest, IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import type { Clock } from '../base/clock.js';
+import { Scope } from '../base/scope.js';
 import type { ConnectorRequest, PeerConnector } from './connector.js';
 import { PeerRequestError } from './errors.js';
 
@@ -27,15 +28,12 @@ export interface RequestScopeDependencies {
   readonly connector: PeerConnector;
 }
 
-/** The active requests of one owner. They are aborted when it stops. */
-export class RequestScope {
-  readonly #clock: Clock;
+/** A scope that also aborts its requests when it closes. */
+export class RequestScope extends Scope {
   readonly #connector: PeerConnector;
-  readonly #open = new Set<ClientRequest>();
-  #isClosed = false;
 
   constructor(dependencies: RequestScopeDependencies) {
-    this.#clock = dependencies.clock;
+    super(dependencies.clock);
     this.#connector = dependencies.connector;
   }
 
@@ -44,16 +42,14 @@ export class RequestScope {
    * @throws PeerRequestError if the scope is closed
    */
   open(request: ConnectorRequest, timeouts: RequestTimeouts): ClientRequest {
-    if (this.#isClosed) throw new PeerRequestError('stopped');
+    if (this.isClosed) throw new PeerRequestError('stopped');
     const opened = this.#connector.request(request);
-    this.#open.add(opened);
     const fail = (reason: string) => opened.destroy(new PeerRequestError(reason));
+    const forget = this.onClose(() => fail('stopped'));
     const { connectMs, idleMs, totalMs } = timeouts;
-    const cancelConnect = this.#clock.setTimeout(() => fail('dial timeout'), connectMs);
+    const cancelConnect = this.setTimeout(() => fail('dial timeout'), connectMs);
     const cancelTotal =
-      totalMs === undefined
-        ? undefined
-        : this.#clock.setTimeout(() => fail('deadline exceeded'), totalMs);
+      totalMs === undefined ? undefined : this.setTimeout(() => fail('deadline exceeded'), totalMs);
     opened.once('socket', (socket) => {
       if (socket.connecting) socket.once('connect', cancelConnect);
       else cancelConnect();
@@ -62,7 +58,7 @@ export class RequestScope {
     opened.once('close', () => {
       cancelConnect();
       cancelTotal?.();
-      this.#open.delete(opened);
+      forget();
     });
     return opened;
   }
@@ -84,16 +80,10 @@ export class RequestScope {
     } catch (error) {
       // The other end may close an idle connection at the moment when it is reused. This is not an error, so
       // try again.
-      if (!opened.reusedSocket || !isReset(error) || this.#isClosed) throw error;
+      if (!opened.reusedSocket || !isReset(error) || this.isClosed) throw error;
       const again = this.open({ ...request, reuseConnection: false }, timeouts);
       return await send(again, body, maxAnswerBytes);
     }
-  }
-
-  /** Aborts all requests and refuses new ones. */
-  close(): void {
-    this.#isClosed = true;
-    for (const request of this.#open) request.destroy(new PeerRequestError('stopped'));
   }
 }
 

@@ -27,7 +27,6 @@ export class SnapshotSender {
   readonly #status: PeerStatus;
   readonly #picker: UrlPicker;
   readonly #scope: RequestScope;
-  #isStopped = false;
 
   constructor(peerId: NodeId, dependencies: SnapshotSenderDependencies) {
     this.#peerId = peerId;
@@ -35,10 +34,6 @@ export class SnapshotSender {
     this.#status = dependencies.status;
     this.#picker = dependencies.picker;
     this.#scope = dependencies.scope;
-  }
-
-  stop(): void {
-    this.#isStopped = true;
   }
 
   /** Sends `snapshot` and reports the result. Never rejects. */
@@ -57,13 +52,13 @@ export class SnapshotSender {
     } catch (error) {
       const failure = error instanceof Error ? error : new PeerRequestError(errorText(error));
       snapshot.closed(failure);
-      if (this.#isStopped) return;
+      if (this.#scope.isClosed) return;
       logger.warn('failed to send database snapshot', { ...fields, error: failure.message });
       this.#failed(failure, url);
       return;
     }
     snapshot.closed(undefined);
-    if (this.#isStopped) return;
+    if (this.#scope.isClosed) return;
     this.#status.activate();
     reports.snapshot(this.#peerId, true);
     logger.info('sent database snapshot', { ...fields, 'took-ms': clock.nowMs() - startMs });

@@ -34,8 +34,7 @@ export class StreamReader {
   readonly #scope: RequestScope;
   readonly #name: string;
   #lastDialMs = Number.NEGATIVE_INFINITY;
-  #cancelRedial: (() => void) | undefined;
-  #isStopped = false;
+  #isRemoved = false;
 
   constructor(kind: StreamKind, peerId: NodeId, dependencies: StreamReaderDependencies) {
     this.#kind = kind;
@@ -49,12 +48,6 @@ export class StreamReader {
 
   start(): void {
     this.#dial();
-  }
-
-  /** Closing the scope also closes the connection. */
-  stop(): void {
-    this.#isStopped = true;
-    this.#cancelRedial?.();
   }
 
   #dial(): void {
@@ -111,7 +104,7 @@ export class StreamReader {
     );
     let isBroken = false;
     response.on('data', (chunk: Buffer) => {
-      if (this.#isStopped || isBroken) return;
+      if (this.#scope.isClosed || isBroken) return;
       const messages: Message[] = [];
       this.#status.heard();
       this.#status.counters.receivedBytes += chunk.length;
@@ -161,11 +154,11 @@ export class StreamReader {
       (bytes) => bytes.toString('utf8').trimEnd(),
       () => '',
     );
-    if (this.#isStopped) return new PeerRequestError('stopped');
+    if (this.#scope.isClosed) return new PeerRequestError('stopped');
     switch (status) {
       case 410:
         // The member was removed permanently, so stop connecting.
-        this.stop();
+        this.#isRemoved = true;
         handlers.removedFromCluster();
         return new PeerRequestError(
           'the member has been permanently removed from the cluster',
@@ -202,7 +195,7 @@ export class StreamReader {
   }
 
   #ended(url: PeerUrl, wasOpen: boolean, failure: unknown): void {
-    if (this.#isStopped) return;
+    if (this.#scope.isClosed || this.#isRemoved) return;
     const reason = failure === undefined ? 'EOF' : errorText(failure);
     if (wasOpen) {
       this.#context.logger.warn('lost TCP streaming connection with remote peer', {
@@ -219,7 +212,7 @@ export class StreamReader {
     }
     const { clock, settings } = this.#context;
     const waitMs = this.#lastDialMs + settings.redialIntervalMs - clock.nowMs();
-    this.#cancelRedial = clock.setTimeout(() => this.#dial(), Math.max(waitMs, 0));
+    this.#scope.setTimeout(() => this.#dial(), Math.max(waitMs, 0));
   }
 
   #fields(): Record<string, unknown> {

@@ -1,6 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { errorText } from '../base/errors.js';
 import { LimitedLog } from '../base/limited-log.js';
+import { Scope } from '../base/scope.js';
 import { formatNodeId, type Message, MessageType, NO_NODE, type NodeId } from '../raft/index.js';
 import { NodePeerConnector } from './connector.js';
 import type { PeerContext } from './context.js';
@@ -39,10 +40,12 @@ export class PeerTransport {
   readonly #peers = new Map<NodeId, Peer>();
   readonly #remotes = new Map<NodeId, Remote>();
   readonly #snapshots = new Set<Promise<void>>();
-  #isStopped = false;
+  readonly #scope: Scope;
 
   constructor(options: PeerTransportOptions, dependencies: PeerTransportDependencies) {
-    const { clock, handlers } = dependencies;
+    const { handlers } = dependencies;
+    const clock = new Scope(dependencies.clock);
+    this.#scope = clock;
     const logger = dependencies.logger.child('peer');
     this.#context = {
       settings: toSettings(options),
@@ -51,8 +54,8 @@ export class PeerTransport {
       limitedLog: new LimitedLog({ clock, logger }),
       connector: dependencies.connector ?? new NodePeerConnector(options.tls),
       handlers,
-      inbox: new Inbox({ clock, receive: (messages) => handlers.receive(messages) }),
-      reports: new Reports({ clock, handlers }),
+      inbox: new Inbox({ scope: clock, receive: (messages) => handlers.receive(messages) }),
+      reports: new Reports({ scope: clock, handlers }),
     };
     this.#requestHandler = new RequestHandler(this.#context, {
       peer: (id) => this.#peers.get(id),
@@ -65,7 +68,7 @@ export class PeerTransport {
    * returns false.
    */
   handle(request: IncomingMessage, response: ServerResponse): boolean {
-    if (this.#isStopped) return false;
+    if (this.#scope.isClosed) return false;
     return this.#requestHandler.handle(request, response);
   }
 
@@ -75,7 +78,7 @@ export class PeerTransport {
    */
   send(messages: readonly Message[]): void {
     for (const message of messages) {
-      if (message.to === NO_NODE || this.#isStopped) continue;
+      if (message.to === NO_NODE || this.#scope.isClosed) continue;
       if (!isWireType(message.type) || message.type === MessageType.snapshot) {
         this.#refuse(message);
         continue;
@@ -109,7 +112,7 @@ export class PeerTransport {
    */
   addPeer(id: NodeId, urls: readonly string[]): void {
     const { logger, settings } = this.#context;
-    if (this.#isStopped || this.#peers.has(id) || id === settings.memberId) return;
+    if (this.#scope.isClosed || this.#peers.has(id) || id === settings.memberId) return;
     const peer = new Peer(id, parsePeerUrls(urls), this.#context);
     this.#peers.set(id, peer);
     peer.start();
@@ -147,7 +150,7 @@ export class PeerTransport {
    */
   addRemote(id: NodeId, urls: readonly string[]): void {
     const { logger, handlers, settings, limitedLog } = this.#context;
-    if (this.#isStopped || id === settings.memberId || id === NO_NODE) return;
+    if (this.#scope.isClosed || id === settings.memberId || id === NO_NODE) return;
     if (this.#peers.has(id) || this.#remotes.has(id) || handlers.isRemoved(id)) return;
     if (this.#remotes.size >= MAX_REMOTES) {
       limitedLog.warnAbout('', 'ignored a remote peer: too many are stored', this.#fields(id));
@@ -194,11 +197,8 @@ export class PeerTransport {
    * that.
    */
   async stop(): Promise<void> {
-    this.#isStopped = true;
-    this.#context.inbox.stop();
-    this.#context.reports.stop();
+    this.#scope.close();
     for (const peer of this.#peers.values()) peer.stop();
-    for (const remote of this.#remotes.values()) remote.stop();
     this.#peers.clear();
     this.#remotes.clear();
     await Promise.all([this.#requestHandler.stop(), ...this.#snapshots]);

@@ -92,18 +92,4 @@ export class ClusterServices {
     this.versions.check();
     this.#witnessSwitch.start();
   }
-
-  stop(): void {
-    this.#preferredLeader.stop();
-    this.replacements.stop();
-    this.witness?.stop();
-    this.#witnessSwitch.stop();
-    this.versions.stop();
-    this.#autoCompactor?.stop();
-    this.#corruptionMonitor.stop();
-    this.stateCheck.stop();
-    this.donor.stop();
-    this.membership.stop();
-    this.forwarder.stop();
-  }
 }

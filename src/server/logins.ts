@@ -8,7 +8,7 @@ import type { MemberCore } from './member-core.js';
 import { type LoggedPasswordDependencies, loggedPassword } from './version/logged-password.js';
 
 export interface LoginDependencies
-  extends Pick<MemberCore, 'auth' | 'tokens' | 'clock' | 'logger'>,
+  extends Pick<MemberCore, 'auth' | 'tokens' | 'scope' | 'logger'>,
     LoggedPasswordDependencies {
   readonly metrics: Pick<MemberCore['metrics'], 'failedLogins'>;
   readonly proposals: Pick<MemberCore['proposals'], 'submit'>;
@@ -35,8 +35,8 @@ export class Logins {
     this.#dependencies = dependencies;
     this.#passwords = new PasswordWork(dependencies);
     this.#throttle = new LoginThrottle(dependencies);
-    const { clock, logger } = dependencies;
-    this.#log = new LimitedLog({ clock, logger: logger.child('server/logins') });
+    const { scope, logger } = dependencies;
+    this.#log = new LimitedLog({ clock: scope, logger: logger.child('server/logins') });
   }
 
   /**
@@ -70,12 +70,6 @@ export class Logins {
       if (this.#hashOf(userName) === hash) return result;
     }
     throw new EtcdError('AuthOldRevision');
-  }
-
-  /** Ends all waits; further logins are refused. */
-  stop(): void {
-    this.#throttle.stop();
-    this.#passwords.stop();
   }
 
   /** Returns the hash with which the password was compared. */

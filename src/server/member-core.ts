@@ -1,6 +1,7 @@
 import type { Clock } from '../base/clock.js';
 import type { Logger } from '../base/logger.js';
 import type { Random } from '../base/random.js';
+import type { Scope } from '../base/scope.js';
 import type { ClusterQueries } from '../peer/index.js';
 import type { Wal } from '../storage/wal/index.js';
 import type { MemberMetrics } from './metrics.js';
@@ -30,6 +31,9 @@ export interface MemberCore extends MemberState {
   readonly requests: OwnRequests;
   /** Sends requests to other members' peer ports. */
   readonly queries: ClusterQueries;
+  /** Closes when the member stops. */
+  readonly scope: Scope;
+  /** The same scope, for services that need only timers. */
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;

@@ -1,3 +1,4 @@
+import type { Scope } from '../base/scope.js';
 import { ClusterServices } from './cluster-services.js';
 import { Scrub } from './corruption/index.js';
 import { MemberLeases } from './leases/index.js';
@@ -27,10 +28,11 @@ export class MemberServices {
   readonly scrub: Scrub;
   /** See `KvorumServer.ready`. */
   readonly ready: Promise<void>;
-  #isStopped = false;
+  readonly #scope: Scope;
 
   constructor(options: ServerOptions, { memberId, clusterId }: Identity, core: MemberCore) {
     const { name, advertiseClientUrls: clientUrls } = options;
+    this.#scope = core.scope;
     this.leases = new MemberLeases(
       {
         electionTimeoutMs: options.electionTicks * options.tickMs,
@@ -59,29 +61,17 @@ export class MemberServices {
     this.publisher.start();
     this.revisionTimes.start();
     this.scrub.start();
-    // 3. Those for whom the entries that this member had missed must not count as new ones.
+    // 3. Once the member has caught up, so that old entries do not count as new alarms or writes.
     void this.ready.then(() => {
       this.space.caughtUp();
-      if (!this.#isStopped) this.tenantQuotas.start();
+      if (!this.#scope.isClosed) this.tenantQuotas.start();
     });
-  }
-
-  stop(): void {
-    this.#isStopped = true;
-    this.publisher.stop();
-    this.leases.stop();
-    this.cluster.stop();
-    this.space.stop();
-    this.logins.stop();
-    this.revisionTimes.stop();
-    this.tenantQuotas.stop();
-    this.scrub.stop();
   }
 
   async #tellWhenReady(tell: () => void): Promise<void> {
     await this.publisher.published;
     await this.cluster.versions.decidedIfAlone();
     // A stop ends the check, too.
-    if (!this.#isStopped) tell();
+    if (!this.#scope.isClosed) tell();
   }
 }

@@ -1,5 +1,6 @@
 import type { Clock } from '../base/clock.js';
 import type { Logger } from '../base/logger.js';
+import type { Scope } from '../base/scope.js';
 import type { ConfState, Snapshot } from '../raft/index.js';
 import type { MemberData } from './member-data.js';
 import type { ServerOptions } from './options.js';
@@ -10,6 +11,8 @@ import { IncomingSnapshots, LogHolds, SnapshotInstaller } from './snapshots/inde
 import { MIN_CLUSTER_VERSION } from './state/releases.js';
 
 export interface MemberSnapshotsDependencies {
+  readonly scope: Scope;
+  /** For a store that is being received, which needs its timers until it is closed. */
   readonly clock: Clock;
   readonly logger: Logger;
   readonly driver: Pick<RaftDriver, 'awaitsSnapshot' | 'reportedIndex' | 'resumeAppends'>;
@@ -35,14 +38,20 @@ export class MemberSnapshots {
   #clusterVersion: string | undefined;
 
   constructor(options: ServerOptions, data: MemberData, dependencies: MemberSnapshotsDependencies) {
-    const { clock, driver, owner } = dependencies;
+    const { scope, clock, driver, owner } = dependencies;
     const logger = dependencies.logger.child('server/snapshots');
     const { log, state, snapshotter, staging, snapFolder, disk, etcdRollback } = data;
     const { backend, cluster } = state;
     this.#data = data;
     this.#clusterVersion = cluster.version;
-    this.holds = new LogHolds(clock);
-    this.diskLog = new DiskLog({ storage: log.storage, wal: log.wal, driver, clock, logger });
+    this.holds = new LogHolds(scope);
+    this.diskLog = new DiskLog({
+      storage: log.storage,
+      wal: log.wal,
+      driver,
+      clock: scope,
+      logger,
+    });
     log.storage.evicted = this.diskLog;
     this.incoming = new IncomingSnapshots({ snapFolder }, { staging, disk, clock, logger, driver });
     this.#truncator = new LogTruncator(
@@ -55,7 +64,7 @@ export class MemberSnapshots {
       {
         wal: log.wal,
         storage: log.storage,
-        clock,
+        scope,
         logger,
         syncBackend: () => backend.sync(),
         snapshotter,
@@ -129,10 +138,9 @@ export class MemberSnapshots {
     this.#truncator.truncateIfDue(index, confState);
   }
 
-  /** Resolves when a truncation in progress has finished. */
-  async stop(): Promise<void> {
-    this.holds.stop();
-    await this.#truncator.stop();
-    await this.diskLog.stop();
+  /** Resolves when the log's files are not in use. Close the scope first. */
+  async whenEnded(): Promise<void> {
+    await this.#truncator.whenEnded();
+    await this.diskLog.whenIdle();
   }
 }

@@ -1,7 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import type { Clock } from '../base/clock.js';
 import { errorText } from '../base/errors.js';
 import type { Logger } from '../base/logger.js';
+import type { Scope } from '../base/scope.js';
 import { type Cluster, formatId, type Member } from '../membership/index.js';
 import type { ListedMember, PeerNetwork, PeerStatistics, RaftTransport } from '../peer/index.js';
 import { type Message, MessageType, type NodeId } from '../raft/index.js';
@@ -29,7 +29,7 @@ export interface PeerLinkOptions {
 }
 
 export interface PeerLinkDependencies {
-  readonly clock: Clock;
+  readonly scope: Scope;
   readonly logger: Logger;
   readonly network: Pick<PeerNetwork, 'createTransport'>;
   readonly cluster: Cluster;
@@ -60,13 +60,13 @@ export class PeerLink {
   #takesPart = false;
 
   constructor(options: PeerLinkOptions, dependencies: PeerLinkDependencies) {
-    const { clock, logger, network, cluster, driver, leaderLoss } = dependencies;
-    this.sentSnapshots = new SnapshotTraffic(clock);
-    this.receivedSnapshots = new SnapshotTraffic(clock);
+    const { scope, logger, network, cluster, driver, leaderLoss } = dependencies;
+    this.sentSnapshots = new SnapshotTraffic(scope);
+    this.receivedSnapshots = new SnapshotTraffic(scope);
     this.#dependencies = dependencies;
     this.#localId = options.memberId;
     this.#transport = network.createTransport(options, {
-      clock,
+      clock: scope,
       logger,
       handlers: {
         receive: (messages) => this.#receive(messages),
@@ -81,9 +81,9 @@ export class PeerLink {
         removedFromCluster: dependencies.removed,
       },
     });
-    this.#commitHold = new CommitHold({ clock, transport: this.#transport });
+    this.#commitHold = new CommitHold({ clock: scope, transport: this.#transport });
     this.#outgoing = new OutgoingSnapshots({
-      ...{ clock, driver, transport: this.#transport },
+      ...{ scope, driver, transport: this.#transport },
       backend: dependencies.backend,
       holds: dependencies.holds,
       formats: dependencies.formats,
@@ -215,12 +215,11 @@ export class PeerLink {
     return this.#transport.activeSinceMs(id);
   }
 
-  /** Resolves when nothing is being sent or received. */
+  /** Resolves when nothing is being sent or received. Close the scope first. */
   async stop(): Promise<void> {
     this.#takesPart = false;
-    this.#commitHold.stop();
     await this.#transport.stop();
-    await this.#outgoing.stop();
+    await this.#outgoing.whenIdle();
     await this.#dependencies.incoming.stop();
   }
 

@@ -1,5 +1,6 @@
 import type { Logger } from '../base/logger.js';
 import { memoryLimitBytes } from '../base/process-limits.js';
+import type { Scope } from '../base/scope.js';
 import { formatId } from '../membership/index.js';
 import type { ClusterQueries } from '../peer/index.js';
 import {
@@ -41,7 +42,10 @@ export const MAX_WAITING_READS = 1_000_000;
 const TICK_ADVANCE_ATTEMPTS = 100;
 const TICK_ADVANCE_INTERVAL_MS = 50;
 
-export type ReplicaDependencies = ServerDependencies & { readonly queries: ClusterQueries };
+export type ReplicaDependencies = ServerDependencies & {
+  readonly queries: ClusterQueries;
+  readonly scope: Scope;
+};
 
 /** Events that a replica reports to its owner. */
 export interface ReplicaOwner {
@@ -87,8 +91,6 @@ export class Replica implements DriverOwner, ApplyObserver {
   readonly #applyLoop: ApplyLoop;
   /** The last term in which this member became leader and took over. */
   #ledTerm = 0;
-  #isStopped = false;
-  #cancelTickAdvance: (() => void) | undefined;
 
   constructor(
     options: ServerOptions,
@@ -96,7 +98,7 @@ export class Replica implements DriverOwner, ApplyObserver {
     data: MemberData,
     owner: ReplicaOwner,
   ) {
-    const { clock, logger, random } = dependencies;
+    const { clock, scope, logger, random } = dependencies;
     const { log, state, metrics } = data;
     const { backend, cluster, lessor, store } = state;
     const { memberId, wal, storage } = log;
@@ -115,10 +117,16 @@ export class Replica implements DriverOwner, ApplyObserver {
     const driver = new RaftDriver({ tickMs }, { node, storage, wal, backend, clock, logger });
     this.ids = ids;
     this.driver = driver;
-    this.#snapshots = new MemberSnapshots(options, data, { clock, logger, driver, owner: this });
+    this.#snapshots = new MemberSnapshots(options, data, {
+      clock,
+      scope,
+      logger,
+      driver,
+      owner: this,
+    });
     this.#leaderLoss = new LeaderLoss(
       { heartbeatIntervalMs: tickMs },
-      { clock, random, logger: this.#logger, driver },
+      { clock: scope, random, logger: this.#logger, driver },
     );
     this.peers = this.#createPeerLink();
     this.timeouts = new RequestTimeouts(
@@ -128,31 +136,31 @@ export class Replica implements DriverOwner, ApplyObserver {
     this.proposals = this.#createProposals();
     this.reads = new LinearizableReads(
       { timeoutMs: requestTimeoutMs(options), maxWaiting: MAX_WAITING_READS },
-      { clock, ids, driver, backend, store, metrics },
+      { scope, ids, driver, backend, store, metrics },
     );
     this.logWatch = new LogWatch(
       { memberId, tickMs, electionTicks },
-      { clock, logger: this.#logger, wal, lessor, cluster, metrics, driver },
+      { clock: scope, logger: this.#logger, wal, lessor, cluster, metrics, driver },
     );
     this.#storeWatch = new StoreWatch(
       { memberId, tickMs, electionTicks },
-      { clock, logger: this.#logger, backend, cluster, metrics, driver },
+      { clock: scope, logger: this.#logger, backend, cluster, metrics, driver },
     );
     this.#heartbeatWatch = new HeartbeatWatch(
       { tickMs },
-      { clock, logger: this.#logger, driver, cluster, metrics },
+      { clock: scope, logger: this.#logger, driver, cluster, metrics },
     );
     this.#applyLoop = this.#createApplyLoop(node, applied.confState ?? log.confState);
     driver.attach({ applier: this.#applyLoop, peers: this.peers, reads: this.reads, owner: this });
   }
 
   #createPeerLink(): PeerLink {
-    const { clock, logger, network, queries } = this.#dependencies;
+    const { scope, logger, network, queries } = this.#dependencies;
     const { log, state } = this.#data;
     const { compactHashCheckTimeMs, smallStoreBytes } = this.#options;
     const formats = new PeerFormats(
       { memberId: log.memberId, comparesHashes: compactHashCheckTimeMs > 0, smallStoreBytes },
-      { ...state, queries, clock },
+      { ...state, queries, clock: scope },
     );
     state.store.hashDemand = formats;
     const { incoming, holds } = this.#snapshots;
@@ -165,7 +173,7 @@ export class Replica implements DriverOwner, ApplyObserver {
         ioTimeoutMs: this.#options.peerTimeoutMs,
       },
       {
-        ...{ clock, logger, network, cluster: state.cluster, backend: state.backend },
+        ...{ scope, logger, network, cluster: state.cluster, backend: state.backend },
         ...{ driver: this.driver, incoming, holds, leaderLoss: this.#leaderLoss },
         formats,
         removed: () => this.#owner.removed(),
@@ -181,7 +189,7 @@ export class Replica implements DriverOwner, ApplyObserver {
     const limits = { maxWaiting: MAX_WAITING_REQUESTS, maxWaitingBytes: MAX_WAITING_BYTES };
     return new Proposals(
       { maxRequestBytes, timeoutMs: requestTimeoutMs(this.#options), ...limits, prefersLeaseEnds },
-      { ids, clock: this.#dependencies.clock, driver, backend: state.backend, timeouts, metrics },
+      { ids, scope: this.#dependencies.scope, driver, backend: state.backend, timeouts, metrics },
     );
   }
 
@@ -234,19 +242,15 @@ export class Replica implements DriverOwner, ApplyObserver {
     if (this.#options.initialElectionTickAdvance) this.#advanceTicks();
   }
 
-  /** Ends all waiting requests and reads; resolves when log and state are no longer in use. */
+  /** Resolves when log and state are no longer in use. Close the scope first. */
   async stop(): Promise<void> {
-    this.#isStopped = true;
-    this.#cancelTickAdvance?.();
-    this.#leaderLoss.stop();
-    this.logWatch.stop();
-    this.#storeWatch.stop();
-    this.#heartbeatWatch.stop();
-    this.proposals.stop();
-    this.reads.stop();
-    const steps = [this.peers, this.driver, this.#snapshots];
+    const steps = [
+      () => this.peers.stop(),
+      () => this.driver.stop(),
+      () => this.#snapshots.whenEnded(),
+    ];
     const failures: unknown[] = [];
-    for (const part of steps) await part.stop().catch((error: unknown) => failures.push(error));
+    for (const step of steps) await step().catch((error: unknown) => failures.push(error));
     if (failures.length > 0) throw failures[0];
   }
 
@@ -346,7 +350,8 @@ export class Replica implements DriverOwner, ApplyObserver {
     const isApplied = state.backend.consistentIndex >= this.driver.committedIndex;
     if (isAlone && isApplied && this.driver.leader === NO_NODE) {
       this.#dependencies.clock.setImmediate(() => {
-        if (this.driver.leader === NO_NODE && !this.#isStopped) this.driver.campaign();
+        if (this.driver.leader === NO_NODE && !this.#dependencies.scope.isClosed)
+          this.driver.campaign();
       });
     }
   }
@@ -357,15 +362,14 @@ export class Replica implements DriverOwner, ApplyObserver {
    * election at once.
    */
   #advanceTicks(attemptsLeft = TICK_ADVANCE_ATTEMPTS): void {
-    if (attemptsLeft === 0 || this.#isStopped || this.driver.leader !== NO_NODE) return;
+    if (attemptsLeft === 0 || this.driver.leader !== NO_NODE) return;
     const { memberId, bootstrapPeers } = this.#data.log;
     if (this.peers.activePeerCount > 1) {
       if (bootstrapPeers[0]?.id === memberId) this.driver.campaign();
       else this.driver.advanceTicks(this.#options.electionTicks - 2);
     } else {
       const again = (): void => this.#advanceTicks(attemptsLeft - 1);
-      const { clock } = this.#dependencies;
-      this.#cancelTickAdvance = clock.setTimeout(again, TICK_ADVANCE_INTERVAL_MS);
+      this.#dependencies.scope.setTimeout(again, TICK_ADVANCE_INTERVAL_MS);
     }
   }
 }

@@ -41,18 +41,13 @@ export class RevisionTimes {
   readonly #dependencies: RevisionTimesDependencies;
   /** Ordered by revision. */
   #marks: Mark[] = [];
-  #cancel: (() => void) | undefined;
 
   constructor(dependencies: RevisionTimesDependencies) {
     this.#dependencies = dependencies;
   }
 
   start(): void {
-    this.#cancel = this.#dependencies.clock.setInterval(() => this.#sample(), PERIOD_MS);
-  }
-
-  stop(): void {
-    this.#cancel?.();
+    this.#dependencies.clock.setInterval(() => this.#sample(), PERIOD_MS);
   }
 
   /** When an existing revision was created. */

@@ -1,9 +1,9 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { type AuthState, Callers, RequestAccess } from '../auth/index.js';
 import type { BackupSource } from '../backup/index.js';
-import type { Clock } from '../base/clock.js';
 import { asError, EtcdError } from '../base/errors.js';
 import type { Logger } from '../base/logger.js';
+import { Scope } from '../base/scope.js';
 import type { Lessor } from '../lease/index.js';
 import type { Cluster } from '../membership/index.js';
 import type { MvccStore } from '../mvcc/index.js';
@@ -66,6 +66,8 @@ const REMOVED_STOP_DELAY_MS = 1000;
 export class KvorumServer {
   readonly options: ServerOptions;
   readonly memberId: bigint;
+  /** The clock of all background work. It closes when the member begins to stop. */
+  readonly scope: Scope;
   /**
    * Resolves when there is a leader and this member has published its name and URLs; if it is alone, it has also
    * decided the cluster version. Never resolves if the member stops before that.
@@ -90,7 +92,6 @@ export class KvorumServer {
   readonly #dependencies: ServerDependencies;
   readonly #data: MemberData;
   readonly #state: MemberState;
-  readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #replica: Replica;
   readonly #queries: ClusterQueries;
@@ -122,22 +123,23 @@ export class KvorumServer {
   }
 
   private constructor(options: ServerOptions, dependencies: ServerDependencies, data: MemberData) {
-    const { clock, logger, network, random } = dependencies;
+    const { clock, logger, random } = dependencies;
+    const scope = new Scope(clock);
     const { log, state } = data;
     this.options = options;
     this.memberId = log.memberId;
     this.#dependencies = dependencies;
     this.#data = data;
     this.#state = state;
-    this.#clock = clock;
+    this.scope = scope;
     this.#logger = logger.child('server/server');
     this.stopped = new Promise((resolve) => {
       this.#resolveStopped = resolve;
     });
-    this.#queries = new ClusterQueries({ timeoutMs: QUERY_TIMEOUT_MS }, { clock, network });
-    this.callers = new Callers({ auth: state.auth, tokens: state.tokens, clock });
+    this.#queries = new ClusterQueries({ timeoutMs: QUERY_TIMEOUT_MS }, dependencies);
+    this.callers = new Callers({ auth: state.auth, tokens: state.tokens, clock: scope });
     this.access = new RequestAccess({ auth: state.auth, leases: state.lessor });
-    const tools = { ...dependencies, queries: this.#queries };
+    const tools = { ...dependencies, scope, queries: this.#queries };
     this.#replica = new Replica(options, tools, data, this.#ownerOfReplica());
     const { driver, peers, ids, proposals, reads, timeouts } = this.#replica;
     const requests = new OwnRequests({ proposals, auth: state.auth, logger });
@@ -145,8 +147,8 @@ export class KvorumServer {
       ...state,
       ...{ driver, peers, ids, proposals, reads, timeouts },
       ...{ queries: this.#queries, requests },
-      ...{ random, witnessPlace: dependencies.witness },
-      ...{ clock, logger, metrics: data.metrics, etcdRollback: data.etcdRollback, wal: log.wal },
+      ...{ scope, clock: scope, random, witnessPlace: dependencies.witness },
+      ...{ logger, metrics: data.metrics, etcdRollback: data.etcdRollback, wal: log.wal },
     };
     this.#services = new MemberServices(options, log, core);
     this.#tasks = new BackendTasks({ ...core, logger: this.#logger });
@@ -358,7 +360,7 @@ export class KvorumServer {
   get hasRecentLeader(): boolean {
     const { leader, leaderHeardMs } = this.#replica.driver;
     const { electionTicks, tickMs } = this.options;
-    return leader !== 0n || this.#clock.nowMs() - leaderHeardMs < electionTicks * tickMs;
+    return leader !== 0n || this.scope.nowMs() - leaderHeardMs < electionTicks * tickMs;
   }
 
   /** The member's counters and measurements. */
@@ -464,7 +466,7 @@ export class KvorumServer {
 
   #stopAsRemoved(delayMs: number): void {
     this.#logger.warn('server error', { error: REMOVED_TEXT });
-    this.#clock.setTimeout(() => void this.#stop(undefined).catch(() => {}), delayMs);
+    this.scope.setTimeout(() => void this.#stop(undefined).catch(() => {}), delayMs);
   }
 
   #fail(error: Error): void {
@@ -490,9 +492,9 @@ export class KvorumServer {
   }
 
   async #shutDown(cause: Error | undefined): Promise<void> {
-    // 1. Nothing new is proposed, and no other member is asked.
+    // 1. Timers and waits end, nothing new is proposed, and no other member is asked.
     this.#founderGate?.stop();
-    this.#services.stop();
+    this.scope.close();
     this.#queries.close();
     let failure = cause;
     const steps = [
@@ -506,7 +508,7 @@ export class KvorumServer {
     ];
     for (const step of steps) {
       try {
-        await unlessDiskHangs(step(), [this.#data.log.wal, this.backend], this.#clock);
+        await unlessDiskHangs(step(), [this.#data.log.wal, this.backend], this.#dependencies.clock);
       } catch (error) {
         failure ??= asError(error);
       }

@@ -44,7 +44,6 @@ export class SpaceAlarm {
   readonly #dependencies: SpaceAlarmDependencies;
   readonly #checks: BusyInterval;
   #isChecking = false;
-  #isStopped = false;
   /** Whether an alarm with this member's id may be one that it has raised itself, in this run or an earlier one. */
   #mayBeOwn = true;
   /** Until this time, an alarm that this member has requested may still be applied. */
@@ -67,23 +66,13 @@ export class SpaceAlarm {
    * and after a start with a larger quota a full store may have enough space.
    */
   update(): void {
-    if (this.#hasWork) this.#wake();
+    if (this.#hasWork) this.#checks.wake();
   }
 
   /** Call it when the entries from before the start are applied. */
   caughtUp(): void {
     const hasRequested = this.#expectedUntilMs > 0;
     this.#mayBeOwn = this.#isRaised || hasRequested;
-  }
-
-  stop(): void {
-    this.#isStopped = true;
-    this.#checks.stop();
-  }
-
-  /** Entries may still be applied shortly after the stop, and may find the store full. */
-  #wake(): void {
-    if (!this.#isStopped) this.#checks.wake();
   }
 
   /** The store is full. Resolves when the alarm was applied or refused. */
@@ -100,7 +89,7 @@ export class SpaceAlarm {
       );
     }
     this.#expectedUntilMs = clock.nowMs() + RAISED_WITHIN_MS;
-    this.#wake();
+    this.#checks.wake();
     await requests.raiseAlarm(this.#memberId, AlarmType.noSpace);
   }
 

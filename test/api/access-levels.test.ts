@@ -27,8 +27,7 @@ it('every method of the API says who may call it', async (test) => {
   const dataDir = join(temporaryFolder(test), 'data');
   const server = await KvorumServer.open(memberOptions(dataDir), memberDependencies());
   test.after(() => server.stop());
-  const { methods, stop } = createRpcService(server, { clock: systemClock });
-  test.after(stop);
+  const { methods } = createRpcService(server, { clock: systemClock });
   const services = [KV, Watch, Lease, Cluster, Maintenance, Auth, Lock, Election, Health, Inspect];
   const paths = services.flatMap((service) =>
     Object.values(service.methods).map(({ path }) => path),
@@ -45,8 +44,7 @@ it('when memory is short, leases and watches come first, and lists last', async 
   const dataDir = join(temporaryFolder(test), 'data');
   const server = await KvorumServer.open(memberOptions(dataDir), memberDependencies());
   test.after(() => server.stop());
-  const { methods, stop } = createRpcService(server, { clock: systemClock });
-  test.after(stop);
+  const { methods } = createRpcService(server, { clock: systemClock });
   const asked = [
     Lease.methods.leaseKeepAlive,
     Watch.methods.watch,

@@ -4,13 +4,14 @@ import { compareSync } from 'bcryptjs';
 import { LoginThrottle, PasswordWork } from '../../src/auth/index.js';
 import { systemClock } from '../../src/base/clock.js';
 import { isEtcdError } from '../../src/base/errors.js';
+import { Scope } from '../../src/base/scope.js';
+import { scopeOf } from '../support/cleanup.js';
 import { ManualClock } from '../support/manual-clock.js';
 import { refuseThreads } from '../support/threads.js';
 
 describe('passwords', () => {
   it('are hashed in the form that etcd writes, and compared', async (test) => {
-    const passwords = new PasswordWork({ clock: systemClock });
-    test.after(() => passwords.stop());
+    const passwords = new PasswordWork({ scope: scopeOf(test) });
     const hash = await passwords.hash('secret', 4);
     assert.match(hash, /^\$2a\$04\$[./A-Za-z0-9]{53}$/);
     assert.ok(compareSync('secret', hash));
@@ -21,8 +22,7 @@ describe('passwords', () => {
   });
 
   it('of more than 72 bytes cannot be set', async (test) => {
-    const passwords = new PasswordWork({ clock: systemClock });
-    test.after(() => passwords.stop());
+    const passwords = new PasswordWork({ scope: scopeOf(test) });
     const hash = await passwords.hash('é'.repeat(36), 4);
     // What is longer is compared as far as it counts.
     assert.equal(await passwords.isCorrect(`${'é'.repeat(36)}x`, hash), true);
@@ -32,7 +32,8 @@ describe('passwords', () => {
   });
 
   it('beyond what can be done in time are refused, and the end answers all', async () => {
-    const passwords = new PasswordWork({ clock: systemClock });
+    const scope = new Scope(systemClock);
+    const passwords = new PasswordWork({ scope });
     const results = Array.from({ length: 200 }, () =>
       passwords.hash('secret', 20).then(
         () => 'hashed',
@@ -41,13 +42,12 @@ describe('passwords', () => {
     );
     const first = await Promise.race(results);
     assert.match(first, /too many requests/);
-    passwords.stop();
+    scope.close();
     assert.ok((await Promise.all(results)).includes('stopped'));
   });
 
   it('are compared again as soon as the system allows threads', async (test) => {
-    const passwords = new PasswordWork({ clock: systemClock });
-    test.after(() => passwords.stop());
+    const passwords = new PasswordWork({ scope: scopeOf(test) });
     const allowThreads = refuseThreads(test);
     // More attempts than threads that may run at the same time.
     for (let attempt = 0; attempt < 5; attempt++) {
@@ -64,7 +64,7 @@ describe('who guesses passwords', () => {
 
   it('has to wait longer and longer, but nobody else', async () => {
     const clock = new ManualClock();
-    const throttle = new LoginThrottle({ clock });
+    const throttle = new LoginThrottle({ scope: clock.scope });
     for (let failures = 0; failures < 8; failures++) throttle.failed('1.2.3.4', 'root');
     let begun = 0;
     for (let attempt = 0; attempt < 3; attempt++) {
@@ -84,7 +84,7 @@ describe('who guesses passwords', () => {
   });
 
   it('is refused once many attempts wait', async () => {
-    const throttle = new LoginThrottle({ clock: new ManualClock() });
+    const throttle = new LoginThrottle({ scope: new ManualClock().scope });
     for (let failures = 0; failures < 8; failures++) throttle.failed('', 'root');
     for (let attempt = 0; attempt < 10; attempt++) void throttle.turn('', 'root');
     await assert.rejects(throttle.turn('', 'root'), /too many requests/);

@@ -29,11 +29,11 @@ test('a regular task runs while there is something to do', () => {
 
 test('coarse time is late by its precision at most, also after a rest', () => {
   const clock = new ManualClock();
-  const time = new CoarseTime(clock, 25);
+  const time = new CoarseTime(clock.scope, 25);
   for (const stepMs of [0, 10, 10, 10, 24, 1, 1000, 30, 5, 60_000, 1]) {
     clock.advance(stepMs);
     const lateMs = clock.nowMs() - time.nowMs();
     assert.ok(lateMs >= 0 && lateMs < 25, `${lateMs} ms late`);
   }
-  time.stop();
+  clock.scope.close();
 });

@@ -2,12 +2,12 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { setTimeout as pause } from 'node:timers/promises';
-import { systemClock } from '../../src/base/clock.js';
 import { GrpcCode } from '../../src/base/errors.js';
 import { RpcCalls } from '../../src/http/metrics/rpc-calls.js';
 import { ErrorCode, FrameType } from '../../src/transport/http2/protocol.js';
 import { createHttp2Carrier, type Http2Limits } from '../../src/transport/index.js';
 import { Cluster } from '../cluster/support/cluster.js';
+import { scopeOf } from '../support/cleanup.js';
 import { RawClient, requestWith, setting, uint32 } from '../transport/http2/raw-client.js';
 import {
   CARRIER_OPTIONS,
@@ -22,9 +22,8 @@ async function serveCounted(context: TestContext, limits: Partial<Http2Limits> =
   const witness = new Witness();
   const calls = new RpcCalls(
     { measuresLatency: false, warningDurationMs: 60_000 },
-    { clock: systemClock, logger: strictLogger },
+    { clock: scopeOf(context), logger: strictLogger },
   );
-  context.after(() => calls.stop());
   const options = { ...CARRIER_OPTIONS, limits };
   const dependencies = { logger: strictLogger };
   const carrier = createHttp2Carrier(options, calls.count(testMethods(witness)), dependencies);

@@ -4,11 +4,11 @@ import { createServer, get, type IncomingHttpHeaders } from 'node:http';
 import { get as getSecure, type RequestOptions } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { type TestContext, test } from 'node:test';
-import { systemClock } from '../../src/base/clock.js';
 import { silentLogger } from '../../src/base/logger.js';
 import { MemberHttp } from '../../src/http/index.js';
 import { AlarmType, type KvorumServer } from '../../src/server/index.js';
 import { CertificateAuthority, requireOpenssl } from '../support/certificates.js';
+import { scopeOf } from '../support/cleanup.js';
 import { startMember } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
 
@@ -65,9 +65,12 @@ async function serve(context: TestContext, condition: Condition): Promise<number
     ...{ measuresLatency: false, warningDurationMs: 300, features: [] },
     ...{ corsOrigins: ['*'], hostWhitelist: ['*'] },
   };
-  const dependencies = { server: server as KvorumServer, clock: systemClock, logger: silentLogger };
+  const dependencies = {
+    server: server as KvorumServer,
+    clock: scopeOf(context),
+    logger: silentLogger,
+  };
   const http = new MemberHttp(options, dependencies);
-  context.after(() => http.stop());
   const listener = createServer(http.metricsHandler).listen(0, '127.0.0.1');
   context.after(() => listener.close());
   await new Promise((resolve) => listener.once('listening', resolve));

@@ -56,7 +56,6 @@ test('a unary call: messages, bytes, status, the client’s version', () => {
   assert.equal(method?.handled[GrpcCode.unavailable], 1);
   assert.deepEqual([calls.receivedBytes, calls.sentBytes], [10, 7]);
   assert.deepEqual([...calls.byClientVersion], [['unary 3.7', { count: 2 }]]);
-  calls.stop();
 });
 
 test('a stream that its client leaves was canceled; one that was ended keeps its status', () => {
@@ -87,7 +86,6 @@ test('a stream that its client leaves was canceled; one that was ended keeps its
   assert.equal(method?.handled[GrpcCode.canceled], 1);
   assert.equal(method?.handled[GrpcCode.ok], 1);
   assert.deepEqual([method?.started, method?.messagesReceived, method?.messagesSent], [2, 1, 1]);
-  calls.stop();
 });
 
 test('slow calls are found by a coarse clock, and by an exact one where the limit is short', () => {
@@ -116,7 +114,6 @@ test('slow calls are found by a coarse clock, and by an exact one where the limi
     assert.equal(lines.length, 1);
     assert.match(lines[0] ?? '', /^request stats .*"response type":"\/etcdserverpb.KV\/Put"/);
     assert.ok(!lines[0]?.includes('secret'));
-    calls.stop();
   }
 });
 
@@ -136,7 +133,6 @@ test('clients cannot make up versions without end', () => {
   assert.ok(calls.byClientVersion.size <= 65);
   const counted = [...calls.byClientVersion.values()].reduce((sum, { count }) => sum + count, 0);
   assert.equal(counted, 1000);
-  calls.stop();
 });
 
 test('what is no version is counted as unknown', () => {
@@ -159,7 +155,6 @@ test('what is no version is counted as unknown', () => {
       ['unary unknown', { count: 4 }],
     ],
   );
-  calls.stop();
 });
 
 test('clients that cancel a call at its deadline did not get an answer in time', () => {
@@ -187,5 +182,4 @@ test('clients that cancel a call at its deadline did not get an answer in time',
   );
   assert.equal(messagesSent, 0);
   assert.equal(calls.lateWrites, 2);
-  calls.stop();
 });

@@ -26,7 +26,7 @@ describe('automatic compaction', () => {
 
   function create(options: AutoCompactionOptions): AutoCompactor | undefined {
     return createAutoCompactor(options, {
-      clock,
+      clock: clock.scope,
       logger: silentLogger,
       driver: {
         get isLeader() {
@@ -155,7 +155,7 @@ describe('automatic compaction', () => {
     const compactor = create({ mode: 'revision', retentionRevisions: 10 });
     compactor?.start();
     revision = 100;
-    compactor?.stop();
+    clock.scope.close();
     clock.advance(HOUR_MS);
     await settled();
     assert.deepEqual(compacted, []);

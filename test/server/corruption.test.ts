@@ -272,7 +272,7 @@ describe('The corruption monitor', () => {
     const state = { isLeader: false };
     const monitor = new CorruptionMonitor(
       { corruptCheckTimeMs: 3000, compactHashCheckTimeMs: 2000 },
-      { checker, clock, driver: state, logger: silentLogger },
+      { checker, scope: clock.scope, driver: state, logger: silentLogger },
     );
     monitor.start();
     const pass = async (durationMs: number): Promise<void> => {
@@ -286,7 +286,7 @@ describe('The corruption monitor', () => {
     assert.deepEqual(asked, ['http://0 10']);
     await pass(1000);
     assert.deepEqual(asked, ['http://0 10', 'http://0 5']);
-    monitor.stop();
+    clock.scope.close();
     await pass(60_000);
     assert.equal(asked.length, 2);
   });
@@ -299,7 +299,7 @@ describe('The corruption monitor', () => {
     });
     const monitor = new CorruptionMonitor(
       { corruptCheckTimeMs: 2000, compactHashCheckTimeMs: 2000 },
-      { checker, clock, driver: { isLeader: true }, logger: silentLogger },
+      { checker, scope: clock.scope, driver: { isLeader: true }, logger: silentLogger },
     );
     monitor.start();
     clock.advance(2000);

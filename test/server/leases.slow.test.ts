@@ -76,7 +76,8 @@ function createMember(overrides: { checkpoints?: boolean; electionTimeoutMs?: nu
       checkpoints: overrides.checkpoints ?? false,
     },
     {
-      clock,
+      clock: clock.scope,
+      scope: clock.scope,
       lessor,
       driver: {
         get isLeader() {
@@ -254,7 +255,7 @@ describe('Lease requests on the leader', () => {
     clock.advance(1000);
     await settle();
     assert.deepEqual([left.outcome, waiting.outcome], ['etcdserver: request canceled', 'pending']);
-    leases.stop();
+    clock.scope.close();
     await settle();
     clock.advance(50);
     await settle();
@@ -311,7 +312,7 @@ describe('Lease requests on the leader', () => {
   });
 
   it('call a lease unknown only when the others say that it leads still', async () => {
-    const { leases, lead, state } = createMember();
+    const { clock, leases, lead, state } = createMember();
     lead();
     assert.equal(leases.requests.renewNow(8n), undefined);
     assert.equal(await leases.requests.renew(8n), 0);
@@ -320,7 +321,7 @@ describe('Lease requests on the leader', () => {
     const renewal = watch(leases.requests.renew(9n));
     await settle();
     assert.equal(renewal.outcome, 'pending');
-    leases.stop();
+    clock.scope.close();
   });
 
   it('that have waited are granted only if it leads still', async () => {
@@ -567,7 +568,7 @@ describe('Lease requests on a follower', () => {
     clock.advance(50);
     await settle();
     assert.deepEqual([left.outcome, waiting.outcome], ['etcdserver: request canceled', 'pending']);
-    leases.stop();
+    clock.scope.close();
     clock.advance(50);
     await settle();
     assert.equal(waiting.outcome, 'etcdserver: server stopped');

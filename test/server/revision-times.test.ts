@@ -43,7 +43,6 @@ describe('the times of revisions', () => {
     member.clock.advance(500);
     member.store.revision = 5;
     assert.deepEqual(member.timeOf(5), [68, 68.5]);
-    member.times.stop();
   });
 
   it('stay what they were when the machine was suspended, or its clock was set, since', () => {
@@ -57,7 +56,6 @@ describe('the times of revisions', () => {
     member.clock.aheadMs = 0;
     member.write(1);
     assert.deepEqual(member.timeOf(5), [4, 4]);
-    member.times.stop();
   });
 
   it('are not taken from a member that was cut off', () => {
@@ -69,7 +67,6 @@ describe('the times of revisions', () => {
     member.write(1, 100);
     // It may have been written while there was no word from the leader.
     assert.deepEqual(member.timeOf(50), [2, 33]);
-    member.times.stop();
   });
 
   it('are kept for long, ever less exactly', () => {
@@ -83,7 +80,6 @@ describe('the times of revisions', () => {
       assert.ok(after < revision && revision - 1 <= by, `${revision}: ${after} to ${by}`);
       assert.ok(by - after <= exactness, `${revision}: ${after} to ${by}`);
     }
-    member.times.stop();
   });
 
   it('tell since which revision writes have to be counted', () => {
@@ -100,6 +96,5 @@ describe('the times of revisions', () => {
     assert.deepEqual(since(551), { revision: 551, durationMs: 0 });
     member.clock.advance(300_000);
     assert.deepEqual(since(551), { revision: 551, durationMs: 60_000 });
-    member.times.stop();
   });
 });

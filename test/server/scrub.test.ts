@@ -18,7 +18,7 @@ async function startScrub() {
   }
   async function* addChecksums(): AsyncGenerator<number> {}
   const backend = { checkTables, addChecksums };
-  const scrub = new Scrub(24 * 3_600_000, { backend, clock, logger: silentLogger });
+  const scrub = new Scrub(24 * 3_600_000, { backend, scope: clock.scope, logger: silentLogger });
   const after = async (delayMs: number) => {
     clock.advance(delayMs);
     await turns();
@@ -27,16 +27,16 @@ async function startScrub() {
   scrub.start();
   assert.deepEqual(await after(59_999), [0, 0, 0]);
   await after(1);
-  return { scrub, store, after };
+  return { clock, scrub, store, after };
 }
 
 test('the store is read at 8 MB/s, and again after a day', async () => {
-  const { scrub, after } = await startScrub();
+  const { clock, after } = await startScrub();
   assert.deepEqual(await after(999), [1, 0.5, 0]);
   assert.deepEqual(await after(1), [2, 1, 0]);
   assert.deepEqual(await after(1000), [2, 1, 1]);
   assert.deepEqual(await after(24 * 3_600_000), [3, 0.5, 1]);
-  scrub.stop();
+  clock.scope.close();
   assert.deepEqual(await after(48 * 3_600_000), [3, 0.5, 1]);
 });
 

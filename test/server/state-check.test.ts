@@ -48,7 +48,13 @@ async function outcomeOf(changes: readonly Partial<State>[]): Promise<string> {
     clusterId: 1n,
     membersExcept: (own: bigint) => members.filter(({ id }) => id !== own),
   };
-  const shared = { clock, queries, cluster, logger: silentLogger, reads: { async ready() {} } };
+  const shared = {
+    scope: clock.scope,
+    queries,
+    cluster,
+    logger: silentLogger,
+    reads: { async ready() {} },
+  };
   const checks: StateCheck[] = members.map(
     ({ id, state }) =>
       new StateCheck(

@@ -46,7 +46,7 @@ function openQuotas(store: MvccStore, counted = (): void => {}) {
       },
     },
     auth: new AuthState({ clusterId: 1n }, { records: { put() {}, delete() {} } }),
-    clock,
+    scope: clock.scope,
     logger: silentLogger,
   });
   return { quotas, clock, disk };
@@ -64,7 +64,7 @@ test('a deletion that is compacted while the keys are counted leaves no used byt
     clock.advance(1000);
     return used() === 0;
   });
-  quotas.stop();
+  clock.scope.close();
 });
 
 test('what is deleted is not read for the quota', async () => {
@@ -72,7 +72,7 @@ test('what is deleted is not read for the quota', async () => {
   const store = await openStore(records, { cacheSizeBytes: 0 });
   put(store, 'kvorum/quotas//a/', '{"bytes":1000}');
   for (let key = 0; key < 5; key++) put(store, `/a/${key}`, 'x'.repeat(100));
-  const { quotas } = openQuotas(store);
+  const { clock, quotas } = openQuotas(store);
   quotas.start();
   const used = (): number | undefined => quotas.all.get('/a/')?.usedBytes;
   await until(() => used() !== undefined);
@@ -80,7 +80,7 @@ test('what is deleted is not read for the quota', async () => {
   remove(store, '/a/', '/a0');
   await until(() => used() === 0);
   assert.equal(records.reads, readsBefore);
-  quotas.stop();
+  clock.scope.close();
 });
 
 test('rules that are too large are never read, and the others apply', async () => {
@@ -103,7 +103,7 @@ test('rules that are too large are never read, and the others apply', async () =
   clock.advance(1000);
   assert.deepEqual([...quotas.all.keys()], []);
   assert.equal(records.reads, readsBefore + 1);
-  quotas.stop();
+  clock.scope.close();
 });
 
 test('while the disk fails, the quotas stay as they are, and then new ones apply', async () => {
@@ -119,7 +119,7 @@ test('while the disk fails, the quotas stay as they are, and then new ones apply
   disk.isBroken = false;
   clock.advance(1000);
   assert.deepEqual([...quotas.all.keys()], ['/b/']);
-  quotas.stop();
+  clock.scope.close();
 });
 
 test('hundreds of quotas are counted one after the other, and users can count meanwhile', async () => {
@@ -133,19 +133,18 @@ test('hundreds of quotas are counted one after the other, and users can count me
   // The clock stands still, so none of them may need a second attempt.
   await until(() => [...quotas.all.values()].every(({ usedBytes }) => usedBytes !== undefined));
   assert.equal(quotas.all.size, 200);
-  quotas.stop();
 });
 
 test('no quota applies to the quotas themselves, so each can be changed and removed', async () => {
   const store = await openStore(new MemoryStore());
   put(store, 'kvorum/quotas/', '{"writesPerSecond":0}');
   put(store, 'kvorum/quotas/k', '{"bytes":0}');
-  const { quotas } = openQuotas(store);
+  const { clock, quotas } = openQuotas(store);
   quotas.start();
   assert.throws(() => quotas.checkPut(NOBODY, clientPut('other')), /too many requests/);
   quotas.checkPut(NOBODY, clientPut('kvorum/quotas/', 20));
   quotas.checkDelete(NOBODY, Buffer.from('kvorum/quotas/k'));
-  quotas.stop();
+  clock.scope.close();
 });
 
 /** A store in which each of the prefixes `/0/`, `/1/`, … has a quota and one key. */
@@ -184,7 +183,6 @@ test('a put of a transaction is looked at as often with many quotas as with one'
       return { ...noOther, requestPut: counted };
     });
     quotas.checkTxn(NOBODY, { compare: [], success, failure: [] });
-    quotas.stop();
     return reads / tenants;
   };
   assert.equal(await readsPerPut(50), await readsPerPut(1));
@@ -196,7 +194,7 @@ test('without space, a transaction may replace large values, and none of them is
   put(store, 'kvorum/quotas//a/', '{"bytes":1000}');
   const keys = Array.from({ length: 10 }, (_, number) => `/a/${number}`);
   for (const key of keys) put(store, key, 'x'.repeat(1000), 7n);
-  const { quotas } = openQuotas(store);
+  const { clock, quotas } = openQuotas(store);
   quotas.start();
   await until(() => quotas.all.get('/a/')?.usedBytes !== undefined);
   const readsBefore = records.reads;
@@ -210,7 +208,7 @@ test('without space, a transaction may replace large values, and none of them is
   assert.throws(() => check(1001), isFull);
   assert.throws(() => check(1, clientPut('/a/new', 1)), isFull);
   assert.equal(records.reads, readsBefore);
-  quotas.stop();
+  clock.scope.close();
 });
 
 test('a transaction needs space for the larger of its branches, also within another', async () => {
@@ -224,5 +222,4 @@ test('a transaction needs space for the larger of its branches, also within anot
   const isFull = /database space exceeded/;
   assert.throws(() => check([nested, ...puts('/0/c', 500)], []), isFull);
   assert.throws(() => check(puts('/0/c', 10), [nested, nested, ...puts('/0/c', 100)]), isFull);
-  quotas.stop();
 });

@@ -33,7 +33,7 @@ function createMonitor(versions: readonly (string | undefined)[], clusterVersion
   const monitor = new VersionMonitor(
     { localId: 1n, downgradeCheckTimeMs: 5000 },
     {
-      clock,
+      scope: clock.scope,
       logger: silentLogger,
       driver: state,
       cluster: {

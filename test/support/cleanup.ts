@@ -1,3 +1,6 @@
+import { systemClock } from '../../src/base/clock.js';
+import { Scope } from '../../src/base/scope.js';
+
 /**
  * Where things register what has to be undone. A `TestContext` is one; so is the `after` function of
  * node:test wrapped as `{ after }`, for what a whole suite shares.
@@ -26,4 +29,11 @@ export class CleanupList implements Cleanup {
     }
     if (failures.length > 0) throw failures[0];
   }
+}
+
+/** Real time, whose timers end with the test. */
+export function scopeOf(test: Cleanup): Scope {
+  const scope = new Scope(systemClock);
+  test.after(() => scope.close());
+  return scope;
 }

@@ -1,4 +1,5 @@
 import type { Clock } from '../../src/base/clock.js';
+import { Scope } from '../../src/base/scope.js';
 
 interface Timer {
   atMs: number;
@@ -10,6 +11,8 @@ interface Timer {
 export class ManualClock implements Clock {
   /** How far the wall clock is ahead of the monotonic one. */
   aheadMs = 0;
+  /** For what takes a scope; closing it stands for the stop of a member. */
+  readonly scope: Scope = new Scope(this);
   #nowMs = 1_000_000;
   #timers = new Set<Timer>();
   #immediates: (() => void)[] = [];

@@ -12,15 +12,10 @@ const ROUND_TRIP_INTERVAL_MS = 30_000;
 export class PeerRoundTrips {
   readonly byMember = new Map<bigint, Histogram>();
   readonly #server: Pick<KvorumServer, 'peerStatistics'>;
-  readonly #cancel: () => void;
 
   constructor(server: Pick<KvorumServer, 'peerStatistics'>, clock: Clock) {
     this.#server = server;
-    this.#cancel = clock.setInterval(() => this.#note(), ROUND_TRIP_INTERVAL_MS);
-  }
-
-  stop(): void {
-    this.#cancel();
+    clock.setInterval(() => this.#note(), ROUND_TRIP_INTERVAL_MS);
   }
 
   #note(): void {

@@ -102,10 +102,6 @@ export class RpcCalls {
     return started > handled;
   }
 
-  stop(): void {
-    this.#coarseTime.stop();
-  }
-
   #nowMs(): number {
     return this.#isExact ? this.#dependencies.clock.nowMs() : this.#coarseTime.nowMs();
   }

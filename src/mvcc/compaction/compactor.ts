@@ -1,6 +1,7 @@
 import { type Clock, nextTurn } from '../../base/clock.js';
 import type { Logger } from '../../base/logger.js';
 import { exponentialBounds, Histogram } from '../../base/metrics.js';
+import { backOffMs } from '../../base/scope.js';
 import { Bucket } from '../../storage/backend/index.js';
 import { CompactedError, FutureRevisionError } from '../errors.js';
 import type { Hashes } from '../hashes.js';
@@ -54,9 +55,7 @@ interface Job {
   readonly resolve: (outcome: CompactionOutcome) => void;
 }
 
-/** A failed compaction is retried after this time; the delay doubles with each further failure. */
-const FIRST_RETRY_MS = 10_000;
-const MAX_RETRY_MS = 10 * 60_000;
+const RETRIES = { firstMs: 10_000, longestMs: 10 * 60_000 };
 
 class Interrupted extends Error {}
 
@@ -190,8 +189,8 @@ export class Compactor {
    * there.
    */
   private async retry(job: Job): Promise<void> {
-    for (let waitMs = FIRST_RETRY_MS; ; waitMs = Math.min(waitMs * 2, MAX_RETRY_MS)) {
-      if (this.jobs.length === 0) await this.rest(waitMs);
+    for (let failures = 1; ; failures++) {
+      if (this.jobs.length === 0) await this.rest(backOffMs(RETRIES, failures));
       if (this.isStopped || this.jobs.length > 0) return;
       // Some records may be removed already, so the hash would differ from those of other members. A thread may be what the
       // system has refused, for example at a container's limit of processes.

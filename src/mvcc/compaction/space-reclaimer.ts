@@ -1,6 +1,7 @@
 import { type Clock, nextTurn } from '../../base/clock.js';
 import { errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
+import { Scope } from '../../base/scope.js';
 import { KeyEntry } from '../key-index/key-entry.js';
 import type { KeySpace } from '../key-space.js';
 import { sizeOf } from '../sized-code.js';
@@ -46,36 +47,36 @@ export class SpaceReclaimer {
   readonly #dependencies: SpaceReclaimerDependencies;
   #running: Promise<void> | undefined;
   #isWanted = false;
-  #isStopped = false;
-  #wake: (() => void) | undefined;
+  #scope: Scope;
   /** For metrics. */
   reclaimedBytes = 0;
 
   constructor(dependencies: SpaceReclaimerDependencies) {
     this.#dependencies = dependencies;
+    this.#scope = new Scope(dependencies.clock);
   }
 
   /** Call it when records have been removed. */
   check(): void {
     this.#isWanted = true;
-    if (!this.#isStopped) this.#running ??= this.#run();
+    if (!this.#scope.isClosed) this.#running ??= this.#run();
   }
 
   /** Resolves when nothing is being rewritten. A later {@link check} starts again. */
   async stop(): Promise<void> {
-    this.#isStopped = true;
-    this.#wake?.();
+    this.#scope.close();
     await this.#running;
-    this.#isStopped = false;
+    this.#scope = new Scope(this.#dependencies.clock);
   }
 
   async #run(): Promise<void> {
     const { clock, logger } = this.#dependencies;
     await nextTurn(clock);
-    while (this.#isWanted && !this.#isStopped) {
+    while (this.#isWanted && !this.#scope.isClosed) {
       this.#isWanted = false;
       await this.#reclaim().catch((error: unknown) => {
-        if (!this.#isStopped) logger.warn('failed to free disk space', { error: errorText(error) });
+        if (!this.#scope.isClosed)
+          logger.warn('failed to free disk space', { error: errorText(error) });
       });
     }
     this.#running = undefined;
@@ -91,10 +92,10 @@ export class SpaceReclaimer {
     for (const region of regions) {
       const deadBytes = region.diskBytes - region.liveBytes;
       if (deadBytes < Math.max(MIN_DEAD_BYTES, region.diskBytes * MIN_DEAD_SHARE)) continue;
-      if (this.#isStopped) return;
+      if (this.#scope.isClosed) return;
       const startMs = clock.nowMs();
       await store.rewrite(region.first, region.end);
-      await this.#rest(clock.nowMs() - startMs);
+      await this.#scope.sleep(clock.nowMs() - startMs);
     }
     const freedBytes = Math.max(0, diskBytes - (await store.diskBytes(0, end)));
     this.reclaimedBytes += freedBytes;
@@ -104,7 +105,7 @@ export class SpaceReclaimer {
   /** Halves a region until its parts are small enough; returns them in order. */
   async #divide(region: Region): Promise<Region[]> {
     const { first, end, diskBytes } = region;
-    if (diskBytes <= MAX_REGION_BYTES || end - first === 1 || this.#isStopped) return [region];
+    if (diskBytes <= MAX_REGION_BYTES || end - first === 1 || this.#scope.isClosed) return [region];
     const middle = first + Math.floor((end - first) / 2);
     const lowerBytes = await this.#dependencies.store.diskBytes(first, middle);
     const lower = await this.#divide({ ...region, end: middle, diskBytes: lowerBytes });
@@ -130,20 +131,9 @@ export class SpaceReclaimer {
         }
         if (++work % VERSIONS_PER_TURN > 0) continue;
         await nextTurn(clock);
-        if (this.#isStopped) return;
+        if (this.#scope.isClosed) return;
       }
     }
-  }
-
-  #rest(durationMs: number): Promise<void> {
-    if (this.#isStopped) return Promise.resolve();
-    return new Promise((resolve) => {
-      const cancel = this.#dependencies.clock.setTimeout(resolve, durationMs);
-      this.#wake = () => {
-        cancel();
-        resolve();
-      };
-    });
   }
 }
 

@@ -4,6 +4,7 @@ import type { Socket } from 'node:net';
 import { withPrecedence } from '../../api/precedence.js';
 import type { Clock } from '../../base/clock.js';
 import type { Logger } from '../../base/logger.js';
+import { Scope } from '../../base/scope.js';
 import { createHttp1Server, createPlainHttp2Server } from '../../embed/http-servers.js';
 import { RpcCalls } from '../../http/metrics/rpc-calls.js';
 import { declaredMethods } from '../../transport/grpc-js-services.js';
@@ -76,6 +77,7 @@ export class GrpcProxy {
   readonly #plainHttp2: Http2Server;
   readonly #options: GrpcProxyOptions;
   readonly #clock: Clock;
+  readonly #scope: Scope;
   readonly #logger: Logger;
   readonly #listeners: Listener[] = [];
 
@@ -83,16 +85,17 @@ export class GrpcProxy {
     const { clock, logger, upstreamTls, defaultTls } = dependencies;
     this.#options = options;
     this.#clock = clock;
+    this.#scope = new Scope(clock);
     this.#logger = logger;
     const upstream = new Upstream(options.upstream, { clock, tls: upstreamTls, defaultTls });
     this.#upstream = upstream;
     const namespace = options.namespace === '' ? undefined : new Namespace(options.namespace);
     const tools = { upstream, namespace, clock, logger };
     this.#members = new ProxyMembers(options.members, tools);
-    const watches = new WatchProxy({ upstream, clock }, namespace);
+    const watches = new WatchProxy({ upstream, clock: this.#scope }, namespace);
     this.#calls = new RpcCalls(
       { measuresLatency: false, warningDurationMs: Number.POSITIVE_INFINITY },
-      { clock, logger },
+      { clock: this.#scope, logger },
     );
     const own = [this.#members.method(), watches.method()];
     const methods = withPrecedence(allMethods(own, upstream, namespace, options.isOrdered));
@@ -136,7 +139,7 @@ export class GrpcProxy {
     this.#http1.close();
     await Promise.all(this.#listeners.map((listener) => listener.close()));
     await this.#members.stop();
-    this.#calls.stop();
+    this.#scope.close();
     this.#upstream.close();
   }
 

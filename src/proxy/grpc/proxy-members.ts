@@ -2,6 +2,7 @@ import { hostname } from 'node:os';
 import type { Clock } from '../../base/clock.js';
 import { errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
+import { Scope } from '../../base/scope.js';
 import { Cluster, KV, Lease } from '../../proto/generated/etcdserverpb.js';
 import type { RpcMethod } from '../../transport/index.js';
 import type { Namespace } from './namespace.js';
@@ -44,14 +45,14 @@ export class ProxyMembers {
   readonly #clock: Clock;
   readonly #logger: Logger;
   #leaseId = 0n;
-  #cancelTimer = (): void => {};
-  #isStopped = false;
+  readonly #renewals: Scope;
 
   constructor(options: ProxyMembersOptions, dependencies: ProxyMembersDependencies) {
     this.#options = options;
     this.#upstream = dependencies.upstream;
     this.#namespace = dependencies.namespace;
     this.#clock = dependencies.clock;
+    this.#renewals = new Scope(dependencies.clock);
     this.#logger = dependencies.logger;
   }
 
@@ -61,8 +62,7 @@ export class ProxyMembers {
 
   /** Deletes the registration, if a member can be reached. */
   async stop(): Promise<void> {
-    this.#isStopped = true;
-    this.#cancelTimer();
+    this.#renewals.close();
     if (this.#leaseId !== 0n) await this.#revoke(this.#leaseId);
   }
 
@@ -85,8 +85,7 @@ export class ProxyMembers {
       this.#logger.warn('failed to register this proxy', { error: errorText(error) });
       nextMs = Math.min(nextMs, RETRY_MS);
     }
-    if (this.#isStopped) return;
-    this.#cancelTimer = this.#clock.setTimeout(() => void this.#renew(), nextMs);
+    this.#renewals.setTimeout(() => void this.#renew(), nextMs);
   }
 
   async #isAlive(): Promise<boolean> {

@@ -24,8 +24,6 @@ export class PeriodicCompactor implements AutoCompactor {
   #compactedAtMs = 0;
   #compactedRevision = 0;
   #isFirst = true;
-  #cancel: (() => void) | undefined;
-  #isStopped = false;
 
   constructor(periodMs: number, dependencies: AutoCompactionDependencies) {
     this.#dependencies = dependencies;
@@ -40,17 +38,11 @@ export class PeriodicCompactor implements AutoCompactor {
     this.#sample();
   }
 
-  stop(): void {
-    this.#isStopped = true;
-    this.#cancel?.();
-  }
-
   #sample(): void {
-    if (this.#isStopped) return;
     const { clock, store } = this.#dependencies;
     this.#samples.push(store.revision);
     if (this.#samples.length > this.#maxSamples) this.#samples.shift();
-    this.#cancel = clock.setTimeout(() => void this.#check(), this.#sampleIntervalMs);
+    clock.setTimeout(() => void this.#check(), this.#sampleIntervalMs);
   }
 
   async #check(): Promise<void> {

@@ -8,8 +8,6 @@ export class RevisionCompactor implements AutoCompactor {
   readonly #dependencies: AutoCompactionDependencies;
   readonly #retentionRevisions: number;
   #compactedRevision = 0;
-  #cancel: (() => void) | undefined;
-  #isStopped = false;
 
   constructor(retentionRevisions: number, dependencies: AutoCompactionDependencies) {
     this.#dependencies = dependencies;
@@ -17,14 +15,8 @@ export class RevisionCompactor implements AutoCompactor {
   }
 
   start(): void {
-    if (this.#isStopped) return;
     const { clock } = this.#dependencies;
-    this.#cancel = clock.setTimeout(() => void this.#check(), INTERVAL_MS);
-  }
-
-  stop(): void {
-    this.#isStopped = true;
-    this.#cancel?.();
+    clock.setTimeout(() => void this.#check(), INTERVAL_MS);
   }
 
   async #check(): Promise<void> {

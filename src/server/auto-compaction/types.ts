@@ -16,5 +16,4 @@ export interface AutoCompactionDependencies {
 /** Compacts regularly. It runs on every member. */
 export interface AutoCompactor {
   start(): void;
-  stop(): void;
 }

@@ -1,4 +1,4 @@
-import { type Clock, sleep } from '../../base/clock.js';
+import type { Scope } from '../../base/scope.js';
 import type { Member } from '../../membership/index.js';
 import type { MvccStore } from '../../mvcc/index.js';
 import type { ClusterQueries, StorePosition } from '../../peer/index.js';
@@ -19,7 +19,7 @@ export interface ComparisonDependencies {
   readonly queries: Pick<ClusterQueries, 'fact'>;
   readonly reads: Pick<LinearizableReads, 'ready'>;
   readonly driver: Pick<RaftDriver, 'committedIndex'>;
-  readonly clock: Clock;
+  readonly scope: Scope;
 }
 
 export interface Comparison {
@@ -44,10 +44,10 @@ export async function compareMembers(
   timeoutMs: number,
   dependencies: ComparisonDependencies,
 ): Promise<Comparison> {
-  const { store, clock } = dependencies;
+  const { store, scope } = dependencies;
   const before = await currentPosition(dependencies);
   const { revision } = before;
-  await sleep(clock, HEAD_START_MS);
+  await scope.sleep(HEAD_START_MS);
   // At the same time, since hashes on two sides of a compaction cannot be compared.
   const [own, answers] = await Promise.all([
     store.hashByRevision(revision),
@@ -119,7 +119,7 @@ function isAstray(
 async function statesOfAstray(
   astray: readonly Answer[],
   timeoutMs: number,
-  { clock, peerHashes }: ComparisonDependencies,
+  { scope, peerHashes }: ComparisonDependencies,
 ): Promise<Map<bigint, unknown>> {
   const states = new Map<bigint, unknown>(astray.map(({ peer }) => [peer.id, peer]));
   if (astray.length < 2) return states;
@@ -128,7 +128,7 @@ async function statesOfAstray(
   );
   // If most of them agree, the median is one of theirs.
   const median = revisions.sort((a, b) => a - b)[revisions.length >> 1] ?? 0;
-  await sleep(clock, HEAD_START_MS);
+  await scope.sleep(HEAD_START_MS);
   for (const { peer, hash } of await peerHashes.at(median, timeoutMs)) {
     if (hash && states.has(peer.id)) states.set(peer.id, `${hash.compactRevision} ${hash.hash}`);
   }

@@ -1,6 +1,6 @@
-import type { Clock } from '../../base/clock.js';
 import { errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
+import type { Scope } from '../../base/scope.js';
 import type { RaftDriver } from '../replication/raft-driver.js';
 import type { CorruptionChecker } from './corruption-checker.js';
 
@@ -13,7 +13,7 @@ export interface CorruptionMonitorOptions {
 
 export interface CorruptionMonitorDependencies {
   readonly checker: CorruptionChecker;
-  readonly clock: Clock;
+  readonly scope: Scope;
   readonly driver: Pick<RaftDriver, 'isLeader'>;
   readonly logger: Logger;
 }
@@ -25,7 +25,6 @@ export class CorruptionMonitor {
   readonly #options: CorruptionMonitorOptions;
   readonly #dependencies: CorruptionMonitorDependencies;
   readonly #logger: Logger;
-  readonly #cancels: (() => void)[] = [];
 
   constructor(options: CorruptionMonitorOptions, dependencies: CorruptionMonitorDependencies) {
     this.#options = options;
@@ -40,25 +39,14 @@ export class CorruptionMonitor {
     this.#every(compactHashCheckTimeMs, () => checker.compactHashCheck());
   }
 
-  stop(): void {
-    for (const cancel of this.#cancels.splice(0)) cancel();
-  }
-
   #every(periodMs: number, check: () => Promise<void>): void {
     if (periodMs <= 0) return;
-    const { clock, driver } = this.#dependencies;
-    let isBusy = false;
-    const run = async (): Promise<void> => {
-      if (!driver.isLeader || isBusy) return;
-      isBusy = true;
-      try {
-        await check();
-      } catch (error) {
-        this.#logger.warn('failed to check hash KV', { error: errorText(error) });
-      } finally {
-        isBusy = false;
-      }
-    };
-    this.#cancels.push(clock.setInterval(() => void run(), periodMs));
+    const { scope, driver } = this.#dependencies;
+    scope.every(periodMs, async () => {
+      if (!driver.isLeader) return;
+      await check().catch((error: unknown) =>
+        this.#logger.warn('failed to check hash KV', { error: errorText(error) }),
+      );
+    });
   }
 }

@@ -1,6 +1,6 @@
-import type { Clock } from '../../base/clock.js';
 import { errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
+import type { Scope } from '../../base/scope.js';
 import type { Backend } from '../../storage/backend/index.js';
 
 /** A gigabyte takes two minutes. */
@@ -10,7 +10,7 @@ const SOON_MS = 60_000;
 
 export interface ScrubDependencies {
   readonly backend: Pick<Backend, 'checkTables' | 'addChecksums'>;
-  readonly clock: Clock;
+  readonly scope: Scope;
   readonly logger: Logger;
 }
 
@@ -24,8 +24,6 @@ export class Scrub {
   completedPasses = 0;
   readonly #intervalMs: number;
   readonly #dependencies: ScrubDependencies;
-  #cancel: () => void = () => {};
-  #isStopped = false;
 
   /** With an interval of 0 it never runs. */
   constructor(intervalMs: number, dependencies: ScrubDependencies) {
@@ -34,12 +32,7 @@ export class Scrub {
   }
 
   start(): void {
-    if (this.#intervalMs > 0) void this.#run();
-  }
-
-  stop(): void {
-    this.#isStopped = true;
-    this.#cancel();
+    if (this.#intervalMs > 0) this.#dependencies.scope.spawn(this.#run());
   }
 
   async #run(): Promise<void> {
@@ -50,7 +43,7 @@ export class Scrub {
         await this.#pass();
         pauseMs = this.#intervalMs;
       } catch (error) {
-        if (this.#isStopped) return;
+        if (this.#dependencies.scope.isClosed) return;
         this.#dependencies.logger.warn('failed to verify the store', { error: errorText(error) });
         pauseMs = soonMs;
       }
@@ -72,11 +65,8 @@ export class Scrub {
     this.completedPasses++;
   }
 
-  /** Never ends after a stop. Between its steps a pass holds no file open. */
+  /** Between its steps a pass holds no file open. */
   #pause(pauseMs: number): Promise<void> {
-    return new Promise((resolve) => {
-      if (this.#isStopped) return;
-      this.#cancel = this.#dependencies.clock.setTimeout(resolve, Math.ceil(pauseMs));
-    });
+    return this.#dependencies.scope.sleep(Math.ceil(pauseMs));
   }
 }

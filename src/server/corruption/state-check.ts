@@ -1,6 +1,5 @@
 import { errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
-import { Scope } from '../../base/scope.js';
 import { type Cluster, formatId } from '../../membership/index.js';
 import type { ClusterQueries } from '../../peer/index.js';
 import type { Backend } from '../../storage/backend/index.js';
@@ -48,29 +47,23 @@ export class StateCheck {
   readonly #logger: Logger;
   #lastMs = 0;
   #isBusy = false;
-  readonly #scope: Scope;
 
   constructor(options: StateCheckOptions, dependencies: StateCheckDependencies) {
     this.#options = options;
-    this.#scope = new Scope(dependencies.clock);
-    this.#dependencies = { ...dependencies, clock: this.#scope };
+    this.#dependencies = dependencies;
     this.#logger = dependencies.logger.child('server/corruption');
   }
 
   start(): void {
-    const { clock, backend, driver, cluster } = this.#dependencies;
+    const { scope, backend, driver, cluster } = this.#dependencies;
     const { intervalMs, memberId } = this.#options;
     if (intervalMs <= 0) return;
-    this.#lastMs = clock.nowMs();
-    clock.setInterval(() => {
-      const isDue = clock.nowMs() - this.#lastMs >= (1000 * backend.liveBytes) / BYTES_PER_SECOND;
+    this.#lastMs = scope.nowMs();
+    scope.setInterval(() => {
+      const isDue = scope.nowMs() - this.#lastMs >= (1000 * backend.liveBytes) / BYTES_PER_SECOND;
       if (!isDue || !driver.isLeader || cluster.membersExcept(memberId).length === 0) return;
       this.#alone(() => this.#checkAll());
     }, intervalMs);
-  }
-
-  stop(): void {
-    this.#scope.close();
   }
 
   /** The leader suspects this member. */
@@ -83,7 +76,7 @@ export class StateCheck {
     this.#isBusy = true;
     void check()
       .catch((error: unknown) => {
-        if (this.#scope.isClosed) return;
+        if (this.#dependencies.scope.isClosed) return;
         this.incompleteChecks++;
         this.#logger.warn('the members were not compared', { error: errorText(error) });
       })
@@ -93,9 +86,9 @@ export class StateCheck {
   }
 
   async #checkAll(): Promise<void> {
-    const { clock, requests } = this.#dependencies;
+    const { scope, requests } = this.#dependencies;
     const { revision, differing, doubtful } = await this.#compare();
-    this.#lastMs = clock.nowMs();
+    this.#lastMs = scope.nowMs();
     if (differing.length + doubtful.length === 0) return;
     if (!differing.includes(EVERYBODY) && (await this.#canAllRepair())) {
       await Promise.all([...differing, ...doubtful].map((id) => this.#askToCheck(id, revision)));

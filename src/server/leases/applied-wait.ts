@@ -1,4 +1,4 @@
-import type { Clock } from '../../base/clock.js';
+import type { Scope } from '../../base/scope.js';
 import type { Backend } from '../../storage/backend/index.js';
 import type { RaftDriver } from '../replication/raft-driver.js';
 
@@ -6,7 +6,7 @@ import type { RaftDriver } from '../replication/raft-driver.js';
 const MAX_WAITING = 100_000;
 
 export interface AppliedWaitDependencies {
-  readonly clock: Clock;
+  readonly scope: Scope;
   readonly driver: Pick<RaftDriver, 'committedIndex'>;
   /** Provides the index of the last applied entry. */
   readonly backend: Pick<Backend, 'consistentIndex'>;
@@ -25,6 +25,9 @@ export class AppliedWait {
 
   constructor(dependencies: AppliedWaitDependencies) {
     this.#dependencies = dependencies;
+    dependencies.scope.onClose(() => {
+      for (const waiter of this.#waiting) waiter.finish(false);
+    });
   }
 
   /** Whether all committed entries are applied. */
@@ -36,7 +39,8 @@ export class AppliedWait {
   /** Resolves to whether the entries were applied in time. */
   wait(timeoutMs: number): Promise<boolean> {
     if (this.isCaughtUp) return Promise.resolve(true);
-    if (this.#waiting.size >= MAX_WAITING) return Promise.resolve(false);
+    if (this.#waiting.size >= MAX_WAITING || this.#dependencies.scope.isClosed)
+      return Promise.resolve(false);
     return new Promise((resolve) => {
       const waiter: Waiter = {
         index: this.#dependencies.driver.committedIndex,
@@ -46,7 +50,7 @@ export class AppliedWait {
           resolve(isApplied);
         },
       };
-      const cancel = this.#dependencies.clock.setTimeout(() => waiter.finish(false), timeoutMs);
+      const cancel = this.#dependencies.scope.setTimeout(() => waiter.finish(false), timeoutMs);
       this.#waiting.add(waiter);
     });
   }
@@ -59,10 +63,5 @@ export class AppliedWait {
       if (waiter.index > appliedIndex) break;
       waiter.finish(true);
     }
-  }
-
-  /** Ends all waits. */
-  stop(): void {
-    for (const waiter of this.#waiting) waiter.finish(false);
   }
 }

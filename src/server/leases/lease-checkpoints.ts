@@ -35,7 +35,6 @@ export class LeaseCheckpoints {
   readonly #due = new Map<bigint, number>();
   /** Leases whose checkpoint is too low. The next leader would end them too early. */
   readonly #understated = new Set<bigint>();
-  #cancel: (() => void) | undefined;
 
   constructor(options: LeaseCheckpointsOptions, dependencies: LeaseCheckpointsDependencies) {
     this.#intervalMs = options.intervalMs ?? DEFAULT_INTERVAL_MS;
@@ -52,11 +51,7 @@ export class LeaseCheckpoints {
 
   start(): void {
     const { clock } = this.#dependencies;
-    this.#cancel = clock.setInterval(() => this.#check(), CHECK_INTERVAL_MS);
-  }
-
-  stop(): void {
-    this.#cancel?.();
+    clock.setInterval(() => this.#check(), CHECK_INTERVAL_MS);
   }
 
   #schedule(lease: Lease): void {

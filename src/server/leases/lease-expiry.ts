@@ -23,7 +23,6 @@ export interface LeaseExpiryDependencies {
  */
 export class LeaseExpiry {
   readonly #dependencies: LeaseExpiryDependencies;
-  #cancel: (() => void) | undefined;
 
   constructor(dependencies: LeaseExpiryDependencies) {
     this.#dependencies = dependencies;
@@ -31,15 +30,11 @@ export class LeaseExpiry {
 
   start(): void {
     const { clock, lessor, leadership } = this.#dependencies;
-    this.#cancel = clock.setInterval(() => {
+    clock.setInterval(() => {
       if (!lessor.hasDue) return;
       if (leadership.isConfirmed) this.#revokeExpired();
       else void this.#revokeOnceConfirmed();
     }, CHECK_INTERVAL_MS);
-  }
-
-  stop(): void {
-    this.#cancel?.();
   }
 
   /** Do it right after the confirmation: with a short election timeout, that is too old at the next check. */

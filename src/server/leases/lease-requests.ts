@@ -1,5 +1,5 @@
-import { type Clock, sleep } from '../../base/clock.js';
 import { EtcdError, isEtcdError } from '../../base/errors.js';
+import type { Scope } from '../../base/scope.js';
 import type { Caller, Lessor } from '../../lease/index.js';
 import type { Cluster } from '../../membership/index.js';
 import type { RaftDriver } from '../replication/raft-driver.js';
@@ -25,7 +25,7 @@ export interface LeaseRequestsOptions {
 }
 
 export interface LeaseRequestsDependencies {
-  readonly clock: Clock;
+  readonly scope: Scope;
   readonly lessor: Pick<Lessor, 'get' | 'revocationWaits'>;
   readonly primary: PrimaryLeases;
   readonly forwarding: LeaseForwarding;
@@ -41,7 +41,6 @@ export interface LeaseRequestsDependencies {
 export class LeaseRequests {
   readonly #timeoutMs: number;
   readonly #dependencies: LeaseRequestsDependencies;
-  #isStopped = false;
 
   constructor(options: LeaseRequestsOptions, dependencies: LeaseRequestsDependencies) {
     this.#timeoutMs = options.timeoutMs;
@@ -106,15 +105,9 @@ export class LeaseRequests {
     return this.#timeToLiveHere(id, withKeys);
   }
 
-  /** Ends all waits. */
-  stop(): void {
-    this.#isStopped = true;
-    this.#dependencies.primary.stop();
-  }
-
   /** If the lease has expired, fails only when it makes sense to ask again. */
   async #renewAt(route: Route, id: bigint): Promise<number> {
-    const { clock, driver, lessor, forwarding } = this.#dependencies;
+    const { scope, driver, lessor, forwarding } = this.#dependencies;
     const { leader } = driver;
     try {
       return await forwarding.renew(route, id);
@@ -123,10 +116,10 @@ export class LeaseRequests {
       // continues the lease, and this member may apply entries late.
       const isEnding = error instanceof LeaseExpiredError && driver.leader === leader;
       if (isEnding && lessor.get(id) !== undefined) {
-        const endMs = clock.nowMs() + EXPIRED_WAIT_MS;
+        const endMs = scope.nowMs() + EXPIRED_WAIT_MS;
         const caller: Caller = {
           get isGone() {
-            return route() === undefined || clock.nowMs() >= endMs;
+            return route() === undefined || scope.nowMs() >= endMs;
           },
         };
         await lessor.revocationWaits.wait(id, caller);
@@ -154,11 +147,11 @@ export class LeaseRequests {
       readonly at: (route: Route) => Promise<T>;
     },
   ): Promise<T> {
-    const { clock, driver, cluster } = this.#dependencies;
-    const deadlineMs = clock.nowMs() + this.#timeoutMs;
+    const { scope, driver, cluster } = this.#dependencies;
+    const deadlineMs = scope.nowMs() + this.#timeoutMs;
     let lacksLeader = false;
-    while (clock.nowMs() < deadlineMs) {
-      if (this.#isStopped) throw new EtcdError('Stopped');
+    while (scope.nowMs() < deadlineMs) {
+      if (scope.isClosed) throw new EtcdError('Stopped');
       if (caller.isGone) throw new EtcdError('Canceled');
       const urls = driver.isLeader ? [] : cluster.member(driver.leader)?.peerUrls;
       lacksLeader = urls === undefined;
@@ -169,8 +162,8 @@ export class LeaseRequests {
       for (const place of (urls ?? []).keys()) {
         const route = (): ReturnType<Route> => {
           const url = driver.isLeader ? undefined : cluster.member(driver.leader)?.peerUrls[place];
-          const timeoutMs = Math.min(MAX_ATTEMPT_MS, deadlineMs - clock.nowMs());
-          if (url === undefined || timeoutMs <= 0 || caller.isGone || this.#isStopped)
+          const timeoutMs = Math.min(MAX_ATTEMPT_MS, deadlineMs - scope.nowMs());
+          if (url === undefined || timeoutMs <= 0 || caller.isGone || scope.isClosed)
             return undefined;
           return { url, timeoutMs };
         };
@@ -180,7 +173,7 @@ export class LeaseRequests {
           if (isEtcdError(error, 'RequestTooManyRequests')) throw error;
         }
       }
-      await sleep(clock, RETRY_MS);
+      await scope.sleep(RETRY_MS);
     }
     throw new EtcdError(lacksLeader ? 'NoLeader' : 'Timeout');
   }

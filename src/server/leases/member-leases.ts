@@ -17,7 +17,7 @@ export interface MemberLeasesOptions {
 }
 
 /** The parts of a member that this service uses. */
-export type MemberLeasesDependencies = Pick<MemberCore, 'clock' | 'lessor'> & {
+export type MemberLeasesDependencies = Pick<MemberCore, 'clock' | 'scope' | 'lessor'> & {
   readonly driver: Pick<MemberCore['driver'], 'isLeader' | 'leader' | 'committedIndex'>;
   readonly backend: Pick<MemberCore['backend'], 'consistentIndex'>;
   readonly cluster: Pick<MemberCore['cluster'], 'member'>;
@@ -64,12 +64,5 @@ export class MemberLeases {
   /** Call it after an entry was applied. */
   applied(): void {
     this.#appliedWait.applied();
-  }
-
-  stop(): void {
-    this.#expiry.stop();
-    this.#checkpoints?.stop();
-    this.requests.stop();
-    this.#appliedWait.stop();
   }
 }

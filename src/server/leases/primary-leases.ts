@@ -1,4 +1,5 @@
 import { EtcdError, GrpcCode, RpcError } from '../../base/errors.js';
+import type { Scope } from '../../base/scope.js';
 import type { Caller, Lessor } from '../../lease/index.js';
 import type { OwnRequests } from '../own-requests.js';
 import type { AppliedWait } from './applied-wait.js';
@@ -32,6 +33,7 @@ export interface LeaseTime {
 }
 
 export interface PrimaryLeasesDependencies {
+  readonly scope: Scope;
   readonly lessor: Lessor;
   readonly appliedWait: AppliedWait;
   readonly leadership: LeadershipCheck;
@@ -44,13 +46,15 @@ export class PrimaryLeases {
   readonly #appliedWait: AppliedWait;
   readonly #leadership: LeadershipCheck;
   readonly #requests: Pick<OwnRequests, 'clearLeaseCheckpoint'>;
-  #isStopped = false;
+  readonly #scope: Scope;
 
   constructor(dependencies: PrimaryLeasesDependencies) {
     this.#lessor = dependencies.lessor;
     this.#appliedWait = dependencies.appliedWait;
     this.#leadership = dependencies.leadership;
     this.#requests = dependencies.requests;
+    this.#scope = dependencies.scope;
+    this.#scope.onClose(() => this.#lessor.revocationWaits.stop());
   }
 
   /** Whether this member decides about leases at the moment. */
@@ -84,7 +88,7 @@ export class PrimaryLeases {
     // After each wait another member may be the leader, so start again from the beginning.
     for (;;) {
       const isLeader = await this.#leadership.confirm();
-      if (!isLeader || !this.#lessor.isPrimary || this.#isStopped) throw new NotPrimaryError();
+      if (!isLeader || !this.#lessor.isPrimary || this.#scope.isClosed) throw new NotPrimaryError();
       if (caller.isGone) throw new EtcdError('Canceled');
       const lease = this.#lessor.get(id);
       if (lease === undefined) {
@@ -140,11 +144,5 @@ export class PrimaryLeases {
       grantedTtlSeconds: lease.ttlSeconds,
       keys: withKeys ? [...lease.keys].map((key) => Buffer.from(key, 'latin1')) : [],
     };
-  }
-
-  /** Ends all waits. */
-  stop(): void {
-    this.#isStopped = true;
-    this.#lessor.revocationWaits.stop();
   }
 }

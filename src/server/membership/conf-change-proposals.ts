@@ -1,5 +1,5 @@
-import type { Clock } from '../../base/clock.js';
 import { EtcdError } from '../../base/errors.js';
+import type { Scope } from '../../base/scope.js';
 import type { Member, MembershipChange } from '../../membership/index.js';
 import { type ConfChange, ProposalDroppedError } from '../../raft/index.js';
 import type { Wal } from '../../storage/wal/index.js';
@@ -13,7 +13,7 @@ import { toConfChange } from './conf-changes.js';
 const RETRY_MS = 500;
 
 export interface ConfChangeProposalDependencies {
-  readonly clock: Clock;
+  readonly scope: Scope;
   readonly ids: Pick<RequestIds, 'nextFull'>;
   readonly driver: Pick<RaftDriver, 'proposeConfChange'>;
   readonly timeouts: Pick<RequestTimeouts, 'error'>;
@@ -51,10 +51,10 @@ export class ConfChangeProposals {
   readonly #waiting = new Map<bigint, Waiter>();
   /** Results of applied entries that Raft does not know to be applied yet; at most one per waiting call. */
   #answers: Answer[] = [];
-  #isStopped = false;
 
   constructor(dependencies: ConfChangeProposalDependencies) {
     this.#dependencies = dependencies;
+    dependencies.scope.onClose(() => this.#endAll('Stopped'));
   }
 
   /**
@@ -63,14 +63,14 @@ export class ConfChangeProposals {
    * @throws EtcdError the reason of a refusal, Timeout or a similar error, or Stopped
    */
   propose(change: MembershipChange, deadlineMs: number): Promise<readonly Member[]> {
-    if (this.#isStopped) return Promise.reject(new EtcdError('Stopped'));
-    const { clock, ids, timeouts } = this.#dependencies;
-    const startedAtMs = clock.nowMs();
+    if (this.#dependencies.scope.isClosed) return Promise.reject(new EtcdError('Stopped'));
+    const { scope, ids, timeouts } = this.#dependencies;
+    const startedAtMs = scope.nowMs();
     const id = ids.nextFull();
     return new Promise((resolve, reject) => {
       const waiter: Waiter = { resolve, reject, cancelRetry() {}, cancelDeadline() {} };
       this.#waiting.set(id, waiter);
-      waiter.cancelDeadline = clock.setTimeout(
+      waiter.cancelDeadline = scope.setTimeout(
         () => this.#take(id)?.reject(timeouts.error(startedAtMs)),
         Math.max(0, deadlineMs - startedAtMs),
       );
@@ -79,7 +79,7 @@ export class ConfChangeProposals {
   }
 
   #tryPropose(id: bigint, change: ConfChange, isRepeatable: boolean): void {
-    const { clock, driver } = this.#dependencies;
+    const { scope, driver } = this.#dependencies;
     let isAccepted = false;
     try {
       driver.proposeConfChange(change);
@@ -94,7 +94,7 @@ export class ConfChangeProposals {
     // In a cluster with one member, the change may be applied within the call.
     const waiter = this.#waiting.get(id);
     if (waiter === undefined || (isAccepted && !isRepeatable)) return;
-    waiter.cancelRetry = clock.setTimeout(
+    waiter.cancelRetry = scope.setTimeout(
       () => this.#tryPropose(id, change, isRepeatable),
       RETRY_MS,
     );
@@ -111,7 +111,7 @@ export class ConfChangeProposals {
    * delete a removed member at once, and this one would need its vote after a crash.
    */
   advanced(index: number): void {
-    if (this.#answers.length === 0) return;
+    if (this.#answers.length === 0 || this.#dependencies.scope.isClosed) return;
     const due = this.#answers.filter((answer) => answer.index <= index);
     this.#answers = this.#answers.filter((answer) => answer.index > index);
     for (const { outcome } of due) {
@@ -144,12 +144,5 @@ export class ConfChangeProposals {
 
   #endAll(error: 'Timeout' | 'Stopped'): void {
     for (const id of [...this.#waiting.keys()]) this.#take(id)?.reject(new EtcdError(error));
-  }
-
-  /** Ends all waits with `Stopped`. */
-  stop(): void {
-    this.#isStopped = true;
-    this.#endAll('Stopped');
-    this.#answers = [];
   }
 }

@@ -1,6 +1,6 @@
-import { type Clock, sleep } from '../../base/clock.js';
 import { EtcdError, isEtcdError } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
+import type { Scope } from '../../base/scope.js';
 import {
   type Cluster,
   changedId,
@@ -47,7 +47,7 @@ export interface MembershipChangeOptions {
 }
 
 export interface MembershipChangeDependencies extends ConfChangeProposalDependencies {
-  readonly clock: Clock;
+  readonly scope: Scope;
   readonly logger: Logger;
   readonly cluster: Cluster;
   readonly peers: Pick<PeerLink, 'activeSinceMs'>;
@@ -94,7 +94,7 @@ export class MembershipChanges {
    */
   async add(urls: readonly string[], isLearner: boolean, name = ''): Promise<Addition> {
     const peerUrls = parseMemberUrls(urls);
-    const unixSeconds = Math.floor(this.#dependencies.clock.unixMs() / 1000);
+    const unixSeconds = Math.floor(this.#dependencies.scope.unixMs() / 1000);
     const id = memberId(peerUrls, '', unixSeconds);
     const member: Member = { id, peerUrls, isLearner, name, clientUrls: [] };
     const maxLearners = learnerLimit(this.#dependencies.cluster);
@@ -160,8 +160,8 @@ export class MembershipChanges {
    * Timeout
    */
   async promote(id: bigint, token?: string): Promise<readonly Member[]> {
-    const { clock, forwarder, driver } = this.#dependencies;
-    const deadlineMs = clock.nowMs() + this.#options.timeoutMs;
+    const { scope, forwarder, driver } = this.#dependencies;
+    const deadlineMs = scope.nowMs() + this.#options.timeoutMs;
     // Changes that wait on this member do not affect another leader, so forward the request at once.
     if (!driver.isLeader) return await forwarder.promote(id, deadlineMs, token);
     try {
@@ -207,12 +207,12 @@ export class MembershipChanges {
   }
 
   async #untilApplied(): Promise<void> {
-    const { clock, driver, backend } = this.#dependencies;
-    const deadlineMs = clock.nowMs() + APPLY_TIMEOUT_MS;
+    const { scope, driver, backend } = this.#dependencies;
+    const deadlineMs = scope.nowMs() + APPLY_TIMEOUT_MS;
     const { committedIndex } = driver;
     while (backend.consistentIndex < committedIndex) {
-      if (clock.nowMs() >= deadlineMs) throw new EtcdError('TimeoutWaitAppliedIndex');
-      await sleep(clock, APPLY_POLL_MS);
+      if (scope.nowMs() >= deadlineMs) throw new EtcdError('TimeoutWaitAppliedIndex');
+      await scope.sleep(APPLY_POLL_MS);
     }
   }
 
@@ -250,12 +250,12 @@ export class MembershipChanges {
       return Promise.reject(new EtcdError('RequestTooManyRequests'));
     }
     this.#waitingCount++;
-    const { clock, timeouts } = this.#dependencies;
-    const startedAtMs = clock.nowMs();
+    const { scope, timeouts } = this.#dependencies;
+    const startedAtMs = scope.nowMs();
     const deadlineMs = startedAtMs + this.#options.timeoutMs;
     const result = this.#last.then(async () => {
       this.#waitingCount--;
-      if (clock.nowMs() >= deadlineMs) throw timeouts.error(startedAtMs);
+      if (scope.nowMs() >= deadlineMs) throw timeouts.error(startedAtMs);
       const completed = (await check()) ?? change;
       // Raft reserves these ids and would refuse changes about them.
       if (isLocalTarget(changedId(change))) throw new EtcdError('MemberNotFound');
@@ -266,9 +266,9 @@ export class MembershipChanges {
   }
 
   #health(): ClusterHealth {
-    const { clock, cluster, peers } = this.#dependencies;
+    const { scope, cluster, peers } = this.#dependencies;
     const { localId } = this.#options;
-    return { localId, nowMs: clock.nowMs(), voters: cluster.votingMembers(), peers };
+    return { localId, nowMs: scope.nowMs(), voters: cluster.votingMembers(), peers };
   }
 
   /** The configuration change at `index` was applied with this outcome. */
@@ -284,10 +284,5 @@ export class MembershipChanges {
   /** A snapshot has replaced the state. Ends the waits for changes that it may contain, with `Timeout`. */
   installed(): void {
     this.#proposals.installed();
-  }
-
-  /** Ends all waits with `Stopped`. */
-  stop(): void {
-    this.#proposals.stop();
   }
 }

@@ -1,6 +1,6 @@
-import type { Clock } from '../../base/clock.js';
 import { errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
+import type { Scope } from '../../base/scope.js';
 import type { Cluster } from '../../membership/index.js';
 import type { ClusterQueries } from '../../peer/index.js';
 import type { MemberMetrics } from '../metrics.js';
@@ -27,7 +27,7 @@ export interface PreferredLeaderOptions {
 }
 
 export interface PreferredLeaderDependencies {
-  readonly clock: Clock;
+  readonly scope: Scope;
   readonly logger: Logger;
   readonly cluster: Pick<Cluster, 'member' | 'members' | 'votingMembers'>;
   readonly driver: Pick<RaftDriver, 'leader'>;
@@ -46,10 +46,8 @@ export class PreferredLeader {
   readonly #options: PreferredLeaderOptions;
   readonly #dependencies: PreferredLeaderDependencies;
   readonly #logger: Logger;
-  #cancel: (() => void) | undefined;
   #wasLeader = false;
   #pausedUntilMs = 0;
-  #isChecking = false;
 
   constructor(options: PreferredLeaderOptions, dependencies: PreferredLeaderDependencies) {
     this.#options = options;
@@ -59,17 +57,10 @@ export class PreferredLeader {
 
   start(): void {
     if (this.#options.priority <= 0) return;
-    const { clock } = this.#dependencies;
-    this.#cancel = clock.setInterval(() => void this.#check(), CHECK_PERIOD_MS);
-  }
-
-  stop(): void {
-    this.#cancel?.();
+    this.#dependencies.scope.every(CHECK_PERIOD_MS, () => this.#check());
   }
 
   async #check(): Promise<void> {
-    if (this.#isChecking) return;
-    this.#isChecking = true;
     try {
       const { driver } = this.#dependencies;
       const { leader } = driver;
@@ -80,8 +71,6 @@ export class PreferredLeader {
       if ((await this.#isUpToDate()) && driver.leader === leader) await this.#takeOver();
     } catch (error) {
       this.#logger.warn('the leadership was not taken over', { error: errorText(error) });
-    } finally {
-      this.#isChecking = false;
     }
   }
 
@@ -104,18 +93,18 @@ export class PreferredLeader {
    * a transfer, and all writes would have waited in vain.
    */
   async #isUpToDate(): Promise<boolean> {
-    const { clock, reads } = this.#dependencies;
-    const startMs = clock.nowMs();
+    const { scope, reads } = this.#dependencies;
+    const startMs = scope.nowMs();
     const isReady = await reads.ready().then(
       () => true,
       () => false,
     );
-    return isReady && clock.nowMs() - startMs < this.#options.electionTimeoutMs / 2;
+    return isReady && scope.nowMs() - startMs < this.#options.electionTimeoutMs / 2;
   }
 
   async #takeOver(): Promise<void> {
-    const { clock, leadership } = this.#dependencies;
-    this.#pausedUntilMs = clock.nowMs() + PAUSE_AFTER_FAILURE_MS;
+    const { scope, leadership } = this.#dependencies;
+    this.#pausedUntilMs = scope.nowMs() + PAUSE_AFTER_FAILURE_MS;
     await leadership.takeOver();
     // The next check must notice if the leadership has been lost by then.
     this.#wasLeader = true;
@@ -130,15 +119,15 @@ export class PreferredLeader {
   }
 
   async #pauseAfterLoss(): Promise<void> {
-    this.#pausedUntilMs = this.#dependencies.clock.nowMs() + PAUSE_AFTER_LOSS_MS;
+    this.#pausedUntilMs = this.#dependencies.scope.nowMs() + PAUSE_AFTER_LOSS_MS;
     if ((await this.#priorityOfLeader()) > this.#options.priority) this.#pausedUntilMs = 0;
   }
 
   #mayTakeOver(): boolean {
-    const { clock, cluster, driver, metrics } = this.#dependencies;
+    const { scope, cluster, driver, metrics } = this.#dependencies;
     const { localId } = this.#options;
     const isLeader = driver.leader === localId;
-    if (isLeader || driver.leader === 0n || clock.nowMs() < this.#pausedUntilMs) return false;
+    if (isLeader || driver.leader === 0n || scope.nowMs() < this.#pausedUntilMs) return false;
     const isVoter = cluster.votingMembers().some(({ id }) => id === localId);
     return isVoter && metrics.logHungMs + metrics.storeHungMs === 0;
   }

@@ -1,6 +1,6 @@
-import { type Clock, sleep } from '../../base/clock.js';
 import { EtcdError, errorText, GrpcCode, isEtcdError, RpcError } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
+import type { Scope } from '../../base/scope.js';
 import { type Cluster, formatId, type Member } from '../../membership/index.js';
 import { type ClusterQueries, parseMembers } from '../../peer/index.js';
 import type { RaftDriver } from '../replication/raft-driver.js';
@@ -17,7 +17,7 @@ const NOT_LEARNER_TEXT = 'membership: can only promote a learner member';
 const NOT_READY_TEXT = 'etcdserver: can only promote a learner member which is in sync with leader';
 
 export interface PromotionForwarderDependencies {
-  readonly clock: Clock;
+  readonly scope: Scope;
   readonly logger: Logger;
   readonly cluster: Cluster;
   readonly driver: Pick<RaftDriver, 'leader'>;
@@ -29,7 +29,6 @@ export class PromotionForwarder {
   readonly #dependencies: PromotionForwarderDependencies;
   /** One entry for each request that awaits its answer. */
   readonly #asking: bigint[] = [];
-  #isStopped = false;
 
   constructor(dependencies: PromotionForwarderDependencies) {
     this.#dependencies = dependencies;
@@ -40,18 +39,17 @@ export class PromotionForwarder {
    * @throws EtcdError MemberNotFound, MemberNotLearner, LearnerNotReady, NoLeader, Timeout, Stopped
    */
   async promote(id: bigint, deadlineMs: number, token?: string): Promise<readonly Member[]> {
-    const { clock, cluster, driver } = this.#dependencies;
+    const { scope, cluster, driver } = this.#dependencies;
     let hasLeader = false;
-    while (!this.#isStopped && clock.nowMs() < deadlineMs) {
+    while (scope.nowMs() < deadlineMs) {
       const leader = cluster.member(driver.leader);
       hasLeader = leader !== undefined;
       for (const url of leader?.peerUrls ?? []) {
-        const members = await this.#ask(url, id, deadlineMs - clock.nowMs(), token);
+        const members = await this.#ask(url, id, deadlineMs - scope.nowMs(), token);
         if (members !== undefined) return members;
       }
-      await sleep(clock, RETRY_MS);
+      await scope.sleep(RETRY_MS);
     }
-    if (this.#isStopped) throw new EtcdError('Stopped');
     throw new EtcdError(hasLeader ? 'Timeout' : 'NoLeader');
   }
 
@@ -92,11 +90,6 @@ export class PromotionForwarder {
     } finally {
       this.#asking.splice(this.#asking.indexOf(id), 1);
     }
-  }
-
-  /** Ends all attempts. */
-  stop(): void {
-    this.#isStopped = true;
   }
 }
 

@@ -1,5 +1,5 @@
-import type { Clock } from '../../base/clock.js';
 import type { Logger } from '../../base/logger.js';
+import type { Scope } from '../../base/scope.js';
 import { type Cluster, formatId, type Member } from '../../membership/index.js';
 import { ClusterMemberAttrSetRequest } from '../../proto/generated/membershippb.js';
 import { NOBODY, RequestKind } from '../../proto/internal-request.js';
@@ -17,7 +17,7 @@ export interface PublisherOptions {
 }
 
 export interface PublisherDependencies {
-  readonly clock: Clock;
+  readonly scope: Scope;
   readonly logger: Logger;
   readonly cluster: Pick<Cluster, 'version'>;
   readonly proposals: Pick<Proposals, 'submit' | 'submitInBothForms'>;
@@ -30,8 +30,6 @@ export class Publisher {
   readonly #options: PublisherOptions;
   readonly #dependencies: PublisherDependencies;
   #resolve: () => void = () => {};
-  #cancelRetry: (() => void) | undefined;
-  #isStopped = false;
 
   constructor(options: PublisherOptions, dependencies: PublisherDependencies) {
     this.#options = options;
@@ -39,13 +37,6 @@ export class Publisher {
     this.published = new Promise((resolve) => {
       this.#resolve = resolve;
     });
-  }
-
-  /**
-   * Repeats the proposal until it is applied: it waits for a leader, and can be lost if the leader changes.
-   */
-  start(): void {
-    if (!this.#isStopped) this.#propose();
   }
 
   /**
@@ -58,14 +49,11 @@ export class Publisher {
     if (member?.name === name && known === [...clientUrls].sort().join()) this.#resolve();
   }
 
-  stop(): void {
-    this.#isStopped = true;
-    this.#cancelRetry?.();
-  }
-
-  #propose(): void {
+  /** Repeats the proposal until it is applied: it waits for a leader, and can be lost if the leader changes. */
+  start(): void {
     const { memberId, clusterId, name, clientUrls } = this.#options;
-    const { clock, cluster, logger, proposals } = this.#dependencies;
+    const { scope, cluster, logger, proposals } = this.#dependencies;
+    if (scope.isClosed) return;
     const body = ClusterMemberAttrSetRequest.encode({
       memberId,
       memberAttributes: { name, clientUrls: [...clientUrls] },
@@ -79,12 +67,12 @@ export class Publisher {
         this.#resolve();
         return;
       }
-      if (this.#isStopped) return;
+      if (scope.isClosed) return;
       logger.warn('failed to publish local member to cluster through raft', {
         error: error.message,
       });
       // Never retry at once: a refusal is reported within the call, and would be repeated.
-      this.#cancelRetry = clock.setTimeout(() => this.start(), RETRY_MS);
+      scope.setTimeout(() => this.start(), RETRY_MS);
     };
     const kind = RequestKind.clusterMemberAttrSet;
     const isKnownToAll = isKnownAt(cluster.version, 'clusterRequests') === true;

@@ -1,7 +1,7 @@
 import type { AuthState } from '../../auth/index.js';
-import type { Clock } from '../../base/clock.js';
 import { errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
+import type { Scope } from '../../base/scope.js';
 import { type Cluster, formatId, type Member } from '../../membership/index.js';
 import type { ClusterQueries, ReplacementRequest } from '../../peer/index.js';
 import type { InitialMember } from '../options.js';
@@ -25,7 +25,7 @@ export interface ReplacementOptions {
 }
 
 export interface ReplacementDependencies {
-  readonly clock: Clock;
+  readonly scope: Scope;
   readonly logger: Logger;
   readonly cluster: Cluster;
   readonly peers: Pick<PeerLink, 'activeSinceMs'>;
@@ -65,9 +65,7 @@ export class Replacements {
   readonly #options: ReplacementOptions;
   readonly #dependencies: ReplacementDependencies;
   #isReplacing = false;
-  #cancelPromotion: (() => void) | undefined;
   #promotionFailure = '';
-  #isStopped = false;
 
   constructor(options: ReplacementOptions, dependencies: ReplacementDependencies) {
     this.#options = options;
@@ -119,13 +117,13 @@ export class Replacements {
 
   /** Checks both steps before the first, even without `--strict-reconfig-check`. */
   #checkRoom(old: Member | undefined): void {
-    const { cluster, peers, clock } = this.#dependencies;
+    const { cluster, peers, scope } = this.#dependencies;
     const learners = cluster.members().filter(({ id, isLearner }) => isLearner && id !== old?.id);
     if (learners.length >= learnerLimit(cluster)) {
       refuse('the cluster has as many learners as --max-learners allows');
     }
     const voters = cluster.votingMembers();
-    const health = { localId: this.#options.localId, nowMs: clock.nowMs(), voters, peers };
+    const health = { localId: this.#options.localId, nowMs: scope.nowMs(), voters, peers };
     try {
       if (old?.isLearner === false) checkRemoval(health, old.id);
       checkAddition({ ...health, voters: voters.filter(({ id }) => id !== old?.id) }, true);
@@ -140,14 +138,13 @@ export class Replacements {
   }
 
   async #seekPromotion(): Promise<void> {
-    const { cluster, clock } = this.#dependencies;
+    const { cluster, scope } = this.#dependencies;
     const own = cluster.member(this.#options.localId);
     if (own?.isLearner === false) return;
     // Its own client URLs show that it has caught up with the moment of its start.
     if (own !== undefined && own.clientUrls.length > 0) await this.#promote();
-    if (this.#isStopped) return;
     const again = (): void => void this.#seekPromotion();
-    this.#cancelPromotion = clock.setTimeout(again, PROMOTION_INTERVAL_MS);
+    scope.setTimeout(again, PROMOTION_INTERVAL_MS);
   }
 
   async #promote(): Promise<void> {
@@ -158,7 +155,7 @@ export class Replacements {
         await membership.promoteSelf();
       } else await membership.promote(this.#options.localId);
     } catch (error) {
-      if (this.#isStopped || errorText(error) === this.#promotionFailure) return;
+      if (this.#dependencies.scope.isClosed || errorText(error) === this.#promotionFailure) return;
       this.#promotionFailure = errorText(error);
       logger.info('this learner waits for its promotion', { reason: this.#promotionFailure });
     }
@@ -169,11 +166,6 @@ export class Replacements {
     const leader = cluster.member(driver.leader);
     if (!auth.isEnabled || leader === undefined) return false;
     return (await queries.fact(leader.peerUrls, 'hasHadLeader')) === undefined;
-  }
-
-  stop(): void {
-    this.#isStopped = true;
-    this.#cancelPromotion?.();
   }
 }
 

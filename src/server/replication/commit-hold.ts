@@ -33,7 +33,7 @@ export class CommitHold {
   readonly #forwardedAtMs = new Map<NodeId, number>();
   #lastEntriesMs = Number.NEGATIVE_INFINITY;
   #isStream = false;
-  #cancelTimer: (() => void) | undefined;
+  #isReleaseDue = false;
 
   constructor(dependencies: CommitHoldDependencies) {
     this.#dependencies = dependencies;
@@ -62,8 +62,9 @@ export class CommitHold {
     }
     const passed: Message[] = [];
     for (const message of messages) this.#passOne(message, nowMs, passed);
-    if (this.#held.size > 0) {
-      this.#cancelTimer ??= this.#dependencies.clock.setTimeout(() => this.#release(), HOLD_MS);
+    if (this.#held.size > 0 && !this.#isReleaseDue) {
+      this.#isReleaseDue = true;
+      this.#dependencies.clock.setTimeout(() => this.#release(), HOLD_MS);
     }
     return passed;
   }
@@ -88,7 +89,7 @@ export class CommitHold {
   }
 
   #release(): void {
-    this.#cancelTimer = undefined;
+    this.#isReleaseDue = false;
     const held = [...this.#held.values()];
     this.#held.clear();
     if (held.length > 0) this.#dependencies.transport.send(held);
@@ -98,11 +99,6 @@ export class CommitHold {
   forget(id: NodeId): void {
     this.#held.delete(id);
     this.#forwardedAtMs.delete(id);
-  }
-
-  stop(): void {
-    this.#cancelTimer?.();
-    this.#held.clear();
   }
 }
 

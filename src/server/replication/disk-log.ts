@@ -73,9 +73,8 @@ export class DiskLog implements EvictedEntries {
   }
 
   /** Resolves when no file is being read. */
-  async stop(): Promise<void> {
+  async whenIdle(): Promise<void> {
     await Promise.all(this.#reads.values());
-    this.#cancelExpiry?.();
   }
 
   #load(first: number): void {

@@ -24,7 +24,6 @@ export class HeartbeatWatch {
   readonly #options: HeartbeatWatchOptions;
   readonly #dependencies: HeartbeatWatchDependencies;
   #lastTickMs = 0;
-  #cancel: (() => void) | undefined;
 
   constructor(options: HeartbeatWatchOptions, dependencies: HeartbeatWatchDependencies) {
     this.#options = options;
@@ -34,11 +33,7 @@ export class HeartbeatWatch {
   start(): void {
     const { clock } = this.#dependencies;
     this.#lastTickMs = clock.nowMs();
-    this.#cancel = clock.setInterval(() => this.#tick(), this.#options.tickMs);
-  }
-
-  stop(): void {
-    this.#cancel?.();
+    clock.setInterval(() => this.#tick(), this.#options.tickMs);
   }
 
   #tick(): void {

@@ -33,7 +33,7 @@ export interface LeaderLossDependencies {
 export class LeaderLoss {
   readonly #options: LeaderLossOptions;
   readonly #dependencies: LeaderLossDependencies;
-  #cancel: (() => void) | undefined;
+  #isWaiting = false;
 
   constructor(options: LeaderLossOptions, dependencies: LeaderLossDependencies) {
     this.#options = options;
@@ -43,18 +43,12 @@ export class LeaderLoss {
   /** The machine of a member has refused a connection. */
   refused(id: NodeId): void {
     const { clock, driver } = this.#dependencies;
-    if (id === NO_NODE || id !== driver.leader || this.#cancel !== undefined) return;
+    if (id === NO_NODE || id !== driver.leader || this.#isWaiting) return;
     const silentAtMs = driver.leaderHeardMs + SILENT_INTERVALS * this.#options.heartbeatIntervalMs;
     const heardMs = driver.leaderHeardMs;
     this.#after(Math.max(0, silentAtMs - clock.nowMs()), () => {
       if (driver.leader === id && driver.leaderHeardMs === heardMs) this.#giveUp(id);
     });
-  }
-
-  stop(): void {
-    this.#cancel?.();
-    // Prevent any further work.
-    this.#cancel = () => {};
   }
 
   #giveUp(id: NodeId): void {
@@ -82,8 +76,9 @@ export class LeaderLoss {
   }
 
   #after(delayMs: number, run: () => void): void {
-    this.#cancel = this.#dependencies.clock.setTimeout(() => {
-      this.#cancel = undefined;
+    this.#isWaiting = true;
+    this.#dependencies.clock.setTimeout(() => {
+      this.#isWaiting = false;
       run();
     }, delayMs);
   }

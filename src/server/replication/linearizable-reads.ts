@@ -1,6 +1,6 @@
 import { BusyInterval } from '../../base/busy-interval.js';
-import type { Clock } from '../../base/clock.js';
 import { EtcdError } from '../../base/errors.js';
+import type { Scope } from '../../base/scope.js';
 import type { MvccStore } from '../../mvcc/index.js';
 import { NO_NODE, type ReadState } from '../../raft/index.js';
 import type { Backend } from '../../storage/backend/index.js';
@@ -22,7 +22,7 @@ export interface LinearizableReadOptions {
 }
 
 export interface LinearizableReadDependencies {
-  readonly clock: Clock;
+  readonly scope: Scope;
   /** Creates the ids of requests. Ids of other members, and of earlier runs of this one, are different. */
   readonly ids: RequestIds;
   readonly driver: Pick<RaftDriver, 'readIndex' | 'leader'>;
@@ -62,17 +62,15 @@ export class LinearizableReads {
   #waitingCount = 0;
   #confirmedAtMs = Number.NEGATIVE_INFINITY;
   readonly #sweeps: BusyInterval;
-  #isStopped = false;
 
   constructor(options: LinearizableReadOptions, dependencies: LinearizableReadDependencies) {
     this.#options = options;
     this.#dependencies = dependencies;
-    this.#sweeps = new BusyInterval(dependencies.clock, TIMEOUT_SWEEP_MS, () => this.#sweep());
+    dependencies.scope.onClose(() => this.#endAll());
+    this.#sweeps = new BusyInterval(dependencies.scope, TIMEOUT_SWEEP_MS, () => this.#sweep());
   }
 
-  stop(): void {
-    this.#isStopped = true;
-    this.#sweeps.stop();
+  #endAll(): void {
     const rounds = [...this.#rounds.values()];
     this.#rounds.clear();
     for (const round of rounds) this.#refuse(round, new EtcdError('Stopped'));
@@ -101,7 +99,7 @@ export class LinearizableReads {
   }
 
   #gather(purpose: keyof ReadCallers, callback: ReadCallback): void {
-    if (this.#isStopped) {
+    if (this.#dependencies.scope.isClosed) {
       callback(new EtcdError('Stopped'));
       return;
     }
@@ -113,7 +111,7 @@ export class LinearizableReads {
     this.#gathering[purpose].push(callback);
     if (this.#isScheduled) return;
     this.#isScheduled = true;
-    this.#dependencies.clock.setImmediate(() => this.#ask());
+    this.#dependencies.scope.setImmediate(() => this.#ask());
   }
 
   /** Like {@link wait}, but returns a promise; for rare reads. */
@@ -125,9 +123,9 @@ export class LinearizableReads {
 
   #ask(): void {
     this.#isScheduled = false;
-    if (this.#isStopped) return;
-    const { clock, ids } = this.#dependencies;
-    const nowMs = clock.nowMs();
+    if (this.#dependencies.scope.isClosed) return;
+    const { scope, ids } = this.#dependencies;
+    const nowMs = scope.nowMs();
     const { reads, confirmations } = this.#takeGathering();
     const round: Round = {
       reads,
@@ -214,7 +212,7 @@ export class LinearizableReads {
 
   /** Returns whether somebody is still waiting. */
   #sweep(): boolean {
-    const nowMs = this.#dependencies.clock.nowMs();
+    const nowMs = this.#dependencies.scope.nowMs();
     for (const [id, round] of this.#rounds) {
       if (nowMs - round.beganAtMs >= this.#options.timeoutMs) {
         this.#rounds.delete(id);

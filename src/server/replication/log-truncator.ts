@@ -1,7 +1,7 @@
-import type { Clock } from '../../base/clock.js';
 import { asError, errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
 import { memoryLimitBytes } from '../../base/process-limits.js';
+import type { Scope } from '../../base/scope.js';
 import {
   type ConfState,
   entriesSizeBytes,
@@ -42,7 +42,7 @@ export interface LogPosition {
 export interface LogTruncatorDependencies {
   readonly wal: Wal;
   readonly storage: MemoryStorage;
-  readonly clock: Clock;
+  readonly scope: Scope;
   readonly logger: Logger;
   /** Makes the backend durable up to the last entry that was applied at the time of the call. */
   readonly syncBackend: () => Promise<void>;
@@ -76,8 +76,6 @@ export class LogTruncator {
   #isRequested = false;
   #truncation: Promise<void> | undefined;
   #purging: Promise<void> | undefined;
-  #cancelPurge: (() => void) | undefined;
-  #isStopped = false;
 
   constructor(
     options: LogTruncatorOptions,
@@ -106,15 +104,13 @@ export class LogTruncator {
         });
     };
     purge();
-    this.#cancelPurge = this.#dependencies.clock.setInterval(() => {
+    this.#dependencies.scope.setInterval(() => {
       if (this.#purging === undefined) purge();
     }, PURGE_INTERVAL_MS);
   }
 
-  /** Resolves when a truncation in progress has finished. */
-  async stop(): Promise<void> {
-    this.#isStopped = true;
-    this.#cancelPurge?.();
+  /** Resolves when no file is being written or deleted. Close the scope first. */
+  async whenEnded(): Promise<void> {
     await this.whenIdle();
     await this.#purging;
   }
@@ -168,7 +164,7 @@ export class LogTruncator {
       this.#isRequested ||
       index - this.#lastIndex > this.#options.snapshotCount ||
       this.#bytesSince > MAX_BYTES_BETWEEN_TRUNCATIONS;
-    if (!isDue || this.#truncation !== undefined || this.#isStopped) return;
+    if (!isDue || this.#truncation !== undefined || this.#dependencies.scope.isClosed) return;
     this.#lastIndex = index;
     this.#bytesSince = 0;
     const mayKeepMore = !this.#isRequested;
@@ -176,7 +172,7 @@ export class LogTruncator {
     this.#truncation = this.#truncate(index, confState, mayKeepMore)
       .catch((error: unknown) => {
         // Try again at the next start.
-        if (this.#isStopped) return;
+        if (this.#dependencies.scope.isClosed) return;
         this.#dependencies.failed(asError(error));
       })
       .finally(() => {

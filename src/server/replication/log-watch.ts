@@ -68,7 +68,6 @@ export class LogWatch {
   #isHung = false;
   /** The tick at which the leadership transfer was started. */
   #handedOverAtTick: number | undefined;
-  #cancel: (() => void) | undefined;
 
   constructor(options: LogWatchOptions, dependencies: LogWatchDependencies) {
     this.#options = options;
@@ -76,11 +75,7 @@ export class LogWatch {
   }
 
   start(): void {
-    this.#cancel = this.#dependencies.clock.setInterval(() => this.#tick(), this.#options.tickMs);
-  }
-
-  stop(): void {
-    this.#cancel?.();
+    this.#dependencies.clock.setInterval(() => this.#tick(), this.#options.tickMs);
   }
 
   /**

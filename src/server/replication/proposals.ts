@@ -1,6 +1,6 @@
 import { BusyInterval } from '../../base/busy-interval.js';
-import type { Clock } from '../../base/clock.js';
 import { asError, EtcdError } from '../../base/errors.js';
+import type { Scope } from '../../base/scope.js';
 import {
   encodeInternalRequest,
   internalRequestSize,
@@ -48,7 +48,7 @@ export interface ProposalOptions {
 
 export interface ProposalDependencies {
   readonly ids: RequestIds;
-  readonly clock: Clock;
+  readonly scope: Scope;
   readonly driver: Pick<RaftDriver, 'propose' | 'committedIndex' | 'isLeader'>;
   /** Provides the index of the last applied entry. */
   readonly backend: Pick<Backend, 'consistentIndex'>;
@@ -90,18 +90,15 @@ export class Proposals {
   /** When the first request of this turn arrived. */
   #turnStartMs = 0;
   readonly #sweeps: BusyInterval;
-  #isStopped = false;
 
   constructor(options: ProposalOptions, dependencies: ProposalDependencies) {
     this.#options = options;
     this.#dependencies = dependencies;
-    this.#sweeps = new BusyInterval(dependencies.clock, TIMEOUT_SWEEP_MS, () => this.#sweep());
+    dependencies.scope.onClose(() => this.#endAll());
+    this.#sweeps = new BusyInterval(dependencies.scope, TIMEOUT_SWEEP_MS, () => this.#sweep());
   }
 
-  /** Ends all waiting requests with `Stopped`, and refuses new ones in the same way. */
-  stop(): void {
-    this.#isStopped = true;
-    this.#sweeps.stop();
+  #endAll(): void {
     const waiting = [...this.#waiting.values()];
     this.#waiting.clear();
     this.#gathered = [];
@@ -150,8 +147,8 @@ export class Proposals {
   }
 
   #gather(kind: RequestKind, entry: Uint8Array, suffix: number, callback: ProposalCallback): void {
-    const { clock } = this.#dependencies;
-    if (!this.#isFlushScheduled) this.#turnStartMs = clock.nowMs();
+    const { scope } = this.#dependencies;
+    if (!this.#isFlushScheduled) this.#turnStartMs = scope.nowMs();
     const pending = { id: shortId(suffix), kind, callback, startMs: this.#turnStartMs, entry };
     this.#waiting.set(pending.id, pending);
     this.#waitingBytes += entry.length;
@@ -160,11 +157,11 @@ export class Proposals {
     if (this.#isFlushScheduled) return;
     this.#isFlushScheduled = true;
     this.#sweeps.wake();
-    clock.setImmediate(() => this.flush());
+    scope.setImmediate(() => this.flush());
   }
 
   #refusal(kind: RequestKind, body: Uint8Array): EtcdError | undefined {
-    if (this.#isStopped) return new EtcdError('Stopped');
+    if (this.#dependencies.scope.isClosed) return new EtcdError('Stopped');
     const { ids, driver, backend } = this.#dependencies;
     const { maxWaiting, maxWaitingBytes, maxRequestBytes, prefersLeaseEnds } = this.#options;
     const isPreferred = prefersLeaseEnds === true && kind === RequestKind.leaseRevoke;
@@ -190,7 +187,7 @@ export class Proposals {
    */
   flush(): void {
     this.#isFlushScheduled = false;
-    while (this.#gathered.length > 0 && !this.#isStopped) {
+    while (this.#gathered.length > 0 && !this.#dependencies.scope.isClosed) {
       const gathered = this.#gathered;
       const batch = nextBatch(gathered);
       // Remove the batch first, because Raft may call this method again.
@@ -218,7 +215,7 @@ export class Proposals {
    */
   proposeAsLeader(kind: RequestKind, bodies: readonly Uint8Array[], requester: Requester): void {
     const { ids, driver } = this.#dependencies;
-    if (this.#isStopped || !driver.isLeader || bodies.length === 0) return;
+    if (this.#dependencies.scope.isClosed || !driver.isLeader || bodies.length === 0) return;
     const encode = (body: Uint8Array): Uint8Array =>
       encodeInternalRequest(kind, body, ids.prefix, ids.next(), requester);
     try {
@@ -245,7 +242,7 @@ export class Proposals {
     pending: PendingRequest,
     error: Error | null,
     result: ApplyResult | undefined,
-    nowMs = this.#dependencies.clock.nowMs(),
+    nowMs = this.#dependencies.scope.nowMs(),
   ): void {
     if (!this.#waiting.delete(pending.id)) return;
     const { metrics } = this.#dependencies;
@@ -271,8 +268,8 @@ export class Proposals {
    * Returns whether some are still waiting.
    */
   #sweep(): boolean {
-    const { clock, timeouts } = this.#dependencies;
-    const startedBeforeMs = clock.nowMs() - this.#options.timeoutMs;
+    const { scope, timeouts } = this.#dependencies;
+    const startedBeforeMs = scope.nowMs() - this.#options.timeoutMs;
     for (const pending of this.#waiting.values()) {
       if (pending.startMs > startedBeforeMs) break;
       this.#fail(pending, timeouts.error(pending.startMs));

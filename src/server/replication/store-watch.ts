@@ -36,7 +36,6 @@ export class StoreWatch {
   /** The start of the write that was in progress at the last tick, and the ticks since then. */
   #seenSinceMs: number | undefined;
   #seenTicks = 0;
-  #cancel: (() => void) | undefined;
 
   constructor(options: LogWatchOptions, dependencies: StoreWatchDependencies) {
     this.#options = options;
@@ -44,11 +43,7 @@ export class StoreWatch {
   }
 
   start(): void {
-    this.#cancel = this.#dependencies.clock.setInterval(() => this.#tick(), this.#options.tickMs);
-  }
-
-  stop(): void {
-    this.#cancel?.();
+    this.#dependencies.clock.setInterval(() => this.#tick(), this.#options.tickMs);
   }
 
   /** Counts ticks, as `LogWatch` does, so that a pause of the process is no hang. */

@@ -20,8 +20,6 @@ interface Hold {
 export class LogHolds {
   readonly #clock: Clock;
   readonly #holds = new Set<Hold>();
-  readonly #cancels = new Set<() => void>();
-  #isStopped = false;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -35,14 +33,14 @@ export class LogHolds {
     const hold = { index, positionOf };
     this.#holds.add(hold);
     const end = (): void => void this.#holds.delete(hold);
-    const cancelLimit = this.#later(end, MAX_HOLD_MS);
+    const cancelLimit = this.#clock.setTimeout(end, MAX_HOLD_MS);
     const endNow = (): void => {
       cancelLimit();
       end();
     };
     const endUnlessMoved = (): void => {
       const position = Math.max(index, positionOf() ?? 0);
-      this.#later(() => {
+      this.#clock.setTimeout(() => {
         if (this.#holds.has(hold) && (positionOf() ?? 0) > position) endUnlessMoved();
         else endNow();
       }, HOLD_AFTER_MS);
@@ -51,7 +49,7 @@ export class LogHolds {
     return (keep) => {
       if (isReleased) return;
       isReleased = true;
-      if (keep && !this.#isStopped) endUnlessMoved();
+      if (keep) endUnlessMoved();
       else endNow();
     };
   }
@@ -63,26 +61,5 @@ export class LogHolds {
       Math.max(index, positionOf() ?? index),
     );
     return Math.min(...needed);
-  }
-
-  /** Cancels all timers, and prevents new ones for holds that are released later. */
-  stop(): void {
-    this.#isStopped = true;
-    for (const cancel of this.#cancels) cancel();
-    this.#cancels.clear();
-    this.#holds.clear();
-  }
-
-  #later(run: () => void, delayMs: number): () => void {
-    const cancelTimer = this.#clock.setTimeout(() => {
-      this.#cancels.delete(cancel);
-      run();
-    }, delayMs);
-    const cancel = (): void => {
-      this.#cancels.delete(cancel);
-      cancelTimer();
-    };
-    this.#cancels.add(cancel);
-    return cancel;
   }
 }

@@ -1,6 +1,6 @@
-import type { Clock } from '../../base/clock.js';
 import { errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
+import { backOffMs, type Scope } from '../../base/scope.js';
 import type { RaftTransport } from '../../peer/index.js';
 import { formatNodeId, type Message, type NodeId, type Snapshot } from '../../raft/index.js';
 import type { Backend } from '../../storage/backend/index.js';
@@ -19,12 +19,11 @@ export const MAX_CONCURRENT = 2;
  * Pause after a failure, doubled with each further one. If the other member's disk is full, each attempt costs the
  * leader a read of its whole store.
  */
-const FIRST_PAUSE_MS = 1000;
-const MAX_PAUSE_MS = 2 * 60_000;
+const PAUSES = { firstMs: 1000, longestMs: 2 * 60_000 };
 const FAILURES_BEFORE_CHECK = 1;
 
 export interface OutgoingSnapshotDependencies {
-  readonly clock: Clock;
+  readonly scope: Scope;
   readonly backend: Backend;
   readonly holds: LogHolds;
   readonly formats: Pick<PeerFormats, 'takesFiles'>;
@@ -45,7 +44,6 @@ export class OutgoingSnapshots {
   /** Until the result is reported to Raft. */
   readonly #underWay = new Map<NodeId, Promise<void>>();
   #transfers = 0;
-  readonly #stopping = new AbortController();
   /** Number of failures in a row. */
   readonly #failures = new Map<NodeId, number>();
 
@@ -60,7 +58,7 @@ export class OutgoingSnapshots {
   send(message: Message): void {
     const { reportSnapshot, logger } = this.#dependencies;
     const isBusy = this.#underWay.has(message.to) || this.#transfers >= MAX_CONCURRENT;
-    if (isBusy || this.#stopping.signal.aborted) {
+    if (isBusy || this.#dependencies.scope.isClosed) {
       // Report it later, because Raft is still processing its current step.
       queueMicrotask(() => reportSnapshot(message.to, false));
       return;
@@ -86,36 +84,23 @@ export class OutgoingSnapshots {
     );
   }
 
-  /**
-   * Aborts snapshots that were not passed to the transport yet. Resolves when no view of the backend is open;
-   * the transport must be stopped first.
-   */
-  async stop(): Promise<void> {
-    this.#stopping.abort(new SnapshotRefusedError('the member is stopping'));
+  /** Resolves when no view of the backend is open. Close the scope and stop the transport first. */
+  async whenIdle(): Promise<void> {
     await Promise.all(this.#underWay.values());
   }
 
   /** Raft sends no other snapshot to the member until the failure is reported. */
   async #pause(id: NodeId): Promise<void> {
-    const { signal } = this.#stopping;
     const failures = this.#failures.get(id) ?? 0;
     this.#failures.set(id, failures + 1);
     // The receiver verifies files, and this member would not learn that its own are damaged.
     if (failures === FAILURES_BEFORE_CHECK) await this.#checkTables().catch(() => {});
-    if (signal.aborted) return;
-    await new Promise<void>((resolve) => {
-      const pauseMs = Math.min(FIRST_PAUSE_MS * 2 ** failures, MAX_PAUSE_MS);
-      const cancel = this.#dependencies.clock.setTimeout(resolve, pauseMs);
-      signal.addEventListener('abort', () => {
-        cancel();
-        resolve();
-      });
-    });
+    await this.#dependencies.scope.sleep(backOffMs(PAUSES, failures + 1)).catch(() => {});
   }
 
   async #checkTables(): Promise<void> {
     for await (const _ of this.#dependencies.backend.checkTables()) {
-      this.#stopping.signal.throwIfAborted();
+      this.#dependencies.scope.signal.throwIfAborted();
     }
   }
 
@@ -126,7 +111,7 @@ export class OutgoingSnapshots {
     const release = holds.hold(wanted, () => driver.matchIndex(message.to));
     let isStored = false;
     try {
-      const { signal } = this.#stopping;
+      const { signal } = this.#dependencies.scope;
       const kind = (await formats.takesFiles(message.to)) ? FileSnapshot : DatabaseSnapshot;
       signal.throwIfAborted();
       const database = await kind.open(backend, signal);

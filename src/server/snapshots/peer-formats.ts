@@ -1,4 +1,5 @@
 import type { Clock } from '../../base/clock.js';
+import { Scope } from '../../base/scope.js';
 import type { Cluster } from '../../membership/index.js';
 import type { ClusterQueries, MemberFacts } from '../../peer/index.js';
 import { DATA_FORMAT } from '../../storage/backend/index.js';
@@ -59,13 +60,12 @@ export class PeerFormats {
   }
 
   #needsHashes(id: bigint): Promise<boolean> {
-    return new Promise((resolve) => {
-      const asBefore = (): void => resolve(this.#neededHashes.get(id) ?? false);
-      const cancel = this.#dependencies.clock.setTimeout(asBefore, ANSWER_WITHIN_MS);
-      void this.#ask(id)
-        .then((traits) => resolve(traits?.comparesHashes ?? true), asBefore)
-        .finally(cancel);
-    });
+    const asBefore = (): boolean => this.#neededHashes.get(id) ?? false;
+    const waiting = new Scope(this.#dependencies.clock);
+    const answer = this.#ask(id).then((traits) => traits?.comparesHashes ?? true);
+    return Promise.race([answer, waiting.sleep(ANSWER_WITHIN_MS).then(asBefore)])
+      .catch(asBefore)
+      .finally(() => waiting.close());
   }
 
   #ask(id: bigint): Promise<MemberFacts['store'] | undefined> {

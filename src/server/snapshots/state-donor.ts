@@ -1,7 +1,7 @@
 import type { AuthState } from '../../auth/index.js';
-import type { Clock } from '../../base/clock.js';
 import type { Logger } from '../../base/logger.js';
 import type { Random } from '../../base/random.js';
+import type { Scope } from '../../base/scope.js';
 import { type Cluster, formatId } from '../../membership/index.js';
 import {
   PeerRequestError,
@@ -23,7 +23,7 @@ export interface StateDonorDependencies {
   readonly cluster: Pick<Cluster, 'clusterId' | 'isRemoved'>;
   readonly auth: Pick<AuthState, 'isEnabled'>;
   readonly peers: { activeSinceMs(id: bigint): number | undefined };
-  readonly clock: Clock;
+  readonly scope: Scope;
   readonly random: Random;
   readonly logger: Logger;
 }
@@ -41,7 +41,6 @@ interface Transfer {
 export class StateDonor {
   readonly #localId: bigint;
   readonly #dependencies: StateDonorDependencies;
-  readonly #stopping = new AbortController();
   #transfer: Transfer | undefined;
   /** A request is being answered. */
   #isBusy = false;
@@ -49,6 +48,10 @@ export class StateDonor {
   constructor(localId: bigint, dependencies: StateDonorDependencies) {
     this.#localId = localId;
     this.#dependencies = dependencies;
+    // The backend's close ends what is still being read.
+    dependencies.scope.onClose(() => {
+      if (!this.#isBusy) void this.#end();
+    });
   }
 
   /** @throws PeerRequestError with a status of `STATE_REFUSAL`; the backend's errors */
@@ -66,7 +69,7 @@ export class StateDonor {
     return await this.#alone(async () => {
       await this.#end();
       const kind = dataFormat === DATA_FORMAT ? FileSnapshot : DatabaseSnapshot;
-      const state = await kind.open(backend, this.#stopping.signal);
+      const state = await kind.open(backend, this.#dependencies.scope.signal);
       const name = random.below(2 ** 32).toString(16);
       const blocks = state.blocks();
       this.#transfer = { name, memberId, state, blocks, offset: 0, cancelTimer: () => {} };
@@ -101,14 +104,8 @@ export class StateDonor {
     });
   }
 
-  /** The backend's close ends what is still being read. */
-  stop(): void {
-    this.#stopping.abort(busy());
-    if (!this.#isBusy) void this.#end();
-  }
-
   async #alone<T>(answer: () => Promise<T>): Promise<T> {
-    const { signal } = this.#stopping;
+    const { signal } = this.#dependencies.scope;
     if (this.#isBusy || signal.aborted) throw busy();
     this.#isBusy = true;
     this.#transfer?.cancelTimer();
@@ -116,7 +113,7 @@ export class StateDonor {
       const result = await answer();
       signal.throwIfAborted();
       if (this.#transfer !== undefined) {
-        this.#transfer.cancelTimer = this.#dependencies.clock.setTimeout(
+        this.#transfer.cancelTimer = this.#dependencies.scope.setTimeout(
           () => void this.#end(),
           IDLE_MS,
         );
@@ -124,7 +121,7 @@ export class StateDonor {
       return result;
     } catch (error) {
       await this.#end();
-      throw error;
+      throw signal.aborted ? busy() : error;
     } finally {
       this.#isBusy = false;
     }

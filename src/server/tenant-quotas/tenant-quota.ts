@@ -1,6 +1,6 @@
-import type { Clock } from '../../base/clock.js';
 import { prefixEnd } from '../../base/prefix-end.js';
 import type { QuotaRule } from '../../base/quota-rule.js';
+import { Scope } from '../../base/scope.js';
 import type { Semaphore } from '../../base/semaphore.js';
 import {
   ALL_KEYS,
@@ -19,7 +19,7 @@ export interface TenantQuotaDependencies {
   readonly store: Pick<MvccStore, 'openWatchStream' | 'sizeAt'> & {
     readonly inspector: Pick<Inspector, 'usage'>;
   };
-  readonly clock: Clock;
+  readonly scope: Scope;
   /** The quotas take turns to count, because the store counts only a few prefixes at a time. */
   readonly turns: Semaphore;
 }
@@ -34,15 +34,16 @@ export class TenantQuota implements WatchSink {
   readonly #dependencies: TenantQuotaDependencies;
   readonly #writes: WriteAllowance;
   #stream: ReturnType<MvccStore['openWatchStream']> | undefined;
-  #cancelRetry: (() => void) | undefined;
-  #isStopped = false;
+  readonly #scope: Scope;
   #usedBytes: number | undefined;
 
   constructor(keys: TenantKeys, rule: QuotaRule, dependencies: TenantQuotaDependencies) {
     this.rule = rule;
     this.#keys = keys;
     this.#dependencies = dependencies;
-    this.#writes = new WriteAllowance(rule.writesPerSecond, dependencies.clock);
+    this.#scope = new Scope(dependencies.scope);
+    this.#scope.onClose(() => this.#stream?.close());
+    this.#writes = new WriteAllowance(rule.writesPerSecond, dependencies.scope);
     void this.#count();
   }
 
@@ -61,16 +62,14 @@ export class TenantQuota implements WatchSink {
   }
 
   stop(): void {
-    this.#isStopped = true;
-    this.#cancelRetry?.();
-    this.#stream?.close();
+    this.#scope.close();
   }
 
   async #count(): Promise<void> {
     const { store, turns } = this.#dependencies;
     await turns.take();
     try {
-      if (this.#isStopped) return;
+      if (this.#scope.isClosed) return;
       const keys = this.#keys;
       const [prefix, allowed] = typeof keys === 'string' ? [keys, ALL_KEYS] : ['', keys];
       const { total, revision } = await store.inspector.usage(
@@ -80,7 +79,7 @@ export class TenantQuota implements WatchSink {
         },
         { isGone: false },
       );
-      if (this.#isStopped) return;
+      if (this.#scope.isClosed) return;
       this.#usedBytes = total.liveBytes;
       this.#watchFrom(revision + 1);
     } catch {
@@ -101,10 +100,10 @@ export class TenantQuota implements WatchSink {
   }
 
   #scheduleCount(): void {
-    if (this.#isStopped) return;
+    if (this.#scope.isClosed) return;
     this.#stream?.close();
     this.#stream = undefined;
-    this.#cancelRetry = this.#dependencies.clock.setTimeout(() => void this.#count(), RETRY_MS);
+    this.#scope.setTimeout(() => void this.#count(), RETRY_MS);
   }
 
   events(_id: bigint, _revision: number, events: readonly Buffer[]): boolean {

@@ -17,7 +17,7 @@ const PERIOD_MS = 1000;
 /** Maximum size of a record in addition to its key and value. */
 const RECORD_OVERHEAD_BYTES = 48;
 
-export interface TenantQuotasDependencies extends Pick<TenantQuotaDependencies, 'clock'> {
+export interface TenantQuotasDependencies extends Pick<TenantQuotaDependencies, 'scope'> {
   readonly store: TenantQuotaDependencies['store'] &
     StoredRulesDependencies['store'] &
     Pick<MvccStore, 'valueLength' | 'isReadable'>;
@@ -56,7 +56,6 @@ export class TenantQuotas {
   /** The revisions of the store and of the roles at which the rules were read. */
   #revision = 0;
   #authRevision = 0;
-  #cancel: (() => void) | undefined;
 
   constructor(dependencies: TenantQuotasDependencies) {
     // Only one quota counts at a time. The number of those that wait is limited by that of the rules.
@@ -69,13 +68,7 @@ export class TenantQuotas {
 
   start(): void {
     this.#update();
-    this.#cancel = this.#dependencies.clock.setInterval(() => this.#update(), PERIOD_MS);
-  }
-
-  stop(): void {
-    this.#cancel?.();
-    for (const quota of this.#byPrefix.values()) quota.stop();
-    for (const { quota } of this.#byRole.values()) quota.stop();
+    this.#dependencies.scope.setInterval(() => this.#update(), PERIOD_MS);
   }
 
   /** The quotas by prefix. */

@@ -1,6 +1,6 @@
-import type { Clock } from '../../base/clock.js';
 import { errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
+import type { Scope } from '../../base/scope.js';
 import type { Cluster, Member } from '../../membership/index.js';
 import type { EtcdRollback } from '../migration/etcd-rollback.js';
 import type { OwnRequests } from '../own-requests.js';
@@ -24,7 +24,7 @@ export interface VersionSource {
 }
 
 export interface VersionMonitorDependencies {
-  readonly clock: Clock;
+  readonly scope: Scope;
   readonly logger: Logger;
   readonly driver: Pick<RaftDriver, 'isLeader'>;
   readonly cluster: Pick<Cluster, 'version' | 'membersExcept'>;
@@ -42,12 +42,10 @@ export class VersionMonitor {
   readonly #options: VersionMonitorOptions;
   readonly #dependencies: VersionMonitorDependencies;
   readonly #logger: Logger;
-  readonly #cancels: (() => void)[] = [];
   /** The checks in progress; never rejects. */
   #running: Promise<void> | undefined;
   /** Another check was requested while one was in progress. */
   #isWanted = false;
-  #isStopped = false;
 
   constructor(options: VersionMonitorOptions, dependencies: VersionMonitorDependencies) {
     this.#options = options;
@@ -56,23 +54,16 @@ export class VersionMonitor {
   }
 
   start(): void {
-    const { clock } = this.#dependencies;
+    const { scope } = this.#dependencies;
     const { downgradeCheckTimeMs } = this.#options;
-    this.#cancels.push(clock.setInterval(() => this.check(), CHECK_INTERVAL_MS));
-    if (downgradeCheckTimeMs > 0) {
-      this.#cancels.push(clock.setInterval(() => this.#checkDowngrade(), downgradeCheckTimeMs));
-    }
-  }
-
-  stop(): void {
-    this.#isStopped = true;
-    for (const cancel of this.#cancels.splice(0)) cancel();
+    scope.setInterval(() => this.check(), CHECK_INTERVAL_MS);
+    if (downgradeCheckTimeMs > 0) scope.every(downgradeCheckTimeMs, () => this.#checkDowngrade());
   }
 
   /** Checks now. Called when this member has applied the first entry of its own term. */
   check(): void {
     this.#isWanted = true;
-    if (!this.#isStopped) this.#running ??= this.#run();
+    if (!this.#dependencies.scope.isClosed) this.#running ??= this.#run();
   }
 
   /**
@@ -85,7 +76,7 @@ export class VersionMonitor {
   }
 
   async #run(): Promise<void> {
-    while (this.#isWanted && !this.#isStopped) {
+    while (this.#isWanted && !this.#dependencies.scope.isClosed) {
       this.#isWanted = false;
       try {
         await this.#update();
@@ -103,7 +94,7 @@ export class VersionMonitor {
     if (etcdRollback.pinsClusterVersion(cluster.version) && !downgrade.info.enabled) return;
     const serverVersions = await this.#serverVersions();
     // Much may have changed while waiting for the members' responses.
-    if (!driver.isLeader || this.#isStopped) return;
+    if (!driver.isLeader || this.#dependencies.scope.isClosed) return;
     const decision = decideClusterVersion({
       clusterVersion: cluster.version,
       serverVersions,
@@ -129,7 +120,7 @@ export class VersionMonitor {
     try {
       const serverVersions = await this.#serverVersions();
       const { enabled, targetVersion } = downgrade.info;
-      if (!enabled || !driver.isLeader || this.#isStopped) return;
+      if (!enabled || !driver.isLeader || this.#dependencies.scope.isClosed) return;
       if (!isDowngradeDone(targetVersion, serverVersions)) return;
       this.#logger.info('the cluster has been downgraded', { 'cluster-version': targetVersion });
       await requests.setDowngrade(false, '');

@@ -1,19 +1,17 @@
 import type { ConditionalRecords, Replacement, VersionedRecord } from '../../backup/index.js';
-import type { Clock } from '../../base/clock.js';
+import type { Scope } from '../../base/scope.js';
 
 /** A call that takes longer is given up, so that a lost answer does not hold up a failover for long. */
 const CALL_TIMEOUT_MS = 3000;
 
-/** Records with a time limit for each call. One call runs at a time. */
+/** Records with a time limit for each call. The close of the scope ends them. */
 export class TimedRecords implements ConditionalRecords {
   readonly #records: ConditionalRecords;
-  readonly #clock: Clock;
-  #running: AbortController | undefined;
-  #isClosed = false;
+  readonly #scope: Scope;
 
-  constructor(records: ConditionalRecords, clock: Clock) {
+  constructor(records: ConditionalRecords, scope: Scope) {
     this.#records = records;
-    this.#clock = clock;
+    this.#scope = scope;
   }
 
   read(name: string): Promise<VersionedRecord | undefined> {
@@ -24,22 +22,17 @@ export class TimedRecords implements ConditionalRecords {
     return this.#call((signal) => this.#records.replace(name, bytes, version, signal));
   }
 
-  /** Ends the running call, and refuses all later ones. */
-  close(): void {
-    this.#isClosed = true;
-    this.#running?.abort(new Error('the member stops'));
-  }
-
   async #call<Result>(call: (signal: AbortSignal) => Promise<Result>): Promise<Result> {
-    if (this.#isClosed) throw new Error('the member stops');
+    this.#scope.signal.throwIfAborted();
     const running = new AbortController();
-    this.#running = running;
+    const forget = this.#scope.onClose(() => running.abort(this.#scope.signal.reason));
     const giveUp = (): void => running.abort(new Error(`no answer within ${CALL_TIMEOUT_MS} ms`));
-    const cancel = this.#clock.setTimeout(giveUp, CALL_TIMEOUT_MS);
+    const cancel = this.#scope.setTimeout(giveUp, CALL_TIMEOUT_MS);
     try {
       return await call(running.signal);
     } finally {
       cancel();
+      forget();
     }
   }
 }

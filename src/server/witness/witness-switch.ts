@@ -1,7 +1,7 @@
-import type { Clock } from '../../base/clock.js';
 import { errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
 import type { Random } from '../../base/random.js';
+import type { Scope } from '../../base/scope.js';
 import { type Cluster, formatId, type Member } from '../../membership/index.js';
 import type { ClusterQueries, WitnessReport } from '../../peer/index.js';
 import type { NodeId } from '../../raft/index.js';
@@ -13,7 +13,7 @@ const CHECK_INTERVAL_MS = 1000;
 const LINEAGE_BYTES = 16;
 
 export interface WitnessSwitchDependencies {
-  readonly clock: Clock;
+  readonly scope: Scope;
   readonly random: Random;
   readonly logger: Logger;
   readonly cluster: Pick<Cluster, 'witness' | 'votingMembers' | 'membersExcept'>;
@@ -39,9 +39,7 @@ interface Survey {
 export class WitnessSwitch {
   readonly #localId: NodeId;
   readonly #dependencies: WitnessSwitchDependencies;
-  #cancel: (() => void) | undefined;
-  #isBusy = false;
-  #isStopped = false;
+  #isStarted = false;
 
   constructor(localId: NodeId, dependencies: WitnessSwitchDependencies) {
     this.#localId = localId;
@@ -50,30 +48,19 @@ export class WitnessSwitch {
 
   /** Call it again when this member becomes the leader: without a witness it has no other work. */
   start(): void {
-    const { clock, witness } = this.#dependencies;
-    if (this.#isStopped || (witness === undefined && !this.#isOn)) return;
-    this.#cancel ??= clock.setInterval(() => void this.#checkUnlessBusy(), CHECK_INTERVAL_MS);
-  }
-
-  stop(): void {
-    this.#isStopped = true;
-    this.#cancel?.();
+    const { scope, witness } = this.#dependencies;
+    if (this.#isStarted || (witness === undefined && !this.#isOn)) return;
+    this.#isStarted = true;
+    const logger = this.#dependencies.logger.child('server/witness');
+    scope.every(CHECK_INTERVAL_MS, () =>
+      this.#check().catch((error: unknown) =>
+        logger.debug('the witness is not switched now', { error: errorText(error) }),
+      ),
+    );
   }
 
   get #isOn(): boolean {
     return (this.#dependencies.cluster.witness?.epoch ?? 0) !== 0;
-  }
-
-  async #checkUnlessBusy(): Promise<void> {
-    if (this.#isBusy) return;
-    this.#isBusy = true;
-    try {
-      await this.#check();
-    } catch (error) {
-      const logger = this.#dependencies.logger.child('server/witness');
-      logger.debug('the witness is not switched now', { error: errorText(error) });
-    }
-    this.#isBusy = false;
   }
 
   async #check(): Promise<void> {
@@ -85,7 +72,7 @@ export class WitnessSwitch {
       witness.obstacle = obstacle;
       witness.partner = partner;
     }
-    if (this.#isStopped || !this.#isOnBoth(committedIndex)) return;
+    if (this.#dependencies.scope.isClosed || !this.#isOnBoth(committedIndex)) return;
     if (obstacle !== undefined) {
       if (this.#isOn) await membership.setWitness(cluster.witness?.lineage ?? '', false);
     } else if (witness?.needsEpoch === true) {

@@ -1,8 +1,8 @@
 import type { VersionedRecord } from '../../backup/index.js';
-import type { Clock } from '../../base/clock.js';
 import { errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
 import type { Random } from '../../base/random.js';
+import type { Scope } from '../../base/scope.js';
 import { type Cluster, formatId } from '../../membership/index.js';
 import type { WitnessReport } from '../../peer/index.js';
 import { NO_NODE, type NodeId } from '../../raft/index.js';
@@ -47,7 +47,7 @@ export interface WitnessOptions {
 
 export interface WitnessDependencies {
   readonly place: WitnessPlace;
-  readonly clock: Clock;
+  readonly scope: Scope;
   readonly random: Random;
   readonly logger: Logger;
   readonly cluster: Pick<Cluster, 'witness'>;
@@ -93,12 +93,11 @@ export class Witness {
   #isBusy = false;
   #lookedAtMs = Number.NEGATIVE_INFINITY;
   #toldReason = SETTING_UP.reason;
-  #cancel: (() => void) | undefined;
 
   constructor(options: WitnessOptions, dependencies: WitnessDependencies) {
     this.#options = options;
     this.#dependencies = dependencies;
-    this.#records = new TimedRecords(dependencies.place.records, dependencies.clock);
+    this.#records = new TimedRecords(dependencies.place.records, dependencies.scope);
     this.#logger = dependencies.logger.child('server/witness');
   }
 
@@ -112,13 +111,7 @@ export class Witness {
   }
 
   start(): void {
-    this.#cancel = this.#dependencies.clock.setInterval(() => this.#tick(), this.#options.tickMs);
-  }
-
-  stop(): void {
-    this.#cancel?.();
-    this.#cancel = undefined;
-    this.#records.close();
+    this.#dependencies.scope.setInterval(() => this.#tick(), this.#options.tickMs);
   }
 
   get status(): WitnessStatus {
@@ -172,7 +165,7 @@ export class Witness {
   }
 
   #ownVerdict(): Verdict {
-    const { clock, driver } = this.#dependencies;
+    const { scope, driver } = this.#dependencies;
     const verdict = verdictOn(this.#finding, this.#options.localId);
     if (driver.leadsAlone) {
       const problem = verdict.state === 'unusable' ? `; ${verdict.reason}` : '';
@@ -181,7 +174,7 @@ export class Witness {
     const { kind } = this.#finding;
     const lacksRecord = kind === 'missing' || kind === 'earlier';
     if (this.#epoch !== 0) {
-      const isNew = this.#newest === undefined && clock.nowMs() - this.#epochSinceMs < SETUP_MS;
+      const isNew = this.#newest === undefined && scope.nowMs() - this.#epochSinceMs < SETUP_MS;
       return lacksRecord && isNew ? SETTING_UP : verdict;
     }
     if (this.obstacle !== undefined) return { state: 'unused', reason: this.obstacle };
@@ -191,7 +184,7 @@ export class Witness {
   }
 
   #tick(): void {
-    const { clock, driver } = this.#dependencies;
+    const { scope, driver } = this.#dependencies;
     this.#followEpoch();
     const { state, reason } = this.#verdict();
     if (reason !== this.#toldReason) {
@@ -201,9 +194,9 @@ export class Witness {
     }
     const isCalm = state === 'ready' || this.obstacle !== undefined;
     const pauseMs = driver.needsWitness ? URGENT_MS : isCalm ? CALM_MS : WATCHFUL_MS;
-    if (this.#isBusy || clock.nowMs() - this.#lookedAtMs < pauseMs) return;
+    if (this.#isBusy || scope.nowMs() - this.#lookedAtMs < pauseMs) return;
     this.#isBusy = true;
-    this.#lookedAtMs = clock.nowMs();
+    this.#lookedAtMs = scope.nowMs();
     void this.#look()
       .catch((error: unknown) => {
         this.#finding = { kind: 'away', cause: errorText(error) };
@@ -216,11 +209,11 @@ export class Witness {
   }
 
   #followEpoch(): void {
-    const { clock, cluster } = this.#dependencies;
+    const { scope, cluster } = this.#dependencies;
     const epoch = cluster.witness?.epoch ?? 0;
     if (epoch === this.#epoch) return;
     this.#epoch = epoch;
-    this.#epochSinceMs = clock.nowMs();
+    this.#epochSinceMs = scope.nowMs();
     this.#newest = undefined;
     this.#finding = { kind: 'unread' };
     this.#lookedAtMs = Number.NEGATIVE_INFINITY;
@@ -278,7 +271,7 @@ export class Witness {
 
   #foreign(record: StoredRecord, { version }: VersionedRecord): Finding {
     if (record.leader !== KNOCK) return { kind: 'foreign', record };
-    const nowMs = this.#dependencies.clock.nowMs();
+    const nowMs = this.#dependencies.scope.nowMs();
     if (this.#knock?.version !== version) {
       this.#knock = { lineage: record.lineage, version, sinceMs: nowMs };
     }

@@ -71,7 +71,7 @@ function createChanges(setting: Setting = {}) {
   const changes = new MembershipChanges(
     { localId: LOCAL, strictReconfigCheck: true, timeoutMs: TIMEOUT_MS, ...setting.options },
     {
-      clock,
+      scope: clock.scope,
       logger: silentLogger,
       cluster,
       ids: { nextFull: () => nextId++ },
@@ -364,11 +364,11 @@ describe('MembershipChanges', () => {
   });
 
   it('end with the member', async () => {
-    const { changes } = createChanges();
+    const { clock, changes } = createChanges();
     const first = outcomeOf(changes.remove(5n));
     const second = outcomeOf(changes.remove(6n));
     await settled();
-    changes.stop();
+    clock.scope.close();
     await settled();
     const stopped = 'etcdserver: server stopped';
     assert.deepEqual([first.text, second.text], [stopped, stopped]);
@@ -490,7 +490,7 @@ describe('promotion of a learner', () => {
     clock.advance(10);
     await settled();
     assert.equal(proposed.length, 1);
-    changes.stop();
+    clock.scope.close();
   });
 
   it('finds a new leader if this member loses the leadership while it waits', async () => {

@@ -20,7 +20,7 @@ function createForwarder(replies: readonly Reply[], leaders: readonly bigint[] =
   const asked: string[] = [];
   let looked = 0;
   const forwarder = new PromotionForwarder({
-    clock,
+    scope: clock.scope,
     logger: silentLogger,
     cluster,
     driver: {

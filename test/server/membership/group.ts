@@ -109,7 +109,7 @@ class GroupMember {
     this.changes = new MembershipChanges(
       { localId: id, strictReconfigCheck: true, timeoutMs: TIMEOUT_MS },
       {
-        clock,
+        scope: clock.scope,
         logger,
         cluster,
         ids: { nextFull: () => (id << 32n) | this.#nextId++ },

@@ -30,7 +30,12 @@ function createPreferredLeader() {
   const preferred = new PreferredLeader(
     { localId: 1n, priority: 5, electionTimeoutMs: 1000 },
     {
-      ...{ clock, logger: silentLogger, cluster: unsavedCluster(members), driver: member },
+      ...{
+        scope: clock.scope,
+        logger: silentLogger,
+        cluster: unsavedCluster(members),
+        driver: member,
+      },
       queries: telling(async (url) => {
         if (url.includes('unreachable')) throw new Error('connection refused');
         return { leaderPriority: 0, reachable: member.reachedByLeader };

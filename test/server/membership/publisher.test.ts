@@ -21,7 +21,7 @@ function setUp(version?: string) {
   const publisher = new Publisher(
     { memberId: 1n, clusterId: 9n, name: 'm1', clientUrls: ['http://m1:2'] },
     {
-      clock,
+      scope: clock.scope,
       logger: silentLogger,
       cluster,
       proposals: { submit: keepAs('current'), submitInBothForms: keepAs('both') },
@@ -60,7 +60,7 @@ test('a member that has stopped proposes nothing', () => {
   const { publisher, clock, proposals } = setUp();
   publisher.start();
   proposals[0]?.callback(new EtcdError('NoLeader'), undefined);
-  publisher.stop();
+  clock.scope.close();
   clock.advance(1000);
   publisher.start();
   assert.equal(proposals.length, 1);

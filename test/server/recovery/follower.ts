@@ -1,3 +1,5 @@
+import { systemClock } from '../../../src/base/clock.js';
+import { Scope } from '../../../src/base/scope.js';
 import type { PeerHandlers, PeerNetwork } from '../../../src/peer/index.js';
 import { ClusterQueries } from '../../../src/peer/index.js';
 import { PutRequest } from '../../../src/proto/generated/etcdserverpb.js';
@@ -45,6 +47,7 @@ export class Follower {
   confirmed = { index: 0, term: 0 };
   /** The last entry that the leader of now was told of. */
   #answered = 0;
+  readonly #scope = new Scope(systemClock);
   #failure: Error | undefined;
   /** What other members send arrives here. */
   #handlers: PeerHandlers | undefined;
@@ -55,17 +58,22 @@ export class Follower {
     const dependencies = memberDependencies();
     const network = this.#listenTo(dependencies.network);
     const queries = new ClusterQueries({ timeoutMs: 1000 }, dependencies);
-    this.replica = new Replica(options, { ...dependencies, network, queries }, data, {
-      applied: nothing,
-      confChangeDecided: nothing,
-      installed: nothing,
-      becameLeader: nothing,
-      spaceExceeded: nothing,
-      removed: nothing,
-      failed: (error) => {
-        this.#failure = error;
+    this.replica = new Replica(
+      options,
+      { ...dependencies, network, queries, scope: this.#scope },
+      data,
+      {
+        applied: nothing,
+        confChangeDecided: nothing,
+        installed: nothing,
+        becameLeader: nothing,
+        spaceExceeded: nothing,
+        removed: nothing,
+        failed: (error) => {
+          this.#failure = error;
+        },
       },
-    });
+    );
     this.replica.peers.send = (messages) => this.#sent(messages);
     this.replica.start();
   }
@@ -134,6 +142,7 @@ export class Follower {
   }
 
   async stop(): Promise<void> {
+    this.#scope.close();
     await this.replica.stop();
     await closeMember(this.data);
     if (this.#failure !== undefined) throw this.#failure;

@@ -22,7 +22,7 @@ describe('an append without entries', () => {
     clock = new ManualClock();
     later = [];
     const transport = { send: (messages: readonly Message[]) => void later.push(...messages) };
-    hold = new CommitHold({ clock, transport });
+    hold = new CommitHold({ clock: clock.scope, transport });
   });
 
   /** Two writes within a millisecond. */
@@ -86,7 +86,7 @@ describe('an append without entries', () => {
     hold.pass([commitOnly(3, 3)]);
     hold.forget(FOLLOWER);
     hold.pass([commitOnly(3, 3, 3n)]);
-    hold.stop();
+    clock.scope.close();
     clock.advance(10);
     assert.deepEqual(later, []);
   });

@@ -2,24 +2,24 @@ import assert from 'node:assert/strict';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { systemClock } from '../../../src/base/clock.js';
 import { silentLogger } from '../../../src/base/logger.js';
 import { type Entry, EntryType, MemoryStorage, NO_LIMIT } from '../../../src/raft/index.js';
 import { DiskLog } from '../../../src/server/replication/disk-log.js';
 import { promised } from '../../../src/storage/disk.js';
 import { createWal, listSegments, nodeDisk } from '../../../src/storage/wal/index.js';
+import { scopeOf } from '../../support/cleanup.js';
 import { temporaryFolder } from '../../support/folders.js';
 import { until } from '../../support/wait.js';
 
 async function createLog(t: TestContext, segmentSizeBytes: number, dataBytes: number) {
   const directory = join(temporaryFolder(t), 'wal');
-  const tools = { disk: nodeDisk, clock: systemClock, logger: silentLogger };
+  const tools = { disk: nodeDisk, clock: scopeOf(t), logger: silentLogger };
   const options = { directory, segmentSizeBytes, unsafeNoSync: true };
   const wal = await createWal(options, { ...tools, onFailure: assert.ifError }, Buffer.alloc(4));
   const storage = new MemoryStorage();
   const driver = { resumed: 0, resumeAppends: () => void driver.resumed++ };
   const diskLog = new DiskLog({ ...tools, storage, wal, driver });
-  t.after(() => diskLog.stop().then(() => wal.close()));
+  t.after(() => diskLog.whenIdle().then(() => wal.close()));
   const append = async (first: number, last: number, term: number): Promise<void> => {
     for (let index = first; index <= last; index++) {
       const data = Buffer.alloc(dataBytes, `${index}@${term} `);

@@ -24,5 +24,4 @@ test('a leader that was held up counts its late heartbeats; a follower has none'
   clock.holdUp(700);
   clock.advance(100);
   assert.equal(metrics.lateHeartbeats, 1);
-  watch.stop();
 });

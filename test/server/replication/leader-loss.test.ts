@@ -13,7 +13,7 @@ function createFollower() {
   const loss = new LeaderLoss(
     { heartbeatIntervalMs: 100 },
     {
-      clock,
+      clock: clock.scope,
       random: seededRandom(1),
       logger: silentLogger,
       driver: {
@@ -84,7 +84,7 @@ describe('the loss of the leader', () => {
   it('is forgotten with the member', () => {
     const { clock, state, loss } = createFollower();
     loss.refused(1n);
-    loss.stop();
+    clock.scope.close();
     loss.refused(1n);
     clock.advance(1000);
     assert.deepEqual(state.calls, []);

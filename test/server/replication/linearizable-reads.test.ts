@@ -13,7 +13,7 @@ function createReads(overrides: { hasLeader?: boolean; maxWaiting?: number } = {
   const reads = new LinearizableReads(
     { timeoutMs: 7000, maxWaiting: overrides.maxWaiting ?? 100 },
     {
-      clock,
+      scope: clock.scope,
       ids: new RequestIds(0x1234n, clock.unixMs()),
       driver: {
         readIndex: (context) => void asked.push(context),
@@ -146,11 +146,11 @@ describe('LinearizableReads', () => {
   });
 
   it('limits how many reads wait, and ends all of them when the member stops', () => {
-    const { reads, wait, results } = createReads({ maxWaiting: 1 });
+    const { clock, reads, wait, results } = createReads({ maxWaiting: 1 });
     wait('a');
     wait('b');
     assert.deepEqual(results, ['b: etcdserver: too many requests']);
-    reads.stop();
+    clock.scope.close();
     let failure: Error | null = null;
     reads.wait((error) => {
       failure = error;

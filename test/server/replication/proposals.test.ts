@@ -20,7 +20,7 @@ function createProposals(
     },
     {
       ids: new RequestIds(0xabcdn, clock.unixMs()),
-      clock,
+      scope: clock.scope,
       driver: {
         propose(batch) {
           batches.push([...batch]);
@@ -194,13 +194,13 @@ describe('Proposals', () => {
   });
 
   it('give up after the request timeout, and end with the member', () => {
-    const { clock, proposals, results, submit } = createProposals();
+    const { clock, results, submit } = createProposals();
     submit('a');
     clock.advance(5000);
     submit('b');
     clock.advance(2500);
     assert.deepEqual(results, ['a: etcdserver: request timed out']);
-    proposals.stop();
+    clock.scope.close();
     submit('c');
     assert.deepEqual(results.slice(1), [
       'b: etcdserver: server stopped',

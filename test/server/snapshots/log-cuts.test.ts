@@ -14,6 +14,7 @@ import {
 import { LogTruncator } from '../../../src/server/replication/log-truncator.js';
 import { Snapshotter } from '../../../src/storage/snap/index.js';
 import { createWal, nodeDisk } from '../../../src/storage/wal/index.js';
+import { scopeOf } from '../../support/cleanup.js';
 import { temporaryFolder } from '../../support/folders.js';
 
 const conf = (...voters: bigint[]): ConfState => ({ ...EMPTY_CONF_STATE, voters });
@@ -57,7 +58,7 @@ async function restartTruncator(
   const truncator = new LogTruncator(
     { snapshotCount: 100, catchupEntries: 50, maxWals: 5 },
     {
-      ...{ wal, storage, clock: systemClock, logger: silentLogger, failed },
+      ...{ wal, storage, scope: scopeOf(test), logger: silentLogger, failed },
       syncBackend: async () => {},
       snapshotter: new Snapshotter(
         { directory: snapFolder },
@@ -69,7 +70,7 @@ async function restartTruncator(
     },
     { truncatedIndex, appliedIndex },
   );
-  test.after(() => truncator.stop());
+  test.after(() => truncator.whenEnded());
   return { storage, truncator, held, raft, files: () => readdirSync(snapFolder) };
 }
 

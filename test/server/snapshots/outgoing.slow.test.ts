@@ -54,7 +54,7 @@ async function createSender(test: TestContext) {
   const member = { matchIndex: 5 };
   const outgoing = new OutgoingSnapshots({
     backend,
-    clock,
+    scope: clock.scope,
     holds,
     formats: { takesFiles: async () => false },
     driver: { matchIndex: () => member.matchIndex },
@@ -201,16 +201,16 @@ describe('a snapshot on its way out', () => {
   });
 
   it('ends when the member stops, with every view closed', async (test) => {
-    const { sent, reports, outgoing, holds } = await createSender(test);
+    const { clock, sent, reports, outgoing, holds } = await createSender(test);
     outgoing.send(snapshotMessage(MEMBER, 10));
     await until(() => sent.length === 1);
-    const stopped = outgoing.stop();
+    clock.scope.close();
+    const stopped = outgoing.whenIdle();
     sent[0]?.closed(new Error('the transport is stopped'));
     await stopped;
     outgoing.send(snapshotMessage(MEMBER, 10));
     await until(() => reports.length === 2);
     assert.deepEqual(reports, [`${MEMBER} false`, `${MEMBER} false`]);
-    holds.stop();
     assert.equal(holds.lowest, undefined);
   });
 });
