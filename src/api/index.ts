@@ -11,7 +11,7 @@ import { concurrencyMethods } from './concurrency/index.js';
 import { healthMethods, ServingState } from './health.js';
 import { inspectMethods } from './inspect.js';
 import { kvMethods } from './kv/kv.js';
-import { LeaderWatch } from './leader-watch.js';
+import { LeaderMonitor } from './leader-monitor.js';
 import { gateLearner } from './learner-gate.js';
 import { leaseMethods } from './lease/lease.js';
 import { createLimits } from './limits/limits.js';
@@ -60,13 +60,13 @@ export function createRpcService(
   const headers = new ResponseHeaders(server);
   const { electionTicks, tickMs } = server.options;
   const hasLeader = (): boolean => server.leaderId !== 0n;
-  const watch = new LeaderWatch({
+  const monitor = new LeaderMonitor({
     clock: server.scope,
     hasLeader,
     hasRecentLeader: () => server.hasRecentLeader,
     electionTimeoutMs: electionTicks * tickMs,
   });
-  watch.start();
+  monitor.start();
   const serving = new ServingState();
   const limits = createLimits(
     server,
@@ -84,7 +84,7 @@ export function createRpcService(
     ...inspectMethods(server, headers, auditLogPath),
     ...healthMethods(serving),
   ];
-  const wrappers = wrappersOf(server, watch, observers);
+  const wrappers = wrappersOf(server, monitor, observers);
   return {
     methods: wrappers.reduceRight<readonly RpcMethod[]>(
       (inner, wrap) => wrap?.(inner) ?? inner,
@@ -96,7 +96,7 @@ export function createRpcService(
 /** Everything that a call passes before the handler of its method, in that order. */
 function wrappersOf(
   server: KvorumServer,
-  watch: LeaderWatch,
+  monitor: LeaderMonitor,
   { count, trace, audit }: CallObservers,
 ): (Wrapper | undefined)[] {
   const { learnerReads } = server.options;
@@ -111,7 +111,7 @@ function wrappersOf(
     // A learner refuses a method whoever calls it and whether there is a leader, as in etcd.
     (methods) => gateLearner(methods, () => server.isLearner, { servesReads: learnerReads }),
     // Before the access check, which may wait for a leader.
-    (methods) => requireLeader(methods, () => server.leaderId !== 0n, watch),
+    (methods) => requireLeader(methods, () => server.leaderId !== 0n, monitor),
     // Last, so that nothing can come between the check and the handler.
     (methods) => enforceAccessLevels(methods, server),
   ];

@@ -20,7 +20,7 @@ import type {
   StreamReceiver,
   UnaryMethod,
 } from '../transport/index.js';
-import type { LeaderWatch } from './leader-watch.js';
+import type { LeaderMonitor } from './leader-monitor.js';
 
 /** Converts anything thrown to the error that the client receives. All conversions happen here. */
 export function toRpcError(error: unknown): RpcError {
@@ -111,7 +111,7 @@ const HEALTH_PATHS: ReadonlySet<string> = new Set(
 export function requireLeader(
   methods: readonly RpcMethod[],
   hasLeader: () => boolean,
-  watch: LeaderWatch,
+  monitor: LeaderMonitor,
 ): RpcMethod[] {
   return methods.map((method) => {
     if (HEALTH_PATHS.has(method.path)) return method;
@@ -127,14 +127,14 @@ export function requireLeader(
         },
       };
     }
-    return withLeader(method, hasLeader, watch);
+    return withLeader(method, hasLeader, monitor);
   });
 }
 
 function withLeader(
   method: StreamMethod,
   hasLeader: () => boolean,
-  watch: LeaderWatch,
+  monitor: LeaderMonitor,
 ): StreamMethod {
   return {
     ...method,
@@ -142,22 +142,26 @@ function withLeader(
       const receiver = method.open(call);
       if (call.metadata('hasleader') !== 'true') return receiver;
       const isUnary = method.isUnaryForClients === true;
-      if (!(isUnary ? hasLeader() : watch.admitsStreams)) call.end(new EtcdError('NoLeader'));
-      else if (!isUnary) return watched(receiver, call, watch);
+      if (!(isUnary ? hasLeader() : monitor.admitsStreams)) call.end(new EtcdError('NoLeader'));
+      else if (!isUnary) return watched(receiver, call, monitor);
       return receiver;
     },
   };
 }
 
 /** Wraps the receiver of a call that `watch` may end. */
-function watched(receiver: StreamReceiver, call: StreamCall, watch: LeaderWatch): StreamReceiver {
-  watch.add(call);
+function watched(
+  receiver: StreamReceiver,
+  call: StreamCall,
+  monitor: LeaderMonitor,
+): StreamReceiver {
+  monitor.add(call);
   return {
     message: (bytes) => receiver.message(bytes),
     halfClosed: () => receiver.halfClosed(),
     drained: () => receiver.drained(),
     closed() {
-      watch.delete(call);
+      monitor.delete(call);
       receiver.closed();
     },
   };

@@ -19,15 +19,15 @@ import { requestTimeoutMs, type ServerDependencies, type ServerOptions } from '.
 import { PeerLink } from './peer-link.js';
 import { appliedPosition, createRaftNode, saveConfState } from './raft-node.js';
 import type { DiskLog } from './replication/disk-log.js';
-import { HeartbeatWatch } from './replication/heartbeat-watch.js';
+import { HeartbeatMonitor } from './replication/heartbeat-monitor.js';
 import { LeaderLoss } from './replication/leader-loss.js';
 import { LinearizableReads } from './replication/linearizable-reads.js';
-import { LogWatch } from './replication/log-watch.js';
+import { LogMonitor } from './replication/log-monitor.js';
 import { Proposals } from './replication/proposals.js';
 import { type DriverOwner, RaftDriver } from './replication/raft-driver.js';
 import { RequestIds } from './replication/request-id.js';
 import { RequestTimeouts } from './replication/request-timeouts.js';
-import { StoreWatch } from './replication/store-watch.js';
+import { StoreMonitor } from './replication/store-monitor.js';
 import { type LogHolds, PeerFormats } from './snapshots/index.js';
 import { DataDirectoryError, REPLACE_MEMBER } from './start/directory/errors.js';
 
@@ -77,7 +77,7 @@ export class Replica implements DriverOwner, ApplyObserver {
   readonly timeouts: RequestTimeouts;
   readonly proposals: Proposals;
   readonly reads: LinearizableReads;
-  readonly logWatch: LogWatch;
+  readonly logMonitor: LogMonitor;
   readonly #options: ServerOptions;
   readonly #dependencies: ReplicaDependencies;
   readonly #data: MemberData;
@@ -86,8 +86,8 @@ export class Replica implements DriverOwner, ApplyObserver {
   readonly #electionTimeoutMs: number;
   readonly #snapshots: MemberSnapshots;
   readonly #leaderLoss: LeaderLoss;
-  readonly #storeWatch: StoreWatch;
-  readonly #heartbeatWatch: HeartbeatWatch;
+  readonly #storeMonitor: StoreMonitor;
+  readonly #heartbeatMonitor: HeartbeatMonitor;
   readonly #applyLoop: ApplyLoop;
   /** The last term in which this member became leader and took over. */
   #ledTerm = 0;
@@ -138,15 +138,15 @@ export class Replica implements DriverOwner, ApplyObserver {
       { timeoutMs: requestTimeoutMs(options), maxWaiting: MAX_WAITING_READS },
       { scope, ids, driver, backend, store, metrics },
     );
-    this.logWatch = new LogWatch(
+    this.logMonitor = new LogMonitor(
       { memberId, tickMs, electionTicks },
       { clock: scope, logger: this.#logger, wal, lessor, cluster, metrics, driver },
     );
-    this.#storeWatch = new StoreWatch(
+    this.#storeMonitor = new StoreMonitor(
       { memberId, tickMs, electionTicks },
       { clock: scope, logger: this.#logger, backend, cluster, metrics, driver },
     );
-    this.#heartbeatWatch = new HeartbeatWatch(
+    this.#heartbeatMonitor = new HeartbeatMonitor(
       { tickMs },
       { clock: scope, logger: this.#logger, driver, cluster, metrics },
     );
@@ -235,9 +235,9 @@ export class Replica implements DriverOwner, ApplyObserver {
     this.#snapshots.start();
     this.#useWitness();
     this.driver.start();
-    this.logWatch.start();
-    this.#storeWatch.start();
-    this.#heartbeatWatch.start();
+    this.logMonitor.start();
+    this.#storeMonitor.start();
+    this.#heartbeatMonitor.start();
     this.#campaignIfAlone();
     if (this.#options.initialElectionTickAdvance) this.#advanceTicks();
   }

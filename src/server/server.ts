@@ -36,7 +36,7 @@ import { OwnRequests } from './own-requests.js';
 import { Replica, type ReplicaOwner } from './replica.js';
 import { canonicalRequest } from './replication/canonical-request.js';
 import type { ReadCallback } from './replication/linearizable-reads.js';
-import { unlessDiskHangs } from './replication/log-watch.js';
+import { unlessDiskHangs } from './replication/log-monitor.js';
 import type { ProposalCallback } from './replication/proposals.js';
 import type { RevisionTimes } from './revision-times.js';
 import type { SnapshotTraffic } from './snapshots/index.js';

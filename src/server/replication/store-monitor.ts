@@ -4,7 +4,7 @@ import type { Cluster } from '../../membership/index.js';
 import { formatNodeId } from '../../raft/index.js';
 import type { Backend } from '../../storage/backend/index.js';
 import type { MemberMetrics } from '../metrics.js';
-import { type LogWatchOptions, successorsOf } from './log-watch.js';
+import { type LogMonitorOptions, successorsOf } from './log-monitor.js';
 import type { RaftDriver } from './raft-driver.js';
 
 /** LevelDB itself holds writes back for a second or two when its merges are behind. */
@@ -12,7 +12,7 @@ const MIN_HUNG_MS = 5000;
 /** A transfer holds up writes for one of them if the successor does not take over. */
 const ELECTION_TIMEOUTS_PER_TRANSFER = 5;
 
-export interface StoreWatchDependencies {
+export interface StoreMonitorDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly backend: Pick<Backend, 'writingSinceMs'>;
@@ -25,19 +25,19 @@ export interface StoreWatchDependencies {
 }
 
 /**
- * Does for the store's disk what `LogWatch` does for the log's. Raft goes on without the store, but once
+ * Does for the store's disk what `LogMonitor` does for the log's. Raft goes on without the store, but once
  * its buffer is full nothing is applied, and a leader would not know new leases. So the member does not
  * campaign, and offers its leadership to the others in turn. It never just steps down: their stores may
  * hang too.
  */
-export class StoreWatch {
-  readonly #options: LogWatchOptions;
-  readonly #dependencies: StoreWatchDependencies;
+export class StoreMonitor {
+  readonly #options: LogMonitorOptions;
+  readonly #dependencies: StoreMonitorDependencies;
   /** The start of the write that was in progress at the last tick, and the ticks since then. */
   #seenSinceMs: number | undefined;
   #seenTicks = 0;
 
-  constructor(options: LogWatchOptions, dependencies: StoreWatchDependencies) {
+  constructor(options: LogMonitorOptions, dependencies: StoreMonitorDependencies) {
     this.#options = options;
     this.#dependencies = dependencies;
   }
@@ -46,7 +46,7 @@ export class StoreWatch {
     this.#dependencies.clock.setInterval(() => this.#tick(), this.#options.tickMs);
   }
 
-  /** Counts ticks, as `LogWatch` does, so that a pause of the process is no hang. */
+  /** Counts ticks, as `LogMonitor` does, so that a pause of the process is no hang. */
   #tick(): void {
     const { clock, logger, backend, metrics, driver } = this.#dependencies;
     const { tickMs, electionTicks } = this.#options;
@@ -66,7 +66,7 @@ export class StoreWatch {
       logger.error('the disk hangs: a write to the store does not finish', { tookMs });
     }
     const attempt = hungTicks / (ELECTION_TIMEOUTS_PER_TRANSFER * electionTicks);
-    // If the log hangs too, its watch decides.
+    // If the log hangs too, its monitor decides.
     if (driver.isLeader && Number.isInteger(attempt) && metrics.logHungMs === 0)
       this.#transfer(attempt);
   }

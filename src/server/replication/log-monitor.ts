@@ -12,13 +12,13 @@ const NOTHING = Buffer.alloc(0);
 const LAST_WRITE_MS = 5000;
 const LAST_WRITE_CHECK_MS = 250;
 
-export interface LogWatchOptions {
+export interface LogMonitorOptions {
   readonly memberId: NodeId;
   readonly tickMs: number;
   readonly electionTicks: number;
 }
 
-export interface LogWatchDependencies {
+export interface LogMonitorDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly wal: Pick<Wal, 'writingSinceMs'>;
@@ -57,9 +57,9 @@ export interface LogWatchDependencies {
  * are still served, and writes as soon as the disk works again. Votes and acknowledgements are safe in any
  * case, because Raft sends them only when they are durable.
  */
-export class LogWatch {
-  readonly #options: LogWatchOptions;
-  readonly #dependencies: LogWatchDependencies;
+export class LogMonitor {
+  readonly #options: LogMonitorOptions;
+  readonly #dependencies: LogMonitorDependencies;
   /**
    * The start time of the write that was in progress at the last tick, and the number of ticks since then.
    */
@@ -69,7 +69,7 @@ export class LogWatch {
   /** The tick at which the leadership transfer was started. */
   #handedOverAtTick: number | undefined;
 
-  constructor(options: LogWatchOptions, dependencies: LogWatchDependencies) {
+  constructor(options: LogMonitorOptions, dependencies: LogMonitorDependencies) {
     this.#options = options;
     this.#dependencies = dependencies;
   }
@@ -181,7 +181,7 @@ export function successorsOf(
  */
 export async function unlessDiskHangs(
   step: Promise<void>,
-  writers: readonly LogWatchDependencies['wal'][],
+  writers: readonly LogMonitorDependencies['wal'][],
   clock: Clock,
 ): Promise<void> {
   let cancel = (): void => {};

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { silentLogger } from '../../../src/base/logger.js';
 import { ProposalDroppedError } from '../../../src/raft/index.js';
-import { LogWatch } from '../../../src/server/replication/log-watch.js';
+import { LogMonitor } from '../../../src/server/replication/log-monitor.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { founder } from '../membership/group.js';
 
@@ -23,7 +23,7 @@ function createMember(others: readonly [number, number] = [5, 5]) {
   };
   const note = (call: string): void => void state.calls.push(call);
   const metrics = { logHungMs: 0, storeHungMs: 0 };
-  const watch = new LogWatch(
+  const monitor = new LogMonitor(
     { memberId: SELF, tickMs: 100, electionTicks: 10 },
     {
       clock,
@@ -64,7 +64,7 @@ function createMember(others: readonly [number, number] = [5, 5]) {
       },
     },
   );
-  watch.start();
+  monitor.start();
   /** What was done since the last call. */
   const calls = (): string[] => state.calls.splice(0);
   const beginWrite = (): void => {

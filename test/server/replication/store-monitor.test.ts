@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { silentLogger } from '../../../src/base/logger.js';
-import { StoreWatch } from '../../../src/server/replication/store-watch.js';
+import { StoreMonitor } from '../../../src/server/replication/store-monitor.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { founder } from '../membership/group.js';
 
@@ -10,7 +10,7 @@ function createLeader() {
   const backend = { writingSinceMs: undefined as number | undefined };
   const metrics = { logHungMs: 0, storeHungMs: 0 };
   const calls: string[] = [];
-  new StoreWatch(
+  new StoreMonitor(
     { memberId: 1n, tickMs: 100, electionTicks: 10 },
     {
       ...{ clock, logger: silentLogger, backend, metrics },

@@ -4,11 +4,11 @@ import type { Cluster } from '../../membership/index.js';
 import type { MemberMetrics } from '../metrics.js';
 import type { RaftDriver } from './raft-driver.js';
 
-export interface HeartbeatWatchOptions {
+export interface HeartbeatMonitorOptions {
   readonly tickMs: number;
 }
 
-export interface HeartbeatWatchDependencies {
+export interface HeartbeatMonitorDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly driver: Pick<RaftDriver, 'isLeader'>;
@@ -20,12 +20,12 @@ export interface HeartbeatWatchDependencies {
  * Detects when a leader sends its heartbeats late. This happens if the process got no CPU time or blocked its
  * own event loop for too long. The other members may then elect another leader.
  */
-export class HeartbeatWatch {
-  readonly #options: HeartbeatWatchOptions;
-  readonly #dependencies: HeartbeatWatchDependencies;
+export class HeartbeatMonitor {
+  readonly #options: HeartbeatMonitorOptions;
+  readonly #dependencies: HeartbeatMonitorDependencies;
   #lastTickMs = 0;
 
-  constructor(options: HeartbeatWatchOptions, dependencies: HeartbeatWatchDependencies) {
+  constructor(options: HeartbeatMonitorOptions, dependencies: HeartbeatMonitorDependencies) {
     this.#options = options;
     this.#dependencies = dependencies;
   }

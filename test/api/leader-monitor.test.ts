@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { LeaderWatch } from '../../src/api/leader-watch.js';
+import { LeaderMonitor } from '../../src/api/leader-monitor.js';
 import { requireLeader } from '../../src/api/rpc.js';
 import type { RpcError } from '../../src/base/errors.js';
 import type { StreamCall, StreamMethod, StreamReceiver } from '../../src/transport/index.js';
@@ -14,13 +14,13 @@ function createMember() {
   const clock = new ManualClock();
   const state = { hasLeader: true, hasHeardLeader: false };
   const hasLeader = (): boolean => state.hasLeader;
-  const watch = new LeaderWatch({
+  const monitor = new LeaderMonitor({
     clock,
     hasLeader,
     hasRecentLeader: () => state.hasLeader || state.hasHeardLeader,
     electionTimeoutMs: ELECTION_TIMEOUT_MS,
   });
-  watch.start();
+  monitor.start();
   const opened: string[] = [];
   const method: StreamMethod = {
     kind: 'bidi',
@@ -35,7 +35,7 @@ function createMember() {
       };
     },
   };
-  const [guarded] = requireLeader([method], hasLeader, watch);
+  const [guarded] = requireLeader([method], hasLeader, monitor);
   assert.ok(guarded?.kind === 'bidi');
   /** Opens a stream as a carrier does: the receiver hears of the end, once. */
   const open = (hasleader?: string) => {
@@ -60,7 +60,7 @@ function createMember() {
     if (outcome.ended !== undefined) receiver.closed();
     return { outcome, receiver };
   };
-  return { clock, state, watch, open, opened };
+  return { clock, state, monitor, open, opened };
 }
 
 describe('A stream that wants a leader', () => {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { silentLogger } from '../../../src/base/logger.js';
-import { HeartbeatWatch } from '../../../src/server/replication/heartbeat-watch.js';
+import { HeartbeatMonitor } from '../../../src/server/replication/heartbeat-monitor.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { founder } from '../membership/group.js';
 
@@ -10,11 +10,11 @@ test('a leader that was held up counts its late heartbeats; a follower has none'
   const metrics = { lateHeartbeats: 0 };
   const driver = { isLeader: true };
   const cluster = { members: () => [1n, 2n].map(founder) };
-  const watch = new HeartbeatWatch(
+  const monitor = new HeartbeatMonitor(
     { tickMs: 100 },
     { clock, logger: silentLogger, driver, cluster, metrics },
   );
-  watch.start();
+  monitor.start();
   clock.advance(5000);
   assert.equal(metrics.lateHeartbeats, 0);
   clock.holdUp(700);

@@ -8,7 +8,7 @@ import type { StreamCall } from '../transport/index.js';
  */
 const PATIENCE_ELECTION_TIMEOUTS = 3;
 
-export interface LeaderWatchDependencies {
+export interface LeaderMonitorDependencies {
   readonly clock: Clock;
   readonly hasLeader: () => boolean;
   /** Whether it has one, or has heard one within an election timeout. */
@@ -20,12 +20,12 @@ export interface LeaderWatchDependencies {
  * Ends the streams of clients that require a leader (`hasleader: true`) when this member has had no leader
  * for three election timeouts. The clients then connect to another member.
  */
-export class LeaderWatch {
-  readonly #dependencies: LeaderWatchDependencies;
+export class LeaderMonitor {
+  readonly #dependencies: LeaderMonitorDependencies;
   readonly #calls = new Set<StreamCall>();
   #leaderlessChecks = 0;
 
-  constructor(dependencies: LeaderWatchDependencies) {
+  constructor(dependencies: LeaderMonitorDependencies) {
     this.#dependencies = dependencies;
   }
 
