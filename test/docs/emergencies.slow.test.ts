@@ -35,12 +35,11 @@ const METRICS = '\nETCD_LISTEN_METRICS_URLS=http://127.0.0.1:2381';
 
 const PROGRAMS = {
   chown: '',
-  journalctl: '',
+  journalctl: '[ "$1" != -u ] || cat "$(dirname "$0")/../log"',
   systemctl: `
 cd "$(dirname "$0")/.."
 case $1 in
   set-environment) echo "$2" > manager ;;
-  unset-environment) rm manager ;;
   stop)
     kill "$(cat pid)"
     while kill -0 "$(cat pid)" 2> /dev/null; do sleep 0.05; done ;;
@@ -49,7 +48,9 @@ case $1 in
     rm -f log
     env $(cat manager etc/default/etcd) ETCD_DATA_DIR="$PWD/var/lib/etcd/default" etcd < /dev/null &> log &
     echo $! > pid
-    until grep -qs 'ready to serve client requests' log; do
+    line='ready to serve client requests'
+    [ "$2" != --no-block ] || line='restarting local member'
+    until grep -qs "$line" log; do
       kill -0 $! || { cat log; exit 1; }
       sleep 0.05
     done ;;
@@ -107,11 +108,12 @@ test('when the quorum is lost, a survivor goes on alone with all data', async (c
   await type(shell, 'kvorum put greeting hello', 'OK');
   for (const member of members) await member.kill();
 
+  await type(shell, 'systemctl stop etcd && systemctl start --no-block etcd');
   for (const step of blocksOf('The quorum is lost').flat()) await shell.run(step);
   await type(shell, 'kvorum get greeting --print-value-only', 'hello');
-  await type(shell, `grep -c '"force-new-cluster":true' log`, '1');
+  await type(shell, `grep -c '"plan":"force"' log`, '1');
   await type(shell, 'systemctl stop etcd && systemctl start etcd');
-  await type(shell, `grep -c '"force-new-cluster":false' log`, '1');
+  await type(shell, `grep -c 'is for another occasion' log`, '1');
 });
 
 /** Gives the machine the certificates and users of the page about security. */

@@ -151,8 +151,25 @@ test('three pods with mutual TLS, users and an encrypted backup in S3', async (t
       first.start();
       second.start();
       await waitUntil('the wait', () => /only when all answer/.test(first.output), WAIT_MS);
-      third.start('--force-new-cluster');
+      third.output = '';
+      third.start();
+      const occasion = () => /"occasion":"([^"]+)"/.exec(third.output)?.[1];
+      await waitUntil('the occasion', () => occasion() !== undefined, WAIT_MS);
+      const order = `--force-new-cluster-once=${occasion()}`;
+      await third.kill();
+      third.start(order);
       await bringUp(pods);
+      // The flag stays, and each pod restarts with it while it reaches no other.
+      await Promise.all(pods.map((pod) => pod.kill()));
+      for (const pod of pods) {
+        pod.output = '';
+        pod.start(order);
+        await waitUntil('its plan', () => /is for another occasion/.test(pod.output), WAIT_MS);
+        await pod.kill();
+      }
+      await bringUp(pods);
+      await etcdctl(third, 'put', 'one-cluster', 'value');
+      acknowledged.push('one-cluster');
       await assertAllHaveTheWrites();
       assert.ok((await stateOf(first)).revision < BUMP, 'nothing was restored');
     },
