@@ -5,6 +5,7 @@ import { BaseWriter } from './base-writer.js';
 import { ChainChecker } from './chain-checker.js';
 import { HistoryFinder } from './history-finder.js';
 import { KnownPieces } from './known-pieces.js';
+import { Lineage } from './lineage.js';
 import { Recorder } from './recorder.js';
 import { SegmentWriter } from './segment-writer.js';
 import type { BackupSource } from './source.js';
@@ -22,6 +23,8 @@ const RANK_DELAY_MS = 1000;
 const CLOCK_BEHIND_DELAY_MS = 10_000;
 /** Interval at which a single member checks whether another cluster has started a new history. */
 const LIST_INTERVAL_MS = 30_000;
+/** The same for members that have nothing to write. */
+const IDLE_LIST_INTERVAL_MS = 10_000;
 /** If a base is missing, each member waits this long for the previous one to save it. */
 const BASE_RANK_DELAY_MS = 900_000;
 /** Pause between attempts while the storage is unavailable. */
@@ -51,6 +54,7 @@ export interface BackupDependencies {
 /** The parts of a backup that do the work. */
 interface Jobs {
   readonly recorder: Recorder;
+  readonly lineage: Lineage;
   readonly finder: HistoryFinder;
   readonly segments: SegmentWriter;
   readonly bases: BaseWriter;
@@ -89,10 +93,12 @@ export class Backup {
     this.#dependencies = dependencies;
     this.#known = new KnownPieces({ ...dependencies, cluster: dependencies.source.cluster });
     const recorder = new Recorder(dependencies);
-    const shared = { ...dependencies, known: this.#known, recorder };
+    const lineage = new Lineage({ ...dependencies, known: this.#known });
+    const shared = { ...dependencies, known: this.#known, recorder, lineage };
     const segments = new SegmentWriter(shared);
     this.#jobs = {
       recorder,
+      lineage,
       segments,
       finder: new HistoryFinder({ ...shared, segments }),
       bases: new BaseWriter(options, shared),
@@ -151,6 +157,15 @@ export class Backup {
     return this.#known.damage?.text;
   }
 
+  /** Why a restore would give other data than this cluster's; undefined if it would not. */
+  get conflict(): string | undefined {
+    if (this.#jobs.finder.displacedSinceMs === undefined) return this.#jobs.lineage.warning;
+    return (
+      `history ${this.#known.history} of another cluster with the same id is newer than this one's, ` +
+      'until the next write here: stop one of the two, or give each a URL of its own'
+    );
+  }
+
   /** How often this member has found damage. */
   get damageCount(): number {
     return this.#jobs.checker.damageCount;
@@ -158,7 +173,7 @@ export class Backup {
 
   /** The newest moment that is known to be restorable; undefined if there is none. */
   get restorableUnixMs(): number | undefined {
-    return this.#jobs.checker.restorableUnixMs;
+    return this.conflict === undefined ? this.#jobs.checker.restorableUnixMs : undefined;
   }
 
   /** Bytes of bases and segments that this member has written since its start. */
@@ -187,21 +202,25 @@ export class Backup {
   }
 
   async #run(): Promise<void> {
-    const { segments } = this.#jobs;
+    const { segments, finder } = this.#jobs;
     while (!this.#isStopping) {
       const isWell = await this.#attempt(() => this.#turn());
       await this.#pause(isWell ? POLL_INTERVAL_MS : RETRY_MS);
     }
     // With several members, another one continues.
     const isLast = this.#dependencies.source.isAlone && segments.hasPosition;
-    if (isLast && this.#failure === undefined) await this.#attempt(() => segments.writeAll());
+    if (!isLast || this.#failure !== undefined) return;
+    await this.#attempt(async () => {
+      if (segments.isInNewestHistory || (await finder.find(0))) await segments.writeAll();
+    });
   }
 
   async #turn(): Promise<void> {
     const { source, clock } = this.#dependencies;
     const { recorder, finder, segments, bases, checker } = this.#jobs;
     const sinceListingMs = clock.nowMs() - finder.listedMs;
-    const isListingDue = sinceListingMs >= LIST_INTERVAL_MS;
+    const isIdle = recorder.timeline.oldestMs === undefined;
+    const isListingDue = sinceListingMs >= (isIdle ? IDLE_LIST_INTERVAL_MS : LIST_INTERVAL_MS);
     const patienceMs = SEGMENT_AGE_MS + RANK_DELAY_MS * source.rank;
     const isSettled = segments.isInNewestHistory;
     if (isSettled) {
@@ -209,9 +228,8 @@ export class Backup {
       if (segments.isWriter || mustStepIn) bases.saveIfDue();
       // In an idle cluster, nobody may have written since the start.
       checker.checkIfDue(segments.isWriter || source.rank === 0);
-      const awaitsBase = this.#known.needsBase && isListingDue;
-      if (recorder.unsavedMs < patienceMs && !awaitsBase) return;
-    }
+      if (recorder.unsavedMs < patienceMs && !isListingDue) return;
+    } else if (finder.displacedSinceMs !== undefined && isIdle && !isListingDue) return;
     // Others may have written. Even the first member cannot know: its machine may have been paused.
     if (!isSettled || !source.isAlone || isListingDue) {
       if (sinceListingMs < SEGMENT_AGE_MS || !(await finder.find(patienceMs))) return;
@@ -242,6 +260,9 @@ export class Backup {
       this.#failure = undefined;
       const { failure: error } = this.#jobs.checker;
       if (error !== undefined) this.#warn('the backup cannot be checked', { error });
+      const { conflict: reason } = this;
+      if (reason !== undefined)
+        this.#warn("a restore may not give this cluster's data", { reason });
       return true;
     } catch (error) {
       this.#failures++;

@@ -4,6 +4,7 @@ import { errorText } from '../base/errors.js';
 import type { Logger } from '../base/logger.js';
 import { expiredFiles, type RetentionOptions } from './expired.js';
 import type { KnownPieces } from './known-pieces.js';
+import type { Lineage } from './lineage.js';
 import { namedPiece } from './pieces.js';
 import type { BackupSource, BaseImage } from './source.js';
 import type { BackupStorage } from './storage/storage.js';
@@ -41,6 +42,7 @@ export interface BaseWriterDependencies {
   readonly storage: BackupStorage;
   readonly source: Pick<BackupSource, 'cluster' | 'openBase'>;
   readonly known: KnownPieces;
+  readonly lineage: Pick<Lineage, 'writeAgain'>;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -129,6 +131,7 @@ export class BaseWriter {
     const { storage, source, known, clock, logger } = this.#dependencies;
     const { history } = known;
     const startMs = clock.nowMs();
+    if (known.damage !== undefined) await this.#dependencies.lineage.writeAgain();
     const image = await source.openBase();
     this.#image = image;
     this.#takenMs = clock.nowMs();

@@ -1,6 +1,14 @@
 import { dirname } from 'node:path';
 import type { Clock } from '../base/clock.js';
 import { BackupError } from './errors.js';
+import {
+  decisiveLine,
+  EMPTY_REVISION,
+  type HistoryLine,
+  isSameLine,
+  isUnrelated,
+  parseLineName,
+} from './line.js';
 import { type Piece, type Position, parsePiece } from './pieces.js';
 import { SegmentList } from './segment-list.js';
 import type { BackupStorage } from './storage/storage.js';
@@ -14,6 +22,8 @@ const LISTED_SEGMENTS = 1000;
 export interface History {
   readonly cluster: string;
   readonly name: string;
+  /** Undefined if an earlier version has begun it. */
+  readonly line?: HistoryLine | undefined;
   /** Ascending by index. */
   readonly bases: readonly Piece[];
   /** Ascending by first entry; they may overlap where one member took over from another. */
@@ -88,9 +98,15 @@ export async function readCatalog(
   folder = '',
 ): Promise<History[]> {
   const histories = new Map<string, History & { bases: Piece[]; segments: SegmentList }>();
-  for await (const piece of listPieces(storage, clock, folder)) {
+  const lines = new Map<string, HistoryLine>();
+  const parse = (name: string) => parsePiece(name) ?? parseLineName(name);
+  for await (const piece of listParsed(storage, clock, parse, folder)) {
     const { cluster, history: name } = piece;
     const key = `${name}/${cluster}`;
+    if ('line' in piece) {
+      lines.set(key, decisiveLine(lines.get(key), piece.line));
+      continue;
+    }
     const history = histories.get(key) ?? {
       cluster,
       name,
@@ -103,7 +119,38 @@ export async function readCatalog(
   }
   const sorted = [...histories].sort(([a], [b]) => (a < b ? -1 : 1));
   for (const [, { bases }] of sorted) bases.sort((a, b) => a.index - b.index);
-  return sorted.map(([, history]) => history);
+  const clustersWithKeys = new Set<string>();
+  return sorted.map(([key, history]) => {
+    const { cluster, name, bases } = history;
+    let line = lines.get(key);
+    if (bases.length === 0) return { ...history, line };
+    if (hasKeys(history)) clustersWithKeys.add(cluster);
+    // Of an earlier version's histories, only an empty one shows that it is unrelated.
+    else if (clustersWithKeys.has(cluster)) line ??= { root: name, kind: 'unrelated' };
+    return { ...history, line };
+  });
+}
+
+export const hasKeys = (history: History): boolean =>
+  hasPiece(history, ({ revision }) => revision > EMPTY_REVISION);
+
+/** Of a cluster's histories, those that restores and standbys use. Without a main line, that is the oldest. */
+export function mainLineOf(histories: readonly History[]): History[] {
+  const first = histories.find(({ line }) => !isUnrelated(line)) ?? histories[0];
+  return histories.filter(({ line }) => isSameLine(line, first?.line));
+}
+
+/** The newest of a cluster's histories, if restores pass it over. */
+export function passedOver(histories: readonly History[]): History | undefined {
+  return mainLineOf(histories).at(-1) === histories.at(-1) ? undefined : histories.at(-1);
+}
+
+export function newestRevisionOf(histories: readonly History[]): number {
+  let newest = 0;
+  for (const history of histories) {
+    for (const { revision } of piecesOf(history)) newest = Math.max(newest, revision);
+  }
+  return newest;
 }
 
 /**

@@ -1,6 +1,15 @@
 import type { Clock } from '../base/clock.js';
+import { nextTurn } from '../base/clock.js';
 import { listBases, listParsed } from './catalog.js';
 import { parseHashName } from './hash-record.js';
+import {
+  decisiveLine,
+  EMPTY_REVISION,
+  type HistoryLine,
+  isSameLine,
+  parseLineName,
+  readLine,
+} from './line.js';
 import { type Piece, parsePiece } from './pieces.js';
 import type { BackupStorage } from './storage/storage.js';
 
@@ -16,6 +25,7 @@ export interface RetentionOptions {
 /**
  * Yields the files of a cluster that are not needed to restore any moment within the retention
  * time, in groups to be removed together: everything that the last base before that time replaces.
+ * That is within the line of the newest base: no line ages or replaces another one.
  * There can be millions, so only the bases are kept in memory.
  *
  * The caller can stop after any group: restores need none of these files, and the next call finds
@@ -28,13 +38,32 @@ export async function* expiredFiles(
   options: RetentionOptions,
 ): AsyncGenerator<readonly string[]> {
   const bases: Piece[] = [];
-  for await (const base of listBases(storage, clock, cluster)) bases.push(base);
-  const kept = lastBaseBefore(bases, options);
+  const lines = new Map<string, HistoryLine>();
+  for await (const base of listBases(storage, clock, cluster)) {
+    bases.push(base);
+    if (lines.has(base.history)) continue;
+    await nextTurn(clock);
+    lines.set(base.history, await readLine(storage, base));
+    await nextTurn(clock);
+  }
+  const own = [...lines.values()].at(-1);
+  const isOwn = ({ history }: Pick<Piece, 'history'>): boolean =>
+    isSameLine(own, lines.get(history));
+  const kept = lastBaseBefore(bases.filter(isOwn), options);
   if (kept === undefined) return;
   let names: string[] = [];
-  const parse = (name: string) => parsePiece(name) ?? parseHashName(name);
+  const lineFiles: string[] = [];
+  const parse = (name: string) => parsePiece(name) ?? parseHashName(name) ?? parseLineName(name);
   for await (const piece of listParsed(storage, clock, parse, cluster)) {
     if (piece.history > kept.history) break;
+    // An earlier version has not marked the history of a cluster that came back empty.
+    if (piece.history < kept.history && kept.revision <= EMPTY_REVISION) continue;
+    if ('line' in piece) {
+      lines.set(piece.history, decisiveLine(lines.get(piece.history), piece.line));
+      if (piece.history < kept.history && isOwn(piece)) lineFiles.push(piece.name);
+      continue;
+    }
+    if (!isOwn(piece)) continue;
     if (piece.history === kept.history) {
       if (piece.folder > kept.folder) break;
       const isHashOfKept = !('kind' in piece) && piece.folder === kept.folder;
@@ -46,6 +75,8 @@ export async function* expiredFiles(
     names = [];
   }
   if (names.length > 0) yield names;
+  // Last, or what is left of their histories would count as the main line.
+  while (lineFiles.length > 0) yield lineFiles.splice(0, FILES_AT_ONCE);
 }
 
 /** A base, and the one before it whose time is not later. */

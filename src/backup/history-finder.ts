@@ -1,4 +1,5 @@
 import { identifiesHistory, type OwnEntry } from './known-pieces.js';
+import type { Lineage } from './lineage.js';
 import type { Position } from './pieces.js';
 import {
   OTHERS_SAVE_MS,
@@ -12,6 +13,7 @@ const SEARCHED_ENTRIES = 100;
 
 export interface HistoryFinderDependencies extends SegmentWriterDependencies {
   readonly segments: SegmentWriter;
+  readonly lineage: Lineage;
 }
 
 /**
@@ -22,6 +24,8 @@ export class HistoryFinder {
   readonly #ownEntry: OwnEntry;
   /** A history that may not belong to this member's log, and since when it has not grown. */
   #unknown = { name: '', sinceMs: 0 };
+  /** Since when the newest history is known to be that of another cluster, and not this member's. */
+  displacedSinceMs: number | undefined;
   /** When the storage was last listed. */
   listedMs = Number.NEGATIVE_INFINITY;
 
@@ -36,11 +40,14 @@ export class HistoryFinder {
    * its entries are `patienceMs` old.
    */
   async find(patienceMs: number): Promise<boolean> {
-    const { source, known, recorder, segments, clock } = this.#dependencies;
+    const { source, known, recorder, segments, lineage, clock } = this.#dependencies;
     recorder.mark();
+    await lineage.load();
     const ownership = await known.refresh(this.#ownEntry);
     this.listedMs = clock.nowMs();
     if (ownership === 'own') {
+      this.displacedSinceMs = undefined;
+      await lineage.learn();
       const { beforeDamage } = known;
       const end = beforeDamage ?? (await this.#findEnd());
       if (end !== undefined) segments.continueAfter(end);
@@ -51,7 +58,15 @@ export class HistoryFinder {
     }
     const isUndecided = ownership === 'unknown' && !(await this.#checkAheadOfCluster());
     if (isUndecided && this.#mayOverlapSoon()) return false;
-    if (source.rank > 0 && recorder.unsavedMs < patienceMs) return false;
+    let waitedMs = recorder.unsavedMs;
+    if (segments.hasPosition && recorder.timeline.oldestMs === undefined) {
+      if (!(await source.isCurrent())) return false;
+      this.displacedSinceMs ??= clock.nowMs();
+      // An idle cluster must not hide the one that a person has put in its place.
+      if (!(await lineage.checkStray())) return false;
+      waitedMs = clock.nowMs() - this.displacedSinceMs;
+    }
+    if (source.rank > 0 && waitedMs < patienceMs) return false;
     return this.#beginHistory();
   }
 
@@ -71,7 +86,7 @@ export class HistoryFinder {
 
   /** False if another member has just begun one, or the old one is this member's after all. */
   async #beginHistory(): Promise<boolean> {
-    const { source, known, segments, clock, logger } = this.#dependencies;
+    const { source, known, segments, lineage, clock, logger } = this.#dependencies;
     const { url } = this.#dependencies.storage;
     const { history } = known;
     // Restores use the newest history, so it must not start with the state of a cut-off member.
@@ -97,7 +112,13 @@ export class HistoryFinder {
       );
     }
     const unixMs = clock.unixMs();
-    known.begin(unixMs);
+    const name = known.nextHistory(unixMs);
+    const line = await lineage.choose(name, ownership);
+    // That has taken some listings, and may have seen what another member has begun meanwhile.
+    if ((await known.refresh(this.#ownEntry)) === 'own' || known.history !== history) return false;
+    await lineage.begin(name, line);
+    known.begin(name);
+    this.displacedSinceMs = undefined;
     const lostFrom = hasGap ? last.index + 1 : undefined;
     await segments.begin({ index: first - 1, revision, unixMs }, lostFrom);
     return true;

@@ -15,9 +15,13 @@ export {
   chainsOf,
   farthest,
   type History,
+  hasKeys,
   hasPiece,
   historiesOf,
   listPieces,
+  mainLineOf,
+  newestRevisionOf,
+  passedOver,
   piecesOf,
   readCatalog,
   segmentsAfter,
@@ -25,14 +29,22 @@ export {
 export { BackupError, DamageError, WrongKeyError } from './errors.js';
 export { type HashRecord, readNewestHash } from './hash-record.js';
 export { identifiesHistory } from './known-pieces.js';
-export type { Piece, Position } from './pieces.js';
+export {
+  ANY_LINE,
+  EMPTY_REVISION,
+  isSameLine,
+  isUnrelated,
+  unrelatedText,
+  writeLine,
+} from './line.js';
+export { type Piece, type Position, parsePiece } from './pieces.js';
 export {
   type Moment,
   planRestore,
   type RestorePlan,
 } from './restore-plan.js';
 export { readSegment, type Segment } from './segment.js';
-export type { BackupSource, BaseImage, StoreHash } from './source.js';
+export type { BackupSource, BaseImage, Descent, StoreHash } from './source.js';
 export { readKey } from './storage/encrypted.js';
 export { type OpenRecords, openRecords, openStorage } from './storage/open.js';
 export type { ConditionalRecords, Replacement, VersionedRecord } from './storage/records.js';

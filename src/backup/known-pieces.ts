@@ -3,6 +3,7 @@ import type { Logger } from '../base/logger.js';
 import { type Entry, EntryType } from '../raft/index.js';
 import { listPieces } from './catalog.js';
 import { DamageError } from './errors.js';
+import { EMPTY_REVISION } from './line.js';
 import { type Piece, parseTimeName, timeName } from './pieces.js';
 import { readSegment } from './segment.js';
 import type { BackupStorage } from './storage/storage.js';
@@ -59,6 +60,8 @@ export class KnownPieces {
   /** The name of the last known file. */
   #newestName = '';
   history = '';
+  /** Whether any history has had a key. */
+  hasSeenKeys = false;
   /** The folder for new files: that of the newest base, or 0 before the first one. */
   folder = 0;
   /** The newest base in the history. */
@@ -97,13 +100,15 @@ export class KnownPieces {
     return this.base === undefined || this.base.index + 1 < this.#gapEnd;
   }
 
-  /**
-   * Starts a new history for this member's log. Its name sorts after the previous one, whatever the
-   * clocks say.
-   */
-  begin(unixMs: number): void {
+  /** The name of a new history. It sorts after the previous one, whatever the clocks say. */
+  nextHistory(unixMs: number): string {
     const lastMs = this.history === '' ? 0 : parseTimeName(this.history);
-    this.#enter(timeName(Math.max(unixMs, lastMs + 1)));
+    return timeName(Math.max(unixMs, lastMs + 1));
+  }
+
+  /** Starts a new history for this member's log. */
+  begin(history: string): void {
+    this.#enter(history);
     this.#isOwn = true;
   }
 
@@ -114,6 +119,7 @@ export class KnownPieces {
 
   /** Adds a piece. */
   add(piece: Piece): void {
+    this.hasSeenKeys ||= piece.revision > EMPTY_REVISION;
     if (piece.history < this.history) return;
     if (piece.history > this.history) this.#enter(piece.history);
     this.folder = Math.max(this.folder, piece.folder);

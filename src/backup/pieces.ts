@@ -6,6 +6,7 @@
  * <cluster>/<history>/<index>/log-<first index>-<last index>-r<revision>-<time>-<bytes>.gz
  * <cluster>/<history>/<index>/snapshot-<index>-r<revision>-<time>-<bytes>.db
  * <cluster>/<history>/<index>/hash-<index>.json
+ * <cluster>/<history>/<zeros>/line-<time>-<kind>
  * ```
  *
  * A segment contains entries of the Raft log. A base contains the whole store after one of them, in
@@ -13,7 +14,7 @@
  * the same indexes and revisions then occur again with other content. Its folders keep the lists of
  * files short; each starts with a base. Sorted by name, a base comes after the segments of its
  * folder, so a listing of all files after the last segment also contains a new base. Restores do
- * not need hashes (`hash-record.ts`).
+ * not need hashes (`hash-record.ts`). For lines, see `line.ts`.
  */
 
 /** Clocks that differ by less are not worth a question. */

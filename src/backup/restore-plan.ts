@@ -4,6 +4,7 @@ import {
   findPiece,
   type History,
   hasPiece,
+  mainLineOf,
   piecesOf,
   segmentsAfter,
 } from './catalog.js';
@@ -63,14 +64,15 @@ const nearest = (positions: readonly Position[]): Position | undefined =>
 
 /**
  * Finds the files needed to restore a moment. If some are missing, it fails instead of using an
- * earlier moment.
+ * earlier moment. It keeps to the main line.
  * @throws BackupError if the moment cannot be restored
  */
 export async function planRestore(
   storage: BackupStorage,
-  histories: readonly History[],
+  all: readonly History[],
   { unixMs = Number.POSITIVE_INFINITY, revision, expectedRevision }: Moment,
 ): Promise<RestorePlan> {
+  const histories = mainLineOf(all);
   if (!histories.some(({ bases }) => bases.length > 0)) {
     throw new BackupError('the backup does not have a base yet');
   }

@@ -19,6 +19,12 @@ export interface StoreHash {
   readonly compactRevision: number;
 }
 
+/**
+ * Where a member's data comes from: a line of the backup (`line.ts`), an empty founding in this run, a
+ * restore by a person, or one by the member itself.
+ */
+export type Descent = { readonly root: string } | 'founded' | 'restored' | 'unattended' | 'unknown';
+
 /** The member whose cluster is saved. */
 export interface BackupSource {
   /** The cluster's id. */
@@ -40,6 +46,9 @@ export interface BackupSource {
   entries(first: number, last: number, limitBytes: number): Promise<readonly Entry[] | undefined>;
   /** Keeps the entries after `index` in memory, until the function that is returned is called. */
   hold(index: number): () => void;
+  recallDescent(): Promise<Descent>;
+  /** Makes this line the descent, durably. */
+  rememberRoot(root: string): Promise<void>;
   openBase(): Promise<BaseImage>;
   /** The hash of the newest state. */
   hash(): Promise<StoreHash>;

@@ -4,6 +4,7 @@ import { errorText } from '../base/errors.js';
 import { readBaseFile } from './base-file.js';
 import { chainsOf, farthest, type History, piecesOf } from './catalog.js';
 import { BackupError } from './errors.js';
+import { isSameLine } from './line.js';
 import type { Piece } from './pieces.js';
 import { readSegment } from './segment.js';
 import type { BackupStorage } from './storage/storage.js';
@@ -56,7 +57,9 @@ export async function findDamage(
 
 /** Whether the cluster has not been restored since. */
 const isNewest = (history: History, histories: readonly History[]): boolean =>
-  histories.findLast(({ cluster }) => cluster === history.cluster) === history;
+  histories.findLast(
+    ({ cluster, line }) => cluster === history.cluster && isSameLine(line, history.line),
+  ) === history;
 
 /**
  * A history without a base cannot be restored. That is damage only for the newest one; others were

@@ -49,6 +49,8 @@ export interface MemberLayout {
   readonly originFile: string;
   /** Empty; tells `backup follow` that its standby has become this member. */
   readonly promotedMark: string;
+  /** The line of the backup that this data continues, or that it was restored. */
+  readonly descentFile: string;
 }
 
 export interface Layout extends MemberLayout {
@@ -71,6 +73,7 @@ export function memberLayoutOf(memberFolder: string, walDir = ''): MemberLayout 
     foundingMark: join(memberFolder, 'founding'),
     originFile: join(memberFolder, 'origin'),
     promotedMark: join(memberFolder, 'promoted'),
+    descentFile: join(memberFolder, 'descent'),
   };
 }
 

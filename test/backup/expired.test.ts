@@ -51,7 +51,14 @@ test('a member removes what has expired after its start', async () => {
   const openBase = (): never => assert.fail('no base is due');
   const writer = new BaseWriter(
     { baseIntervalMs: BASE_INTERVAL_MS, retentionMs: 1.5 * HOUR_MS },
-    { storage, source: { cluster: 'c1', openBase }, known, clock, logger: silentLogger },
+    {
+      storage,
+      source: { cluster: 'c1', openBase },
+      known,
+      lineage: { writeAgain: openBase },
+      clock,
+      logger: silentLogger,
+    },
   );
   const { size } = storage.files;
   writer.saveIfDue();

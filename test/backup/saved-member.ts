@@ -6,6 +6,7 @@ import {
   type BackupSource,
   type BackupStorage,
   chainsOf,
+  type Descent,
   readCatalog,
 } from '../../src/backup/index.js';
 import type { Position } from '../../src/backup/pieces.js';
@@ -70,6 +71,8 @@ export class SharedLog {
   readonly entries: Entry[] = [];
   /** The revision after all entries. */
   revision = 1;
+  /** What its members have on their disks. */
+  descent: Descent = 'unknown';
   readonly #origin: string;
 
   /** Two histories of a cluster have other content at the same indexes. */
@@ -161,6 +164,14 @@ export class SavedMember implements BackupSource {
   async hash() {
     const { revision } = this.position;
     return { hash: revision * 7, hashRevision: revision, compactRevision: -1 };
+  }
+
+  async recallDescent(): Promise<Descent> {
+    return this.#log.descent;
+  }
+
+  async rememberRoot(root: string): Promise<void> {
+    this.#log.descent = { root };
   }
 
   hold(): () => void {

@@ -4,14 +4,17 @@ import {
   type History,
   hasPiece,
   historiesOf,
+  isSameLine,
   type Moment,
+  mainLineOf,
+  newestRevisionOf,
   openStorage,
   type Piece,
-  piecesOf,
   readCatalog,
   readKey,
 } from '../../backup/index.js';
 import { systemClock } from '../../base/clock.js';
+import { shellLine } from '../../base/shell-line.js';
 import { UsageError } from '../framework/arguments.js';
 import type { Invocation } from '../framework/command.js';
 import { CommandError, EXIT } from '../framework/exit.js';
@@ -109,26 +112,43 @@ export function isNewestHidden({ histories, hidden }: OpenBackup): boolean {
 
 /**
  * Chooses a cluster, by default the only one. Returns what can be read of it, and the newest revision of both parts.
+ * `last` names a history: then only its line counts, up to it.
  * @throws BackupError if there are several to choose from, or if the moment is in the hidden part
  */
 export function chooseCluster(
-  { histories, hidden, whyHidden }: OpenBackup,
+  { storage, histories, hidden, whyHidden }: OpenBackup,
   cluster: string,
   moment: Moment,
+  last = '',
 ): { readonly histories: readonly History[]; readonly newestRevision: number } {
   const all = [...histories, ...hidden].sort((a, b) => (a.name < b.name ? -1 : 1));
-  const chosen = historiesOf(all, cluster);
-  const wanted = historyWith(chosen, moment);
+  const named = last === '' ? undefined : namedHistory(all, cluster, last, storage.url);
+  const ofCluster = historiesOf(all, named?.cluster ?? cluster);
+  const chosen = ofCluster.filter(
+    ({ name, line }) => named === undefined || (name <= last && isSameLine(line, named.line)),
+  );
+  const wanted = historyWith(mainLineOf(chosen), moment);
   if (wanted !== undefined && hidden.includes(wanted)) {
     throw new BackupError(`the requested state ${whyHidden}`);
   }
-  let newestRevision = 0;
-  for (const history of chosen) {
-    for (const { revision } of piecesOf(history)) {
-      newestRevision = Math.max(newestRevision, revision);
-    }
-  }
+  const newestRevision = newestRevisionOf(ofCluster);
   return { histories: chosen.filter((history) => histories.includes(history)), newestRevision };
+}
+
+/** @throws BackupError if there is none of this name, or several clusters have one */
+export function namedHistory(
+  all: readonly History[],
+  cluster: string,
+  name: string,
+  url: string,
+): History {
+  const [named] = historiesOf(
+    all.filter((history) => history.name === name),
+    cluster,
+  );
+  if (named !== undefined) return named;
+  const list = shellLine('etcdutl', 'backup', 'list', url, '--write-out=json');
+  throw new BackupError(`there is no history ${JSON.stringify(name)}. To see them, run: ${list}`);
 }
 
 /** The newest history that has a moment; if none has it, the newest one that had begun. */

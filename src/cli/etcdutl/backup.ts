@@ -1,5 +1,20 @@
-import { chainsOf, findDamage, type History, type Moment } from '../../backup/index.js';
+import {
+  ANY_LINE,
+  BackupError,
+  chainsOf,
+  findDamage,
+  type History,
+  historiesOf,
+  isUnrelated,
+  type Moment,
+  mainLineOf,
+  passedOver,
+  readCatalog,
+  unrelatedText,
+  writeLine,
+} from '../../backup/index.js';
 import { systemClock } from '../../base/clock.js';
+import { shellLine } from '../../base/shell-line.js';
 import { type Restored, restoreBackup } from '../../server/backup/index.js';
 import { alignColumns } from '../etcdctl/output/columns.js';
 import { encodeGoJson } from '../etcdctl/output/go-json.js';
@@ -16,9 +31,11 @@ import {
   explained,
   isNewestHidden,
   KEY_OPTION,
+  namedHistory,
   type OpenBackup,
   onlyUrl,
   openBackup,
+  openParts,
   timeText,
 } from './backup-parts.js';
 import { rehearse } from './backup-rehearsal.js';
@@ -58,16 +75,70 @@ function rangesOf(histories: readonly History[]) {
           size: sizeBytes,
         })),
         size: bases.reduce((sum, { sizeBytes }) => sum + sizeBytes, segmentBytes),
+        history: history.name,
+        unrelated: isUnrelated(history.line),
       };
     }),
   );
 }
 
+/** A line for each cluster whose newest history is passed over. */
+function unrelatedNotes({
+  storage,
+  histories,
+}: Pick<OpenBackup, 'storage' | 'histories'>): string[] {
+  return [...new Set(histories.map(({ cluster }) => cluster))].flatMap((cluster) => {
+    const history = passedOver(historiesOf(histories, cluster));
+    return history === undefined ? [] : `note: ${unrelatedText(storage.url, history.name)}\n`;
+  });
+}
+
+const accept: Command<UtlContext> = {
+  usage: 'backup accept <url> --history {name}',
+  summary: 'Lets a cluster that began empty take the place of the data that was saved before',
+  options: [
+    textOption('history', '', 'its name, as the warning shows it'),
+    CLUSTER_OPTION,
+    KEY_OPTION,
+  ],
+  run: ({ terminal }, invocation) =>
+    explained(async () => {
+      const { options } = invocation;
+      const url = onlyUrl(invocation);
+      if (options.text('history') === '') throw new UsageError('--history is required');
+      // Only names count, so this works without the key.
+      const { storage, hiddenStorage } = await openParts(url, options.text(KEY_OPTION.name));
+      const hidden = await readCatalog(hiddenStorage, systemClock);
+      const all = [...(await readCatalog(storage, systemClock)), ...hidden];
+      const named = namedHistory(all, options.text('cluster'), options.text('history'), url);
+      const { cluster, line: { root } = ANY_LINE } = named;
+      const histories = historiesOf(all, cluster);
+      const own = histories.filter((history) => history === named || history.line?.root === root);
+      const later = mainLineOf(histories).find((other) =>
+        own.every(({ name }) => name < other.name),
+      );
+      if (later !== undefined) {
+        const restore = shellLine('etcdutl', 'backup', 'restore', url, `--history=${named.name}`);
+        throw new BackupError(
+          `history ${later.name} has come after it. To get its data, run: ${restore}`,
+        );
+      }
+      for (const history of own.toReversed()) {
+        const part = hidden.includes(history) ? hiddenStorage : storage;
+        await writeLine(part, { cluster, history: history.name }, { root, kind: 'accepted' });
+      }
+      terminal.write(
+        `restores and standbys follow history ${named.name}; earlier ones will expire\n`,
+      );
+    }),
+};
+
 const list: Command<UtlContext> = {
   usage: 'backup list <url>',
   summary: 'Shows which moments can be restored',
   options: [KEY_OPTION],
-  run: onBackup(async ({ histories, hidden, whyHidden }, { terminal, options }) => {
+  run: onBackup(async ({ storage, histories, hidden, whyHidden }, { terminal, options }) => {
+    for (const note of unrelatedNotes({ storage, histories })) terminal.writeError(note);
     if (hidden.length > 0) terminal.writeError(`note: another part of the backup ${whyHidden}\n`);
     const ranges = rangesOf(histories);
     const format = options.text('write-out');
@@ -114,6 +185,7 @@ const verify: Command<UtlContext> = {
         lastMs = Math.max(lastMs, unixMs);
       },
     });
+    for (const note of unrelatedNotes(opened)) terminal.write(note);
     for (const outage of outages) terminal.write(`note: ${outage}\n`);
     for (const problem of damage) terminal.write(`${problem}\n`);
     const read = `${files} files, ${formatBytes(bytes)}`;
@@ -176,6 +248,7 @@ const RESTORE_OPTIONS: readonly OptionSpec[] = [
     help: 'the last revision to restore; with --at: the one that the store must have had then',
   },
   CLUSTER_OPTION,
+  textOption('history', '', 'the last history to use, even if it is unrelated to the others'),
   BUMP_OPTION,
   ...MEMBER_OPTIONS,
 ];
@@ -188,11 +261,12 @@ const restore: Command<UtlContext> = {
     const { options } = invocation;
     const name = options.text('name');
     const dataDir = options.text('data-dir') || `${name}.etcd`;
+    const history = options.text('history');
     const moment = wantedMoment(invocation);
     const members = await initialMembers(invocation, logger);
     const request = {
       ...{ dataDir, name, moment },
-      ...chooseCluster(opened, options.text('cluster'), moment),
+      ...chooseCluster(opened, options.text('cluster'), moment, history),
       walDir: options.text('wal-dir'),
       initialMembers: members,
       initialClusterToken: options.text('initial-cluster-token'),
@@ -203,9 +277,15 @@ const restore: Command<UtlContext> = {
     );
     const { revision, unixMs, isLate } = restored;
     terminal.write(`${dataDir} holds revision ${revision}, of ${timeText(unixMs)}\n`);
-    if (isLate) terminal.write(`note: ${lateNote(restored)}\n`);
+    const passed = passedOver(request.histories)?.name;
+    if (passed !== undefined) {
+      terminal.write(
+        `note: a later history is unrelated to this data; --history=${passed} restores that\n`,
+      );
+    } else if (isLate) terminal.write(`note: ${lateNote(restored)}\n`);
     if (members.length > 1) {
-      terminal.write(`restore the other members with ${sameState(moment, restored)}\n`);
+      const named = history === '' ? '' : `--history=${history} `;
+      terminal.write(`restore the other members with ${named}${sameState(moment, restored)}\n`);
     }
   }),
 };
@@ -213,5 +293,5 @@ const restore: Command<UtlContext> = {
 export const backup: CommandGroup<UtlContext> = {
   summary: 'Shows, checks and restores what --backup-url has saved',
   options: [],
-  commands: { follow, list, promote, restore, verify },
+  commands: { accept, follow, list, promote, restore, verify },
 };

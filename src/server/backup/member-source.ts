@@ -1,8 +1,12 @@
-import type { BackupSource, BaseImage, Position, StoreHash } from '../../backup/index.js';
+import { dirname } from 'node:path';
+import type { BackupSource, BaseImage, Descent, Position, StoreHash } from '../../backup/index.js';
 import type { Clock } from '../../base/clock.js';
+import { type MemberLayout, memberLayoutOf } from '../../base/layout.js';
 import { formatId } from '../../membership/index.js';
 import { type Entry, entriesSizeBytes } from '../../raft/index.js';
+import { readWholeFile } from '../../storage/disk.js';
 import { readEntries } from '../../storage/wal/index.js';
+import { writeSmallFile } from '../../storage/write-blocks.js';
 import type { MemberData } from '../member-data.js';
 import type { DiskLog } from '../replication/disk-log.js';
 import type { LinearizableReads } from '../replication/linearizable-reads.js';
@@ -10,6 +14,10 @@ import type { RaftDriver } from '../replication/raft-driver.js';
 import { DatabaseSnapshot } from '../snapshots/database-snapshot.js';
 import type { LogHolds } from '../snapshots/index.js';
 import { asEntry } from '../start/directory/log-metadata.js';
+import { RESTORED } from '../start/directory/refound.js';
+
+/** A file of the descent has twenty. */
+const MAX_DESCENT_BYTES = 1024;
 
 export interface MemberBackupSourceDependencies {
   readonly holds: LogHolds;
@@ -95,6 +103,24 @@ export class MemberBackupSource implements BackupSource {
       if (leftBytes >= 0 || found.length === 0) found = found.concat(more);
     }
     return found.slice(0, last - first + 1);
+  }
+
+  async recallDescent(): Promise<Descent> {
+    const { disk, log } = this.#data;
+    const { descentFile, originFile } = this.#layout;
+    if (log.bootstrapPeers.length > 0) return 'founded';
+    const bytes = await readWholeFile(disk, descentFile, MAX_DESCENT_BYTES).catch(() => []);
+    const text = Buffer.from(bytes).toString();
+    if (text === RESTORED) return (await disk.exists(originFile)) ? 'unattended' : 'restored';
+    return /^[0-9TZ.]+$/.test(text) ? { root: text } : 'unknown';
+  }
+
+  rememberRoot(root: string): Promise<void> {
+    return writeSmallFile(this.#data.disk, this.#layout.descentFile, root);
+  }
+
+  get #layout(): MemberLayout {
+    return memberLayoutOf(dirname(this.#data.snapFolder));
   }
 
   hold(index: number): () => void {

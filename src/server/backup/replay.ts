@@ -113,6 +113,11 @@ export class Replay {
     return this.#state.store.hashByRevision(0);
   }
 
+  /** Verifies the store's files, one in each step. @throws BackendCorruptError */
+  checkTables(): AsyncIterable<unknown> {
+    return this.#state.backend.checkTables();
+  }
+
   /** Makes all applied entries durable. */
   sync(): Promise<void> {
     return this.#state.backend.sync();
@@ -136,7 +141,6 @@ export class Replay {
   }
 
   async close(): Promise<void> {
-    await this.#state.store.close();
-    await this.#state.backend.close();
+    await this.#state.store.close().finally(() => this.#state.backend.close());
   }
 }

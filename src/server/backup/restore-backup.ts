@@ -5,10 +5,12 @@ import {
   type Moment,
   type Piece,
   type Position,
+  passedOver,
   planRestore,
   type RestorePlan,
   readBaseFile,
   readSegment,
+  unrelatedText,
 } from '../../backup/index.js';
 import { nodeDisk } from '../../storage/disk.js';
 import { writeBlocks } from '../../storage/write-blocks.js';
@@ -65,6 +67,10 @@ export async function restoreBackup(
   const { dataDir, walDir, histories, newestRevision, initialMembers, moment } = options;
   const cluster = foundingOf(options);
   await checkRestoreTargets(dataDir, walDir, disk);
+  const { name } = passedOver(histories) ?? {};
+  if (name !== undefined) {
+    logger.warn('the newest history is not restored', { reason: unrelatedText(storage.url, name) });
+  }
   const plan = await planRestore(storage, histories, moment);
   const { revisionBump = chooseRevisionBump(plan.base.revision, newestRevision, initialMembers) } =
     options;

@@ -1,5 +1,11 @@
 import { join } from 'node:path';
-import { BackupError, type Position } from '../../../backup/index.js';
+import {
+  BackupError,
+  type BackupStorage,
+  type Piece,
+  type Position,
+  readCatalog,
+} from '../../../backup/index.js';
 import {
   layoutOf,
   memberLayoutOf,
@@ -10,13 +16,19 @@ import {
   STANDBY_STORE,
   UNFINISHED_MEMBER,
 } from '../../../base/layout.js';
-import { Backend, BackendLockedError } from '../../../storage/backend/index.js';
+import {
+  assertNotInUse,
+  Backend,
+  BackendLockedError,
+  damageBehind,
+} from '../../../storage/backend/index.js';
 import { readWholeFile } from '../../../storage/disk.js';
 import { makeFolder } from '../../../storage/make-folder.js';
 import { writeSmallFile } from '../../../storage/write-blocks.js';
 import { isVacant } from '../../start/directory/new-member.js';
 import type { ReplayDependencies } from '../replay.js';
 
+const STORE_NAME = new RegExp(`^${STANDBY_STORE}([0-9TZ.]+)-[0-9-]+$`);
 const MAX_STATE_BYTES = 1 << 16;
 /** A request to take over that is older was left by a command that was killed. */
 const REQUEST_MS = 30_000;
@@ -56,10 +68,14 @@ export class StandbyDirectory {
     const { disk } = this.#dependencies;
     const isUsable =
       !(await disk.exists(layoutOf(this.dataDir).memberFolder)) &&
-      ((await disk.exists(this.folder)) ||
+      ((await this.checkCreated()) ||
         (await isVacant({ dataDir: this.dataDir, walDir: '' }, disk)));
     if (isUsable) return;
     throw new BackupError(`data-dir ${JSON.stringify(this.dataDir)} is not empty, and no standby`);
+  }
+
+  checkCreated(): Promise<boolean> {
+    return this.#dependencies.disk.exists(this.folder);
   }
 
   async create(): Promise<void> {
@@ -70,9 +86,14 @@ export class StandbyDirectory {
   /** Returns the function that releases the lock; undefined if another process has it. */
   async lock(): Promise<(() => Promise<void>) | undefined> {
     try {
-      const lock = await Backend.open(
-        { path: join(this.folder, STANDBY_LOCK) },
-        this.#dependencies,
+      const path = join(this.folder, STANDBY_LOCK);
+      const lock = await Backend.open({ path }, this.#dependencies).catch(
+        async (error: unknown) => {
+          if (damageBehind(error) === undefined) throw error;
+          await assertNotInUse(path, this.#dependencies.disk);
+          await this.#dependencies.disk.removeTree(path);
+          return Backend.open({ path }, this.#dependencies);
+        },
       );
       return () => lock.close();
     } catch (error) {
@@ -81,14 +102,66 @@ export class StandbyDirectory {
     }
   }
 
-  /** Undefined if the standby has no store yet. */
+  /** Undefined if the standby has no store yet, or the file is lost or damaged. */
   async readState(): Promise<StandbyState | undefined> {
     const { disk } = this.#dependencies;
     const path = join(this.folder, STANDBY_STATE);
     if (!(await disk.exists(path))) return undefined;
-    const state = parseState(Buffer.from(await readWholeFile(disk, path, MAX_STATE_BYTES)));
-    if (state !== undefined) return state;
-    throw new BackupError(`${path} is damaged: empty the directory, and follow the backup again`);
+    if ((await disk.fileSizeBytes(path)) > MAX_STATE_BYTES) return undefined;
+    return parseState(Buffer.from(await readWholeFile(disk, path, MAX_STATE_BYTES)));
+  }
+
+  /** The next command makes a new store. */
+  async removeState(): Promise<void> {
+    await this.#dependencies.disk.removeTree(join(this.folder, STANDBY_STATE));
+  }
+
+  /** The folders of all stores, those of older histories first. */
+  async listStores(): Promise<string[]> {
+    const { disk } = this.#dependencies;
+    if (!(await disk.exists(this.folder))) return [];
+    return (await disk.readDirectory(this.folder)).filter((name) => STORE_NAME.test(name));
+  }
+
+  /** The history of the standby's data, which is also known without its state. */
+  async readHistory(): Promise<string | undefined> {
+    const store = (await this.readState())?.store ?? (await this.listStores()).at(-1);
+    return STORE_NAME.exec(store ?? '')?.[1];
+  }
+
+  /** The cluster of that history; undefined if neither the state nor the backup tells it. */
+  async findCluster(storage: BackupStorage): Promise<string | undefined> {
+    const state = await this.readState();
+    if (state !== undefined) return state.cluster;
+    const history = await this.readHistory();
+    if (history === undefined) return undefined;
+    const saved = await readCatalog(storage, this.#dependencies.clock).catch(() => []);
+    const clusters = saved.filter(({ name }) => name === history).map(({ cluster }) => cluster);
+    return clusters.length === 1 ? clusters[0] : undefined;
+  }
+
+  /** Makes a store aside, and returns the name that it gets when `fill` has made it durable. */
+  async addStore(base: Piece, fill: (backendPath: string) => Promise<void>): Promise<string> {
+    const { disk } = this.#dependencies;
+    const part = `${STANDBY_STORE}part`;
+    const taken = await this.listStores();
+    let store = `${STANDBY_STORE}${base.history}-${base.index}`;
+    while (taken.includes(store)) store += '-2';
+    try {
+      await this.removeStore(part);
+      await makeFolder(join(this.folder, part), disk);
+      await fill(this.backendOf({ store: part }));
+    } catch (error) {
+      await this.removeStore(part);
+      throw error;
+    }
+    await disk.rename(join(this.folder, part), join(this.folder, store));
+    await disk.syncDirectory(this.folder);
+    return store;
+  }
+
+  removeStore(store: string): Promise<void> {
+    return this.#dependencies.disk.removeTree(join(this.folder, store));
   }
 
   async writeState(state: StandbyState): Promise<void> {
@@ -140,7 +213,8 @@ function parseState(bytes: Buffer): StandbyState | undefined {
     const isValid =
       [index, revision, unixMs, newestRevision].every(Number.isFinite) &&
       [cluster, history, cursor].every((text) => typeof text === 'string') &&
-      /^store-[\w.-]+$/.test(store);
+      STORE_NAME.exec(store)?.[1] === history &&
+      (cursor === '' || cursor.startsWith(`${cluster}/${history}/`));
     return isValid ? state : undefined;
   } catch {
     return undefined;

@@ -13,6 +13,7 @@ const STUCK_MS = 5000;
 /** Reading all names is expensive, so the pause between two attempts doubles up to this. */
 const MAX_STUCK_MS = 60_000;
 const REPORT_INTERVAL_MS = 60_000;
+const STORE_CHECK_INTERVAL_MS = 3_600_000;
 
 export interface FollowOptions {
   readonly dataDir: string;
@@ -37,7 +38,8 @@ export async function followBackup(
   const directory = new StandbyDirectory(dataDir, dependencies);
   if (await directory.checkPromoted()) return true;
   await directory.checkUsable();
-  const cluster = (await directory.readState())?.cluster ?? (await options.chooseCluster());
+  const cluster =
+    (await directory.findCluster(dependencies.storage)) ?? (await options.chooseCluster());
   if (options.cluster !== '' && options.cluster !== cluster) {
     throw new BackupError(`${dataDir} follows cluster ${cluster}, not ${options.cluster}`);
   }
@@ -84,8 +86,13 @@ async function keepUp(
     return true;
   };
   let storageCheckMs = clock.nowMs();
+  let storeCheckMs = clock.nowMs();
   while (!(await limit.checkInterrupted())) {
     try {
+      if (clock.nowMs() >= storeCheckMs) {
+        await standby.checkStore(limit);
+        storeCheckMs = clock.nowMs() + STORE_CHECK_INTERVAL_MS;
+      }
       if (await standby.applyNext(limit)) {
         stuckMs = STUCK_MS;
         resynchronizeMs = clock.nowMs() + stuckMs;
@@ -100,6 +107,8 @@ async function keepUp(
         resynchronizeMs = clock.nowMs() + stuckMs;
         stuckMs = Math.min(2 * stuckMs, MAX_STUCK_MS);
         await standby.resynchronize(limit);
+        const { warning: reason } = standby;
+        if (reason && isReportDue(reason)) logger.warn('the standby keeps its data', { reason });
       }
     } catch (error) {
       if (error instanceof StandbyStoreError) throw error;

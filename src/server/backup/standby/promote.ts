@@ -2,6 +2,8 @@ import { join } from 'node:path';
 import { BackupError, listPieces, type Position } from '../../../backup/index.js';
 import { sleep } from '../../../base/clock.js';
 import { errorText } from '../../../base/errors.js';
+import { shellLine } from '../../../base/shell-line.js';
+import { damageBehind } from '../../../storage/backend/index.js';
 import { writeSmallFile } from '../../../storage/write-blocks.js';
 import { type Founding, type FoundingOptions, foundingOf } from '../../start/directory/founding.js';
 import { LOST_AND_FOUND, NewMember, type Targets } from '../../start/directory/new-member.js';
@@ -58,7 +60,7 @@ export async function promoteStandby(
   const cluster = foundingOf(options);
   const completed = await completePromoted(directory);
   if (completed !== undefined) return completed;
-  const seen = await readState(directory);
+  const seen = await readProgress(directory, dependencies);
   await checkWalDir(options, seen, dependencies);
   const mustWatch = !options.isForced && !options.position && seen.revisionBump === undefined;
   if (mustWatch) await checkQuiet(seen, dependencies).catch(withAdvice);
@@ -66,6 +68,11 @@ export async function promoteStandby(
   let promoted: Promoted;
   try {
     promoted = await promoteLocked(directory, cluster, options, dependencies);
+  } catch (error) {
+    if (damageBehind(error) === undefined) throw error;
+    await directory.removeState();
+    const advice = 'run the command again, which makes a new store of the backup';
+    throw new BackupError(`${errorText(error)}: ${advice}`, { cause: error });
   } finally {
     await unlock();
     await options.handOver(directory.folder);
@@ -90,9 +97,9 @@ async function promoteLocked(
   options: PromoteOptions,
   dependencies: StandbyDependencies,
 ): Promise<Promoted> {
-  let state = await readState(directory);
-  const isResumed = state.revisionBump !== undefined;
-  if (!isResumed) state = await catchUp(state.cluster, directory, options, dependencies);
+  const found = await directory.readState();
+  const isResumed = found?.revisionBump !== undefined;
+  const state = isResumed ? found : await catchUp(directory, options, dependencies);
   const { history, index, revision, unixMs, newestRevision } = state;
   const { position = state } = options;
   if (position.history !== history || position.index !== index) {
@@ -128,19 +135,43 @@ async function writeCheckpoint(path: string, dependencies: StandbyDependencies):
   await replay.whenCheckpointed().finally(() => replay.close());
 }
 
-async function readState(directory: StandbyDirectory): Promise<StandbyState> {
+type Progress = Pick<StandbyState, 'cluster' | 'cursor' | 'revisionBump'>;
+
+async function readProgress(
+  directory: StandbyDirectory,
+  { storage }: StandbyDependencies,
+): Promise<Progress> {
   const { dataDir } = directory;
   if (await directory.checkPromoted()) throw new BackupError(`${dataDir} is promoted already`);
   await directory.checkUsable();
   const state = await directory.readState();
   if (state !== undefined) return state;
-  throw new BackupError(`${dataDir} has no store of "backup follow": use "backup restore"`);
+  const cluster = await directory.findCluster(storage);
+  if (cluster !== undefined) return { cluster, cursor: '' };
+  if ((await directory.listStores()).length > 0)
+    throw beyondRepair(directory, 'its history is not there');
+  const target = (await directory.checkCreated()) ? join(dataDir, 'restored') : dataDir;
+  const restore = shellLine('etcdutl', 'backup', 'restore', storage.url, `--data-dir=${target}`);
+  throw new BackupError(`${dataDir} has no store of "backup follow". Run: ${restore}`);
+}
+
+function beyondRepair({ dataDir }: StandbyDirectory, reason: string): BackupError {
+  const salvage = shellLine(
+    'etcdutl',
+    'snapshot',
+    'salvage',
+    'salvaged.db',
+    `--data-dir=${dataDir}`,
+  );
+  return new BackupError(
+    `the standby is damaged, and the backup cannot repair it: ${reason}. To save what is readable, run: ${salvage}`,
+  );
 }
 
 /** What an interrupted promotion may have left is not deleted: it could be another member's log. */
 async function checkWalDir(
   { walDir }: Targets,
-  { revisionBump }: StandbyState,
+  { revisionBump }: Progress,
   { disk }: StandbyDependencies,
 ): Promise<void> {
   if (walDir === '' || !(await disk.exists(walDir))) return;
@@ -152,7 +183,7 @@ async function checkWalDir(
 
 /** Compares no clocks: it watches for a new file. */
 async function checkQuiet(
-  { cluster, cursor }: StandbyState,
+  { cluster, cursor }: Progress,
   { storage, hiddenStorage, clock, logger }: StandbyDependencies,
 ): Promise<void> {
   const countFiles = async (): Promise<string> => {
@@ -178,7 +209,10 @@ async function checkQuiet(
 function withAdvice(error: unknown): never {
   if (error instanceof StandbyStoreError) throw error;
   const reason = errorText(error).replace(/\.$/, '');
-  throw new BackupError(`${reason}. To take over anyway, add --force`, { cause: error });
+  throw new BackupError(
+    `${reason}${reason.includes(', run: ') ? '\n' : '. '}To take over anyway, add --force`,
+    { cause: error },
+  );
 }
 
 async function takeLock(
@@ -200,24 +234,29 @@ async function takeLock(
 
 /** Applies the last segments, and returns the state after them. */
 async function catchUp(
-  cluster: string,
   directory: StandbyDirectory,
   { isForced, position }: PromoteOptions,
   dependencies: StandbyDependencies,
 ): Promise<StandbyState> {
+  const { cluster } = await readProgress(directory, dependencies);
   const standby = await Standby.open(cluster, directory, dependencies);
   const limit = position === undefined ? {} : { index: position.index };
   const isThere = (): boolean => (standby.state?.index ?? 0) >= (position?.index ?? Infinity);
   try {
+    await standby.checkStore();
     if (!isThere()) {
       if (!(await standby.applyNext(limit)) && !isThere()) await standby.resynchronize(limit);
       if (position === undefined) await standby.checkRightStorage();
     }
   } catch (error) {
+    if (standby.state === undefined) throw beyondRepair(directory, errorText(error));
     if (!isForced || error instanceof StandbyStoreError) withAdvice(error);
     dependencies.logger.warn('the standby may lack saved writes', { error: errorText(error) });
   } finally {
     await standby.close();
   }
-  return standby.state ?? readState(directory);
+  const { state, warning: reason } = standby;
+  if (state === undefined) throw beyondRepair(directory, 'no store could be made');
+  if (reason !== undefined) dependencies.logger.warn('the standby keeps its data', { reason });
+  return state;
 }

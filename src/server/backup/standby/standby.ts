@@ -1,25 +1,35 @@
-import { dirname } from 'node:path';
 import {
+  ANY_LINE,
   BackupError,
   type BackupStorage,
   DamageError,
+  EMPTY_REVISION,
   farthest,
   type History,
+  hasKeys,
   listPieces,
+  mainLineOf,
+  newestRevisionOf,
   type Piece,
+  parsePiece,
+  passedOver,
   piecesOf,
   readCatalog,
   readSegment,
   segmentsAfter,
+  unrelatedText,
 } from '../../../backup/index.js';
 import { errorText } from '../../../base/errors.js';
-import { makeFolder } from '../../../storage/make-folder.js';
+import { shellLine } from '../../../base/shell-line.js';
+import { BackendCorruptError, damageBehind } from '../../../storage/backend/index.js';
 import { Replay, type ReplayDependencies } from '../replay.js';
 import { unpackBase } from '../restore-backup.js';
 import type { StandbyDirectory, StandbyState } from './directory.js';
 
 /** Damaged files that are remembered, so that they are not downloaded again and again. */
 const MAX_DAMAGED = 1000;
+/** The one in use, and the first that was damaged. */
+const MAX_STORES = 2;
 
 export interface StandbyDependencies extends ReplayDependencies {
   readonly storage: BackupStorage;
@@ -48,6 +58,9 @@ export interface Limit {
  * - {@link applyNext} lists only new files, and applies the segments that follow the store.
  * - {@link resynchronize} reads all names. It is for what that leaves: a gap, a damaged file, a new
  *   history. If no segments lead on, a new store is made of a base, beside the old one.
+ *
+ * A whole store goes when its successor is durable and has been read back. A damaged one may have more
+ * than the backup, so it stays until its successor has caught up.
  */
 export class Standby {
   readonly #cluster: string;
@@ -55,8 +68,11 @@ export class Standby {
   readonly #dependencies: StandbyDependencies;
   readonly #damaged = new Map<string, Piece['kind']>();
   #replay: Replay | undefined;
-  /** Undefined until there is a store. */
+  #mayHaveOldStores = true;
+  /** Undefined while there is no whole store. */
   state: StandbyState | undefined;
+  /** Why the newest history is not followed, if the last {@link resynchronize} has passed it over. */
+  warning: string | undefined;
 
   private constructor(
     cluster: string,
@@ -74,19 +90,19 @@ export class Standby {
     dependencies: StandbyDependencies,
   ): Promise<Standby> {
     const standby = new Standby(cluster, directory, dependencies);
-    const state = await directory.readState();
-    await directory.removeStoresExcept(state?.store);
-    if (state === undefined) return standby;
-    const replay = await Replay.open(directory.backendOf(state), dependencies);
-    const { index, revision } = replay;
-    if (index < state.index) {
-      await replay.close();
-      const advice = 'empty the directory, and follow the backup again';
-      throw new BackupError(`${directory.backendOf(state)} has lost entries: ${advice}`);
-    }
-    standby.#replay = replay;
-    standby.state = { ...state, index, revision };
+    await standby.#openStore();
     return standby;
+  }
+
+  /** Nobody reads a standby, so its damage would show only after a promotion. */
+  async checkStore(limit: Limit = {}): Promise<void> {
+    try {
+      for await (const _ of this.#replay?.checkTables() ?? []) {
+        if (await limit.checkInterrupted?.()) return;
+      }
+    } catch (error) {
+      await this.#storeFailed(error);
+    }
   }
 
   /** Returns whether the store has all that was listed. */
@@ -101,7 +117,10 @@ export class Standby {
       lastIndex = Math.max(lastIndex, piece.index);
       if (piece.kind === 'segment' && !(await this.#apply(piece, limit))) return false;
     }
-    return this.state.index >= lastIndex;
+    if (this.state.index < lastIndex) return false;
+    this.warning = undefined;
+    await this.#removeOldStores();
+    return true;
   }
 
   /** @throws BackupError if the store cannot reach the newest state of the backup */
@@ -110,33 +129,28 @@ export class Standby {
     // A segment may have been put back. Bases are too large to be tried again.
     for (const [name, kind] of this.#damaged) if (kind === 'segment') this.#damaged.delete(name);
     const histories = await readCatalog(storage, clock, this.#cluster);
-    const newest = histories.at(-1);
-    if (newest === undefined || newest.name < (this.state?.history ?? '')) {
-      throw this.#withoutHistory();
-    }
-    let newestRevision = this.state?.newestRevision ?? 0;
-    for (const history of histories) {
-      for (const { revision } of piecesOf(history)) {
-        newestRevision = Math.max(newestRevision, revision);
-      }
-    }
+    const newest = await this.#chooseHistory(histories);
+    const newestRevision = Math.max(this.state?.newestRevision ?? 0, newestRevisionOf(histories));
     if (this.state !== undefined) this.state = { ...this.state, newestRevision };
     const lastIndex = limit.index ?? farthest(piecesOf(newest))?.index ?? 0;
-    for (;;) {
+    // Each base once: a disk that damages every store must not keep this going.
+    for (const tried = new Set<Piece>(); ; ) {
       const damaged = this.#damaged.size;
       const index = await this.#applyChain(newest, limit);
-      if (index >= lastIndex || (await limit.checkInterrupted?.())) return;
+      if (index >= lastIndex) return this.#removeOldStores();
+      if (await limit.checkInterrupted?.()) return;
       // Another member may have saved the entries of a damaged segment, too.
       if (this.#damaged.size > damaged) continue;
       const base = newest.bases.findLast(
         (some) => some.index > index && some.index <= lastIndex && !this.#damaged.has(some.name),
       );
-      if (base === undefined) {
+      if (base === undefined || tried.has(base)) {
         throw new BackupError(
           'the backup has later writes, but files that lead to them are missing or damaged; ' +
-            '"etcdutl backup verify" lists them',
+            `"${shellLine('etcdutl', 'backup', 'verify', storage.url)}" lists them`,
         );
       }
+      tried.add(base);
       await this.#replaceStore(base, newestRevision);
     }
   }
@@ -162,8 +176,59 @@ export class Standby {
   }
 
   async close(): Promise<void> {
-    await this.#replay?.close();
+    const replay = this.#replay;
     this.#replay = undefined;
+    await replay?.close();
+  }
+
+  async #openStore(): Promise<void> {
+    try {
+      const state = await this.#directory.readState();
+      if (state === undefined) return;
+      const path = this.#directory.backendOf(state);
+      this.#replay = await Replay.open(path, this.#dependencies);
+      const { index, revision } = this.#replay;
+      if (index < state.index) throw new BackendCorruptError(`${path} has lost entries`);
+      // A damaged cursor could lie behind all files that are still to come.
+      const { index: listed = Infinity, folder = 0 } = parsePiece(state.cursor) ?? {};
+      const cursor = Math.max(listed, folder) <= index ? state.cursor : '';
+      this.state = { ...state, index, revision, cursor };
+    } catch (error) {
+      await this.#storeFailed(error);
+    }
+  }
+
+  /** @throws StandbyStoreError unless the cause is damage, which {@link resynchronize} repairs */
+  async #storeFailed(cause: unknown, prefix = ''): Promise<void> {
+    const error = errorText(cause);
+    if (damageBehind(cause) === undefined) throw new StandbyStoreError(prefix + error, { cause });
+    this.#dependencies.logger.warn("the standby's store is damaged, and is made again", { error });
+    this.state = undefined;
+    // It reports the same damage.
+    await this.close().catch(() => {});
+  }
+
+  async #removeOldStores(): Promise<void> {
+    if (!this.#mayHaveOldStores || this.state === undefined) return;
+    await this.#directory.removeStoresExcept(this.state.store);
+    this.#mayHaveOldStores = false;
+  }
+
+  /** @throws BackupError if no history continues the standby's data */
+  async #chooseHistory(histories: readonly History[]): Promise<History> {
+    const { url } = this.#dependencies.storage;
+    const newest = mainLineOf(histories).at(-1);
+    const passed = passedOver(histories);
+    this.warning = passed && unrelatedText(url, passed.name);
+    const isEmpty = (this.state?.revision ?? Infinity) <= EMPTY_REVISION;
+    const held = isEmpty ? undefined : await this.#directory.readHistory();
+    if (newest === undefined || newest.name < (held ?? '')) throw this.#withoutHistory();
+    const { root, kind } = newest.line ?? ANY_LINE;
+    if (held === undefined || newest.name === held || kind === 'accepted') return newest;
+    // If the backup was lost with the cluster, an empty one has found nothing that it is unrelated to.
+    const isSaved = histories.some(({ name, bases }) => name === held && bases.length > 0);
+    if (kind !== 'unrelated' && hasKeys(newest) && (isSaved || root <= held)) return newest;
+    throw new BackupError(unrelatedText(url, newest.name));
   }
 
   #withoutHistory(): BackupError {
@@ -178,7 +243,7 @@ export class Standby {
     for (const segment of segmentsAfter({ segments }, this.state)) {
       if (!(await this.#apply(segment, limit))) break;
     }
-    return this.state.index;
+    return this.state?.index ?? -1;
   }
 
   *#withoutDamaged(pieces: Iterable<Piece>): Generator<Piece> {
@@ -211,8 +276,8 @@ export class Standby {
       for (const entry of content.entries) if (entry.index <= lastIndex) await replay.apply(entry);
       await replay.sync();
     } catch (error) {
-      const text = `${segment.name} cannot be applied: ${errorText(error)}`;
-      throw new StandbyStoreError(text, { cause: error });
+      await this.#storeFailed(error, `${segment.name} cannot be applied: `);
+      return false;
     }
     await this.#noteApplied(segment, state, replay);
     return true;
@@ -230,32 +295,34 @@ export class Standby {
 
   /** The old store can be promoted until the new one is complete. */
   async #replaceStore(base: Piece, newestRevision: number): Promise<void> {
-    const { disk, logger } = this.#dependencies;
-    const store = `store-${base.history}-${base.index}`;
-    const backendPath = this.#directory.backendOf({ store });
-    logger.info('reading a base', { name: base.name });
+    const directory = this.#directory;
+    this.#dependencies.logger.info('reading a base', { name: base.name });
+    const store = await directory
+      .addStore(base, (path) => unpackBase(base, path, this.#dependencies))
+      .catch((error: unknown) => this.#noteDamage(base, error));
+    if (store === undefined) return;
+    this.#mayHaveOldStores = true;
+    const before = await directory.readState();
+    const isSpare = this.state !== undefined || (await directory.listStores()).length > MAX_STORES;
     try {
-      await makeFolder(dirname(backendPath), disk);
-      await unpackBase(base, backendPath, this.#dependencies);
-    } catch (error) {
-      await this.#directory.removeStoresExcept(this.state?.store);
-      return this.#noteDamage(base, error);
-    }
-    const { cluster, history, index, revision, unixMs } = base;
-    const state = { cluster, history, index, revision, unixMs, store, cursor: '', newestRevision };
-    try {
+      // The memory may not hold two indexes.
       await this.close();
-      await this.#directory.writeState(state);
-      await this.#directory.removeStoresExcept(store);
-      this.#replay = await Replay.open(backendPath, this.#dependencies);
+      // This reads and verifies every record.
+      this.#replay = await Replay.open(directory.backendOf({ store }), this.#dependencies);
     } catch (error) {
-      throw new StandbyStoreError(errorText(error), { cause: error });
+      await this.#storeFailed(error).finally(() => directory.removeStore(store));
+      return this.#openStore();
     }
+    const { cluster, history, index, unixMs } = base;
     // A base can have slightly less than its name says.
-    this.state = { ...state, revision: this.#replay.revision };
+    const { revision } = this.#replay;
+    this.state = { cluster, history, index, revision, unixMs, store, cursor: '', newestRevision };
+    await directory.writeState(this.state).catch((error: unknown) => this.#storeFailed(error));
+    if (isSpare && before !== undefined && before.store !== store)
+      await directory.removeStore(before.store);
   }
 
-  /** Throws any other error again. */
+  /** Remembers a damaged file. @throws the error, if it is of another kind */
   #noteDamage({ name, kind }: Piece, error: unknown): undefined {
     if (!(error instanceof DamageError) || this.#damaged.size >= MAX_DAMAGED) throw error;
     this.#damaged.set(name, kind);

@@ -1,3 +1,4 @@
+import { EMPTY_REVISION } from '../../../backup/index.js';
 import type { Clock } from '../../../base/clock.js';
 import type { Logger } from '../../../base/logger.js';
 import { encodeMember, formatId } from '../../../membership/index.js';
@@ -7,6 +8,7 @@ import { Backend, Bucket } from '../../../storage/backend/index.js';
 import type { Disk } from '../../../storage/disk.js';
 import { Snapshotter } from '../../../storage/snap/index.js';
 import { simpleConfState } from '../../../storage/wal/index.js';
+import { writeSmallFile } from '../../../storage/write-blocks.js';
 import { AlarmType } from '../../state/alarms.js';
 import { CONF_STATE_KEY, confStateJson } from '../../state/conf-state.js';
 import type { Founding } from './founding.js';
@@ -16,6 +18,9 @@ import type { NewMember } from './new-member.js';
 
 const SCHEDULED_COMPACTION_KEY = Buffer.from('scheduledCompactRev');
 const CLUSTER_VERSION_KEY = Buffer.from('clusterVersion');
+
+/** The content of `descentFile` until the member has a history in a backup. */
+export const RESTORED = 'restored';
 
 export interface RefoundOptions {
   readonly cluster: Founding;
@@ -72,6 +77,8 @@ export async function refoundStore(
   const snapshotter = new Snapshotter({ directory: snapFolder }, { disk, logger });
   await snapshotter.prepare();
   await writeMarker(snapFolder, disk);
+  // The snapshot of an empty store must not displace a backup either.
+  if (revision > EMPTY_REVISION) await writeSmallFile(disk, member.layout.descentFile, RESTORED);
   const tools = { ...dependencies, snapshotter, clusterVersion };
   await writeFoundingLog(await member.claimWalFolder(), cluster, tools);
   for (const { id, peerUrls } of cluster.members) {

@@ -1,0 +1,144 @@
+import type { Clock } from '../base/clock.js';
+import { errorText } from '../base/errors.js';
+import type { Logger } from '../base/logger.js';
+import { listBases } from './catalog.js';
+import type { KnownPieces, Ownership } from './known-pieces.js';
+import {
+  ANY_LINE,
+  EMPTY_REVISION,
+  type HistoryLine,
+  isUnrelated,
+  readLine,
+  unrelatedText,
+  writeLine,
+} from './line.js';
+import { timeName } from './pieces.js';
+import type { BackupSource, Descent } from './source.js';
+import type { BackupStorage } from './storage/storage.js';
+
+export interface LineageDependencies {
+  readonly storage: BackupStorage;
+  readonly source: Pick<BackupSource, 'cluster' | 'position' | 'recallDescent' | 'rememberRoot'>;
+  readonly known: Pick<KnownPieces, 'history' | 'last' | 'hasSeenKeys'>;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/**
+ * Knows the line (`line.ts`) of this member's data. The member remembers it on its disk, because its log
+ * shows no kinship after a gap, a forced start, or a history of another cluster in between.
+ */
+export class Lineage {
+  readonly #dependencies: LineageDependencies;
+  #descent: Descent | undefined;
+  /** The last history that was found to be this member's. */
+  #own: { readonly history: string; readonly line: HistoryLine } | undefined;
+
+  constructor(dependencies: LineageDependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  /** Why restores pass this member's history over; undefined if they do not. */
+  get warning(): string | undefined {
+    if (this.#own === undefined || !isUnrelated(this.#own.line)) return undefined;
+    return unrelatedText(this.#dependencies.storage.url, this.#own.history);
+  }
+
+  /** Call it before the storage is used: that may be away until the next start. */
+  async load(): Promise<void> {
+    const { source, clock } = this.#dependencies;
+    this.#descent ??= await source.recallDescent();
+    if (this.#descent === 'founded') await this.#remember(timeName(clock.unixMs()));
+  }
+
+  /** The newest history is this member's. A person may accept an unrelated one at any time. */
+  async learn(): Promise<void> {
+    const { history } = this.#dependencies.known;
+    if (history === this.#own?.history && !isUnrelated(this.#own.line)) return;
+    await this.#enter(history, await this.#read(history));
+  }
+
+  /** The line for a new history of this name. */
+  async choose(name: string, ownership: Ownership): Promise<HistoryLine> {
+    const { storage, source, known, clock } = this.#dependencies;
+    const saved = new Map<string, HistoryLine>();
+    for await (const { history } of listBases(storage, clock, source.cluster)) {
+      if (!saved.has(history)) saved.set(history, await this.#read(history));
+    }
+    const hasData = saved.size > 0 && known.hasSeenKeys;
+    if (known.history !== '') saved.set(known.history, await this.#read(known.history));
+    const lines = [...saved.values()];
+    const main = lines.findLast((line) => !isUnrelated(line)) ?? ANY_LINE;
+    const continued: HistoryLine = main.kind === 'accepted' ? main : { ...main, kind: 'main' };
+    if (this.#descent === 'unattended') return { ...main, kind: 'unattended' };
+    const root = this.#root;
+    if (this.#descent === 'restored' || root === ANY_LINE.root) return continued;
+    const own = lines.findLast((line) => line.root === root) ?? this.#guess(lines, ownership);
+    if (own !== undefined && !isUnrelated(own)) {
+      if (own.root === main.root || [own.root, main.root].includes(ANY_LINE.root)) return continued;
+    }
+    const begun = root !== undefined && root < name ? root : name;
+    return { root: own?.root ?? begun, kind: hasData ? 'unrelated' : 'main' };
+  }
+
+  /** Must come before all other files of the history. */
+  async begin(history: string, line: HistoryLine): Promise<void> {
+    const { storage, source } = this.#dependencies;
+    await writeLine(storage, { cluster: source.cluster, history }, line);
+    await this.#enter(history, line);
+  }
+
+  /** The file may have been lost together with a base. */
+  async writeAgain(): Promise<void> {
+    const { storage, source } = this.#dependencies;
+    if (this.#own === undefined || this.#own.line === ANY_LINE) return;
+    const { history, line } = this.#own;
+    if ((await this.#read(history)) !== ANY_LINE) return;
+    await writeLine(storage, { cluster: source.cluster, history }, line);
+  }
+
+  /** Whether the newest history has displaced this member's without a person's word. */
+  async checkStray(): Promise<boolean> {
+    if (isUnrelated(this.#own?.line)) return false;
+    const { kind } = await this.#read(this.#dependencies.known.history);
+    return kind === 'unrelated' || kind === 'unattended';
+  }
+
+  get #root(): string | undefined {
+    return typeof this.#descent === 'object' ? this.#descent.root : undefined;
+  }
+
+  /** For a member that has never seen its history: it has just joined, or has run an earlier version. */
+  #guess(lines: readonly HistoryLine[], ownership: Ownership): HistoryLine | undefined {
+    const { source, known } = this.#dependencies;
+    const { index, revision } = source.position;
+    const { last } = known;
+    // Nothing that was saved before its founding is this member's.
+    if (last === undefined || last.history < (this.#root ?? '')) return undefined;
+    const isAfterGap = ownership === 'unknown' && index >= last.index && revision >= last.revision;
+    if (isAfterGap) return lines.at(-1);
+    // An entry makes at most one revision, so this store was restored.
+    return revision > EMPTY_REVISION + index ? ANY_LINE : undefined;
+  }
+
+  #read(history: string): Promise<HistoryLine> {
+    const { storage, source } = this.#dependencies;
+    return readLine(storage, { cluster: source.cluster, history });
+  }
+
+  async #enter(history: string, line: HistoryLine): Promise<void> {
+    // The loss of the file is not a person's word.
+    if (line === ANY_LINE && history === this.#own?.history) return this.writeAgain();
+    this.#own = { history, line };
+    if (line.root !== this.#root) await this.#remember(line.root);
+  }
+
+  async #remember(root: string): Promise<void> {
+    const { source, logger } = this.#dependencies;
+    this.#descent = { root };
+    // A member whose disk is full needs its backup most.
+    await source.rememberRoot(root).catch((error: unknown) => {
+      logger.warn("cannot note which backup is this member's", { error: errorText(error) });
+    });
+  }
+}

@@ -1,0 +1,147 @@
+import assert from 'node:assert/strict';
+import test from 'node:test';
+import { expiredFiles } from '../../src/backup/expired.js';
+import {
+  ANY_LINE,
+  type Descent,
+  planRestore,
+  readCatalog,
+  writeLine,
+} from '../../src/backup/index.js';
+import { type HistoryLine, parseLineName } from '../../src/backup/line.js';
+import { systemClock } from '../../src/base/clock.js';
+import { HOUR_MS, saveBase } from './saved-hours.js';
+import { live, MemoryStorage, SavedMember, SharedLog, savedRanges } from './saved-member.js';
+
+let startedMs = 0;
+
+/** A cluster of one, started after all earlier ones, that has saved some writes. */
+async function saved(storage: MemoryStorage, descent: Descent, writes: number, firstIndex = 1) {
+  startedMs += HOUR_MS;
+  const log = new SharedLog(`${startedMs}`);
+  log.descent = descent;
+  log.write(writes);
+  const member = new SavedMember(storage, log);
+  member.clock.aheadMs = startedMs;
+  member.firstIndex = firstIndex;
+  await live([member], 3000);
+  return { log, member, backup: member.backup };
+}
+
+/** The number of writes that a restore gives by default. */
+async function restored(storage: MemoryStorage): Promise<number | undefined> {
+  return (await planRestore(storage, await readCatalog(storage, systemClock), {})).last?.index;
+}
+
+for (const [what, writes, firstIndex] of [
+  ['no', 0, 1],
+  ['a few', 3, 1],
+  ['more', 50, 1],
+  ['more, and cut', 50, 40],
+] as const) {
+  test(`a cluster that came back empty does not displace the data (writes: ${what})`, async () => {
+    const storage = new MemoryStorage();
+    await saved(storage, 'founded', 20);
+    const { backup } = await saved(storage, 'founded', writes, firstIndex);
+    assert.equal(await restored(storage), 20);
+    assert.match(backup.conflict ?? '', /run: etcdutl backup accept memory: --history=\S+Z$/);
+    assert.equal(backup.restorableUnixMs, undefined);
+  });
+}
+
+test('it stays unrelated in its next history, until a person accepts it', async () => {
+  const storage = new MemoryStorage();
+  await saved(storage, 'founded', 20);
+  const { log } = await saved(storage, 'founded', 3);
+  const { member, backup } = await saved(storage, log.descent, 50, 40);
+  assert.equal(await restored(storage), 20);
+  const {
+    cluster,
+    name,
+    line = ANY_LINE,
+  } = (await readCatalog(storage, systemClock)).at(-1) ?? assert.fail();
+  await writeLine(storage, { cluster, history: name }, { ...line, kind: 'accepted' });
+  await live([member], 11_000);
+  assert.deepEqual([await restored(storage), backup.conflict], [50, undefined]);
+});
+
+test('it stays unrelated if its files are deleted while it runs', async () => {
+  const storage = new MemoryStorage();
+  await saved(storage, 'founded', 20);
+  const { size } = storage.files;
+  const { member } = await saved(storage, 'founded', 3);
+  await storage.remove([...storage.files.keys()].slice(size));
+  await live([member], 15_000);
+  assert.deepEqual([member.bases, await restored(storage)], [2, 20]);
+});
+
+test('restored and forced clusters continue the data, although they have less of it', async () => {
+  const storage = new MemoryStorage();
+  const { log } = await saved(storage, 'founded', 20);
+  await saved(storage, 'founded', 3);
+  for (const [descent, writes] of [
+    [log.descent, 15],
+    ['restored', 10],
+    ['unattended', 5],
+  ] as const) {
+    const { backup } = await saved(storage, descent, writes);
+    assert.deepEqual([await restored(storage), backup.conflict], [writes, undefined]);
+  }
+});
+
+test('a backup without keys needs no protection', async () => {
+  const storage = new MemoryStorage();
+  await saved(storage, 'founded', 0);
+  await saved(storage, 'founded', 3);
+  assert.equal(await restored(storage), 3);
+});
+
+test('of the histories of earlier versions, the newest one with keys is restored', async () => {
+  const storage = new MemoryStorage();
+  for (const writes of [20, 3, 0]) await saved(storage, 'founded', writes);
+  await storage.remove([...storage.files.keys()].filter(parseLineName));
+  assert.equal(await restored(storage), 3);
+  await saved(storage, 'founded', 7);
+  assert.equal(await restored(storage), 3);
+});
+
+test('an idle cluster takes its backup back from a member that has restored beside it', async () => {
+  const storage = new MemoryStorage();
+  const cluster = await saved(storage, 'founded', 20);
+  const stray = await saved(storage, 'unattended', 3);
+  await live([cluster.member, stray.member], 40_000);
+  assert.deepEqual([await restored(storage), cluster.backup.conflict], [20, undefined]);
+  assert.match(stray.backup.conflict ?? '', /another cluster with the same id/);
+  assert.equal((await savedRanges(storage)).length, 3);
+});
+
+test('an idle cluster that a person has replaced only warns, until it is written to', async () => {
+  const storage = new MemoryStorage();
+  const { member, backup, log } = await saved(storage, 'founded', 20);
+  await saved(storage, 'restored', 3);
+  await live([member], 11_000);
+  assert.equal(await restored(storage), 3);
+  assert.match(backup.conflict ?? '', /another cluster with the same id/);
+  log.write();
+  await live([member], 4000);
+  assert.deepEqual([await restored(storage), backup.conflict], [21, undefined]);
+});
+
+test('files expire only within their line', async () => {
+  const storage = new MemoryStorage();
+  const expiredAfter = async (day: number, kind: HistoryLine['kind']): Promise<string[]> => {
+    const history = `2026122${day}T000000.000Z`;
+    await writeLine(storage, { cluster: 'c1', history }, { root: history, kind });
+    for (let hour = 0; hour < 5; hour++) await saveBase(storage, (day * 24 + hour) * 60, history);
+    const options = { retentionMs: HOUR_MS, baseIntervalMs: HOUR_MS };
+    const days = new Set<string>();
+    for await (const names of expiredFiles(storage, 'c1', systemClock, options)) {
+      for (const name of names) days.add(name.charAt('c1/2026122'.length));
+    }
+    return [...days];
+  };
+  assert.deepEqual(await expiredAfter(1, 'main'), ['1']);
+  assert.deepEqual(await expiredAfter(2, 'unrelated'), ['2']);
+  assert.deepEqual(await expiredAfter(3, 'unrelated'), ['3']);
+  assert.deepEqual(await expiredAfter(4, 'accepted'), ['1', '4']);
+});

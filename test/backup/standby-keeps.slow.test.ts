@@ -1,0 +1,159 @@
+import assert from 'node:assert/strict';
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
+import { dirname, join } from 'node:path';
+import test, { type TestContext } from 'node:test';
+import { pathToFileURL } from 'node:url';
+import { openStorage, writeLine } from '../../src/backup/index.js';
+import { systemClock } from '../../src/base/clock.js';
+import { silentLogger } from '../../src/base/logger.js';
+import { openParts } from '../../src/cli/etcdutl/backup-parts.js';
+import { promoteStandby } from '../../src/server/backup/index.js';
+import { StandbyDirectory } from '../../src/server/backup/standby/directory.js';
+import { Standby } from '../../src/server/backup/standby/standby.js';
+import { nodeDisk } from '../../src/storage/disk.js';
+import { temporaryFolder } from '../support/folders.js';
+import { startMember } from '../support/member.js';
+import { waitUntil } from '../support/wait.js';
+import { connect, etcdutl, savedChains, untilHealth } from './saved.js';
+
+const FOUNDING = {
+  name: 'a',
+  initialMembers: [{ name: 'a', peerUrls: ['http://localhost:2380'] }],
+  initialClusterToken: 'promoted',
+};
+
+/** A standby of the backup in `folder`, which is driven step by step. */
+async function standbyOf(t: TestContext, folder: string) {
+  const url = pathToFileURL(folder).href;
+  const parts = await openParts(url, '');
+  const tools = { ...parts, disk: nodeDisk, clock: systemClock, logger: silentLogger };
+  const directory = new StandbyDirectory(temporaryFolder(t), tools);
+  const [cluster = ''] = readdirSync(folder);
+  await directory.create();
+  const follow = async (disk = nodeDisk): Promise<Standby> => {
+    const standby = await Standby.open(cluster, directory, { ...tools, disk });
+    await standby.resynchronize().finally(() => standby.close());
+    return standby;
+  };
+  const promote = async (): Promise<number> => {
+    const targets = { dataDir: directory.dataDir, walDir: '', handOver: async () => {} };
+    const how = { isForced: true, position: undefined, revisionBump: 0, timeoutMs: 0 };
+    return (await promoteStandby({ ...FOUNDING, ...targets, ...how }, tools)).revision;
+  };
+  const { state } = await follow();
+  return { directory, backend: directory.backendOf(state ?? assert.fail()), follow, promote };
+}
+
+function damageTables(folder: string): void {
+  for (const name of readdirSync(folder).filter((each) => each.endsWith('.ldb'))) {
+    writeFileSync(join(folder, name), readFileSync(join(folder, name)).fill(7, 4, 12));
+  }
+}
+
+test('a standby keeps the data of a lost member', async (t) => {
+  const folder = temporaryFolder(t);
+  const url = pathToFileURL(folder).href;
+  const member = await startMember(t, { flags: [`--backup-url=${url}`] });
+  const write = async (...keys: string[]): Promise<void> => {
+    const client = connect(t, member);
+    for (const key of keys) await client.put(key, 'value');
+    await waitUntil('a base', async () => (await savedChains(url)).length === lives);
+    await member.stop();
+  };
+  let lives = 1;
+  await write('a', 'b', 'c');
+  const copy = (): string => {
+    const target = temporaryFolder(t);
+    cpSync(folder, target, { recursive: true });
+    return target;
+  };
+  const wiped = copy();
+  const [kept, moved, lone] = [
+    await standbyOf(t, folder),
+    await standbyOf(t, folder),
+    await standbyOf(t, wiped),
+  ];
+  rmSync(member.dataFolder, { recursive: true });
+  await member.start();
+  lives++;
+  await untilHealth(member, /backup warning.*run: etcdutl backup accept/);
+  await write('new');
+
+  await t.test('when the member comes back empty, and so does a restore', async () => {
+    assert.equal((await kept.follow()).state?.revision, 4);
+    assert.equal(await kept.promote(), 4);
+    const restore = async (...flags: string[]) =>
+      (await etcdutl('backup', 'restore', url, `--data-dir=${temporaryFolder(t)}`, ...flags))
+        .stdout;
+    const [, flag = ''] =
+      /holds revision 4,.*(--history=\S+)/s.exec(await restore()) ?? assert.fail();
+    assert.match(await restore(flag), /holds revision 2,/);
+  });
+
+  await t.test('when the backup was lost too', async () => {
+    const [cluster = ''] = readdirSync(folder);
+    const history = readdirSync(join(folder, cluster)).at(-1) ?? '';
+    rmSync(join(wiped, cluster), { recursive: true });
+    const filter = (path: string): boolean => !path.endsWith('-unrelated');
+    cpSync(join(folder, cluster, history), join(wiped, cluster, history), {
+      recursive: true,
+      filter,
+    });
+    const storage = await openStorage(pathToFileURL(wiped).href, {});
+    await writeLine(storage, { cluster, history }, { root: history, kind: 'main' });
+    await assert.rejects(lone.follow(), /does not continue the data/);
+    assert.equal(await lone.promote(), 4);
+  });
+
+  for (const [what, damage] of Object.entries<(backend: string) => void>({
+    'its store is damaged': damageTables,
+    'its store is gone': (backend) => rmSync(dirname(backend), { recursive: true }),
+    'its state is damaged': (backend) => writeFileSync(join(backend, '../../state.json'), '{"in'),
+    'its lock is damaged': (backend) => {
+      mkdirSync(join(backend, '../../lock'));
+      writeFileSync(join(backend, '../../lock/CURRENT'), 'damaged');
+    },
+  })) {
+    await t.test(`when ${what}`, async () => {
+      const { backend, promote } = await standbyOf(t, folder);
+      damage(backend);
+      assert.equal(await promote(), 4);
+    });
+  }
+
+  await t.test('also in a damaged store, until the backup has replaced that', async () => {
+    const own = copy();
+    const { backend, follow, promote } = await standbyOf(t, own);
+    damageTables(backend);
+    rmSync(own, { recursive: true });
+    await assert.rejects(promote(), /run: etcdutl snapshot salvage/);
+    assert.ok(existsSync(backend));
+    cpSync(folder, own, { recursive: true });
+    assert.equal((await follow()).state?.revision, 4);
+    assert.ok(!existsSync(backend));
+  });
+
+  await t.test('until a person runs the printed command, and the next store is whole', async () => {
+    const [, command = ''] = /run: etcdutl (.*)/.exec((await moved.follow()).warning ?? '') ?? [];
+    assert.match((await etcdutl('backup', 'accept', url, '--history=1')).stderr, /no history "1"/);
+    assert.equal((await etcdutl(...command.split(' '))).exitCode, 0);
+    const removeTree = (path: string): Promise<void> => {
+      // The file of the base goes when the store is made.
+      if (path.endsWith('backend.db')) damageTables(path.slice(0, -'.db'.length));
+      return nodeDisk.removeTree(path);
+    };
+    await assert.rejects(moved.follow({ ...nodeDisk, removeTree }));
+    assert.equal((await moved.directory.readState())?.revision, 4);
+    assert.ok(existsSync(moved.backend));
+    assert.equal((await moved.follow()).state?.revision, 2);
+    assert.equal((await moved.directory.listStores()).length, 1);
+  });
+});
