@@ -11,6 +11,7 @@ import {
   BALANCE,
   backendOf,
   DAMAGES,
+  dropOldLog,
   FLAGS,
   fillBank,
   metricOf,
@@ -142,6 +143,9 @@ test('while the others are away a damaged member says so, can be stopped, and wa
 }, async (context) => {
   const cluster = await startBank(context);
   const victim = await cluster.follower();
+  await victim.stop();
+  await dropOldLog(victim.dataFolder);
+  await victim.start();
   for (const other of cluster.others(victim)) await other.kill();
   DAMAGES['a changed byte'](victim.dataFolder);
   await assert.rejects(
@@ -210,6 +214,7 @@ test('the last member of a cluster does not wait for those that were removed', a
   await fillBank(last.client);
   await waitUntil('a table', () => tablesWithBalance(last.dataFolder).length > 0);
   await last.stop();
+  await dropOldLog(last.dataFolder);
   DAMAGES['a changed byte'](last.dataFolder);
   await assert.rejects(last.start(), /a cluster of one is restored with/);
 });

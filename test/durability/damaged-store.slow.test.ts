@@ -1,6 +1,6 @@
 /** Damage in the store of a single member, which nobody can help. */
 import assert from 'node:assert/strict';
-import { cpSync, rmSync } from 'node:fs';
+import { cpSync, mkdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { Maintenance } from '../../src/proto/generated/etcdserverpb.js';
@@ -15,6 +15,7 @@ import {
   BALANCE,
   backendOf,
   DAMAGES,
+  dropOldLog,
   FLAGS,
   fillBank,
   metricOf,
@@ -41,8 +42,21 @@ async function startBank(context: TestContext, flags: string[], megabytes?: numb
   return { member, client };
 }
 
+/** Its log does not reach back to the balance. */
+async function startOldBank(context: TestContext, flags: string[]) {
+  const { member } = await startBank(context, flags);
+  await member.stop();
+  await dropOldLog(member.dataFolder);
+  await member.start();
+  const client = new EtcdClient(member.clientAddress);
+  context.after(() => client.close());
+  return { member, client };
+}
+
 test('verify names the file and the key, and so does a start, with the command that restores', async (context) => {
-  const backupUrl = `file://${temporaryFolder(context)}`;
+  const backupFolder = join(temporaryFolder(context), 'backup');
+  mkdirSync(backupFolder);
+  const backupUrl = `file://${backupFolder}`;
   const { member, client } = await startBank(context, [...FLAGS, `--backup-url=${backupUrl}`]);
   const bases = () => metricOf(member.clientAddress, 'kvorum_backup_last_base_timestamp_seconds');
   await waitUntil('a base of the backup', async () => (await bases()) > 0);
@@ -62,7 +76,11 @@ test('verify names the file and the key, and so does a start, with the command t
   const { exitCode, stderr } = await verify(member.dataFolder);
   assert.equal(exitCode, 1);
   assert.match(stderr, NAMED);
+  // With its whole log or its backup, it would repair itself.
+  await dropOldLog(member.dataFolder);
+  renameSync(backupFolder, `${backupFolder}.away`);
   await assert.rejects(member.start(), NAMED);
+  renameSync(`${backupFolder}.away`, backupFolder);
   const command = /restored with: (mv .*?etcdutl backup restore [^"]*)/.exec(member.output)?.[1];
   const path = `PATH=${join(repositoryRoot, 'bin')}:$PATH`;
   const restored = await runCommand('sh', ['-c', `${path}; ${command}`]);
@@ -77,7 +95,7 @@ test('verify names the file and the key, and so does a start, with the command t
 });
 
 test('a read of a damaged record fails, and the member ends and stays down', async (context) => {
-  const { member, client } = await startBank(context, FLAGS);
+  const { member, client } = await startOldBank(context, FLAGS);
   DAMAGES['a changed byte'](member.dataFolder);
   await assert.rejects(client.get('account'), { code: 14 });
   assert.equal((await member.waitForExit()).code, 1);
@@ -86,7 +104,7 @@ test('a read of a damaged record fails, and the member ends and stays down', asy
 });
 
 test('the scrub finds what nobody reads', async (context) => {
-  const { member } = await startBank(context, [...FLAGS, '--scrub-interval=100ms']);
+  const { member } = await startOldBank(context, [...FLAGS, '--scrub-interval=100ms']);
   await waitUntil(
     'a pass',
     async () => (await metricOf(member.clientAddress, 'kvorum_scrub_passes_total')) > 0,
@@ -97,7 +115,7 @@ test('the scrub finds what nobody reads', async (context) => {
 });
 
 test('a defragmentation does not hide damage', { skip: UNLESS_FULL }, async (context) => {
-  const { member, client } = await startBank(context, FLAGS);
+  const { member, client } = await startOldBank(context, FLAGS);
   DAMAGES['a changed byte'](member.dataFolder);
   await assert.rejects(client.call(Maintenance.methods.defragment, {}));
   await member.waitForExit();
@@ -105,7 +123,7 @@ test('a defragmentation does not hide damage', { skip: UNLESS_FULL }, async (con
 });
 
 test('a member whose log is still complete builds its store again', async (context) => {
-  const { member, client } = await startBank(context, ['--backend-cache-bytes=1000000']);
+  const { member, client } = await startBank(context, FLAGS);
   DAMAGES['a changed byte'](member.dataFolder);
   await waitUntil('the balance', async () => {
     const kv = await client.get('account').catch(() => undefined);
@@ -123,6 +141,7 @@ test('a large store with a zeroed page does not end its process for ever', {
   const checkpoints = () => metricOf(member.clientAddress, 'kvorum_index_checkpoints_total');
   await waitUntil('a checkpoint', async () => (await checkpoints()) > 0);
   await member.stop();
+  await dropOldLog(member.dataFolder);
   DAMAGES['a zeroed page'](member.dataFolder);
   // LevelDB may end the process by a signal when it reads that page.
   await assert.rejects(async () => {

@@ -20,6 +20,7 @@ import { type Member, startMember } from '../support/member.js';
 import { missingProgramNotice, oracleServer } from '../support/programs.js';
 import { seed } from '../support/seed.js';
 import { sampled } from '../support/size.js';
+import { dropOldLog } from './support/damage.js';
 import { backendFolder, copyDataFolder, snapFolder, walFolder } from './support/data-folder.js';
 import { Dice } from './support/dice.js';
 import { countKnownContent, type KnownWrite, writeKnownContent } from './support/known-content.js';
@@ -101,6 +102,7 @@ describe(`a backend that is damaged or gone (seed ${seed})`, () => {
   before(async () => {
     wholeLog = await makeContent([]);
     cutLog = await makeContent(['--snapshot-count=40', '--snapshot-catchup-entries=5'], defragment);
+    await dropOldLog(cutLog.folder);
   });
 
   test('the log alone brings everything back', async (context) => {

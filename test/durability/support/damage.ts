@@ -11,7 +11,16 @@ import {
   writeSync,
 } from 'node:fs';
 import { join } from 'node:path';
+import { systemClock } from '../../../src/base/clock.js';
+import { silentLogger } from '../../../src/base/logger.js';
 import { KV } from '../../../src/proto/generated/etcdserverpb.js';
+import { nodeDisk, promised } from '../../../src/storage/disk.js';
+import {
+  createWal,
+  newestSnapshotEntry,
+  readLog,
+  removeWal,
+} from '../../../src/storage/wal/index.js';
 import type { EtcdClient } from '../../support/etcd-client.js';
 
 export const BALANCE = `balance=1000;${'x'.repeat(200)}`;
@@ -80,4 +89,20 @@ export async function metricOf(clientAddress: string, name: string): Promise<num
     .then((response) => response.text())
     .catch(() => '');
   return Number(new RegExp(`^${name} (.*)`, 'm').exec(text)?.[1]);
+}
+
+/** Lets the log of a stopped member begin at its newest snapshot, as after hundreds of megabytes of writes. */
+export async function dropOldLog(dataFolder: string): Promise<void> {
+  const directory = join(dataFolder, 'member', 'wal');
+  const snapshot = await newestSnapshotEntry(nodeDisk, directory);
+  const { metadata, hardState, entries } = await readLog(nodeDisk, directory, snapshot);
+  await removeWal(nodeDisk, directory);
+  const wal = await createWal(
+    { directory },
+    { disk: nodeDisk, clock: systemClock, logger: silentLogger },
+    metadata,
+  );
+  await promised((done) => wal.saveSnapshot(snapshot, done));
+  await promised((done) => wal.append(hardState, entries, done));
+  await wal.close();
 }

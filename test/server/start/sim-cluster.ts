@@ -8,8 +8,10 @@ import { SimClient } from '../../sim/client.js';
 import { Invariants } from '../../sim/invariants.js';
 import { type MachineOptions, SimMachine } from '../../sim/member.js';
 import { SimNetwork } from '../../sim/network.js';
+import { SimBucket } from '../../sim/recovery/bucket.js';
 import { Scheduler } from '../../sim/scheduler.js';
 import { serverOptions } from '../../sim/server-options.js';
+import { SimWitness } from '../../sim/witness.js';
 import { turns } from '../../support/wait.js';
 
 const LONGEST_MS = 120_000;
@@ -17,6 +19,9 @@ const LONGEST_MS = 120_000;
 export interface SimClusterOptions extends Pick<MachineOptions, 'restorerOf'> {
   readonly names?: readonly string[];
   readonly seed?: number;
+  /** `restores`: it is also the optional `--initial-restore-url`. */
+  readonly backup?: 'saves' | 'restores';
+  readonly hasWitness?: boolean;
   readonly server?: Partial<ServerOptions>;
 }
 
@@ -28,17 +33,39 @@ export class SimCluster {
   readonly machines: readonly SimMachine[];
   /** Warnings and errors of all members, as `name: message reason`. */
   readonly log: string[] = [];
+  /** The plans of all starts, as `name: plan`. */
+  readonly plans: string[] = [];
+  readonly bucket: SimBucket | undefined;
   /** Called for each line that a member logs. */
   onLine: (machine: SimMachine, message: string) => void = () => {};
+  /** What the latest start has logged. */
+  occasion = '';
   #invariants = new Invariants();
 
-  constructor({ names = ['a', 'b', 'c'], seed = 1, server, restorerOf }: SimClusterOptions = {}) {
+  constructor({
+    names = ['a', 'b', 'c'],
+    seed = 1,
+    server,
+    restorerOf,
+    backup,
+    hasWitness,
+  }: SimClusterOptions = {}) {
     const { scheduler } = this;
     const dice = new Dice(seed);
     this.dice = dice;
     this.network = new SimNetwork(dice, scheduler);
     const loggerOf = (machine: SimMachine): Logger => this.#loggerOf(machine);
-    const world = { dice, scheduler, network: this.network, loadMs: 0, loggerOf };
+    this.bucket = backup && new SimBucket(dice, scheduler);
+    const world = {
+      dice,
+      scheduler,
+      network: this.network,
+      loadMs: 0,
+      loggerOf,
+      bucket: this.bucket,
+      restoresAtFirst: backup === 'restores',
+      witness: hasWitness ? new SimWitness(dice, scheduler, () => false) : undefined,
+    };
     const initialMembers = names.map((name) => ({ name, peerUrls: [`http://${name}:2380`] }));
     const common = { ...serverOptions(dice), autoReplace: true, initialMembers, ...server };
     this.machines = initialMembers.map(({ name, peerUrls: advertisePeerUrls }) => {
@@ -83,9 +110,14 @@ export class SimCluster {
 
   /** The machines lose their disks, and start again as before. */
   wipe(...machines: readonly SimMachine[]): void {
-    if (machines.length === this.machines.length) this.#invariants = new Invariants();
+    if (machines.length === this.machines.length) this.forgetHistory();
     for (const machine of machines) machine.renew({});
     for (const machine of machines) machine.start();
+  }
+
+  /** Terms and indexes may occur again. */
+  forgetHistory(): void {
+    this.#invariants = new Invariants();
   }
 
   async until(isDone: () => boolean): Promise<void> {
@@ -141,10 +173,14 @@ export class SimCluster {
   }
 
   #loggerOf(machine: SimMachine): Logger {
-    const info = (message: string): void => this.onLine(machine, message);
+    const info = (message: string, fields?: LogFields): void => {
+      if (message === 'start plan') this.plans.push(`${machine.name}: ${fields?.plan}`);
+      if (fields?.occasion !== undefined) this.occasion = `${fields.occasion}`;
+      this.onLine(machine, message);
+    };
     const warn = (message: string, fields?: LogFields): void => {
       this.log.push(`${machine.name}: ${message} ${fields?.reason ?? ''}`);
-      info(message);
+      info(message, fields);
     };
     const logger: Logger = { debug() {}, info, warn, error: warn, child: () => logger };
     return logger;
