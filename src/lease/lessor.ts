@@ -1,5 +1,6 @@
 import type { Clock } from '../base/clock.js';
 import { EtcdError } from '../base/errors.js';
+import { invariant } from '../base/invariant.js';
 import { exponentialBounds, Histogram } from '../base/metrics.js';
 import { Lease as LeaseRecord } from '../proto/generated/leasepb.js';
 import { type Expiring, ExpiryQueue } from './expiry-queue.js';
@@ -182,6 +183,7 @@ export class Lessor {
 
   /** Grants a lease that {@link checkGrant} has accepted, when its log entry is applied. */
   grant(id: bigint, ttlSeconds: number): Lease {
+    invariant(!this.#leases.has(id), 'a lease is granted once');
     const lease: Lease = {
       id,
       ttlSeconds: Math.max(ttlSeconds, this.#options.minTtlSeconds),
@@ -235,6 +237,7 @@ export class Lessor {
     const nowMs = this.#nowMs();
     // An expired lease may already be on its way to being revoked, so it cannot be renewed.
     if (lease === undefined || lease.expiresAtMs <= nowMs) return 0;
+    invariant(this.#isPrimary, 'only the leader renews a lease');
     this.counts.renewed++;
     lease.remainingTtlSeconds = 0;
     lease.expiresAtMs = nowMs + lease.ttlSeconds * 1000;

@@ -1,5 +1,6 @@
 import { type Clock, nextTurn } from '../../base/clock.js';
 import { errorText } from '../../base/errors.js';
+import { invariant } from '../../base/invariant.js';
 import type { Logger } from '../../base/logger.js';
 import type { KeySpace } from '../key-space.js';
 import type { RevisionPins } from '../revision-pins.js';
@@ -178,6 +179,8 @@ export class Checkpointer {
     const { space, file, pins, compactor, clock, logger } = this.#dependencies;
     if (this.#isStopped || compactor.isTrimming) return;
     const { revision } = space;
+    const previous = this.#revision ?? 0;
+    invariant(revision >= previous, 'checkpoints never go back', revision, previous);
     const coveredBytes = this.#tailBytes;
     const startMs = clock.nowMs();
     const release = pins.pin(Number.NEGATIVE_INFINITY);
@@ -195,10 +198,11 @@ export class Checkpointer {
   }
 
   async *#blocks(revision: number, encoded: () => void): AsyncGenerator<Buffer, void> {
-    const { space, marks, clock } = this.#dependencies;
+    const { space, marks, compactor, clock } = this.#dependencies;
     const { tree } = space;
     yield encodeHeader({ revision, finishedCompaction: marks.finished ?? -1 });
     for (const block of encodeIndex(tree, revision)) {
+      invariant(!compactor.isTrimming, 'the index is not trimmed during a checkpoint');
       yield block;
       await nextTurn(clock);
       if (this.#isStopped || space.tree !== tree) throw new Abandoned();

@@ -1,3 +1,4 @@
+import { invariant } from '../../base/invariant.js';
 import type { RaftCore } from '../core.js';
 import { Campaign, runCampaign } from '../election.js';
 import { releaseConfirmedReads, releaseReadsAfterCommit } from '../reads.js';
@@ -62,6 +63,7 @@ export function witnessRead(
     ? claim(core, witness, record)
     : listPartner(core, witness, record);
   if (members === undefined) return undefined;
+  invariant(!witness.isAlone, 'a leader stops being alone before it changes the record');
   witness.requested = { epoch: witness.epoch, term: core.term, leader: core.id, members };
   return witness.requested;
 }
@@ -71,6 +73,7 @@ export function witnessWritten(core: RaftCore, witness: WitnessState, record: Wi
   if (record.epoch !== witness.epoch) return;
   witness.seen = record;
   if (record !== witness.requested || !listsOnly(core, record)) return;
+  invariant(core.state !== RaftState.follower, 'a claim ends with the role in which it was made');
   if (core.state !== RaftState.leader) {
     becomeLeader(core);
     broadcastAppend(core);

@@ -1,5 +1,6 @@
 import type { VersionedRecord } from '../../backup/index.js';
 import { errorText } from '../../base/errors.js';
+import { invariant } from '../../base/invariant.js';
 import type { Logger } from '../../base/logger.js';
 import type { Random } from '../../base/random.js';
 import type { Scope } from '../../base/scope.js';
@@ -311,6 +312,10 @@ export class Witness {
 
   /** Resolves to whether the record is written. */
   async #write(record: StoredRecord, version: string | undefined): Promise<boolean> {
+    const { lineage, epoch, sequence = 0 } = this.#newest ?? {};
+    const isNewer =
+      record.lineage !== lineage || record.epoch !== epoch || record.sequence > sequence;
+    invariant(isNewer, 'the records of an epoch have rising numbers', record.sequence, sequence);
     const bytes = encodeRecord(record);
     // After a failure the witness is tried anew: one that can only be read must not seem well.
     this.#keepsConditions = undefined;

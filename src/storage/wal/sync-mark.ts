@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import type { Clock } from '../../base/clock.js';
 import { crc32c } from '../../base/crc32c.js';
 import { errorText } from '../../base/errors.js';
+import { invariant } from '../../base/invariant.js';
 import { SYNC_MARK } from '../../base/layout.js';
 import type { Logger } from '../../base/logger.js';
 import { type Disk, hasCode, promised } from '../disk.js';
@@ -118,6 +119,10 @@ export class SyncMarkWriter {
   /** The log is durable up to here. The file says so soon, and is not synced for it. */
   advance(sequence: number, offset: number): void {
     if (sequence === this.#mark.sequence && offset === this.#mark.offset) return;
+    invariant(
+      (sequence - this.#mark.sequence || offset - this.#mark.offset) > 0,
+      'the mark of the log never goes back',
+    );
     this.#mark = new SyncMark(sequence, offset);
     this.#writeSoon();
   }

@@ -6,6 +6,7 @@
 import { join } from 'node:path';
 import type { Clock } from '../../base/clock.js';
 import { errorText } from '../../base/errors.js';
+import { invariant } from '../../base/invariant.js';
 import type { Logger } from '../../base/logger.js';
 import type { Disk, DiskFile } from '../disk.js';
 import { promised } from '../disk.js';
@@ -326,6 +327,14 @@ export class Wal {
   }
 
   #write(chunk: Chunk): void {
+    invariant(this.#inFlight === undefined, 'the log has one write in flight');
+    const follows = chunk.segment !== undefined || chunk.position === this.#fileEnd;
+    invariant(
+      follows,
+      'a write to the log begins where the last has ended',
+      chunk.position,
+      this.#fileEnd,
+    );
     const startMs = this.#dependencies.clock.nowMs();
     this.#inFlight = chunk;
     this.#inFlightSinceMs = startMs;
@@ -425,6 +434,8 @@ export class Wal {
 
   /** Votes and new segments are rare, so they can wait until their loss would be noticed. */
   #written(chunk: Chunk): void {
+    const isDurable = !(chunk.mustSync && this.#sync) || this.#syncedEnd === this.#fileEnd;
+    invariant(isDurable, 'the log confirms only what is synced', this.#syncedEnd, this.#fileEnd);
     const mark = this.#syncMark;
     mark?.advance(this.#fileSegment.sequence, this.#syncedEnd);
     if (mark !== undefined && (chunk.hasVote || chunk.segment !== undefined)) {
