@@ -56,6 +56,8 @@ export interface MemberLayout {
 export interface Layout extends MemberLayout {
   /** A data directory with the restore of a first start, until all founders have agreed on it. */
   readonly initialRestore: string;
+  /** The last member that has replaced itself because of its log. */
+  readonly replacedMember: string;
   readonly standbyFolder: string;
   /** What interrupted restores leave; the second one is of kvorum 0.1. */
   readonly unfinishedRestores: readonly string[];
@@ -81,6 +83,7 @@ export function layoutOf(dataDir: string, walDir = ''): Layout {
   return {
     ...memberLayoutOf(join(dataDir, MEMBER_FOLDER), walDir),
     initialRestore: join(dataDir, 'initial-restore'),
+    replacedMember: join(dataDir, `${DAMAGED_MEMBER}log`),
     standbyFolder: join(dataDir, STANDBY_FOLDER),
     unfinishedRestores: [join(dataDir, UNFINISHED_MEMBER), `${resolve(dataDir)}.restoring`],
   };

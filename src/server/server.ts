@@ -41,6 +41,7 @@ import type { ProposalCallback } from './replication/proposals.js';
 import type { RevisionTimes } from './revision-times.js';
 import type { SnapshotTraffic } from './snapshots/index.js';
 import type { StateDonor } from './snapshots/state-donor.js';
+import { returnAdvice } from './start/advice.js';
 import { BootstrapError } from './start/directory/errors.js';
 import { FounderGate } from './start/founders.js';
 import { openMemberData } from './start/index.js';
@@ -99,7 +100,6 @@ export class KvorumServer {
   readonly #tasks: BackendTasks;
   #resolveStopped: (error: Error | undefined) => void = () => {};
   #stopping: Promise<void> | undefined;
-  #founderGate: FounderGate | undefined;
 
   /**
    * Opens the data directory. The member answers requests of other members, but does not participate in the
@@ -200,7 +200,9 @@ export class KvorumServer {
     // 2. Nor must a member that knows of its removal.
     if (this.cluster.isRemoved(this.memberId)) {
       await this.stop();
-      throw new BootstrapError(REMOVED_TEXT);
+      throw new BootstrapError(
+        `${REMOVED_TEXT}; to bring it back, ${returnAdvice(this.options, this.scope.unixMs())}`,
+      );
     }
     // 3. Raft and the services start; those of a founder, when it is sure to be one.
     if (this.#data.log.bootstrapPeers.length > 1) void this.#found();
@@ -208,12 +210,12 @@ export class KvorumServer {
   }
 
   async #found(): Promise<void> {
-    this.#founderGate = new FounderGate(this.options, this.#data.log, this.#dependencies);
+    const tools = { ...this.#dependencies, clock: this.scope };
     try {
-      await this.#founderGate.opened();
+      await new FounderGate(this.options, this.#data.log, tools).opened();
       if (this.#stopping === undefined) this.#services.start(this.#replica);
     } catch (error) {
-      this.#fail(asError(error));
+      if (!this.scope.isClosed) this.#fail(asError(error));
     }
   }
 
@@ -493,7 +495,6 @@ export class KvorumServer {
 
   async #shutDown(cause: Error | undefined): Promise<void> {
     // 1. Timers and waits end, nothing new is proposed, and no other member is asked.
-    this.#founderGate?.stop();
     this.scope.close();
     this.#queries.close();
     let failure = cause;

@@ -94,6 +94,7 @@ export class Situations {
     else if (message === 'start plan') {
       machine.plan = String(fields?.plan);
       this.coverage.began(machine, machine.plan);
+      if (machine.plan === 'set-aside') machine.hasServed = false;
     } else if (message === 'restarting local member') {
       machine.logEnd = {
         term: Number(fields?.['last-term']),

@@ -1,13 +1,11 @@
 /** The commands with which a person goes on where a member cannot. */
 import { dirname, join, resolve, sep } from 'node:path';
-import { DAMAGED_MEMBER, layoutOf } from '../../base/layout.js';
+import { DAMAGED_MEMBER, layoutOf, UNFINISHED_MEMBER } from '../../base/layout.js';
+import { shellLine } from '../../base/shell-line.js';
 import { syncMarkPath, walExists } from '../../storage/wal/index.js';
 import type { InitialMember, ServerOptions } from '../options.js';
 import type { Start } from './context.js';
 import type { Plan, Remedy } from './plan.js';
-
-const quoted = (text: string): string =>
-  /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 
 export type AdviceOptions = Pick<
   ServerOptions,
@@ -31,26 +29,37 @@ export async function adviceFor({ kind, remedies = [] }: Plan, start: Start): Pr
     unixMs,
   };
   const alone = [{ name, peerUrls: advertisePeerUrls }];
+  // With that folder, the member does not start empty if the restore fails.
+  const guard = shellLine('mkdir', '-p', join(dataDir, UNFINISHED_MEMBER));
   const restore = (source: string, members: readonly InitialMember[]): string =>
-    `${setAside(options, situation)} && etcdutl ${source} ${memberFlags(options, members)}`;
+    [
+      setAside(options, situation),
+      guard,
+      `etcdutl ${source} ${memberFlags(options, members)}`,
+    ].join(' && ');
   const key = options.backupKeyFile
-    ? ` ${quoted(`--backup-encryption-key-file=${options.backupKeyFile}`)}`
+    ? ` ${shellLine(`--backup-encryption-key-file=${options.backupKeyFile}`)}`
     : '';
-  const backup = (url: string): string => `backup restore ${quoted(url)}${key}`;
-  const salvaged = quoted(`${asidePath(dataDir, unixMs)}.db`);
+  const backup = (url: string): string => `backup restore ${shellLine(url)}${key}`;
+  const salvaged = shellLine(`${asidePath(dataDir, unixMs)}.db`);
+  const salvage = `etcdutl snapshot salvage ${salvaged} ${folderFlags(options)}`;
+  const saved = backupUrl ? backup(backupUrl) : 'snapshot restore FILE';
   const texts: Record<Remedy, string> = {
-    promote: `with the URL of the backup that it follows: kvorum backup promote URL${key} ${memberFlags(options, initialMembers)}`,
+    promote:
+      'with the URL of the backup that it follows: ' +
+      `kvorum backup promote URL${key} ${memberFlags(options, initialMembers)}`,
     replace: replaceAdvice(options, situation),
     salvage:
-      `if no other copy is left, go on alone with what can be read here: etcdutl snapshot salvage ${salvaged} ` +
-      `${folderFlags(options)} && ${restore(`snapshot restore ${salvaged} ${RAISE_REVISIONS}`, alone)}`,
-    restore: `a cluster of one is restored with: ${restore(backupUrl ? backup(backupUrl) : 'snapshot restore FILE', alone)}`,
+      `if no other copy is left, go on alone with what can be read here: ${salvage} && ` +
+      restore(`snapshot restore ${salvaged} ${RAISE_REVISIONS}`, alone),
+    restore: `a cluster of one is restored with: ${restore(saved, alone)}`,
     force:
       'if the quorum is lost for good, restart a member that has data, and then start it with ' +
       '--force-new-cluster-once set to the "occasion" in its log',
     'found-anyway': restorer?.url
       ? `if all data is lost for good, stop the founders, and on each run: ${restore(backup(restorer.url), initialMembers)}`
-      : `to begin empty without them, start the founders with --auto-replace=false and a new --initial-cluster-token`,
+      : 'to begin empty without them, start the founders with --auto-replace=false and a new ' +
+        '--initial-cluster-token',
   };
   return remedies.map((remedy) => texts[remedy]);
 }
@@ -67,21 +76,21 @@ const isWithin = (path: string, folder: string): boolean =>
 /** Within the data directory, which may be the only place that can be written. */
 function setAside({ dataDir, walDir }: AdviceOptions, { hasLog, unixMs }: Situation): string {
   const member = layoutOf(dataDir).memberFolder;
-  const aside = quoted(asidePath(dataDir, unixMs));
-  const move = `mv ${quoted(member)} ${aside}`;
+  const aside = shellLine(asidePath(dataDir, unixMs));
+  const move = `mv ${shellLine(member)} ${aside}`;
   if (walDir === '' || isWithin(walDir, member)) return move;
   // A restore needs the folder empty.
-  const unmark = `rm -f ${quoted(syncMarkPath(walDir))}`;
+  const unmark = `rm -f ${shellLine(syncMarkPath(walDir))}`;
   if (!hasLog) return `${move} && ${unmark}`;
   if (dirname(resolve(walDir)) === resolve(dataDir))
-    return `${move} && mv ${quoted(walDir)} ${aside}`;
+    return `${move} && mv ${shellLine(walDir)} ${aside}`;
   // Elsewhere, the log's folder may be a mount point.
-  return `${move} && mv ${quoted(walDir)}/*.wal ${aside} && ${unmark}`;
+  return `${move} && mv ${shellLine(walDir)}/*.wal ${aside} && ${unmark}`;
 }
 
 function folderFlags({ dataDir, walDir }: AdviceOptions): string {
   const flags = [`--data-dir=${dataDir}`, ...(walDir === '' ? [] : [`--wal-dir=${walDir}`])];
-  return flags.map(quoted).join(' ');
+  return shellLine(...flags);
 }
 
 function memberFlags(options: ServerOptions, members: readonly InitialMember[]): string {
@@ -92,20 +101,35 @@ function memberFlags(options: ServerOptions, members: readonly InitialMember[]):
     `--initial-cluster-token=${options.initialClusterToken}`,
     `--initial-advertise-peer-urls=${options.advertisePeerUrls.join()}`,
   ];
-  return `${folderFlags(options)} ${flags.map(quoted).join(' ')}`;
+  return `${folderFlags(options)} ${shellLine(...flags)}`;
 }
 
 /** For a member of a larger cluster, which gets a new id, since its votes and acknowledgements are lost. */
 export function replaceAdvice(options: AdviceOptions, situation: Situation): string {
-  const { autoReplace, name, advertisePeerUrls } = options;
+  const { autoReplace, initialMembers } = options;
   // With flags that name nobody else, it might found an empty cluster.
-  if (autoReplace === true && options.initialMembers.length > 1)
+  if (autoReplace === true && initialMembers.length > 1)
     return `replace this member and start it again: ${setAside(options, situation)}`;
-  const urls = quoted(`--peer-urls=${advertisePeerUrls.join(',')}`);
+  return joinAdvice('replace', options, `${setAside(options, situation)} && `);
+}
+
+/** For a member that has been removed, and still has its data. */
+export function returnAdvice(options: AdviceOptions, unixMs: number): string {
+  return joinAdvice('add', options, `${setAside(options, { hasLog: true, unixMs })} && `);
+}
+
+export function joinAdvice(
+  verb: 'add' | 'replace',
+  { name, advertisePeerUrls }: Pick<ServerOptions, 'name' | 'advertisePeerUrls'>,
+  before = '',
+): string {
+  const flags = [
+    `--peer-urls=${advertisePeerUrls.join()}`,
+    ...(verb === 'add' ? ['--auto-promote'] : []),
+  ];
   return (
+    `${verb} this member (URL: a client URL of another one), and start it with the settings ` +
     // Without an endpoint, etcdctl would ask this member. A flag would clash with the variable.
-    'replace this member (URL: a client URL of another one), and start it with the settings ' +
-    'that this prints: ' +
-    `${setAside(options, situation)} && ETCDCTL_ENDPOINTS=URL etcdctl member replace ${quoted(name)} ${urls}`
+    `that this prints: ${before}ETCDCTL_ENDPOINTS=URL etcdctl member ${shellLine(verb, name, ...flags)}`
   );
 }

@@ -65,6 +65,7 @@ export function beginStart(options: ServerOptions, dependencies: MemberDataDepen
       autoReplace: options.autoReplace === true,
       hasRestoreUrl: dependencies.restorer !== undefined,
       hasBackupUrl: dependencies.backup !== undefined,
+      hasWalDir: options.walDir !== '',
       isForced: options.forceNewCluster,
       isRestart: repairs?.hasOpened === true,
     },

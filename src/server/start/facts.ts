@@ -55,6 +55,7 @@ export interface StartFlags {
   readonly autoReplace: boolean;
   readonly hasRestoreUrl: boolean;
   readonly hasBackupUrl: boolean;
+  readonly hasWalDir: boolean;
   readonly isForced: boolean;
   /** This process has had the member open before. */
   readonly isRestart: boolean;
@@ -80,6 +81,8 @@ export interface Surroundings {
   readonly allowsEmpty: boolean;
   /** The ids of others that the witness lists. */
   readonly witnessed: readonly string[];
+  /** A quorum works without this member, and counts it among the members. */
+  readonly isReplaceable: boolean;
   /** Since this start began, all others have told it that they know of no leader. */
   readonly hasSeenFounding: boolean;
 }

@@ -56,7 +56,7 @@ export async function forceNewCluster(
   if (isLearner === undefined) {
     const id = formatId(memberId);
     throw new BootstrapError(
-      `member ${id} does not belong to the cluster that should be recreated`,
+      `member ${id} does not belong to the cluster that should be recreated: choose another survivor, or save its keys with "etcdutl snapshot salvage"`,
     );
   }
   const changes: ConfChange[] = [];

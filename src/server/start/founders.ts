@@ -1,6 +1,7 @@
-import { type Clock, sleep } from '../../base/clock.js';
+import type { Clock } from '../../base/clock.js';
 import { errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
+import { Scope } from '../../base/scope.js';
 import { ClusterQueries, type PeerNetwork, PeerRequestError } from '../../peer/index.js';
 import { BootstrapError } from './directory/errors.js';
 import type { Identity } from './directory/founding.js';
@@ -26,28 +27,28 @@ export interface FounderGateDependencies {
 export class FounderGate {
   readonly #options: JoinOptions;
   readonly #identity: Identity;
-  readonly #clock: Clock;
+  readonly #scope: Scope;
   readonly #logger: Logger;
   readonly #queries: ClusterQueries;
   readonly #reportAtMs: number;
   readonly #reported = new Set<string>();
   /** The names of the founders that know of no cluster. */
   readonly #withoutCluster = new Set<string>();
-  #isDone = false;
 
   constructor(options: JoinOptions, identity: Identity, dependencies: FounderGateDependencies) {
     const { clock, logger, network } = dependencies;
     this.#options = options;
     this.#identity = identity;
-    this.#clock = clock;
+    this.#scope = new Scope(clock);
     this.#logger = logger;
     this.#queries = new ClusterQueries({ timeoutMs: FOUNDING_TIMEOUT_MS }, { clock, network });
+    this.#scope.onClose(() => this.#queries.close());
     this.#reportAtMs = clock.nowMs() + REPORT_AFTER_MS;
     this.#withoutCluster.add(options.name);
   }
 
   /**
-   * Resolves when this member may take part, or after {@link stop}.
+   * Resolves when this member may take part. A clock that is a scope ends the wait with its close.
    * @throws BootstrapError if the member has already served in this cluster, which means that its data is gone
    */
   async opened(): Promise<void> {
@@ -57,24 +58,19 @@ export class FounderGate {
       // Each is asked by itself, so one that does not answer holds up nobody.
       await Promise.race(others.map((other) => this.#askUntilOpen(other.name, other.peerUrls)));
     } finally {
-      this.stop();
+      this.#scope.close();
     }
   }
 
-  stop(): void {
-    this.#isDone = true;
-    this.#queries.close();
-  }
-
   async #askUntilOpen(name: string, urls: readonly string[]): Promise<void> {
-    while (!this.#isDone) {
+    for (;;) {
       for (const url of urls) {
         const answer = await this.#ask(url);
         if (answer === 'never served') return;
         if (answer === 'no cluster') this.#withoutCluster.add(name);
       }
       if (2 * this.#withoutCluster.size > this.#options.initialMembers.length) return;
-      await sleep(this.#clock, RETRY_MS);
+      await this.#scope.sleep(RETRY_MS);
     }
   }
 
@@ -97,8 +93,8 @@ export class FounderGate {
   }
 
   #report(url: string, error: string): void {
-    const isEarly = this.#clock.nowMs() < this.#reportAtMs;
-    if (this.#isDone || isEarly || this.#reported.has(url + error)) return;
+    const isEarly = this.#scope.nowMs() < this.#reportAtMs;
+    if (this.#scope.isClosed || isEarly || this.#reported.has(url + error)) return;
     this.#reported.add(url + error);
     this.#logger.warn(
       'waiting for other members: this one has no data, and most of them must confirm that it has never served; if they ' +

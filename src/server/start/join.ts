@@ -11,6 +11,7 @@ import {
 } from '../../peer/index.js';
 import type { InitialMember } from '../options.js';
 import { MIN_CLUSTER_VERSION, NEWEST_RELEASE } from '../state/releases.js';
+import { joinAdvice } from './advice.js';
 import { BootstrapError } from './directory/errors.js';
 import type { Identity } from './directory/founding.js';
 
@@ -91,13 +92,13 @@ async function refuseIfServed(
  * entries it acknowledged, but the others rely on that. Members publish their client URLs when they start
  * serving, so a member that has URLs has served before.
  */
-export function refuseIfServedBefore({ id, clientUrls }: ListedMember): void {
+export function refuseIfServedBefore({ id, clientUrls, peerUrls }: ListedMember): void {
   if (clientUrls.length === 0) return;
   const name = formatId(id);
   throw new BootstrapError(
     `member ${name} has already been bootstrapped, and its data is gone: remove it with ` +
       `"etcdctl member remove ${name}", add it again with "etcdctl member add", and start it with ` +
-      '--initial-cluster-state=existing',
+      `--initial-cluster-state=existing; or in one step, ${joinAdvice('replace', { name, advertisePeerUrls: peerUrls })}`,
   );
 }
 

@@ -25,6 +25,7 @@ export const PLAN_KINDS = [
   'repair-from-log',
   'repair-from-peer',
   'repair-from-backup',
+  'set-aside',
   'wait',
   'refuse',
 ] as const;
@@ -72,13 +73,26 @@ export function planStart(
     case 'etcd':
       return { kind: 'take-over', reason: 'an etcd has run here last' };
     case 'broken-log':
-      return refuse(folder.problem, ...FOR_LOST_DATA);
+      // The log has the member's votes, so it can only come back as a new one.
+      return mayReplaceItself(flags) && surroundings.isReplaceable
+        ? {
+            kind: 'set-aside',
+            reason: `${folder.problem}; the others have a quorum`,
+            isAlarming: true,
+          }
+        : refuse(folder.problem, ...FOR_LOST_DATA);
     case 'standby':
       return refuse(folder.problem, 'promote');
     case 'unfinished':
     case 'locked':
       return refuse(folder.problem);
   }
+}
+
+/** One rename must move all of it, and a `--wal-dir` may only lack its volume. */
+export function mayReplaceItself(flags: StartFlags): boolean {
+  const { autoReplace, founders, name, hasWalDir } = flags;
+  return autoReplace && founders.length > 1 && founders.includes(name) && !hasWalDir;
 }
 
 export function isOrderedToForce(folder: WholeFolder, flags: StartFlags): boolean {

@@ -5,6 +5,7 @@ import { invariant } from '../../base/invariant.js';
 import { layoutOf } from '../../base/layout.js';
 import { type BackOff, backOffMs } from '../../base/scope.js';
 import { PeerRequestError } from '../../peer/index.js';
+import { assertNotInUse } from '../../storage/backend/index.js';
 import { writeSmallFile } from '../../storage/write-blocks.js';
 import { takeOverEtcdData } from '../migration/take-over.js';
 import { appliedPosition } from '../raft-node.js';
@@ -39,6 +40,7 @@ export async function prepare(
   if (folder.kind === 'blank') return await prepareBlank(plan, folder, surroundings, start);
   if (folder.kind === 'damaged')
     return (await folder.repair.run(plan.kind)) ? 'inspect again' : 'ask again';
+  if (plan.kind === 'set-aside') return await setAside(start);
   if (folder.kind === 'etcd') {
     await takeOverEtcdData({ ...layout, etcdDatabase: folder.etcdDatabase }, start);
     progress.hasConverted = true;
@@ -56,6 +58,15 @@ async function pause(pauses: BackOff, { scope, progress }: Start): Promise<Prepa
   const final = Object.entries(progress.failures).filter(([, { isFinal }]) => isFinal);
   progress.failures = Object.fromEntries(final);
   return 'ask again';
+}
+
+async function setAside({ options, layout, disk, repairs }: Start): Promise<Prepared> {
+  await assertNotInUse(layout.backendPath, disk);
+  await disk.removeTree(layout.replacedMember);
+  await disk.rename(layout.memberFolder, layout.replacedMember);
+  await disk.syncDirectory(options.dataDir);
+  if (repairs !== undefined) repairs.completed++;
+  return 'inspect again';
 }
 
 async function prepareBlank(

@@ -7,6 +7,7 @@ import {
   PeerRequestError,
 } from '../../peer/index.js';
 import type { ServerOptions } from '../options.js';
+import { joinAdvice } from './advice.js';
 import { BootstrapError } from './directory/errors.js';
 import { foundingOf } from './directory/founding.js';
 import { confirmWithQuorum } from './founders.js';
@@ -65,7 +66,8 @@ export async function rejoin(
   if (options.autoReplace !== true) {
     if (asBefore !== undefined) return asBefore;
     if (old !== undefined) refuseIfServedBefore(old);
-    throw new BootstrapError(`${name} is not in the cluster: add it, or set --auto-replace`);
+    const advice = joinAdvice('add', { name, advertisePeerUrls: ownUrls });
+    throw new BootstrapError(`${name} is not in the cluster: ${advice}`);
   }
   // A founder may have voted, and lost its disk before it could publish itself.
   if (asBefore !== undefined && (hasSeenFounding || old?.name === '')) return asBefore;

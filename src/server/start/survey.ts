@@ -9,7 +9,7 @@ import { foundingOf } from './directory/founding.js';
 import type { PeerFacts, Surroundings } from './facts.js';
 import type { Inspected } from './inspect.js';
 import { findByUrls } from './join.js';
-import { asksFirst, isOrderedToForce } from './plan.js';
+import { asksFirst, isOrderedToForce, mayReplaceItself } from './plan.js';
 import { readSavedCluster } from './saved-cluster.js';
 
 /** A member does not depend on its backup, so one that hangs holds up a founding only so long. */
@@ -21,6 +21,7 @@ const NOTHING: Surroundings = {
   backupProblem: '',
   allowsEmpty: true,
   witnessed: [],
+  isReplaceable: false,
   hasSeenFounding: false,
 };
 
@@ -46,6 +47,9 @@ export class Survey {
     if (folder.kind === 'whole' && isOrderedToForce(folder, flags)) {
       const asked = folder.otherVoters.map((voter) => this.#askVoter(voter, folder.log.clusterId));
       return { ...NOTHING, peers: await Promise.all(asked) };
+    }
+    if (folder.kind === 'broken-log' && mayReplaceItself(flags)) {
+      return { ...NOTHING, isReplaceable: await this.#askForQuorum() };
     }
     if (folder.kind === 'blank' && !progress.failures.rejoin) await this.#askWithoutData();
     return this.#known;
@@ -128,6 +132,24 @@ export class Survey {
       origin: '',
       problem: '',
     };
+  }
+
+  async #askForQuorum(): Promise<boolean> {
+    const { options, flags, queries } = this.#start;
+    const confirms = async (url: string): Promise<boolean> => {
+      // It answers only after it has asked a quorum.
+      await queries.isDowngradeEnabled(url);
+      const { clusterId, members } = await queries.members(url);
+      if (!flags.isExisting && clusterId !== foundingOf(options).clusterId) return false;
+      // A cluster in which it has never served lacks its data.
+      const own = await findByUrls(members, options.advertisePeerUrls, queries);
+      return own !== undefined && own.clientUrls.length > 0;
+    };
+    const others = options.initialMembers.filter(({ name }) => name !== options.name);
+    for (const url of others.flatMap(({ peerUrls }) => peerUrls)) {
+      if (await confirms(url).catch(() => false)) return true;
+    }
+    return false;
   }
 
   async #findBackup(): Promise<Surroundings['backup']> {

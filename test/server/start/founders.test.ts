@@ -47,7 +47,6 @@ async function mayTakePart(others: Readonly<Record<string, Other>>): Promise<boo
     clock.advance(100);
     await Promise.race([opened, new Promise(setImmediate)]);
   }
-  gate.stop();
   return isOpen;
 }
 

@@ -27,6 +27,7 @@ function plan(folder: object, { flags, around, progress }: Changes = {}): Plan {
       autoReplace: false,
       hasRestoreUrl: false,
       hasBackupUrl: false,
+      hasWalDir: false,
       isForced: false,
       isRestart: false,
       ...flags,
@@ -37,6 +38,7 @@ function plan(folder: object, { flags, around, progress }: Changes = {}): Plan {
       backupProblem: '',
       allowsEmpty: true,
       witnessed: [],
+      isReplaceable: false,
       hasSeenFounding: false,
       ...around,
     },
@@ -78,18 +80,30 @@ function check(facts: Case, table: string, decide: (given: Case) => Plan): void 
 
 const EITHER = 'no yes';
 
-test('a folder that is not a member of kvorum', () => {
+test('a folder that cannot be opened as it is', () => {
   check(
-    { kind: 'etcd standby unfinished locked broken-log', flags: EITHER },
-    `kind=etcd → take-over
-               → refuse`,
-    ({ kind, flags }) => {
-      const isSet = flags === 'yes';
-      return plan(
-        { kind, problem: '' },
-        { flags: { isForced: isSet, autoReplace: isSet, hasRestoreUrl: isSet } },
-      );
+    {
+      kind: 'etcd standby unfinished locked broken-log',
+      replace: EITHER,
+      quorum: EITHER,
+      walDir: EITHER,
+      founders: 'b ab ac',
     },
+    `kind=etcd                                                    → take-over
+     kind=broken-log replace=yes quorum=yes walDir=no founders=ab → set-aside
+                                                                  → refuse`,
+    ({ kind, replace, quorum, walDir, founders = '' }) =>
+      plan(
+        { kind, problem: '' },
+        {
+          flags: {
+            autoReplace: replace === 'yes',
+            hasWalDir: walDir === 'yes',
+            founders: [...founders],
+          },
+          around: { isReplaceable: quorum === 'yes' },
+        },
+      ),
   );
 });
 

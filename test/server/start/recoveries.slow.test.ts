@@ -281,3 +281,22 @@ test('a member that a forced cluster has left behind is no source of a repair', 
     'a: restart',
   ]);
 });
+
+test('a member without its log replaces itself, but only beside a quorum', async () => {
+  const cluster = await SimCluster.serving();
+  const { b, c } = cluster;
+  await cluster.run(1000);
+  const oldId = c.server?.memberId;
+  for (const machine of [b, c]) machine.kill();
+  c.disk.lose('/data/member/wal');
+  c.mayRepair = true;
+  c.start();
+  await cluster.until(() => !c.isAlive);
+  assert.match(String(c.failure), /its log is missing/);
+  await untilServing(cluster, b);
+  c.start();
+  await cluster.untilWhole();
+  assert.notEqual(c.server?.memberId, oldId);
+  assert.deepEqual(await cluster.keysAt(c), ['kept']);
+  assert.deepEqual(c.disk.folder('/data').names.toSorted(), ['member', 'member.damaged-log']);
+});
