@@ -60,6 +60,7 @@ const SERVER_ORDER = [
     'membership',
     'apply',
     'backup',
+    'salvage',
     'raft-node',
     'replica',
     'member-core',

@@ -195,7 +195,9 @@ export function historiesOf(histories: readonly History[], cluster: string): rea
   if (cluster !== '') return histories.filter((history) => history.cluster === cluster);
   const clusters = new Set(histories.map((history) => history.cluster));
   if (clusters.size < 2) return histories;
-  throw new BackupError(`several clusters are saved there: choose one of ${[...clusters].join()}`);
+  throw new BackupError(
+    `several clusters are saved there: choose one of ${[...clusters].join()} with --cluster`,
+  );
 }
 
 /** The segments that follow a base without a gap. */

@@ -1,3 +1,4 @@
+import { shellLine } from '../base/shell-line.js';
 import {
   chainsOf,
   farthest,
@@ -91,7 +92,7 @@ async function planToTime(
   expectedRevision: number | undefined,
 ): Promise<RestorePlan> {
   const isBefore = (position: Position): boolean => position.unixMs <= unixMs;
-  const history = historyAt(histories, unixMs);
+  const history = historyAt(storage, histories, unixMs);
   const known = farthest(piecesOf(history), isBefore) as Piece;
   const next: Piece[] = [];
   // The nearest piece after the known ones.
@@ -110,7 +111,7 @@ async function planToTime(
     const end =
       ends.findLast(({ revision }) => revision === expectedRevision) ?? onlyEnd(ends, unixMs);
     if (end !== newest)
-      return { ...filesTo(histories, end.history, end), last: end, isLate: false };
+      return { ...filesTo(storage, histories, end.history, end), last: end, isLate: false };
   }
   // Users who specify the exact time before a gap know about the gap.
   if (next.length === 0 && after !== undefined && known.unixMs < unixMs) {
@@ -120,7 +121,7 @@ async function planToTime(
     checkTimed(last, next, parts);
   const isLate = after === undefined && Number.isFinite(unixMs) && last.unixMs < unixMs;
   const nextUnixMs = isLate ? await continuedAt(storage, histories, history, last) : undefined;
-  return { ...filesTo(histories, history, last), last, isLate, nextUnixMs };
+  return { ...filesTo(storage, histories, history, last), last, isLate, nextUnixMs };
 }
 
 /**
@@ -183,6 +184,7 @@ function withoutWrites(last: Position, next: Position | undefined): BackupError 
  * @throws BackupError if some are missing
  */
 function filesTo(
+  storage: BackupStorage,
   histories: readonly History[],
   history: History,
   end: Position,
@@ -191,7 +193,11 @@ function filesTo(
   const isThere = base?.index === end.index;
   const segments = isThere ? [] : segmentsTo(history, base, ({ index }) => index >= end.index);
   if (base === undefined || segments === undefined) {
-    throw notLedTo(histories, { history: history.name, index: end.index, unixMs: end.unixMs });
+    throw notLedTo(storage, histories, {
+      history: history.name,
+      index: end.index,
+      unixMs: end.unixMs,
+    });
   }
   return { base, segments };
 }
@@ -333,7 +339,7 @@ function checkTimed(last: Position, segments: readonly Piece[], parts: readonly 
 /**
  * The newest history at a time; if it had no base yet, an older one that was still being written.
  */
-function historyAt(histories: readonly History[], unixMs: number): History {
+function historyAt(storage: BackupStorage, histories: readonly History[], unixMs: number): History {
   const isBefore = (position: Position): boolean => position.unixMs <= unixMs;
   const begun = histories.filter((history) => hasPiece(history, isBefore));
   const newest = begun.at(-1);
@@ -350,7 +356,7 @@ function historyAt(histories: readonly History[], unixMs: number): History {
       (history === newest || hasPiece(history, (piece) => piece.unixMs >= unixMs)),
   );
   if (found === undefined) {
-    throw notLedTo(histories, farthest(piecesOf(newest), isBefore) as Piece);
+    throw notLedTo(storage, histories, farthest(piecesOf(newest), isBefore) as Piece);
   }
   return found;
 }
@@ -403,6 +409,7 @@ function beginsLater(histories: readonly History[]): BackupError {
 
 /** The error for an entry that is in the backup but cannot be restored. */
 function notLedTo(
+  { url }: BackupStorage,
   histories: readonly History[],
   wanted: Pick<Piece, 'history' | 'index' | 'unixMs'>,
 ): BackupError {
@@ -414,7 +421,7 @@ function notLedTo(
       ? 'There is no earlier state either'
       : `To restore ${positionText(end)} instead, add --at=${timeText(end.unixMs)}`;
   return new BackupError(
-    `the backup has writes up to ${timeText(wanted.unixMs)}, but files that lead to them are missing; "etcdutl backup ` +
-      `verify" lists them. ${rest}`,
+    `the backup has writes up to ${timeText(wanted.unixMs)}, but files that lead to them are missing; ` +
+      `"${shellLine('etcdutl', 'backup', 'verify', url)}" lists them. ${rest}`,
   );
 }

@@ -29,6 +29,7 @@ const SNAPSHOT_COMMANDS = new Map([
   ['save', false],
   ['status', true],
   ['restore', true],
+  ['salvage', true],
 ]);
 /** Flags that only clients have. A command follows them, as in `kvorum --user=root get a`. */
 const CLIENT_FLAGS = [

@@ -94,6 +94,16 @@ for (const commit of COMMITS) {
     const recorded: Recorded = JSON.parse(readFileSync(at('answers.json'), 'utf8'));
     assert.ok(Object.keys(recorded.answers).length > 15);
 
+    await t.test('the store of a member without its log', async (t) => {
+      await etcdutl(
+        'snapshot',
+        'salvage',
+        at('salvaged.db'),
+        `--data-dir=${at('stopped/member/backend')}`,
+      );
+      await etcdutl('snapshot', 'restore', at('salvaged.db'), `--data-dir=${at('salvaged')}`);
+      await assertWhole(t, at('salvaged'), recorded);
+    });
     for (const name of ['stopped', 'killed']) {
       await t.test(`the directory of a ${name} member`, (t) => assertWhole(t, at(name), recorded));
     }

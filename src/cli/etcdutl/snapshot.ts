@@ -1,9 +1,13 @@
 import { existsSync } from 'node:fs';
 import { systemClock } from '../../base/clock.js';
 import { restoreSnapshot, snapshotStatus } from '../../server/restore/index.js';
+import { memberBehind } from '../../server/restore/snapshot-file.js';
+import { restoreMemberFolder, salvageSnapshot } from '../../server/salvage/index.js';
+import { nodeDisk } from '../../storage/disk.js';
+import { UsageError } from '../framework/arguments.js';
 import type { Command, CommandGroup, Invocation } from '../framework/command.js';
 import { CommandError, EXIT } from '../framework/exit.js';
-import { booleanOption, integerOption, type OptionSpec } from '../framework/options.js';
+import { booleanOption, integerOption, type OptionSpec, textOption } from '../framework/options.js';
 import { ProgressBar } from '../framework/progress-bar.js';
 import type { UtlContext } from './context.js';
 import { initialMembers, MEMBER_OPTIONS } from './new-member.js';
@@ -48,7 +52,9 @@ async function runRestore({ logger, terminal }: UtlContext, invocation: Invocati
   }
   const name = options.text('name');
   const members = await initialMembers(invocation, logger);
-  mustExist(snapshotPath, 'open');
+  const skipHashCheck = options.boolean('skip-hash-check');
+  const folder = skipHashCheck ? await memberBehind(snapshotPath, nodeDisk) : undefined;
+  if (folder === undefined) mustExist(snapshotPath, 'open');
   const progress = new ProgressBar(terminal, 'Restoring the snapshot');
   const onProgress = (copiedBytes: number, fileBytes: number): void =>
     progress.show(copiedBytes, fileBytes);
@@ -59,12 +65,15 @@ async function runRestore({ logger, terminal }: UtlContext, invocation: Invocati
     name,
     initialMembers: members,
     initialClusterToken: options.text('initial-cluster-token'),
-    skipHashCheck: options.boolean('skip-hash-check'),
+    skipHashCheck,
     revisionBump,
   };
+  const tools = { disk: nodeDisk, clock: systemClock, logger };
   try {
     await forOwnersOf(request, logger, () =>
-      restoreSnapshot(request, { clock: systemClock, logger, onProgress }),
+      folder === undefined
+        ? restoreSnapshot(request, { ...tools, onProgress })
+        : restoreMemberFolder(folder, request, tools),
     );
   } finally {
     progress.finish();
@@ -98,8 +107,32 @@ const restore: Command<UtlContext> = {
   run: runRestore,
 };
 
+const salvage: Command<UtlContext> = {
+  usage: 'snapshot salvage <filename> --data-dir {damaged dir} [options]',
+  summary: 'Makes a snapshot file of what is readable in a data directory',
+  isAddition: true,
+  options: [
+    textOption('data-dir', '', 'of a member or a standby, or a copy of it; it is only read'),
+    textOption('wal-dir', '', 'folder of the log, if not in the data directory'),
+    booleanOption('skip-gaps', 'also apply the entries of the log that follow lost ones'),
+  ],
+  async run({ terminal, logger }, invocation) {
+    const { options } = invocation;
+    const path = onlyFile(invocation, 'salvage');
+    const dataDir = options.text('data-dir');
+    if (dataDir === '') throw new UsageError('--data-dir is required');
+    const { revision, isExact, notes } = await salvageSnapshot(
+      path,
+      { dataDir, walDir: options.text('wal-dir'), skipsGaps: options.boolean('skip-gaps') },
+      { disk: nodeDisk, clock: systemClock, logger },
+    );
+    terminal.write(`${path} holds ${isExact ? 'all' : 'a part'} of revision ${revision}\n`);
+    for (const note of notes) terminal.write(`note: ${note}\n`);
+  },
+};
+
 export const snapshot: CommandGroup<UtlContext> = {
   summary: 'Checks and restores snapshot files',
   options: [],
-  commands: { restore, status },
+  commands: { restore, salvage, status },
 };

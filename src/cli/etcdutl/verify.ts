@@ -1,5 +1,7 @@
 import { asError } from '../../base/errors.js';
 import { verifyStore } from '../../server/restore/index.js';
+import { salvageCommand } from '../../server/restore/snapshot-file.js';
+import { damageBehind } from '../../storage/backend/index.js';
 import { UsageError } from '../framework/arguments.js';
 import type { Command } from '../framework/command.js';
 import { CommandError, EXIT } from '../framework/exit.js';
@@ -21,7 +23,10 @@ export const verify: Command<UtlContext> = {
         [tables, sizeBytes] = [tables + 1, checkedBytes];
       }
     } catch (error) {
-      throw new CommandError(EXIT.error, asError(error).message);
+      const advice = damageBehind(error)
+        ? `\nA start repairs it from the log, another member or the backup. Without these, run: ${salvageCommand(options.text('data-dir'))}`
+        : '';
+      throw new CommandError(EXIT.error, asError(error).message + advice);
     } finally {
       bar.finish();
     }

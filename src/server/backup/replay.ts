@@ -100,6 +100,11 @@ export class Replay {
     return this.#state.backend.consistentIndex;
   }
 
+  /** Its term; 0 if the store does not tell. */
+  get term(): number {
+    return this.#state.backend.consistentTerm;
+  }
+
   /** The newest revision. */
   get revision(): number {
     return this.#state.store.revision;

@@ -1,5 +1,7 @@
 import { createHash } from 'node:crypto';
-import { basename, dirname, join, resolve } from 'node:path';
+import { join, resolve } from 'node:path';
+import { DATABASE, memberLayoutOf } from '../../base/layout.js';
+import { shellLine } from '../../base/shell-line.js';
 import { type BoltBucket, BoltFile } from '../../storage/bolt/index.js';
 import type { Disk, DiskFile } from '../../storage/disk.js';
 import { RestoreError } from '../start/directory/errors.js';
@@ -96,22 +98,36 @@ export class SnapshotFile {
   }
 }
 
-const CURRENT_DATA =
-  'For its current data, run "etcdctl snapshot save"; if it is stopped, run ' +
-  '"etcdutl migrate --to etcd" and take member/snap/db of the new directory';
+export const salvageCommand = (folder: string): string =>
+  shellLine('etcdutl', 'snapshot', 'salvage', 'salvaged.db', `--data-dir=${folder}`);
 
-/** Scripts for etcd take `member/snap/db` for a member's data, which kvorum keeps elsewhere. */
+/**
+ * Scripts for etcd take `member/snap/db` for a member's data, which kvorum keeps elsewhere. Returns the
+ * member's folder if `path` is such a file.
+ */
+export async function memberBehind(
+  path: string,
+  disk: Pick<Disk, 'open' | 'exists'>,
+): Promise<string | undefined> {
+  const { memberFolder, snapFolder, backendPath } = memberLayoutOf(resolve(path, '../..'));
+  if (resolve(path) !== join(snapFolder, DATABASE)) return undefined;
+  return (await disk.exists(backendPath)) || (await isMarker(path, disk))
+    ? memberFolder
+    : undefined;
+}
+
 async function refuseStandIn(path: string, disk: Pick<Disk, 'open' | 'exists'>): Promise<void> {
+  const folder = await memberBehind(path, disk);
+  const advice =
+    folder === undefined
+      ? `With the member's data directory as DIR, run: ${salvageCommand('DIR')}`
+      : `For a snapshot of its current data, run: ${salvageCommand(folder)}`;
   if (await isMarker(path, disk)) {
-    throw new RestoreError(
-      `${path} only marks a member of kvorum, and has no data. ${CURRENT_DATA}`,
-    );
+    throw new RestoreError(`${path} only marks a member of kvorum, and has no data. ${advice}`);
   }
-  const folder = dirname(resolve(path));
-  if (basename(path) !== 'db' || basename(folder) !== 'snap') return;
-  if (!(await disk.exists(join(dirname(folder), 'backend')))) return;
+  if (folder === undefined) return;
   throw new RestoreError(
-    `${path} lacks what kvorum has written since it took this member over. ${CURRENT_DATA}. ` +
-      'To use the file as etcd left it, copy it to another folder',
+    `${path} lacks what kvorum has written since it took this member over. ` +
+      `To use the file as etcd left it, copy it to another folder. ${advice}`,
   );
 }

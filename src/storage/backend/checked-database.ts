@@ -26,7 +26,7 @@ const KEY_PREFIX = BUCKET_PREFIXES.key;
 export const SMALL_BUCKETS = BUCKET_NAMES.filter((bucket) => bucket !== 'key');
 
 /** The exclusive or of the checksums of all records in the small buckets. */
-const SUM_KEY = localKey('sum');
+export const SUM_KEY = localKey('sum');
 /**
  * Exists in stores that an earlier format has written. Its value is the key from which on records of the
  * key bucket may lack their checksum; it is empty when none does.

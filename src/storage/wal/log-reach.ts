@@ -8,7 +8,7 @@ import { listSegments } from './segments.js';
 import { decodeWalSnapshot } from './wal-snapshot.js';
 
 /** The term of the snapshot with which a restore ends. The entries before it do not lead to it. */
-const RESTORED_TERM = 1;
+export const RESTORED_TERM = 1;
 
 /** How far back the files of a log have all entries, whatever snapshots they record. */
 export interface LogReach {

@@ -11,7 +11,7 @@ import type { Segment } from './segments.js';
  * event loop takes a few milliseconds.
  */
 const CHUNK_BYTES = 512 * 1024;
-const FRAME_BYTES = 8;
+export const FRAME_BYTES = 8;
 const SECTOR_BYTES = 512;
 /** The first record of a segment, with its frame. */
 const CRC_RECORD_BYTES = 16;
@@ -302,7 +302,7 @@ interface RecordHead {
 /**
  * The fields of a record before its data, and the position of the data; undefined if this is not a record.
  */
-function readHead(bytes: Uint8Array, start: number, end: number): RecordHead | undefined {
+export function readHead(bytes: Uint8Array, start: number, end: number): RecordHead | undefined {
   const fields = new ProtoReader(bytes, start, end);
   try {
     if (fields.tag() !== 0x08) return undefined;

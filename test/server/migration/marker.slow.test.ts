@@ -24,7 +24,7 @@ const newPath = (t: TestContext): string => join(temporaryFolder(t), 'new');
 const restore = (file: string, target: string) =>
   etcdutl('snapshot', 'restore', file, '--skip-hash-check', `--data-dir=${target}`);
 
-test('a member has the file, and nobody starts or restores from it', async (t) => {
+test('a member has the file, and no etcd starts or restores from it', async (t) => {
   const program = oracleServer() ?? assert.fail('etcd is not on PATH (package etcd-server)');
   const member = await startMember(t);
   const { dataFolder } = member;
@@ -37,9 +37,11 @@ test('a member has the file, and nobody starts or restores from it', async (t) =
   ]);
   assert.notEqual(stock.exitCode, 0);
   const target = newPath(t);
-  const own = await restore(path, target);
+  const copy = newPath(t);
+  cpSync(path, copy);
+  const own = await restore(copy, target);
   assert.equal(own.exitCode, 1);
-  assert.match(own.stderr, /only marks a member of kvorum.*etcdctl snapshot save/);
+  assert.match(own.stderr, /only marks a member of kvorum.*etcdutl snapshot salvage/);
   assert.ok(!existsSync(target));
   const check = checkMigration({ dataDir: dataFolder, walDir: '' }, TOOLS);
   await assert.rejects(check, /contains no data of etcd/);
@@ -52,9 +54,14 @@ test('the database of an etcd is refused after a take-over, but a copy is restor
   unpackRecorded('3.7.1', dataDir);
   const path = databaseIn(dataDir);
   assert.equal((await etcdutl('snapshot', 'status', path)).exitCode, 0);
+  const salvaged = await etcdutl('snapshot', 'salvage', newPath(t), `--data-dir=${dataDir}`);
+  assert.match(salvaged.stdout, /holds all of revision \d\d+\n$/);
   await closeMember(await openMember(dataDir));
   const [copy, target] = [newPath(t), newPath(t)];
-  for (const refused of [await restore(path, target), await etcdutl('hashkv', path)]) {
+  for (const refused of [
+    await etcdutl('snapshot', 'status', path),
+    await etcdutl('hashkv', path),
+  ]) {
     assert.equal(refused.exitCode, 1);
     assert.match(refused.stderr, /lacks what kvorum has written since/);
   }

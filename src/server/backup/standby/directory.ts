@@ -68,14 +68,12 @@ export class StandbyDirectory {
     const { disk } = this.#dependencies;
     const isUsable =
       !(await disk.exists(layoutOf(this.dataDir).memberFolder)) &&
-      ((await this.checkCreated()) ||
+      ((await disk.exists(this.folder)) ||
         (await isVacant({ dataDir: this.dataDir, walDir: '' }, disk)));
     if (isUsable) return;
-    throw new BackupError(`data-dir ${JSON.stringify(this.dataDir)} is not empty, and no standby`);
-  }
-
-  checkCreated(): Promise<boolean> {
-    return this.#dependencies.disk.exists(this.folder);
+    throw new BackupError(
+      `data-dir ${JSON.stringify(this.dataDir)} is not empty, and no standby: name another --data-dir`,
+    );
   }
 
   async create(): Promise<void> {

@@ -5,6 +5,7 @@ import { errorText } from '../../../base/errors.js';
 import { shellLine } from '../../../base/shell-line.js';
 import { damageBehind } from '../../../storage/backend/index.js';
 import { writeSmallFile } from '../../../storage/write-blocks.js';
+import { salvageCommand } from '../../restore/snapshot-file.js';
 import { type Founding, type FoundingOptions, foundingOf } from '../../start/directory/founding.js';
 import { LOST_AND_FOUND, NewMember, type Targets } from '../../start/directory/new-member.js';
 import { refoundStore } from '../../start/directory/refound.js';
@@ -150,21 +151,13 @@ async function readProgress(
   if (cluster !== undefined) return { cluster, cursor: '' };
   if ((await directory.listStores()).length > 0)
     throw beyondRepair(directory, 'its history is not there');
-  const target = (await directory.checkCreated()) ? join(dataDir, 'restored') : dataDir;
-  const restore = shellLine('etcdutl', 'backup', 'restore', storage.url, `--data-dir=${target}`);
+  const restore = shellLine('etcdutl', 'backup', 'restore', storage.url, `--data-dir=${dataDir}`);
   throw new BackupError(`${dataDir} has no store of "backup follow". Run: ${restore}`);
 }
 
 function beyondRepair({ dataDir }: StandbyDirectory, reason: string): BackupError {
-  const salvage = shellLine(
-    'etcdutl',
-    'snapshot',
-    'salvage',
-    'salvaged.db',
-    `--data-dir=${dataDir}`,
-  );
   return new BackupError(
-    `the standby is damaged, and the backup cannot repair it: ${reason}. To save what is readable, run: ${salvage}`,
+    `the standby is damaged, and the backup cannot repair it: ${reason}. To save what is readable, run: ${salvageCommand(dataDir)}`,
   );
 }
 

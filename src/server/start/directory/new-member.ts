@@ -5,9 +5,11 @@ import {
   MEMBER_FOLDER,
   type MemberLayout,
   memberLayoutOf,
+  STANDBY_FOLDER,
   UNFINISHED_FOR_ETCD,
   UNFINISHED_MEMBER,
 } from '../../../base/layout.js';
+import { shellLine } from '../../../base/shell-line.js';
 import type { Disk } from '../../../storage/disk.js';
 import { makeFolder } from '../../../storage/make-folder.js';
 import { RestoreError } from './errors.js';
@@ -44,10 +46,23 @@ export async function checkRestoreTargets(
   disk: Disk,
 ): Promise<void> {
   if (!(await isVacant({ dataDir, walDir }, disk).catch(() => false))) {
-    throw new RestoreError(`data-dir ${JSON.stringify(dataDir)} not empty or could not be read`);
+    const refusal = `data-dir ${JSON.stringify(dataDir)} not empty or could not be read`;
+    throw new RestoreError(refusal + (await vacatingAdvice(dataDir, disk)));
   }
   if (walDir === '') return;
   await checkWalDir(walDir, disk, await disk.exists(join(dataDir, UNFINISHED_MEMBER)));
+}
+
+async function vacatingAdvice(dataDir: string, disk: Disk): Promise<string> {
+  const names = await contentOf(dataDir, disk).catch((): string[] => []);
+  const [only, ...others] = names.filter(
+    (name) => name !== UNFINISHED_MEMBER && !name.startsWith(DAMAGED_MEMBER),
+  );
+  if (others.length > 0 || (only !== MEMBER_FOLDER && only !== STANDBY_FOLDER)) return '';
+  let number = 1;
+  while (names.includes(DAMAGED_MEMBER + number)) number++;
+  const move = shellLine('mv', join(dataDir, only), join(dataDir, DAMAGED_MEMBER + number));
+  return `. To set its ${only} aside, stop that, and run: ${move}`;
 }
 
 /**

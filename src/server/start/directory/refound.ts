@@ -16,7 +16,7 @@ import { FOUNDING_TERM, restoredIndex, writeFoundingLog } from './founding-log.j
 import { writeMarker } from './member-marker.js';
 import type { NewMember } from './new-member.js';
 
-const SCHEDULED_COMPACTION_KEY = Buffer.from('scheduledCompactRev');
+export const SCHEDULED_COMPACTION_KEY = Buffer.from('scheduledCompactRev');
 const CLUSTER_VERSION_KEY = Buffer.from('clusterVersion');
 
 /** The content of `descentFile` until the member has a history in a backup. */
@@ -60,14 +60,14 @@ export async function refoundStore(
       'bump-amount': revisionBump,
       'new-latest-revision': revision + revisionBump,
     });
-    await change(backendPath, dependencies, (backend) => {
+    await changeStore(backendPath, dependencies, (backend) => {
       // The store counts each put as a new record.
       if (backend.getSync(Bucket.key, raised) === undefined)
         backend.put(Bucket.key, raised, Buffer.alloc(0));
     });
     await options.whenRaised?.();
   }
-  const clusterVersion = await change(backendPath, dependencies, async (backend) => {
+  const clusterVersion = await changeStore(backendPath, dependencies, async (backend) => {
     await replaceMembers(backend, cluster);
     if (revisionBump > 0) backend.put(Bucket.meta, SCHEDULED_COMPACTION_KEY, raised);
     backend.closeEntry(restoredIndex(cluster), FOUNDING_TERM);
@@ -86,7 +86,8 @@ export async function refoundStore(
   }
 }
 
-async function change<Result>(
+/** Opens a store for one durable change. */
+export async function changeStore<Result>(
   path: string,
   dependencies: RefoundDependencies,
   write: (backend: Backend) => Result | Promise<Result>,

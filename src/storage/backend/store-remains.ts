@@ -1,0 +1,204 @@
+import { join } from 'node:path';
+import type { Backend } from './backend.js';
+import {
+  BUCKET_NAMES,
+  BUCKET_PREFIXES,
+  Bucket,
+  type BucketName,
+  CONSISTENT_INDEX_KEY,
+  LIVE_KEY,
+  LOCAL_PREFIX,
+  localKey,
+  TERM_KEY,
+} from './buckets.js';
+import { BARE_FROM_KEY, SUM_KEY } from './checked-database.js';
+import { type DatabaseDependencies, hasDatabases } from './database.js';
+import { BackendFormatError } from './errors.js';
+import { DATA_FORMAT, FORMAT_KEY } from './format.js';
+import { DatabaseRemains, type FoundWrite } from './leveldb/remains.js';
+import { decodeNumber } from './numbers.js';
+import {
+  HEADER_BYTES,
+  hasChecksum,
+  isBare,
+  RecordChecksums,
+  storedChecksum,
+} from './record-checksum.js';
+
+const KEY_PREFIX = BUCKET_PREFIXES.key;
+const metaKey = (key: Buffer): Buffer => Buffer.concat([Buffer.from([BUCKET_PREFIXES.meta]), key]);
+
+/** A write whose value is verified, and without its header. */
+interface Verified extends FoundWrite {
+  readonly checksum: number;
+}
+
+/**
+ * The records that can still be read in the folder of a backend. The totals that each batch stores
+ * (`checked-database.ts`) tell whether they are all of one state. An object is read once.
+ */
+export class StoreRemains {
+  readonly #path: string;
+  readonly #dependencies: DatabaseDependencies;
+  readonly #files: DatabaseRemains;
+  readonly #checksums = new RecordChecksums();
+  /** The newest write of each key outside the key bucket. A member has these in memory too. */
+  readonly #small = new Map<string, Verified>();
+  #newest: Verified | undefined;
+  #lastSequence = 0;
+  #count = 0;
+  #target: Backend | undefined;
+
+  /** For `isStrict`, see {@link DatabaseRemains}. */
+  constructor(path: string, isStrict: boolean, dependencies: DatabaseDependencies) {
+    this.#path = path;
+    this.#dependencies = dependencies;
+    this.#files = new DatabaseRemains(dependencies.disk, path, isStrict);
+  }
+
+  get damagedFiles(): string[] {
+    return [...this.#files.damagedFiles].map((name) => join(this.#path, name));
+  }
+
+  /** The last entry that is known to be applied. */
+  get index(): number {
+    return this.#number(metaKey(CONSISTENT_INDEX_KEY));
+  }
+
+  /** That of the newest record; 0 if there is none. */
+  get revision(): number {
+    return decodeNumber(this.#newest?.key.subarray(1, 9));
+  }
+
+  /** Whether records are newer than {@link index}, so that the log would apply them twice. */
+  get isAheadOfIndex(): boolean {
+    return (
+      (this.#newest?.sequence ?? -1) > (this.#get(metaKey(CONSISTENT_INDEX_KEY))?.sequence ?? -1)
+    );
+  }
+
+  /** How many records of keys were not copied; negative if there are more than were counted. */
+  get missingRecords(): number {
+    return this.#number(localKey(LIVE_KEY)) - this.#count;
+  }
+
+  /** A lost deletion can make up for a lost record in their number, but hardly in their size. */
+  get hasRightSize(): boolean {
+    const hasLostNothing =
+      !this.#files.hasGap && this.damagedFiles.every((path) => path.endsWith('.log'));
+    return (
+      hasLostNothing ||
+      this.#target?.liveBytes === decodeNumber(this.#get(localKey(LIVE_KEY))?.value?.subarray(8))
+    );
+  }
+
+  get areSmallBucketsWhole(): boolean {
+    let sum = this.#get(SUM_KEY)?.value?.readInt32LE() ?? 0;
+    for (const { key, checksum } of this.#small.values()) if (bucketOf(key)) sum ^= checksum;
+    return sum === 0 && this.index > 0;
+  }
+
+  /** Whether the copy is exactly the state after {@link index}. */
+  get isWhole(): boolean {
+    // Earlier formats have not counted exactly.
+    const isCounted = this.#get(SUM_KEY) !== undefined && this.#get(BARE_FROM_KEY) === undefined;
+    const hasAllKeys = this.missingRecords === 0 || (!isCounted && this.damagedFiles.length === 0);
+    return hasAllKeys && this.hasRightSize && this.areSmallBucketsWhole && !this.#files.hasGap;
+  }
+
+  /**
+   * Reads all files, and copies the records to `target`, if there is one. It must be empty.
+   * @throws BackendFormatError
+   */
+  async read(target?: Backend): Promise<void> {
+    this.#target = target;
+    for await (const writes of this.#writes()) {
+      for (const write of writes.flatMap((found) => this.#verified(found) ?? [])) {
+        this.#lastSequence = Math.max(this.#lastSequence, write.sequence);
+        if (write.key[0] !== KEY_PREFIX) this.#takeSmall(write);
+        else if (write.value !== undefined) this.#takeRecord(write, write.value, target);
+      }
+      target?.closeGroup();
+      await target?.whenNotFull();
+    }
+    if (this.#number(FORMAT_KEY) > DATA_FORMAT) {
+      throw new BackendFormatError(
+        `${this.#path} is of a later kvorum: run the command with that one`,
+      );
+    }
+    if (target === undefined) return;
+    await this.#removeCompacted(target);
+    for (const { key, value } of this.#small.values()) {
+      const bucket = bucketOf(key);
+      if (bucket !== undefined && value !== undefined) target.put(bucket, key.subarray(1), value);
+    }
+    target.closeEntry(this.index, this.#number(metaKey(TERM_KEY)));
+  }
+
+  async *#writes(): AsyncGenerator<readonly FoundWrite[]> {
+    const { disk } = this.#dependencies;
+    if (!(await disk.exists(this.#path))) return;
+    if (!hasDatabases(disk)) return yield* this.#files.writes();
+    // Such a database has no files.
+    const options = { path: this.#path, cacheSizeBytes: 0 };
+    const database = await disk.openDatabase(options, this.#dependencies).catch(() => undefined);
+    const view = database?.view({ gte: Buffer.alloc(1), lt: Buffer.from([LOCAL_PREFIX + 1]) });
+    const pairs = await view?.nextv(Number.MAX_SAFE_INTEGER).finally(() => database?.close());
+    yield pairs?.map(([key, value]) => ({ key, value, sequence: 0, isSound: false })) ?? [];
+  }
+
+  #verified(write: FoundWrite): Verified | undefined {
+    const { key, value, isSound } = write;
+    if (value !== undefined && this.#checksums.holds(key[0] ?? 0, key, 1, value, 0, value.length)) {
+      return { ...write, value: value.subarray(HEADER_BYTES), checksum: storedChecksum(value) };
+    }
+    const isPlain =
+      value === undefined || (key[0] === KEY_PREFIX ? isBare(value) : !hasChecksum(value));
+    return isSound && isPlain ? { ...write, checksum: 0 } : undefined;
+  }
+
+  #takeSmall(write: Verified): void {
+    if (write.sequence < (this.#get(write.key)?.sequence ?? 0)) return;
+    // A view would keep its part of the file in memory.
+    this.#small.set(write.key.toString('latin1'), {
+      ...write,
+      value: write.value && Buffer.from(write.value),
+    });
+  }
+
+  #takeRecord(write: Verified, value: Buffer, target: Backend | undefined): void {
+    if (this.#newest === undefined || write.key.compare(this.#newest.key) > 0) this.#newest = write;
+    const key = write.key.subarray(1);
+    if (target === undefined || target.getSync(Bucket.key, key) !== undefined) return;
+    target.put(Bucket.key, key, value);
+    this.#count++;
+  }
+
+  /** A revision is never written after its deletion, so the order of the files does not matter. */
+  async #removeCompacted(target: Backend): Promise<void> {
+    for await (const writes of this.#writes()) {
+      for (const [at, { key, value, sequence, isSound }] of writes.entries()) {
+        if (key[0] !== KEY_PREFIX || value !== undefined || sequence > this.#lastSequence) continue;
+        // In a damaged block, the record that follows its deletion confirms the key.
+        if (!isSound && !writes[at + 1]?.key.equals(key)) continue;
+        const stored = target.getSync(Bucket.key, key.subarray(1));
+        if (stored === undefined) continue;
+        target.delete(Bucket.key, key.subarray(1), stored.length);
+        this.#count--;
+      }
+      target.closeGroup();
+      await target.whenNotFull();
+    }
+  }
+
+  #get(key: Buffer): Verified | undefined {
+    return this.#small.get(key.toString('latin1'));
+  }
+
+  #number(key: Buffer): number {
+    return decodeNumber(this.#get(key)?.value?.subarray(0, 8));
+  }
+}
+
+const bucketOf = (key: Buffer): BucketName | undefined =>
+  BUCKET_NAMES.find((name) => BUCKET_PREFIXES[name] === key[0]);

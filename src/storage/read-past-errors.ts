@@ -1,0 +1,34 @@
+import { type Disk, hasCode, readFully } from './disk.js';
+
+const PAGE_BYTES = 4096;
+
+/** Whether the data is gone, so that another attempt would not bring it either. */
+export const isUnreadable = (error: unknown): boolean =>
+  hasCode(error, 'EIO') || hasCode(error, 'ENOENT');
+
+/** Yields a file in new buffers of `chunkBytes`, with zeros for the pages that the disk cannot read. */
+export async function* readPastErrors(
+  disk: Disk,
+  path: string,
+  chunkBytes: number,
+): AsyncGenerator<Buffer> {
+  const file = await disk.open(path, 'read');
+  const read = (target: Buffer, position: number): Promise<number | undefined> =>
+    readFully(file, target, position).catch((error: unknown) => {
+      if (!isUnreadable(error)) throw error;
+      return undefined;
+    });
+  try {
+    const sizeBytes = await file.sizeBytes();
+    for (let position = 0; position < sizeBytes; position += chunkBytes) {
+      const chunk = Buffer.alloc(Math.min(chunkBytes, sizeBytes - position));
+      if ((await read(chunk, position)) === undefined) {
+        for (let at = 0; at < chunk.length; at += PAGE_BYTES)
+          await read(chunk.subarray(at, at + PAGE_BYTES), position + at);
+      }
+      yield chunk;
+    }
+  } finally {
+    await file.close();
+  }
+}

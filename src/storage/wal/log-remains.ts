@@ -1,0 +1,164 @@
+import { crc32c } from '../../base/crc32c.js';
+import { ProtoReader, WireError } from '../../proto/wire.js';
+import type { Disk } from '../disk.js';
+import {
+  decodeEntry,
+  decodeHardState,
+  ENTRY_CONF_CHANGE_V2,
+  type LogEntry,
+} from '../raft-codec.js';
+import { isUnreadable, readPastErrors } from '../read-past-errors.js';
+import { RESTORED_TERM } from './log-reach.js';
+import { RECORD_CRC, RECORD_ENTRY, RECORD_SNAPSHOT, RECORD_STATE } from './record-encoder.js';
+import { FRAME_BYTES, readHead } from './record-reader.js';
+import { listSegments, type Segment } from './segments.js';
+import { readSyncMark } from './sync-mark.js';
+import { decodeWalSnapshot } from './wal-snapshot.js';
+
+/** A segment is read at once. It has 64 MB and its last write. */
+const CHUNK_BYTES = 1 << 30;
+
+/** Entries of one term that follow each other. */
+interface Run {
+  readonly first: number;
+  last: number;
+  readonly term: number;
+}
+
+/**
+ * The entries that can still be read in a log, also behind damage. Later records replace earlier ones, so
+ * the files are read twice: for the term of each entry, and then for the entries. It changes nothing.
+ */
+export class LogRemains {
+  readonly #disk: Disk;
+  readonly #segments: readonly Segment[];
+  readonly #runs: Run[] = [];
+  #end = { sequence: 0, offset: 0 };
+  /** A snapshot of a leader, and what was committed before it. */
+  #offered: { readonly index: number; readonly commit: number } | undefined;
+  readonly damagedFiles = new Set<string>();
+  commit = 0;
+  /** Its entries follow a restored store, not an empty one. */
+  isRestored = false;
+  /** It has been durable beyond its last readable record. */
+  isCutShort = false;
+
+  private constructor(disk: Disk, segments: readonly Segment[]) {
+    this.#disk = disk;
+    this.#segments = segments;
+  }
+
+  static async read(disk: Disk, directory: string): Promise<LogRemains> {
+    const mark = await readSyncMark(disk, directory).catch(() => undefined);
+    const log = new LogRemains(disk, await listSegments(disk, directory));
+    for await (const records of log.#files())
+      for (const [type, fields] of records) log.#take(type, fields);
+    log.isCutShort = mark?.isAfter(log.#end.sequence, log.#end.offset) ?? false;
+    return log;
+  }
+
+  /** 0 if it has no entry. */
+  get lastIndex(): number {
+    return this.#runs.at(-1)?.last ?? 0;
+  }
+
+  /** Undefined if it lacks the entry. */
+  termOf(index: number): number | undefined {
+    const run = this.#runs.findLast(({ first }) => first <= index);
+    return run !== undefined && index <= run.last ? run.term : undefined;
+  }
+
+  /** Ascending; there may be gaps. */
+  async *entriesAfter(index: number): AsyncGenerator<LogEntry> {
+    let last = index;
+    if (last >= this.lastIndex) return;
+    for await (const records of this.#files()) {
+      for (const [type, fields] of records) {
+        if (type !== RECORD_ENTRY) continue;
+        const entry = decodeEntry(fields);
+        if (entry.index <= last || entry.term !== this.termOf(entry.index)) continue;
+        last = entry.index;
+        yield entry;
+      }
+    }
+  }
+
+  #take(type: number, fields: ProtoReader): void {
+    if (type === RECORD_STATE) {
+      this.commit = decodeHardState(fields).commit;
+      // The snapshot has replaced entries that were never committed.
+      if (this.#offered && this.commit >= this.#offered.index) this.#cutAfter(this.#offered.commit);
+    } else if (type === RECORD_SNAPSHOT) {
+      const { index, term } = decodeWalSnapshot(fields);
+      this.isRestored ||= term === RESTORED_TERM;
+      if (index > this.commit && this.termOf(index) !== term)
+        this.#offered = { index, commit: this.commit };
+    } else if (type === RECORD_ENTRY) {
+      const { index, term } = decodeEntry(fields);
+      this.#cutAfter(
+        this.#offered && index > this.#offered.index ? this.#offered.commit : index - 1,
+      );
+      const run = this.#runs.at(-1);
+      if (run?.term === term && run.last === index - 1) run.last = index;
+      else this.#runs.push({ first: index, last: index, term });
+    }
+  }
+
+  #cutAfter(index: number): void {
+    this.#offered = undefined;
+    while ((this.#runs.at(-1)?.first ?? -1) > index) this.#runs.pop();
+    const run = this.#runs.at(-1);
+    if (run !== undefined) run.last = Math.min(run.last, index);
+  }
+
+  async *#files(): AsyncGenerator<Iterable<[number, ProtoReader]>> {
+    for (const segment of this.#segments) {
+      try {
+        for await (const bytes of readPastErrors(this.#disk, segment.path, CHUNK_BYTES)) {
+          yield this.#recordsOf(segment, bytes);
+        }
+      } catch (error) {
+        if (!isUnreadable(error)) throw error;
+        this.damagedFiles.add(segment.path);
+      }
+    }
+  }
+
+  /** Each record stores the running checksum, so the one before it is enough to verify it. */
+  *#recordsOf({ path, sequence }: Segment, bytes: Buffer): Generator<[number, ProtoReader]> {
+    let crc = 0;
+    for (let start = FRAME_BYTES; start < bytes.length; start += FRAME_BYTES) {
+      const sizeBytes = bytes.readUInt32LE(start - FRAME_BYTES);
+      if (sizeBytes === 0) continue;
+      const end = start + sizeBytes;
+      const head = end <= bytes.length ? readHead(bytes, start, end) : undefined;
+      if (head?.dataEnd !== end) {
+        this.damagedFiles.add(path);
+        continue;
+      }
+      const { type, dataStart } = head;
+      const isSound = type === RECORD_CRC || crc32c(bytes, crc, dataStart, end) === head.crc;
+      crc = head.crc;
+      start = Math.ceil(end / FRAME_BYTES) * FRAME_BYTES;
+      if (isSound && hasShapeOf(type, bytes.subarray(dataStart, end))) {
+        this.#end = { sequence, offset: start };
+        yield [type, new ProtoReader(bytes, dataStart, end)];
+      } else this.damagedFiles.add(path);
+    }
+  }
+}
+
+/** No checksum covers the type of a record. */
+function hasShapeOf(type: number, data: Buffer): boolean {
+  const fields = new ProtoReader(data);
+  try {
+    if (type === RECORD_STATE) decodeHardState(fields);
+    if (type === RECORD_SNAPSHOT) decodeWalSnapshot(fields);
+    if (type !== RECORD_ENTRY) return true;
+    const entry = decodeEntry(fields);
+    return entry.index > 0 && entry.term > 0 && entry.type <= ENTRY_CONF_CHANGE_V2;
+  } catch (error) {
+    if (error instanceof WireError) return false;
+    throw error;
+  }
+}
