@@ -109,7 +109,7 @@ for (const [name, command] of [
       const volume = newVolume(t);
       await command(volume, readOnlyAround([volume]));
       assert.deepEqual(readdirSync(volume), [LOST, 'member']);
-      const parts = command === forEtcd ? ['snap', 'wal'] : ['backend', 'snap', 'wal'];
+      const parts = command === forEtcd ? ['snap', 'wal'] : ['backend', 'descent', 'snap', 'wal'];
       assert.deepEqual(readdirSync(join(volume, 'member')), parts);
       assert.equal(await savedValue(t, volume), 'saved\n');
     });
