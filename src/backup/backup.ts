@@ -1,6 +1,7 @@
 import type { Clock } from '../base/clock.js';
 import { errorText } from '../base/errors.js';
 import type { LogFields, Logger } from '../base/logger.js';
+import { Scope } from '../base/scope.js';
 import { BaseWriter } from './base-writer.js';
 import { ChainChecker } from './chain-checker.js';
 import { HistoryFinder } from './history-finder.js';
@@ -77,6 +78,7 @@ interface Jobs {
  */
 export class Backup {
   readonly #dependencies: BackupDependencies;
+  readonly #scope: Scope;
   readonly #known: KnownPieces;
   readonly #jobs: Jobs;
   /** Since when the newest entries have had no base, so that they cannot be restored. */
@@ -84,17 +86,16 @@ export class Backup {
   #failure: string | undefined;
   #failures = 0;
   #quietUntilMs = Number.NEGATIVE_INFINITY;
-  #cancelMarks: (() => void) | undefined;
   #running: Promise<void> | undefined;
-  #isStopping = false;
-  #wake: () => void = () => {};
+  #stopping: Promise<void> | undefined;
 
   constructor(options: BackupOptions, dependencies: BackupDependencies) {
     this.#dependencies = dependencies;
+    this.#scope = new Scope(dependencies.clock);
     this.#known = new KnownPieces({ ...dependencies, cluster: dependencies.source.cluster });
     const recorder = new Recorder(dependencies);
     const lineage = new Lineage({ ...dependencies, known: this.#known });
-    const shared = { ...dependencies, known: this.#known, recorder, lineage };
+    const shared = { ...dependencies, known: this.#known, recorder, lineage, clock: this.#scope };
     const segments = new SegmentWriter(shared);
     this.#jobs = {
       recorder,
@@ -108,24 +109,26 @@ export class Backup {
 
   start(): void {
     this.#jobs.recorder.start();
-    this.#cancelMarks = this.#dependencies.clock.setInterval(() => this.#mark(), MARK_INTERVAL_MS);
+    this.#scope.setInterval(() => this.#mark(), MARK_INTERVAL_MS);
     this.#running = this.#run();
   }
 
   /** Saves what is left, if that can be done soon. The member must not be stopped before. */
-  async stop(): Promise<void> {
+  stop(): Promise<void> {
+    this.#stopping ??= this.#stop();
+    return this.#stopping;
+  }
+
+  async #stop(): Promise<void> {
     const { clock, storage } = this.#dependencies;
-    const { segments, bases, checker } = this.#jobs;
-    this.#cancelMarks?.();
-    this.#isStopping = true;
-    this.#wake();
-    checker.stop();
-    let cancel = (): void => {};
-    const late = new Promise<void>((resolve) => {
-      cancel = clock.setTimeout(resolve, STOP_MS);
-    });
-    await Promise.race([Promise.all([this.#running, bases.stop()]), late]);
-    cancel();
+    const { segments, bases } = this.#jobs;
+    this.#scope.close();
+    const grace = new Scope(clock);
+    await Promise.race([
+      Promise.all([this.#running, bases.whenIdle()]),
+      grace.sleep(STOP_MS).catch(() => {}),
+    ]);
+    grace.close();
     segments.releaseEntries();
     // A write may not come back. Nobody reads the base for it any more.
     await bases.closeImage();
@@ -203,9 +206,9 @@ export class Backup {
 
   async #run(): Promise<void> {
     const { segments, finder } = this.#jobs;
-    while (!this.#isStopping) {
+    while (!this.#scope.isClosed) {
       const isWell = await this.#attempt(() => this.#turn());
-      await this.#pause(isWell ? POLL_INTERVAL_MS : RETRY_MS);
+      await this.#scope.sleep(isWell ? POLL_INTERVAL_MS : RETRY_MS).catch(() => {});
     }
     // With several members, another one continues.
     const isLast = this.#dependencies.source.isAlone && segments.hasPosition;
@@ -238,17 +241,6 @@ export class Backup {
       !source.isAlone && clock.unixMs() < (this.#known.lastSegment?.unixMs ?? 0);
     const dueMs = patienceMs + (isClockBehind ? CLOCK_BEHIND_DELAY_MS : 0);
     if (recorder.unsavedMs >= dueMs) await segments.writeAll();
-  }
-
-  async #pause(durationMs: number): Promise<void> {
-    if (this.#isStopping) return;
-    await new Promise<void>((resolve) => {
-      const cancel = this.#dependencies.clock.setTimeout(resolve, durationMs);
-      this.#wake = () => {
-        cancel();
-        resolve();
-      };
-    });
   }
 
   /** Returns whether the work succeeded. Failures are logged from time to time. */

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
-import type { Clock } from '../base/clock.js';
 import { errorText } from '../base/errors.js';
 import type { Logger } from '../base/logger.js';
+import { type BackOff, backOffMs, type Scope } from '../base/scope.js';
 import { expiredFiles, type RetentionOptions } from './expired.js';
 import type { KnownPieces } from './known-pieces.js';
 import type { Lineage } from './lineage.js';
@@ -24,13 +24,11 @@ const BYTES_PER_MS = 64_000;
  * this size.
  */
 const MIN_SEGMENT_BYTES = 64 << 20;
-const FIRST_RETRY_MS = 2000;
-const MAX_RETRY_MS = 30_000;
+const RETRY: BackOff = { firstMs: 2000, longestMs: 30_000 };
 /**
  * A storage that damages every base gets the next one after a pause, which doubles up to an hour.
  */
-const FIRST_REPAIR_PAUSE_MS = 10_000;
-const MAX_REPAIR_PAUSE_MS = 3_600_000;
+const REPAIR: BackOff = { firstMs: 10_000, longestMs: 3_600_000 };
 /**
  * If the storage takes nothing for this long, the base is given up: while it is open, no space is
  * freed in the store. On a slow line, a part of 16 MiB takes minutes. Also the interval at which
@@ -43,7 +41,8 @@ export interface BaseWriterDependencies {
   readonly source: Pick<BackupSource, 'cluster' | 'openBase'>;
   readonly known: KnownPieces;
   readonly lineage: Pick<Lineage, 'writeAgain'>;
-  readonly clock: Clock;
+  /** Its close cancels the current write. */
+  readonly clock: Scope;
   readonly logger: Logger;
 }
 
@@ -51,20 +50,18 @@ export interface BaseWriterDependencies {
 export class BaseWriter {
   readonly #options: RetentionOptions;
   readonly #dependencies: BaseWriterDependencies;
-  readonly #stopping = new AbortController();
   #saving: Promise<void> | undefined;
   #image: BaseImage | undefined;
   /** When the storage last took something of the base. */
   #takenMs = 0;
   #notBeforeMs = Number.NEGATIVE_INFINITY;
-  /** Doubled after each failure in a row. */
-  #retryMs = FIRST_RETRY_MS;
+  #failuresInRow = 0;
   /**
    * True at the start, because an earlier process may have been interrupted while deleting files.
    */
   #mustRemove = true;
-  /** When a base last replaced damage, and how long after that the next one may. */
-  #repair = { savedMs: Number.NEGATIVE_INFINITY, pauseMs: 0 };
+  /** When a base last replaced damage, and how many have in a row. */
+  #repair = { savedMs: Number.NEGATIVE_INFINITY, count: 0 };
   failure: string | undefined;
   failures = 0;
   writtenBytes = 0;
@@ -80,21 +77,20 @@ export class BaseWriter {
    */
   saveIfDue(): void {
     const { clock, logger, storage } = this.#dependencies;
-    if (this.#saving !== undefined || this.#stopping.signal.aborted) return;
+    if (this.#saving !== undefined || clock.isClosed) return;
     if (clock.nowMs() < this.#notBeforeMs) return;
     const isDue = this.#isDue();
     if (!isDue && !this.#mustRemove) return;
     this.#saving = (isDue ? this.#save() : this.#removeOld())
       .then(() => {
         this.failure = undefined;
-        this.#retryMs = FIRST_RETRY_MS;
+        this.#failuresInRow = 0;
       })
       .catch((error: unknown) => {
-        if (this.#stopping.signal.aborted) return;
+        if (clock.isClosed) return;
         this.failures++;
         this.failure = errorText(error);
-        this.#notBeforeMs = clock.nowMs() + this.#retryMs;
-        this.#retryMs = Math.min(2 * this.#retryMs, MAX_RETRY_MS);
+        this.#notBeforeMs = clock.nowMs() + backOffMs(RETRY, ++this.#failuresInRow);
         const fields = { url: storage.url, error: this.failure };
         const what = isDue ? 'save the whole store' : 'remove its old parts';
         logger.warn(`the backup could not ${what}`, fields);
@@ -104,9 +100,8 @@ export class BaseWriter {
       });
   }
 
-  /** Cancels the current write; resolves when it has ended. */
-  async stop(): Promise<void> {
-    this.#stopping.abort(new Error('the member stops'));
+  /** Resolves when the current write has ended. */
+  async whenIdle(): Promise<void> {
     await this.#saving;
   }
 
@@ -119,7 +114,8 @@ export class BaseWriter {
     const { clock, known } = this.#dependencies;
     const { base, lacksBase, damage, segmentBytes, lastSegment } = known;
     if (base === undefined || lacksBase) return true;
-    if (damage !== undefined) return clock.nowMs() >= this.#repair.savedMs + this.#repair.pauseMs;
+    if (damage !== undefined)
+      return clock.nowMs() >= this.#repair.savedMs + backOffMs(REPAIR, this.#repair.count);
     // Nothing was written since then: another base would be the same.
     if (lastSegment === undefined || lastSegment.index <= base.index) return false;
     // If the base is from the future, the clock was wrong when it was saved.
@@ -137,7 +133,7 @@ export class BaseWriter {
     this.#takenMs = clock.nowMs();
     const cancelWatch = clock.setInterval(() => this.#giveUpIfStalled(image), STALL_MS);
     try {
-      this.#stopping.signal.throwIfAborted();
+      clock.signal.throwIfAborted();
       const { index, revision } = image;
       // Restores use the last base of an index, whatever the clock of a damaged one said.
       const unixMs = Math.max(
@@ -166,9 +162,8 @@ export class BaseWriter {
 
   #noteRepair(): void {
     const savedMs = this.#dependencies.clock.nowMs();
-    const isAgain = savedMs - this.#repair.savedMs < 2 * MAX_REPAIR_PAUSE_MS;
-    const pauseMs = isAgain ? 2 * this.#repair.pauseMs : FIRST_REPAIR_PAUSE_MS;
-    this.#repair = { savedMs, pauseMs: Math.min(pauseMs, MAX_REPAIR_PAUSE_MS) };
+    const isAgain = savedMs - this.#repair.savedMs < 2 * REPAIR.longestMs;
+    this.#repair = { savedMs, count: isAgain ? this.#repair.count + 1 : 1 };
   }
 
   #giveUpIfStalled(image: BaseImage): void {
@@ -182,14 +177,13 @@ export class BaseWriter {
   /** The database and its digest, at limited speed. */
   async *#fileOf(image: BaseImage): AsyncGenerator<Buffer> {
     const { clock } = this.#dependencies;
-    const { signal } = this.#stopping;
     const digest = createHash('sha256');
     const startMs = clock.nowMs();
     let blocks: Buffer[] = [];
     let waitingBytes = 0;
     let writtenBytes = 0;
     const mustGoOn = (): void => {
-      signal.throwIfAborted();
+      clock.signal.throwIfAborted();
       if (this.#image !== image) throw new Error('the storage took nothing for too long');
       this.#takenMs = clock.nowMs();
     };
@@ -203,7 +197,7 @@ export class BaseWriter {
       blocks = [];
       waitingBytes = 0;
       const earlyMs = writtenBytes / BYTES_PER_MS - (clock.nowMs() - startMs);
-      if (earlyMs > 0) await new Promise<void>((resolve) => clock.setTimeout(resolve, earlyMs));
+      if (earlyMs > 0) await clock.sleep(earlyMs);
       mustGoOn();
     }
     mustGoOn();
@@ -219,7 +213,7 @@ export class BaseWriter {
     let files = 0;
     if (this.#options.retentionMs > 0) {
       for await (const names of expiredFiles(storage, source.cluster, clock, this.#options)) {
-        this.#stopping.signal.throwIfAborted();
+        clock.signal.throwIfAborted();
         await storage.remove(names);
         files += names.length;
         // The rest is removed after that base.

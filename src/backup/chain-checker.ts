@@ -87,11 +87,6 @@ export class ChainChecker {
     this.#reading.startIfDue(() => this.#readBack(chain), this.#done.read !== base.name);
   }
 
-  stop(): void {
-    this.#listing.stop();
-    this.#reading.stop();
-  }
-
   /** Both pieces were stored before the listing begins, so it must show them. */
   async #checkPresence(base: Piece, last: Piece): Promise<number> {
     const { source, known, recorder, clock, logger, storage } = this.#dependencies;
@@ -127,7 +122,7 @@ export class ChainChecker {
     const folder = `${base.cluster}/${base.history}`;
     this.#startAfter = after;
     for await (const piece of listPieces(storage, clock, folder, after)) {
-      this.#listing.throwIfStopped();
+      clock.signal.throwIfAborted();
       if (piece.name === base.name) hasBase = true;
       else if (piece.kind === 'segment' && piece.index > base.index) segments.add(piece);
       else {
@@ -142,7 +137,7 @@ export class ChainChecker {
   }
 
   async #readBack(chain: ListedChain): Promise<number> {
-    const { storage, known } = this.#dependencies;
+    const { storage, known, clock } = this.#dependencies;
     const { base } = chain;
     this.#done.read = base.name;
     await this.#recordHash(base);
@@ -150,13 +145,13 @@ export class ChainChecker {
     let readBytes = base.sizeBytes;
     try {
       for await (const block of readBaseFile(storage, base)) {
-        await this.#reading.pause(block.length / READ_BYTES_PER_MS);
+        await clock.sleep(block.length / READ_BYTES_PER_MS);
         if (known.base !== base) return 0;
       }
       for (piece of segmentsAfter(chain, base)) {
         await readSegment(storage, piece);
         readBytes += piece.sizeBytes;
-        await this.#reading.pause(Math.max(READ_MS_PER_FILE, piece.sizeBytes / READ_BYTES_PER_MS));
+        await clock.sleep(Math.max(READ_MS_PER_FILE, piece.sizeBytes / READ_BYTES_PER_MS));
         if (known.base !== base) return 0;
       }
     } catch (error) {
@@ -171,17 +166,17 @@ export class ChainChecker {
   }
 
   async #recordHash(base: Piece): Promise<void> {
-    const { storage, source, logger } = this.#dependencies;
+    const { storage, source, clock, logger } = this.#dependencies;
     const { index, revision } = source.position;
     const state = `${base.name} ${revision}`;
     if (index < base.index || state === this.#done.hashed) return;
     try {
       const hash = await source.hash();
-      this.#reading.throwIfStopped();
+      clock.signal.throwIfAborted();
       await writeHash(storage, base, { ...hash, index: source.position.index });
       this.#done.hashed = state;
     } catch (error) {
-      this.#reading.throwIfStopped();
+      clock.signal.throwIfAborted();
       // Restores do not need it.
       logger.warn('the backup could not record a hash of the store', { error: errorText(error) });
     }

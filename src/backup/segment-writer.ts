@@ -1,5 +1,5 @@
-import type { Clock } from '../base/clock.js';
 import type { Logger } from '../base/logger.js';
+import type { Scope } from '../base/scope.js';
 import type { KnownPieces } from './known-pieces.js';
 import { namedPiece, type Position } from './pieces.js';
 import type { Recorder } from './recorder.js';
@@ -17,7 +17,7 @@ export interface SegmentWriterDependencies {
   readonly source: BackupSource;
   readonly known: KnownPieces;
   readonly recorder: Recorder;
-  readonly clock: Clock;
+  readonly clock: Scope;
   readonly logger: Logger;
 }
 

@@ -608,3 +608,15 @@ test('several members that were off for a night have the same state at every tim
   const plan = await planRestore(storage, histories, { unixMs: offMs + 3 * 3_600_000 });
   assert.equal(plan.last?.index, index);
 });
+
+test('a stop leaves no timer, although the storage does not take the base', async () => {
+  const storage = new MemoryStorage();
+  storage.isHanging = true;
+  const log = new SharedLog('a');
+  const member = new SavedMember(storage, log);
+  await live([member], 3000, () => log.write());
+  await Promise.all([member.backup.stop(), live([member], 3000)]);
+  const left = [member.clock.timerCount, member.openBases];
+  storage.isHanging = false;
+  assert.deepEqual(left, [0, 0]);
+});

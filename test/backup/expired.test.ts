@@ -14,6 +14,7 @@ import { namedPiece, parsePiece } from '../../src/backup/pieces.js';
 import { EncryptedStorage } from '../../src/backup/storage/encrypted.js';
 import { systemClock } from '../../src/base/clock.js';
 import { silentLogger } from '../../src/base/logger.js';
+import { Scope } from '../../src/base/scope.js';
 import { until } from '../support/wait.js';
 import { HOUR_MS, midnightMs, positionAt, savedHours } from './saved-hours.js';
 import { MemoryStorage } from './saved-member.js';
@@ -45,7 +46,7 @@ test('only what no moment within the retention needs is removed', async () => {
 test('a member removes what has expired after its start', async () => {
   const storage = new MemoryStorage();
   await savedHours(storage, 10);
-  const clock = { ...systemClock, unixMs: () => midnightMs + 9 * HOUR_MS };
+  const clock = new Scope({ ...systemClock, unixMs: () => midnightMs + 9 * HOUR_MS });
   const known = new KnownPieces({ storage, cluster: 'c1', clock, logger: silentLogger });
   await known.refresh(async () => undefined);
   const openBase = (): never => assert.fail('no base is due');
@@ -63,7 +64,7 @@ test('a member removes what has expired after its start', async () => {
   const { size } = storage.files;
   writer.saveIfDue();
   await until(() => storage.files.size === size - 6);
-  await writer.stop();
+  await writer.whenIdle();
   assert.equal(writer.failure, undefined);
 });
 

@@ -1,6 +1,7 @@
 import { BackupError, WrongKeyError } from '../../../backup/index.js';
 import { sleep } from '../../../base/clock.js';
 import { errorText } from '../../../base/errors.js';
+import { type BackOff, backOffMs } from '../../../base/scope.js';
 import { StandbyDirectory } from './directory.js';
 import { type Limit, Standby, type StandbyDependencies, StandbyStoreError } from './standby.js';
 
@@ -8,10 +9,11 @@ import { type Limit, Standby, type StandbyDependencies, StandbyStoreError } from
 const POLL_MS = 1000;
 /** Interval of checks whether a promotion has begun or ended. */
 const WATCH_MS = 100;
-/** A base can be ahead of the segments for some seconds, and a new history is without one. */
-const STUCK_MS = 5000;
-/** Reading all names is expensive, so the pause between two attempts doubles up to this. */
-const MAX_STUCK_MS = 60_000;
+/**
+ * The pause before all names are read, which is expensive. A base can be ahead of the segments for some
+ * seconds, and a new history is without one.
+ */
+const STUCK: BackOff = { firstMs: 5000, longestMs: 60_000 };
 const REPORT_INTERVAL_MS = 60_000;
 const STORE_CHECK_INTERVAL_MS = 3_600_000;
 
@@ -77,7 +79,7 @@ async function keepUp(
   { clock, logger }: StandbyDependencies,
 ): Promise<void> {
   let resynchronizeMs = clock.nowMs();
-  let stuckMs = STUCK_MS;
+  let attempts = 0;
   let report = { text: '', dueMs: 0 };
   /** Logs each change of the situation, and otherwise once a minute. */
   const isReportDue = (text: string): boolean => {
@@ -94,8 +96,8 @@ async function keepUp(
         storeCheckMs = clock.nowMs() + STORE_CHECK_INTERVAL_MS;
       }
       if (await standby.applyNext(limit)) {
-        stuckMs = STUCK_MS;
-        resynchronizeMs = clock.nowMs() + stuckMs;
+        attempts = 0;
+        resynchronizeMs = clock.nowMs() + STUCK.firstMs;
         if (clock.nowMs() >= storageCheckMs) {
           await standby.checkRightStorage();
           storageCheckMs = clock.nowMs() + REPORT_INTERVAL_MS;
@@ -104,8 +106,7 @@ async function keepUp(
         const fields = { revision, time: new Date(unixMs).toISOString() };
         if (isReportDue(history)) logger.info('the standby has all that is saved', fields);
       } else if (clock.nowMs() >= resynchronizeMs && !(await limit.checkInterrupted())) {
-        resynchronizeMs = clock.nowMs() + stuckMs;
-        stuckMs = Math.min(2 * stuckMs, MAX_STUCK_MS);
+        resynchronizeMs = clock.nowMs() + backOffMs(STUCK, ++attempts);
         await standby.resynchronize(limit);
         const { warning: reason } = standby;
         if (reason && isReportDue(reason)) logger.warn('the standby keeps its data', { reason });
