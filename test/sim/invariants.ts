@@ -56,6 +56,8 @@ export class Invariants {
       if (machine.isRepairing && !machine.mayRepair)
         throw new Error(`${life} repairs a store that nobody has damaged`);
       if (isDefect(failure)) throw new Error(`${life} has ended: ${String(failure)}`);
+      if (machine.leftTimers.length > 0)
+        throw new Error(`a stop of ${name} has left timers: ${machine.leftTimers.join('; ')}`);
       if (server === undefined) continue;
       if (server.isLeader) this.#checkOne(this.#leaders, server.term, name, 'leaders of term');
       const { appliedIndex, store, lessor } = server;

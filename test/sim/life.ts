@@ -24,6 +24,7 @@ export class Life implements Clock {
   #held: (() => void)[] = [];
   /** What other members have sent. */
   #heldMessages: (() => void)[] = [];
+  readonly #timers = new Set<{ readonly callback: () => void; readonly delayMs: number }>();
   readonly #atEnd = new Set<() => void>();
 
   constructor(clock: MachineClock, scheduler: Scheduler) {
@@ -33,6 +34,11 @@ export class Life implements Clock {
 
   get isAlive(): boolean {
     return this.#isAlive;
+  }
+
+  /** Describes the timers that are set. */
+  get timers(): string[] {
+    return [...this.#timers].map(({ callback, delayMs }) => `${delayMs} ms: ${callback}`);
   }
 
   get isHeld(): boolean {
@@ -100,16 +106,33 @@ export class Life implements Clock {
   }
 
   setTimeout(callback: () => void, delayMs: number): () => void {
-    return this.later(delayMs / this.#clock.rate, callback);
+    return this.#setTimer(callback, delayMs, callback);
+  }
+
+  #setTimer(run: () => void, delayMs: number, callback: () => void): () => void {
+    const timer = { callback, delayMs };
+    this.#timers.add(timer);
+    // It may be cancelled after it became due, while the process stood still.
+    const cancel = this.later(delayMs / this.#clock.rate, () => {
+      if (this.#timers.delete(timer)) run();
+    });
+    return () => {
+      this.#timers.delete(timer);
+      cancel();
+    };
   }
 
   setInterval(callback: () => void, periodMs: number): () => void {
     let cancel = (): void => {};
     const arm = (): void => {
-      cancel = this.setTimeout(() => {
-        arm();
-        callback();
-      }, periodMs);
+      cancel = this.#setTimer(
+        () => {
+          arm();
+          callback();
+        },
+        periodMs,
+        callback,
+      );
     };
     arm();
     return () => cancel();

@@ -90,6 +90,8 @@ export class SimMachine {
   logEnd: LogEnd | undefined;
   /** The plan of the start, or the command, that is under way. */
   plan: string | undefined;
+  /** The timers that were still set after its last stop. */
+  leftTimers: readonly string[] = [];
   #isDisabled = false;
   readonly #world: World;
   readonly #options: MachineOptions;
@@ -276,7 +278,12 @@ export class SimMachine {
       bucket &&
       new Backup(bucket.options, { storage: bucket.storageFor(life), source, clock, logger });
     backup?.start();
-    const stopped = server.stopped.then((failure) => {
+    const stopped = server.stopped.then(async (failure) => {
+      // After a failure, the backup ends later than the member, and so do timers for a disk that hangs.
+      if (failure === undefined) {
+        await backup?.stop();
+        if (life.isAlive) this.leftTimers = life.timers;
+      }
       life.end();
       if (failure !== undefined) throw failure;
     });
@@ -289,6 +296,7 @@ export class SimMachine {
     const stop = async (): Promise<void> => {
       await backup?.stop();
       await server.stop();
+      await stopped.catch(() => {});
     };
     return { stop, stopped };
   }

@@ -16,7 +16,7 @@ import {
 } from '../../src/peer/index.js';
 import { type Message, MessageType, type NodeId } from '../../src/raft/index.js';
 import type { Dice } from '../durability/support/dice.js';
-import { askHandler } from './http-exchange.js';
+import { askHandler, type HttpRequest } from './http-exchange.js';
 import type { Life } from './life.js';
 import type { Scheduler } from './scheduler.js';
 
@@ -37,6 +37,8 @@ interface Listening {
   transport: SimTransport | undefined;
   /** Answers questions, once the member does. */
   handler: RequestListener | undefined;
+  /** Questions that have come before that. */
+  readonly waiting: (() => void)[];
 }
 
 /** The ways between machines: slow, lossy, or cut in one direction. Machines are named by their host. */
@@ -79,7 +81,7 @@ export class SimNetwork {
   }
 
   listen(host: string, life: Life): Listening {
-    const listening: Listening = { life, transport: undefined, handler: undefined };
+    const listening: Listening = { life, transport: undefined, handler: undefined, waiting: [] };
     this.#listening.set(host, listening);
     return listening;
   }
@@ -143,6 +145,7 @@ export class ProcessNetwork implements PeerNetwork {
   /** From now on questions are answered. */
   serve(handler: RequestListener): void {
     this.#listening.handler = handler;
+    for (const ask of this.#listening.waiting.splice(0)) ask();
   }
 
   createTransport(
@@ -160,32 +163,45 @@ export class ProcessNetwork implements PeerNetwork {
 
   createRequests({ clock }: { readonly clock: Clock }): PeerRequests {
     let isClosed = false;
+    /** Each fails one request. */
+    const open = new Set<() => void>();
     return {
       exchange: ({ url, method, path, headers }, { totalMs = 5000 }, body) =>
         new Promise<Answer>((resolve, reject) => {
-          const fail = (): void => reject(new PeerRequestError('no answer'));
-          clock.setTimeout(fail, totalMs);
-          if (isClosed) fail();
-          this.#life.later(this.#network.delayMs(`${this.#host}>${url.host}?`), () => {
-            const asked = this.#network.reach(this.#host, url.host);
-            if (asked?.handler === undefined || asked.life.isHeld) {
-              if (this.#network.refuses(this.#host, url.host)) fail();
-              return;
-            }
-            this.#network.awaitStreams();
-            void askHandler(asked.handler, { method, path, headers, body }).then((answer) => {
-              if (!asked.life.isAlive || this.#network.reach(this.#host, url.host) !== asked)
-                return;
-              this.#life.later(this.#network.delayMs(`${url.host}>${this.#host}!`), () =>
-                resolve(answer),
-              );
-            });
-          });
+          const end = (answer?: Answer): void => {
+            open.delete(end);
+            cancel();
+            if (answer === undefined) reject(new PeerRequestError('no answer'));
+            else resolve(answer);
+          };
+          const cancel = clock.setTimeout(end, totalMs);
+          if (isClosed) return end();
+          open.add(end);
+          this.#life.later(this.#network.delayMs(`${this.#host}>${url.host}?`), () =>
+            this.#deliver(url.host, { method, path, headers, body }, end),
+          );
         }),
       close() {
         isClosed = true;
+        for (const end of open) end();
       },
     };
+  }
+
+  #deliver(host: string, request: HttpRequest, end: (answer?: Answer) => void): void {
+    const network = this.#network;
+    const asked = network.reach(this.#host, host);
+    if (asked === undefined || asked.life.isHeld) {
+      if (network.refuses(this.#host, host)) end();
+    } else if (asked.handler === undefined) {
+      asked.waiting.push(() => this.#life.later(0, () => this.#deliver(host, request, end)));
+    } else {
+      network.awaitStreams();
+      void askHandler(asked.handler, request).then((answer) => {
+        if (network.reach(this.#host, host) !== asked) return;
+        this.#life.later(network.delayMs(`${host}>${this.#host}!`), () => end(answer));
+      });
+    }
   }
 }
 

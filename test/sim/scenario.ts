@@ -82,7 +82,7 @@ const LONG_PERCENT = 5;
 const THEME_PERCENT = 20;
 const PAIR_PERCENT = 5;
 const FEATURES_PERCENT = 20;
-const DISASTERS_PERCENT = 0;
+const DISASTERS_PERCENT = 60;
 /** Sometimes a member reads its keys for longer than an election takes: the others must not wait for it. */
 const SLOW_LOAD_PERCENT = 15;
 const SLOW_LOAD_MS = 1500;

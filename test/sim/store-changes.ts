@@ -17,12 +17,17 @@ const isRevision = (key: string): boolean => key.charCodeAt(0) === BUCKET_PREFIX
 /** The bucket's prefix and the main revision. */
 const revisionOf = (key: string): string => key.slice(0, 9);
 
-export function damageStore(machine: SimMachine, kind: StoreDamage, dice: Dice): void {
-  const records = machine.disk.databaseOf(machine.backendPath);
+export function damageStore(
+  machine: SimMachine,
+  kind: StoreDamage,
+  dice: Dice,
+  path = machine.backendPath,
+): void {
+  const records = machine.disk.databaseOf(path);
   if (records === undefined) return;
   machine.mayRepair = true;
   if (kind === 'folder') {
-    machine.disk.lose(machine.backendPath);
+    machine.disk.lose(path);
     machine.lacksStore = true;
   } else if (kind === 'file') records.hasLostFile = true;
   else if (kind === 'records') loseRevision(records, dice);

@@ -1,4 +1,6 @@
 /** What has gone wrong where two ways to start meet. */
+
+import { Lineage } from '../../../src/backup/lineage.js';
 import { InitialRestore } from '../../../src/server/start/initial-restore.js';
 import { Restarts } from '../../../src/server/start/restarts.js';
 import { instead, type PlantedBug } from './plant.js';
@@ -18,6 +20,7 @@ export const START_BUGS: Readonly<Record<string, PlantedBug>> = {
     bias: {
       ...{ hasDisasters: true, members: 3, features: [], steps: 3, leaderPercent: 100 },
       faults: { 'most disks are lost': 1, 'its store is damaged, and the others are silent': 1 },
+      server: { snapshotCount: 1000, scrubIntervalMs: 1000, strictReconfigCheck: false },
     },
   },
   'a founder restores the backup beside the cluster that has grown from it': {
@@ -27,6 +30,15 @@ export const START_BUGS: Readonly<Record<string, PlantedBug>> = {
     bias: {
       ...{ hasDisasters: true, members: 3, features: ['grown', 'initial restore'], steps: 2 },
       faults: { 'its disk is lost, and the others are silent': 1 },
+    },
+  },
+  'a standby follows a cluster that has come back empty': {
+    plant: instead(Lineage.prototype, 'choose', {
+      value: async () => ({ root: '0', kind: 'accepted' }),
+    }),
+    bias: {
+      ...{ hasDisasters: true, members: 1, features: ['standby'], steps: 2 },
+      faults: { 'all disks are lost': 1 },
     },
   },
 };

@@ -124,6 +124,8 @@ export class SimBucket {
     const piece = parsePiece(name);
     if (piece === undefined) return;
     const text = (piece.kind === 'base' ? bytes : gunzipSync(bytes)).toString('latin1');
-    this.#written.push({ ...piece, keys: text.match(LEDGER_KEYS) ?? [] });
+    // Members can begin histories at the same moment. Only the last one counts, and all go on there.
+    const isAbandoned = this.#written.some(({ history }) => history > piece.history);
+    this.#written.push({ ...piece, keys: isAbandoned ? [] : (text.match(LEDGER_KEYS) ?? []) });
   }
 }

@@ -6,6 +6,7 @@ import type { SimMachine } from '../member.js';
 import type { Simulation } from '../simulation.js';
 import { damageStore } from '../store-changes.js';
 
+const STANDBY_PATH = '/data/standby';
 const STORE_DAMAGE = ['bit', 'page', 'file', 'folder'] as const;
 const FILE_DAMAGE = ['bit', 'page', 'cut', 'missing'] as const;
 /** Longer than a start waits for an answer. */
@@ -141,6 +142,15 @@ export const RECOVERY_FAULTS = {
     void simulation.duringWrite(standby, { writesBefore: dice.below(12), isOfNames: false, run });
   }),
   'a standby loses its disk': ofStandby((standby) => standby.loseDisk()),
+  'the store of a standby is damaged': ofStandby((standby, _, dice) => {
+    const folder = standby.disk.find(STANDBY_PATH);
+    const store =
+      folder?.kind === 'folder' && folder.names.find((name) => name.startsWith('store-'));
+    if (!store || standby.plan !== 'backup follow') return;
+    const kind = dice.pick(STORE_DAMAGE) ?? 'bit';
+    if (kind === 'folder' || dice.chance(50)) standby.kill();
+    damageStore(standby, kind, dice, `${STANDBY_PATH}/${store}/backend`);
+  }),
   'it has too little memory for a while': special((machine, simulation, dice) => {
     const restart = (isShort: boolean): void => {
       if (machine.isInCare || simulation.areFaultsOver) return;
@@ -177,6 +187,7 @@ export function recoveryWeights(simulation: Simulation): Weights {
     ...(simulation.has('standby') && {
       'a standby loses power while it writes': 15,
       'a standby loses its disk': 5,
+      'the store of a standby is damaged': 10,
     }),
     ...(simulation.has('memory quota') && { 'it has too little memory for a while': 30 }),
   };
