@@ -7,6 +7,7 @@ import { TimedRecords } from '../witness/timed-records.js';
 import type { Start } from './context.js';
 import { foundingOf } from './directory/founding.js';
 import type { PeerFacts, Surroundings } from './facts.js';
+import { EMPTY_ORIGIN } from './facts.js';
 import type { Inspected } from './inspect.js';
 import { findByUrls } from './join.js';
 import { asksFirst, isOrderedToForce, mayReplaceItself } from './plan.js';
@@ -123,8 +124,14 @@ export class Survey {
 
   async #askVoter(voter: InitialMember, clusterId: bigint): Promise<PeerFacts> {
     const { queries } = this.#start;
-    const asked = voter.peerUrls.map((url) => queries.members(url).catch(() => undefined));
-    const isAlive = (await Promise.all(asked)).some((listed) => listed?.clusterId === clusterId);
+    const asked = voter.peerUrls.map(async (url) => {
+      const listed = await queries.members(url).catch(() => undefined);
+      if (listed?.clusterId !== clusterId) return false;
+      // A founder that has lost its disk answers, too, but will never vote.
+      const standing = await queries.standing(url).catch(() => undefined);
+      return standing?.origin !== EMPTY_ORIGIN;
+    });
+    const isAlive = (await Promise.all(asked)).includes(true);
     return {
       ...voter,
       namedBy: 'log',
