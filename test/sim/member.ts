@@ -90,6 +90,8 @@ export class SimMachine {
   logEnd: LogEnd | undefined;
   /** The plan of the start, or the command, that is under way. */
   plan: string | undefined;
+  /** A start has logged that it waits or refuses, and none has opened the data since. */
+  asksForHelp = false;
   /** The timers that were still set after its last stop. */
   leftTimers: readonly string[] = [];
   #isDisabled = false;
@@ -225,6 +227,7 @@ export class SimMachine {
     try {
       const server = await KvorumServer.open(options, dependencies);
       this.#server = server;
+      this.asksForHelp = false;
       this.lacksStore = false;
       network.serve(peerHandlerOf(server));
       return await this.#serve(server, life, dependencies);

@@ -93,6 +93,7 @@ export class Situations {
     if (message === 'finished scheduled compaction') this.#compacted.set(machine, fields?.revision);
     else if (message === 'start plan') {
       machine.plan = String(fields?.plan);
+      machine.asksForHelp ||= ['wait', 'refuse'].includes(machine.plan);
       this.coverage.began(machine, machine.plan);
       if (machine.plan === 'set-aside') machine.hasServed = false;
     } else if (message === 'restarting local member') {

@@ -19,7 +19,7 @@ class Overtaken extends Error {}
  * The operator of docs/emergencies.md. He comes late, and leaves flags in place.
  *
  * - While a quorum answers, he replaces the machines that do not replace themselves.
- * - If half of the machines are lost or damaged and no quorum answers, he forces the best survivor.
+ * - If half of the machines are lost or cannot repair themselves, and no quorum answers, he forces the best survivor.
  * - Without a survivor, he promotes the standbys or restores the backup.
  *
  * He does the last two once for each disaster, so a recovery that does not work fails the life.
@@ -164,9 +164,11 @@ export class Rescuer {
     const { missing, answeredMs } = this.#growth;
     if (this.#handled === this.#disasters) return false;
     if (scheduler.nowMs < Math.max(answeredMs, this.#struckMs) + this.#lateMs) return false;
-    const asksForHelp = ({ failure }: SimMachine) => /--initial-restore/.test(String(failure));
-    if (this.#expectsSelfHelp && !machines.some(asksForHelp)) return false;
-    const sound = machines.filter((each) => !missing.has(each) && !each.isDamaged);
+    const cannotRestore = ({ failure }: SimMachine) => /--initial-restore/.test(String(failure));
+    if (this.#expectsSelfHelp && !machines.some(cannotRestore)) return false;
+    const isStuck = (each: SimMachine): boolean =>
+      refusesData(each) || (each.isDamaged && each.asksForHelp);
+    const sound = machines.filter((each) => !missing.has(each) && !isStuck(each));
     return 2 * sound.length <= machines.length;
   }
 
