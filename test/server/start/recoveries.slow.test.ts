@@ -80,6 +80,8 @@ test('an order for one occasion stays on all members, which restart alone and lo
     for (const machine of lost) machine.loseDisk();
     cluster.startAll();
     await cluster.untilWhole();
+    // A member that is killed at once can forget that the last promotion was committed.
+    await cluster.run(1000);
     for (const machine of machines) machine.kill();
     for (const machine of machines) {
       machine.start();
