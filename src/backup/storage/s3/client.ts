@@ -1,5 +1,6 @@
 import { S3 } from '@aws-sdk/client-s3';
 import type { Clock } from '../../../base/clock.js';
+import { type BackOff, backOffMs, Scope } from '../../../base/scope.js';
 import { checkAnswer, S3Error } from './answers.js';
 import type { HttpOptions, HttpRequest, HttpResponse, S3Http } from './http.js';
 import type { S3Settings } from './settings.js';
@@ -11,9 +12,7 @@ import type { S3Settings } from './settings.js';
 const FIRST_STALL_MS = 10_000;
 const MAX_STALL_MS = 80_000;
 const MIN_ATTEMPTS = 3;
-/** The pause between attempts doubles, too. */
-const FIRST_PAUSE_MS = 100;
-const MAX_PAUSE_MS = 2000;
+const RETRY: BackOff = { firstMs: 100, longestMs: 2000 };
 
 const NO_VERSION_WARNING = 'AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED';
 
@@ -22,7 +21,7 @@ export type Call<Result> = (s3: S3, options: HttpOptions) => Promise<Result>;
 
 export interface S3ClientDependencies {
   readonly http: Pick<S3Http, 'handle' | 'destroy'>;
-  readonly clock: Pick<Clock, 'nowMs' | 'setTimeout'>;
+  readonly clock: Clock;
 }
 
 /**
@@ -32,14 +31,13 @@ export interface S3ClientDependencies {
 export class S3Client {
   readonly settings: S3Settings;
   readonly #dependencies: S3ClientDependencies;
-  /** Of the calls and pauses in progress. */
-  readonly #running = new Set<AbortController>();
-  #isClosed = false;
+  readonly #scope: Scope;
   #s3: S3;
 
   constructor(settings: S3Settings, dependencies: S3ClientDependencies) {
     this.settings = settings;
     this.#dependencies = dependencies;
+    this.#scope = new Scope(dependencies.clock);
     this.#s3 = this.#createSdk();
   }
 
@@ -83,28 +81,19 @@ export class S3Client {
       try {
         return await this.once(operation, call, undefined, stallMs);
       } catch (error) {
-        const isLast = this.#isClosed || (attempt >= MIN_ATTEMPTS && clock.nowMs() >= endMs);
+        const isLast = this.#scope.isClosed || (attempt >= MIN_ATTEMPTS && clock.nowMs() >= endMs);
         if (isLast || !(error instanceof S3Error && error.isPassing)) throw error;
         if (error.isStall) stallMs = Math.min(2 * stallMs, MAX_STALL_MS);
       }
-      await this.#pause(Math.min(FIRST_PAUSE_MS * 2 ** (attempt - 1), MAX_PAUSE_MS));
+      // If the storage is closed, the next attempt says so.
+      await this.#scope.sleep(backOffMs(RETRY, attempt)).catch(() => {});
     }
   }
 
   /** Fails all calls, also later ones. */
   close(): void {
-    this.#isClosed = true;
-    for (const running of this.#running) running.abort(new Error('the storage is closed'));
+    this.#scope.close();
     this.#dependencies.http.destroy();
-  }
-
-  async #pause(durationMs: number): Promise<void> {
-    let cancel = (): void => {};
-    const passed = new Promise<void>((resolve) => {
-      cancel = this.#dependencies.clock.setTimeout(resolve, durationMs);
-    });
-    // If the storage is closed, the next attempt says so.
-    await this.#abortable(undefined, () => passed).catch(cancel);
   }
 
   /** Does not wait for `work` after an abort: the SDK ignores that while it gets credentials. */
@@ -112,19 +101,19 @@ export class S3Client {
     signal: AbortSignal | undefined,
     work: (signal: AbortSignal) => Promise<Result>,
   ): Promise<Result> {
-    if (this.#isClosed) throw new Error('the storage is closed');
+    if (this.#scope.isClosed) throw new Error('the storage is closed');
     signal?.throwIfAborted();
     const running = new AbortController();
     const abort = (): void => running.abort(signal?.reason);
     signal?.addEventListener('abort', abort);
-    this.#running.add(running);
+    const forget = this.#scope.onClose(() => running.abort(new Error('the storage is closed')));
     try {
       return await new Promise<Result>((resolve, reject) => {
         running.signal.addEventListener('abort', () => reject(running.signal.reason));
         work(running.signal).then(resolve, reject);
       });
     } finally {
-      this.#running.delete(running);
+      forget();
       signal?.removeEventListener('abort', abort);
     }
   }
