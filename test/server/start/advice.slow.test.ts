@@ -1,6 +1,6 @@
 /** The commands that a refusal prints, typed into a shell. */
 import assert from 'node:assert/strict';
-import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { replaceAdvice } from '../../../src/server/start/advice.js';
@@ -9,6 +9,8 @@ import { nodeDisk } from '../../../src/storage/disk.js';
 import { syncMarkPath } from '../../../src/storage/wal/index.js';
 import { runCommand } from '../../support/command.js';
 import { temporaryFolder } from '../../support/folders.js';
+import { startMember } from '../../support/member.js';
+import { repositoryRoot } from '../../support/repository.js';
 
 for (const [wal, hasLog] of [
   ['', true],
@@ -49,3 +51,30 @@ for (const [wal, hasLog] of [
     assert.equal(names.filter((name) => name.endsWith('.wal')).length, hasLog ? 3 : 0);
   });
 }
+
+test('a member without its log goes on by the printed command, and not empty after one that fails', async (context) => {
+  const member = await startMember(context, {
+    dataFolder: join(temporaryFolder(context), 'my data'),
+  });
+  const type = (command: string) =>
+    runCommand('sh', ['-c', `PATH=${join(repositoryRoot, 'bin')}:$PATH; ${command}`]);
+  const etcdctl = (words: string) => type(`etcdctl --endpoints=${member.clientUrl} ${words}`);
+  const loseLogAndType = async (pattern: RegExp) => {
+    await member.stop();
+    rmSync(join(member.dataFolder, 'member', 'wal'), { recursive: true });
+    await assert.rejects(member.start(), /its log is missing/);
+    return await type([...member.output.matchAll(pattern)].at(-1)?.[1] ?? assert.fail());
+  };
+  await etcdctl('put key value');
+  const salvaged = await loseLogAndType(/can be read here: ([^;]*)/g);
+  assert.equal(salvaged.exitCode, 0, salvaged.stderr);
+  await member.start();
+  assert.equal((await etcdctl('get key')).stdout, 'key\nvalue\n');
+  assert.match((await loseLogAndType(/is restored with: ([^"]*)/g)).stderr, /FILE/);
+  await assert.rejects(member.start(), /run the restore again/);
+});
+
+test('an order without an occasion is refused with an example', async (context) => {
+  const flags = ['--force-new-cluster-once=true'];
+  await assert.rejects(startMember(context, { flags }), /like m1@7/);
+});
