@@ -15,7 +15,7 @@ const MARK_PATH = syncMarkPath(WAL_FOLDER);
 export function damageFile(machine: SimMachine, kind: FileDamage, dice: Dice): void {
   const { disk } = machine;
   const path = pickPath(disk, dice);
-  if (path === undefined) return;
+  if (path === undefined || machine.isReplacingItself) return;
   const file = disk.file(path);
   const at = kind === 'missing' || dice.chance(10) ? 0 : pickOffset(file, dice);
   const pageBytes = dice.pick([SECTOR_BYTES, PAGE_BYTES]) ?? PAGE_BYTES;

@@ -30,6 +30,7 @@ import type { SimWitness } from './witness.js';
 const UNIX_ORIGIN_MS = 1_797_552_000_000;
 
 export const DATA_DIR = '/data';
+const VOTE_LOOK_MS = 100;
 const READYZ = { method: 'GET', path: '/readyz', headers: {}, body: undefined };
 
 /** What a command has of its machine. */
@@ -95,6 +96,7 @@ export class SimMachine {
   /** The timers that were still set after its last stop. */
   leftTimers: readonly string[] = [];
   #isDisabled = false;
+  #isReplacingItself = false;
   readonly #world: World;
   readonly #options: MachineOptions;
   #lives = 0;
@@ -144,6 +146,10 @@ export class SimMachine {
 
   get isRepairing(): boolean {
     return this.lacksStore || this.#process?.restarts.isUnderWay === true;
+  }
+
+  get isReplacingItself(): boolean {
+    return this.#isReplacingItself;
   }
 
   get isDisabled(): boolean {
@@ -294,6 +300,7 @@ export class SimMachine {
     const isReady = await Promise.race([server.ready.then(() => true), stopped]);
     if (!isReady) throw new Error('the member stopped before it was ready');
     this.hasServed = true;
+    if (this.#isReplacingItself) this.#mendWithVote(server, life);
     this.plan = undefined;
     this.#service = createRpcService(server, { clock: life });
     const stop = async (): Promise<void> => {
@@ -302,6 +309,20 @@ export class SimMachine {
       await stopped.catch(() => {});
     };
     return { stop, stopped };
+  }
+
+  /** Its member gives up a damaged log, and joins anew. */
+  setsDataAside(): void {
+    this.hasServed = false;
+    this.#isReplacingItself = true;
+  }
+
+  /** Until it votes again, the others cannot count on it. */
+  #mendWithVote(server: KvorumServer, life: Life): void {
+    if (server.isVoter) {
+      this.disk.isDamaged = false;
+      this.#isReplacingItself = false;
+    } else life.later(VOTE_LOOK_MS, () => this.#mendWithVote(server, life));
   }
 
   /** The text of `/readyz?verbose`; undefined unless the member is ready. */
@@ -376,6 +397,7 @@ export class SimMachine {
     this.disk = new SimDisk(this.#world.dice, this.#world.loadMs);
     this.hasServed = false;
     this.lacksStore = false;
+    this.#isReplacingItself = false;
     this.#process = undefined;
   }
 

@@ -95,7 +95,7 @@ export class Situations {
       machine.plan = String(fields?.plan);
       machine.asksForHelp ||= ['wait', 'refuse'].includes(machine.plan);
       this.coverage.began(machine, machine.plan);
-      if (machine.plan === 'set-aside') machine.hasServed = false;
+      if (machine.plan === 'set-aside') machine.setsDataAside();
     } else if (message === 'restarting local member') {
       machine.logEnd = {
         term: Number(fields?.['last-term']),

@@ -1,13 +1,17 @@
-/** `etcdutl backup`, as a person uses it: again after a failure, with the options that its error names. */
+/** `etcdutl`, as a person uses it: again after a failure, with the options that its error names. */
 import { type Moment, readCatalog } from '../../../src/backup/index.js';
 import { restoreBackup } from '../../../src/server/backup/restore-backup.js';
 import { type Promoted, promoteStandby } from '../../../src/server/backup/standby/promote.js';
 import type { ServerOptions } from '../../../src/server/index.js';
+import { RestoreError, restoreSnapshot } from '../../../src/server/restore/index.js';
+import { salvageSnapshot } from '../../../src/server/salvage/index.js';
+import type { SimFile } from '../files.js';
 import { DATA_DIR, type SimMachine } from '../member.js';
 import { HIDDEN_STORAGE, OUTAGE_TEXT, type SimBucket } from './bucket.js';
 
 export type Founder = Pick<ServerOptions, 'name' | 'initialMembers' | 'initialClusterToken'>;
 
+const SNAPSHOT = 'salvaged.db';
 const TARGETS = { dataDir: DATA_DIR, walDir: '' };
 
 function advisedBump(text: string): number | undefined {
@@ -36,8 +40,7 @@ export class Restore {
       this.#revisionBump ??= advisedBump(text);
       const time = /(?:--at=|the writes after |the writes between \S+ and )(\S+Z)/.exec(text)?.[1];
       if (time !== undefined) this.#moment = { unixMs: Date.parse(time), ...this.#moment };
-      // It was killed before it could print its result.
-      if (/not empty/.test(text)) machine.loseDisk();
+      emptyIfComplete(machine, error);
       throw error;
     }
   }
@@ -53,6 +56,43 @@ export class Restore {
       return restoreBackup(storage, options, tools);
     });
   }
+}
+
+/** A snapshot file, and what `snapshot salvage` has said of it. */
+export type SalvagedFile = Awaited<ReturnType<typeof salvageSnapshot>> & { readonly file: SimFile };
+
+/** One attempt; undefined if nothing can be read. */
+export async function salvage(machine: SimMachine): Promise<SalvagedFile | undefined> {
+  const { disk } = machine;
+  disk.lose(`/${SNAPSHOT}`);
+  try {
+    const salvaged = await machine.runCommand('snapshot salvage', (tools) =>
+      salvageSnapshot(`/${SNAPSHOT}`, { ...TARGETS, skipsGaps: false }, tools),
+    );
+    return { ...salvaged, file: disk.file(`/${SNAPSHOT}`) };
+  } catch (error) {
+    if (error instanceof RestoreError) return undefined;
+    throw error;
+  }
+}
+
+/** One attempt. */
+export async function restoreFile(machine: SimMachine, file: SimFile): Promise<void> {
+  machine.disk.root.change((entries) => entries.set(SNAPSHOT, file));
+  const source = { snapshotPath: `/${SNAPSHOT}`, skipHashCheck: false, revisionBump: 1e9 };
+  try {
+    await machine.runCommand('snapshot restore', (tools) =>
+      restoreSnapshot({ ...machine.options, ...source }, tools),
+    );
+  } catch (error) {
+    emptyIfComplete(machine, error);
+    throw error;
+  }
+}
+
+/** The attempt before was killed before it could print its result. */
+function emptyIfComplete(machine: SimMachine, error: unknown): void {
+  if (/not empty/.test(String(error))) machine.loseDisk();
 }
 
 /** Promotes the standbys of one cluster, likewise. */

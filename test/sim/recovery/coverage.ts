@@ -1,6 +1,12 @@
 import type { SimMachine } from '../member.js';
 
-export const COMMANDS = ['backup restore', 'backup follow', 'backup promote'] as const;
+export const COMMANDS = [
+  'backup restore',
+  'backup follow',
+  'backup promote',
+  'snapshot salvage',
+  'snapshot restore',
+] as const;
 
 /**
  * Which plans of a start, and which commands, have met which faults. They meet if the fault strikes

@@ -51,6 +51,14 @@ const harmStore: Strike = (machine, simulation, dice) => {
   simulation.rescuer?.alert();
 };
 
+const harmFile: Strike = (machine, simulation, dice) => {
+  if (!machine.hasServed || machine.isInCare) return;
+  machine.kill();
+  damageFile(machine, dice.pick(FILE_DAMAGE) ?? 'bit', dice);
+  simulation.rescuer?.alert();
+  startLater(simulation, dice, machine);
+};
+
 /** Something happens to a machine that reaches no other one for a long time. */
 function inSilence(strike: Strike): Fault {
   const { strike: begin } = disaster((machine, simulation, dice) => {
@@ -114,12 +122,9 @@ export const RECOVERY_FAULTS = {
   'all stores are damaged': disaster((_, simulation, dice) => {
     for (const machine of simulation.machines) harmStore(machine, simulation, dice);
   }),
-  'one of its files is damaged': disaster((machine, simulation, dice) => {
-    if (!machine.hasServed || machine.isInCare) return;
-    machine.kill();
-    damageFile(machine, dice.pick(FILE_DAMAGE) ?? 'bit', dice);
-    simulation.rescuer?.alert();
-    startLater(simulation, dice, machine);
+  'one of its files is damaged': disaster(harmFile),
+  'files of all members are damaged': disaster((_, simulation, dice) => {
+    for (const machine of simulation.machines) harmFile(machine, simulation, dice);
   }),
   'a recovery is killed': duringRecovery((machine) => machine.kill()),
   'a recovery loses power': duringRecovery((machine) => machine.losePower()),
@@ -173,7 +178,8 @@ const DISASTERS: Weights = {
   'its store is damaged': 15,
   'its store is damaged, and the others are silent': 20,
   'all stores are damaged': 10,
-  'one of its files is damaged': 15,
+  'one of its files is damaged': 20,
+  'files of all members are damaged': 15,
   'a recovery is killed': 20,
   'a recovery loses power': 30,
   'a recovery loses its disk': 10,

@@ -9,12 +9,13 @@ const RANGE = { key: Buffer.from('ledger/'), rangeEnd: Buffer.from('ledger0'), k
 /** For each machine. */
 const LONGEST_PAUSE_MS = 600;
 
-/** An acknowledged write. Its entry has no later term and index than these. */
+/** An acknowledged write. Its entry has no later term, index and revision than these. */
 export interface Receipt {
   readonly key: string;
   readonly sentMs: number;
-  term: number;
-  index: number;
+  readonly term: number;
+  readonly index: number;
+  readonly revision: number;
 }
 
 /**
@@ -84,7 +85,8 @@ export class Ledger {
     const request = { compares: [], writes, reads: [], isSerializable: false };
     const target = { life, client: new SimClient(machine, scheduler) };
     if (!(await clients.load.send('ledger', target, request)) || this.isSuspended) return;
-    this.owed = [...this.owed, { key, sentMs, term: server.term, index: server.appliedIndex }];
+    const { term, appliedIndex: index, store } = server;
+    this.owed = [...this.owed, { key, sentMs, term, index, revision: store.revision }];
     await this.checkAt(machine, 'has acknowledged a write', before);
   }
 

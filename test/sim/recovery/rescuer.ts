@@ -1,9 +1,10 @@
 import { DataDirectoryError } from '../../../src/server/start/directory/errors.js';
+import { FIRST_REVISION } from '../../cluster/support/revisions.js';
 import { isDefect } from '../invariants.js';
 import type { LogEnd, SimMachine } from '../member.js';
 import type { Simulation } from '../simulation.js';
 import type { SimBucket } from './bucket.js';
-import { Promotion, Restore } from './commands.js';
+import { Promotion, Restore, restoreFile, type SalvagedFile, salvage } from './commands.js';
 import { Growth } from './growth.js';
 import type { Ledger } from './ledger.js';
 
@@ -20,7 +21,7 @@ class Overtaken extends Error {}
  *
  * - While a quorum answers, he replaces the machines that do not replace themselves.
  * - If half of the machines are lost or cannot repair themselves, and no quorum answers, he forces the best survivor.
- * - Without a survivor, he promotes the standbys or restores the backup.
+ * - Without a survivor, he salvages a damaged member, promotes the standbys or restores the backup.
  *
  * He does the last two once for each disaster, so a recovery that does not work fails the life.
  */
@@ -141,6 +142,9 @@ export class Rescuer {
       await scheduler.sleep(LOOK_MS);
       if (this.#isStopped) return;
       const { machines } = this.#simulation;
+      for (const each of machines) {
+        if (each.isReplacingItself && !this.#growth.missing.has(each)) this.#growth.miss(each);
+      }
       if (this.isDone && machines.every(({ service }) => service)) continue;
       if (scheduler.nowMs < this.#struckMs + this.#lateMs) continue;
       const isGivenUp = this.#isRescuing || this.#ledger.isSuspended;
@@ -168,7 +172,7 @@ export class Rescuer {
     if (this.#expectsSelfHelp && !machines.some(cannotRestore)) return false;
     const isStuck = (each: SimMachine): boolean =>
       refusesData(each) || (each.isDamaged && each.asksForHelp);
-    const sound = machines.filter((each) => !missing.has(each) && !isStuck(each));
+    const sound = machines.filter((each) => each.hasServed && !missing.has(each) && !isStuck(each));
     return 2 * sound.length <= machines.length;
   }
 
@@ -180,12 +184,15 @@ export class Rescuer {
     for (const machine of machines) machine.disable();
     await this.#until(() => machines.every(({ isInCare }) => !isInCare));
     const survivor = this.#ledger.isSuspended ? undefined : await this.#findSurvivor();
+    const salvaged = survivor || this.#ledger.isSuspended ? undefined : await this.#salvage();
     for (const machine of machines) {
       if (machine === survivor?.machine) continue;
       machine.loseDisk();
       this.#growth.miss(machine);
     }
-    await (survivor === undefined ? this.#beginAnew() : this.#force(survivor.machine, survivor));
+    await (survivor === undefined
+      ? this.#beginAnew(salvaged)
+      : this.#force(survivor.machine, survivor));
     this.#isRescuing = false;
   }
 
@@ -205,6 +212,21 @@ export class Rescuer {
       machine.disable();
     }
     return found.sort((a, b) => b.term - a.term || b.index - a.index)[0];
+  }
+
+  /** If there is a backup, he may prefer that. */
+  async #salvage(): Promise<SalvagedFile | undefined> {
+    const { machines, bucket, dice } = this.#simulation;
+    const machine = dice.pick(machines.filter(({ hasServed }) => hasServed));
+    if (machine === undefined || (bucket?.hasBase && dice.chance(50))) return undefined;
+    const salvaged = await this.#insist(`salvages ${machine.name}`, () => salvage(machine));
+    if (salvaged === undefined || salvaged.revision <= FIRST_REVISION) return undefined;
+    const { isExact, revision, notes } = salvaged;
+    this.#note(`has revision ${revision}: ${notes.join('; ')}`);
+    const hasAll = machines.length === 1 && !/may be missing|--skip-gaps/.test(notes.join());
+    this.#ledger.keepOnly((receipt) => hasAll || (isExact && receipt.revision <= revision));
+    this.#simulation.beginHistory();
+    return salvaged;
   }
 
   async #force(survivor: SimMachine, end: LogEnd): Promise<void> {
@@ -235,13 +257,16 @@ export class Rescuer {
   }
 
   /** The founders get their first flags again, so the cluster has the same id. */
-  async #beginAnew(): Promise<void> {
+  async #beginAnew(salvaged: SalvagedFile | undefined): Promise<void> {
     const { founders, bucket, witness } = this.#simulation;
-    this.#acceptBackup();
+    if (salvaged === undefined) this.#acceptBackup();
     this.#ledger.isSuspended = false;
     const initialMembers = founders.map(({ name, peerUrl }) => ({ name, peerUrls: [peerUrl] }));
     for (const each of founders) each.configure({ initialClusterState: 'new', initialMembers });
-    if (bucket?.hasBase !== true) {
+    if (salvaged !== undefined) {
+      for (const each of founders)
+        await this.#insist(`restores ${each.name}`, () => restoreFile(each, salvaged.file));
+    } else if (bucket?.hasBase !== true) {
       this.#note('founds an empty cluster');
       bucket?.empty();
       witness.empty();
