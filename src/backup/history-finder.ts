@@ -45,9 +45,9 @@ export class HistoryFinder {
     await lineage.load();
     const ownership = await known.refresh(this.#ownEntry);
     this.listedMs = clock.nowMs();
+    if (ownership === 'own' || known.isKin) await lineage.learn();
     if (ownership === 'own') {
       this.displacedSinceMs = undefined;
-      await lineage.learn();
       const { beforeDamage } = known;
       const end = beforeDamage ?? (await this.#findEnd());
       if (end !== undefined) segments.continueAfter(end);

@@ -13,6 +13,8 @@ import type { BackupStorage } from './storage/storage.js';
  * belong.
  */
 const COMPARED_SEGMENTS = 16;
+/** Each may have to be read from the log on disk. */
+const COMPARED_ENTRIES = 100;
 
 /**
  * Two histories can have equal entries without content, but not equal requests, whose ids contain
@@ -60,6 +62,8 @@ export class KnownPieces {
   /** The name of the last known file. */
   #newestName = '';
   history = '';
+  /** The history shares a request with this member's log, even if it may end differently. */
+  isKin = false;
   /** Whether any history has had a key. */
   hasSeenKeys = false;
   /** The folder for new files: that of the newest base, or 0 before the first one. */
@@ -158,6 +162,7 @@ export class KnownPieces {
     this.history = history;
     this.#newestName = `${this.#dependencies.cluster}/${history}`;
     this.#isOwn = false;
+    this.isKin = false;
     this.#segments = [];
     this.#gapEnd = 0;
     this.folder = 0;
@@ -168,11 +173,13 @@ export class KnownPieces {
   }
 
   /**
-   * Compares the newest entry that identifies a history. Damaged segments are skipped. Others never
+   * Compares the newest entries, back to one that identifies a history.
+   * Damaged segments are skipped. Others never
    * are, even if they cannot be read now: if the member's disk was put back, only the newest
    * segment may differ from its own.
    */
   async #compare(ownEntry: OwnEntry): Promise<Ownership> {
+    let compared = 0;
     for (const piece of this.#segments.toReversed()) {
       if ((await ownEntry(piece.index)) === undefined) return 'unknown';
       const part = await readSegment(this.#dependencies.storage, piece).catch((error: unknown) => {
@@ -180,15 +187,15 @@ export class KnownPieces {
         if (!(error instanceof DamageError)) throw error;
         this.#forget(piece, error);
       });
-      const saved = part?.entries.findLast(identifiesHistory);
-      if (saved === undefined) continue;
-      const own = await ownEntry(saved.index);
-      if (own === undefined) return 'unknown';
-      const isSame = own.term === saved.term && Buffer.compare(own.data, saved.data) === 0;
-      if (!isSame) return 'other';
-      // The damaged segments can be ignored, but a later base may belong to another history.
-      const isBeforeDamage = piece.index <= (this.beforeDamage?.index ?? -1);
-      return isBeforeDamage && (this.base?.index ?? -1) > piece.index ? 'unknown' : 'own';
+      for (const saved of part?.entries.toReversed() ?? []) {
+        const own = ++compared > COMPARED_ENTRIES ? undefined : await ownEntry(saved.index);
+        if (own === undefined) return 'unknown';
+        if (own.term !== saved.term || Buffer.compare(own.data, saved.data) !== 0) return 'other';
+        if (!identifiesHistory(saved)) continue;
+        this.isKin = true;
+        // A base beyond the segments may have entries that this member has lost, or was forced without.
+        return this.last === this.lastSegment ? 'own' : 'unknown';
+      }
     }
     return 'unknown';
   }

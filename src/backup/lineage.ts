@@ -51,7 +51,7 @@ export class Lineage {
     if (this.#descent === 'founded') await this.#remember(timeName(clock.unixMs()));
   }
 
-  /** The newest history is this member's. A person may accept an unrelated one at any time. */
+  /** The newest history is of this member's line. A person may accept an unrelated one at any time. */
   async learn(): Promise<void> {
     const { history } = this.#dependencies.known;
     if (history === this.#own?.history && !isUnrelated(this.#own.line)) return;

@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { KnownPieces } from '../../src/backup/known-pieces.js';
+import { namedPiece } from '../../src/backup/pieces.js';
+import { encodeSegment } from '../../src/backup/segment.js';
 import { systemClock } from '../../src/base/clock.js';
 import { silentLogger } from '../../src/base/logger.js';
 import { type Entry, EntryType } from '../../src/raft/index.js';
@@ -28,4 +30,34 @@ test('the log before a damaged one tells whose history it is, unless there is a 
   }
   // Only the next log tells whether the base is of the same history.
   assert.deepEqual(ownerships, ['own', 'own', 'own', 'unknown', 'unknown', 'own']);
+});
+
+function ownershipOf(storage: MemoryStorage): Promise<string> {
+  return new KnownPieces({
+    storage,
+    cluster: 'c1',
+    clock: systemClock,
+    logger: silentLogger,
+  }).refresh(ownEntry);
+}
+
+test('a base beyond the last segment may have entries that a forced member never had', async () => {
+  const storage = new MemoryStorage();
+  await saveSegment(storage, 1, 20);
+  await saveBase(storage, 25);
+  assert.equal(await ownershipOf(storage), 'unknown');
+  await saveSegment(storage, 21, 25);
+  assert.equal(await ownershipOf(storage), 'own');
+});
+
+test('the entries after the last request must be the same too', async () => {
+  const storage = new MemoryStorage();
+  const before = await saveSegment(storage, 1, 20);
+  const entries = [{ ...(await ownEntry(21)), data: Buffer.alloc(0) }];
+  const file = Buffer.concat(await encodeSegment({ entries, marks: [] }, before));
+  storage.files.set(
+    namedPiece({ ...before, first: 21, index: 21, sizeBytes: file.length }).name,
+    file,
+  );
+  assert.equal(await ownershipOf(storage), 'other');
 });

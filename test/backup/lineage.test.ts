@@ -145,3 +145,13 @@ test('files expire only within their line', async () => {
   assert.deepEqual(await expiredAfter(3, 'unrelated'), ['3']);
   assert.deepEqual(await expiredAfter(4, 'accepted'), ['1', '4']);
 });
+
+test('a member that was forced before it knew its history continues it, but not its last base', async () => {
+  const storage = new MemoryStorage();
+  const { log } = await saved(storage, 'founded', 20);
+  await saveBase(storage, 25, (await readCatalog(storage, systemClock))[0]?.name);
+  log.descent = 'unknown';
+  log.write(2);
+  await live([new SavedMember(storage, log)], 3000);
+  assert.equal(await restored(storage), 22);
+});
