@@ -21,6 +21,8 @@ export const STANDBY_STORE = 'store-';
  */
 export const UNFINISHED_FOR_ETCD = 'proxy';
 export const MEMBER_FOLDER = 'member';
+export const INITIAL_RESTORE = 'initial-restore';
+export const CERTIFICATES = 'fixtures';
 
 /** In the log's folder: how far the log has been durable. */
 export const SYNC_MARK = 'synced';
@@ -82,7 +84,7 @@ export function memberLayoutOf(memberFolder: string, walDir = ''): MemberLayout 
 export function layoutOf(dataDir: string, walDir = ''): Layout {
   return {
     ...memberLayoutOf(join(dataDir, MEMBER_FOLDER), walDir),
-    initialRestore: join(dataDir, 'initial-restore'),
+    initialRestore: join(dataDir, INITIAL_RESTORE),
     replacedMember: join(dataDir, `${DAMAGED_MEMBER}log`),
     standbyFolder: join(dataDir, STANDBY_FOLDER),
     unfinishedRestores: [join(dataDir, UNFINISHED_MEMBER), `${resolve(dataDir)}.restoring`],
@@ -93,4 +95,4 @@ export const backendFolder = (dataDir: string): string => layoutOf(dataDir).back
 
 /** The certificates of `--auto-tls` for one kind of connection. */
 export const certificateFolder = (dataDir: string, side: string): string =>
-  join(dataDir, 'fixtures', side);
+  join(dataDir, CERTIFICATES, side);

@@ -160,7 +160,8 @@ export interface SavedCluster {
 
 /** A backup to restore at the first start. Its methods throw BootstrapError. */
 export interface Restorer {
-  readonly url?: string;
+  /** The arguments with which `etcdutl backup restore` gives the same state. */
+  readonly commandArguments?: readonly string[];
   /** Undefined if the new cluster is a copy of the saved one, and does not take its place. */
   savedCluster?(scratchFolder: string): Promise<SavedCluster | undefined>;
   /** Whether there is no backup, and the cluster may begin without one. */

@@ -40,7 +40,8 @@ export async function adviceFor({ kind, remedies = [] }: Plan, start: Start): Pr
   const key = options.backupKeyFile
     ? ` ${shellLine(`--backup-encryption-key-file=${options.backupKeyFile}`)}`
     : '';
-  const backup = (url: string): string => `backup restore ${shellLine(url)}${key}`;
+  const backup = (...words: readonly string[]): string =>
+    `backup restore ${shellLine(...words)}${key}`;
   const salvaged = shellLine(`${asidePath(dataDir, unixMs)}.db`);
   const salvage = `etcdutl snapshot salvage ${salvaged} ${folderFlags(options)}`;
   const saved = backupUrl ? backup(backupUrl) : 'snapshot restore FILE';
@@ -56,12 +57,16 @@ export async function adviceFor({ kind, remedies = [] }: Plan, start: Start): Pr
     force:
       'if the quorum is lost for good, restart a member that has data, and then start it with ' +
       '--force-new-cluster-once set to the "occasion" in its log',
-    'found-anyway': restorer?.url
-      ? `if all data is lost for good, stop the founders, and on each run: ${restore(backup(restorer.url), initialMembers)}`
-      : 'to begin empty without them, start the founders with --auto-replace=false and a new ' +
-        '--initial-cluster-token',
+    'begin-empty':
+      'to begin empty without the others, start the founders with a new --initial-cluster-token, ' +
+      'and without --auto-replace and the --initial-restore flags',
+    'restore-all':
+      'to go on with the backup if no member has data, stop all founders, and on each run: ' +
+      restore(backup(...(restorer?.commandArguments ?? [backupUrl])), initialMembers),
   };
-  return remedies.map((remedy) => texts[remedy]);
+  const advice = remedies.map((remedy) => texts[remedy]);
+  // It would go on writing to the files that were moved.
+  return kind === 'refuse' ? advice : ['stop this member before you move its files', ...advice];
 }
 
 /** Clients may have seen writes that are lost. */

@@ -56,9 +56,12 @@ interface Choice {
 export class InitialRestore implements Restorer {
   readonly #options: InitialRestoreOptions;
   readonly #dependencies: InitialRestoreDependencies;
+  /** The saved cluster, as far as it is known. */
+  #cluster: string;
 
   constructor(options: InitialRestoreOptions, dependencies: InitialRestoreDependencies) {
     this.#options = options;
+    this.#cluster = options.cluster;
     this.#dependencies = dependencies;
   }
 
@@ -73,8 +76,13 @@ export class InitialRestore implements Restorer {
     return true;
   }
 
-  get url(): string {
-    return this.#dependencies.storage.url;
+  get commandArguments(): string[] {
+    const { unixMs } = this.#options;
+    return [
+      this.#dependencies.storage.url,
+      ...(this.#cluster === '' ? [] : [`--cluster=${this.#cluster}`]),
+      ...(unixMs === undefined ? [] : [`--at=${new Date(unixMs).toISOString()}`]),
+    ];
   }
 
   savedCluster(scratchFolder: string): Promise<SavedCluster | undefined> {
@@ -85,6 +93,7 @@ export class InitialRestore implements Restorer {
       const histories = await readCatalog(storage, clock);
       if (histories.length === 0) return undefined;
       const cluster = this.#chooseCluster(histories, formatId(clusterId));
+      this.#cluster = cluster;
       const saved = await readSavedCluster(storage, cluster, scratchFolder, this.#dependencies);
       const savedUrls = saved?.members.flatMap(({ peerUrls }) => peerUrls) ?? [];
       const isOwn =

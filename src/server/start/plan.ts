@@ -33,7 +33,14 @@ export const PLAN_KINDS = [
 export type PlanKind = (typeof PLAN_KINDS)[number];
 
 /** What a person can do; `advice.ts` has the commands. */
-export type Remedy = 'promote' | 'replace' | 'salvage' | 'restore' | 'force' | 'found-anyway';
+export type Remedy =
+  | 'promote'
+  | 'replace'
+  | 'salvage'
+  | 'restore'
+  | 'force'
+  | 'restore-all'
+  | 'begin-empty';
 
 export interface Plan {
   readonly kind: PlanKind;
@@ -176,6 +183,8 @@ function planWithoutData(
         '--initial-cluster of then, or empty its data directory to found a cluster of one',
     );
   }
+  const overrides: Remedy[] = ['begin-empty'];
+  if (flags.hasRestoreUrl || backup === 'saved') overrides.push('restore-all');
   // A majority is not enough: it may be those that have lost their disks.
   const silent = peers.filter(({ stage }) => stage === 'silent');
   if (silent.length > 0) {
@@ -183,10 +192,10 @@ function planWithoutData(
       ({ name, namedBy, problem }) => `${name} (in the ${namedBy}: ${problem})`,
     );
     const reason = `${WAITS_FOR} ${whom.join(', ')}: a cluster is founded only when all answer`;
-    return wait(reason, 'force', 'found-anyway');
+    return wait(reason, 'force', ...overrides);
   }
   if (backupProblem !== '') {
-    return wait(`${WAITS_FOR} the backup to tell its members: ${backupProblem}`, 'found-anyway');
+    return wait(`${WAITS_FOR} the backup to tell its members: ${backupProblem}`, ...overrides);
   }
   if (isAlone && peers.length === 0 && witnessed.length > 0) {
     return wait(
@@ -251,6 +260,6 @@ function foundEmpty({ backup }: Surroundings): Plan {
     kind: 'found',
     reason: `${reason}, although --backup-url ${doubt}`,
     isAlarming: true,
-    remedies: backup === 'saved' ? ['restore'] : [],
+    remedies: backup === 'saved' ? ['restore-all'] : [],
   };
 }

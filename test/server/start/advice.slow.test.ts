@@ -66,6 +66,7 @@ test('a member without its log goes on by the printed command, and not empty aft
     return await type([...member.output.matchAll(pattern)].at(-1)?.[1] ?? assert.fail());
   };
   await etcdctl('put key value');
+  for (const left of ['fixtures', 'initial-restore']) mkdirSync(join(member.dataFolder, left));
   const salvaged = await loseLogAndType(/can be read here: ([^;]*)/g);
   assert.equal(salvaged.exitCode, 0, salvaged.stderr);
   await member.start();

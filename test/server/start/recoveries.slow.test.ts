@@ -172,7 +172,10 @@ for (const backup of ['saves', 'restores'] as const) {
 
 test('a founder restores once those that the backup names say that they have no data', async () => {
   const cluster = await grown({ backup: 'restores' });
-  await assertFounderWaits(cluster, /on each run: mv .* && etcdutl backup restore s3:/);
+  await assertFounderWaits(
+    cluster,
+    /stop this member .* on each run: mv .* && etcdutl backup restore s3:\S+ --cluster=\w+ /,
+  );
   for (const machine of [cluster.b, cluster.c]) machine.loseDisk();
   cluster.forgetHistory();
   cluster.startAll();

@@ -1,6 +1,8 @@
 import { join, relative } from 'node:path';
 import {
+  CERTIFICATES,
   DAMAGED_MEMBER,
+  INITIAL_RESTORE,
   layoutOf,
   MEMBER_FOLDER,
   type MemberLayout,
@@ -31,7 +33,7 @@ export interface Targets {
 export async function isVacant(targets: Targets, disk: Disk): Promise<boolean> {
   const { dataDir, walDir, isForEtcd } = targets;
   const names = await contentOf(dataDir, disk);
-  const remains = [UNFINISHED_MEMBER];
+  const remains = [UNFINISHED_MEMBER, INITIAL_RESTORE, CERTIFICATES];
   if (isForEtcd && names.includes(UNFINISHED_MEMBER)) remains.push(UNFINISHED_FOR_ETCD);
   // The volume of the log may be mounted in this one.
   const logName = walDir === '' ? undefined : relative(dataDir, walDir);

@@ -11,6 +11,7 @@ import {
 } from '../../../backup/index.js';
 import { formatId } from '../../../membership/index.js';
 import type { Entry } from '../../../raft/index.js';
+import { entriesSizeBytes } from '../../../raft/index.js';
 import { readEntries } from '../../../storage/wal/index.js';
 import { unpackBase } from '../../backup/restore-backup.js';
 import type { Start } from '../context.js';
@@ -32,10 +33,11 @@ export async function copyFromBackup(
 ): Promise<StoreCopy> {
   const histories = await readCatalog(storage, start.clock, formatId(log.clusterId));
   for (const history of histories.reverse()) {
-    const base = history.bases.findLast(({ index }) => index <= log.committedIndex);
+    const sharedIndex = await lastSharedIndex(storage, history, log, start);
+    // A base beyond that may have writes that a forced cluster has given up.
+    const base = history.bases.findLast(({ index }) => index <= sharedIndex);
     if (base === undefined) continue;
-    const end = farthest(segmentsAfter(history, base)) ?? base;
-    if (end.index < log.reachIndex || !(await isOwnHistory(storage, history, log, start))) continue;
+    if ((farthest(segmentsAfter(history, base)) ?? base).index < log.reachIndex) continue;
     await unpackBase(base, path, { ...start, storage });
     const read = async function* (): AsyncGenerator<readonly Entry[]> {
       for (const segment of segmentsAfter(history, base)) {
@@ -48,26 +50,31 @@ export async function copyFromBackup(
   throw new BackupError('it has no state that the log of this member continues');
 }
 
-async function isOwnHistory(
+/** The last entry that a history and the own log are proven to share; -1 if there is none, or they part. */
+async function lastSharedIndex(
   storage: BackupStorage,
   history: History,
   { reachIndex, committedIndex }: OwnLog,
   { layout, disk }: Start,
-): Promise<boolean> {
+): Promise<number> {
   const shared: Piece[] = [];
   for (const segment of history.segments) {
     if (segment.index <= reachIndex || segment.first > committedIndex) continue;
     if (shared.unshift(segment) > COMPARED_SEGMENTS) shared.pop();
   }
+  let sharedIndex = -1;
   for (const segment of shared) {
+    const first = Math.max(segment.first, reachIndex + 1);
+    const last = Math.min(segment.index, committedIndex);
     const { entries } = await readSegment(storage, segment);
-    const saved = entries.findLast(
-      (entry) => entry.index <= committedIndex && identifiesHistory(entry),
-    );
-    if (saved === undefined) continue;
-    const range = { first: saved.index, last: saved.index, limitBytes: 0 };
-    const [own] = (await readEntries(disk, layout.walFolder, range)) ?? [];
-    return own?.term === saved.term && Buffer.compare(own.data, saved.data) === 0;
+    const saved = entries.filter(({ index }) => index >= first && index <= last);
+    const limitBytes = entriesSizeBytes(saved);
+    const own = (await readEntries(disk, layout.walFolder, { first, last, limitBytes })) ?? [];
+    const isOwn = ({ term, data }: Entry, position: number): boolean =>
+      own[position]?.term === term && Buffer.compare(own[position].data, data) === 0;
+    if (!saved.every(isOwn)) break;
+    sharedIndex = Math.max(sharedIndex, last);
+    if (saved.some(identifiesHistory)) return sharedIndex;
   }
-  return false;
+  return -1;
 }
