@@ -39,6 +39,7 @@ export {
 } from './line.js';
 export { type Piece, type Position, parsePiece } from './pieces.js';
 export {
+  lineAt,
   type Moment,
   planRestore,
   type RestorePlan,

@@ -4,12 +4,14 @@ import {
   farthest,
   findPiece,
   type History,
+  hasKeys,
   hasPiece,
   mainLineOf,
   piecesOf,
   segmentsAfter,
 } from './catalog.js';
 import { BackupError } from './errors.js';
+import { isSameLine } from './line.js';
 import { MAX_CLOCK_DIFFERENCE_MS, type Piece, type Position } from './pieces.js';
 import { readSegment, type Segment } from './segment.js';
 import type { BackupStorage } from './storage/storage.js';
@@ -64,8 +66,35 @@ const nearest = (positions: readonly Position[]): Position | undefined =>
   [...positions].sort((a, b) => a.index - b.index)[0];
 
 /**
+ * Of a cluster's histories, those in which a moment is looked for: the main line, unless a person has
+ * named a moment of an unrelated one. The time of the restored state leads to the same line again.
+ */
+export function lineAt(
+  all: readonly History[],
+  { unixMs = Number.POSITIVE_INFINITY, revision }: Moment,
+): History[] {
+  const main = mainLineOf(all);
+  if (main.length === all.length || !Number.isFinite(revision ?? unixMs)) return main;
+  const isBefore = (position: Position): boolean => position.unixMs <= unixMs;
+  const hasMoment = (history: History): boolean =>
+    revision === undefined
+      ? hasPiece(history, isBefore) && hasPiece(history, (piece) => piece.unixMs >= unixMs)
+      : hasRevision(history, revision);
+  if (main.some(hasMoment)) return main;
+  const writtenMs = (history: History): number =>
+    farthest(piecesOf(history), isBefore)?.unixMs ?? 0;
+  const [lastWritten] = all.filter(hasKeys).sort((a, b) => writtenMs(b) - writtenMs(a));
+  const named = revision === undefined ? lastWritten : all.findLast(hasMoment);
+  return named === undefined ? main : all.filter(({ line }) => isSameLine(line, named.line));
+}
+
+const hasRevision = (history: History, revision: number): boolean =>
+  history.bases.some((base) => base.revision <= revision) &&
+  hasPiece(history, (piece) => piece.revision >= revision);
+
+/**
  * Finds the files needed to restore a moment. If some are missing, it fails instead of using an
- * earlier moment. It keeps to the main line.
+ * earlier moment.
  * @throws BackupError if the moment cannot be restored
  */
 export async function planRestore(
@@ -73,7 +102,7 @@ export async function planRestore(
   all: readonly History[],
   { unixMs = Number.POSITIVE_INFINITY, revision, expectedRevision }: Moment,
 ): Promise<RestorePlan> {
-  const histories = mainLineOf(all);
+  const histories = lineAt(all, { unixMs, revision });
   if (!histories.some(({ bases }) => bases.length > 0)) {
     throw new BackupError('the backup does not have a base yet');
   }
@@ -363,11 +392,7 @@ function historyAt(storage: BackupStorage, histories: readonly History[], unixMs
 
 function planToRevision(histories: readonly History[], revision: number): RestorePlan {
   // A restored cluster can use revisions again; the newest history takes precedence.
-  const history = histories.findLast(
-    (some) =>
-      some.bases.some((base) => base.revision <= revision) &&
-      hasPiece(some, (piece) => piece.revision >= revision),
-  );
+  const history = histories.findLast((some) => hasRevision(some, revision));
   const base = history?.bases.findLast((some) => some.revision <= revision);
   // The base may not have its last revision yet, so the next segment is always needed.
   const segments = history && segmentsTo(history, base, (piece) => piece.revision >= revision);

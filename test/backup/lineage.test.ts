@@ -155,3 +155,23 @@ test('a member that was forced before it knew its history continues it, but not 
   await live([new SavedMember(storage, log)], 3000);
   assert.equal(await restored(storage), 22);
 });
+
+test('a moment that only an unrelated cluster has is restored, also by those who repeat its time', async () => {
+  const storage = new MemoryStorage();
+  const times: number[] = [];
+  for (const writes of [20, 30, 0])
+    times.push((await saved(storage, 'founded', writes)).member.clock.unixMs());
+  const histories = await readCatalog(storage, systemClock);
+  const found: number[] = [];
+  for (const moment of [
+    {},
+    ...times.map((unixMs) => ({ unixMs })),
+    { revision: 21 },
+    { revision: 31 },
+  ]) {
+    const { base, last = base } = await planRestore(storage, histories, moment);
+    assert.equal((await planRestore(storage, histories, { unixMs: last.unixMs })).base, base);
+    found.push(base.index);
+  }
+  assert.deepEqual(found, [20, 20, 30, 30, 20, 30]);
+});

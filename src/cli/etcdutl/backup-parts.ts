@@ -5,8 +5,8 @@ import {
   hasPiece,
   historiesOf,
   isSameLine,
+  lineAt,
   type Moment,
-  mainLineOf,
   newestRevisionOf,
   openStorage,
   type Piece,
@@ -127,7 +127,7 @@ export function chooseCluster(
   const chosen = ofCluster.filter(
     ({ name, line }) => named === undefined || (name <= last && isSameLine(line, named.line)),
   );
-  const wanted = historyWith(mainLineOf(chosen), moment);
+  const wanted = historyWith(lineAt(chosen, moment), moment);
   if (wanted !== undefined && hidden.includes(wanted)) {
     throw new BackupError(`the requested state ${whyHidden}`);
   }

@@ -6,6 +6,7 @@ import {
   type History,
   historiesOf,
   isUnrelated,
+  lineAt,
   type Moment,
   mainLineOf,
   passedOver,
@@ -277,10 +278,10 @@ const restore: Command<UtlContext> = {
     );
     const { revision, unixMs, isLate } = restored;
     terminal.write(`${dataDir} holds revision ${revision}, of ${timeText(unixMs)}\n`);
-    const passed = passedOver(request.histories)?.name;
-    if (passed !== undefined) {
+    const passed = passedOver(request.histories);
+    if (passed !== undefined && !lineAt(request.histories, moment).includes(passed)) {
       terminal.write(
-        `note: a later history is unrelated to this data; --history=${passed} restores that\n`,
+        `note: a later history is unrelated to this data; --history=${passed.name} restores that\n`,
       );
     } else if (isLate) terminal.write(`note: ${lateNote(restored)}\n`);
     if (members.length > 1) {

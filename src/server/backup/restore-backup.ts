@@ -2,6 +2,8 @@ import {
   BackupError,
   type BackupStorage,
   type History,
+  isUnrelated,
+  lineAt,
   type Moment,
   type Piece,
   type Position,
@@ -68,7 +70,12 @@ export async function restoreBackup(
   const cluster = foundingOf(options);
   await checkRestoreTargets(dataDir, walDir, disk);
   const { name } = passedOver(histories) ?? {};
-  if (name !== undefined) {
+  const chosen = lineAt(histories, moment).at(-1);
+  if (isUnrelated(chosen?.line)) {
+    logger.warn('restoring a cluster that began empty, without the data that was saved before it', {
+      history: chosen?.name,
+    });
+  } else if (name !== undefined) {
     logger.warn('the newest history is not restored', { reason: unrelatedText(storage.url, name) });
   }
   const plan = await planRestore(storage, histories, moment);
