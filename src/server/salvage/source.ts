@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { DAMAGED_MEMBER, layoutOf, type MemberLayout, memberLayoutOf } from '../../base/layout.js';
+import { StoreRemains } from '../../storage/backend/store-remains.js';
 import { type Disk, hasCode } from '../../storage/disk.js';
 import { walExists } from '../../storage/wal/index.js';
 import type { ReplayDependencies } from '../backup/replay.js';
@@ -45,27 +46,39 @@ export async function findRemains(
     found.push(layoutOf(dataDir));
   const [first, ...others] = found;
   if (first === undefined) throw new RestoreError(`${dataDir} has neither a store nor a log`);
+  const [backendPath = first.backendPath, ...unused] = await storesOf(first, dependencies);
   return {
     ...first,
+    backendPath,
     walFolder: walDir || first.walFolder,
-    others: others.map(({ memberFolder }) => memberFolder),
+    others: [...unused, ...others.map(({ memberFolder }) => memberFolder)],
   };
 }
 
-/** A repair sets the backend aside, and a person may have moved the log of `--wal-dir` here. */
+/** The best first. A repair sets the backend aside, and a start after its interruption creates an empty one. */
+async function storesOf(
+  { backendPath, damagedBackend }: MemberLayout,
+  dependencies: ReplayDependencies,
+): Promise<string[]> {
+  if (!(await dependencies.disk.exists(damagedBackend))) return [backendPath];
+  const current = new StoreRemains(backendPath, false, dependencies);
+  await current.read();
+  return current.revision === 0 ? [damagedBackend] : [backendPath, damagedBackend];
+}
+
+/** A person may have moved the log of `--wal-dir` here. */
 async function dataIn(folder: string, disk: Disk): Promise<MemberLayout[]> {
   const layout = memberLayoutOf(folder);
   const inside = (await namesIn(folder, disk))
     .filter((name) => name !== LOST_AND_FOUND)
     .map((name) => join(folder, name));
   const store = [layout.backendPath, layout.damagedBackend].find((path) => inside.includes(path));
-  const backendPath = store ?? layout.backendPath;
   for (const walFolder of [layout.walFolder, folder, ...inside]) {
     const hasLog = (await namesIn(walFolder, disk)).some((name) => name.endsWith('.wal'));
-    if (hasLog) return [{ ...layout, backendPath, walFolder }];
+    if (hasLog) return [{ ...layout, walFolder }];
   }
   const hasSnapshots = (await namesIn(layout.snapFolder, disk)).length > 0;
-  return store !== undefined || hasSnapshots ? [{ ...layout, backendPath }] : [];
+  return store !== undefined || hasSnapshots ? [layout] : [];
 }
 
 function namesIn(folder: string, disk: Disk): Promise<string[]> {

@@ -65,6 +65,11 @@ const moveTo =
   };
 const loseStore: Damage = (dataDir) => rmSync(join(dataDir, 'member/backend'), { recursive: true });
 
+const interruptRepair: Damage = (dataDir) => {
+  renameSync(join(dataDir, 'member/backend'), join(dataDir, 'member/backend.damaged'));
+  mkdirSync(join(dataDir, 'member/backend'));
+};
+
 function copyOf(t: TestContext, dataDir: string, damages: readonly Damage[] = []): string {
   const copy = temporaryFolder(t);
   cpSync(dataDir, copy, { recursive: true });
@@ -129,6 +134,7 @@ const CASES: [string, Damage[], number, RegExp][] = [
     KEYS,
     /holds all/,
   ],
+  ['a repair has left an empty store', [interruptRepair, lose('.wal')], KEYS, /holds all/],
   ['nothing is left', [loseStore, lose('.wal')], 0, /Error: no key can be read/],
 ];
 
