@@ -212,8 +212,14 @@ export class KvorumServer {
   async #found(): Promise<void> {
     const tools = { ...this.#dependencies, clock: this.scope };
     try {
-      await new FounderGate(this.options, this.#data.log, tools).opened();
-      if (this.#stopping === undefined) this.#services.start(this.#replica);
+      const hasRestored = await new FounderGate(this.options, this.#data.log, tools).opened();
+      if (this.#stopping !== undefined) return;
+      if (hasRestored) {
+        this.#logger.warn('this member has no data, and waits for a restored founder to lead');
+        this.#replica.driver.allowCampaigns(false);
+        void this.ready.then(() => this.#replica.driver.allowCampaigns(true));
+      }
+      this.#services.start(this.#replica);
     } catch (error) {
       if (!this.scope.isClosed) this.#fail(asError(error));
     }

@@ -28,14 +28,21 @@ export async function adviceFor({ kind, remedies = [] }: Plan, start: Start): Pr
     hasLog: kind === 'found' || (await walExists(disk, layout.walFolder)),
     unixMs,
   };
-  const alone = [{ name, peerUrls: advertisePeerUrls }];
+  // The same founders give the same cluster id, by which peers, backup and standbys know it.
+  const { founders, isExisting } = start.flags;
+  const isOneOfSeveral =
+    remedies.includes('replace') && !isExisting && founders.length > 1 && founders.includes(name);
+  const members = isOneOfSeveral ? initialMembers : [{ name, peerUrls: advertisePeerUrls }];
+  const whole = isOneOfSeveral
+    ? 'the cluster (stop all founders, and run it on each, with its name and URLs)'
+    : 'a cluster of one';
   // With that folder, the member does not start empty if the restore fails.
   const guard = shellLine('mkdir', '-p', join(dataDir, UNFINISHED_MEMBER));
-  const restore = (source: string, members: readonly InitialMember[]): string =>
+  const restore = (source: string, cluster = members): string =>
     [
       setAside(options, situation),
       guard,
-      `etcdutl ${source} ${memberFlags(options, members)}`,
+      `etcdutl ${source} ${memberFlags(options, cluster)}`,
     ].join(' && ');
   const key = options.backupKeyFile
     ? ` ${shellLine(`--backup-encryption-key-file=${options.backupKeyFile}`)}`
@@ -44,16 +51,17 @@ export async function adviceFor({ kind, remedies = [] }: Plan, start: Start): Pr
     `backup restore ${shellLine(...words)}${key}`;
   const salvaged = shellLine(`${asidePath(dataDir, unixMs)}.db`);
   const salvage = `etcdutl snapshot salvage ${salvaged} ${folderFlags(options)}`;
-  const saved = backupUrl ? backup(backupUrl) : 'snapshot restore FILE';
+  const saved = backupUrl ? backup(backupUrl) : `snapshot restore FILE ${RAISE_REVISIONS}`;
   const texts: Record<Remedy, string> = {
     promote:
       'with the URL of the backup that it follows: ' +
       `kvorum backup promote URL${key} ${memberFlags(options, initialMembers)}`,
     replace: replaceAdvice(options, situation),
     salvage:
-      `if no other copy is left, go on alone with what can be read here: ${salvage} && ` +
-      restore(`snapshot restore ${salvaged} ${RAISE_REVISIONS}`, alone),
-    restore: `a cluster of one is restored with: ${restore(saved, alone)}`,
+      `if no other copy is left, save what can be read here: ${salvage}; ` +
+      `if you accept what that says is missing, ${whole} goes on with: ` +
+      restore(`snapshot restore ${salvaged} ${RAISE_REVISIONS}`),
+    restore: `${whole} is restored with: ${restore(saved)}`,
     force:
       'if the quorum is lost for good, restart a member that has data, and then start it with ' +
       '--force-new-cluster-once set to the "occasion" in its log',

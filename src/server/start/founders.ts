@@ -5,11 +5,14 @@ import { Scope } from '../../base/scope.js';
 import { ClusterQueries, type PeerNetwork, PeerRequestError } from '../../peer/index.js';
 import { BootstrapError } from './directory/errors.js';
 import type { Identity } from './directory/founding.js';
+import { EMPTY_ORIGIN } from './facts.js';
 import { type JoinOptions, listUnlessServed } from './join.js';
 
 /** Timeout of a request to another founder. Over a slow network, a TLS connection alone may take seconds. */
 const FOUNDING_TIMEOUT_MS = 10_000;
 const RETRY_MS = 100;
+/** So long, a majority waits for the last answers. */
+const STRAGGLERS_MS = 1000;
 /** The others may be starting at the same time. */
 const REPORT_AFTER_MS = 3000;
 
@@ -48,18 +51,31 @@ export class FounderGate {
   }
 
   /**
-   * Resolves when this member may take part. A clock that is a scope ends the wait with its close.
+   * Resolves when this member may take part: to whether another founder has restored data, and so has
+   * to be the first leader. A clock that is a scope ends the wait with its close.
    * @throws BootstrapError if the member has already served in this cluster, which means that its data is gone
    */
-  async opened(): Promise<void> {
+  async opened(): Promise<boolean> {
     const { initialMembers, name } = this.#options;
     const others = initialMembers.filter((member) => member.name !== name);
     try {
       // Each is asked by itself, so one that does not answer holds up nobody.
       await Promise.race(others.map((other) => this.#askUntilOpen(other.name, other.peerUrls)));
+      return await this.#findRestored(others.flatMap(({ peerUrls }) => peerUrls));
     } finally {
       this.#scope.close();
     }
+  }
+
+  async #findRestored(urls: readonly string[]): Promise<boolean> {
+    let isFound = false;
+    const asked = urls.map(async (url) => {
+      const standing = await this.#queries.standing(url);
+      if (standing?.clusterId !== this.#identity.clusterId) return;
+      isFound ||= standing.stage === 'founded' && standing.origin !== EMPTY_ORIGIN;
+    });
+    await Promise.race([Promise.allSettled(asked), this.#scope.sleep(STRAGGLERS_MS)]);
+    return isFound;
   }
 
   async #askUntilOpen(name: string, urls: readonly string[]): Promise<void> {

@@ -137,6 +137,13 @@ export class InitialRestore implements Restorer {
     const cluster = this.#chooseCluster(all, ownCluster);
     const moment = { unixMs: this.#options.unixMs };
     const isChosen = (history: History): boolean => history.cluster === cluster;
+    const later = all.at(-1)?.cluster;
+    if (later !== cluster && this.#options.cluster === '') {
+      this.#dependencies.logger.warn(
+        `cluster ${later} has begun to save there after this one; if it has taken this one's place, ` +
+          `empty all members and start them with --initial-restore-cluster=${later}`,
+      );
+    }
     const begun = all.filter((history) => isChosen(history) && hasBegun(history, moment));
     if (hidden.some((history) => history === begun.at(-1))) {
       throw new BackupError(

@@ -185,7 +185,7 @@ async function inspectLog(opened: OpenBackend, start: Start): Promise<Inspected>
       log,
       state,
       hasCluster: log.storage.lastIndex() > 0 && !isJustRestored,
-      order: judgeOrder(options, log.storage),
+      order: judgeOrder(options, log.storage, state.store.revision),
     };
   } catch (error) {
     await log.wal.close().catch(() => {});

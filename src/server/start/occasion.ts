@@ -13,19 +13,21 @@ import {
   type MemoryStorage,
 } from '../../raft/index.js';
 import type { ServerOptions } from '../options.js';
+import { FOUNDING_TERM } from './directory/founding-log.js';
 import type { WholeFolder } from './facts.js';
 
 /** Leaders begin with an entry without data; only so many are skipped. */
 const SEARCHED_ENTRIES = 100;
 
-export function occasionOf(name: string, storage: MemoryStorage): string {
+export function occasionOf(name: string, storage: MemoryStorage, revision: number): string {
   const index = storage.lastIndex();
-  return `${name}@${storage.term(index) ?? 0}.${index}${checksumAt(storage, index)}`;
+  return `${name}@${storage.term(index) ?? 0}.${index}${checksumAt(storage, index, revision)}`;
 }
 
 export function judgeOrder(
   { name, forceNewClusterOnce = '' }: Pick<ServerOptions, 'name' | 'forceNewClusterOnce'>,
   storage: MemoryStorage,
+  revision: number,
 ): WholeFolder['order'] {
   const [, member, term, digits, checksum] =
     /^(.*)@(\d+)\.(\d+)(\.\w+)?$/s.exec(forceNewClusterOnce) ?? [];
@@ -33,7 +35,7 @@ export function judgeOrder(
   const index = Number(digits);
   if (member !== name || index === 0 || storage.term(index) !== Number(term)) return 'outdated';
   // A truncation since may have taken the entry away.
-  const own = checksumAt(storage, index);
+  const own = checksumAt(storage, index, revision);
   if (checksum !== undefined && own !== '' && own !== checksum) return 'outdated';
   for (let later = index + 1; later <= storage.lastIndex(); later++) {
     if (!isForcedChange(entryOf(storage, later))) return 'outdated';
@@ -41,8 +43,9 @@ export function judgeOrder(
   return 'current';
 }
 
-/** Requests have ids with the time in them. */
-function checksumAt(storage: MemoryStorage, last: number): string {
+/** Requests have ids with the time in them. Restored logs are all alike, but their stores are not. */
+function checksumAt(storage: MemoryStorage, last: number, revision: number): string {
+  if (storage.term(last) === FOUNDING_TERM) return `.${revision.toString(16)}`;
   const first = Math.max(storage.firstIndex(), last - SEARCHED_ENTRIES);
   for (let index = last; index >= first; index--) {
     const data = entryOf(storage, index)?.data;

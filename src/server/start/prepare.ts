@@ -47,7 +47,7 @@ export async function prepare(
     return 'inspect again';
   }
   invariant(folder.kind === 'whole', 'an unusable folder is refused');
-  await resumeLog(folder.log, start);
+  await resumeLog(folder, start);
   if (plan.kind === 'force')
     await forceNewCluster(folder.log, appliedPosition(folder.backend), logger);
   return folder;

@@ -13,7 +13,7 @@ import {
   walExists,
 } from '../../storage/wal/index.js';
 import { writeSmallFile } from '../../storage/write-blocks.js';
-import type { RaftLog } from '../member-data.js';
+import type { MemberData, RaftLog } from '../member-data.js';
 import type { Start } from './context.js';
 import { type Founding, foundingOf, foundingPeers } from './directory/founding.js';
 import { asEntry, decodeMetadata, encodeMetadata } from './directory/log-metadata.js';
@@ -129,7 +129,7 @@ export async function isUnusedFounding(log: RaftLog, start: Start): Promise<bool
 
 /** The member goes on with this log. */
 export async function resumeLog(
-  log: RaftLog,
+  { log, state }: Pick<MemberData, 'log' | 'state'>,
   { options, layout, disk, logger }: Start,
 ): Promise<void> {
   const { storage, snapshotIndex } = log;
@@ -143,6 +143,6 @@ export async function resumeLog(
     // Of several survivors of a lost quorum, the one with the newest last entry has the most writes.
     'last-term': storage.term(storage.lastIndex()),
     'last-index': storage.lastIndex(),
-    occasion: occasionOf(options.name, storage),
+    occasion: occasionOf(options.name, storage, state.store.revision),
   });
 }

@@ -63,11 +63,13 @@ test('a member without its log goes on by the printed command, and not empty aft
     await member.stop();
     rmSync(join(member.dataFolder, 'member', 'wal'), { recursive: true });
     await assert.rejects(member.start(), /its log is missing/);
-    return await type([...member.output.matchAll(pattern)].at(-1)?.[1] ?? assert.fail());
+    return await type(
+      [...member.output.matchAll(pattern)].at(-1)?.slice(1).join(' && ') ?? assert.fail(),
+    );
   };
   await etcdctl('put key value');
   for (const left of ['fixtures', 'initial-restore']) mkdirSync(join(member.dataFolder, left));
-  const salvaged = await loseLogAndType(/can be read here: ([^;]*)/g);
+  const salvaged = await loseLogAndType(/can be read here: ([^;]*);.* goes on with: ([^;]*)/g);
   assert.equal(salvaged.exitCode, 0, salvaged.stderr);
   await member.start();
   assert.equal((await etcdctl('get key')).stdout, 'key\nvalue\n');

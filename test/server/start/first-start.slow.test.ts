@@ -173,3 +173,19 @@ test('members that lose power at any write of a restore end with the same state'
   }
   assert.deepEqual([...outcomes].sort(), ['kept', 'kept,later']);
 });
+
+test('founders that need only a majority leave the election to one that was restored', async () => {
+  const cluster = new SimCluster({
+    server: { autoReplace: false, electionTicks: 10, preVote: true },
+  });
+  const { a, scheduler } = cluster;
+  const life = new Life(a.clock, scheduler);
+  await cluster.settle(restoreInto('/data', 'a', 0, new ProcessDisk(a.disk, life), life));
+  a.configure({ electionTicks: 100, initialElectionTickAdvance: false });
+  a.start();
+  await cluster.until(() => a.server !== undefined);
+  cluster.startAll();
+  await assertAllHave(cluster, ['kept']);
+  a.kill();
+  await cluster.until(() => cluster.machines.some(({ server }) => server?.isLeader));
+});

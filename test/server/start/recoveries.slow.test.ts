@@ -118,6 +118,8 @@ async function startWithPowerFailures(cluster: SimCluster, machine: SimMachine):
     machine.start();
     await cluster.until(() => !machine.isAlive || machine.service !== undefined);
     machine.disk.heal();
+    // The blow may be under way.
+    await cluster.run(100);
     assert.equal(machine.failure, undefined);
   }
   assert.ok(writesBefore > 2);
@@ -304,4 +306,16 @@ test('a member without its log replaces itself, but only beside a quorum', async
   assert.notEqual(c.server?.memberId, oldId);
   assert.deepEqual(await cluster.keysAt(c), ['kept']);
   assert.deepEqual(c.disk.folder('/data').names.toSorted(), ['member', 'member.damaged-log']);
+});
+
+test('the restores that a founder prints keep the id of its cluster, and so its backup', async () => {
+  const cluster = await SimCluster.serving({ names: ['a', 'b'], server: { autoReplace: false } });
+  const { a } = cluster;
+  await cluster.run(1000);
+  a.kill();
+  a.disk.lose('/data/member/wal');
+  a.start();
+  await cluster.until(() => !a.isAlive);
+  const both = '--initial-cluster=a=http://a:2380,b=http://b:2380';
+  assert.deepEqual(String(a.failure).match(/--initial-cluster=\S+/g), [both, both]);
 });
