@@ -1,4 +1,5 @@
 import type { Clock } from '../../base/clock.js';
+import { Scope } from '../../base/scope.js';
 import type { Watcher } from './watcher.js';
 
 /**
@@ -6,7 +7,7 @@ import type { Watcher } from './watcher.js';
  */
 export class ProgressTimer {
   private readonly intervalMs: number;
-  private readonly clock: Clock;
+  private readonly scope: Scope;
   private readonly hub: { readonly revision: number; readonly isNotifying: boolean };
   private readonly watchers = new Set<Watcher>();
   private cancel: (() => void) | undefined;
@@ -19,23 +20,24 @@ export class ProgressTimer {
     },
   ) {
     this.intervalMs = intervalMs;
-    this.clock = dependencies.clock;
+    this.scope = new Scope(dependencies.clock);
     this.hub = dependencies.hub;
   }
 
   add(watcher: Watcher): void {
     if (!watcher.progressNotify) return;
     this.watchers.add(watcher);
-    this.cancel ??= this.clock.setInterval(() => this.tick(), this.intervalMs);
+    this.cancel ??= this.scope.setInterval(() => this.tick(), this.intervalMs);
   }
 
   remove(watcher: Watcher): void {
-    if (this.watchers.delete(watcher) && this.watchers.size === 0) this.close();
+    if (!this.watchers.delete(watcher) || this.watchers.size > 0) return;
+    this.cancel?.();
+    this.cancel = undefined;
   }
 
   close(): void {
-    this.cancel?.();
-    this.cancel = undefined;
+    this.scope.close();
   }
 
   private tick(): void {
