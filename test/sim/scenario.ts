@@ -1,7 +1,7 @@
 import type { ServerOptions } from '../../src/server/index.js';
 import { Dice } from '../durability/support/dice.js';
 import type { FaultName } from './faults.js';
-import { THEMES } from './themes.js';
+import { AFTERSHOCKS, THEMES } from './themes.js';
 
 /** Who may use a cluster, beside those who write, and one who watches everything. */
 export const READERS = [
@@ -128,6 +128,7 @@ function withFeatures(plain: Scenario, dice: Dice, bias: Bias): Scenario {
     // These lives are long, so their clients are slow.
     writers: 1,
     longestPauseMs: hasDisasters ? 1000 : 300,
+    ...(hasDisasters && bias.faults === undefined && dice.chance(THEME_PERCENT) && AFTERSHOCKS),
   };
 }
 

@@ -4,6 +4,7 @@ import { silentLogger } from '../../src/base/logger.js';
 import { sized } from '../support/size.js';
 import { keptNames, readKept, textToKeep } from './kept.js';
 import { simulate } from './run.js';
+import type { Bias } from './scenario.js';
 
 /** The timing within the steps moves with the code, so a scenario is played with several timings. */
 const TIMINGS = sized({ quick: 1, full: 25, long: 1000 });
@@ -15,6 +16,19 @@ test('a seed gives the same lives again', async () => {
   const [first, second] = [await simulate(plan), await simulate(plan)];
   assert.deepEqual(first.transcript, second.transcript);
   assert.equal(first.simulation.scheduler.happenings, second.simulation.scheduler.happenings);
+});
+
+test('clusters that restore themselves live through lost disks, the same way each time', async () => {
+  const bias: Bias = {
+    ...{ hasDisasters: true, features: ['initial restore', 'standby'], steps: 3 },
+    faults: { 'all disks are lost': 2, 'a recovery loses power': 1 },
+  };
+  for (let seed = 1; seed <= sized({ quick: 2, full: 5, long: 500 }); seed++) {
+    const plan = { seed, bias, loggerOf };
+    const [first, second] = [await simulate(plan), await simulate(plan)];
+    assert.equal(first.error, undefined, [seed, ...first.transcript, first.error].join('\n'));
+    assert.equal(first.simulation.scheduler.happenings, second.simulation.scheduler.happenings);
+  }
 });
 
 test('a kept scenario repeats its run, although the seed would now draw other faults', async () => {

@@ -168,6 +168,19 @@ export const PAIRS: Bias = {
   server: { electionTicks: 3 },
 };
 
+/** For lives with disasters: the next one strikes the member that has saved the cluster. */
+export const AFTERSHOCKS: Bias = {
+  steps: 4,
+  leaderPercent: 90,
+  faults: {
+    'most disks are lost': 4,
+    'its store is damaged, and the others are silent': 4,
+    'its disk is lost, and the others are silent': 1,
+    'all machines lose power': 1,
+  },
+  server: { snapshotCount: 1000, scrubIntervalMs: 1000 },
+};
+
 /** Any of them may be the theme of a life. */
 export const THEMES: readonly Bias[] = [
   POWER_CUTS,
