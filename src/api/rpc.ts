@@ -149,7 +149,7 @@ function withLeader(
   };
 }
 
-/** Wraps the receiver of a call that `watch` may end. */
+/** Wraps the receiver of a call that `monitor` may end. */
 function watched(
   receiver: StreamReceiver,
   call: StreamCall,

@@ -173,9 +173,8 @@ export class KnownPieces {
   }
 
   /**
-   * Compares the newest entries, back to one that identifies a history.
-   * Damaged segments are skipped. Others never
-   * are, even if they cannot be read now: if the member's disk was put back, only the newest
+   * Compares the newest entries, back to one that identifies a history. Damaged segments are skipped.
+   * Others never are, even if they cannot be read now: if the member's disk was put back, only the newest
    * segment may differ from its own.
    */
   async #compare(ownEntry: OwnEntry): Promise<Ownership> {

@@ -103,6 +103,9 @@ export async function startMember(
   });
   run.listening ??= withBoundPorts(config, sockets);
   let server: KvorumServer;
+  // A repair may be waiting for the backup when the stop comes.
+  const closeStorage = (): void => storage?.close?.();
+  repairs.signal.addEventListener('abort', closeStorage);
   try {
     // 3. Find the other members, and open the data directory.
     const clientUrls = sockets.clients.served.map(servedUrl);
@@ -124,8 +127,11 @@ export async function startMember(
       witness,
     });
   } catch (error) {
+    closeStorage();
     await closeAll(sockets);
     throw error;
+  } finally {
+    repairs.signal.removeEventListener('abort', closeStorage);
   }
   warnOfOpenPeerPort(sockets.peers.served, requiresClientCertificates(peerTls), {
     auth: server.auth,
