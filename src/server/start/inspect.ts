@@ -168,6 +168,7 @@ async function inspectLog(opened: OpenBackend, start: Start): Promise<Inspected>
     return { ...opened, kind: 'blank', hasOtherFounding: false };
   }
   const log = await reopenLog(backend.consistentIndex, { ...start, failed });
+  let state: MemberState | undefined;
   try {
     if (backend.consistentIndex === 0 && (await isUnusedFounding(log, start))) {
       await log.wal.close();
@@ -176,7 +177,7 @@ async function inspectLog(opened: OpenBackend, start: Start): Promise<Inspected>
       return { ...opened, kind: 'blank', hasOtherFounding };
     }
     checkConsistency(log, backend, layout);
-    const state = await restoreState(options, start, backend, log.clusterId);
+    state = await restoreState(options, start, backend, log.clusterId);
     const isJustRestored = !['', EMPTY_ORIGIN, UNKNOWN_ORIGIN].includes(log.origin);
     return {
       ...opened,
@@ -188,6 +189,7 @@ async function inspectLog(opened: OpenBackend, start: Start): Promise<Inspected>
       order: judgeOrder(options, log.storage, state.store.revision),
     };
   } catch (error) {
+    await state?.store.close().catch(() => {});
     await log.wal.close().catch(() => {});
     throw error;
   }

@@ -135,8 +135,13 @@ export async function restoreState(
     },
     { records: backend, leases: lessor, clock, logger: logger.child('mvcc/store') },
   );
-  // Write this only now: the store reads its records faster if nothing was written before.
-  auth.persistRevision();
+  try {
+    // Write this only now: the store reads its records faster if nothing was written before.
+    auth.persistRevision();
+  } catch (error) {
+    await store.close();
+    throw error;
+  }
   const quota = new Quota(options, { backend, store, lessor });
   const state = { backend, store, lessor, createLessor, alarms, auth, tokens, cluster };
   return { ...state, downgrade, quota };
