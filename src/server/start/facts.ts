@@ -79,7 +79,7 @@ export interface Surroundings {
   readonly backupProblem: string;
   /** False if there is a backup to restore, or has to be one. */
   readonly allowsEmpty: boolean;
-  /** The ids of others that the witness lists. */
+  /** The others of whom the witness tells. */
   readonly witnessed: readonly string[];
   /** A quorum works without this member, and counts it among the members. */
   readonly isReplaceable: boolean;

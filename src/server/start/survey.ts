@@ -200,7 +200,10 @@ export class Survey {
     try {
       const found = await new TimedRecords(witness.records, scope).read(RECORD_NAME);
       const listed = (found && decodeRecord(found.bytes))?.members ?? [];
-      this.#learn({ witnessed: listed.filter((id) => id !== memberId).map(formatId) });
+      const others = listed.filter((id) => id !== memberId).map(formatId);
+      // One that has run alone is listed alone, but has a partner.
+      const partner = listed.map((id) => `the partner of ${formatId(id)}`);
+      this.#learn({ witnessed: others.length > 0 ? others : partner });
     } catch (error) {
       if (this.#start.progress.waits > 0) return;
       logger.warn('cannot read which members the witness lists', { error: errorText(error) });

@@ -319,3 +319,10 @@ test('the restores that a founder prints keep the id of its cluster, and so its 
   const both = '--initial-cluster=a=http://a:2380,b=http://b:2380';
   assert.deepEqual(String(a.failure).match(/--initial-cluster=\S+/g), [both, both]);
 });
+
+test('a founder that has run alone and lost its data does not found its pair again', async () => {
+  const cluster = await grown({ names: ['a', 'b'], hasWitness: true });
+  cluster.b.kill();
+  await cluster.until(() => cluster.a.server?.witnessStatus?.state === 'alone');
+  await assertFounderWaits(cluster, /the partner of \w+, whom the witness lists/);
+});
