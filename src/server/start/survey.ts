@@ -149,7 +149,9 @@ export class Survey {
       if (!flags.isExisting && clusterId !== foundingOf(options).clusterId) return false;
       // A cluster in which it has never served lacks its data.
       const own = await findByUrls(members, options.advertisePeerUrls, queries);
-      return own !== undefined && own.clientUrls.length > 0;
+      if (own === undefined || own.clientUrls.length === 0) return false;
+      // With these flags a voter would come back as a learner, and stay one.
+      return own.isLearner || !(options.learnerReads && flags.isExisting);
     };
     const others = options.initialMembers.filter(({ name }) => name !== options.name);
     for (const url of others.flatMap(({ peerUrls }) => peerUrls)) {

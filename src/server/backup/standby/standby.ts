@@ -129,19 +129,30 @@ export class Standby {
     // A segment may have been put back. Bases are too large to be tried again.
     for (const [name, kind] of this.#damaged) if (kind === 'segment') this.#damaged.delete(name);
     const histories = await readCatalog(storage, clock, this.#cluster);
+    const withBases = histories.filter(({ bases }) => bases.length > 0);
+    const restorable = await this.#chooseHistory(withBases).catch(() => undefined);
     const newest = await this.#chooseHistory(histories);
     const newestRevision = Math.max(this.state?.newestRevision ?? 0, newestRevisionOf(histories));
     if (this.state !== undefined) this.state = { ...this.state, newestRevision };
-    const lastIndex = limit.index ?? farthest(piecesOf(newest))?.index ?? 0;
+    // The newest history may never get a base. Then the end of the one before is the best there is.
+    if (restorable !== undefined && restorable !== newest)
+      await this.#reachEnd(restorable, newestRevision, limit);
+    if (await this.#reachEnd(newest, newestRevision, limit)) await this.#removeOldStores();
+  }
+
+  /** False if it was interrupted. */
+  async #reachEnd(history: History, newestRevision: number, limit: Limit): Promise<boolean> {
+    const { storage } = this.#dependencies;
+    const lastIndex = limit.index ?? farthest(piecesOf(history))?.index ?? 0;
     // Each base once: a disk that damages every store must not keep this going.
     for (const tried = new Set<Piece>(); ; ) {
       const damaged = this.#damaged.size;
-      const index = await this.#applyChain(newest, limit);
-      if (index >= lastIndex) return this.#removeOldStores();
-      if (await limit.checkInterrupted?.()) return;
+      const index = await this.#applyChain(history, limit);
+      if (index >= lastIndex) return true;
+      if (await limit.checkInterrupted?.()) return false;
       // Another member may have saved the entries of a damaged segment, too.
       if (this.#damaged.size > damaged) continue;
-      const base = newest.bases.findLast(
+      const base = history.bases.findLast(
         (some) => some.index > index && some.index <= lastIndex && !this.#damaged.has(some.name),
       );
       if (base === undefined || tried.has(base)) {
