@@ -123,7 +123,7 @@ export class Lineage {
 
   #read(history: string): Promise<HistoryLine> {
     const { storage, source } = this.#dependencies;
-    return readLine(storage, { cluster: source.cluster, history });
+    return readLine(storage, { cluster: source.cluster, history }, this.#root);
   }
 
   async #enter(history: string, line: HistoryLine): Promise<void> {

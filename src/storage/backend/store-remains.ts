@@ -47,6 +47,7 @@ export class StoreRemains {
   #newest: Verified | undefined;
   #lastSequence = 0;
   #count = 0;
+  #hasDroppedRecord = false;
   #target: Backend | undefined;
 
   /** For `isStrict`, see {@link DatabaseRemains}. */
@@ -102,7 +103,8 @@ export class StoreRemains {
   get isWhole(): boolean {
     // Earlier formats have not counted exactly.
     const isCounted = this.#get(SUM_KEY) !== undefined && this.#get(BARE_FROM_KEY) === undefined;
-    const hasAllKeys = this.missingRecords === 0 || (!isCounted && this.damagedFiles.length === 0);
+    const isUndamaged = this.damagedFiles.length === 0 && !this.#hasDroppedRecord;
+    const hasAllKeys = this.missingRecords === 0 || (!isCounted && isUndamaged);
     return hasAllKeys && this.hasRightSize && this.areSmallBucketsWhole && !this.#files.hasGap;
   }
 
@@ -144,7 +146,13 @@ export class StoreRemains {
     const database = await disk.openDatabase(options, this.#dependencies).catch(() => undefined);
     const view = database?.view({ gte: Buffer.alloc(1), lt: Buffer.from([LOCAL_PREFIX + 1]) });
     const pairs = await view?.nextv(Number.MAX_SAFE_INTEGER).finally(() => database?.close());
-    yield pairs?.map(([key, value]) => ({ key, value, sequence: 0, isSound: false })) ?? [];
+    // It has no blocks either. Only records of keys show by their form that they never had a checksum.
+    yield pairs?.map(([key, value]) => ({
+      key,
+      value,
+      sequence: 0,
+      isSound: key[0] === KEY_PREFIX,
+    })) ?? [];
   }
 
   #verified(write: FoundWrite): Verified | undefined {
@@ -154,7 +162,9 @@ export class StoreRemains {
     }
     const isPlain =
       value === undefined || (key[0] === KEY_PREFIX ? isBare(value) : !hasChecksum(value));
-    return isSound && isPlain ? { ...write, checksum: 0 } : undefined;
+    if (isSound && isPlain) return { ...write, checksum: 0 };
+    this.#hasDroppedRecord ||= key[0] === KEY_PREFIX;
+    return undefined;
   }
 
   #takeSmall(write: Verified): void {
