@@ -137,7 +137,10 @@ export class Backup {
 
   /** For how long there have been writes that cannot be restored, as far as this member knows. */
   get behindMs(): number {
-    return Math.max(this.#jobs.recorder.unsavedMs, this.#baselessMs);
+    const { unsavedMs, timeline } = this.#jobs.recorder;
+    // Writes get their time at the next mark, and 0 must mean that all are saved.
+    const hasUnmarked = this.#dependencies.source.position.index > timeline.lastIndex;
+    return Math.max(unsavedMs, this.#baselessMs, hasUnmarked ? 1 : 0);
   }
 
   /** The error of the last attempt to use the storage; undefined if it succeeded. */

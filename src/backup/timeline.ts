@@ -24,6 +24,11 @@ export class Timeline {
   #last: Position | undefined;
   #timedFrom = Number.POSITIVE_INFINITY;
 
+  /** The last entry that was recorded; -1 before the first. */
+  get lastIndex(): number {
+    return this.#last?.index ?? -1;
+  }
+
   /** The monotonic time of the oldest unsaved position. */
   get oldestMs(): number | undefined {
     return this.#marks[0]?.notedMs;
@@ -58,7 +63,7 @@ export class Timeline {
 
   /** Records the current position of the store. */
   add(position: Position, nowMs: number): void {
-    if (position.index <= (this.#last?.index ?? -1)) return;
+    if (position.index <= this.lastIndex) return;
     this.#last = position;
     this.#marks.push({ ...position, notedMs: nowMs });
     if (this.#marks.length > MAX_MARKS) this.#thin();
