@@ -46,9 +46,11 @@ export async function recordsOf(
  */
 export class FrozenView implements FrozenState {
   readonly #view: BackendView;
+  readonly #checkCount: (count: number) => void;
 
-  /** Takes over the view. */
-  constructor(view: BackendView) {
+  /** Takes over the view. `checkCount` throws if keys lack records: a copy would hide their loss. */
+  constructor(view: BackendView, checkCount: (count: number) => void) {
+    this.#checkCount = checkCount;
     this.#view = view;
   }
 
@@ -61,10 +63,13 @@ export class FrozenView implements FrozenState {
   }
 
   async *visit(bucket: BucketName, visit: RecordVisitor): AsyncGenerator<void> {
+    let count = 0;
     for await (const batch of this.#view.scan(bucket)) {
       for (const [key, value] of batch) visit(key, value, 0, value.length);
+      count += batch.length;
       yield;
     }
+    if (bucket === 'key') this.#checkCount(count);
   }
 
   close(): Promise<void> {

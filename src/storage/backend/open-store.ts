@@ -5,7 +5,6 @@ import type { Disk } from '../disk.js';
 import type { CheckedDatabase } from './checked-database.js';
 import { assertNoDamageNoted } from './damage-note.js';
 import { hasDatabases } from './database.js';
-import { RecordsMissingError } from './errors.js';
 import { openInFormat } from './format.js';
 import { openLevelDatabase } from './level-database.js';
 import { SizeEstimate } from './size.js';
@@ -81,12 +80,7 @@ export class OpenStore {
   async checkComplete(): Promise<void> {
     const { database } = this;
     if (!database.isCountExact || this.#isCounted) return;
-    const missing = await this.views.countMissing();
-    if (missing > 0) {
-      const damage = new RecordsMissingError(missing);
-      database.onDamage(damage);
-      throw damage;
-    }
+    await this.views.checkComplete();
     this.#isCounted = true;
   }
 }

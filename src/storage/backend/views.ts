@@ -1,13 +1,14 @@
 /** Creates, tracks and closes the consistent views of one database. */
 import { BUCKET_NAMES, type BucketName } from './buckets.js';
-import type { Database } from './database.js';
+import type { CheckedDatabase } from './checked-database.js';
+import { RecordsMissingError } from './errors.js';
 import type { FrozenFiles } from './frozen-state.js';
 import { type FrozenState, FrozenView } from './frozen-state.js';
 import { BackendView, type ScanRange, type SnapshotPosition } from './scan.js';
 import type { WriteQueue } from './write-queue.js';
 
 export interface ViewsDependencies {
-  readonly database: Database;
+  readonly database: CheckedDatabase;
   /** All writes to the database go through it. */
   readonly queue: WriteQueue;
 }
@@ -46,23 +47,31 @@ export class Views {
     });
   }
 
-  /** How many records the key bucket has fewer than it should. */
-  async countMissing(): Promise<number> {
-    const { queue } = this.#dependencies;
-    let missing = 0;
-    const view = await new Promise<BackendView>((resolve, reject) => {
+  /** @throws RecordsMissingError if the key bucket has fewer records than it should */
+  async checkComplete(): Promise<void> {
+    const state = await this.#freezeView(new Map([['key', {}]]));
+    try {
+      for await (const _ of state.visit('key', () => {}));
+    } finally {
+      await state.close();
+    }
+  }
+
+  #freezeView(ranges = EVERYTHING): Promise<FrozenView> {
+    const { queue, database } = this.#dependencies;
+    return new Promise((resolve, reject) => {
       queue.whenFlushed((error) => {
         if (error !== null) return reject(error);
-        missing = queue.flushed.liveRecords;
-        resolve(this.#openView(new Map([['key', {}]])));
+        const { liveRecords } = queue.flushed;
+        const checkCount = (count: number): void => {
+          if (!database.isCountExact || count >= liveRecords) return;
+          const damage = new RecordsMissingError(liveRecords - count);
+          database.onDamage(damage);
+          throw damage;
+        };
+        resolve(new FrozenView(this.#openView(ranges), checkCount));
       });
     });
-    try {
-      for await (const batch of view.scan('key')) missing -= batch.length;
-    } finally {
-      await view.close();
-    }
-    return missing;
   }
 
   /** See `Backend.freeze`. */
@@ -70,7 +79,7 @@ export class Views {
     const freezing = this.#freezeTables();
     this.#freezing.add(freezing);
     const frozen = await freezing.finally(() => this.#freezing.delete(freezing));
-    return frozen ?? new FrozenView(await this.create());
+    return frozen ?? (await this.#freezeView());
   }
 
   /** Ends all reading with `reason`; resolves when the database is no longer used. */
