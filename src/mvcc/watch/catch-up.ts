@@ -122,7 +122,9 @@ export class CatchUp {
         logger.error('cannot read past events for watchers', { error: String(failure) });
         await this.failed(epoch);
       }
-      await sleep(clock, RETRY_MS);
+      // The close of the hub ends the pause.
+      const isClosed = await sleep(clock, RETRY_MS).catch(() => true);
+      if (isClosed) return;
     }
   }
 

@@ -1,5 +1,6 @@
 import type { Clock } from '../../base/clock.js';
 import type { Logger } from '../../base/logger.js';
+import { Scope } from '../../base/scope.js';
 import type { KeySpace } from '../key-space.js';
 import type { RecordStore, WatchRequest, WatchSink, WatchStream } from '../types.js';
 import { Announcer, type RevisionChanges } from './announcer.js';
@@ -35,6 +36,7 @@ export const MAX_CATCHING_UP = 4096;
 export class WatchHub implements StreamHub {
   private readonly space: KeySpace;
   private readonly catchUp: CatchUp;
+  private readonly scope: Scope;
   private readonly progressTimer: ProgressTimer;
   private readonly streams = new Set<HubStream>();
   private readonly synced = new WatcherGroup();
@@ -45,7 +47,9 @@ export class WatchHub implements StreamHub {
   sentEventCount = 0;
 
   constructor(options: WatchHubOptions, dependencies: WatchHubDependencies) {
-    const { space, store, clock, logger } = dependencies;
+    const { space, store, logger } = dependencies;
+    const clock = new Scope(dependencies.clock);
+    this.scope = clock;
     this.space = space;
     this.catchUp = new CatchUp(options, {
       ...{ space, store, clock, logger },
@@ -213,7 +217,7 @@ export class WatchHub implements StreamHub {
    * told of progress then resumes after the events that it has missed.
    */
   close(): void {
-    this.progressTimer.close();
+    this.scope.close();
     this.suspend();
   }
 }

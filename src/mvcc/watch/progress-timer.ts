@@ -1,5 +1,4 @@
 import type { Clock } from '../../base/clock.js';
-import { Scope } from '../../base/scope.js';
 import type { Watcher } from './watcher.js';
 
 /**
@@ -7,7 +6,7 @@ import type { Watcher } from './watcher.js';
  */
 export class ProgressTimer {
   private readonly intervalMs: number;
-  private readonly scope: Scope;
+  private readonly clock: Clock;
   private readonly hub: { readonly revision: number; readonly isNotifying: boolean };
   private readonly watchers = new Set<Watcher>();
   private cancel: (() => void) | undefined;
@@ -20,24 +19,23 @@ export class ProgressTimer {
     },
   ) {
     this.intervalMs = intervalMs;
-    this.scope = new Scope(dependencies.clock);
+    this.clock = dependencies.clock;
     this.hub = dependencies.hub;
   }
 
   add(watcher: Watcher): void {
     if (!watcher.progressNotify) return;
     this.watchers.add(watcher);
-    this.cancel ??= this.scope.setInterval(() => this.tick(), this.intervalMs);
+    this.cancel ??= this.clock.setInterval(() => this.tick(), this.intervalMs);
   }
 
   remove(watcher: Watcher): void {
-    if (!this.watchers.delete(watcher) || this.watchers.size > 0) return;
-    this.cancel?.();
-    this.cancel = undefined;
+    if (this.watchers.delete(watcher) && this.watchers.size === 0) this.close();
   }
 
-  close(): void {
-    this.scope.close();
+  private close(): void {
+    this.cancel?.();
+    this.cancel = undefined;
   }
 
   private tick(): void {
