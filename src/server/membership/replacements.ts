@@ -36,7 +36,7 @@ export interface ReplacementDependencies {
   readonly queries: Pick<ClusterQueries, 'fact'>;
 }
 
-/** A replacement was refused before anything was changed. The message says why. */
+/** A replacement was refused before a voter was removed. The message says why. */
 export class ReplacementRefusedError extends Error {
   override readonly name: string = 'ReplacementRefusedError';
 }
@@ -85,11 +85,14 @@ export class Replacements {
     try {
       await reads.ready().catch((error: unknown) => refuse(`no quorum: ${errorText(error)}`));
       const old = this.#findOld(request);
+      // A lost learner gives up its place in any case: a lost voter may need that first.
+      const leavesAtOnce = old?.isLearner === true && this.#isInFlags(request);
+      if (leavesAtOnce) await membership.remove(old.id);
       this.#checkRoom(old);
       const { name, peerUrls, oldId } = request;
       const fields = { name, 'peer-urls': peerUrls, 'old-member-id': formatId(oldId) };
       logger.warn('replacing a member that has no data', fields);
-      if (old !== undefined) await membership.remove(old.id);
+      if (old !== undefined && !leavesAtOnce) await membership.remove(old.id);
       return (await membership.add(peerUrls, true, name)).members;
     } finally {
       this.#isReplacing = false;
@@ -106,13 +109,20 @@ export class Replacements {
       if (cluster.members().some((member) => member.name === name)) {
         refuse(`the member ${name} has other peer URLs`);
       }
-      if (!this.#options.initialMembers.some((known) => known.name === name && hasUrls(known))) {
+      if (!this.#isInFlags({ name, peerUrls })) {
         refuse(`${name} is not a member, nor in --initial-cluster here: use "etcdctl member add"`);
       }
     } else if (old.id === this.#options.localId || peers.activeSinceMs(old.id) !== undefined) {
       refuse(`member ${formatId(old.id)} is still running at these URLs`);
     }
     return old;
+  }
+
+  /** Only such a member is added without an old one to replace. */
+  #isInFlags(member: InitialMember): boolean {
+    return this.#options.initialMembers.some(
+      (known) => known.name === member.name && urlKey(known) === urlKey(member),
+    );
   }
 
   /** Checks both steps before the first, even without `--strict-reconfig-check`. */
