@@ -64,19 +64,19 @@ export function writeLine(
   return storage.write(`${folderOf(of)}/line-${root}-${kind}`, [CONTENT], CONTENT.length);
 }
 
-/** Founders that begin a history at the same moment each write their own root; `ownRoot` is then preferred. */
+/** Founders that begin a history at the same moment each write their own root. All stand for one line. */
 export async function readLine(
   storage: BackupStorage,
   of: HistoryName,
-  ownRoot?: string,
+  onRoot?: (root: string) => void,
 ): Promise<HistoryLine> {
   let line: HistoryLine | undefined;
   for await (const name of storage.list(folderOf(of))) {
     if (name > `${folderOf(of)}/log`) break;
     const file = parseLineName(name);
     if (file === undefined) continue;
-    const isOwn = file.line.root === ownRoot && file.line.kind === line?.kind;
-    line = isOwn ? file.line : decisiveLine(line, file.line);
+    onRoot?.(file.line.root);
+    line = decisiveLine(line, file.line);
   }
   return line ?? ANY_LINE;
 }

@@ -62,18 +62,25 @@ export class Lineage {
   async choose(name: string, ownership: Ownership): Promise<HistoryLine> {
     const { storage, source, known, clock } = this.#dependencies;
     const saved = new Map<string, HistoryLine>();
+    let lastWithRoot = '';
+    const read = async (history: string): Promise<void> => {
+      const line = await readLine(storage, { cluster: source.cluster, history }, (root) => {
+        if (root === this.#root) lastWithRoot = history;
+      });
+      saved.set(history, line);
+    };
     for await (const { history } of listBases(storage, clock, source.cluster)) {
-      if (!saved.has(history)) saved.set(history, await this.#read(history));
+      if (!saved.has(history)) await read(history);
     }
     const hasData = saved.size > 0 && known.hasSeenKeys;
-    if (known.history !== '') saved.set(known.history, await this.#read(known.history));
+    if (known.history !== '') await read(known.history);
     const lines = [...saved.values()];
     const main = lines.findLast((line) => !isUnrelated(line)) ?? ANY_LINE;
     const continued: HistoryLine = main.kind === 'accepted' ? main : { ...main, kind: 'main' };
     if (this.#descent === 'unattended') return { ...main, kind: 'unattended' };
     const root = this.#root;
     if (this.#descent === 'restored' || root === ANY_LINE.root) return continued;
-    const own = lines.findLast((line) => line.root === root) ?? this.#guess(lines, ownership);
+    const own = saved.get(lastWithRoot) ?? this.#guess(lines, ownership);
     if (own !== undefined && !isUnrelated(own)) {
       if (own.root === main.root || [own.root, main.root].includes(ANY_LINE.root)) return continued;
     }
@@ -123,7 +130,7 @@ export class Lineage {
 
   #read(history: string): Promise<HistoryLine> {
     const { storage, source } = this.#dependencies;
-    return readLine(storage, { cluster: source.cluster, history }, this.#root);
+    return readLine(storage, { cluster: source.cluster, history });
   }
 
   async #enter(history: string, line: HistoryLine): Promise<void> {

@@ -175,3 +175,19 @@ test('a moment that only an unrelated cluster has is restored, also by those who
   }
   assert.deepEqual(found, [20, 20, 30, 30, 20, 30]);
 });
+
+test('founders that have begun one history with different roots continue each other', async () => {
+  const storage = new MemoryStorage();
+  const { log } = await saved(storage, 'founded', 20);
+  const { cluster, name: history } = (await readCatalog(storage, systemClock))[0] ?? assert.fail();
+  const other = { root: '19690101T000000.000Z', kind: 'main' } as const;
+  await writeLine(storage, { cluster, history }, other);
+  for (const [descent, writes] of [
+    [log.descent, 15],
+    [other, 10],
+    [log.descent, 5],
+  ] as const) {
+    const { backup } = await saved(storage, descent, writes);
+    assert.deepEqual([await restored(storage), backup.conflict], [writes, undefined]);
+  }
+});
