@@ -6,6 +6,7 @@ import { DamageError } from './errors.js';
 import { EMPTY_REVISION } from './line.js';
 import { type Piece, parseTimeName, timeName } from './pieces.js';
 import { readSegment } from './segment.js';
+import type { BackupSource } from './source.js';
 import type { BackupStorage } from './storage/storage.js';
 
 /**
@@ -44,6 +45,7 @@ export interface KnownPiecesDependencies {
   readonly storage: BackupStorage;
   /** The cluster of this member. */
   readonly cluster: string;
+  readonly source?: Pick<BackupSource, 'forcedIndex'>;
   readonly clock: Pick<Clock, 'setImmediate'>;
   readonly logger: Logger;
 }
@@ -192,6 +194,9 @@ export class KnownPieces {
         if (own.term !== saved.term || Buffer.compare(own.data, saved.data) !== 0) return 'other';
         if (!identifiesHistory(saved)) continue;
         this.isKin = true;
+        // The members that were given up may live, and write other entries into that history.
+        const { forcedIndex = 0 } = this.#dependencies.source ?? {};
+        if ((this.lastSegment?.index ?? 0) < forcedIndex) return 'other';
         // A base beyond the segments may have entries that this member has lost, or was forced without.
         return this.last === this.lastSegment ? 'own' : 'unknown';
       }

@@ -39,6 +39,8 @@ export interface BackupSource {
   readonly position: Omit<Position, 'unixMs'>;
   /** The last entry in its log when it started, and when that was written. */
   readonly earlier?: Pick<Position, 'index' | 'unixMs'> | undefined;
+  /** The last entry by which a forced start has removed a member; 0 if the log began after it. */
+  readonly forcedIndex?: number;
   /**
    * Returns applied entries of its log: as many as fit into the limit, but at least one. Undefined
    * if the log no longer contains the first.

@@ -15,6 +15,7 @@ import { DatabaseSnapshot } from '../snapshots/database-snapshot.js';
 import type { LogHolds } from '../snapshots/index.js';
 import { asEntry } from '../start/directory/log-metadata.js';
 import { RESTORED } from '../start/directory/refound.js';
+import { isForcedRemoval } from '../state/log-membership.js';
 
 /** A file of the descent has twenty. */
 const MAX_DESCENT_BYTES = 1024;
@@ -31,6 +32,7 @@ export interface MemberBackupSourceDependencies {
 export class MemberBackupSource implements BackupSource {
   readonly cluster: string;
   readonly earlier: BackupSource['earlier'];
+  readonly forcedIndex: number;
   readonly #data: MemberData;
   readonly #dependencies: MemberBackupSourceDependencies;
   #position: Omit<Position, 'unixMs'> = { index: 0, revision: 0 };
@@ -40,6 +42,13 @@ export class MemberBackupSource implements BackupSource {
     this.#dependencies = dependencies;
     this.cluster = formatId(data.log.clusterId);
     this.earlier = data.log.earlier;
+    const { storage } = data.log;
+    const entries = storage.entries(
+      storage.firstIndex(),
+      storage.lastIndex() + 1,
+      Number.MAX_SAFE_INTEGER,
+    );
+    this.forcedIndex = entries?.findLast(isForcedRemoval)?.index ?? 0;
   }
 
   get isAlone(): boolean {

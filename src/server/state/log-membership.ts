@@ -30,6 +30,13 @@ export function membersAfter(
   return members;
 }
 
+/** Whether a forced start has made the entry. Removals that were proposed have the id of their request. */
+export function isForcedRemoval(entry: Entry): boolean {
+  const change = entry.type === EntryType.normal ? undefined : confChangeOfEntry(entry);
+  if (change === undefined || isConfChangeV2(change)) return false;
+  return change.type === ConfChangeType.removeNode && change.id === 0n;
+}
+
 export type MemberAddress = Pick<Member, 'id' | 'name' | 'peerUrls'>;
 
 /** Where the members are after the changes in some entries. Removals count up to `committedIndex`. */

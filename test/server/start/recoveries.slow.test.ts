@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import type { SimMachine } from '../../sim/member.js';
+import { Restore } from '../../sim/recovery/commands.js';
 import { damageStore } from '../../sim/store-changes.js';
 import { SimCluster, type SimClusterOptions } from './sim-cluster.js';
 
@@ -325,4 +326,37 @@ test('a founder that has run alone and lost its data does not found its pair aga
   cluster.b.kill();
   await cluster.until(() => cluster.a.server?.witnessStatus?.state === 'alone');
   await assertFounderWaits(cluster, /the partner of \w+, whom the witness lists/);
+});
+
+test('the backup does not mix the writes of a forced member with those of the majority that it took for lost', async () => {
+  const cluster = await SimCluster.serving({ backup: 'saves', server: COMPLETE_LOG });
+  const { a, b, c, network, bucket = assert.fail() } = cluster;
+  // A new base would hide what the segments hold.
+  Object.assign(bucket.options, { baseIntervalMs: 86_400_000 });
+  await cluster.run(SAVE_MS);
+  // Without an election, the others save nothing that `a` lacks.
+  await cluster.settle(b.server?.leadership.takeOver() ?? assert.fail());
+  await cluster.put('shared');
+  await cluster.run(SAVE_MS);
+  for (const { name } of [b, c]) {
+    network.cut('a', name);
+    network.cut(name, 'a');
+  }
+  cluster.isSplit = true;
+  a.kill();
+  a.configure({ forceNewCluster: true });
+  await untilServing(cluster, a);
+  await write(cluster, 'forced', 3);
+  await cluster.run(SAVE_MS);
+  for (let i = 0; i < 12; i++) await cluster.put(`majority${i}`, b);
+  await cluster.run(6 * SAVE_MS);
+  const keys = await cluster.keysAt(b);
+  const readiness = `${await cluster.settle(a.askReady())}`;
+  for (const machine of cluster.machines) machine.kill();
+  a.loseDisk();
+  a.configure({ forceNewCluster: false, initialMembers: a.options.initialMembers.slice(0, 1) });
+  await cluster.settle(new Restore(bucket).run(a));
+  await untilServing(cluster, a);
+  assert.deepEqual(await cluster.keysAt(a), keys);
+  assert.match(readiness, /backup warning: .*another cluster with the same id/);
 });

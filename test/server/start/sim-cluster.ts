@@ -40,6 +40,8 @@ export class SimCluster {
   onLine: (machine: SimMachine, message: string) => void = () => {};
   /** What the latest start has logged. */
   occasion = '';
+  /** A person has made two clusters of it, so its members differ. */
+  isSplit = false;
   #invariants = new Invariants();
 
   constructor({
@@ -124,7 +126,7 @@ export class SimCluster {
     // A start schedules nothing before its first promises are settled.
     await turns();
     const isReached = await this.scheduler.runUntil(() => {
-      this.#invariants.check(this.machines);
+      if (!this.isSplit) this.#invariants.check(this.machines);
       return isDone();
     }, LONGEST_MS);
     const failures = this.machines.map(({ failure }) => failure ?? '');
@@ -160,8 +162,8 @@ export class SimCluster {
     return await promise;
   }
 
-  async put(key: string): Promise<void> {
-    const client = new SimClient(this.a, this.scheduler);
+  async put(key: string, machine = this.a): Promise<void> {
+    const client = new SimClient(machine, this.scheduler);
     await this.settle(client.call(KV.methods.put, { key: Buffer.from(key) }));
   }
 
