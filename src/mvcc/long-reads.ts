@@ -1,4 +1,5 @@
-import { type Clock, sleep } from '../base/clock.js';
+import type { Clock } from '../base/clock.js';
+import { Scope } from '../base/scope.js';
 import { Semaphore } from '../base/semaphore.js';
 import { TurnQueue } from '../base/turn-queue.js';
 import { StoreClosedError } from './errors.js';
@@ -32,6 +33,7 @@ export class LongReads {
   readonly #places = new Semaphore(MAX_UNDER_WAY);
   /** Started reads wait here for their next turn. */
   readonly #turns: TurnQueue;
+  readonly #rests: Scope;
   /** A long read has already run in this turn of the event loop. */
   #isTurnTaken = false;
 
@@ -40,6 +42,12 @@ export class LongReads {
     this.#sliceWork = sliceWork;
     this.#dependencies = dependencies;
     this.#turns = new TurnQueue(dependencies);
+    this.#rests = new Scope(dependencies.clock);
+  }
+
+  /** Wakes the reads that rest, so that they find the store closed. */
+  close(): void {
+    this.#rests.close();
   }
 
   /** See `MvccStore.inTurns`. */
@@ -66,7 +74,7 @@ export class LongReads {
     oldest: number,
     isUrgent: boolean,
   ): Promise<T> {
-    const { space, pins, clock } = this.#dependencies;
+    const { space, pins } = this.#dependencies;
     const { epoch } = space;
     const release = pins.pin(oldest);
     if (!this.#places.takeNow(isUrgent)) await this.#places.take();
@@ -78,7 +86,7 @@ export class LongReads {
         const isGone = space.epoch !== epoch;
         const step = isGone ? steps.throw(new StoreClosedError()) : steps.next();
         if (step.done === true) return step.value;
-        if (step.value !== undefined) await sleep(clock, step.value);
+        if (step.value !== undefined) await this.#rests.sleep(step.value).catch(() => {});
       }
     } finally {
       release();

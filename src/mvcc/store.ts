@@ -490,6 +490,7 @@ export class MvccStore {
     this.isClosed = true;
     this.space.epoch++;
     this.hub.close();
+    this.longReads.close();
     await this.stopUpkeep();
   }
 }

@@ -1,6 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { nextTurn } from '../../src/base/clock.js';
+import { StoreClosedError } from '../../src/mvcc/errors.js';
 import type { MvccStore, Slice, Steps } from '../../src/mvcc/index.js';
+import { ManualClock } from '../support/manual-clock.js';
 import { MemoryStore } from './memory-store.js';
 import { openStore } from './support.js';
 
@@ -48,4 +51,19 @@ test('reads that wait for their place end when the content goes', async () => {
   const outcomes = Promise.allSettled(reads);
   await store.close();
   for (const { status } of await outcomes) assert.equal(status, 'rejected');
+});
+
+test('a read that rests ends with the store, and leaves no timer', async () => {
+  const clock = new ManualClock();
+  clock.setImmediate = setImmediate;
+  const store = await openStore(new MemoryStore(), {}, { clock });
+  const idleTimers = clock.timerCount;
+  const read = store.inTurns(function* () {
+    for (;;) yield 60_000;
+  }, 1);
+  const ended = assert.rejects(async () => read, StoreClosedError);
+  while (clock.timerCount === idleTimers) await nextTurn(clock);
+  await store.close();
+  assert.equal(clock.timerCount, 0);
+  await ended;
 });
