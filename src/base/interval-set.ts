@@ -21,12 +21,6 @@ export class IntervalSet {
     if (start < realEnd) this.#pending.push({ start, end: realEnd });
   }
 
-  /** Adds the content of another set. */
-  addAll(other: IntervalSet): void {
-    for (const interval of other.#merged) this.#pending.push(interval);
-    for (const interval of other.#pending) this.#pending.push(interval);
-  }
-
   contains(key: string): boolean {
     if (this.#pending.length > 0) this.#merge();
     const merged = this.#merged;

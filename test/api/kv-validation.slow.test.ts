@@ -148,9 +148,7 @@ describe('IntervalSet', () => {
           );
         for (const [start, end] of first) set.add(start, end);
         assert.equal(set.contains(asked), holds(first));
-        const other = new IntervalSet();
-        for (const [start, end] of later) other.add(start, end);
-        set.addAll(other);
+        for (const [start, end] of later) set.add(start, end);
         assert.equal(set.contains(asked), holds([...first, ...later]));
       }),
     );
