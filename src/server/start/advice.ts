@@ -56,7 +56,7 @@ export async function adviceFor({ kind, remedies = [] }: Plan, start: Start): Pr
     promote:
       'with the URL of the backup that it follows: ' +
       `kvorum backup promote URL${key} ${memberFlags(options, initialMembers)}`,
-    replace: replaceAdvice(options, situation),
+    replace: `if other members have a quorum, ${replaceAdvice(options, situation)}`,
     salvage:
       `if no other copy is left, save what can be read here: ${salvage}; ` +
       `if you accept what that says is missing, ${whole} goes on with: ` +
