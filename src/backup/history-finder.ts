@@ -66,8 +66,10 @@ export class HistoryFinder {
       if (!(await lineage.checkStray())) return false;
       waitedMs = clock.nowMs() - this.displacedSinceMs;
     }
-    if (source.rank > 0 && waitedMs < patienceMs) return false;
-    return this.#beginHistory();
+    const isInTurn = (): boolean => source.rank === 0 || waitedMs >= patienceMs;
+    // Restores use the newest history, so it must not start with the state of a cut-off member.
+    // Only then is the rank known: each founder is the first until it has applied the others.
+    return isInTurn() && (await source.isCurrent()) && isInTurn() && this.#beginHistory();
   }
 
   /**
@@ -89,8 +91,6 @@ export class HistoryFinder {
     const { source, known, segments, lineage, clock, logger } = this.#dependencies;
     const { url } = this.#dependencies.storage;
     const { history } = known;
-    // Restores use the newest history, so it must not start with the state of a cut-off member.
-    if (!(await source.isCurrent())) return false;
     // After a power failure, the member had to apply the saved entries again to compare them.
     const ownership = await known.refresh(this.#ownEntry);
     if (ownership === 'own' || known.history !== history) return false;

@@ -80,7 +80,11 @@ export class Lineage {
     if (this.#descent === 'unattended') return { ...main, kind: 'unattended' };
     const root = this.#root;
     if (this.#descent === 'restored' || root === ANY_LINE.root) return continued;
-    const own = saved.get(lastWithRoot) ?? this.#guess(lines, ownership);
+    const noted = saved.get(lastWithRoot);
+    // Another founder may have begun the main line at the same moment, without this member's knowledge.
+    const isOvertaken = noted?.kind === 'main' && main.kind === 'main' && noted.root !== main.root;
+    const guessed = this.#guess(lines, ownership);
+    const own = isOvertaken && guessed === main ? main : (noted ?? guessed);
     if (own !== undefined && !isUnrelated(own)) {
       if (own.root === main.root || [own.root, main.root].includes(ANY_LINE.root)) return continued;
     }

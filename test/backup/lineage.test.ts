@@ -191,3 +191,16 @@ test('founders that have begun one history with different roots continue each ot
     assert.deepEqual([await restored(storage), backup.conflict], [writes, undefined]);
   }
 });
+
+test('a founder whose first history was abandoned continues the next one after a gap, but not with less data', async () => {
+  for (const [writes, firstIndex, expected] of [
+    [50, 40, 50],
+    [3, 1, 20],
+  ] as const) {
+    const storage = new MemoryStorage();
+    const { log } = await saved(storage, 'founded', 0);
+    await saved(storage, 'founded', 20);
+    await saved(storage, log.descent, writes, firstIndex);
+    assert.equal(await restored(storage), expected);
+  }
+});

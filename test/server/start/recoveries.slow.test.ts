@@ -1,6 +1,7 @@
 /** Recoveries that meet each other, in virtual time. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
+import { parseLineName } from '../../../src/backup/line.js';
 import type { SimMachine } from '../../sim/member.js';
 import { Restore } from '../../sim/recovery/commands.js';
 import { damageStore } from '../../sim/store-changes.js';
@@ -359,4 +360,12 @@ test('the backup does not mix the writes of a forced member with those of the ma
   await untilServing(cluster, a);
   assert.deepEqual(await cluster.keysAt(a), keys);
   assert.match(readiness, /backup warning: .*another cluster with the same id/);
+});
+
+test('founders begin one history of the backup', async () => {
+  for (let seed = 1; seed <= 5; seed++) {
+    const cluster = await SimCluster.serving({ backup: 'saves', seed });
+    await cluster.run(SAVE_MS);
+    assert.equal(cluster.bucket?.names.filter(parseLineName).length, 1, `seed ${seed}`);
+  }
 });
