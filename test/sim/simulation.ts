@@ -263,7 +263,10 @@ export class Simulation {
 
   /** As a service manager does, and an operator if the disk is damaged and the member says so. */
   #restart(machine: SimMachine): void {
-    const refusesData = machine.failure instanceof DataDirectoryError;
+    const { failure } = machine;
+    // With an empty store, the loss of the log and the marker leaves nothing; then the others tell.
+    const refusesData =
+      failure instanceof DataDirectoryError || /its data is gone/.test(String(failure));
     if (refusesData && machine.disk.isDamaged) this.replace(machine);
     else machine.start();
   }
