@@ -64,6 +64,7 @@ export {
   STATE_PATH,
   STATE_PIECE_PATH,
   STATE_REFUSAL,
+  STATE_TIMEOUT_MS,
   type StateOffer,
   type StateRequest,
 } from './state-transfer.js';

@@ -12,8 +12,8 @@ import { parseId } from './headers.js';
 export const STATE_PATH = '/kvorum/state';
 export const STATE_PIECE_PATH = '/kvorum/state/piece';
 /** A bbolt file is measured before it is offered, which reads the whole store. */
-const OFFER_TIMEOUT_MS = 5 * 60_000;
-const PIECE_TIMEOUT_MS = 30_000;
+const LONG_OFFER_TIMEOUT_MS = 5 * 60_000;
+export const STATE_TIMEOUT_MS = 30_000;
 /** A piece ends after a few megabytes, but never within a value. */
 const MAX_PIECE_BYTES = 1 << 30;
 
@@ -93,6 +93,7 @@ export async function fetchState(
   queries: Pick<ClusterQueries, 'exchange'>,
   url: string,
   { clusterId, memberId, minIndex, dataFormat }: StateRequest,
+  waitsLong = false,
 ): Promise<{ offer: StateOffer; pieces: AsyncIterable<Buffer> }> {
   const post = async (path: string, request: Buffer, timeoutMs: number): Promise<Buffer> => {
     const limits = { timeoutMs, maxAnswerBytes: MAX_PIECE_BYTES };
@@ -107,11 +108,12 @@ export async function fetchState(
   };
   const ids = { cluster: clusterId.toString(16), member: memberId.toString(16) };
   const request = encode({ ...ids, 'min-index': minIndex, 'data-format': dataFormat });
-  const { text, count } = fieldsOf(await post(STATE_PATH, request, OFFER_TIMEOUT_MS));
+  const offerTimeoutMs = waitsLong ? LONG_OFFER_TIMEOUT_MS : STATE_TIMEOUT_MS;
+  const { text, count } = fieldsOf(await post(STATE_PATH, request, offerTimeoutMs));
   const transfer = text('transfer');
   async function* pieces(): AsyncGenerator<Buffer> {
     for (let offset = 0; ; ) {
-      const piece = await post(STATE_PIECE_PATH, encode({ transfer, offset }), PIECE_TIMEOUT_MS);
+      const piece = await post(STATE_PIECE_PATH, encode({ transfer, offset }), STATE_TIMEOUT_MS);
       if (piece.length === 0) return;
       offset += piece.length;
       yield piece;

@@ -2,6 +2,8 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { parseLineName } from '../../../src/backup/line.js';
+import type { StateRequest } from '../../../src/peer/state-transfer.js';
+import { StateDonor } from '../../../src/server/snapshots/state-donor.js';
 import type { SimMachine } from '../../sim/member.js';
 import { Restore } from '../../sim/recovery/commands.js';
 import { damageStore } from '../../sim/store-changes.js';
@@ -368,4 +370,29 @@ test('founders begin one history of the backup', async () => {
     await cluster.run(SAVE_MS);
     assert.equal(cluster.bucket?.names.filter(parseLineName).length, 1, `seed ${seed}`);
   }
+});
+
+test('a repair tries all members before it waits long for the offer of one', async (context) => {
+  const cluster = await SimCluster.serving({ server: PARTIAL_LOG });
+  const { a, scheduler } = cluster;
+  const keys = await write(cluster, 'k');
+  await cluster.run(PURGE_MS);
+  const { offer } = StateDonor.prototype;
+  const asked: StateDonor[] = [];
+  context.mock.method(
+    StateDonor.prototype,
+    'offer',
+    async function (this: StateDonor, request: StateRequest) {
+      asked.push(this);
+      await scheduler.sleep(40_000);
+      return await offer.call(this, request);
+    },
+  );
+  damageAtRest(cluster, a);
+  await untilServing(cluster, a);
+  assert.deepEqual(
+    asked.map((donor) => asked.indexOf(donor)),
+    [0, 1, 0],
+  );
+  assert.deepEqual(await cluster.keysAt(a), keys);
 });

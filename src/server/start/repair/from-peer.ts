@@ -5,6 +5,7 @@ import {
   fetchState,
   PeerRequestError,
   STATE_REFUSAL,
+  STATE_TIMEOUT_MS,
   type StateOffer,
 } from '../../../peer/index.js';
 import { NO_NODE } from '../../../raft/index.js';
@@ -26,8 +27,15 @@ const FINAL_STATUSES: readonly (number | undefined)[] = [404, STATE_REFUSAL.othe
 /**
  * Fetches the state of another member, which is verified and staged like a leader's snapshot. What
  * a member has applied is committed, so any one will do that the own log reaches back to.
+ *
+ * One that does not make its offer may have lost power, so the others come first. It is added to
+ * `slowUrls`, and has more time in the next round.
  */
-export async function copyFromPeer(log: OwnLog, start: Start): Promise<StoreCopy | PlanFailure> {
+export async function copyFromPeer(
+  log: OwnLog,
+  slowUrls: Set<string>,
+  start: Start,
+): Promise<StoreCopy | PlanFailure> {
   const queries = new ClusterQueries({ timeoutMs: QUERY_TIMEOUT_MS }, start);
   const forget = start.scope.onClose(() => queries.close());
   const urls = new Set(log.peerUrls);
@@ -36,15 +44,17 @@ export async function copyFromPeer(log: OwnLog, start: Start): Promise<StoreCopy
   try {
     // The loop also reaches the URLs that are added meanwhile.
     for (const url of urls) {
+      const askedMs = start.clock.nowMs();
       try {
         for (const other of await askForOthers(url, log, queries)) urls.add(other);
-        const offer = await stage(url, log, { ...start, queries });
+        const offer = await stage(url, slowUrls.has(url), log, { ...start, queries });
         if (offer.index > log.snapshot.index && log.termOf(offer.index) !== offer.term) {
           await fitLog(offer, log, start);
         }
         return { path: start.staging.finishedPath(offer.index), source: url };
       } catch (error) {
         if (error instanceof WalError) throw error;
+        if (start.clock.nowMs() - askedMs > STATE_TIMEOUT_MS / 2) slowUrls.add(url);
         const status = error instanceof PeerRequestError ? error.status : undefined;
         if (status === STATE_REFUSAL.removed)
           return { text: 'this member was removed', isFinal: true };
@@ -71,7 +81,12 @@ async function askForOthers(url: string, log: OwnLog, queries: ClusterQueries): 
   return others.flatMap(({ peerUrls }) => peerUrls);
 }
 
-async function stage(url: string, log: OwnLog, start: Start): Promise<StateOffer> {
+async function stage(
+  url: string,
+  waitsLong: boolean,
+  log: OwnLog,
+  start: Start,
+): Promise<StateOffer> {
   const { layout, staging, queries, disk, clock, logger } = start;
   await staging.removeParts();
   await staging.clean();
@@ -82,7 +97,7 @@ async function stage(url: string, log: OwnLog, start: Start): Promise<StateOffer
     minIndex: Math.max(log.reachIndex, 1),
     dataFormat: DATA_FORMAT,
   };
-  const { offer, pieces } = await fetchState(queries, url, request);
+  const { offer, pieces } = await fetchState(queries, url, request, waitsLong);
   if (offer.index <= log.committedIndex && (log.termOf(offer.index) ?? offer.term) !== offer.term) {
     throw new PeerRequestError(`its entry ${offer.index} is of another history`);
   }

@@ -38,6 +38,7 @@ export class StoreRepair {
   readonly #log: OwnLog;
   readonly #damage: Error;
   readonly #start: Start;
+  readonly #slowUrls = new Set<string>();
 
   constructor(log: OwnLog, damage: Error, start: Start) {
     this.#log = log;
@@ -86,7 +87,7 @@ export class StoreRepair {
     const path = memberLayoutOf(layout.scratchFolder).backendPath;
     await makeFolder(path, disk);
     let copy: StoreCopy | PlanFailure = { path, source: 'its own log' };
-    if (kind === 'repair-from-peer') copy = await copyFromPeer(this.#log, start);
+    if (kind === 'repair-from-peer') copy = await copyFromPeer(this.#log, this.#slowUrls, start);
     if ('isFinal' in copy) return copy;
     try {
       if (kind === 'repair-from-backup' && backup)
