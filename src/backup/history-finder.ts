@@ -45,8 +45,8 @@ export class HistoryFinder {
     await lineage.load();
     const ownership = await known.refresh(this.#ownEntry);
     this.listedMs = clock.nowMs();
-    if (ownership === 'own' || known.isKin) await lineage.learn();
     if (ownership === 'own') {
+      await lineage.learn();
       this.displacedSinceMs = undefined;
       const { beforeDamage } = known;
       const end = beforeDamage ?? (await this.#findEnd());

@@ -13,7 +13,7 @@ import type { BackupStorage } from './storage/storage.js';
  * Limit of segments that are searched for an entry that shows to which history of the cluster they
  * belong.
  */
-const COMPARED_SEGMENTS = 16;
+export const COMPARED_SEGMENTS = 16;
 /** Each may have to be read from the log on disk. */
 const COMPARED_ENTRIES = 100;
 
@@ -64,8 +64,6 @@ export class KnownPieces {
   /** The name of the last known file. */
   #newestName = '';
   history = '';
-  /** The history shares a request with this member's log, even if it may end differently. */
-  isKin = false;
   /** Whether any history has had a key. */
   hasSeenKeys = false;
   /** The folder for new files: that of the newest base, or 0 before the first one. */
@@ -164,7 +162,6 @@ export class KnownPieces {
     this.history = history;
     this.#newestName = `${this.#dependencies.cluster}/${history}`;
     this.#isOwn = false;
-    this.isKin = false;
     this.#segments = [];
     this.#gapEnd = 0;
     this.folder = 0;
@@ -193,7 +190,6 @@ export class KnownPieces {
         if (own === undefined) return 'unknown';
         if (own.term !== saved.term || Buffer.compare(own.data, saved.data) !== 0) return 'other';
         if (!identifiesHistory(saved)) continue;
-        this.isKin = true;
         // The members that were given up may live, and write other entries into that history.
         const { forcedIndex = 0 } = this.#dependencies.source ?? {};
         if ((this.lastSegment?.index ?? 0) < forcedIndex) return 'other';

@@ -2,6 +2,7 @@ import type { Clock } from '../base/clock.js';
 import { errorText } from '../base/errors.js';
 import type { Logger } from '../base/logger.js';
 import { listBases } from './catalog.js';
+import { findKin } from './kinship.js';
 import type { KnownPieces, Ownership } from './known-pieces.js';
 import {
   ANY_LINE,
@@ -18,7 +19,10 @@ import type { BackupStorage } from './storage/storage.js';
 
 export interface LineageDependencies {
   readonly storage: BackupStorage;
-  readonly source: Pick<BackupSource, 'cluster' | 'position' | 'recallDescent' | 'rememberRoot'>;
+  readonly source: Pick<
+    BackupSource,
+    'cluster' | 'position' | 'entries' | 'recallDescent' | 'rememberRoot'
+  >;
   readonly known: Pick<KnownPieces, 'history' | 'last' | 'hasSeenKeys'>;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -26,7 +30,7 @@ export interface LineageDependencies {
 
 /**
  * Knows the line (`line.ts`) of this member's data. The member remembers it on its disk, because its log
- * shows no kinship after a gap, a forced start, or a history of another cluster in between.
+ * shows no kinship after a gap, or once the entries that it shares with a history have expired.
  */
 export class Lineage {
   readonly #dependencies: LineageDependencies;
@@ -80,11 +84,13 @@ export class Lineage {
     if (this.#descent === 'unattended') return { ...main, kind: 'unattended' };
     const root = this.#root;
     if (this.#descent === 'restored' || root === ANY_LINE.root) return continued;
-    const noted = saved.get(lastWithRoot);
+    // The note may be older than the member's history: it learns of that only from a listing.
+    const later = [...saved.keys()].filter((history) => history > lastWithRoot);
+    const shown = saved.get((await findKin(later, this.#dependencies)) ?? lastWithRoot);
     // Another founder may have begun the main line at the same moment, without this member's knowledge.
-    const isOvertaken = noted?.kind === 'main' && main.kind === 'main' && noted.root !== main.root;
+    const isOvertaken = shown?.kind === 'main' && main.kind === 'main' && shown.root !== main.root;
     const guessed = this.#guess(lines, ownership);
-    const own = isOvertaken && guessed === main ? main : (noted ?? guessed);
+    const own = isOvertaken && guessed === main ? main : (shown ?? guessed);
     if (own !== undefined && !isUnrelated(own)) {
       if (own.root === main.root || [own.root, main.root].includes(ANY_LINE.root)) return continued;
     }
@@ -119,7 +125,7 @@ export class Lineage {
     return typeof this.#descent === 'object' ? this.#descent.root : undefined;
   }
 
-  /** For a member that has never seen its history: it has just joined, or has run an earlier version. */
+  /** For a member that has never seen its history, and whose log shares no request with it. */
   #guess(lines: readonly HistoryLine[], ownership: Ownership): HistoryLine | undefined {
     const { source, known } = this.#dependencies;
     const { index, revision } = source.position;

@@ -1,14 +1,17 @@
 import assert from 'node:assert/strict';
+import { randomBytes } from 'node:crypto';
 import test from 'node:test';
 import { expiredFiles } from '../../src/backup/expired.js';
 import {
   ANY_LINE,
+  type BackupStorage,
   type Descent,
   planRestore,
   readCatalog,
   writeLine,
 } from '../../src/backup/index.js';
 import { type HistoryLine, parseLineName } from '../../src/backup/line.js';
+import { EncryptedStorage } from '../../src/backup/storage/encrypted.js';
 import { systemClock } from '../../src/base/clock.js';
 import { HOUR_MS, saveBase } from './saved-hours.js';
 import { live, MemoryStorage, SavedMember, SharedLog, savedRanges } from './saved-member.js';
@@ -16,7 +19,7 @@ import { live, MemoryStorage, SavedMember, SharedLog, savedRanges } from './save
 let startedMs = 0;
 
 /** A cluster of one, started after all earlier ones, that has saved some writes. */
-async function saved(storage: MemoryStorage, descent: Descent, writes: number, firstIndex = 1) {
+async function saved(storage: BackupStorage, descent: Descent, writes: number, firstIndex = 1) {
   startedMs += HOUR_MS;
   const log = new SharedLog(`${startedMs}`);
   log.descent = descent;
@@ -203,4 +206,90 @@ test('a founder whose first history was abandoned continues the next one after a
     await saved(storage, log.descent, writes, firstIndex);
     assert.equal(await restored(storage), expected);
   }
+});
+
+/** A founder's note until it has seen the history that another founder has begun. */
+const FOUNDERS_NOTE: Descent = { root: '20991231T000000.000Z' };
+
+/** Saves 60 writes, in more segments than a member compares at the end of a history. */
+async function savedInSegments(storage: MemoryStorage, descent: Descent): Promise<SharedLog> {
+  const { log, member } = await saved(storage, descent, 3);
+  while (log.entries.length < 60) {
+    log.write(3);
+    await live([member], 3000);
+  }
+  return log;
+}
+
+/** A member that has only the first `shared` entries of a log goes on alone, with two writes. */
+function survivorOf(storage: MemoryStorage, of: SharedLog, shared: number, descent: Descent) {
+  const log = new SharedLog('survivor');
+  log.descent = descent;
+  log.entries.push(...of.entries.slice(0, shared));
+  log.revision += shared;
+  log.write(2);
+  const member = new SavedMember(storage, log);
+  member.clock.aheadMs = startedMs + HOUR_MS / 2;
+  return member;
+}
+
+for (const [what, shared, firstIndex] of [
+  ['just behind its end', 57, 1],
+  ['far behind', 4, 1],
+  ['behind, with a cut log', 20, 20],
+  ['with other entries at its end', 59, 1],
+] as const) {
+  test(`a forced member that has not noted its history continues it: ${what}`, async () => {
+    for (const descent of [FOUNDERS_NOTE, 'unknown'] as const) {
+      const storage = new MemoryStorage();
+      const member = survivorOf(
+        storage,
+        await savedInSegments(storage, 'founded'),
+        shared,
+        descent,
+      );
+      member.firstIndex = firstIndex;
+      await live([member], 3000);
+      assert.deepEqual([await restored(storage), member.backup.conflict], [shared + 2, undefined]);
+    }
+  });
+}
+
+test('a forced member finds its history behind that of another cluster', async () => {
+  const storage = new MemoryStorage();
+  const { log } = await saved(storage, 'founded', 20);
+  await saved(storage, 'founded', 3);
+  await live([survivorOf(storage, log, 20, FOUNDERS_NOTE)], 3000);
+  assert.equal(await restored(storage), 22);
+});
+
+test('a forced member of a cluster that came back empty stays in that line', async () => {
+  const storage = new MemoryStorage();
+  await saved(storage, 'founded', 20);
+  await live([survivorOf(storage, await savedInSegments(storage, 'founded'), 30, 'unknown')], 3000);
+  const [, empty, forced] = await readCatalog(storage, systemClock);
+  assert.equal(forced?.line?.kind, 'unrelated');
+  assert.deepEqual([forced.line, await restored(storage)], [empty?.line, 20]);
+});
+
+test('the search for its history passes a damaged segment over, and waits for a busy storage', async () => {
+  const storage = new MemoryStorage();
+  const log = await savedInSegments(storage, 'founded');
+  const first = [...storage.files.keys()].find((name) => name.endsWith('.gz')) ?? assert.fail();
+  storage.files.get(first)?.fill(0);
+  storage.failingReads = 3;
+  await live([survivorOf(storage, log, 5, FOUNDERS_NOTE)], 15_000);
+  assert.equal(await restored(storage), 7);
+});
+
+test('a history with another key does not keep a new cluster from saving its own', async () => {
+  const storage = new MemoryStorage();
+  const conflicts: boolean[] = [];
+  for (const writes of [20, 3]) {
+    const encrypted = new EncryptedStorage(storage, randomBytes(32));
+    const { member, backup } = await saved(encrypted, 'founded', writes);
+    assert.deepEqual([member.bases, backup.failure], [1, undefined]);
+    conflicts.push(backup.conflict !== undefined);
+  }
+  assert.deepEqual(conflicts, [false, true]);
 });

@@ -1,0 +1,64 @@
+import type { Clock } from '../base/clock.js';
+import { listPieces } from './catalog.js';
+import { DamageError, WrongKeyError } from './errors.js';
+import { COMPARED_SEGMENTS, identifiesHistory } from './known-pieces.js';
+import { readSegment } from './segment.js';
+import { type BackupSource, entryAt } from './source.js';
+import type { BackupStorage } from './storage/storage.js';
+
+export interface KinshipDependencies {
+  readonly storage: BackupStorage;
+  readonly source: Pick<BackupSource, 'cluster' | 'position' | 'entries'>;
+  readonly clock: Pick<Clock, 'setImmediate'>;
+}
+
+/**
+ * The last of these histories that shares a request with the member's log, however both go on.
+ * @throws the storage's error: a history that cannot be read now may still be the member's
+ */
+export async function findKin(
+  histories: readonly string[],
+  dependencies: KinshipDependencies,
+): Promise<string | undefined> {
+  if (histories.length === 0) return undefined;
+  const firstIndex = await findFirstIndex(dependencies.source);
+  for (const history of histories.toReversed()) {
+    if (await sharesRequest(history, firstIndex, dependencies)) return history;
+  }
+  return undefined;
+}
+
+/** Where the member's log begins, including the part that is only on its disk. */
+async function findFirstIndex(source: KinshipDependencies['source']): Promise<number> {
+  let [low, high] = [1, source.position.index + 1];
+  while (low < high) {
+    const middle = Math.floor((low + high) / 2);
+    if ((await entryAt(source, middle)) === undefined) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
+/** Logs that agree on a request agree on all before it, so the first one that both have decides. */
+async function sharesRequest(
+  history: string,
+  firstIndex: number,
+  { storage, source, clock }: KinshipDependencies,
+): Promise<boolean> {
+  let compared = 0;
+  for await (const piece of listPieces(storage, clock, `${source.cluster}/${history}`)) {
+    if (piece.kind === 'base' || piece.index < firstIndex) continue;
+    if (piece.first > source.position.index || ++compared > COMPARED_SEGMENTS) break;
+    const segment = await readSegment(storage, piece).catch((error: unknown) => {
+      if (!(error instanceof DamageError || error instanceof WrongKeyError)) throw error;
+    });
+    const saved = segment?.entries.find(
+      (entry) => entry.index >= firstIndex && identifiesHistory(entry),
+    );
+    const own = saved && (await entryAt(source, saved.index));
+    if (saved !== undefined && own !== undefined) {
+      return own.term === saved.term && Buffer.compare(own.data, saved.data) === 0;
+    }
+  }
+  return false;
+}
