@@ -1,4 +1,5 @@
 import type { Clock } from '../base/clock.js';
+import { MAX_CLOCK_DIFFERENCE_MS, type Position } from './pieces.js';
 import type { BackupSource } from './source.js';
 import { Timeline } from './timeline.js';
 
@@ -47,6 +48,19 @@ export class Recorder {
     const revision = position.index === earlier.index ? position.revision : 0;
     this.timeline.add({ ...earlier, revision }, clock.nowMs());
     if (source.isAlone) this.timeline.caughtUp(earlier.index);
+  }
+
+  /**
+   * A power failure can leave the file of the log with an old time. If what is saved shows that, its
+   * last entries are only known to precede the start.
+   */
+  checkEarlier(saved: Position): void {
+    const { clock, source } = this.#dependencies;
+    const { earlier } = source;
+    if (earlier === undefined || earlier.index <= saved.index) return;
+    const startedUnixMs = clock.unixMs() - Math.ceil(this.unsavedMs);
+    if (saved.unixMs - earlier.unixMs > MAX_CLOCK_DIFFERENCE_MS && saved.unixMs < startedUnixMs)
+      this.timeline.retime(earlier.index, startedUnixMs);
   }
 
   /** Records the current position. */

@@ -136,9 +136,8 @@ async function planToTime(
   const last = farthest<Position>([known, ...marks], isBefore) ?? known;
   if (last.revision !== expectedRevision) {
     const newest = { ...last, history };
-    const ends = [...(await endsBeforeReturns(storage, histories, known, newest, unixMs)), newest];
-    const end =
-      ends.findLast(({ revision }) => revision === expectedRevision) ?? onlyEnd(ends, unixMs);
+    const earlier = await endsBeforeReturns(storage, histories, known, newest, unixMs);
+    const end = chooseEnd(earlier, newest, unixMs, expectedRevision);
     if (end !== newest)
       return { ...filesTo(storage, histories, end.history, end), last: end, isLate: false };
   }
@@ -233,11 +232,22 @@ function filesTo(
 
 /**
  * Chooses between several states at one time, which exist if a clock was behind or set back. If one
- * is at most 10 s older than that time, those more than a day older are ignored. `ends` are in the
- * order in which the store had them.
+ * is at most 10 s older than that time, those more than a day older are ignored. `earlier` are in
+ * the order in which the store had them.
  * @throws BackupError if several are left
  */
-function onlyEnd(ends: readonly End[], unixMs: number): End {
+function chooseEnd(
+  earlier: readonly (End | undefined)[],
+  newest: End,
+  unixMs: number,
+  expectedRevision = -1,
+): End {
+  const ends = [...earlier, newest].filter((end) => end !== undefined);
+  const expected = ends.findLast(({ revision }) => revision === expectedRevision);
+  if (expected !== undefined) return expected;
+  // A segment that ends between two marks names too low a revision. The restore checks the real one.
+  if (expectedRevision > newest.revision) return newest;
+  if (earlier.includes(undefined)) throw occurredTwice(unixMs, undefined, newest);
   const isWithin = (durationMs: number) => (end: Position) => unixMs - end.unixMs <= durationMs;
   const left = ends.some(isWithin(MAX_UNTIMED_MS)) ? ends.filter(isWithin(DAY_MS)) : ends;
   const end = left.at(-1) as End;
@@ -248,8 +258,8 @@ function onlyEnd(ends: readonly End[], unixMs: number): End {
 
 /**
  * The states at a time that came before the newest one, because clocks returned to that time: in
- * the same history, or in older ones, if a restored cluster had a clock that was behind.
- * @throws BackupError if the time occurred twice, but the first state is not known
+ * the same history, or in older ones, if a restored cluster had a clock that was behind. Undefined
+ * stands for a state from before the history began.
  */
 async function endsBeforeReturns(
   storage: BackupStorage,
@@ -257,8 +267,8 @@ async function endsBeforeReturns(
   known: Piece,
   newest: End,
   unixMs: number,
-): Promise<End[]> {
-  const ends: End[] = [];
+): Promise<(End | undefined)[]> {
+  const ends: (End | undefined)[] = [];
   const begin = findPiece(newest.history, (piece) => piece.unixMs <= unixMs) ?? known;
   // A restored cluster uses the same indexes again, but all that it writes comes after the older
   // histories.
@@ -268,8 +278,7 @@ async function endsBeforeReturns(
     const pieces = piecesUpTo(history, isOlder ? afterOlder : known);
     for (const segment of segmentsBeforeReturns(pieces, unixMs)) {
       const end = await endBefore(storage, history, segment, unixMs);
-      if (end !== undefined) ends.push({ ...end, history });
-      else if (!isOlder) throw occurredTwice(unixMs, known, newest);
+      if (end !== undefined || !isOlder) ends.push(end && { ...end, history });
     }
   }
   return ends;
@@ -400,9 +409,10 @@ function planToRevision(histories: readonly History[], revision: number): Restor
   return { base, segments, last: undefined, isLate: false };
 }
 
-function occurredTwice(unixMs: number, first: Position, second: Position): BackupError {
+function occurredTwice(unixMs: number, first: Position | undefined, second: Position): BackupError {
+  const when = first === undefined ? 'before the backup began' : `with ${positionText(first)}`;
   return new BackupError(
-    `${timeText(unixMs)} occurred twice, because a clock was behind or was set back: first with ${positionText(first)}, ` +
+    `${timeText(unixMs)} occurred twice, because a clock was behind or was set back: first ${when}, ` +
       `then with ${positionText(second)}. Choose one by adding its --revision`,
   );
 }

@@ -70,9 +70,9 @@ export class SegmentWriter {
     const { recorder, source } = this.#dependencies;
     // This records the exact end of the last segment.
     recorder.mark();
-    const { index } = source.position;
-    while (this.#saved !== undefined && this.#saved.position.index < index) {
-      if (!(await this.#writeOne(this.#saved.position, index))) return;
+    const applied = source.position;
+    while (this.#saved !== undefined && this.#saved.position.index < applied.index) {
+      if (!(await this.#writeOne(this.#saved.position, applied))) return;
       this.isWriter = true;
     }
   }
@@ -93,17 +93,20 @@ export class SegmentWriter {
    * If the clock was set back, the segment ends there. Its name tells only the time of its end, by
    * which restores find out that times have occurred twice.
    */
-  async #writeOne(saved: Position, lastIndex: number): Promise<boolean> {
-    const { storage, source, known } = this.#dependencies;
-    const { timeline } = this.#dependencies.recorder;
+  async #writeOne(saved: Position, applied: BackupSource['position']): Promise<boolean> {
+    const { storage, source, known, recorder } = this.#dependencies;
+    const { timeline } = recorder;
+    recorder.checkEarlier(saved);
     const first = saved.index + 1;
-    const end = Math.min(lastIndex, timeline.lastBeforeSetBack(first) ?? lastIndex);
+    const end = Math.min(applied.index, timeline.lastBeforeSetBack(first) ?? applied.index);
     const entries = await source.entries(first, end, SEGMENT_BYTES);
     const index = entries?.at(-1)?.index;
     if (entries === undefined || index === undefined) return this.#skip(first);
     const marks = timeline.upTo(index);
     const unixMs = timeline.timeOf(index) ?? saved.unixMs;
-    const revision = Math.max(saved.revision, marks.at(-1)?.revision ?? 0);
+    // Entries from before the start have no marks.
+    const reached = index === applied.index ? applied : marks.at(-1);
+    const revision = Math.max(saved.revision, reached?.revision ?? 0);
     const { history, folder } = known;
     const { cluster } = source;
     const segment = { entries, marks, lostFrom: this.#lostFrom, timedFrom: timeline.timedFrom };

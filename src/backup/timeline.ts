@@ -69,6 +69,11 @@ export class Timeline {
     if (this.#marks.length > MAX_MARKS) this.#thin();
   }
 
+  /** Corrects the time of a position. */
+  retime(index: number, unixMs: number): void {
+    this.#marks = this.#marks.map((mark) => (mark.index === index ? { ...mark, unixMs } : mark));
+  }
+
   /** The positions up to an entry. */
   upTo(index: number): Position[] {
     return this.#marks.filter((mark) => mark.index <= index);

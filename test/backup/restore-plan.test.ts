@@ -122,6 +122,19 @@ test('the revision chooses between the states of such a time', async () => {
   assert.match(await way(storage, { unixMs, expectedRevision: 30 }), /occurred twice/);
 });
 
+for (const hours of [-1, 0.1]) {
+  test(`the revision chooses a state whose file names a lower one, and the hour ${hours}`, async () => {
+    const storage = new MemoryStorage();
+    await saveBase(storage, 0);
+    await saveSegment(storage, 1, 20);
+    const unixMs = midnightMs + hours * HOUR_MS;
+    await saveSegment(storage, 21, 40, () => unixMs);
+    const first = hours < 0 ? 'before the backup began' : 'with revision 7 at \\S+';
+    assert.match(await way(storage, { unixMs }), RegExp(`first ${first}, then with revision 41`));
+    assert.match(await way(storage, { unixMs, expectedRevision: 45 }), / to 40$/);
+  });
+}
+
 test('a time at which a log ended is refused as well if it occurred again', async () => {
   const storage = new MemoryStorage();
   await saveBase(storage, 0);

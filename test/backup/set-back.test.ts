@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { planRestore, readCatalog } from '../../src/backup/index.js';
+import { type Moment, planRestore, readCatalog } from '../../src/backup/index.js';
 import { systemClock } from '../../src/base/clock.js';
 import { HOUR_MS } from './saved-hours.js';
 import { live, MemoryStorage, SavedMember, SharedLog, savedRanges } from './saved-member.js';
@@ -34,4 +34,34 @@ test('every time shortly before the clock was set back is known to have occurred
       `${beforeMs} ms`,
     );
   }
+});
+
+/** Ten writes are not saved when the power fails, and the file of the log keeps an old time. */
+async function restartedWithOldFileTime() {
+  const storage = new MemoryStorage();
+  const log = new SharedLog('a');
+  const member = new SavedMember(storage, log);
+  const fileMs = member.clock.unixMs() + 2000;
+  await live([member], 5000, () => log.write());
+  await live([member], 3000);
+  log.write(10);
+  // The last entry of its log is not committed.
+  const again = new SavedMember(storage, log, 0, false, { index: 61, unixMs: fileMs });
+  again.clock.aheadMs = HOUR_MS / 2;
+  again.cutOff(true);
+  await live([again], 5000);
+  const histories = await readCatalog(storage, systemClock);
+  return { fileMs, plan: (moment: Moment) => planRestore(storage, histories, moment) };
+}
+
+test('an old time of the log file is not taken for that of the last writes', async () => {
+  const { fileMs, plan } = await restartedWithOldFileTime();
+  assert.equal((await plan({ unixMs: fileMs + 1000 })).last?.index, 30);
+  await assert.rejects(plan({ unixMs: fileMs + 60_000 }), /nobody recorded their times/);
+  assert.equal((await plan({})).last?.index, 60);
+});
+
+test('the writes that a member without a quorum saves after its start are found by their revision', async () => {
+  const { plan } = await restartedWithOldFileTime();
+  assert.equal((await plan({ revision: 61 })).segments.at(-1)?.index, 60);
 });
