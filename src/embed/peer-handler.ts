@@ -40,6 +40,8 @@ function factsOf(server: KvorumServer): MemberFacts {
   return {
     standing: server.standing,
     hasHadLeader: server.hasHadLeader,
+    leader: server.leaderId,
+    followers: server.followers ?? null,
     leaderPriority: options.leaderPriority,
     witness: server.witnessReport ?? null,
     store: { dataFormat: DATA_FORMAT, comparesHashes: options.compactHashCheckTimeMs > 0 },

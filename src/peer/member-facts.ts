@@ -8,6 +8,10 @@ export interface MemberFacts {
   readonly standing: Standing;
   /** Whether the cluster has ever had a leader, as far as the member knows. */
   readonly hasHadLeader: boolean;
+  /** 0 if it knows of none. */
+  readonly leader: bigint;
+  /** The members that have acknowledged entries to it in this term; null unless it leads. */
+  readonly followers: readonly bigint[] | null;
   /** `--leader-priority` */
   readonly leaderPriority: number;
   /** Null without `--witness-url`. */
@@ -48,6 +52,8 @@ export function encodeFacts(facts: MemberFacts): string {
 export const FACT_DECODERS: { [Name in FactName]: (json: unknown) => MemberFacts[Name] } = {
   standing: (json) => decodeStanding(objectFields(json)),
   hasHadLeader: (json) => like(false, json),
+  leader: (json) => idList([json])[0] ?? 0n,
+  followers: (json) => (json === null ? null : idList(json)),
   leaderPriority: (json) => like(0, json),
   witness: (json) =>
     json === null

@@ -398,6 +398,13 @@ export class KvorumServer {
     return match === undefined ? undefined : Math.max(0, this.committedIndex - match);
   }
 
+  /** The members that have acknowledged entries in this term; undefined unless this one is the leader. */
+  get followers(): bigint[] | undefined {
+    if (!this.isLeader) return undefined;
+    const ids = this.cluster.members().map(({ id }) => id);
+    return ids.filter((id) => (this.#replica.driver.matchIndex(id) ?? 0) > 0);
+  }
+
   get isLeader(): boolean {
     return this.#replica.driver.isLeader;
   }

@@ -194,8 +194,11 @@ describe('cluster queries', { timeout: 20_000 }, () => {
       );
       return Object.fromEntries(told.filter(([, fact]) => fact !== undefined));
     };
-    for (const facts of [FACTS, { ...FACTS, witness: null, position: null }]) {
-      const { position: _, promoting: __, ...old } = facts;
+    for (const facts of [
+      FACTS,
+      { ...FACTS, witness: null, position: null, leader: 0n, followers: null },
+    ]) {
+      const { position: _p, promoting: _r, leader: _l, followers: _f, ...old } = facts;
       assert.deepEqual(await toldBy({ '/kvorum/member': { write: encodeFacts } }, facts), facts);
       assert.deepEqual(await toldBy(FACT_VIEWS, facts), old);
     }

@@ -3,6 +3,8 @@ import type { ClusterQueries, MemberFacts } from '../../src/peer/index.js';
 export const FACTS: MemberFacts = {
   standing: { clusterId: 1n, stage: 'running', origin: '' },
   hasHadLeader: true,
+  leader: 0x8e9e05c52164694dn,
+  followers: [1n],
   leaderPriority: 3,
   witness: { appliedIndex: 9, lineage: '12e4', epoch: 7, isTroubled: false },
   store: { dataFormat: 1, comparesHashes: false },

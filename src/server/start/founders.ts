@@ -6,7 +6,8 @@ import { ClusterQueries, type PeerNetwork, PeerRequestError } from '../../peer/i
 import { BootstrapError } from './directory/errors.js';
 import type { Identity } from './directory/founding.js';
 import { EMPTY_ORIGIN } from './facts.js';
-import { type JoinOptions, listUnlessServed } from './join.js';
+import type { JoinOptions } from './join.js';
+import { hasPublished, listUnlessPublished, refuseIfUsed } from './used-id.js';
 
 /** Timeout of a request to another founder. Over a slow network, a TLS connection alone may take seconds. */
 const FOUNDING_TIMEOUT_MS = 10_000;
@@ -94,12 +95,12 @@ export class FounderGate {
   async #ask(url: string): Promise<'no cluster' | 'never served' | undefined> {
     const queries = this.#queries;
     try {
-      const members = await listUnlessServed(url, this.#identity, queries);
-      const hasServed = members.some(({ clientUrls }) => clientUrls.length > 0);
+      const members = await listUnlessPublished(url, this.#identity, queries);
+      const hasServed = members.some(hasPublished);
       if (!((await queries.hasHadLeader(url)) ?? hasServed)) return 'no cluster';
       // It may have been down for a while. After this request, it knows everything that was decided before.
       await confirmWithQuorum(url, queries);
-      await listUnlessServed(url, this.#identity, queries);
+      await refuseIfUsed(url, this.#identity, queries);
       return 'never served';
     } catch (error) {
       if (error instanceof BootstrapError) throw error;

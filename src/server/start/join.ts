@@ -6,14 +6,13 @@ import {
   compareMinor,
   type ListedCluster,
   type ListedMember,
-  PeerRequestError,
   parseVersion,
 } from '../../peer/index.js';
 import type { InitialMember } from '../options.js';
 import { MIN_CLUSTER_VERSION, NEWEST_RELEASE } from '../state/releases.js';
-import { joinAdvice } from './advice.js';
 import { BootstrapError } from './directory/errors.js';
 import type { Identity } from './directory/founding.js';
+import { refuseIfUsed } from './used-id.js';
 
 /** A running cluster to which this member belongs. */
 export interface Joining extends Identity {
@@ -50,56 +49,26 @@ export async function joinCluster(
   if (own === undefined) throw new BootstrapError(`${options.name} is not in the cluster`);
   const identity = { memberId: own.id, clusterId: existing.clusterId };
   await Promise.all([
-    ...others.map((url) => refuseIfServed(url, identity, queries)),
+    ...others.map((url) => refuseIfKnown(url, identity, queries)),
     checkVersions(existing, own.id, queries, logger),
   ]);
   return { ...identity, members: existing.members };
 }
 
 /**
- * The members known to the one at `url`.
- * @throws BootstrapError if the member with this identity has already served
+ * Asks every member: the first one that answered may have been down when this one served. None has to
+ * know a leader: the second voter of a cluster is a part of its quorum.
  */
-export async function listUnlessServed(
-  url: string,
-  { memberId, clusterId }: Identity,
-  queries: ClusterQueries,
-): Promise<readonly ListedMember[]> {
-  const listed = await queries.members(url);
-  if (listed.clusterId !== clusterId) {
-    throw new PeerRequestError(`it belongs to another cluster, ${formatId(listed.clusterId)}`);
-  }
-  const known = listed.members.find((member) => member.id === memberId);
-  if (known !== undefined) refuseIfServedBefore(known);
-  return listed.members;
-}
-
-/** Asks every member: the first one that answered may have been down when this one served. */
-async function refuseIfServed(
+async function refuseIfKnown(
   url: string,
   identity: Identity,
   queries: ClusterQueries,
 ): Promise<void> {
   try {
-    await listUnlessServed(url, identity, queries);
+    await refuseIfUsed(url, identity, queries);
   } catch (error) {
     if (error instanceof BootstrapError) throw error;
   }
-}
-
-/**
- * A member that has lost its data must not continue as before: it no longer knows for whom it voted and which
- * entries it acknowledged, but the others rely on that. Members publish their client URLs when they start
- * serving, so a member that has URLs has served before.
- */
-export function refuseIfServedBefore({ id, clientUrls, peerUrls }: ListedMember): void {
-  if (clientUrls.length === 0) return;
-  const name = formatId(id);
-  throw new BootstrapError(
-    `member ${name} has already been bootstrapped, and its data is gone: remove it with ` +
-      `"etcdctl member remove ${name}", add it again with "etcdctl member add", and start it with ` +
-      `--initial-cluster-state=existing; or in one step, ${joinAdvice('replace', { name, advertisePeerUrls: peerUrls })}`,
-  );
 }
 
 function noClusterInfo(reason: string): BootstrapError {

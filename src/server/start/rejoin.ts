@@ -11,14 +11,8 @@ import { joinAdvice } from './advice.js';
 import { BootstrapError } from './directory/errors.js';
 import { foundingOf } from './directory/founding.js';
 import { confirmWithQuorum } from './founders.js';
-import {
-  checkVersions,
-  findByUrls,
-  type Joining,
-  type JoinOptions,
-  joinCluster,
-  refuseIfServedBefore,
-} from './join.js';
+import { checkVersions, findByUrls, type Joining, type JoinOptions, joinCluster } from './join.js';
+import { checkAcknowledged, hasPublished, usedIdError } from './used-id.js';
 
 export type RejoinOptions = JoinOptions &
   Pick<ServerOptions, 'initialClusterState' | 'autoReplace'>;
@@ -51,9 +45,11 @@ export async function rejoin(
   const { name, initialMembers, initialClusterState, hasSeenFounding } = options;
   const ownUrls = initialMembers.find((member) => member.name === name)?.peerUrls ?? [];
   if (initialClusterState === 'existing') {
-    const added = await findByUrls((await queries.members(url)).members, ownUrls, queries);
+    const { members } = await queries.members(url);
+    const added = await findByUrls(members, ownUrls, queries);
     // The second voter of a cluster cannot wait for a quorum: it is a part of it.
-    if (added !== undefined && isUnused(added)) return await joinCluster(options, queries, logger);
+    if (added && (await checkUnused(url, members, added, queries).catch(() => true)))
+      return await joinCluster(options, queries, logger);
   }
   await confirmWithQuorum(url, queries);
   const listed = await queries.members(url);
@@ -62,10 +58,11 @@ export async function rejoin(
     throw new PeerRequestError(`it belongs to another cluster, ${formatId(clusterId)}`);
   }
   const old = await findByUrls(listed.members, ownUrls, queries);
-  const asBefore = old !== undefined && isUnused(old) ? { ...listed, memberId: old.id } : undefined;
+  const isUnused = old !== undefined && (await checkUnused(url, listed.members, old, queries));
+  const asBefore = isUnused ? { ...listed, memberId: old.id } : undefined;
   if (options.autoReplace !== true) {
     if (asBefore !== undefined) return asBefore;
-    if (old !== undefined) refuseIfServedBefore(old);
+    if (old !== undefined) throw usedIdError(old);
     const advice = joinAdvice('add', { name, advertisePeerUrls: ownUrls });
     throw new BootstrapError(`${name} is not in the cluster: ${advice}`);
   }
@@ -102,12 +99,17 @@ async function replace(
 }
 
 /**
- * Whether no process seems to have run with this id. A member publishes its client URLs as soon as it can,
- * but a learner catches up before that. So the learner of an earlier replacement, which has a name
- * from the start, counts as used: the leader may remember entries that it has acknowledged.
+ * Whether no process seems to have run with this id. The learner of an earlier replacement, which has a
+ * name from the start, counts as used: it catches up before it publishes itself, also under an etcd.
  */
-function isUnused({ clientUrls, isLearner, name }: ListedMember): boolean {
-  return clientUrls.length === 0 && (!isLearner || name === '');
+async function checkUnused(
+  url: string,
+  members: readonly ListedMember[],
+  member: ListedMember,
+  queries: ClusterQueries,
+): Promise<boolean> {
+  if (hasPublished(member) || (member.isLearner && member.name !== '')) return false;
+  return !(await checkAcknowledged(url, members, member.id, queries));
 }
 
 /** A new cluster has no version for a moment, so a mismatch is not final. */

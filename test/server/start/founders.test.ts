@@ -21,6 +21,8 @@ interface Other {
   /** Whether it knows that this member has served. */
   knows?: boolean;
   delayMs?: number;
+  /** What it tells at `/kvorum/member`. */
+  facts?: object;
 }
 
 /** Starts a member `a` beside `b` and `c`, waits for a minute, and tells whether it may take part. */
@@ -50,12 +52,17 @@ async function mayTakePart(others: Readonly<Record<string, Other>>): Promise<boo
   return isOpen;
 }
 
-function answerOf({ clusterId = 0n, hasHadLeader, knows }: Other, path: string): Answer {
+function answerOf(
+  { clusterId = 0n, hasHadLeader, knows, facts = {} }: Other,
+  path: string,
+): Answer {
   const members = FOUNDING.members.map(({ id, name, peerUrls }) => ({
     id: `${id}`,
     ...{ name, peerURLs: peerUrls, clientURLs: knows ? [`http://${name}:2379`] : [] },
   }));
-  const body = path === '/members' ? JSON.stringify(members) : String(hasHadLeader);
+  const body = JSON.stringify(
+    { '/members': members, '/kvorum/member': facts }[path] ?? hasHadLeader,
+  );
   return {
     status: 200,
     headers: { 'x-etcd-cluster-id': clusterId.toString(16) },
@@ -88,4 +95,19 @@ test('a member that has served is refused', async () => {
 test('the members of another cluster cannot tell whether a member has served in this one', async () => {
   assert.equal(await mayTakePart({ b: { clusterId: 5n, hasHadLeader: true } }), false);
   assert.equal(await mayTakePart({ b: { clusterId: 5n, hasHadLeader: false } }), false);
+});
+
+test('the leader must say that it has had no acknowledgement from a new member', async () => {
+  const idOf = (wanted: string) =>
+    FOUNDING.members.find(({ name }) => name === wanted)?.id.toString(16);
+  const running = (followers: unknown) => ({
+    clusterId,
+    hasHadLeader: true,
+    facts: { leader: idOf('b'), followers },
+  });
+  const c = running(null);
+  assert.equal(await mayTakePart({ b: running([idOf('c')]), c }), true);
+  assert.equal(await mayTakePart({ b: running(null), c }), false);
+  assert.equal(await mayTakePart({ c }), false);
+  await assert.rejects(mayTakePart({ b: running([idOf('a')]), c }), /its data is gone/);
 });
