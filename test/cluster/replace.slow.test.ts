@@ -113,3 +113,30 @@ test('nothing is removed for a new member that could not be added', async (conte
   const { members } = await first.client.call(ClusterService.methods.memberList, {});
   assert.deepEqual(members.map(({ name }) => name).sort(), ['', 'm1', 'm2', 'm3']);
 });
+
+test('a learner that has lost its data is replaced at its URLs by a learner', async (context) => {
+  const [first = assert.fail()] = (await Cluster.start(context, { size: 1 })).members;
+  const [peerPort = 0] = await freePorts(1);
+  const urls = `--peer-urls=http://127.0.0.1:${peerPort}`;
+  const member = (...words: string[]) =>
+    runCommand(ETCDCTL, [`--endpoints=${first.clientAddress}`, 'member', ...words]);
+  const startAsPrinted = ({ stdout, stderr, exitCode }: CommandResult) => {
+    assert.equal(exitCode, 0, stderr);
+    const [name = '', members] = [...stdout.matchAll(SETTING)].map(([, , value]) => value);
+    const flags = [`--initial-cluster=${members}`, '--initial-cluster-state=existing'];
+    return startMember(context, { name, peerPort, flags });
+  };
+  // One that has never started has no name.
+  const added = await member('add', 'far', '--learner', urls);
+  const [, id = ''] = /Member +(\w+) added/.exec(added.stdout) ?? [];
+  const lost = await startAsPrinted(await member('replace', id, urls));
+  await lost.kill();
+  const { stderr } = await member('replace', lost.name, urls);
+  const [, advised = ''] = /lost its data, use "member ([^"]*)"/.exec(stderr) ?? [];
+  await startAsPrinted(await member(...advised.split(' ')));
+  const { members } = await first.client.call(ClusterService.methods.memberList, {});
+  assert.deepEqual(
+    members.filter(({ isLearner }) => isLearner).map(({ name }) => name),
+    [id],
+  );
+});

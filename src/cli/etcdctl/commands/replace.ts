@@ -17,18 +17,21 @@ import {
 
 const hexId = ({ id }: Pick<Member, 'id'>): string => id.toString(16);
 
+const isLearnerAt = ({ isLearner, peerUrls: known }: Member, urls: readonly string[]): boolean =>
+  isLearner && known.some((url) => urls.includes(url));
+
 /**
  * Determines the member to be replaced. A removal cannot be undone, so this first checks everything that
  * would prevent the new member from joining.
  * @throws CommandError
  */
 function lostMember(text: string, urls: readonly string[], members: readonly Member[]): Member {
-  const begun = members.find(
-    ({ isLearner, peerUrls: known }) => isLearner && known.some((url) => urls.includes(url)),
-  );
-  if (begun !== undefined) {
+  const begun = members.find((member) => isLearnerAt(member, urls));
+  // A command that is repeated cannot name the id of the learner that it has added.
+  if (begun !== undefined && hexId(begun) !== text) {
     throw badArguments(
-      `the new member is already added: continue with "member promote ${hexId(begun)} --wait"`,
+      `the new member is already added: continue with "member promote ${hexId(begun)} --wait"; ` +
+        `if it has lost its data, use "member replace ${hexId(begun)} --peer-urls=${urls.join()}"`,
     );
   }
   const called = members.filter((member) => member.name === text || hexId(member) === text);
@@ -84,11 +87,14 @@ export const replace: Command = {
     const lost = lostMember(text, urls, members);
     const isLostOne = header?.memberId === lost.id;
     const connection = isLostOne ? await connectToAnother(session, lost) : first;
-    const { id, name } = lost;
+    const { id } = lost;
+    const name = lost.name || hexId(lost);
     const response = await connection.unary(MEMBER_REMOVE, { id }, timeoutMs);
     session.print({ kind: 'memberChange', change: 'removed from', id, response });
     const newId = await addReplacement(session, connection, { name, urls });
-    await promoteAndReport(session, connection, newId);
+    if (!isLearnerAt(lost, urls)) return await promoteAndReport(session, connection, newId);
+    const promote = `member promote ${hexId({ id: newId })} --wait`;
+    session.terminal.writeError(`the new member is a learner, too: "${promote}" gives it a vote\n`);
   },
 };
 
