@@ -6,6 +6,11 @@ export class BackupError extends Error {
 /** A file of a backup does not hold what was written into it. */
 export class DamageError extends BackupError {}
 
+/** For `catch`, where another file may do instead. @throws the error unless it tells of damage */
+export function skipDamage(error: unknown): undefined {
+  if (!(error instanceof DamageError)) throw error;
+}
+
 /** A file of a backup is gone, although its storage is available. */
 export class MissingFileError extends DamageError {}
 

@@ -26,7 +26,7 @@ export {
   readCatalog,
   segmentsAfter,
 } from './catalog.js';
-export { BackupError, DamageError, WrongKeyError } from './errors.js';
+export { BackupError, DamageError, skipDamage, WrongKeyError } from './errors.js';
 export { type HashRecord, readNewestHash } from './hash-record.js';
 export { identifiesHistory } from './known-pieces.js';
 export {
@@ -37,7 +37,7 @@ export {
   unrelatedText,
   writeLine,
 } from './line.js';
-export { type Piece, type Position, parsePiece } from './pieces.js';
+export { type Piece, type Position, parsePiece, timeName } from './pieces.js';
 export {
   lineAt,
   type Moment,

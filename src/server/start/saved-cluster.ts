@@ -1,14 +1,15 @@
 import { join } from 'node:path';
 import {
   type BackupStorage,
-  DamageError,
   farthest,
+  type History,
   type Piece,
   piecesOf,
   planRestore,
   readBaseFile,
   readCatalog,
   readSegment,
+  skipDamage,
 } from '../../backup/index.js';
 import type { Clock } from '../../base/clock.js';
 import { DATABASE } from '../../base/layout.js';
@@ -47,21 +48,35 @@ export async function readSavedCluster(
     newest,
     restored ?? histories.findLast(({ bases }) => bases.length > 0) ?? newest,
   ])) {
-    const base = history.bases.at(-1);
-    let members = base ? await membersOfBase(storage, base, scratchFolder, dependencies) : [];
-    for (const segment of history.segments) {
-      if (segment.index <= (base?.index ?? 0)) continue;
-      // Another member may have saved the same entries. If not, a restore says so.
-      const content = await readSegment(storage, segment).catch((error: unknown) => {
-        if (!(error instanceof DamageError)) throw error;
-      });
-      members = addressesAfter(members, content?.entries ?? []);
-    }
+    const members = await membersAtEnd(storage, history, scratchFolder, dependencies);
     for (const { name, peerUrls } of members) {
       named.set(peerUrls.join(), { name: name || peerUrls.join(), peerUrls });
     }
   }
   return { members: [...named.values()], newestPiece: farthest(piecesOf(newest))?.name ?? '' };
+}
+
+/** As far as its sound files tell. A restore that needs a damaged one says so. */
+async function membersAtEnd(
+  storage: BackupStorage,
+  history: History,
+  scratchFolder: string,
+  dependencies: Dependencies,
+): Promise<MemberAddress[]> {
+  let members: MemberAddress[] = [];
+  let baseIndex = 0;
+  for (const base of history.bases.toReversed()) {
+    const read = await membersOfBase(storage, base, scratchFolder, dependencies).catch(skipDamage);
+    if (read === undefined) continue;
+    [members, baseIndex] = [read, base.index];
+    break;
+  }
+  for (const segment of history.segments) {
+    if (segment.index <= baseIndex) continue;
+    const content = await readSegment(storage, segment).catch(skipDamage);
+    members = addressesAfter(members, content?.entries ?? []);
+  }
+  return members;
 }
 
 async function membersOfBase(

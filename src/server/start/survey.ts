@@ -1,4 +1,4 @@
-import { DamageError, listPieces, WrongKeyError } from '../../backup/index.js';
+import { listPieces, WrongKeyError } from '../../backup/index.js';
 import { errorText } from '../../base/errors.js';
 import { formatId } from '../../membership/index.js';
 import type { InitialMember, SavedCluster } from '../options.js';
@@ -182,8 +182,8 @@ export class Survey {
       try {
         saved = await readSavedCluster(backup, cluster, layout.scratchFolder, start);
       } catch (error) {
-        const isLasting = error instanceof DamageError || error instanceof WrongKeyError;
-        if (!isLasting) return this.#learn({ backupProblem: errorText(error) });
+        if (!(error instanceof WrongKeyError))
+          return this.#learn({ backupProblem: errorText(error) });
         logger.warn('cannot read which members the backup names', { error: errorText(error) });
         saved = this.#saved;
       }

@@ -68,6 +68,12 @@ export class SimBucket {
     return saved;
   }
 
+  /** Zeroes the newest base or segment. */
+  damageNewest(kind: Piece['kind']): void {
+    const newest = this.#written.findLast((piece) => piece.kind === kind);
+    if (newest !== undefined) this.#files.set(newest.name, Buffer.alloc(newest.sizeBytes));
+  }
+
   heal(): void {
     this.isAway = false;
     this.callMs = CALL_MS;

@@ -8,6 +8,7 @@ import {
   readCatalog,
   readSegment,
   segmentsAfter,
+  skipDamage,
 } from '../../../backup/index.js';
 import { formatId } from '../../../membership/index.js';
 import type { Entry } from '../../../raft/index.js';
@@ -32,22 +33,34 @@ export async function copyFromBackup(
   start: Start,
 ): Promise<StoreCopy> {
   const histories = await readCatalog(storage, start.clock, formatId(log.clusterId));
+  let damage: unknown;
   for (const history of histories.reverse()) {
     const sharedIndex = await lastSharedIndex(storage, history, log, start);
     // A base beyond that may have writes that a forced cluster has given up.
-    const base = history.bases.findLast(({ index }) => index <= sharedIndex);
-    if (base === undefined) continue;
-    if ((farthest(segmentsAfter(history, base)) ?? base).index < log.reachIndex) continue;
-    await unpackBase(base, path, { ...start, storage });
-    const read = async function* (): AsyncGenerator<readonly Entry[]> {
-      for (const segment of segmentsAfter(history, base)) {
-        if (segment.first > log.reachIndex) return;
-        yield (await readSegment(storage, segment)).entries;
+    for (const base of history.bases.filter(({ index }) => index <= sharedIndex).reverse()) {
+      if ((farthest(segmentsAfter(history, base)) ?? base).index < log.reachIndex) break;
+      try {
+        await unpackBase(base, path, { ...start, storage });
+        return { path, source: storage.url, following: entriesAfter(storage, history, base, log) };
+      } catch (error) {
+        skipDamage(error);
+        damage ??= error;
       }
-    };
-    return { path, source: storage.url, following: read() };
+    }
   }
-  throw new BackupError('it has no state that the log of this member continues');
+  throw damage ?? new BackupError('it has no state that the log of this member continues');
+}
+
+async function* entriesAfter(
+  storage: BackupStorage,
+  history: History,
+  base: Piece,
+  { reachIndex }: OwnLog,
+): AsyncGenerator<readonly Entry[]> {
+  for (const segment of segmentsAfter(history, base)) {
+    if (segment.first > reachIndex) return;
+    yield (await readSegment(storage, segment)).entries;
+  }
 }
 
 /** The last entry that a history and the own log are proven to share; -1 if there is none, or they part. */
@@ -66,7 +79,12 @@ async function lastSharedIndex(
   for (const segment of shared) {
     const first = Math.max(segment.first, reachIndex + 1);
     const last = Math.min(segment.index, committedIndex);
-    const { entries } = await readSegment(storage, segment);
+    const { entries } = (await readSegment(storage, segment).catch(skipDamage)) ?? {};
+    if (entries === undefined) {
+      // They may part within it.
+      sharedIndex = -1;
+      continue;
+    }
     const saved = entries.filter(({ index }) => index >= first && index <= last);
     const limitBytes = entriesSizeBytes(saved);
     const own = (await readEntries(disk, layout.walFolder, { first, last, limitBytes })) ?? [];
