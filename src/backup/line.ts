@@ -11,7 +11,7 @@ import { type Piece, sortable } from './pieces.js';
 import type { BackupStorage } from './storage/storage.js';
 
 /** Of two files in a history, the one that is earlier here counts. */
-const KINDS = ['accepted', 'unrelated', 'unattended', 'main'] as const;
+const KINDS = ['accepted', 'unrelated', 'unattended', 'promoted', 'main'] as const;
 const NAME = /^([0-9a-f]+)\/([0-9TZ.]+)\/0{16}\/line-([0-9TZ.]+)-([a-z]+)$/;
 const CONTENT = Buffer.from('The name of this file tells which histories this one continues.\n');
 
@@ -21,6 +21,7 @@ export interface HistoryLine {
   /**
    * - `main`: it continues what is saved before it, or nothing with keys is.
    * - `unattended`: the same, by a restore that no person has run.
+   * - `promoted`: the same, by a standby that has taken the place of a cluster with another id.
    * - `unrelated`: it does not.
    * - `accepted`: a person has made it the main line.
    */

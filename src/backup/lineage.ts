@@ -82,6 +82,7 @@ export class Lineage {
     const main = lines.findLast((line) => !isUnrelated(line)) ?? ANY_LINE;
     const continued: HistoryLine = main.kind === 'accepted' ? main : { ...main, kind: 'main' };
     if (this.#descent === 'unattended') return { ...main, kind: 'unattended' };
+    if (this.#descent === 'promoted') return hasData ? continued : { ...main, kind: 'promoted' };
     const root = this.#root;
     if (this.#descent === 'restored' || root === ANY_LINE.root) return continued;
     // The note may be older than the member's history: it learns of that only from a listing.

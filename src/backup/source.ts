@@ -21,9 +21,15 @@ export interface StoreHash {
 
 /**
  * Where a member's data comes from: a line of the backup (`line.ts`), an empty founding in this run, a
- * restore by a person, or one by the member itself.
+ * promotion, a restore by a person, or one by the member itself.
  */
-export type Descent = { readonly root: string } | 'founded' | 'restored' | 'unattended' | 'unknown';
+export type Descent =
+  | { readonly root: string }
+  | 'founded'
+  | 'promoted'
+  | 'restored'
+  | 'unattended'
+  | 'unknown';
 
 /** The member whose cluster is saved. */
 export interface BackupSource {

@@ -116,12 +116,13 @@ export class MemberBackupSource implements BackupSource {
 
   async recallDescent(): Promise<Descent> {
     const { disk, log } = this.#data;
-    const { descentFile, originFile } = this.#layout;
+    const { descentFile, originFile, promotedMark } = this.#layout;
     if (log.bootstrapPeers.length > 0) return 'founded';
     const bytes = await readWholeFile(disk, descentFile, MAX_DESCENT_BYTES).catch(() => []);
     const text = Buffer.from(bytes).toString();
-    if (text === RESTORED) return (await disk.exists(originFile)) ? 'unattended' : 'restored';
-    return /^[0-9TZ.]+$/.test(text) ? { root: text } : 'unknown';
+    if (text !== RESTORED) return /^[0-9TZ.]+$/.test(text) ? { root: text } : 'unknown';
+    if (await disk.exists(originFile)) return 'unattended';
+    return (await disk.exists(promotedMark)) ? 'promoted' : 'restored';
   }
 
   rememberRoot(root: string): Promise<void> {

@@ -1,4 +1,4 @@
-import { BackupError } from '../../backup/index.js';
+import { BackupError, type Position } from '../../backup/index.js';
 import type { InitialMember } from '../options.js';
 
 /**
@@ -27,4 +27,9 @@ export function chooseRevisionBump(
     `the backup already has revision ${newestRevision}. If this restore is the first one of the new cluster's members, ` +
       `add --bump-revision=${bump}. Otherwise add the --bump-revision that the first one printed`,
   );
+}
+
+/** Whether a cluster can have reached a position by such a jump: an entry makes at most one revision. */
+export function isBumpedFrom(fromRevision: number, { revision, index }: Position): boolean {
+  return revision >= fromRevision && (revision - fromRevision) % STEP <= index;
 }

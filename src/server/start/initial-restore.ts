@@ -4,7 +4,7 @@ import {
   type History,
   hasPiece,
   type Moment,
-  piecesOf,
+  newestRevisionOf,
   planRestore,
   readCatalog,
 } from '../../backup/index.js';
@@ -18,6 +18,7 @@ import type { Restorer, SavedCluster } from '../options.js';
 import { BootstrapError } from './directory/errors.js';
 import { type FoundingOptions, foundingOf } from './directory/founding.js';
 import { readSavedCluster } from './saved-cluster.js';
+import { findSuccessor } from './successor.js';
 
 export interface InitialRestoreOptions extends FoundingOptions {
   /** The id of the saved cluster; '' for this one, or else the only one there. */
@@ -137,13 +138,7 @@ export class InitialRestore implements Restorer {
     const cluster = this.#chooseCluster(all, ownCluster);
     const moment = { unixMs: this.#options.unixMs };
     const isChosen = (history: History): boolean => history.cluster === cluster;
-    const later = all.at(-1)?.cluster;
-    if (later !== cluster && this.#options.cluster === '') {
-      this.#dependencies.logger.warn(
-        `cluster ${later} has begun to save there after this one; if it has taken this one's place, ` +
-          `empty all members and start them with --initial-restore-cluster=${later}`,
-      );
-    }
+    if (this.#options.cluster === '') this.#checkNotSucceeded(all, cluster);
     const begun = all.filter((history) => isChosen(history) && hasBegun(history, moment));
     if (hidden.some((history) => history === begun.at(-1))) {
       throw new BackupError(
@@ -151,18 +146,29 @@ export class InitialRestore implements Restorer {
       );
     }
     const { base } = await planRestore(storage, readable.filter(isChosen), moment);
-    let newestRevision = 0;
-    for (const history of all) {
-      // Clients may also have seen the revisions of this cluster's earlier histories.
-      if (!isChosen(history) && history.cluster !== ownCluster) continue;
-      for (const { revision } of piecesOf(history)) {
-        newestRevision = Math.max(newestRevision, revision);
-      }
-    }
+    // Clients may also have seen the revisions of this cluster's earlier histories.
+    const seen = all.filter((history) => isChosen(history) || history.cluster === ownCluster);
     // This member chooses alone, while no other one runs.
     const alone = this.#options.initialMembers.slice(0, 1);
-    const revisionBump = chooseRevisionBump(base.revision, newestRevision, alone);
+    const revisionBump = chooseRevisionBump(base.revision, newestRevisionOf(seen), alone);
     return { cluster, moment, revisionBump };
+  }
+
+  #checkNotSucceeded(all: readonly History[], cluster: string): void {
+    const successor = this.#options.unixMs === undefined && findSuccessor(all, this.#options);
+    if (successor) {
+      throw new BackupError(
+        `cluster ${successor} has taken this one's place. If it runs, add this member to it with ` +
+          `"etcdctl member add". If it is lost, set --initial-restore-cluster=${successor}, or to ` +
+          `give up its writes, --initial-restore-cluster=${cluster}`,
+      );
+    }
+    const later = all.at(-1)?.cluster;
+    if (later === cluster) return;
+    this.#dependencies.logger.warn(
+      `cluster ${later} has begun to save there after this one; if it has taken this one's place, ` +
+        `empty all members and start them with --initial-restore-cluster=${later}`,
+    );
   }
 
   #chooseCluster(histories: readonly History[], ownCluster: string): string {
