@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, writeSync } from 'node:fs';
 import { type Clock, systemClock } from '../base/clock.js';
 import { asError } from '../base/errors.js';
-import { layoutOf, MEMBER_FOLDER } from '../base/layout.js';
+import { DAMAGED_MEMBER, layoutOf, MEMBER_FOLDER } from '../base/layout.js';
 import type { Logger } from '../base/logger.js';
 import { type Random, systemRandom } from '../base/random.js';
 import { KVORUM_VERSION, SERVER_VERSION } from '../base/version.js';
@@ -156,7 +156,7 @@ async function checkDataDirectory(config: Config, logger: DaemonLogger): Promise
     throw new StartError(text, 2, { text: `panic: ${text}\n` });
   }
   for (const filename of names) {
-    if (filename === MEMBER_FOLDER) continue;
+    if (filename === MEMBER_FOLDER || filename.startsWith(DAMAGED_MEMBER)) continue;
     const fields = { filename, 'data-dir': dataDir };
     logger.warn('found invalid file under data directory', fields);
   }

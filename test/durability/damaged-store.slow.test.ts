@@ -81,7 +81,7 @@ test('verify names the file and the key, and so does a start, with the command t
   renameSync(backupFolder, `${backupFolder}.away`);
   await assert.rejects(member.start(), NAMED);
   renameSync(`${backupFolder}.away`, backupFolder);
-  const command = /restored with: (mv .*?etcdutl backup restore [^"]*)/.exec(member.output)?.[1];
+  const command = /restored with: (test .*?etcdutl backup restore [^"]*)/.exec(member.output)?.[1];
   const path = `PATH=${join(repositoryRoot, 'bin')}:$PATH`;
   const restored = await runCommand('sh', ['-c', `${path}; ${command}`]);
   assert.equal(restored.exitCode, 0, restored.stderr);

@@ -17,6 +17,7 @@ import {
 import { systemClock } from '../../base/clock.js';
 import { shellLine } from '../../base/shell-line.js';
 import { type Restored, restoreBackup } from '../../server/backup/index.js';
+import { foundingOf } from '../../server/start/directory/founding.js';
 import { alignColumns } from '../etcdctl/output/columns.js';
 import { encodeGoJson } from '../etcdctl/output/go-json.js';
 import { formatBytes } from '../etcdctl/output/rows.js';
@@ -265,12 +266,16 @@ const restore: Command<UtlContext> = {
     const history = options.text('history');
     const moment = wantedMoment(invocation);
     const members = await initialMembers(invocation, logger);
+    const initialClusterToken = options.text('initial-cluster-token');
+    const founding = { name, initialMembers: members, initialClusterToken };
+    const own = foundingOf(founding).clusterId.toString(16);
+    const saved = new Set(opened.histories.map(({ cluster }) => cluster));
+    if (saved.size > 1 && saved.has(own) && history === '' && options.text('cluster') === '')
+      terminal.writeError(`note: the given members and token have --cluster=${own}\n`);
     const request = {
-      ...{ dataDir, name, moment },
+      ...{ ...founding, dataDir, moment },
       ...chooseCluster(opened, options.text('cluster'), moment, history),
       walDir: options.text('wal-dir'),
-      initialMembers: members,
-      initialClusterToken: options.text('initial-cluster-token'),
       revisionBump: options.isGiven('bump-revision') ? options.integer('bump-revision') : undefined,
     };
     const restored = await forOwnersOf(request, logger, () =>

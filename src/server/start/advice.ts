@@ -1,11 +1,12 @@
 /** The commands with which a person goes on where a member cannot. */
 import { dirname, join, resolve, sep } from 'node:path';
-import { DAMAGED_MEMBER, layoutOf, UNFINISHED_MEMBER } from '../../base/layout.js';
+import { DAMAGED_MEMBER, layoutOf, memberLayoutOf, UNFINISHED_MEMBER } from '../../base/layout.js';
 import { shellLine } from '../../base/shell-line.js';
 import { syncMarkPath, walExists } from '../../storage/wal/index.js';
-import type { InitialMember, ServerOptions } from '../options.js';
+import type { ServerOptions } from '../options.js';
 import type { Start } from './context.js';
 import type { Plan, Remedy } from './plan.js';
+import { successorToken } from './successor.js';
 
 export type AdviceOptions = Pick<
   ServerOptions,
@@ -22,60 +23,97 @@ export interface Situation {
 /** One sentence for each remedy of a plan. Each ends with its command. */
 export async function adviceFor({ kind, remedies = [] }: Plan, start: Start): Promise<string[]> {
   if (remedies.length === 0) return [];
-  const { options, layout, disk, restorer, startedUnixMs: unixMs } = start;
-  const { name, advertisePeerUrls, initialMembers, backupUrl = '', dataDir } = options;
-  const situation = {
-    hasLog: kind === 'found' || (await walExists(disk, layout.walFolder)),
-    unixMs,
-  };
-  // The same founders give the same cluster id, by which peers, backup and standbys know it.
-  const { founders, isExisting } = start.flags;
-  const isOneOfSeveral =
-    remedies.includes('replace') && !isExisting && founders.length > 1 && founders.includes(name);
-  const members = isOneOfSeveral ? initialMembers : [{ name, peerUrls: advertisePeerUrls }];
-  const whole = isOneOfSeveral
-    ? 'the cluster (stop all founders, and run it on each, with its name and URLs)'
-    : 'a cluster of one';
-  // With that folder, the member does not start empty if the restore fails.
-  const guard = shellLine('mkdir', '-p', join(dataDir, UNFINISHED_MEMBER));
-  const restore = (source: string, cluster = members): string =>
-    [
-      setAside(options, situation),
-      guard,
-      `etcdutl ${source} ${memberFlags(options, cluster)}`,
-    ].join(' && ');
-  const key = options.backupKeyFile
-    ? ` ${shellLine(`--backup-encryption-key-file=${options.backupKeyFile}`)}`
-    : '';
-  const backup = (...words: readonly string[]): string =>
-    `backup restore ${shellLine(...words)}${key}`;
-  const salvaged = shellLine(`${asidePath(dataDir, unixMs)}.db`);
-  const salvage = `etcdutl snapshot salvage ${salvaged} ${folderFlags(options)}`;
-  const saved = backupUrl ? backup(backupUrl) : `snapshot restore FILE ${RAISE_REVISIONS}`;
+  const { options, layout, disk, startedUnixMs: unixMs } = start;
+  const hasLog = kind === 'found' || (await walExists(disk, layout.walFolder));
+  const situation = { hasLog, unixMs };
   const texts: Record<Remedy, string> = {
+    ...(await lastCopyAdvice(start, situation, remedies.includes('replace'))),
     promote:
       'with the URL of the backup that it follows: ' +
-      `kvorum backup promote URL${key} ${memberFlags(options, initialMembers)}`,
+      `kvorum backup promote URL${keyFlag(options)} ${memberFlags(options)}`,
     replace: `if other members have a quorum, ${replaceAdvice(options, situation)}`,
-    salvage:
-      `if no other copy is left, save what can be read here: ${salvage}; ` +
-      `if you accept what that says is missing, ${whole} goes on with: ` +
-      restore(`snapshot restore ${salvaged} ${RAISE_REVISIONS}`),
-    restore: `${whole} is restored with: ${restore(saved)}`,
     force:
       'if the quorum is lost for good, restart a member that has data, and then start it with ' +
       '--force-new-cluster-once set to the "occasion" in its log',
     'begin-empty':
       'to begin empty without the others, start the founders with a new --initial-cluster-token, ' +
       'and without --auto-replace and the --initial-restore flags',
-    'restore-all':
-      'to go on with the backup if no member has data, stop all founders, and on each run: ' +
-      restore(backup(...(restorer?.commandArguments ?? [backupUrl])), initialMembers),
+    'restore-all': restoreAllAdvice(start, situation, kind === 'wait'),
   };
   const advice = remedies.map((remedy) => texts[remedy]);
   // It would go on writing to the files that were moved.
   return kind === 'refuse' ? advice : ['stop this member before you move its files', ...advice];
 }
+
+/** For a member with damaged data that no other one can help. */
+async function lastCopyAdvice(
+  { options, flags, layout, disk }: Start,
+  situation: Situation,
+  mayHaveOthers: boolean,
+): Promise<Record<'salvage' | 'restore', string>> {
+  const { name, advertisePeerUrls: peerUrls, backupUrl, dataDir, initialClusterToken } = options;
+  const { founders, isExisting } = flags;
+  // The same founders give the same cluster id, by which peers, backup and standbys know it.
+  const isOneOfSeveral =
+    mayHaveOthers && !isExisting && founders.length > 1 && founders.includes(name);
+  const member = isOneOfSeveral ? options : { ...options, initialMembers: [{ name, peerUrls }] };
+  const whole = isOneOfSeveral
+    ? 'the cluster (stop all founders, and run it on each, with its name and URLs)'
+    : 'a cluster of one';
+  const caution = mayHaveOthers
+    ? 'after the following, no member may ever start with its old data, so if one is out of reach, ' +
+      `change the token to ${successorToken(initialClusterToken)} in the command and the flags; `
+    : '';
+  const choice = isOneOfSeveral
+    ? 'all founders need the same file, so give each a copy of the file with the highest revision; '
+    : '';
+  const aside = asidePath(dataDir, situation.unixMs);
+  const file = shellLine(`${aside}.db`);
+  const steps = [restoreLine(`snapshot restore ${file} ${RAISE_REVISIONS}`, member, situation)];
+  // A restored member counts as the main line of its backup, but this data may be unrelated to that.
+  if (backupUrl && (await disk.exists(layout.descentFile)))
+    steps.push(shellLine('cp', memberLayoutOf(aside).descentFile, layout.descentFile));
+  const saved = backupUrl
+    ? backupSource(options, [backupUrl])
+    : `snapshot restore FILE ${RAISE_REVISIONS}`;
+  return {
+    salvage:
+      `${caution}if no other copy is left, save what can be read here: ` +
+      `etcdutl snapshot salvage ${file} ${folderFlags(options)}; ${choice}` +
+      `if you accept what that says is missing, ${whole} goes on with: ${steps.join(' && ')}`,
+    restore: `${whole} is restored with: ${restoreLine(saved, member, situation)}`,
+  };
+}
+
+function restoreAllAdvice(
+  { options, restorer }: Start,
+  situation: Situation,
+  mayOthersHaveData: boolean,
+): string {
+  const source = backupSource(options, restorer?.commandArguments ?? [options.backupUrl ?? '']);
+  const advice = 'to go on with the backup instead, stop all founders';
+  if (!mayOthersHaveData)
+    return `${advice}, and on each run: ${restoreLine(source, options, situation)}`;
+  const initialClusterToken = successorToken(options.initialClusterToken);
+  return (
+    `${advice}, change their --initial-cluster-token to ${initialClusterToken}, which keeps old ` +
+    `members out, and on each run: ${restoreLine(source, { ...options, initialClusterToken }, situation)}`
+  );
+}
+
+/** It can be typed again after a failure, and meanwhile the member does not start empty. */
+function restoreLine(source: string, options: ServerOptions, situation: Situation): string {
+  const { dataDir } = options;
+  const isAside = shellLine('test', '-e', asidePath(dataDir, situation.unixMs));
+  const guard = shellLine('mkdir', '-p', join(dataDir, UNFINISHED_MEMBER));
+  return `${isAside} || (${guard} && ${setAside(options, situation)}) && etcdutl ${source} ${memberFlags(options)}`;
+}
+
+const backupSource = (options: ServerOptions, words: readonly string[]): string =>
+  `backup restore ${shellLine(...words)}${keyFlag(options)}`;
+
+const keyFlag = ({ backupKeyFile }: ServerOptions): string =>
+  backupKeyFile ? ` ${shellLine(`--backup-encryption-key-file=${backupKeyFile}`)}` : '';
 
 /** Clients may have seen writes that are lost. */
 const RAISE_REVISIONS = '--bump-revision=1000000000 --mark-compacted';
@@ -106,8 +144,10 @@ function folderFlags({ dataDir, walDir }: AdviceOptions): string {
   return shellLine(...flags);
 }
 
-function memberFlags(options: ServerOptions, members: readonly InitialMember[]): string {
-  const cluster = members.flatMap(({ name, peerUrls }) => peerUrls.map((url) => `${name}=${url}`));
+function memberFlags(options: ServerOptions): string {
+  const cluster = options.initialMembers.flatMap(({ name, peerUrls }) =>
+    peerUrls.map((url) => `${name}=${url}`),
+  );
   const flags = [
     `--name=${options.name}`,
     `--initial-cluster=${cluster.join()}`,

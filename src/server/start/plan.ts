@@ -123,7 +123,8 @@ function planWithData(folder: WholeFolder, flags: StartFlags, { peers }: Surroun
   const lives = `${count}, so the cluster has a quorum`;
   if (flags.isForced) {
     return refuse(
-      `${lives}: remove --force-new-cluster, which would delete them and what they have written`,
+      `${lives}: remove --force-new-cluster, which would delete them and what they have written. ` +
+        'If this folder is a copy, do not start it: "etcdutl snapshot salvage" makes a snapshot of it',
     );
   }
   const reason = `${lives}: --force-new-cluster-once has no effect`;
@@ -167,6 +168,7 @@ function planWithoutData(
 ): Plan {
   const { peers, backup, backupProblem, witnessed } = surroundings;
   const asks = asksFirst(flags, backup);
+  const fromBackup: Remedy[] = flags.hasRestoreUrl || backup === 'saved' ? ['restore-all'] : [];
   if (flags.isExisting && !asks) return { kind: 'join', reason: 'this member is new' };
   if (flags.isExisting || peers.some(({ stage }) => stage === 'running')) {
     const failure = progress.failures.rejoin;
@@ -174,6 +176,7 @@ function planWithoutData(
     return wait(
       `this member has no data, and cannot join its cluster yet: ${failure.text}`,
       'force',
+      ...fromBackup,
     );
   }
   const isAlone = flags.founders.length === 1;
@@ -183,8 +186,7 @@ function planWithoutData(
         '--initial-cluster of then, or empty its data directory to found a cluster of one',
     );
   }
-  const overrides: Remedy[] = ['begin-empty'];
-  if (flags.hasRestoreUrl || backup === 'saved') overrides.push('restore-all');
+  const overrides: Remedy[] = ['begin-empty', ...fromBackup];
   // A majority is not enough: it may be those that have lost their disks.
   const silent = peers.filter(({ stage }) => stage === 'silent');
   if (silent.length > 0) {

@@ -180,7 +180,7 @@ test('a founder restores once those that the backup names say that they have no 
   const cluster = await grown({ backup: 'restores' });
   await assertFounderWaits(
     cluster,
-    /stop this member .* on each run: mv .* && etcdutl backup restore s3:\S+ --cluster=\w+ /,
+    /stop this member .* on each run: test .* mv .* && etcdutl backup restore s3:\S+ --cluster=\w+ /,
   );
   for (const machine of [cluster.b, cluster.c]) machine.loseDisk();
   cluster.forgetHistory();
@@ -322,6 +322,8 @@ test('the restores that a founder prints keep the id of its cluster, and so its 
   await cluster.until(() => !a.isAlive);
   const both = '--initial-cluster=a=http://a:2380,b=http://b:2380';
   assert.deepEqual(String(a.failure).match(/--initial-cluster=\S+/g), [both, both]);
+  assert.match(String(a.failure), /the file with the highest revision/);
+  assert.match(String(a.failure), /no member may ever start with its old data/);
 });
 
 test('a founder that has run alone and lost its data does not found its pair again', async () => {

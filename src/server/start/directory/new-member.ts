@@ -1,4 +1,4 @@
-import { join, relative } from 'node:path';
+import { join, relative, sep } from 'node:path';
 import {
   CERTIFICATES,
   DAMAGED_MEMBER,
@@ -36,7 +36,7 @@ export async function isVacant(targets: Targets, disk: Disk): Promise<boolean> {
   const remains = [UNFINISHED_MEMBER, INITIAL_RESTORE, CERTIFICATES];
   if (isForEtcd && names.includes(UNFINISHED_MEMBER)) remains.push(UNFINISHED_FOR_ETCD);
   // The volume of the log may be mounted in this one.
-  const logName = walDir === '' ? undefined : relative(dataDir, walDir);
+  const logName = walDir === '' ? undefined : relative(dataDir, walDir).split(sep)[0];
   if (logName !== undefined && logName !== MEMBER_FOLDER) remains.push(logName);
   return names.every((name) => remains.includes(name) || name.startsWith(DAMAGED_MEMBER));
 }
