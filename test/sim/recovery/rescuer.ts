@@ -1,5 +1,6 @@
 import { DataDirectoryError } from '../../../src/server/start/directory/errors.js';
 import { FIRST_REVISION } from '../../cluster/support/revisions.js';
+import type { SimDisk } from '../disk.js';
 import { isDefect } from '../invariants.js';
 import type { LogEnd, SimMachine } from '../member.js';
 import type { Simulation } from '../simulation.js';
@@ -185,13 +186,14 @@ export class Rescuer {
     await this.#until(() => machines.every(({ isInCare }) => !isInCare));
     const survivor = this.#ledger.isSuspended ? undefined : await this.#findSurvivor();
     const salvaged = survivor || this.#ledger.isSuspended ? undefined : await this.#salvage();
+    const setAside = new Map(machines.map((machine) => [machine, machine.disk]));
     for (const machine of machines) {
       if (machine === survivor?.machine) continue;
       machine.loseDisk();
       this.#growth.miss(machine);
     }
     await (survivor === undefined
-      ? this.#beginAnew(salvaged)
+      ? this.#beginAnew(salvaged, setAside)
       : this.#force(survivor.machine, survivor));
     this.#isRescuing = false;
   }
@@ -257,15 +259,20 @@ export class Rescuer {
   }
 
   /** The founders get their first flags again, so the cluster has the same id. */
-  async #beginAnew(salvaged: SalvagedFile | undefined): Promise<void> {
+  async #beginAnew(
+    salvaged: SalvagedFile | undefined,
+    setAside: ReadonlyMap<SimMachine, SimDisk>,
+  ): Promise<void> {
     const { founders, bucket, witness } = this.#simulation;
     if (salvaged === undefined) this.#acceptBackup();
     this.#ledger.isSuspended = false;
     const initialMembers = founders.map(({ name, peerUrl }) => ({ name, peerUrls: [peerUrl] }));
     for (const each of founders) each.configure({ initialClusterState: 'new', initialMembers });
     if (salvaged !== undefined) {
-      for (const each of founders)
+      for (const each of founders) {
         await this.#insist(`restores ${each.name}`, () => restoreFile(each, salvaged.file));
+        copyDescent(setAside.get(each), each.disk);
+      }
     } else if (bucket?.hasBase !== true) {
       this.#note('founds an empty cluster');
       bucket?.empty();
@@ -340,6 +347,12 @@ export class Rescuer {
     if (doing !== this.#doing) this.#simulation.note(`the operator ${doing}`);
     this.#doing = doing;
   }
+}
+
+/** The end of the printed salvage. */
+function copyDescent(from: SimDisk | undefined, to: SimDisk): void {
+  const file = from?.find('/data/member/descent');
+  if (file) to.folder('/data/member').change((entries) => entries.set('descent', file));
 }
 
 const refusesData = (machine: SimMachine): boolean =>
