@@ -51,9 +51,9 @@ export interface RecordStore {
   visitAll(bucket: Bucket, visit: RecordVisitor, from?: Buffer): Promise<void>;
   /**
    * Writes everything to table files, so that `visitFolder` of the storage module can read it in another
-   * thread. Resolves to the folder. Stores without table files do not have this method.
+   * thread. Resolves to the folder, if the store has such files.
    */
-  writeTables?(): Promise<string>;
+  writeTables?(): Promise<string | undefined>;
   /** Hears that a record is missing or wrong, after which nothing must be read from the store. */
   reportDamage?(damage: Error): void;
   /** Counts the records, and rejects if any has vanished. Only the first call that passes reads them. */

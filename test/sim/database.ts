@@ -172,9 +172,7 @@ class SimDatabase implements Database {
 
   async rewriteRange(): Promise<void> {}
 
-  async writeTables(): Promise<string> {
-    throw new Error('not simulated: tables for other threads');
-  }
+  async writeTables(): Promise<undefined> {}
 
   async visitAll({ gte, lt }: StoreRange, visit: RecordVisitor): Promise<void> {
     if (gte[0] === BUCKET_PREFIXES.key) await this.#disk.whenLoaded(this.#life);

@@ -361,7 +361,7 @@ export class Backend {
    * Writes everything to table files, where other threads can read it with `visitFolder`. Resolves to their
    * folder, which is valid until the store is replaced or closed.
    */
-  async writeTables(): Promise<string> {
+  async writeTables(): Promise<string | undefined> {
     await this.#replacing;
     const mark = await new Promise<Buffer>((resolve, reject) => {
       this.#store.queue.mark((error, value) => (error === null ? resolve(value) : reject(error)));

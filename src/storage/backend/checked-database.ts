@@ -281,7 +281,7 @@ export class CheckedDatabase implements Database {
     return work.catch((error: unknown) => Promise.reject(this.#examined(error)));
   }
 
-  writeTables(mark: Buffer): Promise<string> {
+  writeTables(mark: Buffer): Promise<string | undefined> {
     return this.#examining(this.#inner.writeTables(mark));
   }
 

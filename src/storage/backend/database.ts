@@ -28,9 +28,9 @@ export interface Database extends KeyValueStore {
   rewriteRange(range: StoreRange): Promise<void>;
   /**
    * Writes everything to table files, so that `visitFolder` can read it; returns their folder. The last write must have
-   * set `MARK_KEY` to `mark`.
+   * set `MARK_KEY` to `mark`. Undefined for a database without files.
    */
-  writeTables(mark: Buffer): Promise<string>;
+  writeTables(mark: Buffer): Promise<string | undefined>;
   /**
    * Visits the records of a range in ascending order. Allowed only while nothing has been written since the
    * store was opened.

@@ -149,3 +149,13 @@ test('a member restores itself beside a copy of its cluster, with a warning', as
   assert.deepEqual(await cluster.keysAt(cluster.a), ['kept']);
   assert.match(cluster.log.join(), /has begun to save there after this one/);
 });
+
+test('a restored member completes the compaction of the old revisions', async () => {
+  const cluster = await SimCluster.serving({ names: ['a'], backup: 'restores' });
+  await cluster.run(SAVE_MS);
+  const messages: string[] = [];
+  cluster.onLine = (_, message) => messages.push(message);
+  cluster.wipe(cluster.a);
+  await cluster.run(SAVE_MS);
+  assert.ok(messages.includes('finished scheduled compaction'), messages.join());
+});

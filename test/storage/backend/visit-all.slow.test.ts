@@ -92,7 +92,7 @@ describe('visiting the folder of a store that is open', () => {
     const records: string[] = [];
     let pieces = 0;
     await visitFolder(
-      await backend.writeTables(),
+      (await backend.writeTables()) ?? assert.fail(),
       'key',
       { lt: revisionKey(3500, 0) },
       (key) => void records.push(key.toString('hex')),
