@@ -22,7 +22,7 @@ import { nodeDisk } from '../../src/storage/disk.js';
 import { temporaryFolder } from '../support/folders.js';
 import { startMember } from '../support/member.js';
 import { waitUntil } from '../support/wait.js';
-import { connect, etcdutl, savedChains, untilHealth } from './saved.js';
+import { connect, etcdutl, savedChains, untilHealth, untilSaved } from './saved.js';
 
 const FOUNDING = {
   name: 'a',
@@ -38,9 +38,10 @@ async function standbyOf(t: TestContext, folder: string) {
   const directory = new StandbyDirectory(temporaryFolder(t), tools);
   const [cluster = ''] = readdirSync(folder);
   await directory.create();
-  const follow = async (disk = nodeDisk): Promise<Standby> => {
-    const standby = await Standby.open(cluster, directory, { ...tools, disk });
-    await standby.resynchronize().finally(() => standby.close());
+  const follow = async (disk = nodeDisk, limit = {}): Promise<Standby> => {
+    const own = { ...tools, disk };
+    const standby = await Standby.open(cluster, new StandbyDirectory(directory.dataDir, own), own);
+    await standby.resynchronize(limit).finally(() => standby.close());
     return standby;
   };
   const promote = async (): Promise<number> => {
@@ -49,7 +50,7 @@ async function standbyOf(t: TestContext, folder: string) {
     return (await promoteStandby({ ...FOUNDING, ...targets, ...how }, tools)).revision;
   };
   const { state } = await follow();
-  return { directory, backend: directory.backendOf(state ?? assert.fail()), follow, promote };
+  return { url, directory, backend: directory.backendOf(state ?? assert.fail()), follow, promote };
 }
 
 function damageTables(folder: string): void {
@@ -139,6 +140,7 @@ test('a standby keeps the data of a lost member', async (t) => {
     cpSync(folder, own, { recursive: true });
     assert.equal((await follow()).state?.revision, 4);
     assert.ok(!existsSync(backend));
+    assert.deepEqual(readdirSync(join(backend, '../../..')), ['member.part', 'standby']);
   });
 
   await t.test('until a person runs the printed command, and the next store is whole', async () => {
@@ -155,5 +157,112 @@ test('a standby keeps the data of a lost member', async (t) => {
     assert.ok(existsSync(moved.backend));
     assert.equal((await moved.follow()).state?.revision, 2);
     assert.equal((await moved.directory.listStores()).length, 1);
+  });
+});
+
+test('a standby keeps writes that the backup has lost', async (t) => {
+  const [full, short, restored] = [temporaryFolder(t), temporaryFolder(t), temporaryFolder(t)];
+  const url = pathToFileURL(full).href;
+  const copy = (from: string, to: string): void => cpSync(from, to, { recursive: true });
+  const flags = [
+    `--backup-url=${url}`,
+    `--initial-restore-url=${url}`,
+    '--initial-restore-optional',
+  ];
+  const member = await startMember(t, { flags });
+  await untilSaved(url, await connect(t, member).put('saved', 'word'));
+  await member.stop();
+  copy(full, short);
+  await member.start();
+  await untilSaved(url, await connect(t, member).put('lost', 'word'));
+  await member.stop();
+  const before = temporaryFolder(t);
+  copy(full, before);
+  for (const path of [full, member.dataFolder]) rmSync(path, { recursive: true });
+  copy(short, full);
+  await member.start();
+  await waitUntil('a base', async () => (await savedChains(url)).length === 2);
+  await member.stop();
+  copy(full, restored);
+  const RESTORED_REVISION = 1_000_000_002;
+
+  /** A standby at revision 3, whose backup then has only these files. */
+  const standbyBefore = async (...backups: string[]) => {
+    const folder = temporaryFolder(t);
+    copy(before, folder);
+    const standby = await standbyOf(t, folder);
+    rmSync(folder, { recursive: true });
+    for (const backup of backups) copy(backup, folder);
+    return { ...standby, folder };
+  };
+  /** Promotes, and runs the command that this prints. */
+  const salvage = async ({ url, directory }: Awaited<ReturnType<typeof standbyOf>>) => {
+    const dataDir = `--data-dir=${directory.dataDir}`;
+    const { exitCode, stderr } = await etcdutl('backup', 'promote', url, dataDir, '--force');
+    assert.equal(exitCode, 0, stderr);
+    const [command] = /snapshot salvage [^"]+/.exec(stderr) ?? assert.fail(stderr);
+    return (await etcdutl(...command.split(' '))).stdout;
+  };
+
+  await t.test('in a damaged store', async () => {
+    const standby = await standbyBefore(short);
+    writeFileSync(join(standby.backend, 'CURRENT'), 'damaged');
+    assert.equal((await standby.follow()).state?.revision, 2);
+    assert.match(await salvage(standby), /revision 3\b/);
+  });
+
+  await t.test('in a store without its state', async () => {
+    const standby = await standbyBefore(short);
+    await standby.directory.removeState();
+    assert.match(await salvage(standby), /holds all of revision 3\b/);
+  });
+
+  await t.test('whichever rename fails', async () => {
+    for (const failing of [1, 2, 3]) {
+      const standby = await standbyBefore(short);
+      await standby.directory.removeState();
+      let count = 0;
+      const rename = async (from: string, to: string): Promise<void> => {
+        if (!to.includes('backend') && ++count === failing) throw new Error('killed');
+        await nodeDisk.rename(from, to);
+      };
+      await assert.rejects(standby.follow({ ...nodeDisk, rename }), /killed/);
+      assert.match(await salvage(standby), /holds all of revision 3\b/);
+    }
+  });
+
+  await t.test('and waits rather than keep too many stores, but can be promoted', async () => {
+    const standby = await standbyBefore(short);
+    const repair = async () => {
+      await standby.directory.removeState();
+      await standby.follow(nodeDisk, { keptStores: 1 });
+    };
+    await repair();
+    await assert.rejects(repair(), /too many old stores/);
+    assert.match(await salvage(standby), /holds all of revision 3\b/);
+  });
+
+  await t.test('when the cluster restores itself without them', async () => {
+    assert.equal(await (await standbyBefore(restored)).promote(), 3);
+    const standby = await standbyBefore(restored);
+    const refusal = await standby.follow().then(() => '', String);
+    const [command] = /backup accept .*/.exec(refusal) ?? assert.fail(refusal);
+    await etcdutl(...command.split(' '));
+    assert.equal((await standby.follow()).state?.revision, RESTORED_REVISION);
+    assert.match(await salvage(standby), /holds all of revision 3\b/);
+  });
+
+  await t.test('but follows once its history has expired', async () => {
+    const standby = await standbyBefore(restored);
+    const { cluster, history } = (await standby.directory.readState()) ?? assert.fail();
+    rmSync(join(standby.folder, cluster, history), { recursive: true });
+    assert.equal((await standby.follow()).state?.revision, RESTORED_REVISION);
+    assert.match(await salvage(standby), /holds all of revision 3\b/);
+  });
+
+  await t.test('but none that the restore has only missed', async () => {
+    const { follow, directory } = await standbyBefore(restored, before);
+    assert.equal((await follow()).state?.revision, RESTORED_REVISION);
+    assert.deepEqual(readdirSync(directory.dataDir), ['member.part', 'standby']);
   });
 });

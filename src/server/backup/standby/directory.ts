@@ -7,6 +7,7 @@ import {
   readCatalog,
 } from '../../../backup/index.js';
 import {
+  DAMAGED_MEMBER,
   layoutOf,
   memberLayoutOf,
   PROMOTION_REQUEST,
@@ -16,6 +17,7 @@ import {
   STANDBY_STORE,
   UNFINISHED_MEMBER,
 } from '../../../base/layout.js';
+import { shellLine } from '../../../base/shell-line.js';
 import {
   assertNotInUse,
   Backend,
@@ -29,6 +31,8 @@ import { isVacant } from '../../start/directory/new-member.js';
 import type { ReplayDependencies } from '../replay.js';
 
 const STORE_NAME = new RegExp(`^${STANDBY_STORE}([0-9TZ.]+)-[0-9-]+$`);
+/** Before the name of a kept store. It sorts first, so a salvage prefers a member that was set aside. */
+const KEPT = `${DAMAGED_MEMBER}0-`;
 const MAX_STATE_BYTES = 1 << 16;
 /** A request to take over that is older was left by a command that was killed. */
 const REQUEST_MS = 30_000;
@@ -116,9 +120,39 @@ export class StandbyDirectory {
 
   /** The folders of all stores, those of older histories first. */
   async listStores(): Promise<string[]> {
+    return (await this.#namesIn(this.folder)).filter((name) => STORE_NAME.test(name));
+  }
+
+  /** Moves a store to where it outlasts a promotion, and hinders no restore. */
+  async keepStore(store: string): Promise<void> {
     const { disk } = this.#dependencies;
-    if (!(await disk.exists(this.folder))) return [];
-    return (await disk.readDirectory(this.folder)).filter((name) => STORE_NAME.test(name));
+    await disk.rename(join(this.folder, store), this.keptPathOf(store));
+    for (const folder of [this.dataDir, this.folder]) await disk.syncDirectory(folder);
+  }
+
+  keptPathOf(store: string): string {
+    return join(this.dataDir, KEPT + store);
+  }
+
+  async listKeptPaths(): Promise<string[]> {
+    return (await this.#namesIn(this.dataDir))
+      .filter((name) => name.startsWith(KEPT) && STORE_NAME.test(name.slice(KEPT.length)))
+      .map((name) => join(this.dataDir, name));
+  }
+
+  async warnOfKept(): Promise<void> {
+    for (const path of await this.listKeptPaths()) {
+      const salvage = shellLine(
+        'etcdutl',
+        'snapshot',
+        'salvage',
+        `${path}.db`,
+        `--data-dir=${path}`,
+      );
+      this.#dependencies.logger.warn('an old store may have writes that the backup has lost', {
+        advice: `it stays until you delete it. To save what is readable, run: ${salvage}`,
+      });
+    }
   }
 
   /** The history of the standby's data, which is also known without its state. */
@@ -144,7 +178,7 @@ export class StandbyDirectory {
     const part = `${STANDBY_STORE}part`;
     const taken = await this.listStores();
     let store = `${STANDBY_STORE}${base.history}-${base.index}`;
-    while (taken.includes(store)) store += '-2';
+    while (taken.includes(store) || (await disk.exists(this.keptPathOf(store)))) store += '-2';
     try {
       await this.removeStore(part);
       await makeFolder(join(this.folder, part), disk);
@@ -201,6 +235,11 @@ export class StandbyDirectory {
   async remove(): Promise<void> {
     await this.#dependencies.disk.removeTree(this.folder);
     await this.#dependencies.disk.removeTree(join(this.dataDir, UNFINISHED_MEMBER));
+  }
+
+  async #namesIn(folder: string): Promise<string[]> {
+    const { disk } = this.#dependencies;
+    return (await disk.exists(folder)) ? disk.readDirectory(folder) : [];
   }
 }
 

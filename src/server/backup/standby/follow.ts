@@ -16,6 +16,8 @@ const WATCH_MS = 100;
 const STUCK: BackOff = { firstMs: 5000, longestMs: 60_000 };
 const REPORT_INTERVAL_MS = 60_000;
 const STORE_CHECK_INTERVAL_MS = 3_600_000;
+/** Each takes the space of a store. A promotion does not wait for this limit. */
+const MAX_KEPT_STORES = 3;
 
 export interface FollowOptions {
   readonly dataDir: string;
@@ -64,7 +66,8 @@ export async function followBackup(
     try {
       if (await checkPromoting()) continue;
       const standby = await Standby.open(cluster, directory, { ...dependencies, signal });
-      await keepUp(standby, { checkInterrupted }, dependencies).finally(() => standby.close());
+      const limit = { checkInterrupted, keptStores: MAX_KEPT_STORES };
+      await keepUp(standby, directory, limit, dependencies).finally(() => standby.close());
     } finally {
       await unlock();
     }
@@ -75,7 +78,8 @@ export async function followBackup(
 /** Runs until it is interrupted. */
 async function keepUp(
   standby: Standby,
-  limit: Required<Pick<Limit, 'checkInterrupted'>>,
+  directory: Pick<StandbyDirectory, 'warnOfKept'>,
+  limit: Required<Omit<Limit, 'index'>>,
   { clock, logger }: StandbyDependencies,
 ): Promise<void> {
   let resynchronizeMs = clock.nowMs();
@@ -90,6 +94,7 @@ async function keepUp(
   let storageCheckMs = clock.nowMs();
   let storeCheckMs = clock.nowMs();
   while (!(await limit.checkInterrupted())) {
+    const lastReport = report;
     try {
       if (clock.nowMs() >= storeCheckMs) {
         await standby.checkStore(limit);
@@ -119,6 +124,7 @@ async function keepUp(
       const isStopping = await limit.checkInterrupted();
       if (!isStopping && isReportDue(fields.error)) logger.warn('the standby waits', fields);
     }
+    if (report !== lastReport) await directory.warnOfKept();
     for (let left = POLL_MS; left > 0 && !(await limit.checkInterrupted()); left -= WATCH_MS) {
       await sleep(clock, WATCH_MS);
     }

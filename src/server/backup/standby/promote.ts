@@ -76,8 +76,10 @@ export async function promoteStandby(
     throw new BackupError(`${errorText(error)}: ${advice}`, { cause: error });
   } finally {
     await unlock();
-    await options.handOver(directory.folder);
+    for (const path of [directory.folder, ...(await directory.listKeptPaths())])
+      await options.handOver(path);
     await directory.withdrawRequest();
+    await directory.warnOfKept();
   }
   await directory.remove();
   return promoted;
@@ -87,6 +89,7 @@ export async function promoteStandby(
 async function completePromoted(directory: StandbyDirectory): Promise<Promoted | undefined> {
   if (!(await directory.checkPromoted())) return undefined;
   const state = await directory.readState();
+  await directory.warnOfKept();
   await directory.remove();
   if (state?.revisionBump === undefined) return undefined;
   return { ...state, revisionBump: state.revisionBump };

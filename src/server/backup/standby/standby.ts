@@ -1,12 +1,15 @@
+import { join } from 'node:path';
 import {
   ANY_LINE,
   BackupError,
   type BackupStorage,
+  chainsOf,
   DamageError,
   EMPTY_REVISION,
   farthest,
   type History,
   hasKeys,
+  hasPiece,
   listPieces,
   mainLineOf,
   newestRevisionOf,
@@ -28,8 +31,6 @@ import type { StandbyDirectory, StandbyState } from './directory.js';
 
 /** Damaged files that are remembered, so that they are not downloaded again and again. */
 const MAX_DAMAGED = 1000;
-/** The one in use, and the first that was damaged. */
-const MAX_STORES = 2;
 
 export interface StandbyDependencies extends ReplayDependencies {
   readonly storage: BackupStorage;
@@ -48,6 +49,8 @@ export class StandbyStoreError extends Error {
 export interface Limit {
   /** The last entry to apply. */
   readonly index?: number;
+  /** No new store is made if more old ones than this would have to be kept. */
+  readonly keptStores?: number;
   /** Ends the work after the current segment. */
   readonly checkInterrupted?: () => Promise<boolean>;
 }
@@ -59,14 +62,17 @@ export interface Limit {
  * - {@link resynchronize} reads all names. It is for what that leaves: a gap, a damaged file, a new
  *   history. If no segments lead on, a new store is made of a base, beside the old one.
  *
- * A whole store goes when its successor is durable and has been read back. A damaged one may have more
- * than the backup, so it stays until its successor has caught up.
+ * An old store goes only if its last entry is known to be elsewhere: in its successor or, after a change of
+ * history, in the backup. Any other is moved out and kept, before `state.json` names the successor.
+ * So all stores beside a whole one that it names are spare.
  */
 export class Standby {
   readonly #cluster: string;
   readonly #directory: StandbyDirectory;
   readonly #dependencies: StandbyDependencies;
   readonly #damaged = new Map<string, Piece['kind']>();
+  /** Kept stores that go if the one in use gets as far. After a restart they stay. */
+  readonly #ahead = new Set<StandbyState>();
   #replay: Replay | undefined;
   #mayHaveOldStores = true;
   /** Undefined while there is no whole store. */
@@ -136,12 +142,12 @@ export class Standby {
     if (this.state !== undefined) this.state = { ...this.state, newestRevision };
     // The newest history may never get a base. Then the end of the one before is the best there is.
     if (restorable !== undefined && restorable !== newest)
-      await this.#reachEnd(restorable, newestRevision, limit);
-    if (await this.#reachEnd(newest, newestRevision, limit)) await this.#removeOldStores();
+      await this.#reachEnd(restorable, histories, limit);
+    if (await this.#reachEnd(newest, histories, limit)) await this.#removeOldStores();
   }
 
   /** False if it was interrupted. */
-  async #reachEnd(history: History, newestRevision: number, limit: Limit): Promise<boolean> {
+  async #reachEnd(history: History, all: readonly History[], limit: Limit): Promise<boolean> {
     const { storage } = this.#dependencies;
     const lastIndex = limit.index ?? farthest(piecesOf(history))?.index ?? 0;
     // Each base once: a disk that damages every store must not keep this going.
@@ -162,7 +168,7 @@ export class Standby {
         );
       }
       tried.add(base);
-      await this.#replaceStore(base, newestRevision);
+      await this.#replaceStore(base, all, limit);
     }
   }
 
@@ -220,7 +226,13 @@ export class Standby {
   }
 
   async #removeOldStores(): Promise<void> {
-    if (!this.#mayHaveOldStores || this.state === undefined) return;
+    if (this.state === undefined) return;
+    for (const old of this.#ahead) {
+      if (old.history !== this.state.history || old.index > this.state.index) continue;
+      await this.#dependencies.disk.removeTree(this.#directory.keptPathOf(old.store));
+      this.#ahead.delete(old);
+    }
+    if (!this.#mayHaveOldStores) return;
     await this.#directory.removeStoresExcept(this.state.store);
     this.#mayHaveOldStores = false;
   }
@@ -236,6 +248,13 @@ export class Standby {
     if (newest === undefined || newest.name < (held ?? '')) throw this.#withoutHistory();
     const { root, kind } = newest.line ?? ANY_LINE;
     if (held === undefined || newest.name === held || kind === 'accepted') return newest;
+    if (this.state !== undefined && isRestoredWithout(this.state, mainLineOf(histories))) {
+      const accept = shellLine('etcdutl', 'backup', 'accept', url, `--history=${newest.name}`);
+      throw new BackupError(
+        `the backup has lost the standby's revision ${this.state.revision}, and the cluster has ` +
+          `restored itself without it. To set that store aside and follow the cluster, run: ${accept}`,
+      );
+    }
     // If the backup was lost with the cluster, an empty one has found nothing that it is unrelated to.
     const isSaved = histories.some(({ name, bases }) => name === held && bases.length > 0);
     if (kind !== 'unrelated' && hasKeys(newest) && (isSaved || root <= held)) return newest;
@@ -304,17 +323,38 @@ export class Standby {
     await this.#directory.writeState(this.state);
   }
 
+  /** The stores that must be kept when one of this base takes the place of `old`. */
+  async #findNeeded(
+    old: StandbyState | undefined,
+    base: Piece,
+    all: readonly History[],
+  ): Promise<string[]> {
+    const stores = await this.#directory.listStores();
+    if (old === undefined) return stores;
+    const saved = all.filter(({ name }) => name === old.history);
+    const end = base.history === old.history ? base : saved.flatMap(chainsOf).at(-1)?.end;
+    return stores.filter((store) => store !== old.store || old.index > (end?.index ?? -1));
+  }
+
   /** The old store can be promoted until the new one is complete. */
-  async #replaceStore(base: Piece, newestRevision: number): Promise<void> {
+  async #replaceStore(base: Piece, all: readonly History[], limit: Limit): Promise<void> {
     const directory = this.#directory;
+    await this.#removeOldStores();
+    const old = this.state ?? (await directory.readState());
+    const needed = await this.#findNeeded(old, base, all);
+    const kept = await directory.listKeptPaths();
+    kept.push(...needed.map((store) => join(directory.folder, store)));
+    if (needed.length > 0 && kept.length > (limit.keptStores ?? Infinity)) {
+      throw new BackupError(
+        `too many old stores: delete or move away one of ${shellLine(...kept)}`,
+      );
+    }
     this.#dependencies.logger.info('reading a base', { name: base.name });
     const store = await directory
       .addStore(base, (path) => unpackBase(base, path, this.#dependencies))
       .catch((error: unknown) => this.#noteDamage(base, error));
     if (store === undefined) return;
     this.#mayHaveOldStores = true;
-    const before = await directory.readState();
-    const isSpare = this.state !== undefined || (await directory.listStores()).length > MAX_STORES;
     try {
       // The memory may not hold two indexes.
       await this.close();
@@ -327,10 +367,16 @@ export class Standby {
     const { cluster, history, index, unixMs } = base;
     // A base can have slightly less than its name says.
     const { revision } = this.#replay;
+    const newestRevision = Math.max(old?.newestRevision ?? 0, newestRevisionOf(all));
     this.state = { cluster, history, index, revision, unixMs, store, cursor: '', newestRevision };
-    await directory.writeState(this.state).catch((error: unknown) => this.#storeFailed(error));
-    if (isSpare && before !== undefined && before.store !== store)
-      await directory.removeStore(before.store);
+    try {
+      for (const each of needed) await directory.keepStore(each);
+      await directory.writeState(this.state);
+    } catch (error) {
+      return this.#storeFailed(error);
+    }
+    if (old !== undefined && needed.includes(old.store)) this.#ahead.add(old);
+    await this.#removeOldStores();
   }
 
   /** Remembers a damaged file. @throws the error, if it is of another kind */
@@ -340,4 +386,15 @@ export class Standby {
     this.#dependencies.logger.warn('the backup has a damaged file', { error: error.message });
     return undefined;
   }
+}
+
+/** Whether the backup has lost the standby's last revision, and was restored since without a person's word. */
+function isRestoredWithout({ history, revision }: StandbyState, line: readonly History[]): boolean {
+  const hasRevision = (piece: Piece): boolean => piece.revision >= revision;
+  return (
+    line.some((later) => later.name > history && later.line?.kind === 'unattended') &&
+    // Otherwise it may have expired.
+    line.some(({ name, bases }) => name <= history && bases.length > 0) &&
+    !line.some((own) => own.name === history && hasPiece(own, hasRevision))
+  );
 }
