@@ -5,7 +5,7 @@ import { nodeDisk } from '../../storage/disk.js';
 import { UsageError } from '../framework/arguments.js';
 import type { Command, Invocation } from '../framework/command.js';
 import { CommandError, EXIT } from '../framework/exit.js';
-import { booleanOption, textOption } from '../framework/options.js';
+import { booleanOption, type OptionSpec, textOption } from '../framework/options.js';
 import {
   BUMP_OPTION,
   CLUSTER_OPTION,
@@ -39,9 +39,20 @@ function positionOf({ options }: Invocation): StandbyPosition | undefined {
   );
 }
 
+/** Those of these options that are set, for a command that is printed. */
+function flagsOf({ options }: Invocation, ...specs: readonly OptionSpec[]): string[] {
+  return specs
+    .filter(({ name }) => options.isSet(name))
+    .map(
+      ({ name, kind }) =>
+        `--${name}=${kind === 'text' ? options.text(name) : options.integer(name)}`,
+    );
+}
+
 async function dependenciesOf({ logger }: UtlContext, invocation: Invocation) {
   const parts = await openParts(onlyUrl(invocation), invocation.options.text(KEY_OPTION.name));
-  return { ...parts, disk: nodeDisk, clock: systemClock, logger };
+  const keyFlags = flagsOf(invocation, KEY_OPTION);
+  return { ...parts, keyFlags, disk: nodeDisk, clock: systemClock, logger };
 }
 
 /** @throws BackupError if there is no backup, or there are several clusters to choose from */
@@ -104,6 +115,7 @@ export const promote: Command<UtlContext> = {
         revisionBump: options.isGiven('bump-revision')
           ? options.integer('bump-revision')
           : undefined,
+        restoreFlags: flagsOf(invocation, ...MEMBER_OPTIONS, BUMP_OPTION),
         timeoutMs: context.options.duration('timeout'),
       };
       const dependencies = await dependenciesOf(context, invocation);

@@ -70,13 +70,18 @@ export class StandbyDirectory {
   /** @throws BackupError if the directory has other content */
   async checkUsable(): Promise<void> {
     const { disk } = this.#dependencies;
+    const { memberFolder, promotedMark } = layoutOf(this.dataDir);
+    const hasMember = await disk.exists(memberFolder);
     const isUsable =
-      !(await disk.exists(layoutOf(this.dataDir).memberFolder)) &&
+      !hasMember &&
       ((await disk.exists(this.folder)) ||
         (await isVacant({ dataDir: this.dataDir, walDir: '' }, disk)));
     if (isUsable) return;
+    const advice = hasMember
+      ? `. If its member has taken the standby's place and is to start, run: ${shellLine('touch', promotedMark)}`
+      : '';
     throw new BackupError(
-      `data-dir ${JSON.stringify(this.dataDir)} is not empty, and no standby: name another --data-dir`,
+      `data-dir ${JSON.stringify(this.dataDir)} is not empty, and no standby: name another --data-dir${advice}`,
     );
   }
 
@@ -231,10 +236,50 @@ export class StandbyDirectory {
     return this.#dependencies.disk.exists(layoutOf(this.dataDir).promotedMark);
   }
 
+  /** Whether a promoted member has a successor, or is getting one. That gets the mark. */
+  async inheritPromotion(): Promise<boolean> {
+    const { disk } = this.#dependencies;
+    const { memberFolder, promotedMark, replacedMember } = layoutOf(this.dataDir);
+    const former = await this.#findPromotedAside();
+    if (former === undefined) return false;
+    if (await disk.exists(memberFolder)) {
+      // If this fails, the mark counts where it is.
+      await disk.rename(memberLayoutOf(former).promotedMark, promotedMark).catch(() => {});
+      return true;
+    }
+    if (await disk.exists(this.folder)) return false;
+    // Otherwise a person may want a standby again, and a member would start empty.
+    return former === replacedMember || disk.exists(join(this.dataDir, UNFINISHED_MEMBER));
+  }
+
+  async warnOfFormerMember(): Promise<void> {
+    const former = await this.#findPromotedAside();
+    if (former === undefined) return;
+    const open = shellLine(
+      'mv',
+      join(this.dataDir, UNFINISHED_MEMBER),
+      layoutOf(this.dataDir).memberFolder,
+    );
+    this.#dependencies.logger.warn('the promoted member was set aside: this is a standby again', {
+      advice: `to let a member join its cluster from here instead, stop this command, and run: ${shellLine('mv', this.folder, former)} && ${open}`,
+    });
+  }
+
   /** Removes all that only a standby needs. */
   async remove(): Promise<void> {
     await this.#dependencies.disk.removeTree(this.folder);
     await this.#dependencies.disk.removeTree(join(this.dataDir, UNFINISHED_MEMBER));
+  }
+
+  async #findPromotedAside(): Promise<string | undefined> {
+    for (const name of (await this.#namesIn(this.dataDir)).reverse()) {
+      if (!name.startsWith(DAMAGED_MEMBER) || name.startsWith(KEPT)) continue;
+      const { memberFolder, promotedMark } = memberLayoutOf(join(this.dataDir, name));
+      // A salvaged file has such a name, too.
+      if (await this.#dependencies.disk.exists(promotedMark).catch(() => false))
+        return memberFolder;
+    }
+    return undefined;
   }
 
   async #namesIn(folder: string): Promise<string[]> {

@@ -40,7 +40,7 @@ export async function followBackup(
 ): Promise<boolean> {
   const { dataDir, signal } = options;
   const directory = new StandbyDirectory(dataDir, dependencies);
-  if (await directory.checkPromoted()) return true;
+  if ((await directory.checkPromoted()) || (await directory.inheritPromotion())) return true;
   await directory.checkUsable();
   const cluster =
     (await directory.findCluster(dependencies.storage)) ?? (await options.chooseCluster());
@@ -48,6 +48,7 @@ export async function followBackup(
     throw new BackupError(`${dataDir} follows cluster ${cluster}, not ${options.cluster}`);
   }
   await directory.create();
+  await directory.warnOfFormerMember();
   const checkInterrupted = async () => signal.aborted || (await directory.checkRequested());
   const checkPromoting = async () => (await directory.readState())?.revisionBump !== undefined;
   if (await checkPromoting()) {

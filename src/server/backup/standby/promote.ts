@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import { BackupError, listPieces, type Position } from '../../../backup/index.js';
 import { sleep } from '../../../base/clock.js';
 import { errorText } from '../../../base/errors.js';
+import { DAMAGED_MEMBER, layoutOf } from '../../../base/layout.js';
 import { shellLine } from '../../../base/shell-line.js';
 import { damageBehind } from '../../../storage/backend/index.js';
 import { writeSmallFile } from '../../../storage/write-blocks.js';
@@ -31,6 +32,8 @@ export interface PromoteOptions extends Targets, FoundingOptions {
   readonly position: StandbyPosition | undefined;
   /** By default, revisions continue after all that clients can have seen. */
   readonly revisionBump: number | undefined;
+  /** The flags with which `backup restore` makes the same member. */
+  readonly restoreFlags?: readonly string[];
   /** How long to wait for the follower; 0 for no limit. */
   readonly timeoutMs: number;
   /** Gives a folder to the user of the follower and the member, before either uses it again. */
@@ -61,7 +64,7 @@ export async function promoteStandby(
   const cluster = foundingOf(options);
   const completed = await completePromoted(directory);
   if (completed !== undefined) return completed;
-  const seen = await readProgress(directory, dependencies);
+  const seen = await readProgress(directory, options, dependencies);
   await checkWalDir(options, seen, dependencies);
   const mustWatch = !options.isForced && !options.position && seen.revisionBump === undefined;
   if (mustWatch) await checkQuiet(seen, dependencies).catch(withAdvice);
@@ -143,7 +146,8 @@ type Progress = Pick<StandbyState, 'cluster' | 'cursor' | 'revisionBump'>;
 
 async function readProgress(
   directory: StandbyDirectory,
-  { storage }: StandbyDependencies,
+  { position, restoreFlags = [] }: PromoteOptions,
+  { storage, keyFlags = [], disk, clock }: StandbyDependencies,
 ): Promise<Progress> {
   const { dataDir } = directory;
   if (await directory.checkPromoted()) throw new BackupError(`${dataDir} is promoted already`);
@@ -154,8 +158,17 @@ async function readProgress(
   if (cluster !== undefined) return { cluster, cursor: '' };
   if ((await directory.listStores()).length > 0)
     throw beyondRepair(directory, 'its history is not there');
-  const restore = shellLine('etcdutl', 'backup', 'restore', storage.url, `--data-dir=${dataDir}`);
-  throw new BackupError(`${dataDir} has no store of "backup follow". Run: ${restore}`);
+  const problem = `${dataDir} has no store of "backup follow"`;
+  // A restore might give it another state than the first member has.
+  if (position)
+    throw new BackupError(`${problem}: add this member to the new cluster without data`);
+  const aside = join(dataDir, DAMAGED_MEMBER + Math.floor(clock.unixMs() / 1000));
+  const steps = [
+    ...((await disk.exists(directory.folder)) ? [shellLine('mv', directory.folder, aside)] : []),
+    shellLine('etcdutl', 'backup', 'restore', storage.url, ...keyFlags, ...restoreFlags),
+    shellLine('touch', layoutOf(dataDir).promotedMark),
+  ];
+  throw new BackupError(`${problem}. Stop that command, and run: ${steps.join(' && ')}`);
 }
 
 function beyondRepair({ dataDir }: StandbyDirectory, reason: string): BackupError {
@@ -231,10 +244,11 @@ async function takeLock(
 /** Applies the last segments, and returns the state after them. */
 async function catchUp(
   directory: StandbyDirectory,
-  { isForced, position }: PromoteOptions,
+  options: PromoteOptions,
   dependencies: StandbyDependencies,
 ): Promise<StandbyState> {
-  const { cluster } = await readProgress(directory, dependencies);
+  const { isForced, position } = options;
+  const { cluster } = await readProgress(directory, options, dependencies);
   const standby = await Standby.open(cluster, directory, dependencies);
   const limit = position === undefined ? {} : { index: position.index };
   const isThere = (): boolean => (standby.state?.index ?? 0) >= (position?.index ?? Infinity);

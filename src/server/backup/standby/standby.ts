@@ -36,6 +36,8 @@ export interface StandbyDependencies extends ReplayDependencies {
   readonly storage: BackupStorage;
   /** The same location with encryption if `storage` is without, and the reverse. Only for names. */
   readonly hiddenStorage: BackupStorage;
+  /** What a printed command needs to read `storage`. */
+  readonly keyFlags?: readonly string[];
   /** Cancels the making of a store. */
   readonly signal?: AbortSignal;
 }
@@ -148,7 +150,7 @@ export class Standby {
 
   /** False if it was interrupted. */
   async #reachEnd(history: History, all: readonly History[], limit: Limit): Promise<boolean> {
-    const { storage } = this.#dependencies;
+    const { storage, keyFlags = [] } = this.#dependencies;
     const lastIndex = limit.index ?? farthest(piecesOf(history))?.index ?? 0;
     // Each base once: a disk that damages every store must not keep this going.
     for (const tried = new Set<Piece>(); ; ) {
@@ -164,7 +166,7 @@ export class Standby {
       if (base === undefined || tried.has(base)) {
         throw new BackupError(
           'the backup has later writes, but files that lead to them are missing or damaged; ' +
-            `"${shellLine('etcdutl', 'backup', 'verify', storage.url)}" lists them`,
+            `"${shellLine('etcdutl', 'backup', 'verify', storage.url, ...keyFlags)}" lists them`,
         );
       }
       tried.add(base);
