@@ -54,6 +54,11 @@ export class SimBucket {
     return this.#written.some(({ kind }) => kind === 'base');
   }
 
+  /** Whether there is a base, and nothing up to this entry was ever saved in a segment. */
+  beginsAfter(index: number): boolean {
+    return this.hasBase && this.#written.every(({ first }) => first > index);
+  }
+
   /** The keys of the ledger that were ever in a base, or in segments that follow one without a gap. */
   savedKeys(): Set<string> {
     const saved = new Set<string>();

@@ -178,14 +178,16 @@ export class Rescuer {
   }
 
   async #rescue(): Promise<void> {
-    const { machines } = this.#simulation;
+    const { machines, bucket } = this.#simulation;
     this.#isRescuing = true;
     this.#note('stops all members');
     this.#handled = this.#disasters;
     for (const machine of machines) machine.disable();
     await this.#until(() => machines.every(({ isInCare }) => !isInCare));
-    const survivor = this.#ledger.isSuspended ? undefined : await this.#findSurvivor();
-    const salvaged = survivor || this.#ledger.isSuspended ? undefined : await this.#salvage();
+    const best = this.#ledger.isSuspended ? undefined : await this.#findSurvivor();
+    // The backup has all of its writes and more, and would take it for an unrelated cluster.
+    const survivor = best && bucket?.beginsAfter(best.index) ? undefined : best;
+    const salvaged = best || this.#ledger.isSuspended ? undefined : await this.#salvage();
     const setAside = new Map(machines.map((machine) => [machine, machine.disk]));
     for (const machine of machines) {
       if (machine === survivor?.machine) continue;
