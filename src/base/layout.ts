@@ -3,6 +3,8 @@ import { join, resolve } from 'node:path';
 
 /** In the data directory, followed by a time: what a person has set aside on a member's advice. */
 export const DAMAGED_MEMBER = 'member.damaged-';
+/** Before the name of a standby's old store. It sorts first, so a salvage prefers a member that was set aside. */
+export const KEPT_STORE = `${DAMAGED_MEMBER}0-`;
 /** The member's folder while a restore creates it; renamed to `member` when it is complete. */
 export const UNFINISHED_MEMBER = 'member.part';
 /** The folder in which `backup follow` keeps its store until that is promoted. */

@@ -8,6 +8,7 @@ import {
 } from '../../../backup/index.js';
 import {
   DAMAGED_MEMBER,
+  KEPT_STORE,
   layoutOf,
   memberLayoutOf,
   PROMOTION_REQUEST,
@@ -31,8 +32,6 @@ import { isVacant } from '../../start/directory/new-member.js';
 import type { ReplayDependencies } from '../replay.js';
 
 const STORE_NAME = new RegExp(`^${STANDBY_STORE}([0-9TZ.]+)-[0-9-]+$`);
-/** Before the name of a kept store. It sorts first, so a salvage prefers a member that was set aside. */
-const KEPT = `${DAMAGED_MEMBER}0-`;
 const MAX_STATE_BYTES = 1 << 16;
 /** A request to take over that is older was left by a command that was killed. */
 const REQUEST_MS = 30_000;
@@ -136,12 +135,14 @@ export class StandbyDirectory {
   }
 
   keptPathOf(store: string): string {
-    return join(this.dataDir, KEPT + store);
+    return join(this.dataDir, KEPT_STORE + store);
   }
 
   async listKeptPaths(): Promise<string[]> {
     return (await this.#namesIn(this.dataDir))
-      .filter((name) => name.startsWith(KEPT) && STORE_NAME.test(name.slice(KEPT.length)))
+      .filter(
+        (name) => name.startsWith(KEPT_STORE) && STORE_NAME.test(name.slice(KEPT_STORE.length)),
+      )
       .map((name) => join(this.dataDir, name));
   }
 
@@ -273,7 +274,7 @@ export class StandbyDirectory {
 
   async #findPromotedAside(): Promise<string | undefined> {
     for (const name of (await this.#namesIn(this.dataDir)).reverse()) {
-      if (!name.startsWith(DAMAGED_MEMBER) || name.startsWith(KEPT)) continue;
+      if (!name.startsWith(DAMAGED_MEMBER) || name.startsWith(KEPT_STORE)) continue;
       const { memberFolder, promotedMark } = memberLayoutOf(join(this.dataDir, name));
       // A salvaged file has such a name, too.
       if (await this.#dependencies.disk.exists(promotedMark).catch(() => false))
