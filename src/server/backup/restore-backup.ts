@@ -1,6 +1,7 @@
 import {
   BackupError,
   type BackupStorage,
+  DamageError,
   type History,
   isUnrelated,
   lineAt,
@@ -120,13 +121,19 @@ export async function unpackBase(
 
 /** Makes a backend with the state at the end of a plan. */
 async function replayTo(
-  { moment, observer }: BackupRestoreOptions,
+  { moment, observer, histories }: BackupRestoreOptions,
   backendPath: string,
   { base, segments, last }: RestorePlan,
   tools: ReplayDependencies & { readonly storage: BackupStorage },
 ): Promise<Position> {
   const { storage, logger } = tools;
-  await unpackBase(base, backendPath, tools);
+  await unpackBase(base, backendPath, tools).catch((error: unknown) => {
+    const hasOlder = histories.some(({ bases }) => bases.indexOf(base) > 0);
+    if (!(error instanceof DamageError && hasOlder)) throw error;
+    throw new DamageError(
+      `${error.message}. To start from the base before, move it out of the backup`,
+    );
+  });
   const replay = await Replay.open(backendPath, tools);
   const { revision: lastRevision = Number.POSITIVE_INFINITY } = moment;
   const lastIndex = last?.index ?? Number.POSITIVE_INFINITY;

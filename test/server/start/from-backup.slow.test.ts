@@ -61,6 +61,21 @@ test('a backup whose newest base is damaged still names its members', async () =
   assert.deepEqual(saved?.members, [{ name: 'a', peerUrls: [a.peerUrl] }]);
 });
 
+test('a restore that meets a damaged base tells how to go on with every write', async () => {
+  const { cluster, a, bucket, keys } = await withSeveralBases();
+  bucket.damageNewest('base');
+  a.loseDisk();
+  cluster.forgetHistory();
+  const refusal = String(await cluster.settle(new Restore(bucket).run(a)).catch(String));
+  const [, name = assert.fail(refusal)] = /(\S+) is damaged.* move it out/.exec(refusal) ?? [];
+  await cluster.settle(
+    a.runCommand('backup restore', ({ clock }) => bucket.storageFor(clock).remove([name])),
+  );
+  await cluster.settle(new Restore(bucket).run(a));
+  await untilServing(cluster, a);
+  assert.deepEqual(await cluster.keysAt(a), keys);
+});
+
 /** `a` and `b` have lost their disks while `c` is down, and have gone on by the command that they print. */
 async function restoredWithoutC(): Promise<SimCluster> {
   const cluster = await SimCluster.serving({ backup: 'restores', server: SHORT_LOG });
