@@ -91,12 +91,12 @@ function restoreAllAdvice(
   mayOthersHaveData: boolean,
 ): string {
   const source = backupSource(options, restorer?.commandArguments ?? [options.backupUrl ?? '']);
-  const advice = 'to go on with the backup instead, stop all founders';
   if (!mayOthersHaveData)
-    return `${advice}, and on each run: ${restoreLine(source, options, situation)}`;
+    return `to go on with the backup instead, stop all founders, and on each run: ${restoreLine(source, options, situation)}`;
   const initialClusterToken = successorToken(options.initialClusterToken);
   return (
-    `${advice}, change their --initial-cluster-token to ${initialClusterToken}, which keeps old ` +
+    'if the quorum is lost for good and you prefer the backup, stop all members, give the founders ' +
+    `the --initial-cluster-token ${initialClusterToken}, which keeps old ` +
     `members out, and on each run: ${restoreLine(source, { ...options, initialClusterToken }, situation)}`
   );
 }

@@ -12,7 +12,9 @@ import {
   skipDamage,
 } from '../../backup/index.js';
 import type { Clock } from '../../base/clock.js';
+import { errorText } from '../../base/errors.js';
 import { DATABASE } from '../../base/layout.js';
+import type { Logger } from '../../base/logger.js';
 import { decodeMember } from '../../membership/index.js';
 import { Bucket } from '../../storage/backend/index.js';
 import { BoltFile } from '../../storage/bolt/index.js';
@@ -25,6 +27,7 @@ import { addressesAfter, type MemberAddress } from '../state/log-membership.js';
 interface Dependencies {
   readonly disk: Disk;
   readonly clock: Clock;
+  readonly logger: Logger;
 }
 
 /**
@@ -65,16 +68,25 @@ async function membersAtEnd(
 ): Promise<MemberAddress[]> {
   let members: MemberAddress[] = [];
   let baseIndex = 0;
+  let damage: unknown;
+  const skip = (error: unknown): undefined => {
+    skipDamage(error);
+    damage ??= error;
+  };
   for (const base of history.bases.toReversed()) {
-    const read = await membersOfBase(storage, base, scratchFolder, dependencies).catch(skipDamage);
+    const read = await membersOfBase(storage, base, scratchFolder, dependencies).catch(skip);
     if (read === undefined) continue;
     [members, baseIndex] = [read, base.index];
     break;
   }
   for (const segment of history.segments) {
     if (segment.index <= baseIndex) continue;
-    const content = await readSegment(storage, segment).catch(skipDamage);
+    const content = await readSegment(storage, segment).catch(skip);
     members = addressesAfter(members, content?.entries ?? []);
+  }
+  if (damage !== undefined) {
+    const fields = { error: errorText(damage) };
+    dependencies.logger.warn('cannot read which members a file of the backup names', fields);
   }
   return members;
 }

@@ -59,6 +59,7 @@ test('a backup whose newest base is damaged still names its members', async () =
     ),
   );
   assert.deepEqual(saved?.members, [{ name: 'a', peerUrls: [a.peerUrl] }]);
+  assert.match(cluster.log.join(), /cannot read which members a file of the backup names/);
 });
 
 test('a restore that meets a damaged base tells how to go on with every write', async () => {
@@ -173,4 +174,13 @@ test('a restored member completes the compaction of the old revisions', async ()
   cluster.wipe(cluster.a);
   await cluster.run(SAVE_MS);
   assert.ok(messages.includes('finished scheduled compaction'), messages.join());
+});
+
+test('a member that waits beside a running one advises the backup only for a lost quorum', async () => {
+  const cluster = await SimCluster.serving({ backup: 'restores' });
+  await cluster.run(SAVE_MS);
+  cluster.wipe(cluster.a, cluster.b);
+  await cluster.run(30_000);
+  const line = cluster.log.findLast((text) => text.includes('cannot join its cluster yet')) ?? '';
+  assert.match(line, /; if the quorum is lost for good[^;]* stop all members[^;]* backup restore /);
 });
