@@ -94,10 +94,13 @@ export class MembershipChanges {
    */
   async add(urls: readonly string[], isLearner: boolean, name = ''): Promise<Addition> {
     const peerUrls = parseMemberUrls(urls);
-    const unixSeconds = Math.floor(this.#dependencies.scope.unixMs() / 1000);
+    const { cluster, scope } = this.#dependencies;
+    let unixSeconds = Math.floor(scope.unixMs() / 1000);
+    // A member with these URLs may have come and gone within this second.
+    while (cluster.isRemoved(memberId(peerUrls, '', unixSeconds))) unixSeconds++;
     const id = memberId(peerUrls, '', unixSeconds);
     const member: Member = { id, peerUrls, isLearner, name, clientUrls: [] };
-    const maxLearners = learnerLimit(this.#dependencies.cluster);
+    const maxLearners = learnerLimit(cluster);
     const members = await this.#change({ kind: 'add', member, maxLearners }, () => {
       if (this.#options.strictReconfigCheck) checkAddition(this.#health(), isLearner);
     });

@@ -107,3 +107,15 @@ test('a replacement gets its vote although the leader is an etcd that wants a to
   cluster.wipe(cluster.c);
   await cluster.untilWhole();
 });
+
+test('a member that is added again within the same second gets another id', async () => {
+  const cluster = await SimCluster.serving({ names: ['a'] });
+  const { membershipChanges: changes } = cluster.a.server ?? assert.fail();
+  const ids = new Set<bigint>();
+  for (let round = 0; round < 5; round++) {
+    const { member } = await cluster.settle(changes.add(['http://b:2380'], true));
+    await cluster.settle(changes.remove(member.id));
+    ids.add(member.id);
+  }
+  assert.equal(ids.size, 5);
+});
