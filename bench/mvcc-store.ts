@@ -24,6 +24,7 @@ const nowhere: RecordStore = {
   isBusy: false,
   whenNotFull: async () => {},
   getSync: () => undefined,
+  getMany: async () => [],
   async *scan() {},
   async visitAll() {},
 };

@@ -58,3 +58,9 @@ export function memoryLimitBytes(usualBytes: number, share: number): number {
   const memoryBytes = Math.max(availableMemoryBytes(), LEAST_MEMORY_BYTES);
   return Math.min(usualBytes, Math.floor(memoryBytes * share));
 }
+
+/** The number of threads in which Node does the work on files. */
+export function threadPoolSize(): number {
+  const chosen = process.env.UV_THREADPOOL_SIZE;
+  return chosen === undefined ? 4 : Number.parseInt(chosen, 10) || 1;
+}

@@ -57,7 +57,10 @@ const MEMBER = {
     ),
   ),
   'backend-cache-bytes': size(
-    signed64(memoryLimitBytes(96 << 20, 1 / 8), 'size of the cache for values (not in etcd)'),
+    signed64(
+      memoryLimitBytes(96 << 20, 1 / 8),
+      'most memory of the cache for values (not in etcd)',
+    ),
   ),
   'backend-bbolt-freelist-type': notNeeded(
     text('', 'kind of free list in bbolt files: array or map'),

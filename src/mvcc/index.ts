@@ -20,6 +20,7 @@ export {
   stripRecordValue,
 } from './record.js';
 export { RecordList } from './record-list.js';
+export { RecordStream } from './record-stream.js';
 export { Slice, type Steps } from './slice.js';
 export { MvccStore } from './store.js';
 export * from './types.js';

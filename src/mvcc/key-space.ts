@@ -86,7 +86,7 @@ export class KeySpace {
     }
     const wasLive = entry.isLive;
     entry.change(main, code, createRevision, version, lease, address, sizeBytes);
-    if (!wasLive) this.tree.adjustLive(key, 1);
+    if (!wasLive) this.tree.adjustLive(key, 1, main);
     return entry;
   }
 

@@ -79,18 +79,28 @@ export class LongReads {
     const release = pins.pin(oldest);
     if (!this.#places.takeNow(isUrgent)) await this.#places.take();
     try {
-      for (;;) {
+      for (let failure: unknown; ; ) {
         await this.#turn(isUrgent);
         slice.renew();
         // Throw the error inside the generator, so that it can release its resources.
-        const isGone = space.epoch !== epoch;
-        const step = isGone ? steps.throw(new StoreClosedError()) : steps.next();
+        if (space.epoch !== epoch) failure = new StoreClosedError();
+        const step = failure === undefined ? steps.next() : steps.throw(failure);
         if (step.done === true) return step.value;
-        if (step.value !== undefined) await this.#rests.sleep(step.value).catch(() => {});
+        if (step.value !== undefined) failure = await this.#waitFor(step.value);
       }
     } finally {
       release();
       this.#places.release();
+    }
+  }
+
+  /** Resolves with the error of the awaited work, if it has failed. */
+  async #waitFor(awaited: number | Promise<unknown>): Promise<unknown> {
+    try {
+      await (typeof awaited === 'number' ? this.#rests.sleep(awaited) : awaited);
+      return undefined;
+    } catch (error) {
+      return error;
     }
   }
 

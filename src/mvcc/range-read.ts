@@ -1,4 +1,5 @@
 import { CompactedError, FutureRevisionError } from './errors.js';
+import { completeRevision, KeyCount } from './key-index/key-count.js';
 import { ALL_CHANGES, type KeyEntry, type LocatedRevision } from './key-index/key-entry.js';
 import type { LeafNode } from './key-index/key-tree-nodes.js';
 import { type KeyRange, keyRange } from './key-range.js';
@@ -10,8 +11,18 @@ import type { RangeOptions, RangeResult } from './types.js';
 /** More than one read can return. It is a small integer in V8, which needs no heap object. */
 const UNLIMITED = 2 ** 31 - 1;
 
-/** Maximum number of records in a small read. */
-const SMALL_ENTRIES = 1000;
+/** What a read may cost within one turn. */
+interface ReadLimits {
+  readonly records: number;
+  readonly sizeBytes: number;
+  readonly examinedKeys: number;
+  readonly fetches: number;
+}
+
+/** Some milliseconds, even on a slow disk. */
+const SMALL: ReadLimits = { records: 1000, sizeBytes: 4 << 20, examinedKeys: 4000, fetches: 2 };
+const { POSITIVE_INFINITY: ANY } = Number;
+const NO_LIMITS: ReadLimits = { records: ANY, sizeBytes: ANY, examinedKeys: ANY, fetches: ANY };
 
 /** A read with all defaults filled in. */
 export interface ResolvedRead {
@@ -20,7 +31,6 @@ export interface ResolvedRead {
   /** Of the changes in `revision` itself, only this many are visible. */
   readonly changes: number;
   readonly limit: number;
-  readonly maxBytes: number;
   readonly countOnly: boolean;
   readonly keysOnly: boolean;
 }
@@ -41,14 +51,23 @@ export function resolveRead(space: KeySpace, options: RangeOptions, newest: numb
     revision: asked > 0 ? asked : newest,
     changes: options.changes ?? ALL_CHANGES,
     limit: limit > 0 ? limit : UNLIMITED,
-    maxBytes: options.maxBytes ?? UNLIMITED,
     countOnly: options.countOnly === true,
     keysOnly: options.keysOnly === true,
   };
 }
 
-/** Runs a read at once. `newest` is as in {@link resolveRead}. */
+/** Runs a read at once, whatever it costs. `newest` is as in {@link resolveRead}. */
 export function readRange(space: KeySpace, options: RangeOptions, newest: number): RangeResult {
+  return readIfSmall(space, options, newest, NO_LIMITS) as RangeResult;
+}
+
+/** Like {@link readRange}, but gives up as soon as the read turns out not to be small. */
+export function readIfSmall(
+  space: KeySpace,
+  options: RangeOptions,
+  newest: number,
+  limits = SMALL,
+): RangeResult | undefined {
   const read = resolveRead(space, options, newest);
   const result: RangeResult = {
     records: [],
@@ -57,95 +76,45 @@ export function readRange(space: KeySpace, options: RangeOptions, newest: number
     more: false,
     revision: newest,
   };
-  if (read.range.single) readSingle(space, read, result);
-  else if (isNewestState(space, read)) readNewest(space, read, result);
-  else readOlder(space, read, result);
+  if (!read.range.single) return readMany(space, read, limits, result) ? result : undefined;
+  const entry = space.tree.get(read.range.start);
+  if (entry === undefined || !entry.isLiveAt(read.revision, read.changes)) return result;
+  result.count = 1;
+  if (!read.countOnly) addRecord(space, entry, read, result);
   return result;
 }
 
-/**
- * Whether a read is of the newest revision while no transaction is being applied, so that it can use the
- * tree's counts.
- */
-export function isNewestState(
+/** Returns false if that would exceed the limits. */
+function readMany(
   space: KeySpace,
-  { revision, changes }: Pick<ResolvedRead, 'revision' | 'changes'>,
+  read: ResolvedRead,
+  limits: ReadLimits,
+  result: RangeResult,
 ): boolean {
-  return revision === space.revision && changes === ALL_CHANGES && !space.isChanging;
-}
-
-/**
- * Whether a range can be read at once: it takes at most some milliseconds, even if all records come from
- * disk.
- */
-export function isSmallRead(space: KeySpace, options: RangeOptions): boolean {
-  const { tree } = space;
-  const revision = options.revision ?? 0;
-  const live = countLive(space, keyRange(options.start, options.end));
-  const state = {
-    revision: revision > 0 ? revision : space.revision,
-    changes: options.changes ?? ALL_CHANGES,
-  };
-  if (!isNewestState(space, state)) return live + (tree.size - tree.live) <= SMALL_ENTRIES * 4;
-  if (options.countOnly === true) return true;
-  const limit = options.limit ?? 0;
-  return (limit > 0 ? Math.min(limit, live) : live) <= SMALL_ENTRIES;
-}
-
-function readSingle(space: KeySpace, read: ResolvedRead, result: RangeResult): void {
-  const entry = space.tree.get(read.range.start);
-  if (entry === undefined || !entry.isLiveAt(read.revision, read.changes)) return;
-  result.count = 1;
-  if (!read.countOnly) addRecord(space, entry, read, result);
-}
-
-/** Uses the tree's counts, so the cost of a page does not depend on the length of the whole list. */
-function readNewest(space: KeySpace, read: ResolvedRead, result: RangeResult): void {
-  result.count = countLive(space, read.range);
-  if (read.countOnly || result.count === 0) return;
+  const { tree, records } = space;
+  const keys = new KeyCount(tree, read.range, read);
+  if (!keys.advance(limits.examinedKeys)) return false;
+  result.count = keys.count;
+  if (read.countOnly || result.count === 0) return true;
   const wanted = Math.min(result.count, read.limit);
+  if (wanted > limits.records) return false;
   result.more = wanted < result.count;
-  let { leaf, index } = space.tree.seek(read.range.start) as { leaf: LeafNode; index: number };
-  for (let found = 0; found < wanted && result.sizeBytes <= read.maxBytes; index++) {
-    if (index >= leaf.length || leaf.live === 0) {
+  const maxExamined = tree.examinedKeys + limits.examinedKeys;
+  const maxFetches = records.fetches + limits.fetches;
+  const revision = completeRevision(read);
+  for (let { leaf, index } = tree.seek(read.range.start); result.records.length < wanted; index++) {
+    const isTooLarge = result.sizeBytes > limits.sizeBytes || records.fetches >= maxFetches;
+    if (isTooLarge || ++tree.examinedKeys > maxExamined) return false;
+    if (index >= leaf.length || leaf.isEmptyFrom(revision)) {
       // The count guarantees that there is a next leaf.
       leaf = leaf.next as LeafNode;
       index = -1;
       continue;
     }
-    if (!leaf.isLiveAt(index)) continue;
-    addRecord(space, leaf.entryAt(index), read, result);
-    found++;
+    const entry = leaf.entryAt(index);
+    if (entry.isLiveAt(read.revision, read.changes)) addRecord(space, entry, read, result);
   }
-}
-
-/**
- * Visits every key of the range, because the tree only counts keys that exist now. (Possible optimisation for
- * paged lists: reuse the count of the first page, or correct the current count by the changes since.)
- */
-function readOlder(space: KeySpace, read: ResolvedRead, result: RangeResult): void {
-  walkRange(space, read.range, (entry) => {
-    if (!entry.isLiveAt(read.revision, read.changes)) return;
-    result.count++;
-    const isWanted = result.records.length < read.limit && result.sizeBytes <= read.maxBytes;
-    if (!read.countOnly && isWanted) {
-      addRecord(space, entry, read, result);
-    }
-  });
-  result.more = !read.countOnly && result.records.length < result.count;
-}
-
-function walkRange(space: KeySpace, range: KeyRange, visit: (entry: KeyEntry) => void): void {
-  const { end } = range;
-  let { leaf, index } = space.tree.seek(range.start) as {
-    leaf: LeafNode | undefined;
-    index: number;
-  };
-  for (; leaf !== undefined; leaf = leaf.next, index = 0) {
-    const stop = leaf.stopAt(end);
-    for (; index < stop; index++) visit(leaf.entryAt(index));
-    if (stop < leaf.length) return;
-  }
+  return true;
 }
 
 /** Number of keys in the range that exist now; O(log n). */
@@ -157,7 +126,7 @@ export function countLive(space: KeySpace, range: KeyRange): number {
 }
 
 /** Adds the record of a key that exists at the read's revision. */
-export function addRecord(
+function addRecord(
   space: KeySpace,
   entry: KeyEntry,
   read: ResolvedRead,

@@ -1,116 +1,68 @@
+import { invariant } from '../base/invariant.js';
 import { CompactedError, StoreClosedError } from './errors.js';
-import type { KeyEntry } from './key-index/key-entry.js';
-import type { LeafNode } from './key-index/key-tree-nodes.js';
+import { TreeCursor } from './key-index/key-cursor.js';
 import type { KeySpace } from './key-space.js';
-import { addRecord, countLive, isNewestState, type ResolvedRead } from './range-read.js';
+import type { LongReads } from './long-reads.js';
+import type { ResolvedRead } from './range-read.js';
+import { RecordList } from './record-list.js';
+import { loadRecords } from './record-stream.js';
+import type { Slice, Steps } from './slice.js';
 import type { RangeChunk, RangeReader } from './types.js';
 
-/** The cost of fetching a record from disk, in index entries. */
-const FETCH_COST = 24;
-
-/** See {@link RangeReader}. The tree may change between two pieces, so the position is stored as a key. */
+/** See {@link RangeReader}. Each piece is a long read of its own, and nothing is held in between. */
 export class SlicedReader implements RangeReader {
   private readonly space: KeySpace;
   private readonly read: ResolvedRead;
-  private readonly sliceWork: number;
+  private readonly longReads: LongReads;
   private readonly newest: number;
   private readonly epoch: number;
-  /** The last key that was visited. */
-  private lastKey: string | undefined;
-  private count: number;
-  /** For the newest revision, the count is known from the start. */
-  private readonly countKnown: boolean;
+  /** Where the next piece begins. */
+  private start: string;
+  private count: number | undefined;
   private found = 0;
-  private done = false;
 
-  /** `sliceWork` is the work of one piece, in index entries. */
-  constructor(space: KeySpace, read: ResolvedRead, sliceWork: number) {
+  constructor(space: KeySpace, read: ResolvedRead, longReads: LongReads) {
     this.space = space;
-    this.sliceWork = sliceWork;
+    this.longReads = longReads;
     this.read = read;
     this.newest = space.revision;
     this.epoch = space.epoch;
-    this.countKnown = isNewestState(space, read);
-    this.count = this.countKnown ? countLive(space, read.range) : 0;
+    this.start = read.range.start;
   }
 
-  next(maxBytes: number): RangeChunk {
+  next(maxBytes: number, maxStoredBytes = maxBytes): RangeChunk | Promise<RangeChunk> {
     const { read, space } = this;
     if (space.epoch !== this.epoch) throw new StoreClosedError();
     if (read.revision < space.compactedRevision) {
       throw new CompactedError(space.compactedRevision);
     }
-    const chunk: RangeChunk = { records: [], sizeBytes: 0, end: undefined };
-    if (read.range.single) this.readSingle(chunk);
-    else if (!this.isComplete()) this.readMore(chunk, maxBytes);
-    if (this.done || this.isComplete()) this.finish(chunk);
-    return chunk;
+    return this.longReads.run(
+      (slice) => this.readPiece(maxBytes, maxStoredBytes, slice),
+      read.revision,
+    );
   }
 
-  close(): void {
-    this.done = true;
-  }
-
-  /** Whether the rest of the range need not be read. */
-  private isComplete(): boolean {
-    if (!this.countKnown) return false;
-    return this.read.countOnly || this.found >= Math.min(this.count, this.read.limit);
-  }
-
-  private finish(chunk: RangeChunk): void {
-    const { count, found, newest } = this;
-    chunk.end = { count, more: !this.read.countOnly && found < count, revision: newest };
-    this.close();
-  }
-
-  private readSingle(chunk: RangeChunk): void {
+  private *readPiece(maxBytes: number, maxStoredBytes: number, slice: Slice): Steps<RangeChunk> {
     const { read, space } = this;
-    const entry = space.tree.get(read.range.start);
-    if (entry?.isLiveAt(read.revision, read.changes) === true) {
-      this.count = 1;
-      this.found = 1;
-      if (!read.countOnly) addRecord(space, entry, read, chunk);
-    } else {
-      this.count = 0;
-    }
-    this.done = true;
-  }
-
-  private readMore(chunk: RangeChunk, maxBytes: number): void {
-    const { space } = this;
-    const { end } = this.read.range;
-    const workEnd = space.records.fetches * FETCH_COST + this.sliceWork;
-    let work = 0;
-    const position = space.tree.seek(this.lastKey ?? this.read.range.start);
-    let leaf: LeafNode | undefined = position.leaf;
-    let index = position.index;
-    if (this.lastKey !== undefined && leaf.hasKeyAt(index, this.lastKey)) index++;
-    for (; leaf !== undefined; leaf = leaf.next, index = 0) {
-      const stop: number = leaf.stopAt(end);
-      for (; index < stop; index++) {
-        const entry = leaf.entryAt(index);
-        this.visit(entry, chunk);
-        work++;
-        if (
-          chunk.sizeBytes >= maxBytes ||
-          work + space.records.fetches * FETCH_COST >= workEnd ||
-          this.isComplete()
-        ) {
-          this.lastKey = entry.key;
-          return;
-        }
+    const cursor = new TreeCursor(space, { ...read.range, start: this.start }, read, slice);
+    this.count ??= yield* cursor.count();
+    const { count } = this;
+    const wanted = read.countOnly ? 0 : Math.min(count, read.limit);
+    const list = new RecordList();
+    const hasRoom = (): boolean =>
+      list.fieldBytes < (list.storedCount > 0 ? maxStoredBytes : maxBytes);
+    while (this.found < wanted && hasRoom()) {
+      while (!cursor.next()) {
+        invariant(!cursor.isAtEnd, 'a range has the keys that were counted');
+        yield;
       }
-      if (stop < leaf.length) break;
+      cursor.addTo(list, read.keysOnly);
+      this.found++;
     }
-    this.done = true;
-  }
-
-  private visit(entry: KeyEntry, chunk: RangeChunk): void {
-    const { read } = this;
-    if (!entry.isLiveAt(read.revision, read.changes)) return;
-    if (!this.countKnown) this.count++;
-    if (read.countOnly || this.found >= read.limit) return;
-    addRecord(this.space, entry, read, chunk);
-    this.found++;
+    const isLast = this.found === wanted;
+    if (!isLast) this.start = `${cursor.key}\0`;
+    yield* loadRecords(space, list, slice);
+    const more = !read.countOnly && wanted < count;
+    return { records: list, end: isLast ? { count, more, revision: this.newest } : undefined };
   }
 }

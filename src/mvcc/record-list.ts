@@ -7,17 +7,38 @@ const INITIAL_RECORDS = 8;
 const CHUNK_BYTES = 64 * 1024;
 const LARGE_RECORD_BYTES = 4096;
 const MAX_FIRST_CHUNK_BYTES = 1024;
+/** In place of a buffer's index: the record is on disk, and its start is a position in `#stored`. */
+const ON_DISK = 2 ** 31 - 1;
+/** Numbers per such record: main revision, code and row. */
+const NUMBERS_PER_STORED = 3;
+const NONE_STORED = new Float64Array(0);
+
+/** A record that is only on disk, as the index knows it. */
+export interface StoredRecord {
+  readonly main: number;
+  readonly code: number;
+  /** Its key's row in the index. */
+  readonly row: number;
+  readonly sizeBytes: number;
+}
 
 /**
  * The records of a long response, stored as positions in existing buffers, 12 bytes per record. A Buffer
  * object for each would take 150 bytes, and the garbage collector would have to visit all of them while a
  * slow client reads.
+ *
+ * Records that are only on disk take 24 bytes more, and cannot be read here before they are filled in
+ * (`record-stream.ts`).
  */
 export class RecordList implements Iterable<Buffer> {
   length = 0;
   /** Size of the records in a response, including the tag and length before each. */
   fieldBytes = 0;
+  /** Number of records that are only on disk. */
+  storedCount = 0;
   #places: Uint32Array;
+  #stored = NONE_STORED;
+  #storedEnd = 0;
   #sources: Buffer[] = [];
   /** The index of each buffer; undefined while there is only one. */
   #numbers: Map<Buffer, number> | undefined;
@@ -33,28 +54,74 @@ export class RecordList implements Iterable<Buffer> {
 
   /** Adds the record `source[start, end)` without copying it. */
   addView(source: Buffer, start: number, end: number): void {
-    const number = source === this.#lastSource ? this.#lastNumber : this.#numberOf(source);
-    const at = this.length * NUMBERS_PER_RECORD;
-    if (at === this.#places.length) this.#grow();
-    const length = end - start;
-    const places = this.#places;
-    places[at] = number;
-    places[at + 1] = start;
-    places[at + 2] = length;
-    this.length++;
-    this.fieldBytes += 1 + varintSize(length) + length;
+    this.#place(this.#append(end - start), source, start);
   }
 
   /** Adds a record that has its own buffer. */
   add(record: Buffer): void {
+    this.#keep(this.#append(record.length), record);
+  }
+
+  addStored({ main, code, row, sizeBytes }: StoredRecord): void {
+    const at = this.#append(sizeBytes);
+    const start = this.#storedEnd;
+    this.#storedEnd += NUMBERS_PER_STORED;
+    if (start === this.#stored.length) {
+      const larger = new Float64Array(Math.max(start * 2, INITIAL_RECORDS * NUMBERS_PER_STORED));
+      larger.set(this.#stored);
+      this.#stored = larger;
+    }
+    this.#stored[start] = main;
+    this.#stored[start + 1] = code;
+    this.#stored[start + 2] = row;
+    this.#places[at] = ON_DISK;
+    this.#places[at + 1] = start;
+    this.storedCount++;
+  }
+
+  isStored(index: number): boolean {
+    return this.#places[index * NUMBERS_PER_RECORD] === ON_DISK;
+  }
+
+  storedAt(index: number): StoredRecord {
+    const start = this.startOf(index);
+    return {
+      main: this.#stored[start] as number,
+      code: this.#stored[start + 1] as number,
+      row: this.#stored[start + 2] as number,
+      sizeBytes: this.lengthOf(index),
+    };
+  }
+
+  /** Gives a stored record its bytes. */
+  fill(index: number, record: Buffer): void {
+    this.#keep(index * NUMBERS_PER_RECORD, record);
+    this.storedCount--;
+  }
+
+  /** Counts a new record; returns where its numbers are. */
+  #append(length: number): number {
+    const at = this.length++ * NUMBERS_PER_RECORD;
+    if (at === this.#places.length) this.#grow();
+    this.#places[at + 2] = length;
+    this.fieldBytes += 1 + varintSize(length) + length;
+    return at;
+  }
+
+  #place(at: number, source: Buffer, start: number): void {
+    this.#places[at] = source === this.#lastSource ? this.#lastNumber : this.#numberOf(source);
+    this.#places[at + 1] = start;
+  }
+
+  #keep(at: number, record: Buffer): void {
     const { length } = record;
     if (length > LARGE_RECORD_BYTES) {
-      this.addView(record, 0, length);
+      this.#place(at, record, 0);
       return;
     }
     if (this.#chunk === undefined || this.#chunkUsed + length > this.#chunk.length) {
       // A list with only one record needs no full chunk.
-      const size = this.length === 0 ? Math.max(length, MAX_FIRST_CHUNK_BYTES) : CHUNK_BYTES;
+      const size = this.length === 1 ? Math.max(length, MAX_FIRST_CHUNK_BYTES) : CHUNK_BYTES;
       this.#chunk = Buffer.allocUnsafeSlow(size);
       this.#chunkUsed = 0;
       this.#chunks ??= new Set();
@@ -63,7 +130,7 @@ export class RecordList implements Iterable<Buffer> {
     const start = this.#chunkUsed;
     this.#chunk.set(record, start);
     this.#chunkUsed += length;
-    this.addView(this.#chunk, start, start + length);
+    this.#place(at, this.#chunk, start);
   }
 
   at(index: number): Buffer | undefined {
@@ -87,6 +154,10 @@ export class RecordList implements Iterable<Buffer> {
 
   /** Adds a record of this list to another list. */
   giveTo(list: RecordList, index: number): void {
+    if (this.isStored(index)) {
+      list.addStored(this.storedAt(index));
+      return;
+    }
     const source = this.sourceOf(index);
     const start = this.startOf(index);
     const end = start + this.lengthOf(index);

@@ -160,8 +160,8 @@ class RecordRestorer {
     if (known === undefined) {
       if (this.isBuilt) space.tree.insert(name, entry);
       else space.tree.load(entry.row);
-    } else if (this.isBuilt && entry.isLive !== wasLive) {
-      space.tree.adjustLive(name, wasLive ? -1 : 1);
+    } else if (this.isBuilt && !(wasLive && entry.version > 1)) {
+      space.tree.adjustLive(name, Number(entry.isLive) - Number(wasLive), main);
     }
   };
 }

@@ -24,3 +24,8 @@ export function codeOf(sized: number): number {
 export function sizeOf(sized: number): number {
   return sized - codeOf(sized) * SIZES;
 }
+
+/** Whether {@link sizeOf} is the record's size to the byte. */
+export function hasExactSize(sized: number): boolean {
+  return sized <= Number.MAX_SAFE_INTEGER && sizeOf(sized) < MAX_SIZE_BYTES;
+}

@@ -56,6 +56,6 @@ export class Slice {
 
 /**
  * Long work in steps. The generator yields whenever its {@link Slice} is used up. Low-priority work yields
- * the number of milliseconds for which it should pause.
+ * the number of milliseconds for which it should pause, and work that needs the disk what it waits for.
  */
-export type Steps<T> = Generator<number | undefined, T>;
+export type Steps<T> = Generator<number | Promise<unknown> | undefined, T>;

@@ -16,9 +16,11 @@ import { TreeCursor } from './key-index/key-cursor.js';
 import { keyRange } from './key-range.js';
 import { KeySpace } from './key-space.js';
 import { LongReads } from './long-reads.js';
-import { countLive, isSmallRead, readRange, recordOf, resolveRead } from './range-read.js';
+import { countLive, readIfSmall, readRange, recordOf, resolveRead } from './range-read.js';
 import { SlicedReader } from './range-reader.js';
 import { readRecordMeta } from './record.js';
+import type { RecordList } from './record-list.js';
+import { loadRecords, RecordStream } from './record-stream.js';
 import { Records } from './records.js';
 import { CompactionMarks, type Restored, restoreKeySpace } from './restore.js';
 import { RevisionPins } from './revision-pins.js';
@@ -69,6 +71,7 @@ export class MvccStore {
   private readonly hub: WatchHub;
   private readonly sliceWork: number;
   private readonly longReads: LongReads;
+  private readonly streams = { open: 0 };
   /** Answers questions of users about the store's content. */
   readonly inspector: Inspector;
   /** Durations of hash computations. */
@@ -90,7 +93,7 @@ export class MvccStore {
     const options = withDefaults(given);
     const { records: recordStore, leases, clock, logger } = dependencies;
     this.dependencies = dependencies;
-    this.space = new KeySpace(new Records(options.cacheSizeBytes, recordStore), leases);
+    this.space = new KeySpace(new Records(options.cacheSizeBytes, recordStore, clock), leases);
     const { space, pins } = this;
     this.sliceWork = options.sliceWork;
     this.longReads = new LongReads(this.sliceWork, { space, pins, clock });
@@ -292,12 +295,20 @@ export class MvccStore {
   }
 
   /**
-   * Whether a read should run in steps ({@link inTurns}), because it is large or must wait for the store to
-   * be loaded.
+   * Like {@link range}; undefined if the read has to run in steps ({@link inTurns}), because it is large or must
+   * wait for the store to be loaded.
    */
-  prefersSlices(options: RangeOptions): boolean {
-    if (this.reloading !== undefined) return true;
-    return options.end !== '' && !isSmallRead(this.space, options);
+  rangeIfSmall(options: RangeOptions): RangeResult | undefined {
+    if (this.reloading !== undefined) return undefined;
+    this.assertLoaded();
+    const read = readIfSmall(this.space, options, this.space.revision);
+    if (read !== undefined) this.counts.ranges++;
+    return read;
+  }
+
+  /** What reads have cost since the content was loaded, and how many lists are being sent from disk. */
+  get readCounts(): { examinedKeys: number; openStreams: number } {
+    return { examinedKeys: this.space.tree.examinedKeys, openStreams: this.streams.open };
   }
 
   /**
@@ -316,7 +327,18 @@ export class MvccStore {
    * readable: it was checked in this step, or {@link inTurns} keeps it.
    */
   openCursor(start: string, end: string, state: StateOptions, slice: Slice): KeyCursor {
-    return new TreeCursor(this.space, start, end, state, slice);
+    return new TreeCursor(this.space, keyRange(start, end), state, slice);
+  }
+
+  /** Within {@link inTurns}: brings the records of a list that are only on disk into memory. */
+  loadRecords(list: RecordList, slice: Slice): Steps<void> {
+    return loadRecords(this.space, list, slice);
+  }
+
+  /** Within {@link inTurns}: leaves them there until their turn instead. The list is of `revision`. */
+  streamRecords(list: RecordList, revision: number): RecordStream {
+    const { space, pins, longReads, streams } = this;
+    return new RecordStream(list, revision, { space, pins, longReads, streams });
   }
 
   /** The properties of a key at the newest revision; undefined if it does not exist. */
@@ -365,7 +387,7 @@ export class MvccStore {
   openRangeReader(options: RangeOptions): RangeReader {
     this.assertLoaded();
     const read = resolveRead(this.space, options, this.space.revision);
-    return new SlicedReader(this.space, read, this.sliceWork);
+    return new SlicedReader(this.space, read, this.longReads);
   }
 
   /**
@@ -491,6 +513,7 @@ export class MvccStore {
     this.space.epoch++;
     this.hub.close();
     this.longReads.close();
+    this.space.records.budget.close();
     await this.stopUpkeep();
   }
 }

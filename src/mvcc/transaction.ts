@@ -120,7 +120,7 @@ export class Transaction implements WriteTransaction {
     const entry = this.space.tree.get(key);
     if (entry?.isLive !== true) return;
     this.note(this.space.delete(this.base + 1, this.changes, entry));
-    this.space.tree.adjustLive(key, -1);
+    this.space.tree.adjustLive(key, -1, this.base + 1);
   }
 
   deleteSome(start: string, end: string, limit: number): string | undefined {
@@ -168,7 +168,7 @@ export class Transaction implements WriteTransaction {
       if (run !== undefined) space.deleteInRun(run, leaf.entryAt(index));
       else this.note(space.delete(this.base + 1, this.changes, leaf.entryAt(index)));
     }
-    if (count > 0) space.tree.adjustLive(leaf.keyAt(from), -count);
+    if (count > 0) space.tree.adjustLive(leaf.keyAt(from), -count, this.base + 1);
   }
 
   range(options: RangeOptions): RangeResult {

@@ -9,6 +9,7 @@ import type { Histogram } from '../base/metrics.js';
 import type { Bucket, RecordRun, RecordVisitor } from '../storage/backend/index.js';
 
 import type { RecordList } from './record-list.js';
+import type { Steps } from './slice.js';
 
 /** Bounds of a scan: `gte` inclusive, `lt` exclusive. */
 export interface RecordScanRange {
@@ -39,6 +40,8 @@ export interface RecordStore {
   readonly isBusy: boolean;
   whenNotFull(): Promise<void>;
   getSync(bucket: Bucket, key: Buffer): Buffer | undefined;
+  /** The same for many keys, outside the main thread. */
+  getMany(bucket: typeof Bucket.key, keys: readonly Buffer[]): Promise<(Buffer | undefined)[]>;
   /**
    * Pairs in byte order, in batches that take a few milliseconds. They show one consistent state, not older
    * than the call.
@@ -96,7 +99,7 @@ export interface LeaseAttachments {
 }
 
 export interface MvccOptions {
-  /** Memory for encoded records; default 96 MiB. */
+  /** The most memory for encoded records; default 96 MiB. */
   cacheSizeBytes?: number;
   /** Records that a compaction processes between two pauses (--compaction-batch-limit); default 1000. */
   compactionBatchLimit?: number;
@@ -104,7 +107,7 @@ export interface MvccOptions {
   compactionSleepIntervalMs?: number;
   /**
    * A checkpoint of the index is written when a start would have to read this much; default 64 MiB. A
-   * smaller store is read whole, which also fills the cache.
+   * smaller store is read whole.
    */
   checkpointDueBytes?: number;
   /** From this many records on, a compaction uses a separate thread; default 20,000. */
@@ -162,8 +165,6 @@ export interface RangeOptions {
   changes?: number | undefined;
   /** Maximum number of records; 0 or less: no limit. */
   limit?: number;
-  /** Stop when the records exceed this size. If `sizeBytes` is larger, the result is incomplete. */
-  maxBytes?: number | undefined;
   /** Return only the count. */
   countOnly?: boolean;
   /** Return records without value and, as in etcd 3.7, without lease. */
@@ -173,7 +174,7 @@ export interface RangeOptions {
 export interface RangeResult {
   /**
    * Encoded mvccpb.KeyValue messages in key order. These are views of shared memory: do not modify them, and
-   * copy what you keep for long, because a view keeps a whole megabyte in memory.
+   * copy what you keep for long, because a view keeps a whole slab in memory.
    */
   records: Buffer[];
   /** Total size of the records. */
@@ -188,9 +189,7 @@ export interface RangeResult {
 
 /** A part of a range that is read in pieces. */
 export interface RangeChunk {
-  /** As in {@link RangeResult}. Can be empty before the end; then continue in a later turn. */
-  records: Buffer[];
-  sizeBytes: number;
+  records: RecordList;
   /** Set in the last piece. */
   end: RangeEnd | undefined;
 }
@@ -205,12 +204,10 @@ export interface RangeEnd {
 /** Reads a range in pieces, at the revision at which it was opened; later writes are not visible. */
 export interface RangeReader {
   /**
-   * The next piece. It has about `maxBytes`, at least one record, and takes at most some milliseconds, so
-   * call this once per turn. Throws {@link CompactedError} if the revision was compacted.
+   * The next piece, of about `maxBytes`, or of `maxStoredBytes` if it needs the disk. Call this once per turn.
+   * Throws {@link CompactedError} if the revision was compacted.
    */
-  next(maxBytes: number): RangeChunk;
-  /** Releases the reader's resources. Required if it is not read to the end, harmless otherwise. */
-  close(): void;
+  next(maxBytes: number, maxStoredBytes?: number): RangeChunk | Promise<RangeChunk>;
 }
 
 /** A state of the store: a revision, or a point in the middle of the transaction that created it. */
@@ -240,13 +237,13 @@ export interface KeyCursor extends KeyState {
   readonly key: string;
   /** Whether the range has been visited completely. */
   readonly isAtEnd: boolean;
-  /**
-   * The number of keys in the range, if it is known without visiting them, that is, for the newest revision.
-   */
-  readonly liveCount: number | undefined;
+  /** The number of keys in the whole range; it does not move the cursor. */
+  count(): Steps<number>;
+  /** Whether it is sure that the record can be read without the disk. */
+  readonly isInMemory: boolean;
   /** The encoded record, as in {@link RangeResult}. */
   record(keysOnly: boolean): Buffer;
-  /** Adds the record to a list. */
+  /** Adds the record to a list; one that is only on disk stays there, see `MvccStore.loadRecords`. */
   addTo(list: RecordList, keysOnly: boolean): void;
   /** Compares the key's value with `value`; returns a number below, equal to or above zero. */
   compareValue(value: Buffer): number;

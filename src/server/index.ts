@@ -7,6 +7,7 @@ export {
   isDefaultOrdering,
   rangeOptionsOf,
   readRange,
+  streamRange,
 } from './kv/range.js';
 export { isReadOnlyTxn, isSerializableTxn, readTxn } from './kv/read-txn.js';
 export type * from './kv/results.js';

@@ -10,7 +10,7 @@ import {
   type sendUnaryData,
 } from '@grpc/grpc-js';
 import { systemClock } from '../base/clock.js';
-import { DETAILS_TRAILER, GrpcCode, RpcError } from '../base/errors.js';
+import { DETAILS_TRAILER, errorText, GrpcCode, RpcError } from '../base/errors.js';
 import type { Carrier, CarrierOptions } from './carrier.js';
 import { startDrainTimer } from './drain-timer.js';
 import { declaredMethods } from './grpc-js-services.js';
@@ -18,6 +18,7 @@ import {
   bytesOf,
   type CallContext,
   type ClientIdentity,
+  fetchBytes,
   type Message,
   type RpcMethod,
   type StreamMethod,
@@ -169,9 +170,16 @@ function unaryHandler(method: UnaryMethod, maxReceiveBytes: number, contextOf: C
     }
     try {
       method.handle(call.request, contextOf(call), {
-        respond(error, response) {
+        respond(error, response = Buffer.alloc(0)) {
           if (error !== null) answer(statusOf(error));
-          else answer(null, response === undefined ? Buffer.alloc(0) : bytesOf(response));
+          else if (Buffer.isBuffer(response)) answer(null, response);
+          else {
+            fetchBytes(response).then(
+              (bytes) => answer(null, bytes),
+              (failure: unknown) =>
+                answer(statusOf(new RpcError(GrpcCode.unavailable, errorText(failure)))),
+            );
+          }
         },
       });
     } catch (error) {

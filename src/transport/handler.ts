@@ -38,12 +38,51 @@ export interface MessageSource {
    * once, in order. If the call ends early, the rest is never requested.
    */
   read(target: Buffer, at: number, count: number): void;
+  /** Only the response to a unary read can have one. */
+  readonly supply?: Supply | undefined;
+}
+
+/** Fetches the bytes of a message from disk. */
+export interface Supply {
+  /**
+   * Call it before each read. Returns undefined if the next `count` bytes, and the rest of their last field, are
+   * there; otherwise wait, and ask again. Rejects if the message cannot be completed.
+   */
+  prepare(count: number): Promise<void> | undefined;
+  /** Whoever reads the message must retain it within `respond`, and release it once, whether it was sent or not. */
+  retain(): void;
+  release(): void;
 }
 
 /** A message to send: bytes, which must not be modified any more, or their source. */
 export type Message = Buffer | MessageSource;
 
-/** The bytes of a message in one buffer. The source cannot be used afterwards. */
+export const supplyOf = (message: Message): Supply | undefined => (message as MessageSource).supply;
+
+/** So much of a message with a supply is copied at a time. */
+const SUPPLIED_PART_BYTES = 256 * 1024;
+
+/** The next `count` bytes of a source in one buffer, also if it has a supply. */
+export async function fetchBytes(source: MessageSource, count = source.length): Promise<Buffer> {
+  const bytes = Buffer.allocUnsafe(count);
+  source.supply?.retain();
+  try {
+    for (let at = 0; at < count; ) {
+      const size = Math.min(count - at, SUPPLIED_PART_BYTES);
+      const waiting = source.supply?.prepare(size);
+      if (waiting !== undefined) await waiting;
+      else {
+        source.read(bytes, at, size);
+        at += size;
+      }
+    }
+    return bytes;
+  } finally {
+    source.supply?.release();
+  }
+}
+
+/** The bytes of a message without a supply in one buffer. The source cannot be used afterwards. */
 export function bytesOf(message: Message): Buffer {
   if (Buffer.isBuffer(message)) return message;
   const bytes = Buffer.allocUnsafe(message.length);

@@ -14,6 +14,7 @@ export {
   bytesOf,
   type CallContext,
   type ClientIdentity,
+  fetchBytes,
   type Message,
   type MessageSource,
   type Precedence,
@@ -22,6 +23,8 @@ export {
   type StreamCall,
   type StreamMethod,
   type StreamReceiver,
+  type Supply,
+  supplyOf,
   type UnaryMethod,
 } from './handler.js';
 export {

@@ -130,9 +130,9 @@ test('a range reader ends when a compaction passes its revision', async () => {
   const store = await openStore(new MemoryStore());
   for (let number = 0; number < 20; number++) put(store, `k${number}`, 'v');
   const reader = store.openRangeReader(all);
-  assert.equal(reader.next(1).records.length, 1);
+  assert.equal((await reader.next(1)).records.length, 1);
   put(store, 'k1', 'new');
-  assert.equal(reader.next(1).records.length, 1);
+  assert.equal((await reader.next(1)).records.length, 1);
   void store.compact(store.revision);
   assert.throws(() => reader.next(1), CompactedError);
   await store.whenCompactionsDone();

@@ -20,7 +20,7 @@ function insert(tree: KeyTree, key: string): void {
 
 function kill(tree: KeyTree, key: string): void {
   tree.get(key)?.change(3, 1, 0, 0, 0n, ADDRESS, 9);
-  tree.adjustLive(key, -1);
+  tree.adjustLive(key, -1, 3);
 }
 
 test('ascending keys fill their leaves, so that sorted loads waste no memory', () => {

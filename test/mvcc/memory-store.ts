@@ -46,6 +46,12 @@ export class MemoryStore implements RecordStore {
     return this.bucket(bucket).get(key.toString('latin1'));
   }
 
+  /** Sees what is removed until a later turn, as a thread would. */
+  async getMany(bucket: Bucket, keys: readonly Buffer[]): Promise<(Buffer | undefined)[]> {
+    await new Promise((resolve) => setImmediate(resolve));
+    return keys.map((key) => this.bucket(bucket).get(key.toString('latin1')));
+  }
+
   async *scan(bucket: Bucket, range: RecordScanRange): AsyncGenerator<[Buffer, Buffer][]> {
     const pairs = this.pairs(bucket, range);
     await new Promise((resolve) => setImmediate(resolve));

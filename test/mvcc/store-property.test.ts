@@ -89,9 +89,9 @@ async function compareReads(store: MvccStore, model: Model, random: Random): Pro
   const reader = store.openRangeReader(options);
   const read: RangeResult = { records: [], sizeBytes: 0, count: 0, more: false, revision: 0 };
   for (;;) {
-    const chunk = reader.next(100);
+    const chunk = await reader.next(100);
     read.records.push(...chunk.records);
-    read.sizeBytes += chunk.sizeBytes;
+    for (const { length } of chunk.records) read.sizeBytes += length;
     if (chunk.end === undefined) continue;
     Object.assign(read, chunk.end);
     break;

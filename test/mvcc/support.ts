@@ -123,6 +123,7 @@ export async function readInTurns(
       while (cursor.next()) cursor.addTo(list, false);
       if (!cursor.isAtEnd) yield;
     }
+    yield* store.loadRecords(list, slice);
     return list;
   }, oldest);
   return [...records];

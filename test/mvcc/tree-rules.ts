@@ -14,7 +14,7 @@ export function keysOf(leaf: LeafNode): string[] {
 /** Fails unless the tree is in order, balanced, linked and counted right. */
 export function assertTreeRules(tree: KeyTree): void {
   const leaves: LeafNode[] = [];
-  checkBelow(tree.inspect(), undefined, undefined, leaves);
+  checkBelow(tree.root, undefined, undefined, leaves);
   const keys = leaves.flatMap(keysOf);
   assert.deepEqual(keys, [...keys].sort(), 'keys ascend');
   assert.equal(new Set(keys).size, keys.length, 'keys are unique');
@@ -37,6 +37,9 @@ function checkBelow(
       keysOf(node).map((_, index) => node.entryAt(index).key),
     );
     assert.equal(node.live, keysOf(node).filter((_, index) => node.entryAt(index).isLive).length);
+    for (const row of node.rows.subarray(0, node.length)) {
+      assert.ok(node.all.turnoverRevision(row) <= node.turnoverRevision, 'no turnover is missed');
+    }
     for (const key of keysOf(node)) {
       assert.ok(low === undefined || key >= low, 'not below the separator');
       assert.ok(high === undefined || key < high, 'below the next separator');
@@ -48,6 +51,7 @@ function checkBelow(
   const heights = node.children.map((child, index) => {
     assert.ok(child instanceof InnerNode || child.length > 0, 'no leaf is empty');
     assert.equal(node.liveCounts[index], child.live, 'live counts are right');
+    assert.ok(child.turnoverRevision <= node.turnoverRevision, 'no turnover is missed');
     return checkBelow(
       child,
       node.separators[index - 1] ?? low,

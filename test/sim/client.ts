@@ -1,6 +1,11 @@
 import { GrpcCode, type RpcError } from '../../src/base/errors.js';
 import type { Init } from '../../src/proto/wire.js';
-import { bytesOf, type ClientIdentity, type Message } from '../../src/transport/handler.js';
+import {
+  bytesOf,
+  type ClientIdentity,
+  fetchBytes,
+  type Message,
+} from '../../src/transport/handler.js';
 import type { Method } from '../support/etcd-client.js';
 import { GrpcError } from '../support/grpc.js';
 import type { SimMachine } from './member.js';
@@ -14,6 +19,8 @@ const ROOT = 'root';
  * is, and repeats.
  */
 const REFUSALS = /user name is empty|revision of auth store is old|permission denied/;
+/** A list from disk waits so long for its client, so that compactions and snapshots meet it. */
+const CLOSED_WINDOW_MS = 50;
 
 /** Calls the API of one machine's member, whichever life it is in. */
 export class SimClient {
@@ -56,6 +63,18 @@ export class SimClient {
         return;
       }
       const respond = (error: RpcError | null, response?: Message): void => {
+        if (response !== undefined && !Buffer.isBuffer(response) && response.supply) {
+          const { supply } = response;
+          supply.retain();
+          process.later(CLOSED_WINDOW_MS, () => {
+            fetchBytes(response).then(
+              (whole) => respond(null, whole),
+              () => fail(GrpcCode.unavailable, 'stream refused'),
+            );
+            supply.release();
+          });
+          return;
+        }
         const answer = response && method.response.decode(bytesOf(response));
         // It may be none any more when the answer arrives.
         const isLearner = this.#machine.server?.isLearner;

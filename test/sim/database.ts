@@ -110,6 +110,12 @@ class SimDatabase implements Database {
     return this.#records.get(key.toString('latin1'));
   }
 
+  async getMany(keys: Buffer[]): Promise<(Buffer | undefined)[]> {
+    await new Promise<void>((resolve) => this.#life.later(this.#disk.slownessMs / 2, resolve));
+    if (this.#disk.isUnreadable) throw systemError('EIO', 'a table of the database');
+    return keys.map((key) => this.getSync(key));
+  }
+
   #assertFiles(): void {
     if (this.#records.hasLostFile)
       throw new Error('IO error: 000005.ldb: No such file or directory');

@@ -13,6 +13,8 @@ const FROM_FIRST = Buffer.from([0]);
 interface Listed {
   readonly revision: number;
   readonly records: readonly string[];
+  /** What each page has counted, with the keys before it. */
+  readonly totals: ReadonlySet<number>;
 }
 
 /** Lists all keys in pages, each from another member, and all as they were at the time of the first one. */
@@ -37,12 +39,13 @@ export class PageReader {
 
   /** Throws if a list was not what the store held; `whole` must be complete. */
   checkAll(whole: Revisions): void {
-    for (const { revision, records } of this.#lists) {
+    for (const { revision, records, totals } of this.#lists) {
       const wanted = [...whole.keys].sort().flatMap((key) => {
         const stored = whole.valueAt(key, revision);
         return stored === undefined ? [] : [`${key}=${stored.value}`];
       });
       assert.deepEqual(records, wanted, `a list of all keys at revision ${revision}`);
+      assert.deepEqual([...totals], [wanted.length], `the counts at revision ${revision}`);
     }
   }
 
@@ -58,9 +61,11 @@ export class PageReader {
 
   async #list(): Promise<void> {
     const records: string[] = [];
+    const totals = new Set<number>();
     let revision = 0;
     for (let key = FROM_FIRST; ; ) {
-      const { header, kvs, more } = await this.#page(key, revision);
+      const { header, kvs, more, count } = await this.#page(key, revision);
+      totals.add(records.length + count);
       revision ||= header?.revision ?? 0;
       for (const kv of kvs) records.push(`${kv.key.toString()}=${kv.value.toString()}`);
       const last = kvs.at(-1);
@@ -68,7 +73,7 @@ export class PageReader {
       key = Buffer.concat([last.key, FROM_FIRST]);
       await this.#scheduler.sleep(this.#dice.below(LONGEST_PAUSE_MS));
     }
-    this.#lists.push({ revision, records });
+    this.#lists.push({ revision, records, totals });
   }
 
   #page(key: Buffer, revision: number): Promise<RangeResponse> {

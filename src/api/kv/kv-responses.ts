@@ -3,7 +3,7 @@
  * Tests compare the result with the generated codecs.
  */
 import { GrpcCode, RpcError } from '../../base/errors.js';
-import { RecordList } from '../../mvcc/index.js';
+import { RecordList, RecordStream } from '../../mvcc/index.js';
 import { ProtoWriter } from '../../proto/wire.js';
 import type {
   AnswerRecords,
@@ -11,6 +11,7 @@ import type {
   OpResult,
   PutResult,
   RangeResult,
+  StreamedRange,
   TxnResult,
 } from '../../server/index.js';
 import type { Message } from '../../transport/index.js';
@@ -41,9 +42,9 @@ function sendable(message: Message): Message {
 }
 
 /** The response to a Range. Throws RpcError if it is too large. */
-export function rangeResponse(headers: ResponseHeaders, result: RangeResult): Message {
+export function rangeResponse(headers: ResponseHeaders, result: StreamedRange): Message {
   const { records } = result;
-  if (isShort(records)) {
+  if (isShort(result)) {
     return encode((target) =>
       writeRange(target, result, (inner) => headers.write(inner, result.revision)),
     );
@@ -51,12 +52,14 @@ export function rangeResponse(headers: ResponseHeaders, result: RangeResult): Me
   const header = encode((target) => headers.write(target, result.revision));
   const end = encode((target) => writeRangeEnd(target, result));
   return sendable(
-    new RecordsMessage(header, records instanceof RecordList ? records : records.slice(), end),
+    new RecordsMessage(header, 'fieldBytes' in records ? records : records.slice(), end),
   );
 }
 
 /** Whether the records are few enough to be copied into the response at once. */
-function isShort(records: AnswerRecords): boolean {
+function isShort(result: StreamedRange): result is RangeResult {
+  const { records } = result;
+  if (records instanceof RecordStream) return false;
   if (records instanceof RecordList) return records.fieldBytes <= MAX_WHOLE_BYTES;
   let sizeBytes = 0;
   for (let index = 0; index < records.length && sizeBytes <= MAX_WHOLE_BYTES; index++) {
@@ -111,13 +114,10 @@ function recordBytesOf(result: OpResult): number {
   }
 }
 
-/**
- * One chunk of a streamed range. Only the last chunk has a header, `more` and `count`. Empties the array of
- * records.
- */
+/** One chunk of a streamed range. Only the last chunk has a header, `more` and `count`. */
 export function rangeChunk(
   headers: ResponseHeaders,
-  records: Buffer[],
+  records: Buffer[] | RecordList,
   end: { readonly revision: number; readonly more: boolean; readonly count: number } | undefined,
 ): Message {
   const tail = end === undefined ? NOTHING : encode((target) => writeRangeEnd(target, end));

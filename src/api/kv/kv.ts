@@ -1,5 +1,6 @@
 import type { Clock } from '../../base/clock.js';
 import { EtcdError } from '../../base/errors.js';
+import { RecordStream } from '../../mvcc/index.js';
 import {
   CompactionRequest,
   CompactionResponse,
@@ -17,8 +18,9 @@ import {
   type KvorumServer,
   type OpResult,
   putCost,
-  readRange,
   readTxn,
+  type StreamedRange,
+  streamRange,
   txnCost,
 } from '../../server/index.js';
 import type { CallContext, Message, Responder, RpcMethod } from '../../transport/index.js';
@@ -91,7 +93,7 @@ class KvHandlers {
     const server = this.#server;
     try {
       checkRangeRead(server, request, context);
-      const read = readRange(server.store, request);
+      const read = streamRange(server.store, request);
       const reader = read instanceof Promise ? refuseIfRightsChange(server, responder) : responder;
       answer(reader, this.#headers, read, rangeResponse);
     } catch (error) {
@@ -280,7 +282,7 @@ function failureOf(error: Error | null): Error {
 }
 
 /** Responds with the encoded result, now or when it is available. */
-function answer<T extends OpResult>(
+function answer<T extends OpResult | StreamedRange>(
   responder: Responder,
   headers: ResponseHeaders,
   result: T | Promise<T>,
@@ -293,12 +295,13 @@ function answer<T extends OpResult>(
     );
     return;
   }
-  let response: Message;
+  let response: Message | undefined;
   try {
     response = encode(headers, result);
   } catch (error) {
     refuse(responder, error);
-    return;
   }
-  responder.respond(null, response);
+  if (response !== undefined) responder.respond(null, response);
+  // A transport that sends the records has retained them by now.
+  if (result.kind === 'range' && result.records instanceof RecordStream) result.records.release();
 }

@@ -1,6 +1,6 @@
 import type { Clock } from '../../base/clock.js';
 import { EtcdError } from '../../base/errors.js';
-import type { RangeChunk, RangeReader } from '../../mvcc/index.js';
+import { type RangeChunk, type RangeReader, RecordList } from '../../mvcc/index.js';
 import {
   KV,
   RangeRequest,
@@ -24,6 +24,8 @@ import { rightsRevision } from './permitted-read.js';
  * in memory. Small ones are released before V8 moves them to the old generation.
  */
 const CHUNK_BYTES = 128 * 1024;
+/** Chunks from disk grow up to this size while the client reads, so that several threads fetch each. */
+const MAX_STORED_CHUNK_BYTES = 1024 * 1024;
 
 /** KV.RangeStream: sends a range in chunks, as fast as the client reads them. */
 export function rangeStreamMethod(
@@ -49,6 +51,7 @@ class RangeStreamCall implements StreamReceiver {
    * The revision of users and roles when the read was permitted; undefined if authentication was disabled.
    */
   #authRevision: number | undefined;
+  #sentBytes = 0;
   #isClosed = false;
   #isWaitingForRoom = false;
 
@@ -85,7 +88,6 @@ class RangeStreamCall implements StreamReceiver {
 
   closed(): void {
     this.#isClosed = true;
-    this.#reader?.close();
   }
 
   #start(request: RangeRequest): void {
@@ -116,7 +118,7 @@ class RangeStreamCall implements StreamReceiver {
     try {
       this.#reader = new ResultReader(await readRange(this.#server.store, request));
     } catch (error) {
-      if (!this.#isClosed) this.#call.end(toStreamError(error));
+      this.#fail(error);
       return;
     }
     this.#next();
@@ -126,28 +128,34 @@ class RangeStreamCall implements StreamReceiver {
   #next(): void {
     if (this.#isClosed) return;
     this.#guarded(() => {
-      // The client's permissions may have changed, so refuse the call; the client logs in again and retries.
-      if (rightsRevision(this.#server) !== this.#authRevision) {
-        throw new EtcdError('AuthOldRevision');
-      }
-      const chunk = this.#reader?.next(CHUNK_BYTES);
-      if (chunk === undefined) return;
-      let hasRoom = true;
-      if (chunk.records.length > 0 || chunk.end !== undefined) {
-        const message = rangeChunk(this.#headers, chunk.records, chunk.end);
-        hasRoom = this.#call.write(message);
-      }
-      if (chunk.end !== undefined) this.#call.end(null);
-      else if (hasRoom) this.#clock.setImmediate(() => this.#next());
-      else this.#isWaitingForRoom = true;
+      const storedBytes = Math.min(CHUNK_BYTES + this.#sentBytes / 8, MAX_STORED_CHUNK_BYTES);
+      const chunk = this.#reader?.next(CHUNK_BYTES, storedBytes);
+      if (chunk instanceof Promise) {
+        chunk.then((late) => this.#send(late)).catch((error: unknown) => this.#fail(error));
+      } else if (chunk !== undefined) this.#send(chunk);
     });
+  }
+
+  #send({ records, end }: RangeChunk): void {
+    if (this.#isClosed) return;
+    // The client's permissions may have changed, so refuse the call; the client logs in again and retries.
+    if (rightsRevision(this.#server) !== this.#authRevision) throw new EtcdError('AuthOldRevision');
+    this.#sentBytes += records.fieldBytes;
+    const hasRoom = this.#call.write(rangeChunk(this.#headers, records, end));
+    if (end !== undefined) this.#call.end(null);
+    else if (hasRoom) this.#clock.setImmediate(() => this.#next());
+    else this.#isWaitingForRoom = true;
+  }
+
+  #fail(error: unknown): void {
+    if (!this.#isClosed) this.#call.end(toStreamError(error));
   }
 
   #guarded(action: () => void): void {
     try {
       action();
     } catch (error) {
-      if (!this.#isClosed) this.#call.end(toStreamError(error));
+      this.#fail(error);
     }
   }
 }
@@ -163,15 +171,11 @@ class ResultReader implements RangeReader {
 
   next(maxBytes: number): RangeChunk {
     const { records, count, more, revision } = this.#result;
-    const chunk: RangeChunk = { records: [], sizeBytes: 0, end: undefined };
-    while (this.#position < records.length && chunk.sizeBytes < maxBytes) {
-      const record = records.at(this.#position++) as Buffer;
-      chunk.records.push(record);
-      chunk.sizeBytes += record.length;
+    const chunk: RangeChunk = { records: new RecordList(), end: undefined };
+    while (this.#position < records.length && chunk.records.fieldBytes < maxBytes) {
+      chunk.records.add(records.at(this.#position++) as Buffer);
     }
     if (this.#position === records.length) chunk.end = { count, more, revision };
     return chunk;
   }
-
-  close(): void {}
 }

@@ -1,14 +1,14 @@
 import { varintSize, writeVarint } from '../../base/varint.js';
-import { RecordList } from '../../mvcc/index.js';
+import { RecordList, RecordStream } from '../../mvcc/index.js';
 import type { AnswerRecords } from '../../server/index.js';
-import type { MessageSource } from '../../transport/index.js';
+import type { MessageSource, Supply } from '../../transport/index.js';
 
 /** Field 2 of a RangeResponse: kvs. */
 const TAG_KVS = 0x12;
 
 /** Total size of the records when they are encoded as fields of a response. */
-export function recordFieldsSize(records: AnswerRecords): number {
-  if (records instanceof RecordList) return records.fieldBytes;
+export function recordFieldsSize(records: AnswerRecords | RecordStream): number {
+  if (records instanceof RecordList || records instanceof RecordStream) return records.fieldBytes;
   let sizeBytes = 0;
   for (const { length } of records) sizeBytes += 1 + varintSize(length) + length;
   return sizeBytes;
@@ -21,7 +21,8 @@ export function recordFieldsSize(records: AnswerRecords): number {
  */
 export class RecordsMessage implements MessageSource {
   readonly length: number;
-  readonly #records: (Buffer | undefined)[] | RecordList;
+  readonly supply: Supply | undefined;
+  readonly #records: (Buffer | undefined)[] | RecordList | RecordStream;
   #next = 0;
   /**
    * A part that did not fit into the last buffer, together with the bytes that follow it. `#partAt` is the
@@ -36,11 +37,16 @@ export class RecordsMessage implements MessageSource {
   /**
    * `head` and `tail` are the bytes before and after the records; `tag` precedes each record. An array of
    * records belongs to the message from now on, which removes each record after sending it. Otherwise a
-   * message in V8's old generation would keep all of its records alive: a RangeStream of 500,000 records
-   * retained 40 MB that way and took a fifth longer.
+   * message in V8's old generation would keep all of its records alive.
    */
-  constructor(head: Buffer, records: Buffer[] | RecordList, tail: Buffer, tag = TAG_KVS) {
+  constructor(
+    head: Buffer,
+    records: Buffer[] | RecordList | RecordStream,
+    tail: Buffer,
+    tag = TAG_KVS,
+  ) {
     this.length = head.length + recordFieldsSize(records) + tail.length;
+    this.supply = records instanceof RecordStream ? records : undefined;
     this.#tag = tag;
     this.#records = records;
     this.#part = head;
@@ -74,6 +80,7 @@ export class RecordsMessage implements MessageSource {
   #take(): Buffer | undefined {
     const records = this.#records;
     if (records instanceof RecordList) return records.at(this.#next++);
+    if (records instanceof RecordStream) return records.take();
     const record = records[this.#next];
     if (record !== undefined) records[this.#next++] = undefined;
     return record;

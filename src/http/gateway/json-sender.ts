@@ -7,6 +7,8 @@ import {
   MemoryShare,
   type Message,
   SLOW_STREAM_TIMEOUT_MS,
+  type Supply,
+  supplyOf,
 } from '../../transport/index.js';
 import type { Exchange } from './exchange.js';
 import { MessageFields } from './message-fields.js';
@@ -31,6 +33,9 @@ export interface JsonSenderDependencies {
 /** A message that is being sent, with the text before and after it. */
 class OutgoingMessage {
   readonly sizeBytes: number;
+  readonly supply: Supply | undefined;
+  /** What the text after the last part waits for. */
+  awaited: Promise<void> | undefined;
   readonly #fields: MessageFields;
   readonly #isLine: boolean;
   readonly #printer: JsonPrinter;
@@ -38,6 +43,8 @@ class OutgoingMessage {
 
   constructor(type: MessageType, message: Message, isLine: boolean) {
     this.sizeBytes = message.length;
+    this.supply = supplyOf(message);
+    this.supply?.retain();
     this.#fields = new MessageFields(message);
     this.#isLine = isLine;
     this.#printer = new JsonPrinter(type, NOTHING, isLine);
@@ -53,6 +60,8 @@ class OutgoingMessage {
     this.#hasBegun = true;
     while (!this.isSent && text.length < PART_LENGTH) {
       if (this.#printer.needsMore) {
+        this.awaited = this.#fields.prepare();
+        if (this.awaited !== undefined) break;
         const fields = this.#fields.next();
         this.#printer.add(fields, !this.#fields.isAtEnd);
       }
@@ -83,7 +92,7 @@ export class JsonSender {
   }
 
   get isIdle(): boolean {
-    return this.#waiting.length === 0 && this.#cancelPatience === undefined && !this.#isPlanned;
+    return this.#waiting.length === 0 && !this.#isWaiting;
   }
 
   /** Whether clients have left so much data unread that this client should get no large message. */
@@ -102,7 +111,7 @@ export class JsonSender {
     if (this.#isClosed) return true;
     this.#waiting.push(new OutgoingMessage(type, message, isLine));
     this.#hold(message.length);
-    if (!this.#isPlanned && this.#cancelPatience === undefined) this.#pump();
+    if (!this.#isWaiting) this.#pump();
     return this.isIdle;
   }
 
@@ -130,12 +139,13 @@ export class JsonSender {
   close(): void {
     this.#isClosed = true;
     this.#cancelPatience?.();
+    for (const { supply } of this.#waiting.splice(0)) supply?.release();
     this.#share?.leave();
     this.#share = undefined;
   }
 
   #sendMore(): void {
-    if (this.#isClosed || this.#isPlanned) return;
+    if (this.#isClosed || this.#isWaiting) return;
     this.#pump();
     if (this.isIdle) this.#onIdle();
   }
@@ -152,11 +162,26 @@ export class JsonSender {
       if (next.isSent) {
         this.#waiting.shift();
         this.#hold(-next.sizeBytes);
+        next.supply?.release();
       }
-      if (this.#exchange.write(text)) continue;
-      this.#awaitClient();
-      return;
+      if (next.awaited !== undefined) this.#awaitSupply(next.awaited);
+      if (text !== '' && !this.#exchange.write(text)) this.#awaitClient();
+      if (this.#isWaiting) return;
     }
+  }
+
+  /** For a later turn, the disk or the client. */
+  get #isWaiting(): boolean {
+    return this.#isPlanned || this.#cancelPatience !== undefined;
+  }
+
+  #awaitSupply(awaited: Promise<void>): void {
+    this.#isPlanned = true;
+    awaited.then(
+      () => this.#planNextTurn(),
+      // The status is sent, so only an incomplete body can tell of the failure.
+      () => this.#exchange.destroy(),
+    );
   }
 
   /** Disconnects the client if it reads nothing for too long. */

@@ -1,4 +1,4 @@
-import type { Message, MessageSource } from '../../transport/index.js';
+import { type Message, type MessageSource, supplyOf } from '../../transport/index.js';
 
 /** Fields are read in batches of up to this size, so that a long list is never in memory as a whole. */
 const BATCH_BYTES = 64 * 1024;
@@ -20,6 +20,11 @@ export class MessageFields {
 
   get isAtEnd(): boolean {
     return this.#leftBytes === 0;
+  }
+
+  /** What {@link next} has to wait for, as in `Supply.prepare`. */
+  prepare(): Promise<void> | undefined {
+    return supplyOf(this.#message)?.prepare(BATCH_BYTES);
   }
 
   next(): Buffer {

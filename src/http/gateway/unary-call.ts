@@ -10,6 +10,7 @@ import {
   type StreamCall,
   type StreamMethod,
   type StreamReceiver,
+  supplyOf,
   unexpected,
 } from '../../transport/index.js';
 import {
@@ -92,7 +93,7 @@ export class UnaryCall implements ExchangeListener, Responder, SlotUser {
     const { exchange, response: type, method } = this.#setup;
     if (error !== null) {
       sendError(exchange, error);
-    } else if (response.length <= SMALL_BYTES) {
+    } else if (response.length <= SMALL_BYTES && supplyOf(response) === undefined) {
       exchange.send(200, ANSWER_HEADERS, new JsonPrinter(type, bytesOf(response)).next());
     } else {
       const sender = new JsonSender(exchange, this.#dependencies, () => sender.end());

@@ -246,7 +246,7 @@ export class Compactor {
     const { space, pins, observer } = this.dependencies;
     this.checkStopped();
     // In one step with the last check, so that no checkpoint begins in between.
-    while (pins.hasBelow(revision)) {
+    while (pins.askBelow(revision)) {
       await new Promise<void>((resolve) => {
         this.wakeWaiting = resolve;
       });

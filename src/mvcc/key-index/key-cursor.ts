@@ -1,14 +1,16 @@
-import { type KeyRange, keyRange } from '../key-range.js';
+import type { KeyRange } from '../key-range.js';
 import type { KeySpace } from '../key-space.js';
-import { countLive, isNewestState, recordAt } from '../range-read.js';
+import { recordAt } from '../range-read.js';
 import { compareRecordValue, emptyMeta, hashRecordValue, readMetaInto } from '../record.js';
 import type { RecordList } from '../record-list.js';
 import { isTombstoneCode } from '../revision-key.js';
 import { codeOf } from '../sized-code.js';
-import type { Slice } from '../slice.js';
+import type { Slice, Steps } from '../slice.js';
 import type { KeyCursor, RecordMeta, StateOptions } from '../types.js';
+import { KeyCount } from './key-count.js';
 import { ALL_CHANGES, KeyEntry, type LocatedRevision } from './key-entry.js';
 import {
+  ADDRESS,
   CREATE_REVISION,
   MOD_REVISION,
   NUMBERS_PER_ROW,
@@ -21,6 +23,10 @@ import type { LeafNode } from './key-tree-nodes.js';
 /** The cost of reading a record in memory, in key look-ups. */
 const LOOKUPS_PER_VALUE = 2;
 
+/** Keys that a count examines between two looks at the slice, and the cost of each. */
+const KEYS_PER_COUNT_STEP = 256;
+const LOOKUPS_PER_COUNTED = 3;
+
 const located: LocatedRevision = { main: 0, code: 0 };
 
 /**
@@ -28,7 +34,6 @@ const located: LocatedRevision = { main: 0, code: 0 };
  * key. Reads the rows directly: with an object for each key, a walk took three times as long.
  */
 export class TreeCursor implements KeyCursor {
-  readonly liveCount: number | undefined;
   isAtEnd = false;
   private readonly space: KeySpace;
   private readonly slice: Slice;
@@ -55,17 +60,28 @@ export class TreeCursor implements KeyCursor {
   private readonly older = emptyMeta();
   private hasOlder = false;
 
-  constructor(space: KeySpace, start: string, end: string, state: StateOptions, slice: Slice) {
+  constructor(space: KeySpace, range: KeyRange, state: StateOptions, slice: Slice) {
     const { revision, changes = ALL_CHANGES } = state;
     this.space = space;
     this.slice = slice;
     // The smallest key after a given one is the same key with a zero byte appended.
-    this.range = keyRange(start, end === '' ? `${start}\0` : end);
+    this.range = range.single ? { ...range, end: `${range.start}\0` } : range;
     this.revision = revision;
     this.changes = changes;
     slice.read(1);
-    const isCounted = isNewestState(space, { revision, changes });
-    this.liveCount = isCounted ? countLive(space, this.range) : undefined;
+  }
+
+  *count(): Steps<number> {
+    const { slice, revision, changes } = this;
+    const { tree } = this.space;
+    const keys = new KeyCount(tree, this.range, { revision, changes });
+    for (;;) {
+      const { examinedKeys } = tree;
+      const isDone = keys.advance(KEYS_PER_COUNT_STEP);
+      slice.countLookups((tree.examinedKeys - examinedKeys) * LOOKUPS_PER_COUNTED);
+      if (isDone) return keys.count;
+      if (slice.isUsedUp) yield;
+    }
   }
 
   next(): boolean {
@@ -78,17 +94,22 @@ export class TreeCursor implements KeyCursor {
         if (!this.select(leaf, index)) continue;
         this.index = index + 1;
         this.isAtCurrent = true;
-        slice.countLookups(index + 1 - from);
+        this.countExamined(index + 1 - from);
         return true;
       }
       if (stop > from) {
         this.skippedKey = leaf.keyAt(stop - 1);
         this.isAtCurrent = false;
       }
-      slice.countLookups(stop - from);
+      this.countExamined(stop - from);
       if (!this.enterNextLeaf()) return false;
     }
     return false;
+  }
+
+  private countExamined(keys: number): void {
+    this.slice.countLookups(keys);
+    this.space.tree.examinedKeys += keys;
   }
 
   /** Makes an entry the current one, if its key exists in the state that is read. */
@@ -120,11 +141,15 @@ export class TreeCursor implements KeyCursor {
   }
 
   get createRevision(): number {
-    return this.isOlder ? this.olderMeta.createRevision : this.number(CREATE_REVISION);
+    const created = this.number(CREATE_REVISION);
+    const isSameLife = created > 0 && created < this.revision;
+    return this.isOlder && !isSameLife ? this.olderMeta.createRevision : created;
   }
 
   get modRevision(): number {
-    return this.isOlder ? this.olderMeta.modRevision : this.number(MOD_REVISION);
+    if (!this.isOlder) return this.number(MOD_REVISION);
+    const { entry } = this;
+    return entry.mainAt(entry.countUpTo(this.revision, this.changes) - 1);
   }
 
   get version(): number {
@@ -133,6 +158,10 @@ export class TreeCursor implements KeyCursor {
 
   get lease(): bigint {
     return this.isOlder ? this.olderMeta.lease : this.entry.lease;
+  }
+
+  get isInMemory(): boolean {
+    return !this.isOlder && this.space.records.has(this.number(ADDRESS));
   }
 
   private number(column: number): number {
@@ -168,10 +197,7 @@ export class TreeCursor implements KeyCursor {
     const { records } = this.space;
     const fetched = records.fetches;
     const { entry } = this;
-    if (!this.isOlder) records.addNewestTo(list, entry);
-    else if (entry.locate(this.revision, located, this.changes)) {
-      records.addTo(list, located.main, located.code);
-    }
+    records.addTo(list, entry, entry.countUpTo(this.revision, this.changes) - 1);
     this.slice.read(1, records.fetches - fetched);
   }
 

@@ -101,7 +101,7 @@ export class KeyEntry {
     return this.#chunk.leases?.[this.#index] ?? 0n;
   }
 
-  /** The address of the newest record in the value log; it may have been dropped there. */
+  /** The address of the newest record in the value log; it may have been dropped there. Negative: see `Records.takeFetched`. */
   get address(): number {
     return this.#number(ADDRESS);
   }

@@ -178,6 +178,12 @@ export class KeyRows {
     return (this.chunkOf(row).numbers[at] as number) > 0;
   }
 
+  /** The revision at which the row's key was last created or deleted. */
+  turnoverRevision(row: number): number {
+    const column = this.isLive(row) ? CREATE_REVISION : MOD_REVISION;
+    return this.chunkOf(row).numbers[(row & INDEX_MASK) * NUMBERS_PER_ROW + column] as number;
+  }
+
   /** The first row from `first` on that has garbage; {@link length} if there is none. */
   nextWithGarbage(first: number): number {
     for (let row = first; row < this.#end; row = (row | 31) + 1) {

@@ -17,6 +17,8 @@ export class LeafNode {
   next: LeafNode | undefined = undefined;
   /** Number of entries whose key exists at the newest revision. */
   live = 0;
+  /** None of its keys was created or deleted after this revision, so {@link live} holds from there on. */
+  turnoverRevision = 0;
 
   constructor(all: KeyRows) {
     this.all = all;
@@ -79,6 +81,11 @@ export class LeafNode {
     return all.isBelow(last, end, all.commonLength(last, end, 0)) ? length : this.lowerBound(end);
   }
 
+  /** Whether none of its keys exists at `revision` or later. */
+  isEmptyFrom(revision: number): boolean {
+    return this.live === 0 && this.turnoverRevision <= revision;
+  }
+
   /** Number of existing keys before `index`. */
   liveBefore(index: number): number {
     if (this.live === this.length) return index;
@@ -92,6 +99,7 @@ export class LeafNode {
     for (let at = this.length++; at > index; at--) rows[at] = rows[at - 1] as number;
     rows[index] = row;
     if (this.all.isLive(row)) this.live++;
+    noteTurnover(this, this.all.turnoverRevision(row));
   }
 
   removeAt(index: number): void {
@@ -135,7 +143,14 @@ export class LeafNode {
     right.live = 0;
     for (let at = 0; at < right.length; at++) if (right.isLiveAt(at)) right.live++;
     this.live = live - right.live;
+    noteTurnover(this, right.turnoverRevision);
+    noteTurnover(right, this.turnoverRevision);
   }
+}
+
+/** A key below the node was created or deleted at `revision`. */
+export function noteTurnover(node: TreeNode, revision: number): void {
+  if (revision > node.turnoverRevision) node.turnoverRevision = revision;
 }
 
 /** The shortest text above all keys of one leaf, and not above any of the next. */
@@ -153,11 +168,14 @@ export class InnerNode {
   readonly separators: string[];
   /** A copy of the children's counts, so that counting reads one array instead of 64 objects. */
   readonly liveCounts: number[];
+  /** At least that of each child. */
+  turnoverRevision = 0;
 
   constructor(children: TreeNode[], separators: string[]) {
     this.children = children;
     this.separators = separators;
     this.liveCounts = children.map((child) => child.live);
+    for (const child of children) noteTurnover(this, child.turnoverRevision);
   }
 
   get live(): number {
@@ -215,5 +233,6 @@ export class InnerNode {
     this.children.push(...right.children);
     this.separators.push(separator, ...right.separators);
     this.liveCounts.push(...right.liveCounts);
+    noteTurnover(this, right.turnoverRevision);
   }
 }

@@ -7,6 +7,7 @@ import {
   LeafNode,
   NODE_CAPACITY,
   NODE_MINIMUM,
+  noteTurnover,
   separatorOf,
   type TreeNode,
 } from './key-tree-nodes.js';
@@ -33,7 +34,11 @@ export interface TreePosition {
  * Anybody who creates or deletes a key must adjust the counts with {@link adjustLive}.
  */
 export class KeyTree {
-  private root: TreeNode;
+  root: TreeNode;
+  /** How many keys reads of ranges have looked at, to find or to count them. */
+  examinedKeys = 0;
+  /** For `KeyCount`: the last page of each recent list, with the number of keys from its start on. */
+  readonly lastPages = new Map<string, { readonly start: string; readonly count: number }>();
   readonly rows = new KeyRows();
   private readonly table = new KeyTable(this.rows);
   /**
@@ -120,16 +125,18 @@ export class KeyTree {
 
   /**
    * Changes the count of existing keys in the leaf of `key`: +1 for a created key, -1 for a deleted one, or a
-   * larger number for several keys of that leaf.
+   * larger number for several keys of that leaf. `revision` is that of the change.
    */
-  adjustLive(key: string, change: number): void {
+  adjustLive(key: string, change: number, revision: number): void {
     let node = this.root;
     while (node instanceof InnerNode) {
       const index = node.childIndex(key);
       node.liveCounts[index] = (node.liveCounts[index] as number) + change;
+      noteTurnover(node, revision);
       node = node.children[index] as TreeNode;
     }
     node.live += change;
+    noteTurnover(node, revision);
   }
 
   /** Removes the entry of `key`, which has no older versions and no lease; returns false if there is none. */
@@ -145,11 +152,6 @@ export class KeyTree {
     return true;
   }
 
-  /** The root, for tests that check the structure of the tree. */
-  inspect(): TreeNode {
-    return this.root;
-  }
-
   private leafFor(key: string): LeafNode {
     let node = this.root;
     while (node instanceof InnerNode) node = node.children[node.childIndex(key)] as TreeNode;
@@ -159,7 +161,9 @@ export class KeyTree {
   private insertBelow(node: TreeNode, key: string, entry: KeyEntry): Split | undefined {
     if (node instanceof LeafNode) return this.insertIntoLeaf(node, key, entry.row);
     const index = node.childIndex(key);
-    const split = this.insertBelow(node.children[index] as TreeNode, key, entry);
+    const child = node.children[index] as TreeNode;
+    const split = this.insertBelow(child, key, entry);
+    noteTurnover(node, child.turnoverRevision);
     if (split === undefined) {
       if (entry.isLive) node.liveCounts[index] = (node.liveCounts[index] as number) + 1;
       return undefined;

@@ -1,6 +1,7 @@
 import {
   emptyMeta,
   type KeyCursor,
+  type MvccStore,
   RecordList,
   readMetaInto,
   type Slice,
@@ -29,6 +30,7 @@ const meta = emptyMeta();
  * later records are added only if they come before the last one kept.
  */
 export class ChosenRecords {
+  readonly #store: MvccStore;
   readonly #target: SortTarget;
   readonly #isDescending: boolean;
   readonly #isSorted: boolean;
@@ -45,7 +47,8 @@ export class ChosenRecords {
   #ends: number[] = [];
   #isPruned = false;
 
-  constructor(request: RangeRequest, slice: Slice) {
+  constructor(store: MvccStore, request: RangeRequest, slice: Slice) {
+    this.#store = store;
     this.#target = request.sortTarget;
     this.#isDescending = request.sortOrder === SortOrder.DESCEND;
     this.#isSorted = this.#target !== SortTarget.KEY || this.#isDescending;
@@ -74,8 +77,9 @@ export class ChosenRecords {
 
   /** Adds the cursor's current record, if it can be among the first ones. Keys must be added in order. */
   add(cursor: KeyCursor): void {
-    if (!this.#isSorted) cursor.addTo(this.#records, this.#keysOnly);
-    else if (this.#target === SortTarget.VALUE) this.#addByValue(cursor);
+    if (!this.#isSorted) {
+      if (this.#records.length < this.#limit) cursor.addTo(this.#records, this.#keysOnly);
+    } else if (this.#target === SortTarget.VALUE) this.#addByValue(cursor);
     else this.#addByNumber(cursor, this.#numberOf(cursor));
   }
 
@@ -101,14 +105,27 @@ export class ChosenRecords {
 
   #addByValue(cursor: KeyCursor): void {
     const records = this.#records;
-    if (this.#isPruned) {
+    if (this.#isPruned && cursor.isInMemory) {
       const last = this.#limit - 1;
       const value = records.at(last)?.subarray(this.#starts[last], this.#ends[last]);
       const order = cursor.compareValue(value as Buffer);
       if (this.#isDescending ? order <= 0 : order >= 0) return;
     }
-    const index = records.length;
     cursor.addTo(records, false);
+  }
+
+  /** Fetches the records that were added since the last sort, and finds their values. */
+  *#findValues(): Steps<void> {
+    yield* this.#store.loadRecords(this.#records, this.#slice);
+    while (this.#numbers.length < this.#records.length) {
+      this.#findValue(this.#numbers.length);
+      this.#slice.countLookups(LOOKUPS_PER_COPY);
+      if (this.#slice.isUsedUp) yield;
+    }
+  }
+
+  #findValue(index: number): void {
+    const records = this.#records;
     const source = records.sourceOf(index);
     const start = records.startOf(index);
     readMetaInto(meta, source, start, start + records.lengthOf(index));
@@ -132,8 +149,7 @@ export class ChosenRecords {
 
   /** The sorted records, up to the limit. */
   *finish(): Steps<RecordList> {
-    const isInOrder = !this.#isSorted && this.#records.length <= this.#limit;
-    if (!isInOrder) this.#records = yield* this.#pick(yield* this.#order());
+    if (this.#isSorted) this.#records = yield* this.#pick(yield* this.#order());
     // The values were only needed for sorting.
     const stripsValues = this.#keysOnly && this.#target === SortTarget.VALUE;
     return stripsValues ? yield* this.#withoutValues() : this.#records;
@@ -143,8 +159,8 @@ export class ChosenRecords {
   *#order(): Steps<Uint32Array> {
     const { length } = this.#records;
     const kept = Math.min(length, this.#limit);
-    if (!this.#isSorted) return Uint32Array.from({ length: kept }, (_, index) => index);
     const isByValue = this.#target === SortTarget.VALUE;
+    if (isByValue) yield* this.#findValues();
     const compare = isByValue ? this.#compareValues : this.#compareNumbers;
     const looks = isByValue ? LOOKUPS_PER_VALUES : 1;
     const order = yield* sortInSteps(length, compare, looks, this.#slice);

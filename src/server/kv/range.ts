@@ -5,6 +5,7 @@ import {
   type KeyState,
   type MvccStore,
   type RangeOptions,
+  type RecordList,
   readRecordMeta,
   type Slice,
   type StateOptions,
@@ -19,7 +20,7 @@ import {
 } from '../../proto/generated/etcdserverpb.js';
 import { ChosenRecords } from './chosen-records.js';
 import { HeldRecords } from './held-records.js';
-import type { RangeResult } from './results.js';
+import type { RangeResult, StreamedRange } from './results.js';
 
 /**
  * Whether the store's own order can be used without sorting. This includes NONE with a target other than KEY.
@@ -44,11 +45,7 @@ export function hasRevisionFilters(request: RangeRequest): boolean {
  * Converts a request to options for the store. It reads one key more than the limit, to find out whether
  * there are more. `state` overrides the requested revision.
  */
-export function rangeOptionsOf(
-  request: RangeRequest,
-  maxBytes?: number,
-  state?: StateOptions,
-): RangeOptions {
+export function rangeOptionsOf(request: RangeRequest, state?: StateOptions): RangeOptions {
   const limited = request.limit > 0 && isDefaultOrdering(request) && !hasRevisionFilters(request);
   return {
     start: latin1Of(request.key),
@@ -56,7 +53,6 @@ export function rangeOptionsOf(
     revision: state === undefined ? request.revision : state.revision,
     changes: state?.changes,
     limit: limited ? request.limit + 1 : 0,
-    maxBytes,
     countOnly: request.countOnly,
     keysOnly: request.keysOnly && request.sortTarget !== SortTarget.VALUE,
   };
@@ -73,9 +69,6 @@ export function checkRevision(
   if (asked < compactedRevision) throw new EtcdError('Compacted');
 }
 
-/** A few large records from disk can take longer than a thousand small ones, so their size is limited too. */
-const MAX_BYTES_AT_ONCE = 4 << 20;
-
 /**
  * Reads a range if that takes no more than a moment; otherwise returns undefined. `state` overrides the
  * requested revision. Throws the store's errors for compacted and future revisions.
@@ -85,12 +78,8 @@ export function rangeAtOnce(
   request: RangeRequest,
   state?: StateOptions,
 ): RangeResult | undefined {
-  const options = rangeOptionsOf(request, MAX_BYTES_AT_ONCE, state);
-  if (store.prefersSlices(options)) return undefined;
-  const read = store.range(options);
-  // A single record is always accepted.
-  if (read.sizeBytes > MAX_BYTES_AT_ONCE && read.count > 1) return undefined;
-  return finishRange(request, read);
+  const read = store.rangeIfSmall(rangeOptionsOf(request, state));
+  return read && finishRange(request, read);
 }
 
 /**
@@ -101,17 +90,42 @@ export function readRange(
   store: MvccStore,
   request: RangeRequest,
 ): RangeResult | Promise<RangeResult> {
-  const read = rangeAtOnce(store, request);
-  if (read !== undefined) return read;
-  if (!store.isReadable) return store.whenReadable().then(() => readRange(store, request));
+  return rangeAtOnce(store, request) ?? readLong(store, request, rangeInSteps);
+}
+
+/** Like {@link readRange}, but records on disk come as a stream, which the caller must release. */
+export function streamRange(
+  store: MvccStore,
+  request: RangeRequest,
+): StreamedRange | Promise<StreamedRange> {
+  return rangeAtOnce(store, request) ?? readLong(store, request, streamInSteps);
+}
+
+function readLong<T>(
+  store: MvccStore,
+  request: RangeRequest,
+  inSteps: (store: MvccStore, request: RangeRequest, state: StateOptions, slice: Slice) => Steps<T>,
+): T | Promise<T> {
+  if (!store.isReadable) return store.whenReadable().then(() => readLong(store, request, inSteps));
   const newest = store.revision;
   const isOlder = request.revision > 0;
   if (isOlder) checkRevision(request, newest, store.compactedRevision);
   const revision = isOlder ? request.revision : newest;
-  return store.inTurns(function* (slice): Steps<RangeResult> {
-    const read = yield* rangeInSteps(store, request, { revision }, slice);
+  return store.inTurns(function* (slice): Steps<T> {
+    const read = yield* inSteps(store, request, { revision }, slice);
     return { ...read, revision: newest };
   }, revision);
+}
+
+function* streamInSteps(
+  store: MvccStore,
+  request: RangeRequest,
+  state: StateOptions,
+  slice: Slice,
+): Steps<StreamedRange> {
+  const read = yield* chooseRecords(store, request, state, slice, new HeldRecords(false));
+  if (read.records.storedCount === 0) return read;
+  return { ...read, records: store.streamRecords(read.records, state.revision) };
 }
 
 /**
@@ -126,8 +140,24 @@ export function* rangeInSteps(
   slice: Slice,
   held = new HeldRecords(false),
 ): Steps<RangeResult> {
-  const read = new RangeRead(store, request, state, slice);
-  const { chosen } = read;
+  const read = yield* chooseRecords(store, request, state, slice, held);
+  yield* store.loadRecords(read.records, slice);
+  return read;
+}
+
+/** The result, whose records may still be on disk. */
+function* chooseRecords(
+  store: MvccStore,
+  request: RangeRequest,
+  state: StateOptions,
+  slice: Slice,
+  held: HeldRecords,
+): Steps<RangeResult & { readonly records: RecordList }> {
+  const cursor = store.openCursor(latin1Of(request.key), latin1Of(request.rangeEnd), state, slice);
+  store.counts.ranges++;
+  const count = yield* cursor.count();
+  const chosen = new ChosenRecords(store, request, slice);
+  const read = new RangeRead(request, cursor, chosen);
   while (read.readMore()) {
     if (chosen.isFull) yield* chosen.prune();
     held.update(chosen.records);
@@ -138,38 +168,32 @@ export function* rangeInSteps(
   held.update(records);
   held.checkAnswer();
   held.finishRange();
-  const { count, more } = read;
+  const { more } = read;
   return { kind: 'range', revision: state.revision, records, more, count };
 }
 
 /** A range that is being read in several steps. */
 class RangeRead {
-  readonly chosen: ChosenRecords;
+  readonly #chosen: ChosenRecords;
   readonly #request: RangeRequest;
   readonly #cursor: KeyCursor;
   readonly #isFiltered: boolean;
-  /** When this many matching keys are found, the others are only counted. */
+  /** When this many matching keys are found, the others are not visited. */
   readonly #enough: number;
   #matching = 0;
-  #count = 0;
 
-  constructor(store: MvccStore, request: RangeRequest, state: StateOptions, slice: Slice) {
-    const { start, end, limit = 0 } = rangeOptionsOf(request);
+  constructor(request: RangeRequest, cursor: KeyCursor, chosen: ChosenRecords) {
+    const { limit = 0 } = rangeOptionsOf(request);
     const isInKeyOrder =
       request.sortTarget === SortTarget.KEY && request.sortOrder !== SortOrder.DESCEND;
-    this.chosen = new ChosenRecords(request, slice);
+    this.#chosen = chosen;
     this.#request = request;
-    this.#cursor = store.openCursor(start, end, state, slice);
-    store.counts.ranges++;
+    this.#cursor = cursor;
     this.#isFiltered = hasRevisionFilters(request);
     if (request.countOnly) this.#enough = 0;
     else if (limit > 0) this.#enough = limit;
     else if (request.limit > 0 && isInKeyOrder) this.#enough = request.limit + 1;
     else this.#enough = Number.POSITIVE_INFINITY;
-  }
-
-  get count(): number {
-    return this.#cursor.liveCount ?? this.#count;
   }
 
   get more(): boolean {
@@ -180,16 +204,12 @@ class RangeRead {
   /** Reads until the slice is used up or records must be pruned; returns false when everything is read. */
   readMore(): boolean {
     const cursor = this.#cursor;
-    const isCounted = cursor.liveCount !== undefined;
-    while (!this.chosen.isFull) {
-      // If the count is already known, the remaining keys need not be visited.
-      if (isCounted && this.#matching >= this.#enough) return false;
+    while (!this.#chosen.isFull) {
+      if (this.#matching >= this.#enough) return false;
       if (!cursor.next()) return !cursor.isAtEnd;
-      this.#count++;
-      if (this.#matching >= this.#enough) continue;
       if (this.#isFiltered && !passes(this.#request, cursor)) continue;
       this.#matching++;
-      this.chosen.add(cursor);
+      this.#chosen.add(cursor);
     }
     return true;
   }

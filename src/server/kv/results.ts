@@ -1,5 +1,5 @@
 /** The results of applied requests, which src/api encodes as responses. */
-import type { RecordList } from '../../mvcc/index.js';
+import type { RecordList, RecordStream } from '../../mvcc/index.js';
 
 /** Encoded mvccpb.KeyValue records; a RecordList if there may be many. */
 export type AnswerRecords = readonly Buffer[] | RecordList;
@@ -28,6 +28,11 @@ export interface RangeResult {
   readonly records: AnswerRecords;
   readonly more: boolean;
   readonly count: number;
+}
+
+/** A range whose records may come from disk while it is sent. */
+export interface StreamedRange extends Omit<RangeResult, 'records'> {
+  readonly records: AnswerRecords | RecordStream;
 }
 
 export interface TxnResult {

@@ -89,6 +89,10 @@ class FileRecords implements RecordStore {
 
   closeGroup(): void {}
 
+  async getMany(bucket: Bucket, keys: readonly Buffer[]): Promise<(Buffer | undefined)[]> {
+    return keys.map((key) => this.getSync(bucket, key));
+  }
+
   readonly isBusy = false;
 
   async whenNotFull(): Promise<void> {}

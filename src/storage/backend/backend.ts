@@ -255,6 +255,20 @@ export class Backend {
     return this.#find(BUCKET_PREFIXES[bucket], key);
   }
 
+  /** Like {@link getSync} for some dozen records, but the disk is read outside the main thread. */
+  async getMany(bucket: 'key', keys: readonly Buffer[]): Promise<(Buffer | undefined)[]> {
+    this.#assertOpen();
+    const { queue, database } = this.#store;
+    const prefix = BUCKET_PREFIXES[bucket];
+    const unflushed = keys.map((key) => queue.find(prefix, key));
+    const flushed = keys.filter((_, at) => unflushed[at] === undefined);
+    const found = await database
+      .getMany(flushed.map((key) => Buffer.from(this.#prefixed.of(prefix, key))))
+      .finally(() => this.#assertOpen());
+    let next = 0;
+    return unflushed.map((write) => (write === undefined ? found[next++] : write.value));
+  }
+
   #find(prefix: number, key: Buffer): Buffer | undefined {
     const unflushed = this.#store.queue.find(prefix, key);
     if (unflushed !== undefined) return unflushed.value;

@@ -88,6 +88,11 @@ export class CheckedDatabase implements Database {
     return stored === undefined ? undefined : this.#valueOf(key, stored);
   }
 
+  async getMany(keys: Buffer[]): Promise<(Buffer | undefined)[]> {
+    const found = await this.#examining(this.#inner.getMany(keys));
+    return found.map((stored, at) => stored && this.#valueOf(keys[at] as Buffer, stored));
+  }
+
   /** The value of a record of the key bucket, if it has no checksum. */
   bareValue(key: Buffer): Buffer | undefined {
     const stored = this.#stored(key);

@@ -1,4 +1,4 @@
-import type { Message } from '../handler.js';
+import type { Message, Supply } from '../handler.js';
 import type { Compression } from './grpc/compressor.js';
 
 /** The sending half of a stream, which the connection's Sender manages. */
@@ -17,6 +17,9 @@ export abstract class OutgoingStream {
   messageOffset = 0;
   /** The first message is compressed when its turn comes: undefined before that. */
   compression: Compression | 'done' | undefined = undefined;
+  /** That of the queued response, while it is retained. */
+  supply: Supply | undefined = undefined;
+  awaitsSupply = false;
   /** Size of the queue, including prefixes. */
   queuedBytes = 0;
   /** The trailers that end the stream when the queue is empty. */
@@ -47,4 +50,6 @@ export abstract class OutgoingStream {
   abstract onSent(): void;
   /** The client does not read its waiting output, so the stream must end. */
   abstract giveUp(): void;
+  /** The response to a read cannot be completed here, so the client should ask again. */
+  abstract refuse(): void;
 }

@@ -1,5 +1,5 @@
 import type { RpcError } from '../../base/errors.js';
-import type { Message } from '../handler.js';
+import { type Message, supplyOf } from '../handler.js';
 import {
   GZIP_ENCODING,
   headBlock,
@@ -115,6 +115,7 @@ export class Sender {
     const output = this.#output;
     if (
       length > COPY_LIMIT_BYTES ||
+      supplyOf(message) !== undefined ||
       length > this.#window ||
       length > stream.sendWindow ||
       stream.contentSubtype !== '' ||
@@ -122,6 +123,9 @@ export class Sender {
       this.#table === 'to be given up' ||
       output.pendingBytes >= HIGH_WATER_BYTES
     ) {
+      if (stream.isSendClosed) return;
+      stream.supply = supplyOf(message);
+      stream.supply?.retain();
       this.write(stream, message);
       this.finish(stream, null);
       return;
@@ -161,6 +165,7 @@ export class Sender {
     const length = PREFIX_BYTES + message.length;
     if (
       stream.queuedBytes === 0 &&
+      stream.supply === undefined &&
       !needsCompression(stream, message) &&
       length <= COPY_LIMIT_BYTES &&
       length <= this.#window &&
@@ -221,6 +226,7 @@ export class Sender {
     stream.trailers = undefined;
     if (typeof stream.compression === 'object') this.#compressor.cancel(stream.compression);
     stream.compression = undefined;
+    releaseSupply(stream);
     this.#endWait(stream);
     if (stream.isReady) this.#dropReady();
   }
@@ -316,6 +322,7 @@ export class Sender {
       return;
     }
     const length = Math.min(total - offset, room);
+    if (this.#awaitsSupply(stream, length)) return;
     this.#window -= length;
     stream.sendWindow -= length;
     stream.queuedBytes -= length;
@@ -339,11 +346,33 @@ export class Sender {
     }
   }
 
+  /** Whether the next bytes are still on disk. The stream becomes ready again when they have come. */
+  #awaitsSupply(stream: OutgoingStream, count: number): boolean {
+    if (stream.awaitsSupply) return true;
+    const waiting = stream.supply?.prepare(count);
+    if (waiting === undefined) return false;
+    stream.awaitsSupply = true;
+    waiting.then(
+      () => {
+        stream.awaitsSupply = false;
+        if (stream.queuedBytes === 0) return;
+        this.#makeReady(stream);
+        this.#flushSoon();
+      },
+      () => {
+        if (stream.queuedBytes > 0) stream.refuse();
+      },
+    );
+    return true;
+  }
+
   /** Replaces the first message of the queue by its compressed form. Until then the stream is not ready. */
   #compress(stream: OutgoingStream, message: Message): void {
     const done = (compressed: Buffer | undefined): void => {
-      if (compressed === undefined || stream.queue === undefined) stream.giveUp();
+      if (compressed === undefined && stream.supply !== undefined) stream.refuse();
+      else if (compressed === undefined || stream.queue === undefined) stream.giveUp();
       else {
+        releaseSupply(stream);
         stream.queue[stream.queueAt] = compressed;
         stream.compression = 'done';
         const savedBytes = message.length - compressed.length;
@@ -375,6 +404,7 @@ export class Sender {
     if (queue === undefined) return;
     // Release each sent message at once, not only when the whole queue is sent.
     queue[stream.queueAt] = NOTHING;
+    releaseSupply(stream);
     stream.queueAt += 1;
     if (stream.queueAt === queue.length) {
       queue.length = 0;
@@ -453,6 +483,11 @@ export class Sender {
       this.#output.append(block.subarray(at, end));
     }
   }
+}
+
+function releaseSupply(stream: OutgoingStream): void {
+  stream.supply?.release();
+  stream.supply = undefined;
 }
 
 const needsCompression = (stream: OutgoingStream, message: Message): boolean =>

@@ -234,8 +234,8 @@ export class StreamTable implements StreamHost {
     else this.#halfOpen.push(stream);
   }
 
-  expire(stream: Stream): void {
-    this.reset(stream, ErrorCode.cancel);
+  expire(stream: Stream, code: ErrorCode = ErrorCode.cancel): void {
+    this.reset(stream, code);
   }
 
   holdInput(deltaBytes: number): boolean {

@@ -5,6 +5,7 @@ import { formatError, sizeError } from './grpc/compression.js';
 import { PartialMessage, PREFIX_BYTES } from './grpc/partial-message.js';
 import type { RequestHead } from './grpc/request-head.js';
 import { OutgoingStream } from './outgoing-stream.js';
+import { ErrorCode } from './protocol.js';
 import { TIMER_IDLE, type TimerEntry } from './timer-wheel.js';
 import { WaitingInput } from './waiting-input.js';
 
@@ -20,8 +21,8 @@ export interface StreamHost {
   finishNow(stream: Stream, error: RpcError): void;
   /** The stream's last frame was written. */
   sent(stream: Stream): void;
-  /** Resets a finished stream whose output could not be sent in time. */
-  expire(stream: Stream): void;
+  /** Resets a finished stream whose output could not be sent, or not in time. */
+  expire(stream: Stream, code?: ErrorCode): void;
   /** Accounts for the memory of incomplete and waiting messages; returns false if the limit is exceeded. */
   holdInput(deltaBytes: number): boolean;
   /** Calls `processWaitingInput` in a later turn of the event loop. */
@@ -248,6 +249,10 @@ export class Stream extends OutgoingStream implements Responder, StreamCall, Tim
   giveUp(): void {
     if (this.#isOver) this.#host.expire(this);
     else this.#fail(slowStreamError());
+  }
+
+  refuse(): void {
+    this.#host.expire(this, ErrorCode.refusedStream);
   }
 
   /** The deadline has passed. */

@@ -137,7 +137,7 @@ describe('an installed snapshot', () => {
     const reader = (async () => {
       while (!isDone) {
         await new Promise((resolve) => setImmediate(resolve));
-        if (store.prefersSlices({ start: OLD_KEY, end: '' })) {
+        if (store.rangeIfSmall({ start: OLD_KEY, end: '' }) === undefined) {
           const later = store.whenReadable().then(() => store.range(ALL));
           waiting.push(later.then(({ count, revision }) => [revision, count]));
           assert.throws(() => store.range(ALL), StoreReloadingError);

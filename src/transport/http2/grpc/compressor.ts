@@ -1,6 +1,6 @@
 import { createGzip, type Gzip, gzipSync } from 'node:zlib';
 import type { Clock } from '../../../base/clock.js';
-import { bytesOf, type Message } from '../../handler.js';
+import { bytesOf, fetchBytes, type Message, supplyOf } from '../../handler.js';
 
 /** Shorter messages are sent as they are, which each message may be: they fit a packet anyway. */
 export const MIN_COMPRESSED_BYTES = 1024;
@@ -18,7 +18,7 @@ const MAX_BEGUN = 16;
 /** A message that waits for its compression. */
 export interface Compression {
   readonly message: Message;
-  /** Gets the result in a later turn; undefined if zlib has failed. */
+  /** Gets the result in a later turn; undefined if zlib or the message's supply has failed. */
   readonly done: (compressed: Buffer | undefined) => void;
 }
 
@@ -50,7 +50,7 @@ export class Compressor {
 
   /** The result at once, if the message is short and this turn has time left. */
   compressNow(message: Message): Buffer | undefined {
-    if (message.length > MAX_SHORT_BYTES || this.#bytesInTurn >= TURN_BYTES) return undefined;
+    if (isLong(message) || this.#bytesInTurn >= TURN_BYTES) return undefined;
     if (this.#bytesInTurn === 0) this.#clock.setImmediate(() => this.#beginTurn());
     this.#bytesInTurn += SETUP_BYTES + message.length;
     return gzipSync(bytesOf(message));
@@ -58,7 +58,7 @@ export class Compressor {
 
   /** For a message that `compressNow` has not taken. */
   add(compression: Compression): void {
-    (compression.message.length > MAX_SHORT_BYTES ? this.#long : this.#short).add(compression);
+    (isLong(compression.message) ? this.#long : this.#short).add(compression);
     this.#nextPart();
   }
 
@@ -121,6 +121,9 @@ export class Compressor {
   }
 }
 
+const isLong = (message: Message): boolean =>
+  message.length > MAX_SHORT_BYTES || supplyOf(message) !== undefined;
+
 function begin(): Progress {
   const output: Buffer[] = [];
   const gzip = createGzip({ chunkSize: 64 * 1024 });
@@ -130,14 +133,15 @@ function begin(): Progress {
 }
 
 /** Resolves with whether zlib has taken the next part; after the last one, with whether all has come out. */
-function writePart(progress: Progress, message: Message): Promise<boolean> {
+async function writePart(progress: Progress, message: Message): Promise<boolean> {
+  const { gzip, offset } = progress;
+  const count = Math.min(PART_BYTES, message.length - offset);
+  const part = Buffer.isBuffer(message)
+    ? message.subarray(offset, offset + count)
+    : await fetchBytes(message, count);
+  progress.offset += count;
+  if (gzip.destroyed) return false;
   return new Promise((resolve) => {
-    const { gzip, offset } = progress;
-    const count = Math.min(PART_BYTES, message.length - offset);
-    const part = Buffer.isBuffer(message)
-      ? message.subarray(offset, offset + count)
-      : bytesOf({ length: count, read: (target, at) => message.read(target, at, count) });
-    progress.offset += count;
     const onClose = (): void => resolve(gzip.readableEnded);
     gzip.once('close', onClose);
     if (progress.offset === message.length) gzip.end(part);

@@ -1,0 +1,68 @@
+import type { Clock } from '../base/clock.js';
+import type { ValueLog } from './value-log.js';
+
+/** What the cache has without having earned it: enough for the watchers of the newest writes. */
+export const LEAST_CACHE_BYTES = 2 << 20;
+/** After each such time, a cache of which less was read than it holds loses up to a half. */
+const REVIEW_INTERVAL_MS = 10_000;
+
+/**
+ * Sets the size of the cache for records, between {@link LEAST_CACHE_BYTES} and its ceiling. Reads that miss earn
+ * room, and writes use it up: a member that nobody reads has no use for copies of what it writes.
+ */
+export class CacheBudget {
+  /** What was read since the last review. */
+  readBytes = 0;
+  readonly #log: ValueLog;
+  readonly #leastBytes: number;
+  readonly #mostBytes: number;
+  readonly #clock: Clock;
+  readonly #onShrunk: () => void;
+  #cancelReview: (() => void) | undefined;
+  #isClosed = false;
+
+  constructor(log: ValueLog, mostBytes: number, clock: Clock, onShrunk: () => void) {
+    this.#log = log;
+    this.#leastBytes = log.budgetBytes;
+    this.#mostBytes = mostBytes;
+    this.#clock = clock;
+    this.#onShrunk = onShrunk;
+  }
+
+  /** How much more the cache may hold. */
+  get roomBytes(): number {
+    return this.#mostBytes - this.#log.sizeBytes;
+  }
+
+  get mostBytes(): number {
+    return this.#mostBytes;
+  }
+
+  earn(bytes: number): void {
+    this.#log.budgetBytes = Math.min(this.#mostBytes, this.#log.budgetBytes + bytes);
+    this.readBytes += bytes;
+    if (this.#cancelReview === undefined) this.#planReview();
+  }
+
+  spend(bytes: number): void {
+    this.#log.budgetBytes = Math.max(this.#leastBytes, this.#log.budgetBytes - bytes);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#cancelReview?.();
+  }
+
+  #planReview(): void {
+    this.readBytes = 0;
+    if (this.#isClosed || this.#log.budgetBytes === this.#leastBytes) return;
+    this.#cancelReview = this.#clock.setTimeout(() => {
+      this.#cancelReview = undefined;
+      const { budgetBytes } = this.#log;
+      this.spend(Math.max(0, Math.min(Math.floor(budgetBytes / 2), budgetBytes - this.readBytes)));
+      this.#log.trim();
+      this.#onShrunk();
+      this.#planReview();
+    }, REVIEW_INTERVAL_MS);
+  }
+}

@@ -1,0 +1,43 @@
+import { Semaphore } from '../../base/semaphore.js';
+
+/**
+ * Schedules the reads that LevelDB makes in Node's thread pool.
+ *
+ * The binding holds a snapshot during such a read, and LevelDB must never merge while there is a snapshot of an
+ * earlier state (see `openView`). So reads and writes take turns, and a snapshot is always of the newest state.
+ * A write waits only for the reads that have begun.
+ */
+export class BatchReads {
+  readonly #threads: Semaphore;
+  readonly #reads = new Set<Promise<unknown>>();
+  readonly #writes = new Set<Promise<unknown>>();
+
+  /** Reads leave a part of the pool's threads to the log and to LevelDB's writes. */
+  constructor(poolThreads: number) {
+    this.#threads = new Semaphore(Math.max(1, Math.floor(poolThreads / 2), poolThreads - 4));
+  }
+
+  async read<T>(start: () => Promise<T>): Promise<T> {
+    if (!this.#threads.takeNow()) await this.#threads.take();
+    try {
+      return await runAfter(this.#writes, this.#reads, start);
+    } finally {
+      this.#threads.release();
+    }
+  }
+
+  write(start: () => Promise<void>): Promise<void> {
+    return runAfter(this.#reads, this.#writes, start);
+  }
+}
+
+/** Starts work when the `others` of this moment have ended. It is among `own` from now until its end. */
+function runAfter<T>(
+  others: ReadonlySet<Promise<unknown>>,
+  own: Set<Promise<unknown>>,
+  start: () => Promise<T>,
+): Promise<T> {
+  const work = others.size === 0 ? start() : Promise.allSettled(others).then(start);
+  own.add(work);
+  return work.finally(() => own.delete(work));
+}

@@ -1,0 +1,156 @@
+import assert from 'node:assert/strict';
+import { type TestContext, test } from 'node:test';
+import { systemClock } from '../../src/base/clock.js';
+import { LEAST_CACHE_BYTES } from '../../src/mvcc/cache-budget.js';
+import { CorruptStoreError, RecordStream, StoreClosedError } from '../../src/mvcc/index.js';
+import { encodeRevisionKey } from '../../src/mvcc/revision-key.js';
+import {
+  RangeRequest,
+  RangeRequest_SortTarget as SortTarget,
+} from '../../src/proto/generated/etcdserverpb.js';
+import type { Init } from '../../src/proto/wire.js';
+import { readRange, streamRange } from '../../src/server/index.js';
+import { ManualClock } from '../support/manual-clock.js';
+import { MemoryStore } from './memory-store.js';
+import { describeRecord, openStore, put, remove } from './support.js';
+
+const KEYS = 3000;
+const keyOf = (number: number) => `k${String(number).padStart(5, '0')}`;
+const textOf = (number: number) => String(number).padEnd(4000, '.');
+const written = (number: number) =>
+  `${keyOf(number)}=${textOf(number)}@${number + 2}/${number + 2}/1`;
+
+class CountingStore extends MemoryStore {
+  fetched = 0;
+  underWay = 0;
+  mostUnderWay = 0;
+
+  override async getMany(bucket: 'key', keys: readonly Buffer[]) {
+    this.fetched += keys.length;
+    this.mostUnderWay = Math.max(this.mostUnderWay, ++this.underWay);
+    return super.getMany(bucket, keys).finally(() => this.underWay--);
+  }
+}
+
+const firstKeys = (count: number, more: Init<RangeRequest> = {}) =>
+  RangeRequest.decode(
+    RangeRequest.encode({ key: Buffer.from('k'), rangeEnd: Buffer.from(keyOf(count)), ...more }),
+  );
+
+/** 12 MB, with a cache of 6 MiB at most. */
+async function setUp(t: TestContext) {
+  const disk = new CountingStore();
+  const clock = Object.assign(new ManualClock(), { setImmediate: systemClock.setImmediate });
+  const options = { cacheSizeBytes: 6 << 20, compactionBatchLimit: 10_000 };
+  const store = await openStore(disk, options, { clock });
+  t.after(() => store.close());
+  for (let number = 0; number < KEYS; number++) put(store, keyOf(number), textOf(number));
+  disk.reads = 0;
+  const open = async () => {
+    const { records } = await streamRange(store, firstKeys(KEYS));
+    assert.ok(records instanceof RecordStream);
+    return records;
+  };
+  return { disk, store, clock, open };
+}
+
+async function expectRecords(stream: RecordStream, first: number, end: number) {
+  for (let number = first; number < end; number++) {
+    for (let waiting = stream.prepare(1); waiting; waiting = stream.prepare(1)) await waiting;
+    assert.equal(describeRecord(stream.take() ?? assert.fail()), written(number));
+  }
+}
+
+test('a list is fetched ahead in several batches at once, but not far', async (t) => {
+  const { disk, open } = await setUp(t);
+  const stream = await open();
+  for (let taken = 0; taken < KEYS; taken += 100) {
+    assert.ok(disk.fetched <= taken + 300, `${disk.fetched} fetched for ${taken}`);
+    await expectRecords(stream, taken, taken + 100);
+  }
+  assert.equal(stream.take(), undefined);
+  assert.deepEqual([disk.reads, disk.mostUnderWay], [0, 8]);
+});
+
+test('no kind of list reads more than two records in the main thread', async (t) => {
+  const { disk, store } = await setUp(t);
+  for (const sortTarget of [SortTarget.KEY, SortTarget.MOD, SortTarget.VALUE]) {
+    for (const limit of [0, 500]) {
+      disk.reads = 0;
+      const { records } = await readRange(store, firstKeys(KEYS, { sortTarget, limit }));
+      assert.equal([...records].length, limit || KEYS);
+      assert.ok(disk.reads <= 2, `${disk.reads} reads`);
+    }
+  }
+});
+
+test('compactions pass a list that is not read, which keeps only what they remove', async (t) => {
+  const { disk, store, open } = await setUp(t);
+  const stream = await open();
+  await expectRecords(stream, 0, 10);
+  const { fetched } = disk;
+  for (const first of [1000, 2000]) {
+    put(store, keyOf(20), 'already fetched');
+    remove(store, keyOf(first), keyOf(first + 50));
+    put(store, keyOf(first + 100), 'new');
+    assert.equal(await store.compact(store.revision), 'finished');
+    for (let number = 0; number < 50; number++) put(store, `in a free row ${first + number}`, 'v');
+  }
+  assert.equal(disk.fetched - fetched, 102);
+  await expectRecords(stream, 10, KEYS);
+});
+
+test('a list is whole if all its keys are deleted and compacted while it is read', async (t) => {
+  const { store, open } = await setUp(t);
+  const [stream, abandoned] = [await open(), await open()];
+  remove(store, 'k', 'l');
+  const compaction = store.compact(put(store, 'later', 'v'));
+  await expectRecords(stream, 0, 600);
+  abandoned.release();
+  await expectRecords(stream, 600, KEYS);
+  assert.equal(await compaction, 'finished');
+  stream.release();
+  assert.equal(store.readCounts.openStreams, 0);
+});
+
+test('a list fails if a record is missing, or the store is replaced', async (t) => {
+  const { disk, store, open } = await setUp(t);
+  const replaced = await open();
+  await expectRecords(replaced, 0, 10);
+  await store.reload();
+  await assert.rejects(expectRecords(replaced, 10, KEYS), StoreClosedError);
+  disk.delete('key', encodeRevisionKey(1000, 0));
+  await assert.rejects(expectRecords(await open(), 0, KEYS), CorruptStoreError);
+  await assert.rejects(async () => readRange(store, firstKeys(KEYS)), CorruptStoreError);
+});
+
+test('writes and lists that do not fit earn no cache, and push no hot record out', async (t) => {
+  const { disk, store } = await setUp(t);
+  assert.ok(store.cacheSizeBytes <= LEAST_CACHE_BYTES);
+  const readHot = () => {
+    for (let number = 0; number < 200; number++) store.range({ start: keyOf(number), end: '' });
+  };
+  readHot();
+  const { cacheSizeBytes } = store;
+  for (let times = 0; times < 3; times++) await readRange(store, firstKeys(KEYS));
+  readHot();
+  assert.deepEqual([disk.reads, store.cacheSizeBytes], [200, cacheSizeBytes]);
+});
+
+test('a repeated list earns its room, and loses it when nobody reads', async (t) => {
+  const { disk, store, clock } = await setUp(t);
+  for (let times = 0; times < 2; times++) await readRange(store, firstKeys(900));
+  disk.fetched = 0;
+  for (let second = 0; second < 60; second++) {
+    await readRange(store, firstKeys(900));
+    clock.advance(1000);
+  }
+  assert.equal(disk.fetched, 0);
+  clock.advance(30_000);
+  assert.ok(store.cacheSizeBytes <= LEAST_CACHE_BYTES);
+  const { records } = await readRange(store, firstKeys(KEYS));
+  assert.deepEqual(
+    [...records].map(describeRecord),
+    Array.from({ length: KEYS }, (_, at) => written(at)),
+  );
+});
