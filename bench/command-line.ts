@@ -10,6 +10,8 @@ export interface BenchOptions {
   kvorumFlags: readonly string[];
   /** Executables of Node.js that are compared; none: only the one that runs the bench. */
   nodes: readonly string[];
+  /** Leave etcd out. */
+  alone: boolean;
   /** Only list the rows. */
   list: boolean;
   /** Only say how to use it. */
@@ -36,6 +38,7 @@ A row is chosen by its name, several by the beginning of theirs; without any, al
   --seconds <n>       measured seconds of a timed row (4; quick: 1)
   --kvorum-flag=<f>   a flag for kvorum alone, e.g. --kvorum-flag=--experimental-grpc-transport=grpc-js
   --node <path>       kvorum on this Node.js; several times for a table with a column for each
+  --alone             kvorum without etcd
   --quick             small sizes, short times: shows that everything runs
   --cpu-prof          profile kvorum on the named row instead, and print self time by function
   --core              profile kvorum's handlers without the transport, in this process
@@ -58,6 +61,7 @@ export function readCommandLine(argv: readonly string[]): BenchOptions {
       seconds: { type: 'string' },
       'kvorum-flag': { type: 'string', multiple: true, default: [] },
       node: { type: 'string', multiple: true, default: [] },
+      alone: { type: 'boolean', default: false },
       quick: { type: 'boolean', default: false },
       'cpu-prof': { type: 'boolean', default: false },
       core: { type: 'boolean', default: false },
@@ -80,6 +84,7 @@ export function readCommandLine(argv: readonly string[]): BenchOptions {
     settings: { quick, durationMs: seconds * 1000, warmupMs: quick ? 300 : 1500 },
     kvorumFlags: values['kvorum-flag'],
     nodes: values.node,
+    alone: values.alone,
     list: values.list,
     help: values.help,
     render: render ? positionals : [],

@@ -66,8 +66,10 @@ async function ceilings(options: BenchOptions): Promise<Ceiling[]> {
 
 async function compare(options: BenchOptions, argv: readonly string[]): Promise<boolean> {
   const startedAt = new Date().toISOString();
-  const etcd = etcdContender();
-  if (etcd === undefined) progress('no etcd on PATH and no KVORUM_BENCH_ETCD: kvorum alone');
+  const etcd = options.alone ? undefined : etcdContender();
+  if (etcd === undefined && !options.alone) {
+    progress('no etcd on PATH and no KVORUM_BENCH_ETCD: kvorum alone');
+  }
   const kvorum = kvorumContender();
   const contenders = etcd === undefined ? [kvorum] : [etcd, kvorum];
   const report: BenchReport = {
