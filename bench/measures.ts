@@ -14,6 +14,7 @@ export const MEASURES = {
   wakeUpsPerSecond: { title: 'wake-ups a second', better: 'lower' },
   peakMegabytes: { title: 'peak memory, MB', better: 'lower' },
   residentMegabytes: { title: 'memory held, MB', better: 'lower' },
+  anonymousMegabytes: { title: 'anonymous memory held, MB', better: 'lower' },
   peerPortMs: { title: 'until the peer port listens, ms', better: 'lower' },
   firstAnswerMs: { title: 'until the first answer, ms', better: 'lower' },
   restartSeconds: { title: 'kill -9 to first answer, s', better: 'lower' },

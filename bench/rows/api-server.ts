@@ -61,7 +61,7 @@ async function run(bench: RowBench, isWarm: boolean): Promise<Measures> {
     const p99Us = await useNamespaces(api, 'bench', objects);
     const wallSeconds = (performance.now() - beganMs) / 1000;
     const { cpuSeconds } = window.close();
-    return { cpuSeconds, wallSeconds, p99Us, peakMegabytes: server.memory.peakMegabytes };
+    return { cpuSeconds, wallSeconds, p99Us, ...server.memory };
   } finally {
     await api.kill();
   }
