@@ -194,6 +194,21 @@ export class LoadConnection {
 
   private turn(chunk: Buffer): void {
     this.nowMs = performance.now();
+    if (this.unread.length < FRAME_HEADER_BYTES) this.readFrames(chunk);
+    else {
+      // Only the frame that was cut is copied, not the whole chunk.
+      const missingBytes = FRAME_HEADER_BYTES + this.unread.readUIntBE(0, 3) - this.unread.length;
+      this.readFrames(chunk.subarray(0, missingBytes));
+      if (chunk.length > missingBytes) this.readFrames(chunk.subarray(missingBytes));
+    }
+    if (this.receivedBytes > RECEIVE_WINDOW_BYTES / 2) {
+      this.append(windowUpdate(0, this.receivedBytes));
+      this.receivedBytes = 0;
+    }
+    this.flush();
+  }
+
+  private readFrames(chunk: Buffer): void {
     const bytes = this.unread.length === 0 ? chunk : Buffer.concat([this.unread, chunk]);
     let position = 0;
     while (position + FRAME_HEADER_BYTES <= bytes.length) {
@@ -202,12 +217,7 @@ export class LoadConnection {
       this.frame(bytes, position, end);
       position = end;
     }
-    this.unread = position === bytes.length ? NOTHING : bytes.subarray(position);
-    if (this.receivedBytes > RECEIVE_WINDOW_BYTES / 2) {
-      this.append(windowUpdate(0, this.receivedBytes));
-      this.receivedBytes = 0;
-    }
-    this.flush();
+    this.unread = position === bytes.length ? NOTHING : Buffer.from(bytes.subarray(position));
   }
 
   private frame(bytes: Buffer, start: number, end: number): void {

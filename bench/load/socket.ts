@@ -16,10 +16,21 @@ export interface ClientTls {
  */
 const CIPHERS = 'TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256';
 
-/** Connects to 127.0.0.1, with `tls` over mutual TLS, and says HTTP/2 by ALPN then. */
+/** All plain sockets read into this: a new buffer for every 64 KiB costs a lister as much CPU time as its server. */
+const INPUT = Buffer.allocUnsafeSlow(512 * 1024);
+
+/**
+ * Connects to 127.0.0.1, with `tls` over mutual TLS, and says HTTP/2 by ALPN then. Listen for `data` at once; a chunk
+ * is valid during the event only.
+ */
 export async function openSocket(port: number, tls: ClientTls | undefined): Promise<Socket> {
   if (tls === undefined) {
-    const socket = connectTcp({ host: '127.0.0.1', port, noDelay: true });
+    const callback = (sizeBytes: number): boolean => {
+      socket.emit('data', INPUT.subarray(0, sizeBytes));
+      return true;
+    };
+    const onread = { buffer: INPUT, callback };
+    const socket = connectTcp({ host: '127.0.0.1', port, noDelay: true, onread });
     await once(socket, 'connect');
     return socket;
   }
