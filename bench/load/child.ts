@@ -6,6 +6,7 @@ import { runAroundCallJob } from './around-call-load.js';
 import { runFanOutJob } from './fan-out-load.js';
 import type { Job, ResultOf } from './jobs.js';
 import { runKeepAliveJob } from './keep-alive-load.js';
+import { runListJob } from './list-load.js';
 import { runResumeJob } from './resume-load.js';
 import { runUnaryJob } from './unary-load.js';
 import { runWatchJob } from './watch-load.js';
@@ -14,6 +15,8 @@ function run(job: Job): Promise<ResultOf<Job>> {
   switch (job.kind) {
     case 'unary':
       return runUnaryJob(job);
+    case 'list':
+      return runListJob(job);
     case 'watch':
       return runWatchJob(job);
     case 'keep-alive':

@@ -108,7 +108,33 @@ export interface AroundCallJob extends JobBase, Pacing {
   besideMs: number;
 }
 
-export type Job = UnaryJob | WatchJob | KeepAliveJob | ResumeJob | FanOutJob | AroundCallJob;
+/** Keys below a prefix, numbered by `keyName` from 0 on without a gap. */
+export interface KeySet {
+  prefix: string;
+  keys: number;
+  valueBytes: number;
+}
+
+/** One list of all the keys. */
+export interface List extends KeySet {
+  /** Keys in a page; default: all. */
+  limit?: number;
+  /** By RangeStream. */
+  isStream?: boolean;
+}
+
+export interface ListJob extends JobBase, List {
+  kind: 'list';
+}
+
+export type Job =
+  | ListJob
+  | UnaryJob
+  | WatchJob
+  | KeepAliveJob
+  | ResumeJob
+  | FanOutJob
+  | AroundCallJob;
 
 /** What a job results in. */
 export type ResultOf<AnyJob extends Job> = AnyJob extends AroundCallJob ? AroundResult : JobResult;

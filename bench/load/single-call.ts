@@ -1,20 +1,32 @@
-import type { LoadConnection } from './connection.js';
+import type { LoadConnection, StreamReceiver } from './connection.js';
 
-/** One call on a connection that is open; resolves to what came in DATA frames, prefix and all. */
-export function callOn(connection: LoadConnection, path: string, body: Buffer): Promise<Buffer> {
-  return new Promise((resolve, reject) => {
-    const chunks: Buffer[] = [];
+/** One call on a connection that is open; hands its DATA frames on, and resolves at its end. */
+export function streamOn(
+  connection: LoadConnection,
+  path: string,
+  body: Buffer,
+  data: StreamReceiver['data'],
+): Promise<void> {
+  return new Promise((end) => {
     const writer = {
       maxSizeBytes: body.length,
       write: (out: Buffer, offset: number) => offset + body.copy(out, offset),
     };
-    connection.unary(path, writer, {
-      data: (bytes, start, end) => chunks.push(Buffer.from(bytes.subarray(start, end))),
-      end() {
-        if (chunks.length === 0) reject(new Error(`${path} failed`));
-        else resolve(Buffer.concat(chunks));
-      },
-    });
+    connection.unary(path, writer, { data, end });
     connection.flush();
   });
+}
+
+/** One call on a connection that is open; resolves to what came in DATA frames, prefix and all. */
+export async function callOn(
+  connection: LoadConnection,
+  path: string,
+  body: Buffer,
+): Promise<Buffer> {
+  const chunks: Buffer[] = [];
+  await streamOn(connection, path, body, (bytes, start, end) => {
+    chunks.push(Buffer.from(bytes.subarray(start, end)));
+  });
+  if (chunks.length === 0) throw new Error(`${path} failed`);
+  return Buffer.concat(chunks);
 }

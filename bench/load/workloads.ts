@@ -24,6 +24,11 @@ export function keyName(prefix: string, number: number): string {
   return prefix + String(number).padStart(KEY_DIGITS, '0');
 }
 
+/** Where the range of a prefix ends that has a slash at its end. */
+export function endOfPrefix(prefix: string): string {
+  return `${prefix.slice(0, -1)}0`;
+}
+
 /** One source for every stream of a load; what they share is made once. */
 export function callSources(workload: Workload, count: number): CallSource[] {
   const sources = (create: (index: number) => CallSource): CallSource[] =>
