@@ -19,6 +19,16 @@ export interface CallOptions {
 
 const DEFAULT_TIMEOUT_MS = 30_000;
 
+/** One unary call on an open connection. Rejects if the server answers with an error. */
+export async function callMethod<Request, Response>(
+  connection: LoadConnection,
+  method: Method<Request, Response>,
+  request: Request,
+): Promise<Response> {
+  const response = await callOn(connection, method.path, method.request.encode(request));
+  return method.response.decode(response.subarray(5));
+}
+
 /** One unary call on a connection of its own. Rejects if the server answers with an error. */
 export async function callOnce<Request, Response>(
   port: number,
@@ -26,7 +36,6 @@ export async function callOnce<Request, Response>(
   request: Request,
   { timeoutMs = DEFAULT_TIMEOUT_MS, tls, token }: CallOptions = {},
 ): Promise<Response> {
-  const body = method.request.encode(request);
   const connection = await LoadConnection.open(port, tls, token);
   let timer: NodeJS.Timeout | undefined;
   try {
@@ -34,8 +43,7 @@ export async function callOnce<Request, Response>(
       timer = setTimeout(() => reject(new Error(`${method.path}: no answer`)), timeoutMs);
       connection.onFailure = reject;
     });
-    const response = await Promise.race([callOn(connection, method.path, body), failed]);
-    return method.response.decode(response.subarray(5));
+    return await Promise.race([callMethod(connection, method, request), failed]);
   } finally {
     clearTimeout(timer);
     connection.close();

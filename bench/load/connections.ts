@@ -1,14 +1,16 @@
 import { LoadConnection } from './connection.js';
 import type { JobBase } from './jobs.js';
 
+export type Endpoint = Pick<JobBase, 'port' | 'tls' | 'token'>;
+
 /** The connections of a job: `failed` rejects when one of them, or what they carry, breaks. */
 export class Connections {
   readonly failed: Promise<never>;
-  private readonly job: JobBase;
+  private readonly job: Endpoint;
   private readonly all: LoadConnection[] = [];
   private reject: (error: Error) => void = () => {};
 
-  constructor(job: JobBase) {
+  constructor(job: Endpoint) {
     this.job = job;
     this.failed = new Promise((_, reject) => {
       this.reject = reject;
@@ -16,10 +18,10 @@ export class Connections {
     this.failed.catch(() => {});
   }
 
-  async open(count: number): Promise<LoadConnection[]> {
+  async open(count: number, port = this.job.port): Promise<LoadConnection[]> {
     const opened: LoadConnection[] = [];
     for (let index = 0; index < count; index++) {
-      const connection = await LoadConnection.open(this.job.port, this.job.tls, this.job.token);
+      const connection = await LoadConnection.open(port, this.job.tls, this.job.token);
       connection.onFailure = this.fail;
       this.all.push(connection);
       opened.push(connection);

@@ -23,6 +23,7 @@ export interface Watched {
   readonly rangeEnd?: string;
   /** 0: from now on. */
   readonly startRevision?: number;
+  readonly prevKv?: boolean;
 }
 
 export function watchersOf(shape: WatchShape): number {
@@ -40,6 +41,7 @@ export function createWatchers(
     key: Buffer.from(watched.key),
     rangeEnd: Buffer.from(watched.rangeEnd ?? ''),
     startRevision: watched.startRevision ?? 0,
+    prevKv: watched.prevKv ?? false,
   };
   const create = Watch.methods.watch.request.encode({ createRequest });
   const body = {

@@ -1,0 +1,221 @@
+import { randomBytes } from 'node:crypto';
+import { setTimeout } from 'node:timers/promises';
+import { Compare_CompareTarget, KV, Lease } from '../../src/proto/generated/etcdserverpb.js';
+import { waitUntil } from '../../test/support/wait.js';
+import { callMethod } from '../call.js';
+import type { LoadConnection } from './connection.js';
+import { Connections, type Endpoint } from './connections.js';
+import { Histogram } from './histogram.js';
+import type { KeySet } from './jobs.js';
+import { createWatchers } from './watches.js';
+import { endOfPrefix, keyName } from './workloads.js';
+
+/** One kind of Kubernetes' objects. */
+export interface Resource extends KeySet {
+  updatesPerSecond: number;
+  isLeased?: boolean;
+}
+
+export interface ControlPlaneOptions extends Endpoint {
+  /** One for each client. */
+  ports: readonly number[];
+  resources: readonly Resource[];
+  /** So many objects are created at once. */
+  fillStreams: number;
+  /** What else the clients do after an update; its time is not in the latency. */
+  afterUpdate?: (plane: ControlPlane, update: Update) => Promise<void>;
+}
+
+export interface Update {
+  /** Counts from 1. */
+  number: number;
+  key: Buffer;
+  revision: number;
+}
+
+interface StoredObject {
+  readonly resource: Resource;
+  readonly index: number;
+  modRevision: number;
+  /** The next update waits for this one, whose revision is its guard. */
+  lastUpdate?: Promise<void>;
+}
+
+/** Values are slices of so many random bytes, and do not compress. */
+const NOISE_BYTES = 1 << 24;
+const LEASE_SECONDS = 3600;
+
+/**
+ * What API servers ask of their store: updates guarded by mod_revision, and a watch with prev_kv from each client on
+ * each resource. The load is open: updates come at random moments, whether or not earlier ones were answered.
+ */
+export class ControlPlane {
+  /** Multiplies the rates of all resources. */
+  speed = 1;
+  readonly #options: ControlPlaneOptions;
+  readonly #connections: Connections;
+  readonly #clients: LoadConnection[] = [];
+  readonly #objects: StoredObject[][];
+  readonly #noise = randomBytes(NOISE_BYTES);
+  /** Of each update, in the order in which they were due. */
+  readonly #timings: { dueMs: number; latencyMs: Promise<number> }[] = [];
+  #lease = 0n;
+  #finished = 0;
+  #events = 0;
+  #isUpdating = false;
+
+  private constructor(options: ControlPlaneOptions) {
+    this.#options = options;
+    this.#connections = new Connections(options);
+    this.#objects = options.resources.map((resource) =>
+      Array.from({ length: resource.keys }, (_, index) => ({ resource, index, modRevision: 0 })),
+    );
+  }
+
+  /** Creates all objects, then runs `work` under the load. Rejects if a call fails or an event is missing. */
+  static run<T>(
+    options: ControlPlaneOptions,
+    work: (plane: ControlPlane) => Promise<T>,
+  ): Promise<T> {
+    const plane = new ControlPlane(options);
+    return plane.#connections
+      .within(async () => {
+        await plane.#start();
+        const result = await work(plane);
+        await plane.stopUpdates();
+        return result;
+      })
+      .finally(() => {
+        plane.#isUpdating = false;
+      });
+  }
+
+  /** The clients take turns. */
+  client(turn: number): LoadConnection {
+    const client = this.#clients[turn % this.#clients.length];
+    if (client === undefined) throw new Error('no connection');
+    return client;
+  }
+
+  /** Leased objects get a new lease from now on. */
+  async grantLease(): Promise<void> {
+    const { id } = await callMethod(this.client(0), Lease.methods.leaseGrant, {
+      ttl: LEASE_SECONDS,
+    });
+    this.#lease = id;
+  }
+
+  /** Of the updates that were due in the last `seconds`, from then to their answers, for which it waits. */
+  async latenciesOfLast(seconds: number): Promise<Histogram> {
+    const fromMs = performance.now() - seconds * 1000;
+    const latencies = new Histogram();
+    for (const { latencyMs } of this.#timings.filter(({ dueMs }) => dueMs >= fromMs)) {
+      latencies.add((await latencyMs) * 1000);
+    }
+    return latencies;
+  }
+
+  /** Waits for the last answers and events; the watches stay open. */
+  async stopUpdates(): Promise<void> {
+    this.#isUpdating = false;
+    const updates = this.#timings.length;
+    await waitUntil(
+      () => `the end of ${updates} updates: ${this.#finished} answers, ${this.#events} events`,
+      () => this.#finished === updates && this.#events === updates * this.#clients.length,
+    );
+  }
+
+  async #start(): Promise<void> {
+    const { ports, resources } = this.#options;
+    for (const port of ports) this.#clients.push(...(await this.#connections.open(1, port)));
+    if (resources.some(({ isLeased }) => isLeased)) await this.grantLease();
+    await this.#fill();
+    await this.#watch();
+    this.#isUpdating = true;
+    for (const [index, objects] of this.#objects.entries()) {
+      void this.#keepUpdating(objects, randomNumbers(index + 1));
+    }
+  }
+
+  async #fill(): Promise<void> {
+    const random = randomNumbers(0);
+    const shuffled = this.#objects
+      .flat()
+      .map((object) => ({ object, rank: random() }))
+      .sort((a, b) => a.rank - b.rank)
+      .values();
+    const streams = Array.from({ length: this.#options.fillStreams }, async (_, turn) => {
+      for (const { object } of shuffled) await this.#write(object, turn);
+    });
+    await Promise.all(streams);
+  }
+
+  async #watch(): Promise<void> {
+    const { resources } = this.#options;
+    const clients = this.#clients;
+    // A linearizable read: a follower that lags would tell events of the fill.
+    for (const client of clients)
+      await callMethod(client, KV.methods.range, { key: Buffer.from('/') });
+    let created = 0;
+    for (const { prefix } of resources) {
+      createWatchers(
+        clients,
+        { connections: clients.length, streamsPerConnection: 1, watchersPerStream: 1 },
+        { key: prefix, rangeEnd: endOfPrefix(prefix), prevKv: true },
+        { onCreated: () => created++, onEvent: () => this.#events++, fail: this.#connections.fail },
+      );
+    }
+    await waitUntil('the watchers', () => created === clients.length * resources.length);
+  }
+
+  async #keepUpdating(objects: readonly StoredObject[], random: () => number): Promise<void> {
+    for (let dueMs = performance.now(); ; ) {
+      const object = objects[Math.floor(random() * objects.length)];
+      if (object === undefined) return;
+      dueMs -= (Math.log(random()) * 1000) / (object.resource.updatesPerSecond * this.speed);
+      // A timer may fire early, which would shorten the latency.
+      while (performance.now() < dueMs) await setTimeout(Math.max(1, dueMs - performance.now()));
+      if (!this.#isUpdating) return;
+      this.#update(object, dueMs).catch(this.#connections.fail);
+    }
+  }
+
+  async #update(object: StoredObject, dueMs: number): Promise<void> {
+    const number = this.#timings.length + 1;
+    object.lastUpdate = Promise.resolve(object.lastUpdate).then(() => this.#write(object, number));
+    const latencyMs = object.lastUpdate.then(() => performance.now() - dueMs);
+    this.#timings.push({ dueMs, latencyMs });
+    await latencyMs;
+    const update = { number, key: keyOf(object), revision: object.modRevision };
+    await this.#options.afterUpdate?.(this, update);
+    this.#finished++;
+  }
+
+  async #write(object: StoredObject, turn: number): Promise<void> {
+    const { resource, modRevision } = object;
+    const key = keyOf(object);
+    const offset = Math.floor(Math.random() * (NOISE_BYTES - resource.valueBytes));
+    const value = this.#noise.subarray(offset, offset + resource.valueBytes);
+    const { succeeded, header } = await callMethod(this.client(turn), KV.methods.txn, {
+      compare: [{ key, target: Compare_CompareTarget.MOD, modRevision }],
+      success: [{ requestPut: { key, value, lease: resource.isLeased ? this.#lease : 0n } }],
+      failure: [{ requestRange: { key } }],
+    });
+    if (!succeeded) throw new Error(`${key} is not at revision ${modRevision}`);
+    object.modRevision = header?.revision ?? 0;
+  }
+}
+
+function keyOf({ resource, index }: StoredObject): Buffer {
+  return Buffer.from(keyName(resource.prefix, index));
+}
+
+/** Between 0 and 1, and the same for both servers: Park and Miller's generator. */
+function randomNumbers(seed: number): () => number {
+  const modulus = 2 ** 31 - 1;
+  let state = 12_345 + seed * 1_000_003;
+  return () => {
+    state = (state * 48_271) % modulus;
+    return state / modulus;
+  };
+}
