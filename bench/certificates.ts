@@ -29,12 +29,15 @@ export function benchCertificates(): BenchCertificates {
   return made;
 }
 
-/** The flags with which a server, kvorum or etcd, demands certificates of its clients. */
-export function mutualTlsFlags({ caFile, server }: BenchCertificates): string[] {
+/** The flags with which a server, kvorum or etcd, demands certificates of its clients, or of its peers. */
+export function mutualTlsFlags(
+  { caFile, server }: BenchCertificates,
+  prefix: '--' | '--peer-' = '--',
+): string[] {
   return [
-    `--cert-file=${server.certFile}`,
-    `--key-file=${server.keyFile}`,
-    `--trusted-ca-file=${caFile}`,
-    '--client-cert-auth',
+    `${prefix}cert-file=${server.certFile}`,
+    `${prefix}key-file=${server.keyFile}`,
+    `${prefix}trusted-ca-file=${caFile}`,
+    `${prefix}client-cert-auth`,
   ];
 }

@@ -10,6 +10,8 @@ export interface PeakOverIdle {
    * they are the kernel's cache.
    */
   readonly anonymousOverIdleMegabytes: number;
+  /** That part, with what it held before. */
+  readonly anonymousMegabytes: number;
 }
 
 /** Runs `work` and looks at the memory that the process takes for it. */
@@ -22,13 +24,18 @@ export async function withMemoryPeak<T>(
   let anonymousMegabytes = 0;
   // The kernel keeps no peak of the anonymous part.
   const timer = setInterval(() => {
-    anonymousMegabytes = Math.max(anonymousMegabytes, memoryOf(pid).anonymousMegabytes);
+    try {
+      anonymousMegabytes = Math.max(anonymousMegabytes, memoryOf(pid).anonymousMegabytes);
+    } catch {
+      // The process has ended: that fails `work`, and must not end the whole run.
+    }
   }, SAMPLE_INTERVAL_MS);
   try {
     const result = await work();
     const peak = {
       overIdleMegabytes: memoryOf(pid).peakMegabytes - idle.residentMegabytes,
       anonymousOverIdleMegabytes: anonymousMegabytes - idle.anonymousMegabytes,
+      anonymousMegabytes,
     };
     return [result, peak];
   } finally {

@@ -14,6 +14,22 @@ function statCpuSeconds(stat: string): number {
   return (Number(fields[11]) + Number(fields[12])) / TICKS_PER_SECOND;
 }
 
+/** CPU time so far without the rounding to ticks, which an idle process needs. Threads that ended are missing. */
+export function exactCpuMsOf(pid: number): number {
+  let nanoseconds = 0;
+  for (const thread of readdirSync(`/proc/${pid}/task`)) {
+    try {
+      nanoseconds += Number.parseInt(
+        readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'utf8'),
+        10,
+      );
+    } catch {
+      // The thread ended meanwhile.
+    }
+  }
+  return nanoseconds / 1e6;
+}
+
 /** CPU seconds all processes of the machine have used so far. */
 export function machineCpuSeconds(): number {
   const stat = readFileSync('/proc/stat', 'utf8');

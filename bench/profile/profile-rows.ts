@@ -5,6 +5,7 @@ import type { BenchOptions } from '../command-line.js';
 import { kvorumContender } from '../contenders.js';
 import { benchFolder } from '../folders.js';
 import { formatNumber } from '../format.js';
+import type { JobResult } from '../load/jobs.js';
 import { type Row, RowBench } from '../rows/row.js';
 import { renderProfile } from './render.js';
 import { type CpuProfile, summarise } from './summary.js';
@@ -33,14 +34,18 @@ async function profileRow(row: Row, options: BenchOptions): Promise<void> {
   );
   try {
     const measures = await row.run(bench);
-    const profile = await readProfile(`${profilePath}-1.cpuprofile`);
     console.log(`## ${row.title}\n`);
     const numbers = Object.entries(measures).map(
       ([name, value]) => `${name} ${formatNumber(value)}`,
     );
     console.log(`Under the profiler: ${numbers.join(', ')}.\n`);
-    console.log(renderThreads(bench));
-    console.log(renderProfile(summarise(profile)));
+    for (let index = 0; index < Math.max(1, bench.phases.length); index++) {
+      const phase = bench.phases[index];
+      const profile = await readProfile(`${profilePath}-${index + 1}.cpuprofile`);
+      if (phase !== undefined) console.log(`### ${phase.title}\n`);
+      console.log(renderThreads(phase?.result ?? bench.lastResult));
+      console.log(renderProfile(summarise(profile)));
+    }
   } finally {
     await bench.remove();
   }
@@ -55,11 +60,11 @@ async function readProfile(path: string): Promise<CpuProfile> {
   return JSON.parse(readFileSync(path, 'utf8')) as CpuProfile;
 }
 
-function renderThreads({ lastResult }: RowBench): string {
-  const threads = (lastResult?.server.threads ?? [])
+function renderThreads(result: JobResult | undefined): string {
+  const threads = (result?.server.threads ?? [])
     .filter(({ cpuSeconds }) => cpuSeconds >= MIN_THREAD_SECONDS)
     .sort((a, b) => b.cpuSeconds - a.cpuSeconds)
     .map(({ name, cpuSeconds }) => `| ${name} | ${formatNumber(cpuSeconds)} |`);
-  const seconds = formatNumber(lastResult?.seconds);
+  const seconds = formatNumber(result?.seconds);
   return [`| thread | CPU s of ${seconds} |`, '|---|---:|', ...threads, ''].join('\n');
 }

@@ -4,6 +4,7 @@ import { COMPACTION_ROWS } from './compaction.js';
 import { CONNECTION_ROWS } from './connections.js';
 import { EVENT_LOOP_ROWS } from './event-loop.js';
 import { IDLE_ROWS } from './idle.js';
+import { LARGE_CLUSTER_ROWS } from './large-cluster.js';
 import { LARGE_STORE_ROWS } from './large-store.js';
 import { LEASE_ROWS } from './lease.js';
 import { LIST_ROWS } from './list.js';
@@ -12,6 +13,7 @@ import { PUT_ROWS } from './put.js';
 import { RANGE_ROWS } from './range.js';
 import { REPLAY_ROWS } from './replay.js';
 import type { Row } from './row.js';
+import { SMALL_CLUSTER_ROWS } from './small-cluster.js';
 import { START_ROWS } from './start.js';
 import { TLS_ROWS } from './tls.js';
 import { TXN_ROWS } from './txn.js';
@@ -40,6 +42,8 @@ export const ROWS: readonly Row[] = [
   ...PODS_ROWS,
   ...REPLAY_ROWS,
   ...API_SERVER_ROWS,
+  ...SMALL_CLUSTER_ROWS,
+  ...LARGE_CLUSTER_ROWS,
   ...EVENT_LOOP_ROWS,
   ...START_ROWS,
   ...IDLE_ROWS,

@@ -15,6 +15,7 @@ import type { Rota } from '../load/rota.js';
 import { type BackgroundJob, runJob, startBackgroundJob } from '../load/run-job.js';
 import type { Measures } from '../measures.js';
 import { BenchServer, type ServerOptions } from '../server.js';
+import { startTlsCluster } from '../tls-cluster.js';
 
 /** Where a row stands on a curve of its kind. */
 export interface CurvePoint {
@@ -70,10 +71,13 @@ export class RowBench {
   token: string | undefined;
   /** What the last load saw of the server's threads, for profiles. */
   lastResult: JobResult | undefined;
+  /** The loads of a row that has a profile for each, in their order. */
+  readonly phases: { title: string; result: JobResult }[] = [];
   private readonly serverOptions: ServerOptions;
   readonly profile: boolean;
   private running: BenchServer | undefined;
   private runningCluster: BenchCluster | undefined;
+  private tlsMembers: BenchServer[] = [];
   private clusterTarget: LoadTarget | undefined;
 
   constructor(
@@ -110,6 +114,14 @@ export class RowBench {
     return this.runningCluster;
   }
 
+  /** The same under mutual TLS; the first member is the row's server. */
+  async startTlsCluster(): Promise<BenchServer[]> {
+    if (this.profile) throw new Error('the profiler looks at a lone server only');
+    this.tlsMembers = await startTlsCluster(this.contender, this.serverOptions);
+    this.running = this.tlsMembers[0];
+    return this.tlsMembers;
+  }
+
   /** Sends all load from now on to this member of the row's cluster. */
   aimAt(member: ClusterMember): void {
     this.clusterTarget = this.runningCluster?.target(member);
@@ -123,6 +135,13 @@ export class RowBench {
   /** Runs a measured load in a process of its own; the profiler looks at it unless told not to. */
   load(job: WithoutServer<PlainJob>, profile = this.profile): Promise<JobResult> {
     return this.runLoad(job, profile);
+  }
+
+  /** Runs one of several measured loads, each with a profile of its own. */
+  async phase(title: string, job: WithoutServer<PlainJob>): Promise<JobResult> {
+    const result = await this.load(job);
+    this.phases.push({ title, result });
+    return result;
   }
 
   /** Puts data into the store, every key once or as often as `puts` says; never profiled. */
@@ -146,11 +165,14 @@ export class RowBench {
   }
 
   async remove(): Promise<void> {
+    // A leader that stops in order would wait for a successor.
+    await Promise.all(this.tlsMembers.map((member) => member.kill()));
+    for (const member of this.tlsMembers) await member.remove();
     await this.running?.remove();
     await this.runningCluster?.remove();
   }
 
-  private targetOfJobs(): Omit<JobBase, 'profile'> {
+  targetOfJobs(): Omit<JobBase, 'profile'> {
     const { clientPort, pid, otherPids } = this.clusterTarget ?? portAndPid(this.server);
     const tls = this.running?.tls;
     return {

@@ -1,0 +1,28 @@
+import assert from 'node:assert/strict';
+import test from 'node:test';
+import { readCommandLine } from '../../bench/command-line.js';
+import { runOnce } from '../../bench/compare.js';
+import { kvorumContender } from '../../bench/contenders.js';
+import type { MeasureName } from '../../bench/measures.js';
+import { requireOpenssl } from '../support/certificates.js';
+
+const WANTED: Record<string, MeasureName[]> = {
+  'small-cluster': ['anonymousMegabytes', 'cpuSecondsPer1000', 'p99Us'],
+  'large-cluster': [
+    'streamSeconds',
+    'snapshotSeconds',
+    'wholeListAnonymousMegabytes',
+    'coldListSeconds',
+  ],
+  'large-cluster-15000': ['smallPagesSeconds', 'largePagesSeconds'],
+};
+const options = readCommandLine(['--quick', ...Object.keys(WANTED)]);
+const skip = process.platform !== 'linux' && 'the bench needs Linux';
+
+for (const row of options.rows) {
+  test(`a quick run of ${row.name} gives its measures`, { skip }, async (context) => {
+    if (!requireOpenssl(context)) return;
+    const measures = await runOnce(row, kvorumContender(), options);
+    for (const name of WANTED[row.name] ?? []) assert.ok((measures[name] ?? 0) > 0, name);
+  });
+}
