@@ -67,6 +67,7 @@ function build(sources) {
   run(join(dirname(compiler), 'bin', 'tsc'), '-p', PROJECT);
   writeCommit();
   run('scripts/remove-stale-output.mjs');
+  run('scripts/copy-crc-library.mjs');
   run('scripts/bundle-programs.mjs');
   run('scripts/bundle-page.mjs');
   writeFileSync(STAMP, `${sources} ${digestOfOutput()}`);

@@ -1,7 +1,19 @@
 /**
  * CRC-32C (Castagnoli), reflected polynomial 0x82F63B78, used like Go's crc32.Update: pass the checksum so
- * far, and get the one that includes `bytes`.
+ * far, and get the one that includes `bytes`. Long inputs go to the processor's instruction, through
+ * `@node-rs/crc32`. Tables serve short ones, and all where that library does not load.
  */
+import { createRequire } from 'node:module';
+
+/** See scripts/copy-crc-library.mjs. */
+const LIBRARY_PATH = '../../programs/crc32/index.cjs';
+/** A call of the library takes 500 ns and 0.3 ns a byte, the tables 1 ns a byte: they meet near 800 bytes. */
+export const MIN_NATIVE_BYTES = 800;
+/**
+ * Loading the library takes 2.5 MB, and as long as the tables need for this many bytes (15 ms). So a thread
+ * loads it only after that much long input, and a short command or an idle member never does.
+ */
+export const LOAD_AFTER_BYTES = 16 << 20;
 const SLICES = 16;
 /** For fewer bytes, creating a DataView costs more than it saves. */
 const MIN_WORDWISE_BYTES = 64;
@@ -26,6 +38,24 @@ function buildTables(): Int32Array {
   return tables;
 }
 
+type NativeCrc = (bytes: Uint8Array, crc: number) => number;
+
+let native: NativeCrc | undefined;
+let untilLoadBytes = LOAD_AFTER_BYTES;
+
+function loadWhenDue(sizeBytes: number): NativeCrc | undefined {
+  if (untilLoadBytes <= 0) return undefined;
+  untilLoadBytes -= sizeBytes;
+  if (untilLoadBytes > 0) return undefined;
+  try {
+    const library: { crc32c: NativeCrc } = createRequire(import.meta.url)(LIBRARY_PATH);
+    return library.crc32c;
+  } catch {
+    // A package has the library's binary only for the platform on which it was built.
+    return undefined;
+  }
+}
+
 /** The view that {@link crc32c} reads through. */
 export function viewOf(bytes: Uint8Array): DataView {
   return new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
@@ -40,6 +70,24 @@ export function crc32c(
   crc = 0,
   start = 0,
   end = bytes.length,
+  knownView?: DataView,
+): number {
+  const sizeBytes = end - start;
+  if (sizeBytes >= MIN_NATIVE_BYTES) {
+    native ??= loadWhenDue(sizeBytes);
+    if (native !== undefined) {
+      return native(new Uint8Array(bytes.buffer, bytes.byteOffset + start, sizeBytes), crc);
+    }
+  }
+  return crc32cByTables(bytes, crc, start, end, knownView);
+}
+
+/** {@link crc32c} without the library. */
+export function crc32cByTables(
+  bytes: Uint8Array,
+  crc: number,
+  start: number,
+  end: number,
   knownView?: DataView,
 ): number {
   const table = TABLES;

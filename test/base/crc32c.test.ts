@@ -1,7 +1,18 @@
 import assert from 'node:assert/strict';
-import { describe, it } from 'node:test';
-import { crc32c } from '../../src/base/crc32c.js';
+import { cpSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { join } from 'node:path';
+import { describe, it, type TestContext } from 'node:test';
+import { pathToFileURL } from 'node:url';
+import {
+  crc32c,
+  crc32cByTables,
+  LOAD_AFTER_BYTES,
+  MIN_NATIVE_BYTES,
+} from '../../src/base/crc32c.js';
 import fc from '../support/fast-check.js';
+import { temporaryFolder } from '../support/folders.js';
+import { repositoryRoot } from '../support/repository.js';
 
 /** The definition, bit by bit. */
 function crc32cBitwise(bytes: Uint8Array, crc: number): number {
@@ -40,4 +51,51 @@ describe('crc32c', () => {
       assert.equal(crc32c(bytes.subarray(cut), first), crc32c(bytes));
     }
   });
+});
+
+describe('the library for CRC-32C', () => {
+  const LIBRARY = 'programs/crc32';
+
+  /** A fresh module, in a folder that has only these other parts of the build. */
+  async function install(context: TestContext, parts: string[]) {
+    const folder = temporaryFolder(context);
+    const path = join(folder, 'src/base/crc32c.mjs');
+    cpSync(join(repositoryRoot, 'dist/src/base/crc32c.js'), path);
+    for (const part of parts) {
+      cpSync(join(repositoryRoot, 'dist', part), join(folder, part), { recursive: true });
+    }
+    const copy: { crc32c: typeof crc32c } = await import(pathToFileURL(path).href);
+    return { folder, checksum: copy.crc32c };
+  }
+
+  it('gets long inputs only, and only after many of them', async (context) => {
+    const { folder, checksum } = await install(context, [LIBRARY]);
+    const library: { crc32c(): number } = createRequire(import.meta.url)(
+      join(folder, LIBRARY, 'index.cjs'),
+    );
+    const { mock } = context.mock.method(library, 'crc32c');
+    const callsAfter = (sizeBytes: number): number => {
+      checksum(Buffer.alloc(sizeBytes));
+      return mock.callCount();
+    };
+    const sizes = [LOAD_AFTER_BYTES - 1, MIN_NATIVE_BYTES, MIN_NATIVE_BYTES - 1, MIN_NATIVE_BYTES];
+    assert.deepEqual(sizes.map(callsAfter), [0, 1, 1, 2]);
+  });
+
+  const BUILDS = { present: [LIBRARY], 'without a binary': [`${LIBRARY}/index.cjs`], missing: [] };
+  for (const [state, parts] of Object.entries(BUILDS)) {
+    it(`changes no checksum when it is ${state}`, async (context) => {
+      const { checksum } = await install(context, parts);
+      checksum(Buffer.alloc(LOAD_AFTER_BYTES));
+      const pattern = fc.uint8Array({ minLength: 1 });
+      const crcs = fc.integer({ min: 0, max: 2 ** 32 - 1 });
+      fc.assert(
+        fc.property(pattern, fc.nat(20), fc.nat(40_000), crcs, (fill, start, sizeBytes, crc) => {
+          const end = start + sizeBytes;
+          const bytes = Buffer.alloc(end + 10, fill).subarray(3);
+          assert.equal(checksum(bytes, crc, start, end), crc32cByTables(bytes, crc, start, end));
+        }),
+      );
+    });
+  }
 });
