@@ -189,7 +189,8 @@ export class BaseWriter {
     };
     for await (const block of image.blocks()) {
       digest.update(block);
-      blocks.push(block);
+      // The next block may overwrite this one.
+      blocks.push(Buffer.from(block));
       waitingBytes += block.length;
       if (waitingBytes < WRITE_BYTES) continue;
       yield Buffer.concat(blocks, waitingBytes);

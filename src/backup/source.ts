@@ -8,6 +8,7 @@ export interface BaseImage {
   readonly revision: number;
   readonly unixMs: number;
   readonly sizeBytes: number;
+  /** Each is valid until the next one is requested. */
   blocks(): AsyncIterable<Buffer>;
   close(): Promise<void>;
 }

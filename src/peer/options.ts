@@ -100,7 +100,7 @@ export interface PeerTransportDependencies {
 export interface OutgoingSnapshot {
   /** A message of type snapshot, with its metadata. */
   readonly message: Message;
-  /** The database file. The pieces must be less than five seconds apart. */
+  /** The database file. The pieces must be less than five seconds apart; each may overwrite the one before. */
   readonly database: AsyncIterable<Uint8Array>;
   /** It is a store's own files, not a bbolt file. They go to a path that only a kvorum has. */
   readonly areFiles?: boolean;

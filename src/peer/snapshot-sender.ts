@@ -130,23 +130,21 @@ export class SnapshotSender {
     for await (const chunk of snapshot.database) {
       if (request.destroyed) throw new PeerRequestError('connection closed');
       counters.sentBytes += chunk.length;
-      if (!request.write(chunk)) await drained(request);
+      await write(request, chunk);
     }
   }
 }
 
-/** Waits until more can be written. */
-function drained(request: ClientRequest): Promise<void> {
+/** Resolves when the socket has taken the chunk, whose buffer may then be used again. */
+function write(request: ClientRequest, chunk: Uint8Array): Promise<void> {
   return new Promise((resolve, reject) => {
-    const onDrain = () => {
+    const onClose = (): void => reject(new PeerRequestError('connection closed'));
+    request.once('close', onClose);
+    request.write(chunk, (error) => {
+      // The request reports its error itself, and then closes.
+      if (error) return;
       request.off('close', onClose);
       resolve();
-    };
-    const onClose = () => {
-      request.off('drain', onDrain);
-      reject(new PeerRequestError('connection closed'));
-    };
-    request.once('drain', onDrain);
-    request.once('close', onClose);
+    });
   });
 }

@@ -1,7 +1,8 @@
 import { dirname } from 'node:path';
 import { type Disk, type DiskFile, promised } from './disk.js';
+import { withRoom } from './with-room.js';
 
-/** Small blocks are combined to this size. Only one such buffer is in memory at a time. */
+/** Small blocks are combined to this size, in one reused buffer. */
 const WRITE_BYTES = 1 << 20;
 /**
  * The file is synced after this many bytes. Syncing more at once would block other writers on the same disk.
@@ -10,6 +11,7 @@ const SYNC_BYTES = 8 << 20;
 
 /**
  * Writes blocks to a file, one after the other from its start. The data is durable when the promise resolves.
+ * A block is not used any more when the next one is requested.
  */
 export async function writeBlocks(
   file: DiskFile,
@@ -18,19 +20,17 @@ export async function writeBlocks(
 ): Promise<void> {
   let position = 0;
   let syncedBytes = 0;
-  let blocks: Buffer[] = [];
+  let buffer: Buffer = Buffer.alloc(0);
   let waitingBytes = 0;
   const flush = async (): Promise<void> => {
-    const bytes = Buffer.concat(blocks, waitingBytes);
-    await promised((done) => file.write(bytes, bytes.length, position, done));
-    position += bytes.length;
-    blocks = [];
+    await promised((done) => file.write(buffer, waitingBytes, position, done));
+    position += waitingBytes;
     waitingBytes = 0;
     onProgress?.(position);
   };
   for await (const block of content) {
-    blocks.push(block);
-    waitingBytes += block.length;
+    buffer = withRoom(buffer, waitingBytes + block.length, waitingBytes);
+    waitingBytes += block.copy(buffer, waitingBytes);
     if (waitingBytes < WRITE_BYTES) continue;
     await flush();
     if (position - syncedBytes < SYNC_BYTES) continue;

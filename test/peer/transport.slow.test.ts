@@ -313,6 +313,18 @@ describe('snapshots', DEFAULTS, () => {
     assert.equal(b.received[0]?.snapshot?.metadata.index, 42);
   });
 
+  test('may come in pieces that share one buffer', async (t) => {
+    const { a, b } = await pair(t);
+    const expected = [10, 20, 4 << 20, 30, 4 << 20].map((size, at) => Buffer.alloc(size, at + 1));
+    async function* overwriting(): AsyncGenerator<Buffer> {
+      const buffer = Buffer.alloc(4 << 20);
+      for (const piece of expected) yield buffer.subarray(0, piece.copy(buffer));
+    }
+    a.transport.sendSnapshot(outgoing(overwriting()));
+    await until(() => a.snapshotReports.length > 0);
+    assert.ok(b.databases[0]?.equals(Buffer.concat(expected)));
+  });
+
   test('are waited for while their receiver stores them, however long that takes', async (t) => {
     const { a, b } = await pair(t, { snapshotCheckIntervalMs: 50, snapshotIdleTimeoutMs: 1500 });
     b.storingMs = 3500;

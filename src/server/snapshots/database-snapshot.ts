@@ -90,7 +90,7 @@ export class DatabaseSnapshot {
     return membershipOf(this.#state);
   }
 
-  /** The content of the file in blocks of 32 KiB. It can be read several times. */
+  /** The content of the file in blocks of 32 KiB, each valid until the next. It can be read several times. */
   blocks(): AsyncGenerator<Buffer> {
     return writeBoltFile(this.#buckets, this.#layout);
   }

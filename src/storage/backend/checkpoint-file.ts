@@ -143,7 +143,7 @@ export class CheckpointFile {
     const file = await this.#disk.open(this.#path, 'read').catch(() => undefined);
     if (file === undefined) return undefined;
     const sizeBytes = await file.sizeBytes().catch(() => 0);
-    const content = (): AsyncIterable<Buffer> => contentOf(file, sizeBytes);
+    const content = (buffer: Buffer): AsyncIterable<Buffer> => contentOf(file, sizeBytes, buffer);
     return { name: CHECKPOINT_NAME, sizeBytes, content, close: () => file.close() };
   }
 

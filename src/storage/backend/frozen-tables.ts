@@ -62,7 +62,7 @@ export class FrozenTables implements FrozenFiles {
     const tables = this.#manifest.levels.flat().map((table) => ({
       name: tableName(table),
       sizeBytes: table.sizeBytes,
-      content: () => this.#contentOf(tableName(table), table.sizeBytes),
+      content: (buffer: Buffer) => this.#contentOf(tableName(table), table.sizeBytes, buffer),
     }));
     return [
       ...tables,
@@ -70,11 +70,11 @@ export class FrozenTables implements FrozenFiles {
     ];
   }
 
-  async *#contentOf(name: string, sizeBytes: number): AsyncGenerator<Buffer> {
+  async *#contentOf(name: string, sizeBytes: number, buffer: Buffer): AsyncGenerator<Buffer> {
     this.#assertOpen();
     const file = await this.#tables.disk.open(join(this.#tables.path, name), 'read');
     try {
-      yield* contentOf(file, sizeBytes);
+      yield* contentOf(file, sizeBytes, buffer);
     } finally {
       await file.close();
     }

@@ -1,4 +1,5 @@
 /** The receivers of finished pages: one counts them, the other writes their bytes. */
+import { withRoom } from '../with-room.js';
 import {
   ELEMENT_BYTES,
   PAGE_HEADER_BYTES,
@@ -40,19 +41,14 @@ export class PageCounter implements PageSink {
 /** Eight pages, the content of one message of Maintenance.Snapshot. */
 export const BLOCK_BYTES = 8 * PAGE_SIZE_BYTES;
 
-/** Groups of consecutive pages up to this size are assembled in the same reused buffer. */
-const MAX_KEPT_RUN_BYTES = 256 << 10;
-
 /** Writes pages to blocks of {@link BLOCK_BYTES}; the last block may be shorter. */
 export class PageWriter implements PageSink {
   readonly needsData = true;
   /** The number of the next page. */
   pageCount = 0;
-  #block = Buffer.alloc(BLOCK_BYTES);
+  /** Begins with the pages that were not taken yet. */
+  #pages: Buffer = Buffer.alloc(0);
   #usedBytes = 0;
-  /** The buffer in which consecutive pages are assembled. */
-  #run = Buffer.alloc(0);
-  #full: Buffer[] = [];
 
   leaf({ kind, count, lengths, data, sizeBytes }: LeafContent): number {
     return this.#write(PageKind.leaf, count, sizeBytes, (target, start) => {
@@ -96,23 +92,27 @@ export class PageWriter implements PageSink {
 
   /** Writes a meta page; `fill` writes the content after the header. */
   meta(fill: (target: Buffer, offset: number) => void): number {
-    return this.#write(PageKind.meta, 0, PAGE_SIZE_BYTES, (target, start) => {
+    return this.#write(PageKind.meta, 0, PAGE_HEADER_BYTES, (target, start) => {
       fill(target, start + PAGE_HEADER_BYTES);
     });
   }
 
-  /** The blocks that were completed since the last call. */
-  takeFull(): Buffer[] {
-    const full = this.#full;
-    this.#full = [];
-    return full;
+  /** The blocks that were completed since the last call. The end of the iteration overwrites them. */
+  *takeFull(): Generator<Buffer> {
+    let start = 0;
+    for (; start + BLOCK_BYTES <= this.#usedBytes; start += BLOCK_BYTES) {
+      yield this.#pages.subarray(start, start + BLOCK_BYTES);
+    }
+    this.#pages.copyWithin(0, start, this.#usedBytes);
+    this.#usedBytes -= start;
   }
 
   /** The last block, which may be empty. Call it when everything is written. */
   rest(): Buffer {
-    return this.#block.subarray(0, this.#usedBytes);
+    return this.#pages.subarray(0, this.#usedBytes);
   }
 
+  /** `fill` must write every byte from the header up to `sizeBytes`; it finds zeros after them. */
   #write(
     kind: number,
     count: number,
@@ -122,41 +122,12 @@ export class PageWriter implements PageSink {
     const id = this.pageCount;
     const pages = pagesFor(sizeBytes);
     this.pageCount += pages;
-    const header = { id, kind, count, overflow: pages - 1 };
-    if (pages === 1) {
-      // Blocks consist of complete pages, so there is always room for one.
-      writePageHeader(this.#block, this.#usedBytes, header);
-      fill(this.#block, this.#usedBytes);
-      this.#advance(PAGE_SIZE_BYTES);
-    } else {
-      const run = this.#zeroFilledRun(pages * PAGE_SIZE_BYTES, sizeBytes);
-      writePageHeader(run, 0, header);
-      fill(run, 0);
-      this.#append(run);
-    }
+    const start = this.#usedBytes;
+    this.#usedBytes += pages * PAGE_SIZE_BYTES;
+    this.#pages = withRoom(this.#pages, this.#usedBytes, start);
+    this.#pages.fill(0, start + sizeBytes, this.#usedBytes);
+    writePageHeader(this.#pages, start, { id, kind, count, overflow: pages - 1 });
+    fill(this.#pages, start);
     return id;
-  }
-
-  /** A buffer for consecutive pages, with zeros after the content. Valid until the next call. */
-  #zeroFilledRun(runBytes: number, contentBytes: number): Buffer {
-    if (runBytes > MAX_KEPT_RUN_BYTES) return Buffer.alloc(runBytes);
-    if (runBytes > this.#run.length) this.#run = Buffer.alloc(runBytes);
-    return this.#run.subarray(0, runBytes).fill(0, contentBytes);
-  }
-
-  #append(bytes: Buffer): void {
-    for (let offset = 0; offset < bytes.length; ) {
-      const copied = bytes.copy(this.#block, this.#usedBytes, offset);
-      offset += copied;
-      this.#advance(copied);
-    }
-  }
-
-  #advance(sizeBytes: number): void {
-    this.#usedBytes += sizeBytes;
-    if (this.#usedBytes < BLOCK_BYTES) return;
-    this.#full.push(this.#block);
-    this.#block = Buffer.alloc(BLOCK_BYTES);
-    this.#usedBytes = 0;
   }
 }

@@ -3,6 +3,7 @@
  * full, and a branch page is written after the last child for which it has room. Only one unfinished
  * page per level is kept in memory, however large the tree is.
  */
+import { withRoom } from '../with-room.js';
 import { BoltWriteError } from './errors.js';
 import {
   ELEMENT_BYTES,
@@ -63,7 +64,7 @@ export class TreePacker {
   // The leaf that is being filled.
   #firstKey: Buffer = EMPTY_KEY;
   #lengths: number[] = [];
-  #data = Buffer.allocUnsafeSlow(DATA_BYTES);
+  #data: Buffer = Buffer.allocUnsafeSlow(DATA_BYTES);
   #dataBytes = 0;
   #sizeBytes = PAGE_HEADER_BYTES;
   #lastKey = Buffer.alloc(0);
@@ -127,15 +128,9 @@ export class TreePacker {
   #copy(key: Buffer, source: Buffer, start: number, end: number): void {
     const at = this.#dataBytes;
     this.#dataBytes = at + key.length + (end - start);
-    if (this.#dataBytes > this.#data.length) this.#growData(at);
+    this.#data = withRoom(this.#data, this.#dataBytes, at);
     this.#data.set(key, at);
     source.copy(this.#data, at + key.length, start, end);
-  }
-
-  #growData(usedBytes: number): void {
-    const larger = Buffer.allocUnsafeSlow(this.#dataBytes * 2);
-    this.#data.copy(larger, 0, 0, usedBytes);
-    this.#data = larger;
   }
 
   #close(): void {

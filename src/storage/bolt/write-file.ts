@@ -70,7 +70,7 @@ export async function measureBoltFile(
 }
 
 /**
- * Yields the file in blocks of 32 KiB (the last may be shorter), each in its own buffer. The buckets must
+ * Yields the file in blocks of 32 KiB (the last may be shorter), each valid until the next. The buckets must
  * have the same content as when `layout` was computed. Keeps only a batch of pairs, its blocks, and one page
  * per level of the tree in memory.
  */

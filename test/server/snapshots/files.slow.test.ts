@@ -42,7 +42,7 @@ async function sendStore(context: TestContext) {
   backend.closeEntry(ENTRIES + 1, 1);
   await backend.defragment();
   const blocks: Buffer[] = [];
-  for await (const block of snapshot.blocks()) blocks.push(block);
+  for await (const block of snapshot.blocks()) blocks.push(Buffer.from(block));
   await snapshot.close();
   return { bytes: Buffer.concat(blocks), expected };
 }

@@ -130,7 +130,7 @@ export async function fileOf(content: Content): Promise<Buffer> {
   const buckets = bucketsOf(content);
   const blocks: Buffer[] = [];
   const layout = await measureBoltFile(buckets);
-  for await (const block of writeBoltFile(buckets, layout)) blocks.push(block);
+  for await (const block of writeBoltFile(buckets, layout)) blocks.push(Buffer.from(block));
   return Buffer.concat(blocks);
 }
 

@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import type { Disk } from '../../disk.js';
+import { withRoom } from '../../with-room.js';
 import { compareKeys, userKeyLength } from './internal-key.js';
 import type { TableFile } from './manifest.js';
 import { BlockEntries } from './table-block.js';
@@ -107,9 +108,7 @@ export class TableCursor {
   #readAhead(): void {
     const piece = this.#table?.pieces[this.#nextPiece++];
     if (this.#table === undefined || piece === undefined) return;
-    if (this.#spareChunk.length < piece.sizeBytes) {
-      this.#spareChunk = Buffer.allocUnsafeSlow(piece.sizeBytes);
-    }
+    this.#spareChunk = withRoom(this.#spareChunk, piece.sizeBytes);
     const reading = this.#table.read(piece, this.#spareChunk).then(() => piece);
     // Prevent an unhandled rejection: the promise is awaited only when the current piece is finished.
     reading.catch(() => {});
