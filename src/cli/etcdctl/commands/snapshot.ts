@@ -1,5 +1,6 @@
 import { type FileHandle, open, rename, rm } from 'node:fs/promises';
 import { asError } from '../../../base/errors.js';
+import { withRoom } from '../../../storage/with-room.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
 import { ProgressBar } from '../../framework/progress-bar.js';
 import type { Command, CommandGroup, Invocation } from '../command.js';
@@ -10,6 +11,8 @@ import type { Session } from '../session.js';
 /** The size of the SHA-256 after the pages. The pages' size is a multiple of SECTOR_BYTES. */
 const DIGEST_BYTES = 32;
 const SECTOR_BYTES = 512;
+/** A message has 32 KiB, and each write is a pass through the thread pool. */
+const WRITE_BYTES = 1 << 20;
 
 const failed = (message: string): CommandError => new CommandError(EXIT.interrupted, message);
 
@@ -29,9 +32,17 @@ async function receive(session: Session, file: FileHandle): Promise<string> {
   const progress = new ProgressBar(session.terminal, 'Saving the snapshot');
   let sizeBytes = 0;
   let version = '';
+  let buffer: Buffer = Buffer.alloc(0);
+  let waitingBytes = 0;
   try {
     for await (const message of connection.serverStream(SNAPSHOT, {}, timeoutMs)) {
-      await file.writeFile(message.blob);
+      buffer = withRoom(buffer, waitingBytes + message.blob.length, waitingBytes);
+      buffer.set(message.blob, waitingBytes);
+      waitingBytes += message.blob.length;
+      if (waitingBytes >= WRITE_BYTES) {
+        await file.writeFile(buffer.subarray(0, waitingBytes));
+        waitingBytes = 0;
+      }
       sizeBytes += message.blob.length;
       version = message.version;
       progress.show(sizeBytes, sizeBytes + Number(message.remainingBytes));
@@ -42,6 +53,7 @@ async function receive(session: Session, file: FileHandle): Promise<string> {
   if (sizeBytes % SECTOR_BYTES !== DIGEST_BYTES) {
     throw failed(`sha256 checksum not found [bytes: ${sizeBytes}]`);
   }
+  await file.writeFile(buffer.subarray(0, waitingBytes));
   await file.sync();
   return version;
 }
