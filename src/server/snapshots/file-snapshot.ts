@@ -113,7 +113,7 @@ export async function stageFiles(
   { disk, clock, logger }: ConvertDependencies,
 ): Promise<void> {
   await disk.makeDirectory(folder);
-  await unpackFiles(stream, folder, disk);
+  await unpackFiles(stream, folder, { disk, clock });
   await disk.syncDirectory(folder);
   const backend = await Backend.open({ path: folder }, { clock, logger, disk });
   try {

@@ -28,6 +28,7 @@ export {
   checkTables,
   forgetStarts,
   verifyTable,
+  verifyTableBytes,
 } from './table-check.js';
 export { tableName } from './table-cursor.js';
 export { NewestRecords, type RecordVisitor, visitTables } from './table-scan.js';

@@ -12,7 +12,7 @@ import { isDeletion, userKeyLength } from './internal-key.js';
 import { ManifestReader, type TableFile, type TableSource } from './manifest.js';
 import type { BlockEntries } from './table-block.js';
 import { tableName } from './table-cursor.js';
-import { verifyBlocks } from './table-file.js';
+import { bytesOfFile, type TableBytes, verifyBlocks } from './table-file.js';
 
 /** A message names this many keys, each with at most so many bytes. */
 const MAX_NAMED_KEYS = 10;
@@ -30,10 +30,10 @@ export interface CheckProgress {
  * Verifies each block of a table, and each record of the key bucket in it.
  * @throws BackendCorruptError, which names the keys of damaged records
  */
-export async function verifyTable(disk: Disk, path: string): Promise<void> {
+export async function verifyTableBytes(table: TableBytes, path: string): Promise<void> {
   const checksums = new RecordChecksums();
   const names = new Set<string>();
-  const problem = await verifyBlocks(disk, path, (entry) => {
+  const problem = await verifyBlocks(table, (entry) => {
     const { key, keyLength, source, valueStart, valueEnd } = entry;
     if (key[0] !== BUCKET_PREFIXES.key || isDeletion(key, keyLength)) return;
     if (!hasChecksum(source, valueStart, valueEnd)) return;
@@ -46,6 +46,16 @@ export async function verifyTable(disk: Disk, path: string): Promise<void> {
   throw new BackendCorruptError(
     `backend: ${path} is damaged: ${problem ?? 'a record with a wrong checksum'}${keys}`,
   );
+}
+
+/** {@link verifyTableBytes} for a file. */
+export async function verifyTable(disk: Disk, path: string): Promise<void> {
+  const file = await disk.open(path, 'read');
+  try {
+    await verifyTableBytes(await bytesOfFile(file), path);
+  } finally {
+    await file.close();
+  }
 }
 
 /** The key in a damaged record, where most of the bytes are the value's. */
