@@ -2,8 +2,8 @@ import { type Backend, BUCKET_NAMES, type FrozenState } from '../../storage/back
 import {
   type BoltLayout,
   type BoltRecords,
+  BoltWriteError,
   measureBoltFile,
-  type PairVisitor,
   writeBoltFile,
 } from '../../storage/bolt/index.js';
 import { type DatabaseMembership, membershipOf } from './frozen-membership.js';
@@ -23,20 +23,13 @@ import { type DatabaseMembership, membershipOf } from './frozen-membership.js';
  */
 export class DatabaseSnapshot {
   readonly #state: FrozenState;
-  readonly #buckets: readonly BoltRecords[];
   readonly #layout: BoltLayout;
   /** Called once when the snapshot is closed. */
   #ended: (() => void) | undefined;
 
-  private constructor(
-    state: FrozenState,
-    buckets: readonly BoltRecords[],
-    layout: BoltLayout,
-    ended: (() => void) | undefined,
-  ) {
+  private constructor(state: FrozenState, layout: BoltLayout, ended: (() => void) | undefined) {
     this.#ended = ended;
     this.#state = state;
-    this.#buckets = buckets;
     this.#layout = layout;
   }
 
@@ -59,11 +52,15 @@ export class DatabaseSnapshot {
     }: { readonly signal?: AbortSignal | undefined; readonly ended?: () => void } = {},
   ): Promise<DatabaseSnapshot> {
     try {
-      const buckets = BUCKET_NAMES.map((name) => ({
-        name,
-        visit: (visit: PairVisitor) => state.visit(name, visit),
-      }));
-      return new DatabaseSnapshot(state, buckets, await measureBoltFile(buckets, signal), ended);
+      // The reading for `blocks` verifies what is sent, so this one need not.
+      const layout = await measureBoltFile(bucketsOf(state, true), signal).catch(
+        (error: unknown) => {
+          if (!(error instanceof BoltWriteError)) throw error;
+          // A key out of order is damage, which only a reading with checksums reports as such.
+          return measureBoltFile(bucketsOf(state), signal);
+        },
+      );
+      return new DatabaseSnapshot(state, layout, ended);
     } catch (error) {
       await state.close();
       throw error;
@@ -90,9 +87,12 @@ export class DatabaseSnapshot {
     return membershipOf(this.#state);
   }
 
-  /** The content of the file in blocks of 32 KiB, each valid until the next. It can be read several times. */
+  /**
+   * The content of the file in blocks of 32 KiB, each valid until the next. It can be read several times.
+   * @throws BackendCorruptError in place of a block with damaged data
+   */
   blocks(): AsyncGenerator<Buffer> {
-    return writeBoltFile(this.#buckets, this.#layout);
+    return writeBoltFile(bucketsOf(this.#state), this.#layout);
   }
 
   /** Idempotent. */
@@ -101,4 +101,11 @@ export class DatabaseSnapshot {
     this.#ended = undefined;
     return this.#state.close();
   }
+}
+
+function bucketsOf(state: FrozenState, needsOnlySizes = false): BoltRecords[] {
+  return BUCKET_NAMES.map((name) => ({
+    name,
+    visit: (visit) => state.visit(name, visit, needsOnlySizes),
+  }));
 }

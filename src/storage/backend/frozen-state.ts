@@ -10,9 +10,10 @@ export interface FrozenState extends SnapshotPosition {
   /**
    * Passes the records of a bucket to `visit` in ascending order, some of them in each step of the iteration.
    * The iteration may be ended early. Throws BackendCorruptError for a damaged table, BackendReplacedError or
-   * BackendClosedError if the store no longer exists.
+   * BackendClosedError if the store no longer exists. With `needsOnlySizes` it may skip checksums, and
+   * pass on damaged keys and values.
    */
-  visit(bucket: BucketName, visit: RecordVisitor): AsyncGenerator<void>;
+  visit(bucket: BucketName, visit: RecordVisitor, needsOnlySizes?: boolean): AsyncGenerator<void>;
   /** The files of a store with exactly this state, if it has such. They can be read until it is closed. */
   readonly files?: readonly StoreFile[];
   /** Idempotent. Iterations that are still running must not continue. */

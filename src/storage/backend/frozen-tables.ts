@@ -110,7 +110,12 @@ export class FrozenTables implements FrozenFiles {
   }
 
   /** Each step processes a quarter of a megabyte of records. */
-  async *visit(bucket: BucketName, visit: RecordVisitor): AsyncGenerator<void> {
+  async *visit(
+    bucket: BucketName,
+    visit: RecordVisitor,
+    needsOnlySizes = false,
+  ): AsyncGenerator<void> {
+    const tables = { ...this.#tables, skipsChecksums: needsOnlySizes };
     const { gte, lt } = prefixedRange(bucket);
     const finder = new DeadRangeFinder();
     const visitLiving: RecordVisitor = (key, source, start, end) => {
@@ -124,7 +129,7 @@ export class FrozenTables implements FrozenFiles {
     try {
       for (const part of livingParts({ from: gte, below: lt }, known ?? [])) {
         const records = new NewestRecords(visitLiving);
-        for await (const _ of walkTables(this.#tables, part, records)) {
+        for await (const _ of walkTables(tables, part, records)) {
           finder.step(records.position);
           yield;
         }

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { systemClock } from '../../../src/base/clock.js';
 import { silentLogger } from '../../../src/base/logger.js';
+import { DatabaseSnapshot } from '../../../src/server/snapshots/index.js';
 import { BUCKET_PREFIXES } from '../../../src/storage/backend/buckets.js';
 import { FORMAT_KEY } from '../../../src/storage/backend/format.js';
 import {
@@ -64,6 +65,7 @@ const READS: Record<string, (backend: Backend) => unknown> = {
   'a scan': (backend) => drain(backend.scan('key')),
   'the reading of a start': (backend) => backend.visitAll('key', () => {}),
   'a snapshot': async (backend) => recordsOf(await backend.freeze(), 'key'),
+  'a bbolt file': async (backend) => drain((await DatabaseSnapshot.open(backend)).blocks()),
   'a check of the tables': (backend) => drain(backend.checkTables()),
 };
 
@@ -93,7 +95,12 @@ test('a changed marker or checksum, and a value under another key, are found', a
 
 test('a vanished record is found by whatever reads all', async (context) => {
   const count = (backend: Backend) => backend.checkComplete();
-  for (const read of [READS['the reading of a start'], READS['a snapshot'], count]) {
+  for (const read of [
+    READS['the reading of a start'],
+    READS['a snapshot'],
+    READS['a bbolt file'],
+    count,
+  ]) {
     await assertFinds(
       await changedStore(context, (store) => store.del(SECOND)),
       read ?? assert.fail(),

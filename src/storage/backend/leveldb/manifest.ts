@@ -47,6 +47,8 @@ export interface Manifest {
 
 /** Tables that can be read. */
 export interface TableSource {
+  /** A walk does not verify the blocks with entries. */
+  readonly skipsChecksums?: boolean;
   readonly disk: Disk;
   /** The folder of the tables. */
   readonly path: string;

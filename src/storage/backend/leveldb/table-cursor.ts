@@ -1,8 +1,7 @@
 import { join } from 'node:path';
-import type { Disk } from '../../disk.js';
 import { withRoom } from '../../with-room.js';
 import { compareKeys, userKeyLength } from './internal-key.js';
-import type { TableFile } from './manifest.js';
+import type { TableFile, TableSource } from './manifest.js';
 import { BlockEntries } from './table-block.js';
 import { checkBlock, type KeyBounds, OpenTable, type Piece } from './table-file.js';
 
@@ -13,8 +12,7 @@ import { checkBlock, type KeyBounds, OpenTable, type Piece } from './table-file.
 export class TableCursor {
   /** The current entry. Its source buffer is overwritten by a later {@link fill}. */
   readonly entries = new BlockEntries();
-  readonly #disk: Disk;
-  readonly #path: string;
+  readonly #source: TableSource;
   readonly #bounds: KeyBounds;
   /** Tables that are not open yet, in reverse order. */
   readonly #tables: TableFile[];
@@ -28,10 +26,8 @@ export class TableCursor {
   #reading: Promise<Piece> | undefined;
   #isInside = false;
 
-  /** `path` is the folder with the tables. */
-  constructor(disk: Disk, path: string, tables: readonly TableFile[], bounds: KeyBounds) {
-    this.#disk = disk;
-    this.#path = path;
+  constructor(source: TableSource, tables: readonly TableFile[], bounds: KeyBounds) {
+    this.#source = source;
     this.#tables = [...tables].reverse();
     this.#bounds = bounds;
   }
@@ -44,7 +40,7 @@ export class TableCursor {
       if (this.#nextBlock >= this.#blocks.length) return false;
       const start = this.#blocks[this.#nextBlock++] as number;
       const end = this.#blocks[this.#nextBlock++] as number;
-      checkBlock(this.#chunk, start, end);
+      if (this.#source.skipsChecksums !== true) checkBlock(this.#chunk, start, end);
       this.entries.enter(this.#chunk, start, end);
     }
     return true;
@@ -100,7 +96,8 @@ export class TableCursor {
     this.#table = undefined;
     const next = this.#tables.pop();
     if (next === undefined) return false;
-    this.#table = await OpenTable.open(this.#disk, join(this.#path, tableName(next)), this.#bounds);
+    const { disk, path } = this.#source;
+    this.#table = await OpenTable.open(disk, join(path, tableName(next)), this.#bounds);
     this.#nextPiece = 0;
     return true;
   }

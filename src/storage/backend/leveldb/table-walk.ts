@@ -58,10 +58,9 @@ async function* mergeTables(
   bounds: KeyBounds,
   sink: EntrySink,
 ): AsyncGenerator<void> {
-  const { disk, path } = source;
   const files = await source.read();
   const cursors = sources(files?.levels ?? [], bounds).map(
-    (tables) => new TableCursor(disk, path, tables, bounds),
+    (tables) => new TableCursor(source, tables, bounds),
   );
   try {
     const open: TableCursor[] = [];
