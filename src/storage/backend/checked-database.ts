@@ -237,12 +237,14 @@ export class CheckedDatabase implements Database {
     prefix: number,
     count: number,
     visit: RecordVisitor,
+    skipsChecksums = false,
   ): { visit: RecordVisitor; end(): void } {
     let missing = prefix === KEY_PREFIX ? count : 0;
     return {
       visit: (key, source, start, end) => {
         missing--;
-        visit(key, source, this.#valueStart(prefix, key, 0, source, start, end), end);
+        if (skipsChecksums) visit(key, source, Math.min(start + HEADER_BYTES, end), end);
+        else visit(key, source, this.#valueStart(prefix, key, 0, source, start, end), end);
       },
       end() {
         if (missing > 0) throw new RecordsMissingError(missing);
@@ -255,7 +257,8 @@ export class CheckedDatabase implements Database {
     const frozen = await this.#examining(this.#inner.freeze(position, mark));
     if (frozen === undefined) return undefined;
     const visit = frozen.visit.bind(frozen);
-    frozen.visit = (bucket, visitor) => this.#visitFrozen(visit, bucket, count, visitor);
+    frozen.visit = (bucket, visitor, needsOnlySizes = false) =>
+      this.#visitFrozen(visit, bucket, count, visitor, needsOnlySizes);
     return frozen;
   }
 
@@ -264,10 +267,13 @@ export class CheckedDatabase implements Database {
     bucket: BucketName,
     count: number,
     visitor: RecordVisitor,
+    needsOnlySizes: boolean,
   ): AsyncGenerator<void> {
-    const checked = this.#checked(BUCKET_PREFIXES[bucket], count, visitor);
+    // Later readings skip the ranges that this one finds empty. Only an exact count proves that they are.
+    const skipsChecksums = needsOnlySizes && bucket === 'key' && this.isCountExact;
+    const checked = this.#checked(BUCKET_PREFIXES[bucket], count, visitor, skipsChecksums);
     try {
-      yield* visit(bucket, checked.visit);
+      yield* visit(bucket, checked.visit, skipsChecksums);
       checked.end();
     } catch (error) {
       throw this.#examined(error);
