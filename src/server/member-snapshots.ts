@@ -15,7 +15,10 @@ export interface MemberSnapshotsDependencies {
   /** For a store that is being received, which needs its timers until it is closed. */
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly driver: Pick<RaftDriver, 'awaitsSnapshot' | 'reportedIndex' | 'resumeAppends'>;
+  readonly driver: Pick<
+    RaftDriver,
+    'awaitsSnapshot' | 'isAwaited' | 'reportedIndex' | 'resumeAppends'
+  >;
   readonly owner: SnapshotsOwner;
 }
 
@@ -75,6 +78,8 @@ export class MemberSnapshots {
         }),
         failed: (error) => owner.failed(error),
         reportedIndex: () => driver.reportedIndex,
+        // A backup fetches its entries only from time to time.
+        isAwaited: (index) => Boolean(options.backupUrl) || driver.isAwaited(index),
         lowestHeldIndex: () => this.holds.lowest,
         storeBytes: () => backend.liveBytes,
         etcdRollback,

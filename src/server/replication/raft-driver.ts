@@ -253,6 +253,12 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
     return this.#node.status().progress.get(id)?.match;
   }
 
+  /** Whether this member leads, and another one has not acknowledged the entry. */
+  isAwaited(index: number): boolean {
+    if (!this.#node.isLeader) return false;
+    return [...this.#node.status().progress.values()].some(({ match }) => match < index);
+  }
+
   /** Whether this member is the whole configuration, and needs nobody to elect it. */
   get isAlone(): boolean {
     const { id, configuration } = this.#node.status();

@@ -54,7 +54,7 @@ async function restartTruncator(
   const storage = new MemoryStorage();
   storage.append(entries);
   const held: { index?: number } = {};
-  const raft = { appliedIndex: Number.POSITIVE_INFINITY };
+  const raft = { appliedIndex: Number.POSITIVE_INFINITY, matchIndex: Number.POSITIVE_INFINITY };
   const truncator = new LogTruncator(
     { snapshotCount: 100, catchupEntries: 50, maxWals: 5 },
     {
@@ -66,6 +66,7 @@ async function restartTruncator(
       ),
       membership: () => ({ members: [], removedIds: [] }),
       reportedIndex: () => raft.appliedIndex,
+      isAwaited: (index) => index > raft.matchIndex,
       lowestHeldIndex: () => held.index,
     },
     { truncatedIndex, appliedIndex },
@@ -73,6 +74,33 @@ async function restartTruncator(
   test.after(() => truncator.whenEnded());
   return { storage, truncator, held, raft, files: () => readdirSync(snapFolder) };
 }
+
+describe('applied entries', () => {
+  /** The fewest and most entries of 20 KB in memory, in the second half of a thousand. */
+  async function keptCounts(test: TestContext, lag: number): Promise<number[]> {
+    const { storage, truncator, raft } = await createTruncator(test, 1000, 1000);
+    const counts: number[] = [];
+    for (let index = 1; index <= 1000; index++) {
+      raft.matchIndex = index - lag;
+      truncator.entryApplied(index, 20_000);
+      truncator.truncateIfDue(index, conf(1n));
+      if (index > 500) counts.push(index + 1 - storage.firstIndex());
+    }
+    return [Math.min(...counts), Math.max(...counts)];
+  }
+
+  it('leave the memory soon when all followers have them', async (test) => {
+    assert.deepEqual(await keptCounts(test, 0), [1, 1]);
+  });
+
+  it('stay for a follower that lags a little', async (test) => {
+    assert.deepEqual(await keptCounts(test, 100), [100, 199]);
+  });
+
+  it('take 4 to 8 MiB for a follower that is gone', async (test) => {
+    assert.deepEqual(await keptCounts(test, 1000), [209, 417]);
+  });
+});
 
 describe('a cut of the log', () => {
   it('keeps what members that lag a little need', async (test) => {
