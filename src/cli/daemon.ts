@@ -20,7 +20,6 @@ import { verifyFounder } from '../discovery/own-urls.js';
 import { adviceFor } from './advice.js';
 import { openAuditLog } from './audit-file.js';
 import { traceHeaders } from './header-trace.js';
-import { limitHeapGrowth } from './heap.js';
 import {
   createLogger,
   type DaemonLogger,
@@ -28,6 +27,7 @@ import {
   INITIAL_LOGGING,
   reasonOfOpenFailure,
 } from './log.js';
+import { governMemory } from './memory/index.js';
 import { notifyReady } from './service-notify.js';
 import { writeMessage } from './standard-output.js';
 import type { UserReporter } from './user-reporter.js';
@@ -116,7 +116,7 @@ function logNotices(logger: DaemonLogger, notices: readonly Notice[]): void {
 
 async function serve(config: Config, log: DaemonLogger, reporter: UserReporter): Promise<void> {
   await checkDataDirectory(config, log);
-  limitHeapGrowth();
+  governMemory();
   traceHeaders(process.env, writeMessage);
   const audit = openAuditLog(config, log);
   const logger = audit === undefined ? log : closingBoth(log, audit);

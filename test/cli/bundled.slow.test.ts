@@ -17,6 +17,7 @@ const { compile } = createRequire(import.meta.url)(join(repositoryRoot, 'bin', '
 
 test('what was compiled when the program was built is taken', () => {
   assert.equal(compile('etcdctl').cachedDataRejected, false);
+  assert.equal(compile('kvorum').cachedDataRejected, false);
 });
 
 /** The programs in a folder of their own, for a test to do harm there. */

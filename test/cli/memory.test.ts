@@ -1,0 +1,89 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { tuneAllocator } from '../../src/cli/memory/allocator.js';
+import { growthPercent, MemoryGovernor } from '../../src/cli/memory/governor.js';
+import { ManualClock } from '../support/manual-clock.js';
+
+const MIB = 2 ** 20;
+
+test('a small heap may become three times as large before it is collected, a large one twice', () => {
+  const percents = [10, 28, 40, 56, 1000].map((size) => growthPercent(size * MIB));
+  assert.deepEqual(percents, [200, 200, 140, 100, 100]);
+});
+
+/** A governor whose start is over, with a heap that only notes what it is told. */
+function governed(availableBytes = 8192 * MIB) {
+  const clock = new ManualClock();
+  const sizes = { youngBytes: 4 * MIB, oldBytes: 15 * MIB, bufferBytes: 0, allocatedBytes: 0 };
+  const actions: string[] = [];
+  const heap = {
+    mayYoungGrow: false,
+    collected: (): void => {},
+    sizes: () => ({ ...sizes }),
+    observe(collected: () => void): void {
+      heap.collected = collected;
+    },
+    allowGrowth(mayYoungGrow: boolean): void {
+      heap.mayYoungGrow = mayYoungGrow;
+    },
+    collect: (shrinks: boolean) => void actions.push(shrinks ? 'shrink' : 'collect'),
+  };
+  let idleMs = 0;
+  clock.idleMs = () => idleMs;
+  const allocator = { malloc_trim: () => actions.push('trim') };
+  new MemoryGovernor(availableBytes, { clock, heap, allocator }).start();
+  const run = (seconds: number, { allocatedMib = 0, idleShare = 1 } = {}): string[] => {
+    for (let second = 0; second < seconds; second++) {
+      sizes.allocatedBytes += allocatedMib * MIB;
+      idleMs += 1000 * idleShare;
+      clock.advance(1000);
+    }
+    return actions.splice(0);
+  };
+  assert.deepEqual(run(10), ['shrink', 'trim']);
+  return { sizes, heap, run };
+}
+
+for (const load of [{ allocatedMib: 100 }, { idleShare: 0.01 }]) {
+  test(`heavy load gets room, and a moderate one gives it back: ${JSON.stringify(load)}`, () => {
+    const { heap, run } = governed();
+    assert.deepEqual(run(200, load), []);
+    assert.equal(heap.mayYoungGrow, true);
+    assert.deepEqual(run(10, { allocatedMib: 15, idleShare: 0.6 }), ['shrink', 'trim']);
+    assert.equal(heap.mayYoungGrow, false);
+  });
+}
+
+test('a burst does not wait for the next check', () => {
+  const { sizes, heap } = governed();
+  sizes.allocatedBytes += 100 * MIB;
+  heap.collected();
+  assert.equal(heap.mayYoungGrow, true);
+});
+
+test('buffers that survive a collection are looked at again, but not for ever', () => {
+  const { sizes, run } = governed();
+  sizes.bufferBytes = 500 * MIB;
+  assert.deepEqual(run(10), ['collect', 'trim', 'collect', 'trim']);
+  run(25);
+  assert.deepEqual(run(60), []);
+  assert.deepEqual(run(120), ['collect', 'trim']);
+});
+
+test('a small container limits the young generation and dead buffers under heavy load, too', () => {
+  const { sizes, heap, run } = governed(256 * MIB);
+  Object.assign(sizes, { youngBytes: 16 * MIB, bufferBytes: 30 * MIB });
+  assert.deepEqual(run(10, { allocatedMib: 100 }), ['trim', 'collect']);
+  assert.equal(heap.mayYoungGrow, false);
+});
+
+test("the user's settings of malloc win, each for itself", () => {
+  const parametersWith = (environment: Record<string, string>): number[] => {
+    const parameters: number[] = [];
+    tuneAllocator({ mallopt: (parameter) => parameters.push(parameter) }, environment);
+    return parameters;
+  };
+  assert.deepEqual(parametersWith({}), [-8, -3, -1]);
+  assert.deepEqual(parametersWith({ MALLOC_ARENA_MAX: '4' }), [-3, -1]);
+  assert.deepEqual(parametersWith({ GLIBC_TUNABLES: 'glibc.malloc.mmap_threshold=1' }), [-8, -1]);
+});
