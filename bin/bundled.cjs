@@ -52,8 +52,18 @@ exports.evaluate = (script) => {
   return module.exports;
 };
 
+/**
+ * Lists read the disk in all but four threads of Node's pool (src/storage/backend/batch-reads.ts). Its size is fixed
+ * at its first use, which a preloaded module may have made.
+ */
+const enlargeThreadPool = () => {
+  const options = [...process.execArgv, process.env.NODE_OPTIONS].join(' ');
+  if (!/(^| )-r |--require|--import|loader/.test(options)) process.env.UV_THREADPOOL_SIZE ??= '12';
+};
+
 /** The programs of the server. In a clone, what `tsc` has compiled since the last build is taken instead. */
 exports.loadPrograms = async () => {
+  enlargeThreadPool();
   const bundle = statSync(fileOf('kvorum'), MAYBE);
   if (bundle === undefined) {
     console.error('kvorum is not built yet: npm ci && npm run build');
