@@ -113,6 +113,12 @@ describe('The version monitor', () => {
     }
   });
 
+  it('asks nobody while no answer could change the version', async () => {
+    const { state, pass } = createMonitor(['3.7.1', '3.8.0'], '3.7.0');
+    await pass(8000);
+    assert.equal(state.asked, 0);
+  });
+
   it('looks every four seconds, on the leader only', async () => {
     const { state, pass } = createMonitor(['3.7.1', undefined]);
     state.isLeader = false;

@@ -92,6 +92,7 @@ export class VersionMonitor {
     if (!driver.isLeader) return;
     // An older etcd could no longer be started on this data.
     if (etcdRollback.pinsClusterVersion(cluster.version) && !downgrade.info.enabled) return;
+    if (this.#isSettled) return;
     const serverVersions = await this.#serverVersions();
     // Much may have changed while waiting for the members' responses.
     if (!driver.isLeader || this.#dependencies.scope.isClosed) return;
@@ -112,6 +113,14 @@ export class VersionMonitor {
     const fields = { from: cluster.version, to: decision.version };
     this.#logger.info('updating cluster version using v3 API', fields);
     await requests.setClusterVersion(decision.version);
+  }
+
+  /** No answer could change the version, and each question costs two members a TLS handshake. */
+  get #isSettled(): boolean {
+    const { version: clusterVersion } = this.#dependencies.cluster;
+    const { info: downgrade } = this.#dependencies.downgrade;
+    const facts = { clusterVersion, downgrade, serverVersions: [announcedVersion(clusterVersion)] };
+    return !downgrade.enabled && decideClusterVersion(facts).kind === 'keep';
   }
 
   async #checkDowngrade(): Promise<void> {
