@@ -115,8 +115,9 @@ function logNotices(logger: DaemonLogger, notices: readonly Notice[]): void {
 }
 
 async function serve(config: Config, log: DaemonLogger, reporter: UserReporter): Promise<void> {
-  await checkDataDirectory(config, log);
+  // First, so that the pool's threads get no arenas of their own.
   governMemory();
+  await checkDataDirectory(config, log);
   traceHeaders(process.env, writeMessage);
   const audit = openAuditLog(config, log);
   const logger = audit === undefined ? log : closingBoth(log, audit);
