@@ -1,8 +1,11 @@
 import type { Clock } from '../base/clock.js';
 import type { ValueLog } from './value-log.js';
 
-/** What the cache has without having earned it: enough for the watchers of the newest writes. */
-export const LEAST_CACHE_BYTES = 2 << 20;
+/**
+ * What the cache has without having earned it. So little dies in V8's young generation. With 2 MiB, all that was
+ * written waited for a full collection, which 200 writes a second needed every ten seconds.
+ */
+export const LEAST_CACHE_BYTES = 64 << 10;
 /** After each such time, a cache of which less was read than it holds loses up to a half. */
 const REVIEW_INTERVAL_MS = 10_000;
 
@@ -23,7 +26,8 @@ export class CacheBudget {
 
   constructor(log: ValueLog, mostBytes: number, clock: Clock, onShrunk: () => void) {
     this.#log = log;
-    this.#leastBytes = log.budgetBytes;
+    this.#leastBytes = Math.min(mostBytes, LEAST_CACHE_BYTES);
+    log.budgetBytes = this.#leastBytes;
     this.#mostBytes = mostBytes;
     this.#clock = clock;
     this.#onShrunk = onShrunk;

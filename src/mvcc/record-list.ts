@@ -1,3 +1,4 @@
+import { freeBuffer } from '../base/free-buffer.js';
 import { varintSize } from '../base/varint.js';
 
 /** Numbers per record: the index of its buffer, its start there, and its length. */
@@ -39,6 +40,7 @@ export class RecordList implements Iterable<Buffer> {
   #places: Uint32Array;
   #stored = NONE_STORED;
   #storedEnd = 0;
+  #filled: Buffer[] | undefined;
   #sources: Buffer[] = [];
   /** The index of each buffer; undefined while there is only one. */
   #numbers: Map<Buffer, number> | undefined;
@@ -93,10 +95,18 @@ export class RecordList implements Iterable<Buffer> {
     };
   }
 
-  /** Gives a stored record its bytes. */
+  /** Gives a stored record its bytes, which belong to the list from now on. */
   fill(index: number, record: Buffer): void {
     this.#keep(index * NUMBERS_PER_RECORD, record);
     this.storedCount--;
+    this.#filled ??= [];
+    if (record.length > LARGE_RECORD_BYTES) this.#filled.push(record);
+    else freeBuffer(record);
+  }
+
+  /** Frees what was filled in. No record of the list may be used afterwards. */
+  discard(): void {
+    for (const record of this.#filled ?? []) freeBuffer(record);
   }
 
   /** Counts a new record; returns where its numbers are. */

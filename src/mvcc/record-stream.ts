@@ -1,3 +1,4 @@
+import { freeBuffer } from '../base/free-buffer.js';
 import { invariant } from '../base/invariant.js';
 import { StoreClosedError } from './errors.js';
 import { KeyEntry } from './key-index/key-entry.js';
@@ -116,6 +117,7 @@ export class RecordStream {
   /** They cover the records from the next one up to `#fetchedEnd`. */
   readonly #fetches: Fetch[] = [];
   #fetchedEnd = 0;
+  #lastFetched: Buffer | undefined;
 
   /** `revision` must be readable. The caller holds the stream, and must {@link release} it. */
   constructor(list: RecordList, revision: number, dependencies: RecordStreamDependencies) {
@@ -152,15 +154,17 @@ export class RecordStream {
     return undefined;
   }
 
-  /** The next record, which must be prepared; undefined at the end. */
+  /** The next record, which must be prepared; undefined at the end. It is valid until the next call. */
   take(): Buffer | undefined {
+    if (this.#lastFetched !== undefined) freeBuffer(this.#lastFetched);
     if (this.#next === this.#list.length) return undefined;
     const position = this.#next++;
     const fetch = this.#fetches[0];
     invariant(fetch?.records !== undefined, 'a record is prepared before it is taken');
     if (this.#next === fetch.end) this.#fetches.shift();
     const isFetched = fetch.positions[fetch.taken] === position;
-    return isFetched ? fetch.records[fetch.taken++] : this.#list.at(position);
+    this.#lastFetched = isFetched ? fetch.records[fetch.taken++] : undefined;
+    return this.#lastFetched ?? this.#list.at(position);
   }
 
   retain(): void {

@@ -40,7 +40,7 @@ export interface RecordStore {
   readonly isBusy: boolean;
   whenNotFull(): Promise<void>;
   getSync(bucket: Bucket, key: Buffer): Buffer | undefined;
-  /** The same for many keys, outside the main thread. */
+  /** The same for many keys, outside the main thread. The values are copies, which the caller may free. */
   getMany(bucket: typeof Bucket.key, keys: readonly Buffer[]): Promise<(Buffer | undefined)[]>;
   /**
    * Pairs in byte order, in batches that take a few milliseconds. They show one consistent state, not older

@@ -49,7 +49,9 @@ export class MemoryStore implements RecordStore {
   /** Sees what is removed until a later turn, as a thread would. */
   async getMany(bucket: Bucket, keys: readonly Buffer[]): Promise<(Buffer | undefined)[]> {
     await new Promise((resolve) => setImmediate(resolve));
-    return keys.map((key) => this.bucket(bucket).get(key.toString('latin1')));
+    return keys
+      .map((key) => this.bucket(bucket).get(key.toString('latin1')))
+      .map((value) => value && Buffer.alloc(value.length, value));
   }
 
   async *scan(bucket: Bucket, range: RecordScanRange): AsyncGenerator<[Buffer, Buffer][]> {

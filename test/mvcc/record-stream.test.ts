@@ -146,7 +146,7 @@ test('a repeated list earns its room, and loses it when nobody reads', async (t)
     clock.advance(1000);
   }
   assert.equal(disk.fetched, 0);
-  clock.advance(30_000);
+  clock.advance(80_000);
   assert.ok(store.cacheSizeBytes <= LEAST_CACHE_BYTES);
   const { records } = await readRange(store, firstKeys(KEYS));
   assert.deepEqual(

@@ -113,7 +113,9 @@ class SimDatabase implements Database {
   async getMany(keys: Buffer[]): Promise<(Buffer | undefined)[]> {
     await new Promise<void>((resolve) => this.#life.later(this.#disk.slownessMs / 2, resolve));
     if (this.#disk.isUnreadable) throw systemError('EIO', 'a table of the database');
-    return keys.map((key) => this.getSync(key));
+    return keys
+      .map((key) => this.getSync(key))
+      .map((value) => value && Buffer.alloc(value.length, value));
   }
 
   #assertFiles(): void {

@@ -114,7 +114,7 @@ function recordBytesOf(result: OpResult): number {
   }
 }
 
-/** One chunk of a streamed range. Only the last chunk has a header, `more` and `count`. */
+/** One chunk of a streamed range. Only the last chunk has a header, `more` and `count`. Uses the records up. */
 export function rangeChunk(
   headers: ResponseHeaders,
   records: Buffer[] | RecordList,
@@ -126,7 +126,16 @@ export function rangeChunk(
     target.uint32(target.sizeBytes + recordFieldsSize(records) + tail.length);
     target.uint32(0x0a);
   });
-  return new RecordsMessage(head, records, tail);
+  const message = new RecordsMessage(head, records, tail);
+  let leftBytes = message.length;
+  return {
+    length: message.length,
+    read(target: Buffer, at: number, count: number): void {
+      message.read(target, at, count);
+      leftBytes -= count;
+      if (leftBytes === 0 && records instanceof RecordList) records.discard();
+    },
+  };
 }
 
 /** Adds the parts of a long response, in the same byte order as {@link writeTxn}; returns their size. */

@@ -51,6 +51,8 @@ class RangeStreamCall implements StreamReceiver {
    * The revision of users and roles when the read was permitted; undefined if authentication was disabled.
    */
   #authRevision: number | undefined;
+  /** After a chunk from disk, the next one is fetched while that is sent. */
+  #ahead: RangeChunk | Promise<RangeChunk> | undefined;
   #sentBytes = 0;
   #isClosed = false;
   #isWaitingForRoom = false;
@@ -128,19 +130,29 @@ class RangeStreamCall implements StreamReceiver {
   #next(): void {
     if (this.#isClosed) return;
     this.#guarded(() => {
-      const storedBytes = Math.min(CHUNK_BYTES + this.#sentBytes / 8, MAX_STORED_CHUNK_BYTES);
-      const chunk = this.#reader?.next(CHUNK_BYTES, storedBytes);
+      const chunk = this.#ahead ?? this.#read();
+      this.#ahead = undefined;
       if (chunk instanceof Promise) {
-        chunk.then((late) => this.#send(late)).catch((error: unknown) => this.#fail(error));
+        chunk.then((late) => this.#send(late, true)).catch((error: unknown) => this.#fail(error));
       } else if (chunk !== undefined) this.#send(chunk);
     });
   }
 
-  #send({ records, end }: RangeChunk): void {
+  #read(): RangeChunk | Promise<RangeChunk> | undefined {
+    const storedBytes = Math.min(CHUNK_BYTES + this.#sentBytes / 8, MAX_STORED_CHUNK_BYTES);
+    return this.#reader?.next(CHUNK_BYTES, storedBytes);
+  }
+
+  #send({ records, end }: RangeChunk, readsAhead = false): void {
     if (this.#isClosed) return;
     // The client's permissions may have changed, so refuse the call; the client logs in again and retries.
     if (rightsRevision(this.#server) !== this.#authRevision) throw new EtcdError('AuthOldRevision');
     this.#sentBytes += records.fieldBytes;
+    if (readsAhead && end === undefined) {
+      this.#ahead = this.#read();
+      // Its error is reported when its turn comes.
+      if (this.#ahead instanceof Promise) this.#ahead.catch(() => {});
+    }
     const hasRoom = this.#call.write(rangeChunk(this.#headers, records, end));
     if (end !== undefined) this.#call.end(null);
     else if (hasRoom) this.#clock.setImmediate(() => this.#next());

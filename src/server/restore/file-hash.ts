@@ -90,7 +90,7 @@ class FileRecords implements RecordStore {
   closeGroup(): void {}
 
   async getMany(bucket: Bucket, keys: readonly Buffer[]): Promise<(Buffer | undefined)[]> {
-    return keys.map((key) => this.getSync(bucket, key));
+    return keys.map((key) => this.getSync(bucket, key)).map((value) => value && Buffer.from(value));
   }
 
   readonly isBusy = false;

@@ -255,7 +255,7 @@ export class Backend {
     return this.#find(BUCKET_PREFIXES[bucket], key);
   }
 
-  /** Like {@link getSync} for some dozen records, but the disk is read outside the main thread. */
+  /** Like {@link getSync} for some dozen records, but the disk is read outside the main thread. Gives copies. */
   async getMany(bucket: 'key', keys: readonly Buffer[]): Promise<(Buffer | undefined)[]> {
     this.#assertOpen();
     const { queue, database } = this.#store;
@@ -266,7 +266,9 @@ export class Backend {
       .getMany(flushed.map((key) => Buffer.from(this.#prefixed.of(prefix, key))))
       .finally(() => this.#assertOpen());
     let next = 0;
-    return unflushed.map((write) => (write === undefined ? found[next++] : write.value));
+    return unflushed.map((write) =>
+      write === undefined ? found[next++] : write.value && Buffer.from(write.value),
+    );
   }
 
   #find(prefix: number, key: Buffer): Buffer | undefined {

@@ -11,7 +11,7 @@ import type { SnapshotPosition } from './scan.js';
 
 /** An open database: its records, and operations on its files. */
 export interface Database extends KeyValueStore {
-  /** The values of some dozen keys, read outside the main thread. */
+  /** Copies of the values of some dozen keys, read outside the main thread. */
   getMany(keys: Buffer[]): Promise<(Buffer | undefined)[]>;
   /** Makes everything written so far durable, so that it survives a crash of the machine. */
   sync(): Promise<void>;
