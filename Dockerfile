@@ -61,8 +61,8 @@ LABEL org.opencontainers.image.title="kvorum" \
       org.opencontainers.image.version="${VERSION}" \
       org.opencontainers.image.revision="${REVISION}" \
       org.opencontainers.image.source="${SOURCE}"
-# malloc keeps less free memory. On a Node.js with node:ffi, the member would set these itself.
-ENV MALLOC_ARENA_MAX=1 MALLOC_MMAP_THRESHOLD_=4194304 MALLOC_TRIM_THRESHOLD_=8388608
+# malloc keeps less free memory. The member sets these itself only with node:ffi, and too late for V8's threads.
+ENV MALLOC_ARENA_MAX="1" MALLOC_MMAP_THRESHOLD_="4194304" MALLOC_TRIM_THRESHOLD_="8388608"
 WORKDIR /var/lib/etcd
 EXPOSE 2379 2380
 CMD ["/usr/local/bin/etcd"]

@@ -95,6 +95,7 @@ class StageBuild {
       case 'command':
         this.#command = instruction.words;
         return;
+      case 'environment':
       case 'labels':
       case 'note':
         return;

@@ -67,6 +67,18 @@ test('our own image is built with its commit', () => {
   assert.match(scripts.join('\n'), /^KVORUM_COMMIT="abc" npm run build/m);
 });
 
+test('our own image sets malloc up as the service does', () => {
+  const read = (name: string) => readFileSync(join(repositoryRoot, name), 'utf8');
+  const steps = parseDockerfile(read('Dockerfile')).at(-1)?.instructions ?? [];
+  const ofImage = steps.flatMap((step) =>
+    step.kind === 'environment' ? Object.entries(step.variables) : [],
+  );
+  assert.deepEqual(
+    ofImage.map((pair) => pair.join('=')),
+    read('deploy/etcd.service').match(/MALLOC_.*/g),
+  );
+});
+
 test('what is not known is refused', () => {
   for (const line of [
     'ENV a=b',

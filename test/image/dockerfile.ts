@@ -11,6 +11,7 @@ export type Instruction =
   | Copy
   | { readonly kind: 'command'; readonly words: readonly string[] }
   | { readonly kind: 'labels'; readonly labels: Readonly<Record<string, string>> }
+  | { readonly kind: 'environment'; readonly variables: Readonly<Record<string, string>> }
   /** Tells people something, changes nothing. */
   | { readonly kind: 'note' };
 
@@ -72,7 +73,9 @@ function parseInstruction(word: string, rest: string, line: string): Instruction
     case 'CMD':
       return { kind: 'command', words: parseWords(rest, line) };
     case 'LABEL':
-      return { kind: 'labels', labels: parseLabels(rest, line) };
+      return { kind: 'labels', labels: parsePairs(rest, line) };
+    case 'ENV':
+      return { kind: 'environment', variables: parsePairs(rest, line) };
     case 'EXPOSE':
       return { kind: 'note' };
   }
@@ -91,7 +94,7 @@ function parseCopy(rest: string, line: string): Copy {
   return { kind: 'copy', from: from[0], sources: paths, target };
 }
 
-function parseLabels(rest: string, line: string): Record<string, string> {
+function parsePairs(rest: string, line: string): Record<string, string> {
   const pair = /(\S+)="([^"]*)"/g;
   if (rest.replace(pair, '').trim() !== '') throw new Error(`cannot read: ${line}`);
   return Object.fromEntries([...rest.matchAll(pair)].map(([, name, value]) => [name, value]));
