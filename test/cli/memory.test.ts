@@ -18,6 +18,10 @@ function governed(availableBytes = 8192 * MIB) {
   const actions: string[] = [];
   const heap = {
     mayYoungGrow: false,
+    hasLargePools: false,
+    allowLargePools(isAllowed: boolean): void {
+      heap.hasLargePools = isAllowed;
+    },
     collected: (): void => {},
     sizes: () => ({ ...sizes }),
     observe(collected: () => void): void {
@@ -48,9 +52,9 @@ for (const load of [{ allocatedMib: 100 }, { idleShare: 0.01 }]) {
   test(`heavy load gets room, and a moderate one gives it back: ${JSON.stringify(load)}`, () => {
     const { heap, run } = governed();
     assert.deepEqual(run(200, load), []);
-    assert.equal(heap.mayYoungGrow, true);
+    assert.deepEqual([heap.mayYoungGrow, heap.hasLargePools], [true, true]);
     assert.deepEqual(run(10, { allocatedMib: 15, idleShare: 0.6 }), ['shrink', 'trim']);
-    assert.equal(heap.mayYoungGrow, false);
+    assert.deepEqual([heap.mayYoungGrow, heap.hasLargePools], [false, false]);
   });
 }
 

@@ -89,6 +89,7 @@ export class MemoryGovernor {
     const isHeavy = clock.nowMs() - this.#heavyAtMs < CALM_MS;
     const limitBytes = isHeavy ? this.#availableBytes * YOUNG_SHARE : LIGHT_YOUNG_BYTES;
     heap.allowGrowth(youngBytes < limitBytes, this.#percent);
+    heap.allowLargePools(isHeavy);
     this.#leastBufferBytes = Math.min(this.#leastBufferBytes, bufferBytes);
     if (bufferBytes - this.#leastBufferBytes > this.#availableBytes * BUFFER_SHARE) {
       // The holes that the last ones have left count against the limit, too.

@@ -4,6 +4,12 @@ import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'n
 /** V8 begins a full collection when buffers have grown by more than 64 MiB. */
 const PRESSURE_BYTES = 65 << 20;
 
+/**
+ * One small buffer that lives keeps its whole pool, which has 64 KiB in Node.js 26. Under an API server, this size
+ * takes 15 MB less.
+ */
+const SMALL_POOL_BYTES = 4096;
+
 export interface HeapSizes {
   /** Both halves of the young generation, used or not. */
   readonly youngBytes: number;
@@ -26,6 +32,7 @@ function youngSpace(): { space_size: number; space_used_size: number } {
 /** V8's heap, steered by flags that V8 reads whenever it decides. The user's own flags win. */
 export class Heap {
   #collectedBytes = 0;
+  readonly #usualPoolBytes = Buffer.poolSize;
   readonly #userFlags: string;
   readonly #flags = new Map<string, number>();
 
@@ -57,6 +64,10 @@ export class Heap {
   allowGrowth(mayYoungGrow: boolean, oldPercent: number): void {
     if (this.#ownsYoung) this.#set('--semi-space-growth-factor', mayYoungGrow ? 2 : 1);
     this.#set('--heap-growing-percent', oldPercent);
+  }
+
+  allowLargePools(isAllowed: boolean): void {
+    Buffer.poolSize = isAllowed ? this.#usualPoolBytes : SMALL_POOL_BYTES;
   }
 
   /**
