@@ -13,3 +13,10 @@ export function freeBuffer(bytes: Buffer): void {
   const memory: ArrayBufferLike & { transfer?(length: number): unknown } = bytes.buffer;
   if (memory.byteLength - bytes.length <= MAX_HEADER_BYTES) memory.transfer?.(0);
 }
+
+/** A copy that may be freed. One by `Buffer.from` may lie in Node's pool. */
+export function ownCopy(bytes: Buffer): Buffer {
+  const copy = Buffer.allocUnsafeSlow(bytes.length);
+  copy.set(bytes);
+  return copy;
+}

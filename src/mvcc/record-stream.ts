@@ -21,6 +21,8 @@ const MAX_BATCH_SPAN = 4096;
 interface Batch {
   readonly positions: readonly number[];
   readonly end: number;
+  /** It counts as this many batches: as more than one if it has a large record. */
+  readonly weight: number;
 }
 
 type Choice = (stored: StoredRecord) => boolean;
@@ -29,16 +31,13 @@ function batchFrom(list: RecordList, first: number, isWanted?: Choice): Batch {
   const positions: number[] = [];
   const last = Math.min(list.length, first + MAX_BATCH_SPAN);
   let end = first;
-  for (
-    let bytes = 0;
-    end < last && bytes < BATCH_BYTES && positions.length < BATCH_RECORDS;
-    end++
-  ) {
+  let bytes = 0;
+  for (; end < last && bytes < BATCH_BYTES && positions.length < BATCH_RECORDS; end++) {
     if (!list.isStored(end) || isWanted?.(list.storedAt(end)) === false) continue;
     positions.push(end);
     bytes += list.lengthOf(end);
   }
-  return { positions, end };
+  return { positions, end, weight: Math.max(1, Math.floor(bytes / BATCH_BYTES)) };
 }
 
 async function fetchBatch(space: KeySpace, list: RecordList, batch: Batch): Promise<Buffer[]> {
@@ -117,6 +116,7 @@ export class RecordStream {
   /** They cover the records from the next one up to `#fetchedEnd`. */
   readonly #fetches: Fetch[] = [];
   #fetchedEnd = 0;
+  #weight = 0;
   #lastFetched: Buffer | undefined;
 
   /** `revision` must be readable. The caller holds the stream, and must {@link release} it. */
@@ -146,7 +146,7 @@ export class RecordStream {
     let end = this.#next;
     for (let left = sizeBytes; left > 0 && end < list.length; end++) left -= list.lengthOf(end);
     const ahead = Math.min(MAX_BATCHES, MAX_BATCHES_AHEAD / streams.open);
-    while (this.#fetchedEnd < (this.#fetches.length < ahead ? list.length : end)) this.#fetchNext();
+    while (this.#fetchedEnd < (this.#weight < ahead ? list.length : end)) this.#fetchNext();
     for (const fetch of this.#fetches) {
       if (fetch.records === undefined) return fetch.done;
       if (fetch.end >= end) break;
@@ -161,7 +161,10 @@ export class RecordStream {
     const position = this.#next++;
     const fetch = this.#fetches[0];
     invariant(fetch?.records !== undefined, 'a record is prepared before it is taken');
-    if (this.#next === fetch.end) this.#fetches.shift();
+    if (this.#next === fetch.end) {
+      this.#fetches.shift();
+      this.#weight -= fetch.weight;
+    }
     const isFetched = fetch.positions[fetch.taken] === position;
     this.#lastFetched = isFetched ? fetch.records[fetch.taken++] : undefined;
     return this.#lastFetched ?? this.#list.at(position);
@@ -193,10 +196,11 @@ export class RecordStream {
         unpin();
       },
     );
-    const { positions, end } = batch;
-    const fetch: Fetch = { positions, end, done, records: undefined, taken: 0 };
+    const { positions, end, weight } = batch;
+    const fetch: Fetch = { positions, end, weight, done, records: undefined, taken: 0 };
     this.#fetches.push(fetch);
     this.#fetchedEnd = end;
+    this.#weight += weight;
   }
 
   #pin(): () => void {

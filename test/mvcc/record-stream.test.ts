@@ -72,6 +72,13 @@ test('a list is fetched ahead in several batches at once, but not far', async (t
   assert.deepEqual([disk.reads, disk.mostUnderWay], [0, 8]);
 });
 
+test('of the largest records, only one is fetched ahead', async (t) => {
+  const { disk, store, open } = await setUp(t);
+  for (let number = 0; number < 10; number++) put(store, keyOf(number), 'v'.repeat(1_500_000));
+  await (await open()).prepare(1);
+  assert.equal(disk.fetched, 1);
+});
+
 test('no kind of list reads more than two records in the main thread', async (t) => {
   const { disk, store } = await setUp(t);
   for (const sortTarget of [SortTarget.KEY, SortTarget.MOD, SortTarget.VALUE]) {

@@ -1,4 +1,5 @@
 import { systemClock } from '../../base/clock.js';
+import { ownCopy } from '../../base/free-buffer.js';
 import { silentLogger } from '../../base/logger.js';
 import { type KeyValueHash, MvccStore, type RecordStore } from '../../mvcc/index.js';
 import type { Bucket, RecordVisitor } from '../../storage/backend/index.js';
@@ -90,7 +91,7 @@ class FileRecords implements RecordStore {
   closeGroup(): void {}
 
   async getMany(bucket: Bucket, keys: readonly Buffer[]): Promise<(Buffer | undefined)[]> {
-    return keys.map((key) => this.getSync(bucket, key)).map((value) => value && Buffer.from(value));
+    return keys.map((key) => this.getSync(bucket, key)).map((value) => value && ownCopy(value));
   }
 
   readonly isBusy = false;

@@ -5,6 +5,7 @@
 
 import type { Clock } from '../../base/clock.js';
 import { errorText } from '../../base/errors.js';
+import { ownCopy } from '../../base/free-buffer.js';
 import type { Logger } from '../../base/logger.js';
 import type { Disk } from '../disk.js';
 import { nodeDisk, promised } from '../disk.js';
@@ -267,7 +268,7 @@ export class Backend {
       .finally(() => this.#assertOpen());
     let next = 0;
     return unflushed.map((write) =>
-      write === undefined ? found[next++] : write.value && Buffer.from(write.value),
+      write === undefined ? found[next++] : write.value && ownCopy(write.value),
     );
   }
 

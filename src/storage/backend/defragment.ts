@@ -31,6 +31,7 @@ export async function rewriteTables(
     const start = boundaries[position - 1];
     if (start === undefined) continue;
     await checkRoom();
+    // They hide no record, so they need not take turns with `BatchReads`.
     const markers = store.batch();
     for (const boundary of [start, end]) markers.del(boundary);
     await markers.write().catch((error: unknown) => {
