@@ -6,8 +6,8 @@ export const LEAST_STEP_BYTES = 2 << 20;
 const LIGHT_STEP_MS = 1000;
 
 /**
- * Has LevelDB write its memtable early while writes are light. At 200 transactions a second that saves 6 MB, and the
- * smaller merges cut p99 to a third. A memtable that is always so small costs saturated transactions 14 %.
+ * Has LevelDB write its memtable early while writes are light. A memtable that is always so small saves 6 MB at
+ * 200 transactions a second and has shorter merges, but costs saturated transactions 14 %.
  */
 export class EarlyTables {
   readonly #clock: Pick<Clock, 'nowMs'>;
