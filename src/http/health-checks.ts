@@ -4,6 +4,7 @@ import { errorText } from '../base/errors.js';
 import type { Logger } from '../base/logger.js';
 import { AlarmType, type KvorumServer, type WitnessStatus } from '../server/index.js';
 import { refuseOtherMethods, sendText } from './answers.js';
+import { hasHostName, type ReachedSource, reachedCheck } from './reached-check.js';
 
 /** The parts of a member that are checked. */
 export type HealthSource = Pick<
@@ -58,6 +59,7 @@ export function livenessChecks(server: HealthSource): Record<string, HealthCheck
 /** Whether clients should use this member. */
 export function readinessChecks(
   server: HealthSource &
+    ReachedSource &
     Pick<KvorumServer, 'isVoter' | 'witnessStatus' | 'options' | 'forceDanger'>,
   backup?: BackupHealth,
 ): Record<string, HealthCheck> {
@@ -86,6 +88,7 @@ export function readinessChecks(
       // A member that joins learns its role from the log, possibly while the other checks wait.
       if (!server.isVoter) throw new Error('this member does not know whether it has a vote');
     },
+    ...(server.options.advertisePeerUrls.some(hasHostName) && { reached: reachedCheck(server) }),
     ...(server.options.forceNewCluster && {
       force_new_cluster: async () => server.forceDanger && new Warning(server.forceDanger),
     }),

@@ -53,6 +53,11 @@ export class Peer {
     return this.#status.activeSinceMs;
   }
 
+  /** Whether the member has connected to this one. */
+  get isAttached(): boolean {
+    return this.#writers[StreamKind.message].isAttached;
+  }
+
   get counters(): Readonly<PeerCounters> {
     return this.#status.counters;
   }

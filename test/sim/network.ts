@@ -368,7 +368,7 @@ class SimTransport implements RaftTransport {
 
   statistics(id: NodeId): PeerStatistics | undefined {
     const peer = this.#peers.get(id);
-    return peer && { ...NO_COUNTERS, activeSinceMs: peer.activeSinceMs };
+    return peer && { ...NO_COUNTERS, activeSinceMs: peer.activeSinceMs, isAttached: true };
   }
 
   async stop(): Promise<void> {
