@@ -55,12 +55,14 @@ export interface MemberLayout {
   readonly promotedMark: string;
   /** The line of the backup that this data continues, or that it was restored. */
   readonly descentFile: string;
+  /** The size that `kvorum resize` has last told. */
+  readonly sizeFile: string;
 }
 
 export interface Layout extends MemberLayout {
   /** A data directory with the restore of a first start, until all founders have agreed on it. */
   readonly initialRestore: string;
-  /** The last member that has replaced itself because of its log. */
+  /** The last member that has replaced itself because of its log, or because it had left. */
   readonly replacedMember: string;
   readonly standbyFolder: string;
   /** What interrupted restores leave; the second one is of kvorum 0.1. */
@@ -80,6 +82,7 @@ export function memberLayoutOf(memberFolder: string, walDir = ''): MemberLayout 
     originFile: join(memberFolder, 'origin'),
     promotedMark: join(memberFolder, 'promoted'),
     descentFile: join(memberFolder, 'descent'),
+    sizeFile: join(memberFolder, 'size'),
   };
 }
 

@@ -14,7 +14,7 @@ export interface ClientProgram {
 
 /** The program that a `kvorum` command line selects, with its arguments. */
 export interface Route {
-  readonly program: 'overview' | 'version' | 'call' | 'etcd' | 'etcdctl' | 'etcdutl';
+  readonly program: 'overview' | 'version' | 'call' | 'resize' | 'etcd' | 'etcdctl' | 'etcdutl';
   readonly argv: readonly string[];
 }
 
@@ -23,7 +23,12 @@ const SERVER_COMMANDS: ReadonlySet<string> = new Set(['gateway', 'grpc-proxy']);
 /** Commands that never need a server. */
 const OFFLINE_COMMANDS: ReadonlySet<string> = new Set(['backup', 'hashkv', 'migrate', 'verify']);
 /** Commands with their own help, which the client's `help` command does not know. */
-const OWN_HELP: ReadonlySet<string> = new Set([...SERVER_COMMANDS, ...OFFLINE_COMMANDS, 'call']);
+const OWN_HELP: ReadonlySet<string> = new Set([
+  ...SERVER_COMMANDS,
+  ...OFFLINE_COMMANDS,
+  'call',
+  'resize',
+]);
 /** The subcommands of `snapshot`, and whether each works without a server. */
 const SNAPSHOT_COMMANDS = new Map([
   ['save', false],
@@ -57,6 +62,7 @@ export function routeOf(argv: readonly string[]): Route {
   if (argv.length === 1 && (word === '-v' || word === '-V'))
     return { program: 'version', argv: [] };
   if (word === 'call') return { program: 'call', argv };
+  if (word === 'resize') return { program: 'resize', argv: rest };
   if (word === undefined || word.startsWith('-') || SERVER_COMMANDS.has(word)) {
     return { program: 'etcd', argv };
   }
@@ -101,6 +107,8 @@ export async function runKvorum(
     const { CALL } = await import('./call.js');
     process.exit(await runEtcdctl(argv, processTerminal(), CALL));
   }
+  if (program === 'resize')
+    process.exit(await (await import('./resize.js')).runResize(argv, environment));
   if (program === 'etcdutl') {
     (await import('./signals.js')).ignoreSignals();
     const { runEtcdutl } = await import('./etcdutl.js');

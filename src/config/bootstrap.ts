@@ -1,4 +1,5 @@
 import { FlagValueError, goQuote } from '../base/go/text.js';
+import { MAX_CLUSTER_SIZE, type NamedMember, numberedMembers } from '../base/numbered-members.js';
 import type { Config } from './config.js';
 import { startFailed } from './errors.js';
 import { compareText, parseUrls } from './urls.js';
@@ -31,6 +32,38 @@ export function parseInitialCluster(text: string): InitialCluster {
   return members;
 }
 
+/**
+ * The members that a start counts on. With `--cluster-size`, `firstMembers` are those of
+ * `--initial-cluster`.
+ * @throws StartError
+ */
+export function memberLists({
+  initialCluster,
+  clusterSize = 0,
+}: Pick<Config, 'initialCluster' | 'clusterSize'>): {
+  initialMembers: NamedMember[];
+  firstMembers?: NamedMember[];
+} {
+  const listed = [...parseInitialCluster(initialCluster)].map(([name, peerUrls]) => ({
+    name,
+    peerUrls,
+  }));
+  if (clusterSize === 0) return { initialMembers: listed };
+  if (clusterSize < 1 || clusterSize > MAX_CLUSTER_SIZE)
+    throw startFailed(`--cluster-size must be from 1 to ${MAX_CLUSTER_SIZE}`);
+  const initialMembers = numberedMembers(listed, clusterSize);
+  if (initialMembers.length > 0) return { initialMembers, firstMembers: listed };
+  throw startFailed(
+    '--cluster-size needs an --initial-cluster whose names count from 0 or 1 and begin their host ' +
+      'names, like db-0=http://db-0.example:2380,db-1=http://db-1.example:2380',
+  );
+}
+
+/** The {@link memberLists} of now, by name. */
+export function presentCluster(config: Config): InitialCluster {
+  return new Map(memberLists(config).initialMembers.map(({ name, peerUrls }) => [name, peerUrls]));
+}
+
 /** `name=url,…` in etcd's canonical order. */
 export function formatInitialCluster(members: InitialCluster): string {
   const pairs = [...members].flatMap(([name, urls]) => urls.map((url) => `${name}=${url}`));
@@ -55,10 +88,12 @@ export function usesDiscovery({ discovery }: Config): boolean {
 export function verifyBootstrap(config: Config): InitialCluster {
   // Discovery determines the members later, and they are checked then.
   if (usesDiscovery(config) && config.initialCluster === '') return new Map();
-  const members = parseInitialCluster(config.initialCluster);
+  const members = presentCluster(config);
   const listed = members.get(config.name);
   if (listed === undefined) {
     const name = goQuote(config.name);
+    if (config.clusterSize)
+      throw startFailed(`${name} is not within --cluster-size=${config.clusterSize}`);
     throw startFailed(`couldn't find local name ${name} in the initial cluster configuration`);
   }
   if (config.initialClusterState === 'new') checkAdvertised(config, listed);

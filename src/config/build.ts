@@ -175,6 +175,7 @@ export function buildConfig(values: FlagValues): Config {
     maxLearners: values['max-learners'],
     learnerReads: values['learner-reads'],
     autoReplace: values['auto-replace'],
+    clusterSize: values['cluster-size'],
     witnessUrl: values['witness-url'],
     initialRestore: initialRestoreConfig(values),
     discovery: discovery(values),

@@ -117,6 +117,8 @@ export interface Config {
   readonly maxLearners: number;
   readonly learnerReads: boolean;
   readonly autoReplace?: boolean;
+  /** 0: the members are not numbered. */
+  readonly clusterSize?: number;
   /** Empty: no witness. */
   readonly witnessUrl?: string;
   readonly initialRestore?: InitialRestoreConfig | undefined;

@@ -172,6 +172,10 @@ const CLUSTERING = {
   'strict-reconfig-check': toggle(true, 'refuse member changes that would lose the quorum'),
   'pre-vote': toggle(true, 'check whether an election could be won before starting it'),
   'auto-replace': toggle(false, 'replace members that have lost their data (not in etcd)'),
+  'cluster-size': unsigned(
+    0,
+    'number of members, named like db-0, db-1; see kvorum resize (not in etcd)',
+  ),
   'witness-url': text(
     '',
     'witness that lets a cluster of two survive the loss of either: s3:// or file:// (not in etcd)',

@@ -3,7 +3,7 @@ import { type Clock, sleep } from '../base/clock.js';
 import { errorText } from '../base/errors.js';
 import type { Logger } from '../base/logger.js';
 import { canonicalAddress, type SystemNames, systemNames } from '../base/system-names.js';
-import { type InitialCluster, parseInitialCluster, verifyBootstrap } from '../config/bootstrap.js';
+import { type InitialCluster, presentCluster, verifyBootstrap } from '../config/bootstrap.js';
 import type { Config } from '../config/config.js';
 import { startFailed } from '../config/errors.js';
 
@@ -26,7 +26,7 @@ export async function verifyFounder(
   config: Config,
   dependencies: OwnUrlDependencies,
 ): Promise<InitialCluster> {
-  const listed = parseInitialCluster(config.initialCluster).get(config.name) ?? [];
+  const listed = presentCluster(config).get(config.name) ?? [];
   const own = config.initialAdvertisePeerUrls;
   const isFounder = config.initialClusterState === 'new';
   const isSame = isFounder && (await sameUrls(own, listed, dependencies));

@@ -23,6 +23,7 @@ export function peerHandlerOf(
     },
     facts: () => factsOf(server),
     replace: (request) => server.replacements.replace(request),
+    resize: (request) => server.replacements.resize(request),
     donor: server.donor,
     checkState: () => server.stateCheck.checkSelf(),
     hashKv: async (revision) => ({

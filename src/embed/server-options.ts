@@ -1,5 +1,6 @@
 import type { Logger } from '../base/logger.js';
-import { type Config, describeFeatures, parseInitialCluster } from '../config/index.js';
+import { memberLists } from '../config/bootstrap.js';
+import { type Config, describeFeatures } from '../config/index.js';
 import type { MemberHttpOptions } from '../http/index.js';
 import type { ServerOptions } from '../server/index.js';
 import { authOptions } from './auth-options.js';
@@ -12,21 +13,18 @@ const DEFAULT_SCRUB_MS = 24 * 60 * 60_000;
 
 /** The settings for src/server. */
 export function serverOptions(config: Config, logger: Logger): ServerOptions {
-  const initialMembers = [...parseInitialCluster(config.initialCluster)].map(
-    ([name, peerUrls]) => ({ name, peerUrls }),
-  );
   return {
     name: config.name,
     dataDir: config.dataDir,
     walDir: config.walDir,
-    initialMembers,
+    ...memberLists(config),
     initialClusterState: config.initialClusterState,
     initialClusterToken: config.initialClusterToken,
     advertisePeerUrls: config.initialAdvertisePeerUrls,
     strictReconfigCheck: config.strictReconfigCheck,
     maxLearners: config.maxLearners,
     learnerReads: config.learnerReads,
-    autoReplace: config.autoReplace === true,
+    autoReplace: config.autoReplace === true || Boolean(config.clusterSize),
     forceNewCluster: config.forceNewCluster,
     forceNewClusterOnce: config.forceNewClusterOnce,
     advertiseClientUrls: config.advertiseClientUrls,

@@ -4,6 +4,7 @@ import { type Cluster, encodeMember, type Member } from '../membership/index.js'
 import {
   decodePieceRequest,
   decodeReplacementRequest,
+  decodeResizeRequest,
   decodeStateRequest,
   encodeFacts,
   encodeStanding,
@@ -12,6 +13,7 @@ import {
   type MemberFacts,
   PeerRequestError,
   type ReplacementRequest,
+  type ResizeRequest,
   STATE_PATH,
   STATE_PIECE_PATH,
   type Standing,
@@ -45,6 +47,7 @@ export interface PeerServices {
   facts(): MemberFacts;
   /** Gives a member without data a new identity. */
   replace(request: ReplacementRequest): Promise<readonly Member[]>;
+  resize(request: ResizeRequest): Promise<void>;
   /** Sends the whole state. */
   readonly donor: Pick<StateDonor, 'offer' | 'piece'>;
   /** Begins to compare this member's keys with those of the others. */
@@ -89,6 +92,9 @@ export function createPeerHandler(server: PeerSource, services: PeerServices): R
     '/downgrade/enabled': downgradeAnswerer(services, clusterId),
     '/kvorum/member': kvorumAnswerer(() => encodeFacts(services.facts())),
     '/kvorum/replace-member': replaceAnswerer(services),
+    '/kvorum/resize': postAnswerer((body) =>
+      services.resize(decodeResizeRequest(body)).then(() => Buffer.alloc(0)),
+    ),
     [STATE_PATH]: postAnswerer((body) =>
       services.donor.offer(decodeStateRequest(body)).then(encodeStateOffer),
     ),

@@ -34,6 +34,7 @@ export const PEER_ROUTES = {
   '/raft/snapshot': 'cluster',
   '/raft/snapshot/files': 'cluster',
   '/raft/stream/': 'cluster',
+  '/kvorum/resize': 'cluster',
   '/kvorum/replace-member': 'absentMember',
   '/kvorum/state': 'absentMember',
   '/kvorum/state/piece': 'receiver',

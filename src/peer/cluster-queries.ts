@@ -2,6 +2,7 @@
  * HTTP requests to other members: those that a member sends before it has any state, and those that are not
  * part of Raft.
  */
+
 import type { Clock } from '../base/clock.js';
 import type { NodeId } from '../raft/index.js';
 import { PeerRequestError } from './errors.js';
@@ -12,6 +13,7 @@ import type { PeerNetwork, PeerRequests } from './network.js';
 import { parsePeerUrl } from './peer-url.js';
 import { encodeReplacementRequest, type ReplacementRequest } from './replacement-request.js';
 import type { Answer } from './request-scope.js';
+import { encodeResizeRequest, type ResizeRequest } from './resize-request.js';
 import type { Standing } from './standing.js';
 
 /** A replacement takes a read and two changes of the membership, each with its own time limit. */
@@ -173,6 +175,21 @@ export class ClusterQueries {
     });
     if (answer.status === 404) throw new PeerRequestError('it does not know --auto-replace', 404);
     return parseMembers(expectOk(answer).body.toString('utf8'));
+  }
+
+  /** @throws PeerRequestError (with the reason as body), PeerUrlError, or the system's error */
+  async resize([url = '', ...others]: readonly string[], request: ResizeRequest): Promise<void> {
+    try {
+      const answer = await this.exchange(url, {
+        ...{ method: 'POST', path: '/kvorum/resize', body: encodeResizeRequest(request) },
+        ...(request.removes && { timeoutMs: REPLACEMENT_TIMEOUT_MS }),
+      });
+      if (answer.status === 404) throw new PeerRequestError('it does not know --cluster-size', 404);
+      expectOk(answer);
+    } catch (error) {
+      if (others.length === 0) throw error;
+      await this.resize(others, request);
+    }
   }
 
   /**

@@ -52,6 +52,7 @@ export type {
 export type { PeerUrl } from './peer-url.js';
 export { decodeReplacementRequest, type ReplacementRequest } from './replacement-request.js';
 export type { Answer } from './request-scope.js';
+export { decodeResizeRequest, type ResizeRequest } from './resize-request.js';
 export { compareMinor, parseVersion, type SemanticVersion } from './semantic-version.js';
 export { PEER_SERVER_OPTIONS } from './server-options.js';
 export { encodeStanding, type Standing } from './standing.js';

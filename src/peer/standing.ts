@@ -15,10 +15,12 @@ export interface Standing {
   readonly stage: (typeof STAGES)[number];
   /** Names the state with which the cluster begins; '' if `blank` or `running`. */
   readonly origin: string;
+  /** Its `--cluster-size`, if that differs from its `--initial-cluster`. */
+  readonly size?: number | undefined;
 }
 
-export function encodeStanding({ clusterId, stage, origin }: Standing): string {
-  return JSON.stringify({ cluster: clusterId.toString(16), stage, origin });
+export function encodeStanding({ clusterId, stage, origin, size }: Standing): string {
+  return JSON.stringify({ cluster: clusterId.toString(16), stage, origin, size });
 }
 
 /** @throws PeerRequestError */
@@ -29,5 +31,6 @@ export function decodeStanding(fields: ReadonlyMap<string, unknown>): Standing {
   if (clusterId === undefined || stage === undefined || typeof origin !== 'string') {
     throw new PeerRequestError('the response is not the standing of a member');
   }
-  return { clusterId, stage, origin };
+  const size = fields.get('size');
+  return { clusterId, stage, origin, ...(typeof size === 'number' && { size }) };
 }

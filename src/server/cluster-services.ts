@@ -1,3 +1,4 @@
+import { layoutOf } from '../base/layout.js';
 import { type AutoCompactor, createAutoCompactor } from './auto-compaction/index.js';
 import {
   CorruptionChecker,
@@ -7,6 +8,7 @@ import {
 } from './corruption/index.js';
 import type { MemberCore } from './member-core.js';
 import {
+  ClusterSize,
   Leadership,
   MembershipChanges,
   PreferredLeader,
@@ -52,12 +54,19 @@ export class ClusterServices {
       { localId, strictReconfigCheck, timeoutMs },
       { ...core, forwarder: this.forwarder, leadership: this.leadership },
     );
-    const { autoReplace: isEnabled = false, initialMembers } = options;
+    const { autoReplace: isEnabled = false, initialMembers, firstMembers } = options;
+    const { sizeFile } = layoutOf(options.dataDir);
+    const size =
+      firstMembers &&
+      new ClusterSize(
+        { localId, firstMembers, sizeFile },
+        { ...core, membership: this.membership },
+      );
     // Founders are voters, even if all members share one configuration with --learner-reads.
     const staysLearner = options.learnerReads && options.initialClusterState === 'existing';
     this.replacements = new Replacements(
       { localId, isEnabled, staysLearner, initialMembers },
-      { ...core, membership: this.membership },
+      { ...core, membership: this.membership, size },
     );
     const { witnessPlace: place } = core;
     this.witness = place && new Witness({ localId, tickMs }, { ...core, place });

@@ -3,6 +3,7 @@ import type { Logger } from '../base/logger.js';
 import type { Random } from '../base/random.js';
 import type { Scope } from '../base/scope.js';
 import type { ClusterQueries } from '../peer/index.js';
+import type { Disk } from '../storage/disk.js';
 import type { Wal } from '../storage/wal/index.js';
 import type { MemberMetrics } from './metrics.js';
 import type { EtcdRollback } from './migration/etcd-rollback.js';
@@ -39,6 +40,7 @@ export interface MemberCore extends MemberState {
   readonly logger: Logger;
   readonly metrics: MemberMetrics;
   readonly etcdRollback: EtcdRollback;
+  readonly disk: Disk;
   readonly wal: Wal;
   readonly witnessPlace: WitnessPlace | undefined;
 }

@@ -33,6 +33,8 @@ export interface ServerOptions {
   readonly walDir: string;
   /** The founding members of a new cluster, including this one. Ignored if a log exists. */
   readonly initialMembers: readonly InitialMember[];
+  /** Only with `--cluster-size`; see `FoundingOptions`. */
+  readonly firstMembers?: readonly InitialMember[] | undefined;
   /** Whether a member without data founds a new cluster with the others or joins a running one. */
   readonly initialClusterState: 'new' | 'existing';
   readonly initialClusterToken: string;

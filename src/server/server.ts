@@ -43,6 +43,8 @@ import type { SnapshotTraffic } from './snapshots/index.js';
 import type { StateDonor } from './snapshots/state-donor.js';
 import { returnAdvice } from './start/advice.js';
 import { BootstrapError } from './start/directory/errors.js';
+import { changedSizeOf } from './start/directory/founding.js';
+import { findClusterWithout } from './start/former-member.js';
 import { FounderGate } from './start/founders.js';
 import { openMemberData } from './start/index.js';
 import type { Alarms } from './state/alarms.js';
@@ -59,6 +61,7 @@ const QUERY_TIMEOUT_MS = 5000;
 const REMOVED_TEXT = 'the member has been permanently removed from the cluster';
 /** After its removal, a member continues to respond for this time. */
 const REMOVED_STOP_DELAY_MS = 1000;
+const ASK_IF_LEFT_MS = 1000;
 
 /**
  * One member, as other modules see it: its data, the `Replica` that keeps it in step with the other
@@ -146,7 +149,7 @@ export class KvorumServer {
     const core: MemberCore = {
       ...state,
       ...{ driver, peers, ids, proposals, reads, timeouts },
-      ...{ queries: this.#queries, requests },
+      ...{ queries: this.#queries, requests, disk: data.disk },
       ...{ scope, clock: scope, random, witnessPlace: dependencies.witness },
       ...{ logger, metrics: data.metrics, etcdRollback: data.etcdRollback, wal: log.wal },
     };
@@ -207,6 +210,19 @@ export class KvorumServer {
     // 3. Raft and the services start; those of a founder, when it is sure to be one.
     if (this.#data.log.bootstrapPeers.length > 1) void this.#found();
     else this.#services.start(this.#replica);
+    if (this.options.firstMembers !== undefined) this.#stopIfLeft();
+  }
+
+  /** The others may have been silent when the start asked them. */
+  #stopIfLeft(): void {
+    const options = { ...this.options, believesFirst: false };
+    const tools = { queries: this.#queries, scope: this.scope };
+    this.scope.setTimeout(async () => {
+      if (this.hasRecentLeader) return;
+      if ((await findClusterWithout(this.memberId, options, tools)) === undefined)
+        this.#stopIfLeft();
+      else this.#stopAsRemoved(0);
+    }, ASK_IF_LEFT_MS);
   }
 
   async #found(): Promise<void> {
@@ -275,7 +291,8 @@ export class KvorumServer {
   get standing(): Standing {
     const { clusterId, origin } = this.#data.log;
     const isRunning = this.hasHadLeader || origin === '';
-    return { clusterId, stage: isRunning ? 'running' : 'founded', origin: isRunning ? '' : origin };
+    if (isRunning) return { clusterId, stage: 'running', origin: '' };
+    return { clusterId, stage: 'founded', origin, size: changedSizeOf(this.options) };
   }
 
   /** Why `--force-new-cluster` must not stay set; undefined if it is not, or can do no harm. */

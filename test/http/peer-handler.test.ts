@@ -50,6 +50,7 @@ function createServices(overrides: Partial<PeerServices> = {}): PeerServices {
     },
     facts: () => FACTS,
     replace: () => Promise.reject(new Error('unused')),
+    resize: () => Promise.reject(new Error('unused')),
     isDowngradeEnabled: async () => false,
     leases: {
       keepAlive: async () => ({ status: 404, text: 'lease not found' }),

@@ -675,6 +675,7 @@ describe('Lease requests between members', () => {
         hashKv: () => Promise.reject(new Error('unused')),
         facts: () => FACTS,
         replace: () => Promise.reject(new Error('unused')),
+        resize: () => Promise.reject(new Error('unused')),
         isDowngradeEnabled: async () => false,
         leases: leader.leases.peerAnswers,
       },

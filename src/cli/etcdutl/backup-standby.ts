@@ -108,7 +108,7 @@ export const promote: Command<UtlContext> = {
         dataDir: dataDirOf(invocation),
         walDir: options.text('wal-dir'),
         name: options.text('name'),
-        initialMembers: await initialMembers(invocation, context.logger),
+        ...(await initialMembers(invocation, context.logger)),
         initialClusterToken: options.text('initial-cluster-token'),
         isForced: options.boolean('force'),
         position: positionOf(invocation),

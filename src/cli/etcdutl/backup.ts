@@ -267,7 +267,7 @@ const restore: Command<UtlContext> = {
     const moment = wantedMoment(invocation);
     const members = await initialMembers(invocation, logger);
     const initialClusterToken = options.text('initial-cluster-token');
-    const founding = { name, initialMembers: members, initialClusterToken };
+    const founding = { name, ...members, initialClusterToken };
     const own = foundingOf(founding).clusterId.toString(16);
     const saved = new Set(opened.histories.map(({ cluster }) => cluster));
     if (saved.size > 1 && saved.has(own) && history === '' && options.text('cluster') === '')
@@ -289,7 +289,7 @@ const restore: Command<UtlContext> = {
         `note: a later history is unrelated to this data; --history=${passed.name} restores that\n`,
       );
     } else if (isLate) terminal.write(`note: ${lateNote(restored)}\n`);
-    if (members.length > 1) {
+    if (members.initialMembers.length > 1) {
       const named = history === '' ? '' : `--history=${history} `;
       terminal.write(`restore the other members with ${named}${sameState(moment, restored)}\n`);
     }

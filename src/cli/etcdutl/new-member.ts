@@ -1,11 +1,12 @@
 import { systemClock } from '../../base/clock.js';
 import type { Logger } from '../../base/logger.js';
+import { memberLists } from '../../config/bootstrap.js';
 import { StartError } from '../../config/errors.js';
 import { defaultConfig } from '../../config/index.js';
 import { verifyFounder } from '../../discovery/own-urls.js';
 import type { Invocation } from '../framework/command.js';
 import { CommandError, EXIT } from '../framework/exit.js';
-import { type OptionSpec, textOption } from '../framework/options.js';
+import { integerOption, type OptionSpec, textOption } from '../framework/options.js';
 
 const PEER_URL = 'http://localhost:2380';
 
@@ -16,6 +17,7 @@ export const MEMBER_OPTIONS: readonly OptionSpec[] = [
   textOption('initial-cluster', `default=${PEER_URL}`, 'members of the new cluster'),
   textOption('initial-cluster-token', 'etcd-cluster', 'token of the new cluster'),
   textOption('initial-advertise-peer-urls', PEER_URL, 'peer URLs of this member'),
+  integerOption('cluster-size', 'as for the server (not in etcd)'),
   textOption('name', 'default', 'name of this member'),
 ];
 
@@ -25,11 +27,12 @@ export async function initialMembers({ options }: Invocation, logger: Logger) {
     const config = defaultConfig({
       name: options.text('name'),
       initialCluster: options.text('initial-cluster'),
+      clusterSize: options.integer('cluster-size'),
       initialClusterState: 'new',
       initialAdvertisePeerUrls: options.text('initial-advertise-peer-urls').split(','),
     });
-    const cluster = await verifyFounder(config, { clock: systemClock, logger });
-    return [...cluster].map(([name, peerUrls]) => ({ name, peerUrls }));
+    await verifyFounder(config, { clock: systemClock, logger });
+    return memberLists(config);
   } catch (error) {
     if (error instanceof StartError) throw new CommandError(EXIT.error, error.message);
     throw error;

@@ -63,7 +63,7 @@ async function runRestore({ logger, terminal }: UtlContext, invocation: Invocati
     dataDir: options.text('data-dir') || `${name}.etcd`,
     walDir: options.text('wal-dir'),
     name,
-    initialMembers: members,
+    ...members,
     initialClusterToken: options.text('initial-cluster-token'),
     skipHashCheck,
     revisionBump,

@@ -1,4 +1,6 @@
 /** Changes of the membership and of the leadership while the cluster runs. */
+
+export { ClusterSize } from './cluster-size.js';
 export {
   ConfChangeApplier,
   type ConfChangeApplierDependencies,

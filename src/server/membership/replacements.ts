@@ -3,11 +3,12 @@ import { errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
 import type { Scope } from '../../base/scope.js';
 import { type Cluster, formatId, type Member } from '../../membership/index.js';
-import type { ClusterQueries, ReplacementRequest } from '../../peer/index.js';
+import type { ClusterQueries, ReplacementRequest, ResizeRequest } from '../../peer/index.js';
 import type { InitialMember } from '../options.js';
 import type { PeerLink } from '../peer-link.js';
 import type { LinearizableReads } from '../replication/linearizable-reads.js';
 import type { RaftDriver } from '../replication/raft-driver.js';
+import type { ClusterSize } from './cluster-size.js';
 import { learnerLimit } from './learner-limit.js';
 import type { MembershipChanges } from './membership-changes.js';
 import { checkAddition, checkRemoval } from './strict-reconfig.js';
@@ -34,6 +35,8 @@ export interface ReplacementDependencies {
   readonly auth: Pick<AuthState, 'isEnabled'>;
   readonly driver: Pick<RaftDriver, 'leader'>;
   readonly queries: Pick<ClusterQueries, 'fact'>;
+  /** Undefined without `--cluster-size`. */
+  readonly size: ClusterSize | undefined;
 }
 
 /** A replacement was refused before a voter was removed. The message says why. */
@@ -76,17 +79,22 @@ export class Replacements {
    * Takes the first two steps. Resolves with all members.
    * @throws ReplacementRefusedError, or EtcdError if a step fails
    */
-  async replace(request: ReplacementRequest): Promise<readonly Member[]> {
-    const { cluster, reads, membership, logger } = this.#dependencies;
-    if (!this.#options.isEnabled) throw new ReplacementsDisabledError();
-    if (request.clusterId !== cluster.clusterId) refuse('the asked member is of another cluster');
-    if (this.#isReplacing) refuse('another replacement is in progress');
-    this.#isReplacing = true;
-    try {
+  replace(request: ReplacementRequest): Promise<readonly Member[]> {
+    const { reads, membership, logger, size } = this.#dependencies;
+    return this.#alone(request.clusterId, async () => {
+      const admitted = size ? await size.admitted() : this.#options.initialMembers;
+      // Only such a member is added without an old one to replace.
+      const isAdmitted = admitted.some(
+        (known) => known.name === request.name && urlKey(known) === urlKey(request),
+      );
+      if (size?.isNumbered(request) && !isAdmitted)
+        refuse(
+          `the size of the cluster is ${admitted.length}: "kvorum resize" or "helm upgrade" changes it`,
+        );
       await reads.ready().catch((error: unknown) => refuse(`no quorum: ${errorText(error)}`));
-      const old = this.#findOld(request);
+      const old = this.#findOld(request, isAdmitted);
       // A lost learner gives up its place in any case: a lost voter may need that first.
-      const leavesAtOnce = old?.isLearner === true && this.#isInFlags(request);
+      const leavesAtOnce = old?.isLearner === true && isAdmitted;
       if (leavesAtOnce) await membership.remove(old.id);
       this.#checkRoom(old);
       const { name, peerUrls, oldId } = request;
@@ -94,13 +102,30 @@ export class Replacements {
       logger.warn('replacing a member that has no data', fields);
       if (old !== undefined && !leavesAtOnce) await membership.remove(old.id);
       return (await membership.add(peerUrls, true, name)).members;
+    });
+  }
+
+  /** Takes turns with replacements, so that none goes on under a size that has changed. */
+  async resize(request: ResizeRequest): Promise<void> {
+    const size = this.#dependencies.size ?? refuse('the asked member runs without --cluster-size');
+    await this.#alone(request.clusterId, () => size.resize(request));
+  }
+
+  async #alone<Result>(clusterId: bigint, change: () => Promise<Result>): Promise<Result> {
+    if (!this.#options.isEnabled) throw new ReplacementsDisabledError();
+    if (clusterId !== this.#dependencies.cluster.clusterId)
+      refuse('the asked member is of another cluster');
+    if (this.#isReplacing) refuse('another replacement is in progress');
+    this.#isReplacing = true;
+    try {
+      return await change();
     } finally {
       this.#isReplacing = false;
     }
   }
 
   /** The member to remove; undefined if that is done. */
-  #findOld({ name, peerUrls, oldId }: ReplacementRequest): Member | undefined {
+  #findOld({ name, peerUrls, oldId }: ReplacementRequest, isAdmitted: boolean): Member | undefined {
     const { cluster, peers } = this.#dependencies;
     const hasUrls = (member: InitialMember): boolean => urlKey(member) === urlKey({ peerUrls });
     const old = cluster.members().find(hasUrls);
@@ -109,20 +134,13 @@ export class Replacements {
       if (cluster.members().some((member) => member.name === name)) {
         refuse(`the member ${name} has other peer URLs`);
       }
-      if (!this.#isInFlags({ name, peerUrls })) {
+      if (!isAdmitted) {
         refuse(`${name} is not a member, nor in --initial-cluster here: use "etcdctl member add"`);
       }
     } else if (old.id === this.#options.localId || peers.activeSinceMs(old.id) !== undefined) {
       refuse(`member ${formatId(old.id)} is still running at these URLs`);
     }
     return old;
-  }
-
-  /** Only such a member is added without an old one to replace. */
-  #isInFlags(member: InitialMember): boolean {
-    return this.#options.initialMembers.some(
-      (known) => known.name === member.name && urlKey(known) === urlKey(member),
-    );
   }
 
   /** Checks both steps before the first, even without `--strict-reconfig-check`. */

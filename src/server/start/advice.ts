@@ -37,7 +37,7 @@ export async function adviceFor({ kind, remedies = [] }: Plan, start: Start): Pr
       '--force-new-cluster-once set to the "occasion" in its log',
     'begin-empty':
       'to begin empty without the others, start the founders with a new --initial-cluster-token, ' +
-      'and without --auto-replace and the --initial-restore flags',
+      'and without --auto-replace, --cluster-size and the --initial-restore flags',
     'restore-all': restoreAllAdvice(start, situation, kind === 'wait'),
   };
   const advice = remedies.map((remedy) => texts[remedy]);
@@ -55,7 +55,10 @@ async function lastCopyAdvice(
   const { founders, isExisting } = flags;
   // The same founders give the same cluster id, by which peers, backup and standbys know it.
   const isOneOfSeveral =
-    mayHaveOthers && !isExisting && founders.length > 1 && founders.includes(name);
+    (mayHaveOthers || flags.isNumbered) &&
+    !isExisting &&
+    founders.length > 1 &&
+    founders.includes(name);
   const member = isOneOfSeveral ? options : { ...options, initialMembers: [{ name, peerUrls }] };
   const whole = isOneOfSeveral
     ? 'the cluster (stop all founders, and run it on each, with its name and URLs)'
@@ -145,12 +148,14 @@ function folderFlags({ dataDir, walDir }: AdviceOptions): string {
 }
 
 function memberFlags(options: ServerOptions): string {
-  const cluster = options.initialMembers.flatMap(({ name, peerUrls }) =>
+  const { firstMembers, initialMembers } = options;
+  const cluster = (firstMembers ?? initialMembers).flatMap(({ name, peerUrls }) =>
     peerUrls.map((url) => `${name}=${url}`),
   );
   const flags = [
     `--name=${options.name}`,
     `--initial-cluster=${cluster.join()}`,
+    ...(firstMembers ? [`--cluster-size=${initialMembers.length}`] : []),
     `--initial-cluster-token=${options.initialClusterToken}`,
     `--initial-advertise-peer-urls=${options.advertisePeerUrls.join()}`,
   ];

@@ -63,6 +63,7 @@ export function beginStart(options: ServerOptions, dependencies: MemberDataDepen
       founders: options.initialMembers.map(({ name }) => name).sort(),
       isExisting: options.initialClusterState === 'existing',
       autoReplace: options.autoReplace === true,
+      isNumbered: options.firstMembers !== undefined,
       hasRestoreUrl: dependencies.restorer !== undefined,
       hasBackupUrl: dependencies.backup !== undefined,
       hasWalDir: options.walDir !== '',

@@ -22,6 +22,8 @@ export interface WholeFolder {
   /** False if its log is empty, or has only what a first start has restored. */
   readonly hasCluster: boolean;
   readonly isVoter: boolean;
+  /** Its store knows that it has left the cluster. */
+  readonly isRemoved: boolean;
   /** Whether `--force-new-cluster-once` names this member and the end of its log. */
   readonly order: 'none' | 'current' | 'outdated';
 }
@@ -53,6 +55,8 @@ export interface StartFlags {
   readonly founders: readonly string[];
   readonly isExisting: boolean;
   readonly autoReplace: boolean;
+  /** `--cluster-size` */
+  readonly isNumbered: boolean;
   readonly hasRestoreUrl: boolean;
   readonly hasBackupUrl: boolean;
   readonly hasWalDir: boolean;
@@ -83,6 +87,8 @@ export interface Surroundings {
   readonly witnessed: readonly string[];
   /** A quorum works without this member, and counts it among the members. */
   readonly isReplaceable: boolean;
+  /** A quorum goes on without the id in this folder, with data that is this new; otherwise ''. */
+  readonly clusterWithout: '' | 'as-new' | 'older';
   /** Since this start began, all others have told it that they know of no leader. */
   readonly hasSeenFounding: boolean;
 }

@@ -30,7 +30,7 @@ import { appliedPosition } from '../raft-node.js';
 import { recoverStagedBackend } from '../snapshots/index.js';
 import { type MemberState, openBackend, restoreState } from '../state/state.js';
 import type { Start } from './context.js';
-import { foundingOf } from './directory/founding.js';
+import { clusterIdOf } from './directory/founding.js';
 import { logMismatch } from './directory/log-mismatch.js';
 import { findEtcdDatabase } from './directory/member-marker.js';
 import {
@@ -172,8 +172,7 @@ async function inspectLog(opened: OpenBackend, start: Start): Promise<Inspected>
   try {
     if (backend.consistentIndex === 0 && (await isUnusedFounding(log, start))) {
       await log.wal.close();
-      const hasOtherFounding =
-        !start.flags.isExisting && foundingOf(options).clusterId !== log.clusterId;
+      const hasOtherFounding = !start.flags.isExisting && clusterIdOf(options) !== log.clusterId;
       return { ...opened, kind: 'blank', hasOtherFounding };
     }
     checkConsistency(log, backend, layout);
@@ -185,6 +184,7 @@ async function inspectLog(opened: OpenBackend, start: Start): Promise<Inspected>
       kind: 'whole',
       log,
       state,
+      isRemoved: state.cluster.isRemoved(log.memberId),
       hasCluster: log.storage.lastIndex() > 0 && !isJustRestored,
       order: judgeOrder(options, log.storage, state.store.revision),
     };

@@ -19,7 +19,7 @@ export async function finishOpening(files: OpenFiles, start: Start): Promise<Mem
     for (const path of [layout.initialRestore, layout.scratchFolder]) {
       if (await disk.exists(path)) await disk.removeTree(path);
     }
-    warnIfFoundedAlone(options, log, state.cluster, logger);
+    if (!start.flags.isNumbered) warnIfFoundedAlone(options, log, state.cluster, logger);
     const etcdRollback = await findEtcdRollback(await findEtcdDatabase(snapFolder, disk), log, {
       disk,
       logger: logger.child('server/migration'),

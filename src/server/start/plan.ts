@@ -72,10 +72,11 @@ export function planStart(
 ): Plan {
   switch (folder.kind) {
     case 'whole':
-      return planWithData(folder, flags, surroundings);
+      return planReturn(folder, flags, surroundings) ?? planWithData(folder, flags, surroundings);
     case 'damaged':
       return planRepair(folder, flags, progress);
     case 'blank':
+      if (isBeyondSize(flags)) return refuseBeyondSize(flags);
       return planWithoutData(folder, flags, surroundings, progress);
     case 'etcd':
       return { kind: 'take-over', reason: 'an etcd has run here last' };
@@ -105,6 +106,33 @@ export function mayReplaceItself(flags: StartFlags): boolean {
 export function isOrderedToForce(folder: WholeFolder, flags: StartFlags): boolean {
   if (flags.isRestart) return false;
   return folder.order === 'current' || (flags.isForced && folder.hasCluster);
+}
+
+export function isBeyondSize({ isNumbered, founders, name }: StartFlags): boolean {
+  return isNumbered && !founders.includes(name);
+}
+
+function refuseBeyondSize({ name, founders }: StartFlags): Plan {
+  return refuse(`${name} is not within --cluster-size=${founders.length}`);
+}
+
+/** For the data of a numbered member that has left its cluster; undefined for any other. */
+function planReturn(
+  { isRemoved }: WholeFolder,
+  flags: StartFlags,
+  { clusterWithout }: Surroundings,
+): Plan | undefined {
+  if (!flags.isNumbered || !(isRemoved || clusterWithout !== '')) return undefined;
+  if (isBeyondSize(flags)) return refuseBeyondSize(flags);
+  const left = 'this data is of a member that has left';
+  if (clusterWithout === '') return wait(`${left}; it is kept until a quorum answers`, 'replace');
+  if (clusterWithout === 'older')
+    return wait(
+      `${left}, and is kept because the cluster has a lower revision`,
+      'replace',
+      'salvage',
+    );
+  return mayReplaceItself(flags) ? { kind: 'set-aside', reason: left } : refuse(left, 'replace');
 }
 
 /** `peers` are the other voters. */

@@ -15,7 +15,7 @@ import { BootstrapError } from './directory/errors.js';
 import { type Founding, foundingOf } from './directory/founding.js';
 import { EMPTY_ORIGIN, type Surroundings } from './facts.js';
 import { forceNewCluster } from './force-new-cluster.js';
-import type { Inspected, OpenBackend, OpenFiles } from './inspect.js';
+import { closeFolder, type Inspected, type OpenBackend, type OpenFiles } from './inspect.js';
 import { type Joining, joinCluster } from './join.js';
 import type { Plan } from './plan.js';
 import { createLog, resumeLog } from './raft-log.js';
@@ -40,7 +40,7 @@ export async function prepare(
   if (folder.kind === 'blank') return await prepareBlank(plan, folder, surroundings, start);
   if (folder.kind === 'damaged')
     return (await folder.repair.run(plan.kind)) ? 'inspect again' : 'ask again';
-  if (plan.kind === 'set-aside') return await setAside(start);
+  if (plan.kind === 'set-aside') return await setAside(folder, start);
   if (folder.kind === 'etcd') {
     await takeOverEtcdData({ ...layout, etcdDatabase: folder.etcdDatabase }, start);
     progress.hasConverted = true;
@@ -60,12 +60,16 @@ async function pause(pauses: BackOff, { scope, progress }: Start): Promise<Prepa
   return 'ask again';
 }
 
-async function setAside({ options, layout, disk, repairs }: Start): Promise<Prepared> {
+async function setAside(
+  folder: Inspected,
+  { options, layout, disk, repairs }: Start,
+): Promise<Prepared> {
+  await closeFolder(folder);
   await assertNotInUse(layout.backendPath, disk);
   await disk.removeTree(layout.replacedMember);
   await disk.rename(layout.memberFolder, layout.replacedMember);
   await disk.syncDirectory(options.dataDir);
-  if (repairs !== undefined) repairs.completed++;
+  if (repairs !== undefined && folder.kind !== 'whole') repairs.completed++;
   return 'inspect again';
 }
 

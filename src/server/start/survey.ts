@@ -1,15 +1,17 @@
 import { listPieces, WrongKeyError } from '../../backup/index.js';
 import { errorText } from '../../base/errors.js';
 import { formatId } from '../../membership/index.js';
+import type { Standing } from '../../peer/index.js';
 import type { InitialMember, SavedCluster } from '../options.js';
 import { decodeRecord, RECORD_NAME } from '../witness/stored-record.js';
 import { TimedRecords } from '../witness/timed-records.js';
 import type { Start } from './context.js';
-import { foundingOf } from './directory/founding.js';
+import { changedSizeOf, foundingOf } from './directory/founding.js';
 import { EMPTY_ORIGIN, type PeerFacts, type Surroundings } from './facts.js';
+import { findClusterWithout } from './former-member.js';
 import type { Inspected } from './inspect.js';
 import { findByUrls } from './join.js';
-import { asksFirst, isOrderedToForce, mayReplaceItself } from './plan.js';
+import { asksFirst, isBeyondSize, isOrderedToForce, mayReplaceItself } from './plan.js';
 import { readSavedCluster } from './saved-cluster.js';
 
 /** A member does not depend on its backup, so one that hangs holds up a founding only so long. */
@@ -22,6 +24,7 @@ const NOTHING: Surroundings = {
   allowsEmpty: true,
   witnessed: [],
   isReplaceable: false,
+  clusterWithout: '',
   hasSeenFounding: false,
 };
 
@@ -44,6 +47,10 @@ export class Survey {
   async take(): Promise<Surroundings> {
     const folder = this.#folder;
     const { flags, progress } = this.#start;
+    if (folder.kind === 'whole' && flags.isNumbered) {
+      const clusterWithout = await this.#askIfLeft(folder);
+      if (clusterWithout !== '') return { ...NOTHING, clusterWithout };
+    }
     if (folder.kind === 'whole' && isOrderedToForce(folder, flags)) {
       const asked = folder.otherVoters.map((voter) => this.#askVoter(voter, folder.log.clusterId));
       return { ...NOTHING, peers: await Promise.all(asked) };
@@ -51,8 +58,18 @@ export class Survey {
     if (folder.kind === 'broken-log' && mayReplaceItself(flags)) {
       return { ...NOTHING, isReplaceable: await this.#askForQuorum() };
     }
-    if (folder.kind === 'blank' && !progress.failures.rejoin) await this.#askWithoutData();
+    if (folder.kind === 'blank' && !progress.failures.rejoin && !isBeyondSize(flags))
+      await this.#askWithoutData();
     return this.#known;
+  }
+
+  async #askIfLeft(folder: Inspected & { kind: 'whole' }): Promise<Surroundings['clusterWithout']> {
+    // It may have acknowledged writes that no other member has.
+    if (folder.isVoter && folder.otherVoters.length === 0) return '';
+    const options = { ...this.#start.options, believesFirst: !folder.isRemoved };
+    const revision = await findClusterWithout(folder.log.memberId, options, this.#start);
+    if (revision === undefined) return '';
+    return revision < folder.state.store.revision ? 'older' : 'as-new';
   }
 
   #learn(facts: Partial<Surroundings>): void {
@@ -105,11 +122,16 @@ export class Survey {
     const { options, queries } = this.#start;
     const { clusterId } = foundingOf(options);
     // One that does not tell, such as an etcd, is asked for a quorum's word instead.
-    const running = { clusterId, stage: 'running', origin: '' } as const;
+    const running: Standing = { clusterId, stage: 'running', origin: '' };
     let problem = '';
     for (const url of member.peerUrls) {
       try {
-        const { clusterId: told, stage, origin } = (await queries.standing(url)) ?? running;
+        const { clusterId: told, stage, origin, size } = (await queries.standing(url)) ?? running;
+        // Their logs would begin with different members.
+        if (told === clusterId && stage !== 'running' && size !== changedSizeOf(options)) {
+          problem = 'it was started with another --cluster-size: restart the one that is outdated';
+          continue;
+        }
         // The flags of a member that has joined later do not give it the cluster's id.
         const isEmptied = member.namedBy === 'backup' && stage === 'blank';
         if (told === clusterId || isEmptied) return { ...member, stage, origin, problem: '' };
@@ -217,5 +239,10 @@ export class Survey {
 export function announceOrigin(origin: string, { options, progress, announcer }: Start): void {
   progress.origin = origin;
   const stage = origin === '' ? 'blank' : 'prepared';
-  announcer?.announce({ clusterId: foundingOf(options).clusterId, stage, origin });
+  announcer?.announce({
+    clusterId: foundingOf(options).clusterId,
+    stage,
+    origin,
+    size: changedSizeOf(options),
+  });
 }

@@ -25,6 +25,7 @@ function plan(folder: object, { flags, around, progress }: Changes = {}): Plan {
       founders: ['a', 'b', 'c'],
       isExisting: false,
       autoReplace: false,
+      isNumbered: false,
       hasRestoreUrl: false,
       hasBackupUrl: false,
       hasWalDir: false,
@@ -39,6 +40,7 @@ function plan(folder: object, { flags, around, progress }: Changes = {}): Plan {
       allowsEmpty: true,
       witnessed: [],
       isReplaceable: false,
+      clusterWithout: '',
       hasSeenFounding: false,
       ...around,
     },
@@ -134,6 +136,37 @@ test('a member with data', () => {
         { flags: { isForced: forced === 'yes', isRestart: restart === 'yes' }, around: { peers } },
       );
     },
+  );
+});
+
+test('a numbered member', () => {
+  check(
+    {
+      kind: 'whole blank',
+      founders: 'a abc',
+      removed: EITHER,
+      without: '- as-new older',
+      walDir: EITHER,
+    },
+    `kind=whole removed=no without=- → restart
+     founders=a                      → refuse
+     kind=blank                      → offer-empty
+     without=-|older                 → wait
+     walDir=yes                      → refuse
+                                     → set-aside`,
+    ({ kind, founders = '', removed, without = '', walDir }) =>
+      plan(
+        { kind, order: 'none', isRemoved: removed === 'yes' },
+        {
+          flags: {
+            isNumbered: true,
+            autoReplace: true,
+            founders: [...founders],
+            hasWalDir: walDir === 'yes',
+          },
+          around: { clusterWithout: without.replace(/^-/, '') as Surroundings['clusterWithout'] },
+        },
+      ),
   );
 });
 

@@ -16,7 +16,26 @@ export interface Founding extends Identity {
 export interface FoundingOptions {
   readonly name: string;
   readonly initialMembers: readonly InitialMember[];
+  /**
+   * With `--cluster-size`, `initialMembers` are those of the present size, and these are those of
+   * `--initial-cluster`. They give the cluster its id, by which peers and backup know it at any size.
+   */
+  readonly firstMembers?: readonly InitialMember[] | undefined;
   readonly initialClusterToken: string;
+}
+
+/** Undefined while the cluster has the size of its `--initial-cluster`. */
+export function changedSizeOf({
+  initialMembers,
+  firstMembers = initialMembers,
+}: FoundingOptions): number | undefined {
+  return initialMembers.length === firstMembers.length ? undefined : initialMembers.length;
+}
+
+export function clusterIdOf(options: Omit<FoundingOptions, 'name'>): bigint {
+  const { initialMembers, firstMembers = initialMembers, initialClusterToken } = options;
+  const ids = firstMembers.map(({ peerUrls }) => memberId(peerUrls, initialClusterToken));
+  return clusterId(ids.sort((a, b) => (a < b ? -1 : 1)));
 }
 
 /**
@@ -37,7 +56,7 @@ export function foundingOf(options: FoundingOptions): Founding {
   members.sort((a, b) => (a.id < b.id ? -1 : 1));
   const own = members.find((member) => member.name === ownName);
   if (own === undefined) throw new Error(`${ownName} is not among the initial members`);
-  return { members, memberId: own.id, clusterId: clusterId(members.map((member) => member.id)) };
+  return { members, memberId: own.id, clusterId: clusterIdOf(options) };
 }
 
 /** The entries with which the log of every founding member starts, in Raft's form. */

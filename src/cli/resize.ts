@@ -1,0 +1,45 @@
+import { writeSync } from 'node:fs';
+import { errorText } from '../base/errors.js';
+import { MAX_CLUSTER_SIZE } from '../base/numbered-members.js';
+import { type Environment, loadConfig } from '../config/index.js';
+import { resize } from '../embed/resize.js';
+import { writeOutput } from './standard-output.js';
+
+const USAGE = `Usage: kvorum resize SIZE [flags of a member]
+
+Prepares a cluster that runs with --cluster-size for another size, from 1 to ${MAX_CLUSTER_SIZE}. It removes the
+members beyond that size, unless this would cost the quorum, and lets those within it join.
+Afterwards, change --cluster-size for all members; running ones need no restart.
+
+Of a member's flags, variables or configuration file, it uses --initial-cluster,
+--initial-cluster-token, the present --cluster-size and the peer certificates.
+`;
+
+/** `kvorum resize`; returns the exit code. */
+export async function runResize(
+  argv: readonly string[],
+  environment: Environment,
+): Promise<number> {
+  const [word = '', ...flags] = argv;
+  if (argv.some((argument) => /^--?h(?:elp)?$/.test(argument))) {
+    writeOutput(USAGE);
+    return 0;
+  }
+  const size = Number(word);
+  try {
+    const isSize = /^[1-9]$/.test(word) && size <= MAX_CLUSTER_SIZE;
+    const request = isSize ? await loadConfig(flags, environment) : undefined;
+    if (request?.action !== 'start') {
+      writeSync(2, USAGE);
+      return 2;
+    }
+    const problems = await resize(request.config, size);
+    if (problems.length === 0) writeOutput(`The cluster is prepared for --cluster-size=${size}\n`);
+    else
+      writeSync(2, `The size stays ${size}, but no member confirms it: ${problems.join('; ')}\n`);
+    return 0;
+  } catch (error) {
+    writeSync(2, `Error: ${errorText(error)}\n`);
+    return 1;
+  }
+}

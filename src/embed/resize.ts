@@ -1,0 +1,32 @@
+import { systemClock as clock } from '../base/clock.js';
+import { silentLogger } from '../base/logger.js';
+import { systemRandom } from '../base/random.js';
+import { memberLists } from '../config/bootstrap.js';
+import type { Config } from '../config/index.js';
+import { ClusterQueries, HttpPeerNetwork, NodePeerConnector, type PeerTls } from '../peer/index.js';
+import { resizeCluster } from '../server/membership/resize.js';
+import { connectTls, tlsOptions } from './tls.js';
+
+const QUERY_TIMEOUT_MS = 5000;
+
+/**
+ * {@link resizeCluster} for the cluster of the member with this configuration, with its certificate.
+ * @throws ResizeError, StartError
+ */
+export async function resize(config: Config, size: number): Promise<string[]> {
+  const { initialMembers } = memberLists(config);
+  const { firstMembers = [] } = memberLists({ ...config, clusterSize: size });
+  const tools = { clock, logger: silentLogger, random: systemRandom };
+  // Before a first installation, there is neither a cluster nor a certificate.
+  const tls: PeerTls = (url) => connectTls(tlsOptions('peer', config, tools), tools)(url);
+  const network = new HttpPeerNetwork(new NodePeerConnector(tls));
+  const queries = new ClusterQueries({ timeoutMs: QUERY_TIMEOUT_MS }, { clock, network });
+  try {
+    return await resizeCluster(
+      { ...config, initialMembers, firstMembers, size },
+      { clock, queries },
+    );
+  } finally {
+    queries.close();
+  }
+}
