@@ -1,6 +1,6 @@
 apiVersion: v2
 name: kvorum
-description: An etcd-compatible key-value store of one or three members
+description: An etcd-compatible key-value store
 type: application
 version: 0.2.0
 appVersion: "0.2.0"

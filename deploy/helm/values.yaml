@@ -1,7 +1,9 @@
 # README.md explains these values.
 
-# 1 or 3. It cannot be changed later.
+# 1, 3, 5 or 7. "helm upgrade" changes it.
 members: 3
+# The members at the installation. Helm looks that up; Argo CD and "helm template" need it once members differs.
+initialMembers: 0
 
 image:
   # Required, for example registry.example.com/kvorum.
@@ -12,11 +14,23 @@ image:
   # Names of Secrets.
   pullSecrets: []
 
+# Takes the place of "kvorum" in the name.
+nameOverride: ""
 # By default, the release's name with "-kvorum", unless it contains that word.
 fullnameOverride: ""
 clusterDomain: cluster.local
+# For all objects, and for the pods.
+commonLabels: {}
+commonAnnotations: {}
+
+ports:
+  client: 2379
+  peer: 2380
+  metrics: 2381
 
 storage:
+  # For tests: without claims, a member's data ends with its pod.
+  enabled: true
   size: 8Gi
   # By default, the cluster's default class.
   className: ""
@@ -28,6 +42,27 @@ tls:
   peerSecretName: ""
   # Clients need a certificate from ca.crt.
   clientCertAuth: true
+  certManager:
+    # Like {name: my-ca, kind: ClusterIssuer}. cert-manager then writes secretName, by default <name>-tls.
+    issuerRef: {}
+    # Names that clients use, besides those of the Services.
+    dnsNames: []
+
+auth:
+  # A Secret with root's first password. A new cluster then serves no client without a user.
+  rootPasswordSecretName: ""
+  rootPasswordSecretKey: password
+  # A Secret with a private key in PEM. Its tokens stay valid when members restart.
+  jwtSecretName: ""
+  jwtSecretKey: jwt.key
+  jwtSignMethod: RS256
+  jwtTtl: 10m
+
+autoCompaction:
+  # periodic or revision.
+  mode: periodic
+  # The history to keep, like 1h, or a number of revisions. By default, all of it.
+  retention: ""
 
 backup:
   # s3://bucket/prefix, or file:///backup with a claim. Without one, there is no backup.
@@ -45,8 +80,10 @@ backup:
 restore:
   # Restore a backup when no member has data.
   enabled: false
-  # By default, backup.url. Credentials, claim and key are those of backup.
+  # A backup or a snapshot file; by default, backup.url. Credentials and key are those of backup.
   url: ""
+  # A PersistentVolumeClaim that all members mount at /restore, for file:///restore/etcd.db.
+  claimName: ""
   # Begin empty if there is no backup, instead of failing.
   optional: false
   # A time like "2026-12-17T09:30:00Z". By default, the newest state.
@@ -63,7 +100,7 @@ networkPolicy:
   enabled: true
 
 podDisruptionBudget:
-  # With three members, evict one at a time.
+  # With several members, evict one at a time.
   enabled: true
 
 serviceMonitor:
@@ -72,9 +109,24 @@ serviceMonitor:
   interval: 30s
   labels: {}
 
-# More flags of the server, like --auto-compaction-retention=1h.
+# More flags of the server, like --quota-backend-bytes=4294967296.
 extraArgs: []
 extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
+
+# Each takes enabled, initialDelaySeconds, periodSeconds, timeoutSeconds, failureThreshold and successThreshold.
+startupProbe: {}
+livenessProbe: {}
+readinessProbe: {}
+# An update waits so long after a pod is ready, which it is when the other members have found its address.
+minReadySeconds: 10
+
+# The hook that runs before a change of members.
+resizeJob:
+  podAnnotations: {}
+  # By default, 100m of CPU and 256Mi.
+  resources: {}
 
 resources:
   requests:

@@ -42,8 +42,14 @@ test('a real API server', async (t) => {
     MONITOR_DEFINITION,
   );
   await waitUntil('monitors', async () => (await client.send('GET', MONITORS)).status === 200);
+  // No controller runs a hook here.
   const install = (release: string, values: object) =>
-    helm(t, ['upgrade', '--install', release, CHART], { ...IMAGE, ...values }, kubeconfigFile);
+    helm(
+      t,
+      ['upgrade', '--install', '--no-hooks', release, CHART],
+      { ...IMAGE, ...values },
+      kubeconfigFile,
+    );
   const assertInstalls = async (release: string, values: object): Promise<void> => {
     const { exitCode, stderr } = await install(release, values);
     assert.deepEqual([exitCode, stderr], [0, '']);
@@ -90,9 +96,20 @@ test('a real API server', async (t) => {
     await assertInstalls('plain', { image: { ...IMAGE.image, tag: '2' }, backup });
   });
 
-  await t.test('keeps the number of members and their TLS', async () => {
-    assert.match((await install('plain', { members: 1 })).stderr, /cannot be changed from 3 to 1/);
-    assert.match((await install('one', { members: 3 })).stderr, /cannot be changed from 1 to 3/);
+  await t.test('changes only the replicas with the size', async () => {
+    const specOf = async () => (await client.get<StatefulSet>(`${STATEFUL_SETS}/one-kvorum`)).spec;
+    const before = await specOf();
+    await assertInstalls('one', { members: 5 });
+    assert.deepEqual(await specOf(), { ...before, replicas: 5 });
+  });
+
+  await t.test('keeps the first members, their port, storage and TLS', async () => {
+    assert.match((await install('one', { initialMembers: 3 })).stderr, /initialMembers must be 1/);
+    assert.match((await install('plain', { ports: { peer: 2390 } })).stderr, /cannot be changed/);
+    assert.match(
+      (await install('plain', { storage: { enabled: false } })).stderr,
+      /cannot be changed/,
+    );
     const { stderr } = await install('plain', { tls: { secretName: 'tls' } });
     assert.match(stderr, /TLS between members cannot be turned on or off/);
     // As tools do that only render a chart, and so get no error from it.

@@ -25,7 +25,14 @@ export const EVERYTHING = {
   },
   service: { annotations: { a: 'b' } },
   serviceMonitor: { enabled: true, labels: { release: 'prometheus' } },
-  extraArgs: ['--auto-compaction-retention=1h'],
+  commonLabels: { owner: 'storage' },
+  commonAnnotations: { note: 'text' },
+  ports: { client: 12379, peer: 12380, metrics: 12381 },
+  autoCompaction: { mode: 'revision', retention: 1_000_000 },
+  extraVolumes: [{ name: 'audit', emptyDir: {} }],
+  extraVolumeMounts: [{ name: 'audit', mountPath: '/audit' }],
+  livenessProbe: { periodSeconds: 30 },
+  extraArgs: ['--quota-backend-bytes=4294967296'],
   extraEnv: [{ name: 'TZ', value: 'UTC' }],
   antiAffinity: 'required',
   nodeSelector: { disk: 'ssd' },
@@ -97,11 +104,12 @@ export function helm(
 }
 
 /** The objects of the release `db`. */
-export async function render(cleanup: Cleanup, values: object) {
-  const result = await helm(cleanup, ['template', 'db', CHART], { ...IMAGE, ...values });
+export async function render(cleanup: Cleanup, values: object, chart = CHART) {
+  const result = await helm(cleanup, ['template', 'db', chart], { ...IMAGE, ...values });
   assert.equal(result.exitCode, 0, result.stderr);
   const objects = parseAllDocuments(result.stdout).map((document) => document.toJS());
   const kinds: string[] = objects.map(({ kind }) => kind).sort();
-  const statefulSet: StatefulSet = objects.find(({ kind }) => kind === 'StatefulSet');
-  return { kinds, statefulSet };
+  const find = (wanted: string) => objects.find(({ kind }) => kind === wanted);
+  const statefulSet: StatefulSet = find('StatefulSet');
+  return { objects, kinds, statefulSet, find };
 }

@@ -218,3 +218,26 @@ test('a pod that must restore ends with an error if there is no backup', async (
   await waitUntil('its end', hasEnded, WAIT_MS);
   assert.match(pod.output, /--initial-restore-optional/);
 });
+
+test('a release grows, shrinks, and grows again on its old volumes', async (t) => {
+  const tls = tlsSecret(CertificateAuthority.create(t), 'root');
+  const pods = await podsOf(t, { members: 1, tls: { secretName: 'tls' } }, { tls });
+  const first = pods[0] ?? assert.fail();
+  await bringUp(pods);
+  const keys: string[] = [];
+  for (const members of [3, 1, 3]) {
+    const { exitCode, stderr } = await first.resize(t, members);
+    assert.deepEqual([exitCode, stderr], [0, '']);
+    await bringUp(pods);
+    await etcdctl(first, 'put', `key-${keys.length}`, 'value');
+    keys.push(`key-${keys.length}`);
+    for (const pod of pods) {
+      const listed = (await etcdctl(pod, 'member', 'list')).match(/(?<=started, )[^,]+/g);
+      assert.deepEqual(
+        listed?.sort(),
+        pods.map(({ name }) => name),
+      );
+      assert.deepEqual((await stateOf(pod)).keys, keys);
+    }
+  }
+});

@@ -11,17 +11,16 @@ import { freePorts } from '../support/ports.js';
 import { repositoryRoot } from '../support/repository.js';
 import { waitUntil } from '../support/wait.js';
 import { type Container, render, type StatefulSet } from './chart.js';
+import { addressOf, DOMAIN } from './names.js';
 
 /** Secrets by name, each with its keys. */
 export type Secrets = Readonly<Record<string, Readonly<Record<string, string>>>>;
 
-const DOMAIN = 'db-kvorum-members.default.svc.cluster.local';
+const NAMES = `--import=${new URL('./resolver.js', import.meta.url)}`;
 const KEPT_OUTPUT_CHARACTERS = 6000;
 const READY_TIMEOUT_MS = 180_000;
 
-const addressOf = (ordinal: number | string): string => `127.0.0.${11 + Number(ordinal)}`;
-
-/** The Secret that the chart's README asks for, also valid for the addresses that replace names. */
+/** The Secret that the chart's README asks for, also valid for the pods' addresses. */
 export function tlsSecret(authority: CertificateAuthority, commonName: string) {
   const names = [`DNS:*.${DOMAIN}`, ...[0, 1, 2].map((ordinal) => `IP:${addressOf(ordinal)}`)];
   const { certFile, keyFile } = authority.issue(commonName, { names });
@@ -31,6 +30,10 @@ export function tlsSecret(authority: CertificateAuthority, commonName: string) {
 
 interface Surroundings {
   readonly statefulSet: StatefulSet;
+  /** What the ConfigMap says. */
+  size: string;
+  readonly values: object;
+  readonly pods: Pod[];
   readonly secrets: Secrets;
   /** Holds a folder for each volume. */
   readonly folder: string;
@@ -40,7 +43,7 @@ interface Surroundings {
 
 /**
  * A pod of the chart as a process. Its command line is the rendered one, with a loopback address
- * for each host name, free ports, and a folder for each volume.
+ * behind each host name, free ports, and a folder for each volume.
  */
 export class Pod {
   readonly name: string;
@@ -72,7 +75,7 @@ export class Pod {
   start(...extraArgs: readonly string[]): void {
     const { command } = this.#container;
     const args = [...this.#container.args, ...extraArgs];
-    const argv = [programOf(command[0] ?? ''), ...args.map((arg) => this.#substitute(arg))];
+    const argv = [NAMES, programOf(command[0] ?? ''), ...args.map((arg) => this.#substitute(arg))];
     this.output = '';
     const child = spawn(process.execPath, argv, {
       stdio: ['ignore', 'ignore', 'pipe'],
@@ -105,13 +108,46 @@ export class Pod {
   /** As `kubectl exec <pod> -- etcdctl …`. Without TLS, the pod's default is replaced. */
   etcdctl(...args: readonly string[]): Promise<CommandResult> {
     const environment = { ETCDCTL_ENDPOINTS: this.at('client'), ...this.#environment() };
-    const argv = [programOf('etcdctl'), '--command-timeout=60s', '--dial-timeout=60s', ...args];
+    const argv = [
+      NAMES,
+      programOf('etcdctl'),
+      '--command-timeout=60s',
+      '--dial-timeout=60s',
+      ...args,
+    ];
     return runCommand(process.execPath, argv, { environment, timeoutMs: 120_000 });
+  }
+
+  /** As `helm upgrade` with these members: runs the hook. If that succeeds, pods are added or killed. */
+  async resize(cleanup: Cleanup, members: number): Promise<CommandResult> {
+    const { values, statefulSet, pods } = this.#surroundings;
+    const { find } = await render(cleanup, {
+      ...values,
+      members,
+      initialMembers: statefulSet.spec.replicas,
+    });
+    assert.deepEqual(find('StatefulSet').spec, { ...statefulSet.spec, replicas: members });
+    const { command, args }: Container = find('Job').spec.template.spec.containers[0];
+    const argv = [NAMES, programOf(command[0] ?? ''), ...args.map((arg) => this.#substitute(arg))];
+    const environment = { ETCD_CLUSTER_SIZE: this.#surroundings.size };
+    const result = await runCommand(process.execPath, argv, { environment, timeoutMs: 120_000 });
+    if (result.exitCode !== 0) return result;
+    this.#surroundings.size = find('ConfigMap').data.members;
+    await Promise.all(pods.splice(members).map((pod) => pod.kill()));
+    while (pods.length < members) pods.push(new Pod(pods.length, this.#surroundings));
+    return result;
   }
 
   #environment(): Record<string, string> {
     const { env, envFrom = [] } = this.#container;
-    const own = env.map(({ name, value = this.name }) => [name, this.#substitute(value)]);
+    const referenced: Record<string, string> = {
+      POD_NAME: this.name,
+      ETCD_CLUSTER_SIZE: this.#surroundings.size,
+    };
+    const own = env.map(({ name, value }) => [
+      name,
+      this.#substitute(value ?? referenced[name] ?? assert.fail(name)),
+    ]);
     const secrets = envFrom.map(({ secretRef }) => this.#surroundings.secrets[secretRef.name]);
     return Object.assign({}, ...secrets, Object.fromEntries(own));
   }
@@ -119,13 +155,14 @@ export class Pod {
   #substitute(text: string): string {
     let result = text
       .replaceAll('$(POD_NAME)', this.name)
-      .replaceAll('//0.0.0.0:', `//${this.address}:`)
-      .replace(new RegExp(`//db-kvorum-(\\d)\\.${DOMAIN}:`, 'g'), (_, n) => `//${addressOf(n)}:`);
+      .replaceAll('//0.0.0.0:', `//${this.address}:`);
     for (const { name, containerPort } of this.#container.ports) {
       const port = new RegExp(`:${containerPort}\\b`, 'g');
       result = result.replace(port, `:${this.#surroundings.ports.get(name)}`);
     }
     for (const { name, mountPath } of this.#container.volumeMounts) {
+      // The folders of the others are there.
+      if (mountPath === '/tmp') continue;
       const path = new RegExp(`(?<=^|=|file://)${mountPath}(?=/|$)`);
       result = result.replace(path, () => this.#folderOf(name));
     }
@@ -151,13 +188,22 @@ const programOf = (path: string): string => join(repositoryRoot, 'bin', basename
 
 /** The pods of the release `db`. They are not started, and are killed when `cleanup` ends. */
 export async function podsOf(cleanup: Cleanup, values: object, secrets: Secrets = {}) {
-  const { statefulSet } = await render(cleanup, values);
+  const { statefulSet, find } = await render(cleanup, values);
   const names = statefulSet.spec.template.spec.containers[0].ports.map(({ name }) => name);
   const free = await freePorts(names.length);
   const ports = new Map(names.map((name, index) => [name, free[index] ?? 0]));
-  const surroundings = { statefulSet, secrets, ports, folder: makeTemporaryFolder() };
-  const { replicas: length } = statefulSet.spec;
-  const pods = Array.from({ length }, (_, ordinal) => new Pod(ordinal, surroundings));
+  const pods: Pod[] = [];
+  const size = find('ConfigMap').data.members;
+  const surroundings = {
+    statefulSet,
+    size,
+    values,
+    pods,
+    secrets,
+    ports,
+    folder: makeTemporaryFolder(),
+  };
+  while (pods.length < statefulSet.spec.replicas) pods.push(new Pod(pods.length, surroundings));
   cleanup.after(async () => {
     await Promise.all(pods.map((pod) => pod.kill()));
     removeFolder(surroundings.folder);

@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
+import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { parse, parseAllDocuments } from 'yaml';
 import { loadConfig } from '../../src/config/index.js';
+import { temporaryFolder } from '../support/folders.js';
 import { repositoryRoot } from '../support/repository.js';
 import { CHART, EVERYTHING, helm, IMAGE, render } from './chart.js';
 
@@ -23,8 +24,14 @@ test('the default tag of the image is the version of the package', () => {
 test('three members have a disruption budget, and one has none', async (t) => {
   const common = ['Service', 'Service', 'StatefulSet'];
   const [three, one] = [await render(t, {}), await render(t, { members: 1 })];
-  assert.deepEqual(three.kinds, ['NetworkPolicy', 'PodDisruptionBudget', ...common]);
-  assert.deepEqual(one.kinds, ['NetworkPolicy', ...common]);
+  assert.deepEqual(three.kinds, [
+    'ConfigMap',
+    'Job',
+    'NetworkPolicy',
+    'PodDisruptionBudget',
+    ...common,
+  ]);
+  assert.deepEqual(one.kinds, ['ConfigMap', 'Job', 'NetworkPolicy', ...common]);
 });
 
 test('the server takes every flag that the chart can set', async (t) => {
@@ -51,7 +58,7 @@ test('a name that YAML reads as a boolean stays a text', async (t) => {
   const { stdout } = await helm(t, ['template', 'db', CHART], values);
   const documents = parseAllDocuments(stdout, { version: '1.1' });
   const names = new Set(documents.map((document) => document.getIn(['metadata', 'name'])));
-  assert.deepEqual([...names].sort(), ['on', 'on-members']);
+  assert.deepEqual([...names].sort(), ['on', 'on-members', 'on-resize', 'on-size']);
 });
 
 test('a registry may have a port, and a tag a digest', async (t) => {
@@ -60,12 +67,125 @@ test('a registry may have a port, and a tag a digest', async (t) => {
   assert.ok(stdout.includes(`image: "${image.repository}:${image.tag}"`));
 });
 
+test('the values of chart 0.1 alone, as after --reuse-values, give the same objects', async (t) => {
+  const chart = temporaryFolder(t);
+  cpSync(CHART, chart, { recursive: true });
+  cpSync(join(repositoryRoot, 'test/helm/values-0.1.yaml'), join(chart, 'values.yaml'));
+  const values = { auth: { rootPasswordSecretName: 'root', jwtSecretName: 'jwt' } };
+  for (const given of [{}, values])
+    assert.deepEqual((await render(t, given, chart)).objects, (await render(t, given)).objects);
+});
+
+test('the image of kvorum 0.1 gets no hook', async (t) => {
+  const { kinds } = await render(t, { image: { ...IMAGE.image, tag: '0.1.0' } });
+  assert.equal(kinds.includes('Job'), false);
+});
+
+test('common labels, annotations and ports are everywhere', async (t) => {
+  const tls = { certManager: { issuerRef: { name: 'ca' } } };
+  const { objects, find } = await render(t, { ...EVERYTHING, tls });
+  for (const { metadata } of [
+    ...objects,
+    find('Job').spec.template,
+    find('StatefulSet').spec.template,
+  ])
+    assert.deepEqual([metadata.labels.owner, metadata.annotations.note], ['storage', 'text']);
+  assert.doesNotMatch(JSON.stringify(objects), /\b23(79|80|81)\b/);
+});
+
+test("cert-manager writes the pods' Secret, for the names that members check", async (t) => {
+  const tls = { certManager: { issuerRef: { name: 'ca' }, dnsNames: ['db.example.com'] } };
+  const { find, statefulSet } = await render(t, { tls });
+  const { secretName, dnsNames } = find('Certificate').spec;
+  const mounted = statefulSet.spec.template.spec.volumes?.flatMap(
+    ({ secret }) => secret?.secretName ?? [],
+  );
+  assert.deepEqual(mounted, [secretName, secretName]);
+  for (const name of [
+    '*.db-kvorum-members.default.svc.cluster.local',
+    'db-kvorum',
+    'db.example.com',
+  ])
+    assert.ok(dnsNames.includes(name), name);
+});
+
+test('a parent chart', async (t) => {
+  const parent = temporaryFolder(t);
+  cpSync(CHART, join(parent, 'charts/kvorum'), { recursive: true });
+  const dependencies = ['one', 'two'].map((alias) => ({ name: 'kvorum', version: '*', alias }));
+  writeFileSync(
+    join(parent, 'Chart.yaml'),
+    JSON.stringify({ apiVersion: 'v2', name: 'app', version: '1.0.0', dependencies }),
+  );
+  const global = { imageRegistry: 'mirror.example.com', imagePullSecrets: ['a', { name: 'b' }] };
+  const { objects } = await render(
+    t,
+    { global, one: IMAGE, two: { ...IMAGE, nameOverride: 'two' } },
+    parent,
+  );
+  const withPods = objects.filter(({ spec }) => spec?.template);
+
+  await t.test('has Services and budgets that select the members of their own cluster', () => {
+    for (const { kind, metadata, spec } of objects) {
+      if (kind !== 'Service' && kind !== 'PodDisruptionBudget') continue;
+      const wanted = Object.entries(spec.selector.matchLabels ?? spec.selector);
+      const selected = withPods.filter((each) =>
+        wanted.every(([label, value]) => each.spec.template.metadata.labels[label] === value),
+      );
+      assert.deepEqual(
+        selected.map((each) => each.metadata.name),
+        [metadata.name.replace('-members', '')],
+      );
+    }
+  });
+
+  await t.test('gives all pods its registry and pull secrets', () => {
+    assert.equal(withPods.length, 4);
+    for (const { spec } of withPods.map((each) => each.spec.template)) {
+      assert.match(spec.containers[0].image, /^mirror.example.com\/kvorum:/);
+      assert.deepEqual(spec.imagePullSecrets, [{ name: 'a' }, { name: 'b' }]);
+    }
+  });
+
+  await t.test('cannot give two clusters one name', async () => {
+    const { stderr } = await helm(t, ['template', 'db', parent], { one: IMAGE, two: IMAGE });
+    assert.match(stderr, /have the name db-kvorum: set nameOverride/);
+  });
+});
+
+test('values without an effect that chart 0.1 has accepted get a warning', async (t) => {
+  const notes = async (values: object) =>
+    (await helm(t, ['install', 'db', CHART, '--dry-run=client'], { ...IMAGE, ...values })).stdout;
+  assert.doesNotMatch(await notes({}), /WARNING/);
+  const values = {
+    ...{ tls: { clientCertAuth: false }, backup: { retention: '1d' }, enabled: false },
+    ...{ serviceMonitor: { interval: '1m' }, global: { storageClass: 'fast' } },
+    ...{ antiAffinity: 'required', affinity: { nodeAffinity: {} } },
+  };
+  assert.equal((await notes(values)).match(/WARNING: .* no effect/g)?.length, 6);
+});
+
 const REFUSED: readonly (readonly [values: object, error: RegExp])[] = [
   [{ image: { repository: '' } }, /set image.repository/],
   [{ image: { repository: 'registry.example.com/kvorum:1.0' } }, /set image.tag/],
   [{ image: { repository: 'registry.example.com/kvorum@sha256:12ab' } }, /set image.tag/],
   [{ image: { repository: 'https://registry.example.com/kvorum' } }, /without a scheme/],
   [{ members: 2 }, /members.* 1, 3/],
+  [
+    { initialMembers: 1, image: { ...IMAGE.image, tag: '0.1.0' } },
+    /cannot be changed with the image/,
+  ],
+  [{ extraArgs: ['--cluster-size=5'] }, /the chart sets --cluster-size itself/],
+  [{ ports: { client: 2380 } }, /must differ/],
+  [{ auth: { jwtTtl: '1h' } }, /no effect without auth.jwtSecretName/],
+  [{ auth: { rootPasswordSecretKey: 'a' } }, /no effect without auth.rootPasswordSecretName/],
+  [{ autoCompaction: { mode: 'revision', retention: '1h' } }, /needs a number/],
+  [{ tls: { certManager: { dnsNames: ['a'] } } }, /without issuerRef.name/],
+  [{ storage: { enabled: false, size: '1Gi' } }, /no effect with storage.enabled=false/],
+  [{ readinessProbe: { enabled: false } }, /need the readinessProbe/],
+  [{ extraVolumes: [{ name: 'a' }] }, /without an entry in extraVolumeMounts/],
+  [{ commonLabels: { 'app.kubernetes.io/name': 'a' } }, /commonLabels: the chart sets/],
+  [{ restore: { enabled: true, url: 'file:///restore/etcd.db' } }, /is on no volume/],
   [{ replicas: 3 }, /replicas.* not allowed/],
   [{ storage: { size: 'much' } }, /storage.size/],
   [{ storage: { size: '0Gi' } }, /storage.size/],

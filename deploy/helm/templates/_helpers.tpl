@@ -1,23 +1,149 @@
+{{/*
+Every template begins with this. "helm upgrade --reuse-values" brings no defaults for values that
+the installed chart lacks, so they are repeated here.
+*/}}
+{{- define "kvorum.defaults" -}}
+{{- $_ := mergeOverwrite .Values (mergeOverwrite (fromYaml `
+minReadySeconds: 10
+ports: {client: 2379, peer: 2380, metrics: 2381}
+storage: {enabled: true}
+tls: {certManager: {issuerRef: {}}}
+auth: {rootPasswordSecretKey: password, jwtSecretKey: jwt.key, jwtSignMethod: RS256, jwtTtl: 10m}
+autoCompaction: {mode: periodic}
+commonLabels: {}
+commonAnnotations: {}
+resizeJob: {}
+global: {}
+`) .Values) -}}
+{{- end -}}
+
 {{- define "kvorum.name" -}}
+{{- $word := .Values.nameOverride | default "kvorum" -}}
 {{- if .Values.fullnameOverride -}}
 {{ .Values.fullnameOverride }}
-{{- else if contains "kvorum" .Release.Name -}}
+{{- else if contains $word .Release.Name -}}
 {{ .Release.Name }}
 {{- else -}}
-{{ .Release.Name }}-kvorum
+{{ .Release.Name }}-{{ $word }}
 {{- end -}}
 {{- end -}}
 
+{{/* The StatefulSet's, which cannot change. All clusters of one parent chart share it. */}}
 {{- define "kvorum.selector" -}}
 app.kubernetes.io/name: kvorum
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end -}}
 
-{{- define "kvorum.labels" -}}
+{{/* Selects the pods of this cluster alone. */}}
+{{- define "kvorum.ownSelector" -}}
 {{ include "kvorum.selector" . }}
+{{- if contains "/charts/" .Template.BasePath }}
+kvorum/cluster: {{ include "kvorum.name" . | quote }}
+{{- end }}
+{{- end -}}
+
+{{/* The same, unless that would leave out pods of chart 0.1. The first pod is updated last. */}}
+{{- define "kvorum.podSelector" -}}
+{{- $first := lookup "v1" "Pod" .Release.Namespace (printf "%s-0" (include "kvorum.name" .)) -}}
+{{- $isOld := and $first (not (dig "metadata" "labels" "kvorum/cluster" "" $first)) -}}
+{{ include (ternary "kvorum.ownSelector" "kvorum.selector" (not $isOld)) . }}
+{{- end -}}
+
+{{- define "kvorum.labels" -}}
+{{ include "kvorum.ownSelector" . }}
 app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
 helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
+{{- end -}}
+
+{{/* Takes root, and optionally a suffix of the name, labels and annotations. */}}
+{{- define "kvorum.metadata" -}}
+metadata:
+  name: {{ print (include "kvorum.name" .root) (.suffix | default "") | quote }}
+  namespace: {{ .root.Release.Namespace | quote }}
+  labels:
+    {{- merge dict (.labels | default dict) (include "kvorum.labels" .root | fromYaml) .root.Values.commonLabels | toYaml | nindent 4 }}
+  {{- with merge dict (.annotations | default dict) .root.Values.commonAnnotations }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+{{- end -}}
+
+{{/*
+What Kubernetes has of this cluster: the labels of its claims, which outlive a release, and its
+size. Empty if there is nothing, or no access.
+*/}}
+{{- define "kvorum.installed" -}}
+{{- $name := include "kvorum.name" . -}}
+{{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
+{{- $claims := dig "spec" "volumeClaimTemplates" list $set -}}
+{{- $found := dict -}}
+{{- if $set -}}
+{{- $found = dict "hasSet" true "hasStorage" (not (empty $claims)) "ready" (dig "status" "readyReplicas" 0 $set) -}}
+{{- $claims = append $claims $set -}}
+{{- else if .Values.storage.enabled -}}
+{{- range until 7 -}}
+{{- $claims = append $claims (lookup "v1" "PersistentVolumeClaim" $.Release.Namespace (printf "data-%s-%d" $name .)) -}}
+{{- end -}}
+{{- end -}}
+{{- range $claims -}}
+{{- $_ := merge $found (dig "metadata" "labels" dict .) -}}
+{{- end -}}
+{{- with get $found "kvorum/members" -}}
+{{- $map := lookup "v1" "ConfigMap" $.Release.Namespace (printf "%s-size" $name) -}}
+{{- $canResize := hasKey (dig "metadata" "labels" dict $set) "kvorum/members" -}}
+{{ merge $found (dict "size" (dig "data" "members" . $map) "canResize" $canResize) | toJson }}
+{{- end -}}
+{{- end -}}
+
+{{/* They give the cluster its id. That outlives the claims, too, so that it finds its backup. */}}
+{{- define "kvorum.initialMembers" -}}
+{{- $map := lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-size" (include "kvorum.name" .)) -}}
+{{ .Values.initialMembers | default (get (include "kvorum.installed" . | fromYaml) "kvorum/members") | default (dig "data" "initialMembers" .Values.members $map) }}
+{{- end -}}
+
+{{- define "kvorum.image" -}}
+{{- $repository := required "set image.repository to where you have pushed kvorum's image" .Values.image.repository -}}
+{{- with .Values.global.imageRegistry -}}
+{{- $repository = printf "%s/%s" (trimSuffix "/" .) (regexReplaceAll "^(localhost|[^/]*[.:][^/]*)/" (trimPrefix (printf "%s/" (trimSuffix "/" .)) ($repository | default "")) "") -}}
+{{- end -}}
+image: {{ printf "%s:%s" $repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
+imagePullPolicy: {{ .Values.image.pullPolicy }}
+{{- end -}}
+
+{{/* What the pods of the members and of the hook have in common. */}}
+{{- define "kvorum.podSettings" -}}
+automountServiceAccountToken: false
+# A Service named etcd would set ETCD_* variables, which the server reads as flags.
+enableServiceLinks: false
+{{- $secrets := list }}
+{{- range concat .Values.image.pullSecrets (.Values.global.imagePullSecrets | default list) }}
+{{- $secrets = append $secrets (ternary . (dict "name" .) (kindIs "map" .)) }}
+{{- end }}
+{{- with $secrets }}
+imagePullSecrets:
+  {{- uniq . | toYaml | nindent 2 }}
+{{- end }}
+securityContext:
+  {{- toYaml .Values.podSecurityContext | nindent 2 }}
+{{- range $field := list "serviceAccountName" "priorityClassName" "nodeSelector" "tolerations" }}
+{{- with get $.Values $field }}
+{{ dict $field . | toYaml }}
+{{- end }}
+{{- end }}
+{{- end -}}
+
+{{/* Takes a list: the name, the path, the values, and the default period and threshold. */}}
+{{- define "kvorum.probe" -}}
+{{- $given := get (index . 2) (first .) | default dict -}}
+{{- $usual := dict "httpGet" (dict "path" (index . 1) "port" "metrics") "timeoutSeconds" 15 "periodSeconds" (index . 3) "failureThreshold" (index . 4) -}}
+{{- if dig "enabled" true $given -}}
+{{ dict (first .) (merge (omit $given "enabled") $usual) | toYaml }}
+{{- end -}}
+{{- end -}}
+
+{{- define "kvorum.clientSecret" -}}
+{{ .Values.tls.secretName | default (ternary "" (printf "%s-tls" (include "kvorum.name" .)) (empty .Values.tls.certManager.issuerRef)) }}
 {{- end -}}
 
 {{/* A member's host name is its pod's name in front of this. */}}
@@ -26,79 +152,18 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- end -}}
 
 {{- define "kvorum.clientScheme" -}}
-{{ if .Values.tls.secretName }}https{{ else }}http{{ end }}
+{{ if include "kvorum.clientSecret" . }}https{{ else }}http{{ end }}
 {{- end -}}
 
 {{- define "kvorum.peerSecret" -}}
-{{ .Values.tls.peerSecretName | default .Values.tls.secretName }}
+{{ .Values.tls.peerSecretName | default (include "kvorum.clientSecret" .) }}
 {{- end -}}
 
 {{- define "kvorum.restoreUrl" -}}
 {{ if .Values.restore.enabled }}{{ .Values.restore.url | default .Values.backup.url }}{{ end }}
 {{- end -}}
 
-{{/* The flags that follow from the values, one on each line. */}}
-{{- define "kvorum.flags" -}}
-{{- $name := include "kvorum.name" . -}}
-{{- $domain := include "kvorum.domain" . -}}
-{{- $client := include "kvorum.clientScheme" . -}}
-{{- $peer := ternary "http" "https" (empty (include "kvorum.peerSecret" .)) -}}
-{{- $members := list -}}
-{{- range until (int .Values.members) -}}
-{{- $members = append $members (printf "%s-%d=%s://%s-%d.%s:2380" $name . $peer $name . $domain) -}}
-{{- end -}}
---name=$(POD_NAME)
-{{- /* The volume's root belongs to root, and may hold lost+found. */}}
---data-dir=/var/lib/etcd/data
---listen-client-urls={{ $client }}://0.0.0.0:2379
---listen-peer-urls={{ $peer }}://0.0.0.0:2380
---listen-metrics-urls=http://0.0.0.0:2381
---advertise-client-urls={{ $client }}://$(POD_NAME).{{ $domain }}:2379
---initial-advertise-peer-urls={{ $peer }}://$(POD_NAME).{{ $domain }}:2380
---initial-cluster={{ join "," $members }}
---initial-cluster-state=new
---initial-cluster-token={{ $name }}
-{{- if gt (int .Values.members) 1 }}
---auto-replace
-{{- end }}
-{{- if .Values.tls.secretName }}
---cert-file=/etc/kvorum/tls/tls.crt
---key-file=/etc/kvorum/tls/tls.key
-{{- if .Values.tls.clientCertAuth }}
---trusted-ca-file=/etc/kvorum/tls/ca.crt
---client-cert-auth
-{{- end }}
-{{- end }}
-{{- if eq $peer "https" }}
---peer-cert-file=/etc/kvorum/peer-tls/tls.crt
---peer-key-file=/etc/kvorum/peer-tls/tls.key
---peer-trusted-ca-file=/etc/kvorum/peer-tls/ca.crt
---peer-client-cert-auth
-{{- /* Clients may have certificates of the same authority. Only the members' has this name. */}}
---peer-cert-allowed-hostname={{ $name }}-0.{{ $domain }}
-{{- /* DNS knows the address of a new pod too late to check it against the certificate. */}}
---peer-skip-client-san-verification
-{{- end }}
-{{- with .Values.backup }}
-{{- if .url }}
---backup-url={{ .url }}
---backup-base-interval={{ .baseInterval }}
---backup-retention={{ .retention }}
-{{- end }}
-{{- if .encryptionSecretName }}
---backup-encryption-key-file=/etc/kvorum/backup/backup.key
-{{- end }}
-{{- end }}
-{{- if .Values.restore.enabled }}
---initial-restore-url={{ include "kvorum.restoreUrl" . }}
-{{- if .Values.restore.optional }}
---initial-restore-optional
-{{- end }}
-{{- with .Values.restore.at }}
---initial-restore-at={{ . }}
-{{- end }}
-{{- with .Values.restore.cluster }}
---initial-restore-cluster={{ . }}
-{{- end }}
-{{- end }}
+{{/* Values may still pin the image of kvorum 0.1. */}}
+{{- define "kvorum.imageResizes" -}}
+{{ if not (regexMatch "^v?0\\.1($|[.@-])" .Values.image.tag) }}true{{ end }}
 {{- end -}}

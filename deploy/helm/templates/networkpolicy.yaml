@@ -1,24 +1,24 @@
+{{- include "kvorum.defaults" . -}}
 {{- if .Values.networkPolicy.enabled -}}
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
-metadata:
-  name: {{ include "kvorum.name" . | quote }}
-  namespace: {{ .Release.Namespace | quote }}
-  labels:
-    {{- include "kvorum.labels" . | nindent 4 }}
+{{ include "kvorum.metadata" (dict "root" .) }}
 spec:
   podSelector:
     matchLabels:
-      {{- include "kvorum.selector" . | nindent 6 }}
+      {{- include "kvorum.podSelector" . | nindent 6 }}
   policyTypes: [Ingress]
   ingress:
     - ports:
-        - port: 2379
-        - port: 2381
+        - port: {{ .Values.ports.client }}
+        - port: {{ .Values.ports.metrics }}
     - ports:
-        - port: 2380
+        - port: {{ .Values.ports.peer }}
       from:
         - podSelector:
             matchLabels:
               {{- include "kvorum.selector" . | nindent 14 }}
+        - podSelector:
+            matchLabels:
+              kvorum/resizes: {{ include "kvorum.name" . | quote }}
 {{- end }}

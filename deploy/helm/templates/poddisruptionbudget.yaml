@@ -1,15 +1,12 @@
+{{- include "kvorum.defaults" . -}}
 {{- /* For a single member, a budget would only keep its node from being drained. */ -}}
 {{- if and .Values.podDisruptionBudget.enabled (gt (int .Values.members) 1) -}}
 apiVersion: policy/v1
 kind: PodDisruptionBudget
-metadata:
-  name: {{ include "kvorum.name" . | quote }}
-  namespace: {{ .Release.Namespace | quote }}
-  labels:
-    {{- include "kvorum.labels" . | nindent 4 }}
+{{ include "kvorum.metadata" (dict "root" .) }}
 spec:
   maxUnavailable: 1
   selector:
     matchLabels:
-      {{- include "kvorum.selector" . | nindent 6 }}
+      {{- include "kvorum.podSelector" . | nindent 6 }}
 {{- end }}

@@ -1,18 +1,12 @@
+{{- include "kvorum.defaults" . -}}
 {{- if .Values.serviceMonitor.enabled -}}
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
-metadata:
-  name: {{ include "kvorum.name" . | quote }}
-  namespace: {{ .Release.Namespace | quote }}
-  labels:
-    {{- include "kvorum.labels" . | nindent 4 }}
-    {{- with .Values.serviceMonitor.labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+{{ include "kvorum.metadata" (dict "root" . "labels" .Values.serviceMonitor.labels) }}
 spec:
   selector:
     matchLabels:
-      {{- include "kvorum.selector" . | nindent 6 }}
+      {{- include "kvorum.ownSelector" . | nindent 6 }}
       app.kubernetes.io/component: members
   endpoints:
     - port: metrics

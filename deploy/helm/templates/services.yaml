@@ -1,46 +1,34 @@
+{{- include "kvorum.defaults" . -}}
 # For clients: leads to the members that are ready.
 apiVersion: v1
 kind: Service
-metadata:
-  name: {{ include "kvorum.name" . | quote }}
-  namespace: {{ .Release.Namespace | quote }}
-  labels:
-    {{- include "kvorum.labels" . | nindent 4 }}
-  {{- with .Values.service.annotations }}
-  annotations:
-    {{- toYaml . | nindent 4 }}
-  {{- end }}
+{{ include "kvorum.metadata" (dict "root" . "annotations" .Values.service.annotations) }}
 spec:
   type: {{ .Values.service.type }}
   selector:
-    {{- include "kvorum.selector" . | nindent 4 }}
+    {{- include "kvorum.podSelector" . | nindent 4 }}
   ports:
     - name: client
-      port: 2379
+      port: {{ .Values.ports.client }}
       targetPort: client
 ---
 # Gives each member its host name.
 apiVersion: v1
 kind: Service
-metadata:
-  name: {{ include "kvorum.name" . }}-members
-  namespace: {{ .Release.Namespace | quote }}
-  labels:
-    {{- include "kvorum.labels" . | nindent 4 }}
-    app.kubernetes.io/component: members
+{{ include "kvorum.metadata" (dict "root" . "suffix" "-members" "labels" (dict "app.kubernetes.io/component" "members")) }}
 spec:
   clusterIP: None
   # Members must find each other to become ready.
   publishNotReadyAddresses: true
   selector:
-    {{- include "kvorum.selector" . | nindent 4 }}
+    {{- include "kvorum.podSelector" . | nindent 4 }}
   ports:
     - name: client
-      port: 2379
+      port: {{ .Values.ports.client }}
       targetPort: client
     - name: peer
-      port: 2380
+      port: {{ .Values.ports.peer }}
       targetPort: peer
     - name: metrics
-      port: 2381
+      port: {{ .Values.ports.metrics }}
       targetPort: metrics

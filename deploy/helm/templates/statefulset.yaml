@@ -1,55 +1,46 @@
+{{- include "kvorum.defaults" . -}}
 {{- include "kvorum.check" . -}}
 {{- $name := include "kvorum.name" . -}}
 {{- $peerSecret := include "kvorum.peerSecret" . -}}
-{{- $repository := required "set image.repository to where you have pushed kvorum's image" .Values.image.repository -}}
+{{- $clientSecret := include "kvorum.clientSecret" . -}}
+{{- $auth := .Values.auth -}}
+{{- /* By the name of the volume: the Secret, the folder in /etc/kvorum, and the only key to show. */ -}}
+{{- $secrets := dict
+  "tls" (list $clientSecret "tls" "")
+  "peer-tls" (list $peerSecret "peer-tls" "")
+  "backup-key" (list .Values.backup.encryptionSecretName "backup" "")
+  "root-password" (list $auth.rootPasswordSecretName "root-password" $auth.rootPasswordSecretKey)
+  "jwt" (list $auth.jwtSecretName "jwt" $auth.jwtSecretKey)
+-}}
+{{- $needsTmp := true -}}
+{{- range .Values.extraVolumeMounts -}}
+{{- $needsTmp = and $needsTmp (ne (clean .mountPath) "/tmp") -}}
+{{- end -}}
 apiVersion: apps/v1
 kind: StatefulSet
-metadata:
-  name: {{ $name | quote }}
-  namespace: {{ .Release.Namespace | quote }}
-  labels:
-    {{- include "kvorum.labels" . | nindent 4 }}
+{{ include "kvorum.metadata" (dict "root" . "labels" (include "kvorum.dataLabels" . | fromYaml)) }}
 spec:
   replicas: {{ .Values.members }}
   serviceName: {{ $name }}-members
   # No member is ready before the others run. Updates still take one pod at a time.
   podManagementPolicy: Parallel
+  minReadySeconds: {{ .Values.minReadySeconds }}
   selector:
     matchLabels:
       {{- include "kvorum.selector" . | nindent 6 }}
   template:
     metadata:
       labels:
-        {{- include "kvorum.selector" . | nindent 8 }}
-        {{- with .Values.podLabels }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
-      {{- with .Values.podAnnotations }}
+        {{- merge (include "kvorum.ownSelector" . | fromYaml) (.Values.podLabels | default dict) .Values.commonLabels | toYaml | nindent 8 }}
+      {{- with merge dict (.Values.podAnnotations | default dict) .Values.commonAnnotations }}
       annotations:
         {{- toYaml . | nindent 8 }}
       {{- end }}
     spec:
-      {{- with .Values.serviceAccountName }}
-      serviceAccountName: {{ . | quote }}
-      {{- end }}
-      automountServiceAccountToken: false
-      # A Service named etcd would set ETCD_* variables, which the server reads as flags.
-      enableServiceLinks: false
-      {{- with .Values.image.pullSecrets }}
-      imagePullSecrets:
-        {{- range . }}
-        - name: {{ . | quote }}
-        {{- end }}
-      {{- end }}
-      {{- with .Values.priorityClassName }}
-      priorityClassName: {{ . | quote }}
-      {{- end }}
-      securityContext:
-        {{- toYaml .Values.podSecurityContext | nindent 8 }}
+      {{- include "kvorum.podSettings" . | nindent 6 }}
       containers:
         - name: kvorum
-          image: {{ printf "%s:%s" $repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          {{- include "kvorum.image" . | nindent 10 }}
           command: [/usr/local/bin/etcd]
           args:
             {{- range concat (splitList "\n" (include "kvorum.flags" .)) (.Values.extraArgs | default list) }}
@@ -60,16 +51,24 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.name
-            {{- if .Values.tls.secretName }}
+            - name: ETCD_CLUSTER_SIZE
+              valueFrom:
+                configMapKeyRef:
+                  name: {{ $name }}-size
+                  key: members
+            {{- if $clientSecret }}
             # For etcdctl in "kubectl exec".
             - name: ETCDCTL_ENDPOINTS
-              value: https://$(POD_NAME).{{ include "kvorum.domain" . }}:2379
+              value: https://$(POD_NAME).{{ include "kvorum.domain" . }}:{{ .Values.ports.client }}
             - name: ETCDCTL_CACERT
               value: /etc/kvorum/tls/ca.crt
             - name: ETCDCTL_CERT
               value: /etc/kvorum/tls/tls.crt
             - name: ETCDCTL_KEY
               value: /etc/kvorum/tls/tls.key
+            {{- else if ne (int .Values.ports.client) 2379 }}
+            - name: ETCDCTL_ENDPOINTS
+              value: http://127.0.0.1:{{ .Values.ports.client }}
             {{- end }}
             {{- with .Values.extraEnv }}
             {{- toYaml . | nindent 12 }}
@@ -81,34 +80,16 @@ spec:
           {{- end }}
           ports:
             - name: client
-              containerPort: 2379
+              containerPort: {{ .Values.ports.client }}
             - name: peer
-              containerPort: 2380
+              containerPort: {{ .Values.ports.peer }}
             - name: metrics
-              containerPort: 2381
+              containerPort: {{ .Values.ports.metrics }}
           # /livez answers while a member waits for others, restores or loads, however long it takes.
-          startupProbe:
-            httpGet:
-              path: /livez
-              port: metrics
-            periodSeconds: 2
-            timeoutSeconds: 15
-            failureThreshold: 150
-          livenessProbe:
-            httpGet:
-              path: /livez
-              port: metrics
-            periodSeconds: 10
-            timeoutSeconds: 15
-            failureThreshold: 8
+          {{- include "kvorum.probe" (list "startupProbe" "/livez" .Values 2 150) | nindent 10 }}
+          {{- include "kvorum.probe" (list "livenessProbe" "/livez" .Values 10 8) | nindent 10 }}
           # A learner is not ready, so updates and evictions wait until a replacement has its vote.
-          readinessProbe:
-            httpGet:
-              path: /readyz
-              port: metrics
-            periodSeconds: 2
-            timeoutSeconds: 15
-            failureThreshold: 3
+          {{- include "kvorum.probe" (list "readinessProbe" "/readyz" .Values 2 3) | nindent 10 }}
           resources:
             {{- toYaml .Values.resources | nindent 12 }}
           securityContext:
@@ -117,34 +98,59 @@ spec:
           volumeMounts:
             - name: data
               mountPath: /var/lib/etcd
-            {{- if .Values.tls.secretName }}
-            - name: tls
-              mountPath: /etc/kvorum/tls
+            {{- if $needsTmp }}
+            - name: tmp
+              mountPath: /tmp
+            {{- end }}
+            {{- range $volume, $secret := $secrets }}
+            {{- if first $secret }}
+            - name: {{ $volume }}
+              mountPath: /etc/kvorum/{{ index $secret 1 }}
               readOnly: true
             {{- end }}
-            {{- if $peerSecret }}
-            - name: peer-tls
-              mountPath: /etc/kvorum/peer-tls
-              readOnly: true
-            {{- end }}
-            {{- if .Values.backup.encryptionSecretName }}
-            - name: backup-key
-              mountPath: /etc/kvorum/backup
-              readOnly: true
             {{- end }}
             {{- if .Values.backup.claimName }}
             - name: backup
               mountPath: /backup
             {{- end }}
+            {{- if .Values.restore.claimName }}
+            - name: restore
+              mountPath: /restore
+              readOnly: true
+            {{- end }}
+            {{- with .Values.extraVolumeMounts }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
       volumes:
-        {{- range $volume, $secret := dict "tls" .Values.tls.secretName "peer-tls" $peerSecret "backup-key" .Values.backup.encryptionSecretName }}
-        {{- if $secret }}
+        {{- if not .Values.storage.enabled }}
+        - name: data
+          emptyDir: {}
+        {{- end }}
+        {{- if $needsTmp }}
+        - name: tmp
+          emptyDir: {}
+        {{- end }}
+        {{- range $volume, $secret := $secrets }}
+        {{- if first $secret }}
         - name: {{ $volume }}
           secret:
-            secretName: {{ $secret | quote }}
+            secretName: {{ first $secret | quote }}
             # 0440: for the group of fsGroup.
             defaultMode: 288
+            {{- with last $secret }}
+            items:
+              - key: {{ . | quote }}
+                path: {{ . | quote }}
+            {{- end }}
         {{- end }}
+        {{- end }}
+        {{- with .Values.extraVolumes }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+        {{- with .Values.restore.claimName }}
+        - name: restore
+          persistentVolumeClaim:
+            claimName: {{ . | quote }}
         {{- end }}
         {{- with .Values.backup.claimName }}
         - name: backup
@@ -160,7 +166,7 @@ spec:
             - topologyKey: kubernetes.io/hostname
               labelSelector:
                 matchLabels:
-                  {{- include "kvorum.selector" . | nindent 18 }}
+                  {{- include "kvorum.ownSelector" . | nindent 18 }}
         {{- else }}
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
@@ -169,21 +175,16 @@ spec:
                 topologyKey: kubernetes.io/hostname
                 labelSelector:
                   matchLabels:
-                    {{- include "kvorum.selector" . | nindent 20 }}
+                    {{- include "kvorum.ownSelector" . | nindent 20 }}
         {{- end }}
-      {{- range $field := list "nodeSelector" "tolerations" }}
-      {{- with get $.Values $field }}
-      {{ $field }}:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- end }}
       {{- with .Values.topologySpreadConstraints }}
-      {{- $members := dict "labelSelector" (dict "matchLabels" (include "kvorum.selector" $ | fromYaml)) }}
+      {{- $members := dict "labelSelector" (dict "matchLabels" (include "kvorum.ownSelector" $ | fromYaml)) }}
       topologySpreadConstraints:
         {{- range . }}
         - {{ ternary . (merge (deepCopy .) $members) (hasKey . "labelSelector") | toJson }}
         {{- end }}
       {{- end }}
+  {{- if .Values.storage.enabled }}
   volumeClaimTemplates:
     - apiVersion: v1
       kind: PersistentVolumeClaim
@@ -199,3 +200,4 @@ spec:
         resources:
           requests:
             storage: {{ .Values.storage.size }}
+  {{- end }}
