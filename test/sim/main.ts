@@ -31,6 +31,7 @@ const { values } = parseArgs({
     witness: { type: 'boolean', default: false },
     disasters: { type: 'boolean', default: false },
     features: { type: 'boolean', default: false },
+    numbered: { type: 'boolean', default: false },
     verbose: { type: 'boolean', default: false },
   },
 });
@@ -73,7 +74,10 @@ const without = new Set(values.without.split(',').filter(Boolean));
 const loggerOf = values.verbose ? printer : () => silentLogger;
 const bias = {
   ...(values.witness && { members: 2 }),
-  ...((values.disasters || values.features) && { hasDisasters: values.disasters }),
+  ...(values.numbered && { firstMembers: 3 }),
+  ...((values.disasters || values.features || values.numbered) && {
+    hasDisasters: values.disasters,
+  }),
 };
 if (values.keep !== undefined && most !== 1) throw new Error('--keep takes one seed');
 const situations = new Situations();

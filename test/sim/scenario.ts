@@ -69,6 +69,8 @@ export interface Scenario {
   /** The members have a witness. One that is `meddled` with may be emptied, or switched off. */
   readonly witness?: 'kept' | 'meddled';
   readonly features?: readonly Feature[];
+  /** With `--cluster-size`, which changes: the length of `--initial-cluster`. It needs `features`. */
+  readonly firstMembers?: number;
   /** Disks are lost and damaged without regard to the quorum. It needs `features`, be they none. */
   readonly hasDisasters?: boolean;
   /** Options that are not left to chance. */
@@ -82,6 +84,7 @@ const LONG_PERCENT = 5;
 const THEME_PERCENT = 20;
 const PAIR_PERCENT = 5;
 const FEATURES_PERCENT = 20;
+const NUMBERED_PERCENT = 30;
 const DISASTERS_PERCENT = 60;
 /** Sometimes a member reads its keys for longer than an election takes: the others must not wait for it. */
 const SLOW_LOAD_PERCENT = 15;
@@ -102,7 +105,9 @@ export function scenarioOf(seed: number, bias: Bias = {}): Scenario {
   const featureDice = new Dice(seed ^ 0xfea7);
   const hasFeatures = featureDice.chance(FEATURES_PERCENT) && bias.members === undefined;
   if (hasFeatures || bias.hasDisasters !== undefined) {
-    return { ...withFeatures({ ...chosen, loadMs }, featureDice, bias), ...bias };
+    const sizeDice = new Dice(seed ^ 0x512e);
+    const numbered = sizeDice.chance(NUMBERED_PERCENT) && { firstMembers: sizeDice.between(1, 3) };
+    return { ...withFeatures({ ...chosen, loadMs, ...numbered }, featureDice, bias), ...bias };
   }
   const pairDice = new Dice(seed ^ 0x2a1b);
   const isPair =

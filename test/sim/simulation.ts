@@ -13,6 +13,7 @@ import { SimBucket } from './recovery/bucket.js';
 import { drill, untilReady } from './recovery/drill.js';
 import { Ledger } from './recovery/ledger.js';
 import { Rescuer } from './recovery/rescuer.js';
+import { Resizer } from './recovery/resizer.js';
 import { Standbys } from './recovery/standbys.js';
 import type { Feature, Scenario } from './scenario.js';
 import { Scheduler } from './scheduler.js';
@@ -29,6 +30,7 @@ const LONGEST_WRITE_WAIT_MS = 1000;
 const LONGEST_WAIT_MS = 5000;
 /** So often a fault that waits for something else looks whether that has come about. */
 const LOOK_INTERVAL_MS = 1;
+const LARGEST_SIZE = 5;
 const PROGRESS_WRITES = 5;
 /** How often a service manager looks after a member that has ended. */
 const RESTART_MS = 1000;
@@ -57,8 +59,9 @@ export class Simulation {
   readonly coverage = this.situations.coverage;
   /** What has happened, line by line. */
   readonly transcript: string[] = [];
-  /** The members that `--initial-cluster` lists at first. */
-  readonly founders: readonly SimMachine[];
+  readonly #founders: readonly SimMachine[];
+  /** Only with `--cluster-size`. */
+  readonly resizer: Resizer | undefined;
   /** Only lives with features have these. */
   readonly bucket: SimBucket | undefined;
   readonly standbys: readonly SimMachine[];
@@ -97,7 +100,9 @@ export class Simulation {
       loggerOf: (machine) =>
         this.situations.listen(machine, () => this.machines, loggerOf(machine.life, scheduler)),
     };
-    const names = Array.from({ length: scenario.members }, (_, index) => `m${index + 1}`);
+    const length = scenario.firstMembers ? LARGEST_SIZE : scenario.members;
+    const names = Array.from({ length }, (_, index) => `m${index + 1}`);
+    const firstMembers = names.slice(0, scenario.firstMembers ?? 0).map(memberAt);
     const learnerReads = seed % 2 === 0;
     const replaces = scenario.features?.includes('auto-replace') && { autoReplace: true };
     const server = { ...serverOptions(dice), learnerReads, ...replaces, ...scenario.server };
@@ -116,7 +121,9 @@ export class Simulation {
       const cluster = { initialMembers: members.map(memberAt), advertisePeerUrls: [urlOf(name)] };
       // In a third of the clusters, some machines rather lead than others.
       const leaderPriority = seed % 3 === 1 ? name.charCodeAt(name.length - 1) % 3 : 0;
-      const options = { ...server, ...cluster, leaderPriority };
+      const numbered = firstMembers.length > 0 &&
+        names.includes(name) && { firstMembers, autoReplace: true };
+      const options = { ...server, ...cluster, ...numbered, leaderPriority };
       return new SimMachine(
         { name, clockRate, server: options },
         isSpare ? world : { ...world, ...places },
@@ -124,7 +131,10 @@ export class Simulation {
     };
     const listed = this.has('grown') ? names.slice(0, 1) : names;
     this.#members = names.map((name) => this.#createMachine(name, listed));
-    this.founders = this.#members.slice(0, listed.length);
+    this.resizer = scenario.firstMembers
+      ? new Resizer(this.#members, scenario.members, this)
+      : undefined;
+    this.#founders = this.#members.slice(0, listed.length);
     for (const machine of this.#members.slice(listed.length)) {
       machine.configure({ initialClusterState: 'existing', initialMembers: names.map(memberAt) });
       machine.disable();
@@ -140,6 +150,8 @@ export class Simulation {
   }
 
   has(feature: Feature): boolean {
+    // A numbered cluster grows in its own way.
+    if (feature === 'grown' && this.scenario.firstMembers) return false;
     return this.scenario.features?.includes(feature) === true;
   }
 
@@ -155,7 +167,21 @@ export class Simulation {
 
   /** Those of the cluster. */
   get machines(): readonly SimMachine[] {
-    return this.#isGuestThere ? [...this.#members, this.#guest] : this.#members;
+    const members = this.resizer?.machines ?? this.#members;
+    return this.#isGuestThere ? [...members, this.#guest] : members;
+  }
+
+  /** The members that would found the cluster. */
+  get founders(): readonly SimMachine[] {
+    return this.resizer?.machines ?? this.#founders;
+  }
+
+  /** `--cluster-size` changes, unless an operator is at work already. */
+  async resize(dice: Dice): Promise<void> {
+    if (!this.#areFineWithout(this.#guest) || !this.rescuer?.isDone) return;
+    const size = dice.between(1, LARGEST_SIZE);
+    this.note(`the size goes from ${this.machines.length} to ${size}`);
+    await this.resizer?.upgrade(size, dice);
   }
 
   /** A machine that belongs to no cluster yet. */
@@ -179,6 +205,7 @@ export class Simulation {
   }
 
   #areFineWithout(machine: SimMachine): boolean {
+    if (this.resizer?.isAtWork) return false;
     return this.machines.every(
       (each) => !each.isInCare && (each === machine || (each.hasServed && !each.isDamaged)),
     );
@@ -302,7 +329,7 @@ export class Simulation {
             this.#restart(machine);
           }
         }
-        if (this.rescuer?.isDone === false) return false;
+        if (this.rescuer?.isDone === false || this.resizer?.isAtWork) return false;
         const areServing = this.machines.every(
           (each) => each.service && !each.isInCare && !each.hasDamagedStore,
         );

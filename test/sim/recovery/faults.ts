@@ -132,6 +132,11 @@ export const RECOVERY_FAULTS = {
     if (simulation.machines.includes(machine)) loseDisk(machine, simulation, dice);
     else machine.loseDisk();
   }),
+  'the size changes': special((_, simulation, dice) => {
+    const resized = simulation.resize(dice);
+    // The operator of disasters counts the machines, so other faults but no disasters meet the change.
+    return simulation.scenario.hasDisasters || dice.chance(40) ? resized : undefined;
+  }),
   'the backup is away': special((_, simulation, dice) => {
     const { bucket } = simulation;
     if (bucket !== undefined) bucket.isAway = true;
@@ -189,6 +194,7 @@ const DISASTERS: Weights = {
 export function recoveryWeights(simulation: Simulation): Weights {
   return {
     ...(simulation.scenario.hasDisasters && DISASTERS),
+    ...(simulation.resizer && { 'the size changes': 150 }),
     ...(simulation.bucket && { 'the backup is away': 15, 'the backup is slow': 10 }),
     ...(simulation.has('standby') && {
       'a standby loses power while it writes': 15,

@@ -82,6 +82,7 @@ export class Growth {
   /** The conditions of "Members that replace themselves". */
   #replacesItself(machine: SimMachine, isListed: boolean): boolean {
     const { autoReplace, learnerReads, initialClusterState, initialMembers } = machine.options;
+    if (machine.options.firstMembers !== undefined) machine.enable();
     if (machine.isDisabled) return false;
     // It has founded or restored the cluster with the others.
     if (isListed && machine.server?.isVoter && machine.server.hasHadLeader) return true;

@@ -142,6 +142,7 @@ export class Rescuer {
     while (scenario.hasDisasters || !this.isDone) {
       await scheduler.sleep(LOOK_MS);
       if (this.#isStopped) return;
+      if (this.#simulation.resizer?.isAtWork) continue;
       const { machines } = this.#simulation;
       for (const each of machines) {
         if (each.isReplacingItself && !this.#growth.missing.has(each)) this.#growth.miss(each);
@@ -295,9 +296,9 @@ export class Rescuer {
   /** The standbys take the founders' addresses, and new ones are set up. */
   async #promote(bucket: SimBucket): Promise<boolean> {
     const { founders, standbys } = this.#simulation;
-    if (standbys.length === 0) return false;
+    if (standbys.length < founders.length) return false;
     const promotion = new Promotion(bucket);
-    const pairs = standbys.map((standby, at) => ({ standby, founder: founders[at] as SimMachine }));
+    const pairs = founders.map((founder, at) => ({ founder, standby: standbys[at] as SimMachine }));
     const disks = [];
     try {
       for (const { standby, founder } of pairs) {
