@@ -186,6 +186,10 @@ const REFUSED: readonly (readonly [values: object, error: RegExp])[] = [
   [{ extraVolumes: [{ name: 'a' }] }, /without an entry in extraVolumeMounts/],
   [{ commonLabels: { 'app.kubernetes.io/name': 'a' } }, /commonLabels: the chart sets/],
   [{ restore: { enabled: true, url: 'file:///restore/etcd.db' } }, /is on no volume/],
+  [
+    { restore: { enabled: true, url: 'file:///restore/a', claimName: 'data-db-kvorum-0' } },
+    /own claim/,
+  ],
   [{ replicas: 3 }, /replicas.* not allowed/],
   [{ storage: { size: 'much' } }, /storage.size/],
   [{ storage: { size: '0Gi' } }, /storage.size/],

@@ -48,6 +48,9 @@
 {{- if and $restore.claimName (eq $restore.claimName $backup.claimName) -}}
 {{- fail "restore.claimName is the claim of backup: leave it out, and use file:///backup/ in restore.url" -}}
 {{- end -}}
+{{- if regexMatch (printf "^data-%s-[0-6]$" (include "kvorum.name" .)) ($restore.claimName | default "") -}}
+{{- fail "restore.claimName would also be a member's own claim: give this cluster another name" -}}
+{{- end -}}
 {{- $mounts := ternary list (list "/backup") (empty $backup.claimName) -}}
 {{- range .Values.extraVolumeMounts -}}
 {{- $mounts = append $mounts (clean .mountPath) -}}
