@@ -46,7 +46,7 @@ const MODULES = {
   proxy: ['base', 'proto', 'transport', 'api', 'http', 'config', 'discovery', 'embed'],
   cli: [
     ...['base', 'proto', 'kubernetes', 'storage', 'backup', 'server', 'transport', 'audit'],
-    ...['config', 'discovery', 'embed', 'proxy'],
+    ...['auth', 'config', 'discovery', 'embed', 'proxy'],
   ],
   library: ['base', 'config', 'embed', 'cli'],
 };
@@ -68,7 +68,15 @@ const SERVER_ORDER = [
     'logins',
   ],
   ...['corruption', 'auto-compaction', 'tenant-quotas', 'space-alarm', 'revision-times', 'witness'],
-  ...['start', 'cluster-services', 'member-services', 'backend-tasks', 'server', 'index'],
+  ...[
+    'start',
+    'root-password',
+    'cluster-services',
+    'member-services',
+    'backend-tasks',
+    'server',
+    'index',
+  ],
 ];
 
 const root = resolve(import.meta.dirname ?? dirname(new URL(import.meta.url).pathname), '..');

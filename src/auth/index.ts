@@ -22,11 +22,20 @@ export {
 } from './auth-request.js';
 export { AuthState } from './auth-state.js';
 export { Callers, type Claims, type TokenOwners, tokenOf } from './callers.js';
+export { ROOT } from './decisions.js';
 export type { KeyRanges } from './key-ranges.js';
 export { LoginThrottle } from './login-throttle.js';
 export { PasswordWork } from './password-work.js';
+export { BCRYPT_COST } from './passwords.js';
 export { RenewalAccess } from './renewal-access.js';
 export { RequestAccess, type RequestAccessDependencies } from './request-access.js';
+export {
+  closingRecords,
+  hashPassword,
+  isRootLocked,
+  isRootPassword,
+  parsePasswordFile,
+} from './root-password.js';
 export { createTokens, type TokenOptions } from './tokens/index.js';
 export {
   JwtKeyError,

@@ -3,7 +3,7 @@ import { encodeBase64, hashSync } from 'bcryptjs';
 import { EtcdError } from '../base/errors.js';
 
 /** bcrypt's cost factor, the base-2 logarithm of the number of rounds: etcd's default. */
-const BCRYPT_COST = 10;
+export const BCRYPT_COST = 10;
 const SALT_BYTES = 16;
 
 /**

@@ -57,6 +57,9 @@ export interface MemberLayout {
   readonly descentFile: string;
   /** The size that `kvorum resize` has last told. */
   readonly sizeFile: string;
+  /** While `etcdutl reset-root-password` runs: what it asks of the member, and the result. */
+  readonly passwordRequest: string;
+  readonly passwordAnswer: string;
 }
 
 export interface Layout extends MemberLayout {
@@ -83,6 +86,8 @@ export function memberLayoutOf(memberFolder: string, walDir = ''): MemberLayout 
     promotedMark: join(memberFolder, 'promoted'),
     descentFile: join(memberFolder, 'descent'),
     sizeFile: join(memberFolder, 'size'),
+    passwordRequest: join(memberFolder, 'root-password.request'),
+    passwordAnswer: join(memberFolder, 'root-password.answer'),
   };
 }
 

@@ -21,7 +21,13 @@ export interface Route {
 /** Commands of the server program. */
 const SERVER_COMMANDS: ReadonlySet<string> = new Set(['gateway', 'grpc-proxy']);
 /** Commands that never need a server. */
-const OFFLINE_COMMANDS: ReadonlySet<string> = new Set(['backup', 'hashkv', 'migrate', 'verify']);
+const OFFLINE_COMMANDS: ReadonlySet<string> = new Set([
+  'backup',
+  'hashkv',
+  'migrate',
+  'reset-root-password',
+  'verify',
+]);
 /** Commands with their own help, which the client's `help` command does not know. */
 const OWN_HELP: ReadonlySet<string> = new Set([
   ...SERVER_COMMANDS,

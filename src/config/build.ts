@@ -17,6 +17,7 @@ import { resolveGates } from './feature-gates.js';
 import type { FlagValues } from './flags.js';
 import { initialRestoreConfig } from './initial-restore.js';
 import { parseLogRotation } from './log-rotation.js';
+import { rootPasswordFile } from './root-password.js';
 import { type ListenUrl, parseUrls, toListenUrl } from './urls.js';
 import { LOG_LEVELS } from './validate.js';
 
@@ -178,6 +179,7 @@ export function buildConfig(values: FlagValues): Config {
     clusterSize: values['cluster-size'],
     witnessUrl: values['witness-url'],
     initialRestore: initialRestoreConfig(values),
+    initialRootPasswordFile: rootPasswordFile(values),
     discovery: discovery(values),
     quotaBackendBytes: values['quota-backend-bytes'] || 2 * GIBIBYTE,
     quotaMemoryBytes: values['quota-memory-bytes'],

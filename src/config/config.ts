@@ -177,6 +177,8 @@ export interface Config {
 
   readonly authToken: AuthTokenConfig;
   readonly bcryptCost: number;
+  /** A new cluster begins with authentication on, and root gets the password in this file. */
+  readonly initialRootPasswordFile?: string;
 
   /** A file, stdout or stderr; empty: no audit log. */
   readonly auditLog: string;

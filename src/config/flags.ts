@@ -229,6 +229,10 @@ const SECURITY = {
 
 const AUTHENTICATION = {
   'auth-token': text('simple', 'kind of token: simple, or jwt with its options'),
+  'initial-root-password-file': text(
+    '',
+    'a new cluster begins with authentication on, and this password for root (not in etcd)',
+  ),
   'bcrypt-cost': unsigned(10, 'cost of hashing a password, 4 to 31'),
   'auth-token-ttl': timeIn(1000, unsigned(300, 'lifetime of a simple token in seconds')),
 };

@@ -13,6 +13,7 @@ import { gatesNotNeeded } from './feature-gates.js';
 import { applyFile } from './file.js';
 import { FlagSet } from './flag-set.js';
 import { FLAG_NAMES, FLAG_TABLE, type FlagValues } from './flags.js';
+import { foreignPasswordNotices } from './root-password.js';
 import { parseUrls } from './urls.js';
 import { DEFAULT_NAME, validate } from './validate.js';
 import { decodeFile } from './yaml-text.js';
@@ -62,12 +63,19 @@ export async function loadConfig(
   }
   if (flags.values.version) return { action: 'version' };
   const file = flags.values['config-file'] || environment.ETCD_CONFIG_FILE || '';
-  if (file === '') return start(flags, applyEnvironment(environment, flags), 'flags', dependencies);
+  const foreign = foreignPasswordNotices(environment);
+  if (file === '')
+    return start(
+      flags,
+      [...applyEnvironment(environment, flags), ...foreign],
+      'flags',
+      dependencies,
+    );
   const fromFile = new FlagSet();
   const ignored = await applyFile(await readConfigFile(file, dependencies), fromFile);
   // Zero is allowed in a file, but not as a flag.
   fromFile.values['self-signed-cert-validity'] ||= 1;
-  return start(fromFile, [fileNotice(file), ...ignored], 'file', dependencies);
+  return start(fromFile, [fileNotice(file), ...ignored, ...foreign], 'file', dependencies);
 }
 
 function fileNotice(path: string): Notice {

@@ -65,6 +65,7 @@ export function serverOptions(config: Config, logger: Logger): ServerOptions {
     leaseCheckpoints: config.featureGates.LeaseCheckpoint,
     prefersLeaseEnds: config.featureGates.PriorityRequest,
     pausesOnDefragment: config.featureGates.StopGRPCServiceOnDefrag,
+    initialRootPasswordFile: config.initialRootPasswordFile,
     ...authOptions(config, logger),
   };
 }

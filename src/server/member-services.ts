@@ -1,4 +1,3 @@
-import type { Scope } from '../base/scope.js';
 import { ClusterServices } from './cluster-services.js';
 import { Scrub } from './corruption/index.js';
 import { MemberLeases } from './leases/index.js';
@@ -8,6 +7,8 @@ import { Publisher } from './membership/publisher.js';
 import { requestTimeoutMs, type ServerOptions } from './options.js';
 import type { Replica } from './replica.js';
 import { RevisionTimes } from './revision-times.js';
+import { settleRootPassword } from './root-password/initial.js';
+import { answerResets } from './root-password/reset.js';
 import { SpaceAlarm } from './space-alarm.js';
 import { TenantQuotas } from './tenant-quotas/index.js';
 
@@ -28,11 +29,13 @@ export class MemberServices {
   readonly scrub: Scrub;
   /** See `KvorumServer.ready`. */
   readonly ready: Promise<void>;
-  readonly #scope: Scope;
+  readonly #options: ServerOptions;
+  readonly #core: MemberCore;
 
   constructor(options: ServerOptions, { memberId, clusterId }: Identity, core: MemberCore) {
     const { name, advertiseClientUrls: clientUrls } = options;
-    this.#scope = core.scope;
+    this.#options = options;
+    this.#core = core;
     this.leases = new MemberLeases(
       {
         electionTimeoutMs: options.electionTicks * options.tickMs,
@@ -61,17 +64,19 @@ export class MemberServices {
     this.publisher.start();
     this.revisionTimes.start();
     this.scrub.start();
+    void answerResets(this.#options.dataDir, this.#core);
     // 3. Once the member has caught up, so that old entries do not count as new alarms or writes.
     void this.ready.then(() => {
       this.space.caughtUp();
-      if (!this.#scope.isClosed) this.tenantQuotas.start();
+      if (!this.#core.scope.isClosed) this.tenantQuotas.start();
     });
   }
 
   async #tellWhenReady(tell: () => void): Promise<void> {
     await this.publisher.published;
     await this.cluster.versions.decidedIfAlone();
+    await settleRootPassword(this.#options, this.#core);
     // A stop ends the check, too.
-    if (!this.#scope.isClosed) tell();
+    if (!this.#core.scope.isClosed) tell();
   }
 }

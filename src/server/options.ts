@@ -117,6 +117,8 @@ export interface ServerOptions {
   readonly tokens: TokenOptions;
   /** The cost factor of password hashes, the base-2 logarithm of the number of rounds. */
   readonly bcryptCost: number;
+  /** A new cluster begins with authentication on, and root gets the password in this file. */
+  readonly initialRootPasswordFile?: string | undefined;
 }
 
 export interface ServerDependencies {

@@ -1,9 +1,10 @@
-import type { AuthState } from '../auth/index.js';
+import { type AuthState, ROOT } from '../auth/index.js';
 import { errorText } from '../base/errors.js';
 import type { Logger } from '../base/logger.js';
 import {
   AlarmRequest,
   AlarmRequest_AlarmAction,
+  AuthUserChangePasswordRequest,
   CompactionRequest,
   type LeaseCheckpoint,
   LeaseCheckpointRequest,
@@ -93,10 +94,26 @@ export class OwnRequests {
     return this.#submit(RequestKind.leaseCheckpoint, body);
   }
 
+  setFirstRootPassword(hash: string): void {
+    const { proposals, auth } = this.#dependencies;
+    const body = rootPasswordChange(hash, '');
+    proposals.proposeAsLeader(RequestKind.authUserChangePassword, [body], auth.ownRequester);
+  }
+
+  /** An etcd 3.4 ignores the hash, and without a `decoy` would set the empty password. */
+  setRootPassword(hash: string, decoy: string): Promise<void> {
+    return this.#submit(RequestKind.authUserChangePassword, rootPasswordChange(hash, decoy));
+  }
+
   #submit(kind: RequestKind, body: Buffer): Promise<void> {
     const { proposals, auth } = this.#dependencies;
     return applied((settle) => proposals.submit(kind, body, auth.ownRequester, settle));
   }
+}
+
+function rootPasswordChange(hash: string, password: string): Buffer {
+  const hashedPassword = Buffer.from(hash).toString('base64');
+  return AuthUserChangePasswordRequest.encode({ name: ROOT, password, hashedPassword });
 }
 
 function applied(submit: (settle: ProposalCallback) => void): Promise<void> {

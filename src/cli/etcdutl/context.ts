@@ -5,7 +5,7 @@ import type { Terminal } from '../framework/terminal.js';
 /** The environment of `etcdutl` commands. */
 export interface UtlContext {
   readonly terminal: Pick<Terminal, 'write' | 'writeError' | 'showsProgress'> &
-    Partial<Pick<Terminal, 'onInterrupt'>>;
+    Partial<Pick<Terminal, 'onInterrupt' | 'stdin'>>;
   readonly options: OptionValues;
   /** Writes to stderr. */
   readonly logger: Logger;

@@ -44,6 +44,11 @@ export const ETCDUTL: Program<UtlContext> = {
           summary: 'Converts data between etcd and kvorum',
           load: async () => (await import('./migrate.js')).migrate,
         },
+        'reset-root-password': {
+          summary: "Sets root's password through the files of a running member",
+          isAddition: true,
+          load: async () => (await import('./reset-root-password.js')).reset,
+        },
         snapshot: {
           summary: 'Checks and restores snapshot files',
           load: async () => (await import('./snapshot.js')).snapshot,

@@ -37,7 +37,10 @@ export async function adviceFor({ kind, remedies = [] }: Plan, start: Start): Pr
       '--force-new-cluster-once set to the "occasion" in its log',
     'begin-empty':
       'to begin empty without the others, start the founders with a new --initial-cluster-token, ' +
-      'and without --auto-replace, --cluster-size and the --initial-restore flags',
+      'and without --auto-replace, --cluster-size and the --initial-restore flags' +
+      (start.flags.hasRootPassword
+        ? '; --initial-root-password-file needs all founders, so name only those that run in --initial-cluster'
+        : ''),
     'restore-all': restoreAllAdvice(start, situation, kind === 'wait'),
   };
   const advice = remedies.map((remedy) => texts[remedy]);

@@ -66,6 +66,7 @@ export function beginStart(options: ServerOptions, dependencies: MemberDataDepen
       isNumbered: options.firstMembers !== undefined,
       hasRestoreUrl: dependencies.restorer !== undefined,
       hasBackupUrl: dependencies.backup !== undefined,
+      hasRootPassword: Boolean(options.initialRootPasswordFile),
       hasWalDir: options.walDir !== '',
       isForced: options.forceNewCluster,
       isRestart: repairs?.hasOpened === true,

@@ -9,6 +9,9 @@ import type { InitialMember } from '../options.js';
 export const EMPTY_ORIGIN = 'empty';
 /** What `etcdutl` has restored. Nobody else can tell what that is. */
 export const UNKNOWN_ORIGIN = 'unknown';
+/** The same state with authentication on (`closed-founding.ts`), and the way back. */
+export const closedOrigin = (origin: string): string => `closed ${origin}`;
+export const plainOrigin = (origin: string): string => origin.replace(/^closed /, '');
 
 /** A member that has never promised anything. */
 export interface BlankFolder {
@@ -59,6 +62,7 @@ export interface StartFlags {
   readonly isNumbered: boolean;
   readonly hasRestoreUrl: boolean;
   readonly hasBackupUrl: boolean;
+  readonly hasRootPassword: boolean;
   readonly hasWalDir: boolean;
   readonly isForced: boolean;
   /** This process has had the member open before. */

@@ -4,6 +4,7 @@ import {
   type DamagedFolder,
   EMPTY_ORIGIN,
   type FolderFacts,
+  plainOrigin,
   type RepairKind,
   type StartFlags,
   type StartProgress,
@@ -22,6 +23,7 @@ export const PLAN_KINDS = [
   'offer-empty',
   'restore',
   'found-restored',
+  'found-closed',
   'repair-from-log',
   'repair-from-peer',
   'repair-from-backup',
@@ -185,7 +187,7 @@ function planRepair(
 /** Whether a member without data asks the others before it has a log, and needs all their answers. */
 export function asksFirst(flags: StartFlags, backup: Surroundings['backup']): boolean {
   if (flags.autoReplace && flags.founders.length > 1) return true;
-  return !flags.isExisting && (flags.hasRestoreUrl || backup === 'saved');
+  return !flags.isExisting && (flags.hasRestoreUrl || flags.hasRootPassword || backup === 'saved');
 }
 
 function planWithoutData(
@@ -255,7 +257,11 @@ function planAgreement(flags: StartFlags, surroundings: Surroundings, prepared: 
   const behind = founders.filter(({ origin }) => origin === '' || origin !== prepared);
   if (prepared !== '' && behind.length === 0) {
     if (prepared === EMPTY_ORIGIN) return foundEmpty(surroundings);
-    return { kind: 'found-restored', reason: `all founders have restored ${prepared}` };
+    const data = plainOrigin(prepared);
+    const restored = { reason: `all founders have restored ${data}` };
+    if (data === prepared) return { kind: 'found-restored', ...restored };
+    const plan = data === EMPTY_ORIGIN ? foundEmpty(surroundings) : restored;
+    return { ...plan, kind: 'found-closed', reason: `${plan.reason}; authentication is on` };
   }
   const lead =
     founders.find(({ stage }) => stage === 'founded') ??
@@ -268,10 +274,17 @@ function planAgreement(flags: StartFlags, surroundings: Surroundings, prepared: 
       `${WAITS_FOR} ${behind.map(({ name }) => name).join(', ')} to prepare the same data`,
     );
   }
-  const { name, origin } = lead;
+  const { name } = lead;
+  const origin = plainOrigin(lead.origin);
   const hindered = (obstacle: string): Plan => wait(`${WAITS_FOR} ${name}: it ${obstacle}`);
   if (origin === UNKNOWN_ORIGIN)
     return hindered('was restored with etcdutl: restore this member, too');
+  if (flags.hasRootPassword !== (origin !== lead.origin)) {
+    return hindered(
+      `begins ${flags.hasRootPassword ? 'without' : 'with'} --initial-root-password-file: set that on ` +
+        'all founders, and start them with empty data directories',
+    );
+  }
   if (origin === EMPTY_ORIGIN) {
     if (allowsEmpty) return { kind: 'offer-empty', reason: `${name} begins without data` };
     return hindered('begins without data: set the same --initial-restore-url on all members');

@@ -10,6 +10,7 @@ import { writeSmallFile } from '../../storage/write-blocks.js';
 import { takeOverEtcdData } from '../migration/take-over.js';
 import { appliedPosition } from '../raft-node.js';
 import { restoreState } from '../state/state.js';
+import { closePrepared, readInitialPassword } from './closed-founding.js';
 import type { Start } from './context.js';
 import { BootstrapError } from './directory/errors.js';
 import { type Founding, foundingOf } from './directory/founding.js';
@@ -83,7 +84,7 @@ async function prepareBlank(
   if (kind === 'found') return await beginMember(foundingOf(options), 'founds', opened, start);
   if (kind === 'join')
     return await beginMember(await joinCluster(options, queries, logger), 'joins', opened, start);
-  if (kind === 'found-restored') {
+  if (kind === 'found-restored' || kind === 'found-closed') {
     await opened.backend.close();
     await takeRestored(start);
     return 'inspect again';
@@ -94,10 +95,16 @@ async function prepareBlank(
     const joining = await rejoinByAny(surroundings, start);
     return joining ? await beginMember(joining, 'joins', opened, start) : 'ask again';
   }
+  const passwordFile = options.initialRootPasswordFile;
+  // A file that cannot be used must not found a cluster.
+  if (passwordFile) await readInitialPassword(passwordFile, disk);
   let prepared = EMPTY_ORIGIN;
   if (kind !== 'offer-empty') {
     invariant(kind === 'restore' && restorer !== undefined, 'only a backup can be restored');
     prepared = await restorer.restore(layout.initialRestore, origin);
+  }
+  if (passwordFile) prepared = await closePrepared(prepared, start);
+  if (prepared !== EMPTY_ORIGIN) {
     await writeSmallFile(disk, layoutOf(layout.initialRestore).originFile, prepared);
   }
   announceOrigin(prepared, start);

@@ -28,6 +28,7 @@ function plan(folder: object, { flags, around, progress }: Changes = {}): Plan {
       isNumbered: false,
       hasRestoreUrl: false,
       hasBackupUrl: false,
+      hasRootPassword: false,
       hasWalDir: false,
       isForced: false,
       isRestart: false,

@@ -1,0 +1,80 @@
+/** Root's password where no client sets it: at the founding of a cluster, and when it is lost. */
+import { compareSync, encodeBase64, hashSync } from 'bcryptjs';
+import type { Random } from '../base/random.js';
+import { User } from '../proto/generated/authpb.js';
+import type { Backend } from '../storage/backend/index.js';
+import {
+  type AuthRecord,
+  enabledRecord,
+  REVISION_KEY,
+  revisionRecord,
+  roleRecord,
+  userRecord,
+} from './auth-records.js';
+import { type AuthView, ROOT } from './decisions.js';
+import { MAX_PASSWORD_BYTES } from './password-work.js';
+
+/** Stands in the place of a hash. It is none, so no password matches it, in etcd either. */
+const NOT_YET_SET = Buffer.from('!initial');
+const SALT_BYTES = 16;
+
+/**
+ * The records that switch authentication on in a store; none if it is on. They hold nothing of the
+ * password, so they are the same for all founders, whatever their files say.
+ */
+export function closingRecords(store: Pick<Backend, 'getSync'>): AuthRecord[] {
+  const enabled = enabledRecord(true);
+  if (store.getSync('auth', enabled.key)?.equals(enabled.value)) return [];
+  const name = Buffer.from(ROOT);
+  const user = store.getSync('authUsers', name);
+  const roles = [...new Set([ROOT, ...(user ? User.decode(user).roles : [])])].sort((a, b) =>
+    Buffer.compare(Buffer.from(a), Buffer.from(b)),
+  );
+  const revision = store.getSync('auth', Buffer.from(REVISION_KEY))?.readBigUInt64BE() ?? 1n;
+  return [
+    ...(store.getSync('authRoles', name) ? [] : [roleRecord({ name })]),
+    userRecord({ name, roles, password: NOT_YET_SET, options: { noPassword: false } }),
+    revisionRecord(Number(revision) + 1),
+    enabled,
+  ];
+}
+
+/** Whether root is still as {@link closingRecords} has left it. */
+export const isRootLocked = (auth: Pick<AuthView, 'user'>): boolean =>
+  auth.user(ROOT)?.password.equals(NOT_YET_SET) === true;
+
+/** Blocks the thread, so it is not for a member that serves. */
+export function hashPassword(password: string, cost: number, random: Random): string {
+  const salt = encodeBase64([...random.bytes(SALT_BYTES)], SALT_BYTES);
+  return hashSync(password, `$2a$${String(cost).padStart(2, '0')}$${salt}`);
+}
+
+/** Blocks the thread, too. */
+export const isRootPassword = (auth: Pick<AuthView, 'user'>, password: string): boolean =>
+  compareSync(password, auth.user(ROOT)?.password.toString() ?? '');
+
+/**
+ * The password in a file: one line, without a byte order mark and the line breaks after it.
+ * @throws Error that says what is wrong, and nothing of the content
+ */
+export function parsePasswordFile(bytes: Uint8Array): string {
+  const password = decodeText(bytes).replace(/[\r\n]+$/, '');
+  if (password.trim() === '') throw new Error('the password is empty');
+  if (/[\r\n]/.test(password)) throw new Error('the password must be the only line');
+  if (/\p{Cc}/u.test(password)) throw new Error('the password has a control character');
+  // Nobody can tell whether it is meant, and a wrong guess locks root out.
+  if (password !== password.trim()) throw new Error('the password begins or ends with a space');
+  if (Buffer.byteLength(password) > MAX_PASSWORD_BYTES)
+    throw new Error(`the password is longer than ${MAX_PASSWORD_BYTES} bytes`);
+  return password;
+}
+
+function decodeText(bytes: Uint8Array): string {
+  const mark = Buffer.from(bytes).toString('hex', 0, 2);
+  const encoding = { fffe: 'utf-16le', feff: 'utf-16be' }[mark] ?? 'utf-8';
+  try {
+    return new TextDecoder(encoding, { fatal: true }).decode(bytes);
+  } catch {
+    throw new Error('the password is not text in UTF-8');
+  }
+}
