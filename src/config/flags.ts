@@ -276,7 +276,10 @@ const BACKUP = {
     '',
     'file with the key to encrypt backups, from "openssl rand -hex 32" (not in etcd)',
   ),
-  'initial-restore-url': text('', 'backup that a new cluster begins with (not in etcd)'),
+  'initial-restore-url': text(
+    '',
+    'backup or snapshot file that a new cluster begins with (not in etcd)',
+  ),
   'initial-restore-optional': toggle(false, 'begin empty if there is no backup (not in etcd)'),
   'initial-restore-at': text('', 'time to restore, by default the newest (not in etcd)'),
   'initial-restore-cluster': text('', 'id of the saved cluster to restore (not in etcd)'),

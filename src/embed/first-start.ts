@@ -1,10 +1,18 @@
-import { BackupError, openStorage, readKey } from '../backup/index.js';
+import { posix } from 'node:path';
+import querystring from 'node:querystring';
+import { fileURLToPath } from 'node:url';
+import { BackupError, type BackupStorage, openStorage, readKey } from '../backup/index.js';
 import type { Clock } from '../base/clock.js';
 import type { Logger } from '../base/logger.js';
 import { type Config, startFailed } from '../config/index.js';
 import { BlankPeerHandler } from '../http/index.js';
 import type { ServerDependencies, ServerOptions } from '../server/index.js';
 import { InitialRestore } from '../server/start/initial-restore.js';
+import {
+  InitialSnapshot,
+  type InitialSnapshotDependencies,
+  SNAPSHOT_SUFFIX,
+} from '../server/start/initial-snapshot.js';
 import { nodeDisk } from '../storage/disk.js';
 import type { Listeners } from './listeners.js';
 
@@ -29,16 +37,38 @@ export async function firstStartDependencies(
     const { url } = initialRestore;
     const { encryptionKeyFile } = backup;
     const key = encryptionKeyFile === '' ? undefined : await readKey(encryptionKeyFile);
-    const storage = await openStorage(url, process.env, key);
-    // Reading the names does not need the right key.
-    const hiddenStorage = await openStorage(url, process.env, key ? undefined : Buffer.alloc(0));
-    const restorer = new InitialRestore(
-      { ...options, ...initialRestore },
-      { storage, hiddenStorage, disk: nodeDisk, clock, logger },
-    );
+    const [storage, hiddenStorage] = await openBothWays(url, key);
+    const settings = { ...options, ...initialRestore };
+    const tools = { storage, hiddenStorage, disk: nodeDisk, clock, logger };
+    const file = url === backup.url ? undefined : await asFile(url);
+    if (file === undefined) return { announcer, restorer: new InitialRestore(settings, tools) };
+    const ownBackups = backup.url === '' ? [] : await openBothWays(backup.url, key);
+    const restorer = new InitialSnapshot(settings, { ...tools, file, ownBackups });
     return { announcer, restorer };
   } catch (error) {
     if (error instanceof BackupError) throw startFailed(`--initial-restore-url: ${error.message}`);
     throw error;
   }
+}
+
+/** As the key says, and with the other setting of encryption: reading the names does not need the right key. */
+async function openBothWays(
+  url: string,
+  key: Buffer | undefined,
+): Promise<[BackupStorage, BackupStorage]> {
+  const otherKey = key ? undefined : Buffer.alloc(0);
+  return [await openStorage(url, process.env, key), await openStorage(url, process.env, otherKey)];
+}
+
+/** Undefined if the URL can only be that of a backup. */
+async function asFile(url: string): Promise<InitialSnapshotDependencies['file'] | undefined> {
+  const parsed = new URL(url);
+  const { protocol, pathname } = parsed;
+  if (protocol === 'file:') return fileURLToPath(url);
+  if (!pathname.endsWith(SNAPSHOT_SUFFIX)) return undefined;
+  parsed.pathname = posix.dirname(pathname);
+  return {
+    folder: await openStorage(parsed.href),
+    name: querystring.unescape(posix.basename(pathname)),
+  };
 }

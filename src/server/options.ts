@@ -162,10 +162,20 @@ export interface SavedCluster {
   readonly newestPiece: string;
 }
 
-/** A backup to restore at the first start. Its methods throw BootstrapError. */
+/** A snapshot file that `--initial-restore-url` names. */
+export interface SnapshotFacts {
+  readonly url: string;
+  /** Why it must not be restored, and what to do; otherwise ''. */
+  readonly obstacle: string;
+}
+
+/** A backup or snapshot to restore at the first start. Its methods throw BootstrapError. */
 export interface Restorer {
   /** The arguments with which `etcdutl backup restore` gives the same state. */
   readonly commandArguments?: readonly string[];
+  /** Those for `etcdutl snapshot restore`; undefined for a backup, as are the facts. */
+  snapshotArguments?(): Promise<readonly string[] | undefined>;
+  snapshotFacts?(): Promise<SnapshotFacts | undefined>;
   /** Undefined if the new cluster is a copy of the saved one, and does not take its place. */
   savedCluster?(scratchFolder: string): Promise<SavedCluster | undefined>;
   /** Whether there is no backup, and the cluster may begin without one. */

@@ -5,7 +5,7 @@ import type { InitialMember } from '../options.js';
  * Revisions jump by a multiple of this. The cluster cannot have written half as many since the last
  * saved one.
  */
-const STEP = 1_000_000_000;
+export const REVISION_STEP = 1_000_000_000;
 
 /**
  * Chooses how far revisions jump after a restore, so that clients never see one twice. One step is
@@ -21,8 +21,9 @@ export function chooseRevisionBump(
   newestRevision: number,
   members: readonly InitialMember[],
 ): number {
-  const bump = (1 + Math.round(Math.max(0, newestRevision - fromRevision) / STEP)) * STEP;
-  if (bump === STEP || members.length === 1) return bump;
+  const bump =
+    (1 + Math.round(Math.max(0, newestRevision - fromRevision) / REVISION_STEP)) * REVISION_STEP;
+  if (bump === REVISION_STEP || members.length === 1) return bump;
   throw new BackupError(
     `the backup already has revision ${newestRevision}. If this restore is the first one of the new cluster's members, ` +
       `add --bump-revision=${bump}. Otherwise add the --bump-revision that the first one printed`,
@@ -31,5 +32,5 @@ export function chooseRevisionBump(
 
 /** Whether a cluster can have reached a position by such a jump: an entry makes at most one revision. */
 export function isBumpedFrom(fromRevision: number, { revision, index }: Position): boolean {
-  return revision >= fromRevision && (revision - fromRevision) % STEP <= index;
+  return revision >= fromRevision && (revision - fromRevision) % REVISION_STEP <= index;
 }

@@ -13,7 +13,7 @@ const DIGEST_BYTES = 32;
  * Page sizes are multiples of this, so the remainder of the file size shows whether a digest follows the
  * pages.
  */
-const SECTOR_BYTES = 512;
+export const SECTOR_BYTES = 512;
 const READ_BYTES = 1 << 20;
 
 /**

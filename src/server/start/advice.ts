@@ -5,6 +5,7 @@ import { shellLine } from '../../base/shell-line.js';
 import { syncMarkPath, walExists } from '../../storage/wal/index.js';
 import type { ServerOptions } from '../options.js';
 import type { Start } from './context.js';
+import type { Surroundings } from './facts.js';
 import type { Plan, Remedy } from './plan.js';
 import { successorToken } from './successor.js';
 
@@ -21,7 +22,11 @@ export interface Situation {
 }
 
 /** One sentence for each remedy of a plan. Each ends with its command. */
-export async function adviceFor({ kind, remedies = [] }: Plan, start: Start): Promise<string[]> {
+export async function adviceFor(
+  { kind, remedies = [] }: Plan,
+  start: Start,
+  { backup }: Pick<Surroundings, 'backup'>,
+): Promise<string[]> {
   if (remedies.length === 0) return [];
   const { options, layout, disk, startedUnixMs: unixMs } = start;
   const hasLog = kind === 'found' || (await walExists(disk, layout.walFolder));
@@ -41,9 +46,13 @@ export async function adviceFor({ kind, remedies = [] }: Plan, start: Start): Pr
       (start.flags.hasRootPassword
         ? '; --initial-root-password-file needs all founders, so name only those that run in --initial-cluster'
         : ''),
-    'restore-all': restoreAllAdvice(start, situation, kind === 'wait'),
+    'restore-all': remedies.includes('restore-all')
+      ? restoreAllAdvice(options, await savedSource(start, backup), situation, kind === 'wait')
+      : '',
   };
   const advice = remedies.map((remedy) => texts[remedy]);
+  if (start.flags.hasRootPassword && remedies.includes('restore-all'))
+    advice.unshift('data that etcdutl restores is not closed by --initial-root-password-file');
   // It would go on writing to the files that were moved.
   return kind === 'refuse' ? advice : ['stop this member before you move its files', ...advice];
 }
@@ -91,12 +100,26 @@ async function lastCopyAdvice(
   };
 }
 
+/** The cluster's own backup is newer than the snapshot file with which it has begun. */
+async function savedSource(
+  { options, flags, restorer }: Start,
+  backup: Surroundings['backup'],
+): Promise<string> {
+  const own = [options.backupUrl ?? ''];
+  const file = await restorer?.snapshotArguments?.();
+  if (file === undefined) return backupSource(options, restorer?.commandArguments ?? own);
+  const maySave = flags.hasBackupUrl && (flags.isExisting || backup !== 'none');
+  return maySave
+    ? backupSource(options, own)
+    : `snapshot restore ${shellLine(...file)} ${RAISE_REVISIONS}`;
+}
+
 function restoreAllAdvice(
-  { options, restorer }: Start,
+  options: ServerOptions,
+  source: string,
   situation: Situation,
   mayOthersHaveData: boolean,
 ): string {
-  const source = backupSource(options, restorer?.commandArguments ?? [options.backupUrl ?? '']);
   if (!mayOthersHaveData)
     return `to go on with the backup instead, stop all founders, and on each run: ${restoreLine(source, options, situation)}`;
   const initialClusterToken = successorToken(options.initialClusterToken);

@@ -1,6 +1,6 @@
 /** All that a plan depends on, as plain values. */
 import type { Standing } from '../../peer/index.js';
-import type { InitialMember } from '../options.js';
+import type { InitialMember, SnapshotFacts } from '../options.js';
 
 /**
  * An origin names the state with which a cluster begins. All founders must have the same one: their
@@ -87,6 +87,7 @@ export interface Surroundings {
   readonly backupProblem: string;
   /** False if there is a backup to restore, or has to be one. */
   readonly allowsEmpty: boolean;
+  readonly snapshot?: SnapshotFacts | undefined;
   /** The others of whom the witness tells. */
   readonly witnessed: readonly string[];
   /** A quorum works without this member, and counts it among the members. */

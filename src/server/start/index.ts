@@ -70,7 +70,7 @@ async function follow(
   for (;;) {
     const surroundings = await survey.take();
     const plan = planStart(folder, start.flags, surroundings, start.progress);
-    const reason = [plan.reason, ...(await adviceFor(plan, start))].join('; ');
+    const reason = [plan.reason, ...(await adviceFor(plan, start, surroundings))].join('; ');
     report(plan, reason);
     if (plan.kind === 'refuse') {
       const Refusal = 'backend' in folder ? BootstrapError : DataDirectoryError;

@@ -22,6 +22,7 @@ export const PLAN_KINDS = [
   'rejoin',
   'offer-empty',
   'restore',
+  'restore-snapshot',
   'found-restored',
   'found-closed',
   'repair-from-log',
@@ -236,7 +237,16 @@ function planWithoutData(
       'replace',
     );
   }
-  return asks ? planAgreement(flags, surroundings, progress.origin) : foundEmpty(surroundings);
+  if (!asks) return foundEmpty(surroundings);
+  return withSnapshot(planAgreement(flags, surroundings, progress.origin), surroundings);
+}
+
+function withSnapshot(plan: Plan, { snapshot }: Surroundings): Plan {
+  if (snapshot === undefined || plan.kind !== 'restore') return plan;
+  const { url, obstacle } = snapshot;
+  const reason = `${plan.reason}, and --initial-restore-url names the snapshot ${url}`;
+  if (obstacle !== '') return refuse(`${reason}, but ${obstacle}`);
+  return { ...plan, kind: 'restore-snapshot', reason };
 }
 
 const WAITS_FOR = 'this member has no data, and waits for';

@@ -100,7 +100,7 @@ async function prepareBlank(
   if (passwordFile) await readInitialPassword(passwordFile, disk);
   let prepared = EMPTY_ORIGIN;
   if (kind !== 'offer-empty') {
-    invariant(kind === 'restore' && restorer !== undefined, 'only a backup can be restored');
+    invariant(kind.startsWith('restore') && restorer !== undefined, 'a restore has a source');
     prepared = await restorer.restore(layout.initialRestore, origin);
   }
   if (passwordFile) prepared = await closePrepared(prepared, start);

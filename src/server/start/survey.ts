@@ -213,7 +213,7 @@ export class Survey {
     // The others have run meanwhile, so what is prepared lacks their writes.
     if (saved?.newestPiece !== this.#saved?.newestPiece) announceOrigin('', start);
     this.#saved = saved;
-    this.#learn({ allowsEmpty, backupProblem: '' });
+    this.#learn({ allowsEmpty, backupProblem: '', snapshot: await restorer?.snapshotFacts?.() });
   }
 
   /** If the witness is away, its last answer stands. */
