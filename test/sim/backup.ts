@@ -81,6 +81,8 @@ export class Backups {
     for await (const batch of bucket?.scan() ?? []) {
       for (const [key, value] of batch) {
         revision = mainOfRevisionKey(key);
+        // A restore has raised the revision with it.
+        if (value.length === 0) continue;
         const record = KeyValue.decode(value);
         if (isTombstoneCode(codeOfRevisionKey(key))) records.delete(record.key.toString());
         else records.set(record.key.toString(), record.value.toString());

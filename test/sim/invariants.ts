@@ -1,3 +1,4 @@
+import { isRootLocked } from '../../src/auth/index.js';
 import { checks, takeViolation } from '../../src/base/invariant.js';
 import type { MvccStore } from '../../src/mvcc/index.js';
 import { RaftInvariantError } from '../../src/raft/index.js';
@@ -24,6 +25,15 @@ export function isDefect(failure: unknown): boolean {
   // Raft has found that a member lacks what it has promised: that one should not have started.
   if (failure instanceof Error && failure.cause instanceof RaftInvariantError) return true;
   return DEFECTS.some((type) => failure instanceof type);
+}
+
+/** For a cluster that was founded with `--initial-root-password-file`. */
+export function checkClosed(machines: readonly SimMachine[]): void {
+  for (const { life, server, service } of machines) {
+    if (server === undefined || service === undefined) continue;
+    if (!server.auth.isEnabled) throw new Error(`${life} serves without authentication`);
+    if (isRootLocked(server.auth)) throw new Error(`${life} serves before root has a password`);
+  }
 }
 
 /**
@@ -69,7 +79,8 @@ export class Invariants {
       this.#seen.set(name, appliedIndex);
       const { revision, compactedRevision } = store;
       const records = `${hashOf(store).toString(16)} at revision ${revision}`;
-      const state = `${records}, compacted at ${compactedRevision}, ${lessor.size} leases`;
+      const users = `users at ${server.auth.revision}, root has ${server.auth.user('root')?.password}`;
+      const state = `${records}, compacted at ${compactedRevision}, ${lessor.size} leases, ${users}`;
       this.#checkOne(this.#states, appliedIndex, state, 'states after entry');
     }
   }

@@ -15,6 +15,7 @@ import {
 } from '../../src/server/index.js';
 import type { Restorer } from '../../src/server/options.js';
 import { InitialRestore } from '../../src/server/start/initial-restore.js';
+import { InitialSnapshot } from '../../src/server/start/initial-snapshot.js';
 import { Restarts, type Stoppable } from '../../src/server/start/restarts.js';
 import type { Dice } from '../durability/support/dice.js';
 import { ProcessDisk, SimDisk } from './disk.js';
@@ -23,6 +24,7 @@ import { Life, type MachineClock } from './life.js';
 import { ProcessNetwork, type SimNetwork } from './network.js';
 import { BUCKET_URL, HIDDEN_STORAGE, type SimBucket } from './recovery/bucket.js';
 import type { COMMANDS } from './recovery/coverage.js';
+import { mountFiles, SNAPSHOT_FILE } from './recovery/first-files.js';
 import type { Scheduler } from './scheduler.js';
 import type { SimWitness } from './witness.js';
 
@@ -79,6 +81,8 @@ export class SimMachine {
   readonly name: string;
   readonly clock: MachineClock;
   disk: SimDisk;
+  /** Files that each start finds, by path. The snapshot among them is its `--initial-restore-url`. */
+  readonly mounts = new Map<string, string | Buffer>();
   /** An operator is at it, and nobody else starts it. */
   isInCare = false;
   /** Whether a member has served from its disk. Before that, it is of no help if another machine is lost. */
@@ -200,6 +204,7 @@ export class SimMachine {
   start(): void {
     if (this.isAlive || this.#isDisabled) return;
     this.failure = undefined;
+    mountFiles(this);
     this.lacksStore = this.isRepairing;
     const life = new Life(this.clock, this.#world.scheduler);
     const restarts = new Restarts(life);
@@ -247,12 +252,13 @@ export class SimMachine {
     const { dice, witness, bucket, restoresAtFirst } = this.#world;
     const tools = this.#toolsOf(life);
     const restorer =
-      bucket && restoresAtFirst
+      this.#snapshotRestorer(options, tools) ??
+      (bucket && restoresAtFirst
         ? new InitialRestore(
             { ...options, cluster: '', unixMs: undefined, isOptional: true },
             { ...tools, storage: bucket.storageFor(life), hiddenStorage: HIDDEN_STORAGE },
           )
-        : this.#options.restorerOf?.(tools.disk, life);
+        : this.#options.restorerOf?.(tools.disk, life));
     const isSpared = (): boolean =>
       this.#world.sparesLoneFounders === true &&
       !this.hasServed &&
@@ -265,6 +271,18 @@ export class SimMachine {
       random: seededRandom(dice.below(2 ** 32)),
       announcer: new BlankPeerHandler((handler) => network.serve(handler)),
     };
+  }
+
+  /** Who wants the backup restored names it instead of the file, once it has a base. */
+  #snapshotRestorer(options: ServerOptions, tools: Tools): Restorer | undefined {
+    const { bucket, restoresAtFirst } = this.#world;
+    if (!this.mounts.has(SNAPSHOT_FILE) || (restoresAtFirst && bucket?.hasBase)) return undefined;
+    const storage = { ...HIDDEN_STORAGE, url: `file://${SNAPSHOT_FILE}` };
+    const ownBackups = bucket ? [bucket.storageFor(tools.clock)] : [];
+    return new InitialSnapshot(
+      { ...options, cluster: '', unixMs: undefined, isOptional: false },
+      { ...tools, storage, hiddenStorage: storage, file: SNAPSHOT_FILE, ownBackups },
+    );
   }
 
   #toolsOf(life: Life): Tools {

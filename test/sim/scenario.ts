@@ -23,7 +23,9 @@ export const FEATURES = [
   'standby',
   'memory quota',
 ] as const;
-export type Feature = (typeof FEATURES)[number];
+/** What a cluster may begin with. These have dice of their own. */
+const FIRST_FILES = ['root password', 'snapshot file'] as const;
+export type Feature = (typeof FEATURES | typeof FIRST_FILES)[number];
 
 /** Short durations are as likely as long ones: many things are over soon, and elections are quick. */
 type Duration = readonly [shortestMs: number, longestMs: number];
@@ -107,7 +109,8 @@ export function scenarioOf(seed: number, bias: Bias = {}): Scenario {
   if (hasFeatures || bias.hasDisasters !== undefined) {
     const sizeDice = new Dice(seed ^ 0x512e);
     const numbered = sizeDice.chance(NUMBERED_PERCENT) && { firstMembers: sizeDice.between(1, 3) };
-    return { ...withFeatures({ ...chosen, loadMs, ...numbered }, featureDice, bias), ...bias };
+    const drawn = withFeatures({ ...chosen, loadMs, ...numbered }, featureDice, bias);
+    return { ...withFirstFiles(drawn, new Dice(seed ^ 0xf11e)), ...bias };
   }
   const pairDice = new Dice(seed ^ 0x2a1b);
   const isPair =
@@ -135,6 +138,11 @@ function withFeatures(plain: Scenario, dice: Dice, bias: Bias): Scenario {
     longestPauseMs: hasDisasters ? 1000 : 300,
     ...(hasDisasters && bias.faults === undefined && dice.chance(THEME_PERCENT) && AFTERSHOCKS),
   };
+}
+
+function withFirstFiles(drawn: Scenario, dice: Dice): Scenario {
+  const files = FIRST_FILES.filter((name) => dice.chance(name === 'root password' ? 35 : 20));
+  return { ...drawn, features: [...(drawn.features ?? []), ...files] };
 }
 
 /** It takes time to give up the other member, and to take it back. */

@@ -5,12 +5,13 @@ import { DataDirectoryError } from '../../src/server/start/directory/errors.js';
 import { Dice } from '../durability/support/dice.js';
 import { Clients } from './clients.js';
 import type { Strike } from './disk.js';
-import { Invariants, isDefect } from './invariants.js';
+import { checkClosed, Invariants, isDefect } from './invariants.js';
 import { SimMachine, type World } from './member.js';
 import { SimNetwork } from './network.js';
 import { Operator } from './operator.js';
 import { SimBucket } from './recovery/bucket.js';
 import { drill, untilReady } from './recovery/drill.js';
+import { PASSWORD_FILE, SNAPSHOT, SNAPSHOT_FILE } from './recovery/first-files.js';
 import { Ledger } from './recovery/ledger.js';
 import { Rescuer } from './recovery/rescuer.js';
 import { Resizer } from './recovery/resizer.js';
@@ -123,11 +124,16 @@ export class Simulation {
       const leaderPriority = seed % 3 === 1 ? name.charCodeAt(name.length - 1) % 3 : 0;
       const numbered = firstMembers.length > 0 &&
         names.includes(name) && { firstMembers, autoReplace: true };
-      const options = { ...server, ...cluster, ...numbered, leaderPriority };
-      return new SimMachine(
+      const closes = this.has('root password') && { initialRootPasswordFile: PASSWORD_FILE };
+      const options = { ...server, ...cluster, ...numbered, ...closes, leaderPriority };
+      const machine = new SimMachine(
         { name, clockRate, server: options },
         isSpare ? world : { ...world, ...places },
       );
+      // The files differ, and the members must not.
+      if (closes) machine.mounts.set(PASSWORD_FILE, name);
+      if (this.has('snapshot file') && !isSpare) machine.mounts.set(SNAPSHOT_FILE, SNAPSHOT);
+      return machine;
     };
     const listed = this.has('grown') ? names.slice(0, 1) : names;
     this.#members = names.map((name) => this.#createMachine(name, listed));
@@ -143,6 +149,8 @@ export class Simulation {
     this.#operator = new Operator(() => this.machines, scheduler);
     for (const machine of this.machines) machine.start();
     this.clients = new Clients(() => this.machines, scenario, dice, scheduler);
+    // The checks of the whole history begin with an empty store.
+    if (this.has('snapshot file')) this.clients.forgetHistory();
     this.standbys =
       this.bucket && this.has('standby') ? new Standbys(this, this.bucket).machines : [];
     this.#ledger = scenario.features && new Ledger(this);
@@ -214,6 +222,7 @@ export class Simulation {
   /** Throws what anybody has found wrong. */
   check(): void {
     this.#invariants.check(this.machines);
+    if (this.has('root password')) checkClosed(this.machines);
     this.#checkPace();
     this.clients.check();
     const failure = this.#ledger?.failure ?? this.rescuer?.failure;

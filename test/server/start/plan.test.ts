@@ -298,6 +298,35 @@ test('a member without data beside another founder', () => {
   );
 });
 
+test('founders with a root password or a snapshot file', () => {
+  const origins = 'empty x closed_empty closed_x';
+  check(
+    { password: EITHER, file: 'no yes outdated', lead: origins, prepared: EITHER },
+    `prepared=yes lead=closed_empty|closed_x  → found-closed
+     prepared=yes lead=x                      → found-restored
+     prepared=yes                             → found
+     password=yes lead=empty|x                → wait
+     password=no lead=closed_empty|closed_x   → wait
+     file=no lead=empty|closed_empty          → offer-empty
+     file=yes lead=x|closed_x                 → restore-snapshot
+     file=outdated lead=x|closed_x            → refuse
+                                              → wait`,
+    ({ password, file, lead = '', prepared }) => {
+      const origin = lead.replace('_', ' ');
+      const hasRestoreUrl = file !== 'no';
+      const snapshot = { url: '', obstacle: file === 'outdated' ? 'old' : '' };
+      return plan(
+        { kind: 'blank' },
+        {
+          flags: { autoReplace: true, hasRestoreUrl, hasRootPassword: password === 'yes' },
+          around: { peers: peer('a', `prepared:${origin}`), allowsEmpty: !hasRestoreUrl, snapshot },
+          progress: { origin: prepared === 'yes' ? origin : '' },
+        },
+      );
+    },
+  );
+});
+
 test('the tables have every plan', () => {
   assert.deepEqual([...planned].sort(), [...PLAN_KINDS].sort());
 });

@@ -2,6 +2,7 @@
 
 import { Lineage } from '../../../src/backup/lineage.js';
 import { InitialRestore } from '../../../src/server/start/initial-restore.js';
+import { InitialSnapshot } from '../../../src/server/start/initial-snapshot.js';
 import { Restarts } from '../../../src/server/start/restarts.js';
 import { instead, type PlantedBug } from './plant.js';
 
@@ -30,6 +31,13 @@ export const START_BUGS: Readonly<Record<string, PlantedBug>> = {
     bias: {
       ...{ hasDisasters: true, members: 3, features: ['grown', 'initial restore'], steps: 2 },
       faults: { 'its disk is lost, and the others are silent': 1 },
+    },
+  },
+  'the snapshot file of the first start wins over the backup': {
+    plant: instead(InitialSnapshot.prototype, 'snapshotFacts', { value: async () => undefined }),
+    bias: {
+      ...{ hasDisasters: true, members: 1, features: ['backup', 'snapshot file'], steps: 2 },
+      faults: { 'all disks are lost': 1 },
     },
   },
   'a standby follows a cluster that has come back empty': {

@@ -6,6 +6,7 @@ export const COMMANDS = [
   'backup promote',
   'snapshot salvage',
   'snapshot restore',
+  'reset-root-password',
 ] as const;
 
 /**

@@ -5,6 +5,7 @@ import { damageFile } from '../file-changes.js';
 import type { SimMachine } from '../member.js';
 import type { Simulation } from '../simulation.js';
 import { damageStore } from '../store-changes.js';
+import { resetPassword } from './first-files.js';
 
 const STANDBY_PATH = '/data/standby';
 const STORE_DAMAGE = ['bit', 'page', 'file', 'folder'] as const;
@@ -161,6 +162,9 @@ export const RECOVERY_FAULTS = {
     if (kind === 'folder' || dice.chance(50)) standby.kill();
     damageStore(standby, kind, dice, `${STANDBY_PATH}/${store}/backend`);
   }),
+  "root's password is reset": special((machine, _, dice) => {
+    resetPassword(machine, 'new', dice.below(2 ** 32)).catch(() => {});
+  }),
   'it has too little memory for a while': special((machine, simulation, dice) => {
     const restart = (isShort: boolean): void => {
       if (machine.isInCare || simulation.areFaultsOver) return;
@@ -201,6 +205,7 @@ export function recoveryWeights(simulation: Simulation): Weights {
       'a standby loses its disk': 5,
       'the store of a standby is damaged': 10,
     }),
+    ...(simulation.has('root password') && { "root's password is reset": 20 }),
     ...(simulation.has('memory quota') && { 'it has too little memory for a while': 30 }),
   };
 }

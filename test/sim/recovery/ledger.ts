@@ -3,8 +3,9 @@ import { KV } from '../../../src/proto/generated/etcdserverpb.js';
 import { SimClient } from '../client.js';
 import type { SimMachine } from '../member.js';
 import type { Simulation } from '../simulation.js';
+import { SNAPSHOT_KEY } from './first-files.js';
 
-export const LEDGER_KEYS = /ledger\/\d+;/g;
+export const LEDGER_KEYS = /ledger\/(?:\d+|snapshot);/g;
 const RANGE = { key: Buffer.from('ledger/'), rangeEnd: Buffer.from('ledger0'), keysOnly: true };
 /** For each machine. */
 const LONGEST_PAUSE_MS = 600;
@@ -36,6 +37,8 @@ export class Ledger {
 
   constructor(simulation: Simulation) {
     this.#simulation = simulation;
+    if (simulation.has('snapshot file'))
+      this.owed = [{ key: SNAPSHOT_KEY, sentMs: -1, term: 0, index: 0, revision: 0 }];
     const visits = simulation.machines.map((machine) => this.#visit(machine));
     this.#running = Promise.all(visits).catch((error: unknown) => {
       this.failure = error;

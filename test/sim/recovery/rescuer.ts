@@ -95,7 +95,9 @@ export class Rescuer {
     const { machines, bucket } = this.#simulation;
     const restores = this.#simulation.has('initial restore');
     this.#acceptBackup();
-    this.#ledger.isSuspended = bucket?.hasBase === true && !restores;
+    // Members must not go back to their snapshot file while the backup has more.
+    const beginsEmpty = !restores && !this.#simulation.has('snapshot file');
+    this.#ledger.isSuspended = bucket?.hasBase === true && beginsEmpty;
     this.#expectsSelfHelp =
       restores &&
       machines.every(

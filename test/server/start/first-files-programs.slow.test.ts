@@ -1,0 +1,126 @@
+/** `--initial-root-password-file`, a lost password and snapshot files, with the real programs. */
+import assert from 'node:assert/strict';
+import { generateKeyPairSync } from 'node:crypto';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import test from 'node:test';
+import { gunzipSync } from 'node:zlib';
+import { sdkAt, startS3Server } from '../../backup/s3-server.js';
+import type { Cleanup } from '../../support/cleanup.js';
+import { runCommand } from '../../support/command.js';
+import { temporaryFolder } from '../../support/folders.js';
+import { type Member, startMember } from '../../support/member.js';
+import { repositoryRoot } from '../../support/repository.js';
+import { waitUntil } from '../../support/wait.js';
+
+const DATA = join(repositoryRoot, 'test/data/etcd-data');
+const saved = (path: string): Buffer => gunzipSync(readFileSync(join(DATA, `${path}.gz`)));
+
+function fileWith(t: Cleanup, content: string | Buffer): string {
+  const path = join(temporaryFolder(t), 'file');
+  writeFileSync(path, content, { mode: 0o400 });
+  return path;
+}
+
+async function kvorum(words: readonly string[], stdin = ''): Promise<string> {
+  const argv = [join(repositoryRoot, 'bin/kvorum'), ...words];
+  const { stdout, stderr } = await runCommand(process.execPath, argv, { stdin });
+  return stdout + stderr;
+}
+
+const ask = (member: Member, line: string) =>
+  kvorum([`--endpoints=${member.clientUrl}`, ...line.split(' ')]);
+const closing = (t: Cleanup) => `--initial-root-password-file=${fileWith(t, 'sesame\r\n')}`;
+
+async function assertKeysOf(version: string, member: Member, flags = ''): Promise<void> {
+  const { keys } = JSON.parse(readFileSync(join(DATA, version, 'expected.json'), 'utf8'));
+  const { count } = JSON.parse(await ask(member, `get  --prefix -w json${flags}`));
+  assert.equal(count, keys.length);
+}
+
+test('a closed member with JWT has probes and a backup, and its password can be reset', async (t) => {
+  const { privateKey } = generateKeyPairSync('rsa', { modulusLength: 2048 });
+  const key = fileWith(t, privateKey.export({ type: 'pkcs1', format: 'pem' }));
+  const url = `file://${temporaryFolder(t)}`;
+  const jwt = `--auth-token=jwt,priv-key=${key},sign-method=RS256,ttl=10m`;
+  const member = await startMember(t, {
+    flags: [closing(t), jwt, `--backup-url=${url}`, '--log-level=debug'],
+  });
+  assert.match(await ask(member, 'put a b'), /user name is empty/);
+  const range = { method: 'POST', body: '{"key":"YQ=="}' };
+  assert.match(
+    await (await fetch(`${member.clientUrl}/v3/kv/range`, range)).text(),
+    /user name is empty/,
+  );
+  assert.equal(await ask(member, '--user=root:sesame put a b'), 'OK\n');
+  for (const path of ['health', 'livez', 'readyz', 'metrics'])
+    assert.equal((await fetch(`${member.clientUrl}/${path}`)).status, 200, path);
+  const reset = ['reset-root-password', `--data-dir=${member.dataFolder}`, '--password-file=-'];
+  assert.match(await kvorum(reset, '\n'), /the password is empty/);
+  assert.equal(await kvorum(reset, 'barley\n'), 'Password updated\n');
+  assert.match(await ask(member, '--user=root:sesame get a'), /authentication failed/);
+  await waitUntil('the backup', async () =>
+    /is whole/.test(await kvorum(['backup', 'verify', url])),
+  );
+  assert.doesNotMatch(await kvorum(['backup', 'verify', '--restore', url]), /Error/);
+  assert.doesNotMatch(member.output, /sesame|barley|\$2a\$/);
+
+  const file = join(temporaryFolder(t), 'saved.db');
+  await ask(member, `--user=root:barley snapshot save ${file}`);
+  const copy = await startMember(t, {
+    flags: [closing(t), `--initial-restore-url=file://${file}`],
+  });
+  rmSync(file);
+  await copy.kill();
+  await copy.start();
+  assert.equal(await ask(copy, '--user=root:barley get a'), 'a\nb\n');
+});
+
+test('a password file that cannot be used founds nothing', async (t) => {
+  const dataFolder = temporaryFolder(t);
+  const start = (flag: string) => startMember(t, { dataFolder, flags: [flag] });
+  await assert.rejects(
+    start('--initial-root-password-file=/no/such/file'),
+    /password-file: ENOENT/,
+  );
+  assert.equal(await ask(await start(closing(t)), '--user=root:sesame put a b'), 'OK\n');
+});
+
+test("a cluster begins closed with etcd's snapshot or database", async (t) => {
+  const copied = ['3.5.33', '3.6.14'].map((version) => `${version}/data-dir/member/snap/db`);
+  for (const path of ['3.4.23/snapshot.db', '3.7.1/snapshot.db', ...copied]) {
+    const flags = [closing(t), `--initial-restore-url=file://${fileWith(t, saved(path))}`];
+    const member = await startMember(t, { flags });
+    await assertKeysOf(path.split('/')[0] ?? '', member, ' --user=root:sesame');
+    assert.equal(member.output.includes('has no checksum'), copied.includes(path));
+    await member.kill();
+  }
+});
+
+test('a file that is no whole snapshot is refused, even if it is optional', async (t) => {
+  const whole = saved('3.7.1/snapshot.db');
+  const dataFolder = temporaryFolder(t);
+  const start = (path: string, flag = '--initial-restore-optional') =>
+    startMember(t, { dataFolder, flags: [`--initial-restore-url=file://${path}`, flag] });
+  for (const end of [0, 16_384, -1])
+    await assert.rejects(start(fileWith(t, whole.subarray(0, end))), /not a whole|cut off/);
+  await assert.rejects(
+    start(fileWith(t, Buffer.from(whole).fill(0, whole.length - 8))),
+    /expected sha256/,
+  );
+  await assert.rejects(start('/no/such/etcd.db'), /no such file/);
+  await assert.rejects(start(fileWith(t, whole), '--initial-restore-cluster=5a'), /only one state/);
+  await assertKeysOf('3.7.1', await start(fileWith(t, whole)));
+});
+
+test('a snapshot can be an object in S3', async (t) => {
+  const environment = await startS3Server(t);
+  if (environment === undefined) return;
+  const object = { Bucket: 'backups', Key: 'old/my etcd.db', Body: saved('3.7.1/snapshot.db') };
+  await sdkAt(environment.AWS_ENDPOINT_URL ?? '').putObject(object);
+  const start = (key: string, ...more: string[]) =>
+    startMember(t, { environment, flags: [`--initial-restore-url=s3://backups/${key}`, ...more] });
+  await assertKeysOf('3.7.1', await start(object.Key));
+  await assert.rejects(start('none.db'), /none.db is missing/);
+  assert.match((await start('none.db', '--initial-restore-optional')).output, /begins empty/);
+});
