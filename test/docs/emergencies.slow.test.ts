@@ -215,3 +215,11 @@ test('making room leaves the data alone, which goes on in another machine', asyn
   await type(shell, 'systemctl start etcd');
   await type(shell, 'kvorum get greeting --print-value-only', 'hello');
 });
+
+test('a lost root password is reset while the member runs', async (context) => {
+  const { shell } = await createMachine(context);
+  await startWithPassword(shell);
+  shell.save({ name: 'new-password', text: 'another' });
+  for (const step of blocksOf('The root password is lost').flat()) await shell.run(step);
+  await type(shell, 'ETCDCTL_USER=root:another kvorum put greeting hello', 'OK');
+});
