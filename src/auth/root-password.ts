@@ -54,11 +54,11 @@ export const isRootPassword = (auth: Pick<AuthView, 'user'>, password: string): 
   compareSync(password, auth.user(ROOT)?.password.toString() ?? '');
 
 /**
- * The password in a file: one line, without a byte order mark and the line breaks after it.
+ * The password in a file: one line, without a byte order mark and the blank lines after it.
  * @throws Error that says what is wrong, and nothing of the content
  */
 export function parsePasswordFile(bytes: Uint8Array): string {
-  const password = decodeText(bytes).replace(/[\r\n]+$/, '');
+  const password = decodeText(bytes).replace(/[\r\n]\s*$/, '');
   if (password.trim() === '') throw new Error('the password is empty');
   if (/[\r\n]/.test(password)) throw new Error('the password must be the only line');
   if (/\p{Cc}/u.test(password)) throw new Error('the password has a control character');

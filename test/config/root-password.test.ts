@@ -5,7 +5,7 @@ import { loadConfig } from '../../src/config/index.js';
 
 test('a password file may be saved by any editor', () => {
   const wide = () => Buffer.from('\ufeffsé same\r\n', 'utf16le');
-  const texts = ['sé same', 'sé same\n\n', '\ufeffsé same\r\n'].map((text) => Buffer.from(text));
+  const texts = ['sé same', 'sé same\n \n', '\ufeffsé same\r\n'].map((text) => Buffer.from(text));
   for (const bytes of [...texts, wide(), wide().swap16()])
     assert.equal(parsePasswordFile(bytes), 'sé same');
 });
