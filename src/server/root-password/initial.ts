@@ -1,4 +1,4 @@
-import { hashPassword, isRootLocked, isRootPassword } from '../../auth/index.js';
+import { hashPassword, isRootLocked, isRootPassword, ROOT } from '../../auth/index.js';
 import { errorText } from '../../base/errors.js';
 import { shellLine } from '../../base/shell-line.js';
 import type { MemberCore } from '../member-core.js';
@@ -40,7 +40,8 @@ export async function settleRootPassword(
     const hash = hashPassword(password, options.bcryptCost, dependencies.random);
     while (!(await awaitPassword(hash, requestTimeoutMs(options), dependencies)))
       warn('no leader has set it from its --initial-root-password-file');
-    if (!isRootPassword(auth, password))
+    // The leader knows its own hash, and a comparison would hold up its heartbeats.
+    if (auth.user(ROOT)?.password.toString() !== hash && !isRootPassword(auth, password))
       logger.warn("root's password is not the one in this member's --initial-root-password-file");
   } catch (error) {
     if (!scope.isClosed) warn(errorText(error));
