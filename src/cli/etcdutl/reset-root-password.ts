@@ -22,6 +22,8 @@ export const reset: Command<UtlContext> = {
     textOption('password-file', '', 'file with the new password, - for stdin; required'),
   ],
   async run({ options, logger, terminal }, invocation) {
+    if (invocation.arguments.length > 0)
+      throw new UsageError('it takes no arguments: the password comes from --password-file');
     const required = (name: string): string => {
       const value = invocation.options.text(name);
       if (value === '') throw new UsageError(`required flag(s) "${name}" not set`);

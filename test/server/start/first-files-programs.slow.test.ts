@@ -57,6 +57,7 @@ test('a closed member with JWT has probes and a backup, and its password can be 
     assert.equal((await fetch(`${member.clientUrl}/${path}`)).status, 200, path);
   const reset = ['reset-root-password', `--data-dir=${member.dataFolder}`, '--password-file=-'];
   assert.match(await kvorum(reset, '\n'), /the password is empty/);
+  assert.match(await kvorum([...reset, 'barley']), /takes no arguments/);
   assert.equal(await kvorum(reset, 'barley\n'), 'Password updated\n');
   assert.match(await ask(member, '--user=root:sesame get a'), /authentication failed/);
   await waitUntil('the backup', async () =>
