@@ -26,6 +26,7 @@ export interface Image {
   readonly baseRoot: string;
   readonly command: readonly string[];
   readonly workingFolder: string;
+  readonly environment: Readonly<Record<string, string>>;
 }
 
 /** The search path that Docker's images have. */
@@ -59,6 +60,7 @@ class StageBuild {
   readonly #root: string;
   readonly #options: BuildOptions;
   readonly #dependencies: StageDependencies;
+  readonly #environment: Record<string, string> = { PATH: IMAGE_PATH };
   #workingFolder = '/';
   #command: readonly string[] = [];
 
@@ -75,8 +77,13 @@ class StageBuild {
     this.#dependencies.report(`FROM ${base}`);
     copyTree(baseRoot, this.#root);
     for (const instruction of instructions) this.#carryOut(instruction);
-    const command = this.#command;
-    return { root: this.#root, baseRoot, command, workingFolder: this.#workingFolder };
+    return {
+      root: this.#root,
+      baseRoot,
+      command: this.#command,
+      workingFolder: this.#workingFolder,
+      environment: this.#environment,
+    };
   }
 
   #carryOut(instruction: Instruction): void {
@@ -96,6 +103,8 @@ class StageBuild {
         this.#command = instruction.words;
         return;
       case 'environment':
+        Object.assign(this.#environment, instruction.variables);
+        return;
       case 'labels':
       case 'note':
         return;
@@ -105,7 +114,7 @@ class StageBuild {
   /** In a mount namespace of its own, so that nothing of the machine stays behind in the root. */
   #run(script: string): void {
     const { variables, authoritiesFile } = this.#options.network;
-    const environment = { PATH: IMAGE_PATH, HOME: '/root', ...variables };
+    const environment = { HOME: '/root', ...variables, ...this.#environment };
     const trusted = '/run/build-authorities.crt';
     const trust = { NODE_EXTRA_CA_CERTS: trusted, npm_config_cafile: trusted };
     const setUp = `

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import type { Cleanup } from '../support/cleanup.js';
 import { type CommandResult, RunningCommand, runCommand } from '../support/command.js';
-import { IMAGE_PATH, type Image } from './build.js';
+import type { Image } from './build.js';
 
 export interface ContainerOptions {
   readonly image: Image;
@@ -133,7 +133,8 @@ export class Container {
     return [
       ...['/usr/bin/setpriv', `--reuid=${userId}`, `--regid=${userId}`, '--clear-groups'],
       ...['--inh-caps=-all', '--ambient-caps=-all', '--bounding-set=-all', '--no-new-privs'],
-      ...['/usr/bin/env', '-i', `--chdir=${image.workingFolder}`, `PATH=${IMAGE_PATH}`],
+      ...['/usr/bin/env', '-i', `--chdir=${image.workingFolder}`],
+      ...Object.entries(image.environment).map(([name, value]) => `${name}=${value}`),
       ...command,
     ];
   }

@@ -16,7 +16,7 @@ import { CertificateAuthority } from '../support/certificates.js';
 import { temporaryFolder } from '../support/folders.js';
 import { findOnPath } from '../support/programs.js';
 import { repositoryRoot } from '../support/repository.js';
-import { BaseImages } from './base-images.js';
+import { BaseImages, imageObstacles } from './base-images.js';
 import { buildImage, type Image, list, sizeOf } from './build.js';
 import { Container, type Mount } from './container.js';
 import { networkSettings } from './host.js';
@@ -120,6 +120,7 @@ function build(context: TestContext): Image {
 const mebibytes = (bytes: number): string => `${(bytes / (1 << 20)).toFixed(1)} MiB`;
 
 test('the image', { skip: obstacle() ?? false }, async (context) => {
+  assert.deepEqual(imageObstacles(), []);
   const image = build(context);
   const pod = readPod();
 
@@ -154,6 +155,7 @@ test('the image', { skip: obstacle() ?? false }, async (context) => {
     const container = new Container(t, options);
     await container.waitForError('ready to serve client requests');
     assert.equal((await container.execute('etcdctl', 'put', 'a', 'b')).stdout, 'OK\n');
+    assert.equal((await container.execute('printenv', 'MALLOC_ARENA_MAX')).stdout, '1\n');
     assert.match((await container.execute('etcdutl', 'version')).stdout, /^etcdutl version: /);
     assert.ok((await container.execute('etcd', '--version')).stdout.includes(`SHA: ${COMMIT}\n`));
     for (const program of ['etcd', 'etcdctl', 'etcdutl', 'kvorum']) {

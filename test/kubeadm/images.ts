@@ -39,7 +39,9 @@ export class Images {
   readonly #bases: BaseImages;
 
   constructor(cleanup: Cleanup, folder: string) {
-    this.#folder = folder;
+    // The base images depend on the Node that runs this.
+    this.#folder = join(folder, `images-${process.version}`);
+    mkdirSync(this.#folder, { recursive: true });
     this.#bases = new BaseImages(folder);
     this.#scratch = temporaryFolder(cleanup);
   }
@@ -63,7 +65,7 @@ export class Images {
   }
 
   /** Builds our Dockerfile, with this machine's Node and its way to npm's registry. */
-  kvorum(name: string): string {
+  kvorum(name: string, context = repositoryRoot): string {
     this.#needBase(DEBIAN);
     this.#needBase(NODE);
     const { variables, authoritiesFile } = networkSettings();
@@ -81,7 +83,12 @@ export class Images {
       options.push(`--volume=${authoritiesFile}:${TRUSTED_FILE}:ro`);
     }
     writeFileSync(npmrc, settings.join('\n'));
-    return this.#export(name, [...options, repositoryRoot]);
+    return this.#export(name, [...options, context]);
+  }
+
+  /** The same for sources that never change. */
+  earlierKvorum(name: string, context: string): string {
+    return existsSync(this.archiveOf(name)) ? this.archiveOf(name) : this.kvorum(name, context);
   }
 
   /** Where the archive of an image is, if it has been built. */

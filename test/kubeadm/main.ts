@@ -14,7 +14,6 @@ import { after, before, describe, test } from 'node:test';
 import { parseArgs } from 'node:util';
 import { parse, stringify } from 'yaml';
 import { CleanupList } from '../support/cleanup.js';
-import { findOnPath } from '../support/programs.js';
 import { repositoryRoot } from '../support/repository.js';
 import { guideBlock } from './guide.js';
 import { Images, kubernetesVersion, stockImage } from './images.js';
@@ -38,9 +37,6 @@ const { values: options } = parseArgs({
 const release = process.env.KVORUM_ETCD_RELEASE ?? '';
 const obstacles = [
   ...nodeObstacles(),
-  ...['buildah', 'debootstrap'].flatMap((name) =>
-    findOnPath(name) ? [] : `${name} is not on PATH`,
-  ),
   ...(release === '' ? ['KVORUM_ETCD_RELEASE names no folder with an etcd, 3.6 or later'] : []),
 ];
 if (obstacles.length > 0) throw new Error(`this test cannot run here: ${obstacles.join('; ')}`);

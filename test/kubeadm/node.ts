@@ -4,6 +4,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { stringify } from 'yaml';
+import { imageObstacles } from '../image/base-images.js';
 import { IMAGE_PATH } from '../image/build.js';
 import { kubernetesProgram } from '../kubernetes/support/daemon.js';
 import type { Cleanup } from '../support/cleanup.js';
@@ -19,6 +20,7 @@ export const NODE_ADDRESS = '10.0.0.1';
 
 const KUBERNETES_PROGRAMS = ['kubeadm', 'kubelet', 'kubectl'];
 const TOOLS = ['containerd', 'ctr', 'runc', 'iptables', 'conntrack', 'ip', 'unshare', 'nsenter'];
+const BUILDERS = ['buildah', 'debootstrap'];
 const NAMESPACES = ['--mount', '--net', '--pid', '--uts', '--ipc', '--cgroup'];
 /** kubeadm itself waits for up to five minutes for each of four pods. */
 const COMMAND_TIMEOUT_MS = 20 * 60_000;
@@ -31,13 +33,16 @@ const CLEAN_ENVIRONMENT = [
   'KUBECONFIG=/etc/kubernetes/admin.conf',
 ];
 
-/** What keeps a node from running on this machine; empty if nothing does. */
+/** What keeps this machine from building the images and running a node; empty if nothing does. */
 export function nodeObstacles(): string[] {
-  const missing = [...KUBERNETES_PROGRAMS, ...TOOLS].filter((name) => !findOnPath(name));
+  const missing = [...KUBERNETES_PROGRAMS, ...TOOLS, ...BUILDERS].filter(
+    (name) => !findOnPath(name),
+  );
   return [
     ...(process.getuid?.() === 0 ? [] : ['it needs root']),
     ...(ownCgroups().length > 0 ? [] : ['it needs cgroup v1']),
     ...(existsSync('/usr/lib/cni/bridge') ? [] : ['it needs containernetworking-plugins']),
+    ...imageObstacles(),
     ...missing.map((name) => `${name} is not on PATH`),
   ];
 }
@@ -115,13 +120,18 @@ export class KubernetesNode {
     await this.until(`kubectl wait --for=condition=Ready node/${NODE_NAME}`);
   }
 
-  /** Runs a script of bash on the node, as its root and the administrator of its cluster. */
-  attempt(script: string, stdin = ''): Promise<CommandResult> {
+  /** The arguments of nsenter that come before a command for the node. */
+  entrance(): string[] {
     const { pid } = this.#process;
     const first = readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').trim();
-    const words = [...CLEAN_ENVIRONMENT, 'bash', '-e', '-o', 'pipefail', '-c', script];
+    return [`--target=${first}`, ...NAMESPACES, ...CLEAN_ENVIRONMENT];
+  }
+
+  /** Runs a script of bash on the node, as its root and the administrator of its cluster. */
+  attempt(script: string, stdin = ''): Promise<CommandResult> {
+    const words = [...this.entrance(), 'bash', '-e', '-o', 'pipefail', '-c', script];
     const options = { stdin, timeoutMs: COMMAND_TIMEOUT_MS };
-    return runCommand('nsenter', [`--target=${first}`, ...NAMESPACES, ...words], options);
+    return runCommand('nsenter', words, options);
   }
 
   /**
