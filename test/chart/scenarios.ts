@@ -32,8 +32,9 @@ const ENABLE_USERS = [
   'auth enable',
 ];
 
+/** On a busy machine, a login can take longer than the two seconds that etcdctl allows. */
 const asRoot = (name: string): string =>
-  `kubectl exec ${name}-0 -- etcdctl --user root:${ROOT.password}`;
+  `kubectl exec ${name}-0 -- etcdctl --dial-timeout=30s --user root:${ROOT.password}`;
 const script = (etcdctl: string, commands: readonly string[]): string =>
   commands.map((command) => `${etcdctl} ${command}`).join('\n');
 
