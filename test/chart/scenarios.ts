@@ -118,6 +118,11 @@ export async function sizes(namespace: Namespace): Promise<void> {
     await namespace.run(`kubectl scale statefulset ${NAME} --replicas=3`);
   });
   assert.deepEqual(cluster.members, members);
+  // kubectl has touched the number of replicas, which Helm must still be able to set.
+  await resize(namespace, cluster, 1);
+  await cluster.step('helm rollback to three members', { members: 3, keepsPods: true }, () =>
+    namespace.run('helm rollback db 2'),
+  );
   await cluster.step('helm rollback to one member', { members: 1, keepsPods: true }, () =>
     namespace.run('helm rollback db 1'),
   );
