@@ -28,6 +28,7 @@ import {
   reasonOfOpenFailure,
 } from './log.js';
 import { governMemory } from './memory/index.js';
+import { Sandbox } from './sandbox.js';
 import { notifyReady } from './service-notify.js';
 import { writeMessage } from './standard-output.js';
 import type { UserReporter } from './user-reporter.js';
@@ -83,10 +84,18 @@ export async function runDaemon(
     logger = openLog(outcome.config, reporter);
     introduce();
     logger.info('starting an etcd server', describeSettings(outcome.config));
+    warnOfUnit(outcome.config, logger);
     await serve(outcome.config, logger, reporter);
   } catch (error) {
     const config = outcome instanceof StartError ? undefined : outcome.config;
     await fail(logger, error, config);
+  }
+}
+
+/** A start may succeed all the same: without its backup, or with data that the next stop deletes. */
+function warnOfUnit(config: Config, logger: Logger): void {
+  for (const obstacle of Sandbox.ofProcess(process.env)?.obstacles(config) ?? []) {
+    logger.warn('the service cannot use a path as configured', { ...obstacle });
   }
 }
 
@@ -229,7 +238,9 @@ async function fail(logger: DaemonLogger, error: unknown, config?: Config): Prom
     writeSync(2, failure.report.text);
   } else {
     const { level, message, fields } = failure.report.line;
-    const advice = config === undefined ? undefined : adviceFor(error, config);
+    const advice =
+      Sandbox.ofProcess(process.env)?.adviceFor(error, config) ??
+      (config && adviceFor(error, config));
     logger[level](message, advice === undefined ? fields : { ...fields, advice });
   }
   return exit(logger, failure.exitCode);

@@ -1,0 +1,151 @@
+/** What the sandbox of a systemd service keeps from a member, and the lines that open it (systemd.exec(5)). */
+import { readFileSync, readlinkSync } from 'node:fs';
+import { basename, dirname, isAbsolute, join, resolve } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import type { Config, Environment } from '../config/index.js';
+
+/** A path that the member reads, or for which it writes to `folder`. */
+interface Use {
+  readonly path: string;
+  readonly folder?: string;
+}
+
+export interface Obstacle {
+  readonly path: string;
+  readonly advice: string;
+}
+
+/** Linux's own limit, which ends a loop of links. */
+const MAX_LINKS = 40;
+const STREAMS = ['stdout', 'stderr', 'systemd/journal'];
+
+/** It goes by the mounts, so it is right for every unit and its drop-ins. */
+export class Sandbox {
+  /** The deepest first; of several at one point, the one on top. */
+  readonly #mounts: readonly { root: string; point: string; isReadOnly: boolean }[];
+  readonly #unit: string;
+
+  /** Takes the texts of these files in /proc/self. */
+  constructor(mountinfo: string, cgroup: string) {
+    this.#unit = /([^/\n]+)\.service$/m.exec(cgroup)?.[1] ?? 'etcd';
+    this.#mounts = [...mountinfo.matchAll(/^\S+ \S+ \S+ (\S+) (\S+) (r[ow])/gm)]
+      .map(([, root = '', point = '', mode]) => ({
+        root,
+        point: point.replaceAll('\\040', ' '),
+        isReadOnly: mode === 'ro',
+      }))
+      .reverse()
+      .sort((a, b) => b.point.length - a.point.length);
+  }
+
+  /** Undefined unless systemd has started this process. */
+  static ofProcess(environment: Environment): Sandbox | undefined {
+    if (!environment.INVOCATION_ID) return undefined;
+    const read = (name: string): string => readFileSync(`/proc/self/${name}`, 'utf8');
+    try {
+      return new Sandbox(read('mountinfo'), read('cgroup'));
+    } catch {
+      // A start does not depend on advice.
+      return undefined;
+    }
+  }
+
+  obstacles(config: Config): Obstacle[] {
+    return usesOf(config).flatMap((use) => this.#obstacle(use) ?? []);
+  }
+
+  /** Advice for a failed start, if the error is about a path that the sandbox keeps from the member. */
+  adviceFor(error: unknown, config: Config | undefined): string | undefined {
+    if (!(error instanceof Error)) return undefined;
+    const { message, path: failed } = error as NodeJS.ErrnoException;
+    if (!/read-only|permission denied|no such file/i.test(message)) return undefined;
+    const known = (config === undefined ? [] : this.obstacles(config)).find(
+      ({ path }) => message.includes(path) || (failed !== undefined && isWithin(path, failed)),
+    );
+    // Certificates, keys and the configuration file are read at the start, and errors name them.
+    const named = message.match(/(?<=[\s'"])\/[^\s'":]+/g) ?? [];
+    return (known ?? named.flatMap((path) => this.#obstacle({ path }) ?? [])[0])?.advice;
+  }
+
+  #obstacle({ path, folder }: Use): Obstacle | undefined {
+    const real = followLinks(resolve(path));
+    const mount = this.#mounts.find(({ point }) => isWithin(real, point));
+    if (mount === undefined) return undefined;
+    const advise = (state: string, ...settings: string[]): Obstacle => {
+      const opening = folder === undefined ? [] : [writeSetting(followLinks(resolve(folder)))];
+      const lines = ['[Service]', ...settings, ...opening].map((line) => `\`${line}\``).join(', ');
+      const create = folder === undefined ? '' : `create ${folder} for the service's user, `;
+      const steps = `${create}add the lines ${lines} with \`systemctl edit ${this.#unit}\`, and restart`;
+      // A service works in /, and to open that would end the sandbox.
+      const remedy = isAbsolute(path) && folder !== '/' ? steps : 'give a path below /var/lib/etcd';
+      return { path, advice: `${real} is ${state}: ${remedy}` };
+    };
+    if (mount.root.includes('/systemd-private-')) {
+      return advise('private to this service, and emptied at each stop', 'PrivateTmp=false');
+    }
+    if (mount.root.includes('/inaccessible/')) {
+      const isHome = /\/(home|root|run\/user)$/.test(mount.point);
+      return isHome ? advise('hidden from this service', 'ProtectHome=read-only') : undefined;
+    }
+    if (!mount.isReadOnly || folder === undefined) return undefined;
+    return advise('read-only, by its mount or only for this service');
+  }
+}
+
+function writeSetting(folder: string): string {
+  const escaped = (path: string): string =>
+    (/[\s'"\\]/.test(path) ? JSON.stringify(path) : path).replaceAll('%', '%%');
+  // /run is empty after a boot, so systemd has to create the folder. It also takes it over and
+  // removes it, so it must not be another program's.
+  if (folder === '/run/etcd') return 'RuntimeDirectory=etcd';
+  // With the dash, a missing share does not keep the member from starting.
+  return `ReadWritePaths=${escaped(`-${folder}`)}`;
+}
+
+const isWithin = (path: string, folder: string): boolean =>
+  `${path}/`.startsWith(join(folder, '/'));
+
+/** Unlike `realpath`, this also works where the end is missing or hidden. */
+function followLinks(path: string, budget = { links: MAX_LINKS }): string {
+  if (path === dirname(path)) return path;
+  const parent = followLinks(dirname(path), budget);
+  const own = join(parent, basename(path));
+  try {
+    const target = resolve(parent, readlinkSync(own));
+    return budget.links-- > 0 ? followLinks(target, budget) : own;
+  } catch {
+    return own;
+  }
+}
+
+function usesOf(config: Config): Use[] {
+  const { dataDir, walDir, backup, witnessUrl, logging, auditLog, clientTls, peerTls } = config;
+  const sockets = [
+    ...config.listenClientUrls,
+    ...config.listenClientHttpUrls,
+    ...config.listenPeerUrls,
+    ...config.listenMetricsUrls,
+    ...config.listenUiUrls,
+  ].flatMap((url) => (url.kind === 'unix' ? url.path : []));
+  const logs = [...logging.outputs, auditLog].filter((output) => !STREAMS.includes(output));
+  const folders = [dataDir, walDir, pathOf(backup.url), pathOf(witnessUrl)];
+  // A start may go on without these.
+  const read = [
+    pathOf(config.initialRestore?.url),
+    ...[clientTls, peerTls].flatMap((tls) => [tls.revocationListFile, tls.trustedCaFile]),
+  ];
+  return [
+    ...folders.map((path) => ({ path, folder: path })),
+    ...[...logs, ...sockets].map((path) => ({ path, folder: dirname(path) })),
+    ...read.map((path) => ({ path })),
+  ].filter(({ path }) => path !== '');
+}
+
+/** Empty unless the URL names a file. */
+function pathOf(url = ''): string {
+  try {
+    return fileURLToPath(url);
+  } catch {
+    return '';
+  }
+}

@@ -1,0 +1,68 @@
+import assert from 'node:assert/strict';
+import { symlinkSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { Sandbox } from '../../src/cli/sandbox.js';
+import { type Config, loadConfig } from '../../src/config/index.js';
+import { temporaryFolder } from '../support/folders.js';
+
+const MOUNTS = `
+1 0 8:1 / / ro,relatime - ext4 /dev/sda1 rw
+2 1 8:1 /var/lib/etcd /var/lib/etcd rw,relatime - ext4 /dev/sda1 rw
+3 1 0:5 /systemd/inaccessible/dir /home ro,nosuid - tmpfs tmpfs rw
+4 1 0:6 / /var/tmp rw - tmpfs tmpfs rw
+5 4 0:6 /systemd-private-1f-store.service-Ab/tmp /var/tmp rw - tmpfs tmpfs rw
+6 1 8:2 / /srv/open\\040disk rw - ext4 /dev/sda2 rw`;
+const sandbox = new Sandbox(MOUNTS, '0::/system.slice/store.service\n');
+
+async function configWith(flag: string): Promise<Config> {
+  const request = await loadConfig(['--data-dir=/var/lib/etcd/default', flag], {});
+  assert.ok(request.action === 'start');
+  return request.config;
+}
+
+const adviceWith = async (flag: string): Promise<string> =>
+  sandbox
+    .obstacles(await configWith(flag))
+    .map(({ advice }) => advice)
+    .join('\n');
+
+for (const [flag, expected] of [
+  ['--data-dir=/var/lib/etcd2', /`ReadWritePaths=-\/var\/lib\/etcd2` with `systemctl edit store`/],
+  ['--data-dir=/home/a', /`ProtectHome=read-only`, `ReadWritePaths=-\/home\/a`/],
+  ['--data-dir=/var/tmp/a', /emptied at each stop.*`PrivateTmp=false`, `ReadWritePaths=/],
+  ['--wal-dir=/srv/100% log', /`ReadWritePaths="-\/srv\/100%% log"`/],
+  ['--backup-url=file:///mnt/b', /`ReadWritePaths=-\/mnt\/b`/],
+  ['--witness-url=file:///mnt/w', /`ReadWritePaths=-\/mnt\/w`/],
+  ['--log-outputs=stderr,/srv/l/log', /^[^\n]*`ReadWritePaths=-\/srv\/l`/],
+  ['--audit-log=/srv/a/log', /`ReadWritePaths=-\/srv\/a`/],
+  ['--audit-log=/log', /give a path below/],
+  ['--listen-metrics-urls=unix:///run/etcd/m', /`RuntimeDirectory=etcd`/],
+  ['--initial-restore-url=file:///home/a', /`ProtectHome=read-only` with/],
+] as const) {
+  test(`a service is told what ${flag} needs`, async () => {
+    assert.match(await adviceWith(flag), expected);
+  });
+}
+
+test('what the service can use gets no advice', async () => {
+  assert.equal(await adviceWith('--wal-dir=/srv/open disk/wal'), '');
+  assert.equal(await adviceWith('--initial-restore-url=file:///mnt/b'), '');
+  assert.equal(await adviceWith('--backup-url=s3://bucket/b'), '');
+  assert.equal(Sandbox.ofProcess({}), undefined);
+});
+
+test('a link counts as the place to which it leads', async (t) => {
+  const link = join(temporaryFolder(t), 'link');
+  symlinkSync('/home/a', link);
+  assert.match(await adviceWith(`--wal-dir=${link}/wal`), /^\/home\/a\/wal is hidden/);
+});
+
+test('a failed start is blamed on the sandbox only for the path that has failed', async () => {
+  const config = await configWith('--wal-dir=/srv/a/wal');
+  const advice = (message: string, path?: string): string =>
+    sandbox.adviceFor(Object.assign(new Error(message), { path }), config) ?? '';
+  assert.match(advice("EROFS: read-only file system, mkdir '/srv/a'", '/srv/a'), /ReadWritePaths/);
+  assert.match(advice('open /home/a/m1.crt: permission denied'), /ProtectHome/);
+  assert.equal(advice('open /etc/m1.crt: permission denied'), '');
+});
