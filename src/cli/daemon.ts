@@ -29,8 +29,9 @@ import {
 } from './log.js';
 import { governMemory } from './memory/index.js';
 import { Sandbox } from './sandbox.js';
-import { notifyReady } from './service-notify.js';
+import { notifyReady, notifyStatus } from './service-notify.js';
 import { writeMessage } from './standard-output.js';
+import { StartStatus } from './start-status.js';
 import type { UserReporter } from './user-reporter.js';
 
 /** Starts the server: see `startServer` in src/embed. */
@@ -135,9 +136,11 @@ async function serve(config: Config, log: DaemonLogger, reporter: UserReporter):
   let server: RunningServer | undefined;
   stopOnSignals({ stop: async () => server?.stop() }, logger);
   const startServer = await loadServer();
-  const tools = { logger, clock: systemClock, random: systemRandom };
+  const status = new StartStatus((text) => notifyStatus(process.env, text), systemClock);
+  const tools = { logger: status.watch(logger), clock: systemClock, random: systemRandom };
   server = await startServer(config, { ...tools, writeAudit: audit?.write });
   reporter.serving(config, server);
+  await status.end();
   await notifyReady(process.env, logger);
   try {
     await server.stopped;

@@ -3,6 +3,7 @@ import { promisify } from 'node:util';
 import { type Clock, sleep, systemClock } from '../base/clock.js';
 import { errorText } from '../base/errors.js';
 import type { Logger } from '../base/logger.js';
+import type { Environment } from '../config/index.js';
 
 const TIMEOUT_MS = 5000;
 
@@ -15,19 +16,29 @@ const FIRST_WAITING_VERSION = 246;
 const REPEATS = 30;
 const REPEAT_MS = 1000;
 
+function runNotify(environment: Environment, flags: string[]): Promise<{ stdout: string }> {
+  const options = { env: { ...environment }, timeout: TIMEOUT_MS };
+  return promisify(execFile)('systemd-notify', flags, options);
+}
+
+/** Sets the line that `systemctl status` shows until {@link notifyReady}, which also reports failures. */
+export async function notifyStatus(environment: Environment, status: string): Promise<void> {
+  if (environment.NOTIFY_SOCKET)
+    await runNotify(environment, [`--status=${status}`]).catch(() => {});
+}
+
 /**
  * Tells systemd that the server is ready (Type=notify). Does nothing if the process was not started
  * that way. Node has no Unix datagram sockets, so the message is sent by the program `systemd-notify`.
  * systemd accepts messages from a child process only with NotifyAccess=all.
  */
 export async function notifyReady(
-  environment: Readonly<Record<string, string | undefined>>,
+  environment: Environment,
   logger: Logger,
   clock: Pick<Clock, 'setTimeout'> = systemClock,
 ): Promise<void> {
   if ((environment.NOTIFY_SOCKET ?? '') === '') return;
-  const options = { env: { ...environment }, timeout: TIMEOUT_MS };
-  const run = (flag: string) => promisify(execFile)('systemd-notify', [flag], options);
+  const run = (...flags: string[]) => runNotify(environment, flags);
   const warn = (error: unknown): void =>
     logger.warn('failed to notify the service manager', { error: errorText(error) });
   const repeatIfOld = async (): Promise<void> => {
@@ -38,7 +49,7 @@ export async function notifyReady(
     }
   };
   try {
-    await run('--ready');
+    await run('--ready', '--status=');
     logger.info('notified the service manager that this member is ready');
     repeatIfOld().catch(warn);
   } catch (error) {

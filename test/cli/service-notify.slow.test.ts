@@ -8,8 +8,11 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { systemClock } from '../../src/base/clock.js';
 import { silentLogger } from '../../src/base/logger.js';
 import { notifyReady } from '../../src/cli/service-notify.js';
+import { RunningCommand } from '../support/command.js';
 import { temporaryFolder } from '../support/folders.js';
 import { startMember } from '../support/member.js';
+import { freePorts } from '../support/ports.js';
+import { repositoryRoot } from '../support/repository.js';
 import { until } from '../support/wait.js';
 
 const has = (program: string): boolean =>
@@ -20,7 +23,10 @@ const LISTENER = `
 import socket, sys
 listener = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
 listener.bind(sys.argv[1])
-print(listener.recv(4096).decode(), flush=True)
+message = ''
+while 'READY' not in message:
+    message = listener.recv(4096).decode()
+print(message, flush=True)
 `;
 
 test('the service manager is told when the member serves', async (context) => {
@@ -53,4 +59,27 @@ test('a systemd before 246, which can miss the message, is told again', async (c
   const expected = `--ready\n--version\n${'--ready\n'.repeat(30)}`;
   await until(() => readFileSync(calls, 'utf8').length >= expected.length);
   assert.equal(readFileSync(calls, 'utf8'), expected);
+});
+
+test('a start tells the service manager what it waits for, at any log level', async (t) => {
+  const folder = temporaryFolder(t);
+  const calls = join(folder, 'calls');
+  writeFileSync(calls, '');
+  writeFileSync(join(folder, 'systemd-notify'), `#!/bin/sh\necho "$1" >> '${calls}'`, {
+    mode: 0o755,
+  });
+  const [client, peer, absent] = (await freePorts(3)).map((port) => `http://127.0.0.1:${port}`);
+  const words = [
+    ...[join(repositoryRoot, 'bin', 'etcd'), `--data-dir=${folder}/data`, '--log-level=error'],
+    ...[`--listen-client-urls=${client}`, `--advertise-client-urls=${client}`],
+    ...[`--listen-peer-urls=${peer}`, `--initial-advertise-peer-urls=${peer}`],
+    `--initial-cluster=default=${peer},absent=${absent}`,
+  ];
+  const member = new RunningCommand(process.execPath, words, {
+    NOTIFY_SOCKET: join(folder, 'notify'),
+    PATH: folder,
+  });
+  t.after(() => member.signal('SIGKILL'));
+  await until(() => readFileSync(calls, 'utf8').includes('--status=waiting for other members'));
+  assert.doesNotMatch(readFileSync(calls, 'utf8'), /--ready/);
 });

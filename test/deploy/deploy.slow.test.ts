@@ -40,6 +40,12 @@ test('systemd finds no fault with the unit', async (t) => {
   await assert.rejects(verify(), /NoSuchWord/);
 });
 
+test('the boot does not wait for the unit, but a shutdown does', () => {
+  const lines = deployed('etcd.service').split('\n');
+  const wanted = ['DefaultDependencies=no', 'Conflicts=shutdown.target', 'Before=shutdown.target'];
+  for (const line of wanted) assert.ok(lines.includes(line), line);
+});
+
 test('the example of three masters is a configuration that starts', async () => {
   const request = await loadConfig([], settingsOfMaster(deployed('etcd.service')));
   assert.equal(request.action, 'start');
