@@ -85,7 +85,7 @@ export async function runDaemon(
     logger = openLog(outcome.config, reporter);
     introduce();
     logger.info('starting an etcd server', describeSettings(outcome.config));
-    warnOfUnit(outcome.config, logger);
+    warnOfUnit(argv, outcome.config, logger);
     await serve(outcome.config, logger, reporter);
   } catch (error) {
     const config = outcome instanceof StartError ? undefined : outcome.config;
@@ -94,7 +94,11 @@ export async function runDaemon(
 }
 
 /** A start may succeed all the same: without its backup, or with data that the next stop deletes. */
-function warnOfUnit(config: Config, logger: Logger): void {
+function warnOfUnit(argv: readonly string[], config: Config, logger: Logger): void {
+  if (argv.length === 0 && process.env.DAEMON_ARGS?.trim()) {
+    const advice = 'append $DAEMON_ARGS to ExecStart= in the unit, as in deploy/etcd.service';
+    logger.warn('DAEMON_ARGS is set, but its flags were not passed', { advice });
+  }
   for (const obstacle of Sandbox.ofProcess(process.env)?.obstacles(config) ?? []) {
     logger.warn('the service cannot use a path as configured', { ...obstacle });
   }

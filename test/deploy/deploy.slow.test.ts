@@ -46,6 +46,20 @@ test('the boot does not wait for the unit, but a shutdown does', () => {
   for (const line of wanted) assert.ok(lines.includes(line), line);
 });
 
+test('the unit passes DAEMON_ARGS on, and a member warns of one that does not', async (t) => {
+  assert.match(deployed('etcd.service'), /^ExecStart=\S+ \$DAEMON_ARGS$/m);
+  // A file as data directory ends the start before it listens.
+  const file = join(temporaryFolder(t), 'file');
+  writeFileSync(file, '');
+  const environment = { DAEMON_ARGS: '--name=a', ETCD_DATA_DIR: file };
+  const logWith = async (...flags: string[]): Promise<string> => {
+    const words = [join(repositoryRoot, 'bin', 'etcd'), ...flags];
+    return (await runCommand(process.execPath, words, { environment })).stderr;
+  };
+  assert.match(await logWith(), /DAEMON_ARGS is set/);
+  assert.doesNotMatch(await logWith('--name=a'), /DAEMON_ARGS/);
+});
+
 test('the example of three masters is a configuration that starts', async () => {
   const request = await loadConfig([], settingsOfMaster(deployed('etcd.service')));
   assert.equal(request.action, 'start');
