@@ -1,9 +1,10 @@
-import { execFile } from 'node:child_process';
+import { type ExecFileException, execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { type Clock, sleep, systemClock } from '../base/clock.js';
 import { errorText } from '../base/errors.js';
 import type { Logger } from '../base/logger.js';
 import type { Environment } from '../config/index.js';
+import { isHarmless } from './signals.js';
 
 const TIMEOUT_MS = 5000;
 
@@ -18,7 +19,12 @@ const REPEAT_MS = 1000;
 
 function runNotify(environment: Environment, flags: string[]): Promise<{ stdout: string }> {
   const options = { env: { ...environment }, timeout: TIMEOUT_MS };
-  return promisify(execFile)('systemd-notify', flags, options);
+  const run = () => promisify(execFile)('systemd-notify', flags, options);
+  return run().catch((error: ExecFileException) => {
+    // `systemctl kill` also hits this child, which does not ignore what the member ignores.
+    if (isHarmless(error.signal ?? '')) return run();
+    throw error;
+  });
 }
 
 /** Sets the line that `systemctl status` shows until {@link notifyReady}, which also reports failures. */

@@ -6,6 +6,9 @@ import { isatty } from 'node:tty';
  */
 const IGNORED = ['SIGUSR1', 'SIGUSR2', 'SIGALRM', 'SIGVTALRM', 'SIGXCPU', 'SIGIO', 'SIGPWR'];
 
+/** Whether a service outlives this signal. */
+export const isHarmless = (signal: string): boolean => ['SIGHUP', ...IGNORED].includes(signal);
+
 /** Makes this process outlive the signals that etcd outlives. */
 export function ignoreSignals(): void {
   for (const signal of IGNORED) process.on(signal, () => {});

@@ -83,3 +83,11 @@ test('a start tells the service manager what it waits for, at any log level', as
   await until(() => readFileSync(calls, 'utf8').includes('--status=waiting for other members'));
   assert.doesNotMatch(readFileSync(calls, 'utf8'), /--ready/);
 });
+
+test('a HUP to all processes of the service does not lose the word that it is ready', async (t) => {
+  const folder = temporaryFolder(t);
+  const script = `#!/bin/sh\ncd '${folder}'\n[ -e hit ] || { : > hit; kill -HUP $$; }\n: > told`;
+  writeFileSync(join(folder, 'systemd-notify'), script, { mode: 0o755 });
+  await notifyReady({ NOTIFY_SOCKET: join(folder, 'notify'), PATH: folder }, silentLogger);
+  assert.ok(existsSync(join(folder, 'told')));
+});
