@@ -77,7 +77,9 @@ export class Rescuer {
     // A member that has never served is no survivor.
     const takesLast = served.length > 0 && served.every((each) => chosen.includes(each));
     const lost = takesLast ? machines : chosen;
-    const isNamed = this.#simulation.bucket ? this.#backupNamesAll() : this.#witnessNamesAll();
+    const isNamed = this.#simulation.bucket
+      ? this.#isSavedSince(this.#growth.wholeSinceMs)
+      : this.#witnessNamesAll();
     this.alert();
     for (const machine of lost) {
       machine.loseDisk();
@@ -94,21 +96,24 @@ export class Rescuer {
   #lostAll(): void {
     const { machines, bucket } = this.#simulation;
     const restores = this.#simulation.has('initial restore');
+    // Until the backup knows who has left, the members rightly wait for those.
+    const resizedMs = this.#simulation.resizer?.endedMs;
+    const isSizeSaved = resizedMs === undefined || this.#isSavedSince(resizedMs);
     this.#acceptBackup();
     // Members must not go back to their snapshot file while the backup has more.
     const beginsEmpty = !restores && !this.#simulation.has('snapshot file');
     this.#ledger.isSuspended = bucket?.hasBase === true && beginsEmpty;
     this.#expectsSelfHelp =
       restores &&
+      isSizeSaved &&
       machines.every(
         ({ isDisabled, options }) => !isDisabled && options.initialClusterState === 'new',
       );
   }
 
-  #backupNamesAll(): boolean {
+  #isSavedSince(sinceMs: number): boolean {
     const saved = this.#simulation.bucket?.savedKeys();
-    const { wholeSinceMs } = this.#growth;
-    return this.#ledger.owed.some(({ key, sentMs }) => sentMs > wholeSinceMs && saved?.has(key));
+    return this.#ledger.owed.some(({ key, sentMs }) => sentMs > sinceMs && saved?.has(key));
   }
 
   #witnessNamesAll(): boolean {

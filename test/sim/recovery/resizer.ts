@@ -21,6 +21,8 @@ export class Resizer {
   /** Those within the size. */
   machines: readonly SimMachine[] = [];
   isAtWork = false;
+  /** When the last upgrade was complete. */
+  endedMs: number | undefined;
   readonly #all: readonly SimMachine[];
   readonly #world: World;
 
@@ -102,5 +104,6 @@ export class Resizer {
     } while (!this.isWhole);
     for (const machine of moving) machine.isInCare = false;
     this.isAtWork = false;
+    this.endedMs = scheduler.nowMs;
   }
 }
