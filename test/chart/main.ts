@@ -3,7 +3,7 @@
  * scenarios. docs/testing.md lists what it needs.
  *
  *   npm run test:chart
- *   npm run test:chart -- --only sizes,losses   of upgrade, sizes, losses, snapshot, aliases; or none
+ *   npm run test:chart -- --only sizes,losses   of upgrade, sizes, losses, snapshot, move, aliases; or none
  *   npm run test:chart -- --dns-cache 0         in seconds, instead of 30
  *   npm run test:chart -- --keep                keeps the node and failed releases until Ctrl-C
  *

@@ -3,12 +3,12 @@ import { existsSync, writeFileSync } from 'node:fs';
 import { CleanupList } from '../support/cleanup.js';
 import { Namespace } from './namespace.js';
 import { DNS_CACHE_FILE, EARLIER_CHART, readOptions } from './options.js';
-import { aliases, losses, sizes, snapshot, upgrade } from './scenarios.js';
+import { aliases, losses, move, sizes, snapshot, upgrade } from './scenarios.js';
 
 // Anywhere else, helm and kubectl might lead to somebody's cluster.
 if (!existsSync(EARLIER_CHART)) throw new Error('this runs only in the node of npm run test:chart');
 
-const scenarios = { upgrade, sizes, losses, snapshot, aliases };
+const scenarios = { upgrade, sizes, losses, snapshot, move, aliases };
 const { only, dnsCacheSeconds, keep } = readOptions();
 writeFileSync(DNS_CACHE_FILE, dnsCacheSeconds);
 const faults: string[] = [];

@@ -198,16 +198,29 @@ async function snapshotOfEtcd(namespace: Namespace, key: string): Promise<Buffer
   }
 }
 
-export async function snapshot(namespace: Namespace): Promise<void> {
+async function installFromSnapshot(namespace: Namespace, members: number): Promise<Cluster> {
   const folder = await namespace.addClaim('saved');
   writeFileSync(join(folder, 'etcd.db'), await snapshotOfEtcd(namespace, 'old'));
   const cluster = new Cluster(namespace, NAME);
   cluster.expectClosed();
   const restore = { enabled: true, claimName: 'saved', url: 'file:///restore/etcd.db' };
-  await cluster.step("install from etcd's snapshot", { members: 3 }, () =>
-    install(namespace, { auth: AUTH, restore }),
+  await cluster.step("install from etcd's snapshot", { members }, () =>
+    install(namespace, { members, auth: AUTH, restore }),
   );
   assert.equal(await namespace.run(`${asRoot(NAME)} get old`), 'old\nsaved\n');
+  return cluster;
+}
+
+export async function snapshot(namespace: Namespace): Promise<void> {
+  await installFromSnapshot(namespace, 3);
+}
+
+export async function move(namespace: Namespace): Promise<void> {
+  const cluster = await installFromSnapshot(namespace, 1);
+  await cluster.step('let go of the claim', { members: 1, mayPause: true }, () =>
+    namespace.run(`${UPGRADE} --set restore.enabled=false,restore.claimName=,restore.url=`),
+  );
+  await resize(namespace, cluster, 3);
 }
 
 export async function aliases(namespace: Namespace): Promise<void> {
