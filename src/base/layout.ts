@@ -57,6 +57,8 @@ export interface MemberLayout {
   readonly descentFile: string;
   /** The size that `kvorum resize` has last told. */
   readonly sizeFile: string;
+  /** Empty; a numbered member has heard that it was removed. */
+  readonly removedMark: string;
   /** While `etcdutl reset-root-password` runs: what it asks of the member, and the result. */
   readonly passwordRequest: string;
   readonly passwordAnswer: string;
@@ -86,6 +88,7 @@ export function memberLayoutOf(memberFolder: string, walDir = ''): MemberLayout 
     promotedMark: join(memberFolder, 'promoted'),
     descentFile: join(memberFolder, 'descent'),
     sizeFile: join(memberFolder, 'size'),
+    removedMark: join(memberFolder, 'removed'),
     passwordRequest: join(memberFolder, 'root-password.request'),
     passwordAnswer: join(memberFolder, 'root-password.answer'),
   };

@@ -2,6 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { type AuthState, Callers, RequestAccess } from '../auth/index.js';
 import type { BackupSource } from '../backup/index.js';
 import { asError, EtcdError } from '../base/errors.js';
+import { layoutOf } from '../base/layout.js';
 import type { Logger } from '../base/logger.js';
 import { Scope } from '../base/scope.js';
 import type { Lessor } from '../lease/index.js';
@@ -15,6 +16,7 @@ import {
 } from '../peer/index.js';
 import { NOBODY, type Requester, type RequestKind } from '../proto/internal-request.js';
 import { type Backend, damageBehind } from '../storage/backend/index.js';
+import { writeSmallFile } from '../storage/write-blocks.js';
 import { BackendTasks } from './backend-tasks.js';
 import { MemberBackupSource } from './backup/member-source.js';
 import type { Scrub, StateCheck } from './corruption/index.js';
@@ -102,6 +104,7 @@ export class KvorumServer {
   readonly #services: MemberServices;
   readonly #tasks: BackendTasks;
   #resolveStopped: (error: Error | undefined) => void = () => {};
+  #isRemoved = false;
   #stopping: Promise<void> | undefined;
 
   /**
@@ -497,8 +500,14 @@ export class KvorumServer {
   }
 
   #stopAsRemoved(delayMs: number): void {
+    this.#isRemoved = true;
     this.#logger.warn('server error', { error: REMOVED_TEXT });
     this.scope.setTimeout(() => void this.#stop(undefined).catch(() => {}), delayMs);
+  }
+
+  /** Its log may lack the removal. If this disk came back, it could pass for a survivor. */
+  #markRemoved(): Promise<void> {
+    return writeSmallFile(this.#data.disk, layoutOf(this.options.dataDir).removedMark, '');
   }
 
   #fail(error: Error): void {
@@ -531,6 +540,7 @@ export class KvorumServer {
     const steps = [
       // 2. Raft and the apply loop end, and with them all writes.
       () => this.#replica.stop(),
+      ...(this.#isRemoved && this.options.firstMembers ? [() => this.#markRemoved()] : []),
       // 3. Compactions and checkpoints end.
       () => this.#state.store.close(),
       // 4. The files are closed, each even if the one before has failed.

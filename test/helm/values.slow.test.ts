@@ -190,6 +190,14 @@ const REFUSED: readonly (readonly [values: object, error: RegExp])[] = [
     { restore: { enabled: true, url: 'file:///restore/a', claimName: 'data-db-kvorum-0' } },
     /own claim/,
   ],
+  [
+    { image: { ...IMAGE.image, tag: '0.1.0' }, auth: { rootPasswordSecretName: 'a' } },
+    /needs a newer image/,
+  ],
+  [
+    { restore: { enabled: true, url: 'file:///restore/etcd.db', claimName: 'a', cluster: 'ab' } },
+    /no effect on a snapshot file/,
+  ],
   [{ replicas: 3 }, /replicas.* not allowed/],
   [{ storage: { size: 'much' } }, /storage.size/],
   [{ storage: { size: '0Gi' } }, /storage.size/],

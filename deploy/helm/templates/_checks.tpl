@@ -84,6 +84,14 @@
 {{- fail "the values for JWT have no effect without auth.jwtSecretName" -}}
 {{- end -}}
 {{- end -}}
+{{- if and .Values.auth.rootPasswordSecretName (not (include "kvorum.imageResizes" .)) -}}
+{{- fail "auth.rootPasswordSecretName needs a newer image" -}}
+{{- end -}}
+{{- with .Values.restore -}}
+{{- if and .claimName (hasSuffix ".db" .url) (or .at .cluster) -}}
+{{- fail "restore.at and restore.cluster have no effect on a snapshot file" -}}
+{{- end -}}
+{{- end -}}
 {{- with .Values.autoCompaction -}}
 {{- if and (eq .mode "revision") (eq (int64 .retention) 0) -}}
 {{- fail "autoCompaction.mode=revision needs a number as autoCompaction.retention" -}}

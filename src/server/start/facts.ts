@@ -25,7 +25,7 @@ export interface WholeFolder {
   /** False if its log is empty, or has only what a first start has restored. */
   readonly hasCluster: boolean;
   readonly isVoter: boolean;
-  /** Its store knows that it has left the cluster. */
+  /** It knows that it has left the cluster. */
   readonly isRemoved: boolean;
   /** Whether `--force-new-cluster-once` names this member and the end of its log. */
   readonly order: 'none' | 'current' | 'outdated';

@@ -184,7 +184,9 @@ async function inspectLog(opened: OpenBackend, start: Start): Promise<Inspected>
       kind: 'whole',
       log,
       state,
-      isRemoved: state.cluster.isRemoved(log.memberId),
+      isRemoved:
+        state.cluster.isRemoved(log.memberId) ||
+        (start.flags.isNumbered && (await disk.exists(layout.removedMark))),
       hasCluster: log.storage.lastIndex() > 0 && !isJustRestored,
       order: judgeOrder(options, log.storage, state.store.revision),
     };

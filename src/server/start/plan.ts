@@ -128,14 +128,20 @@ function planReturn(
   if (!flags.isNumbered || !(isRemoved || clusterWithout !== '')) return undefined;
   if (isBeyondSize(flags)) return refuseBeyondSize(flags);
   const left = 'this data is of a member that has left';
-  if (clusterWithout === '') return wait(`${left}; it is kept until a quorum answers`, 'replace');
+  if (clusterWithout === '')
+    return wait(
+      `${left}; it is kept until a quorum answers, and a backup is restored only without it`,
+      'replace',
+    );
   if (clusterWithout === 'older')
     return wait(
       `${left}, and is kept because the cluster has a lower revision`,
       'replace',
       'salvage',
     );
-  return mayReplaceItself(flags) ? { kind: 'set-aside', reason: left } : refuse(left, 'replace');
+  return mayReplaceItself(flags)
+    ? { kind: 'set-aside', reason: left, isAlarming: true }
+    : refuse(left, 'replace');
 }
 
 /** `peers` are the other voters. */

@@ -48,8 +48,10 @@ export class Survey {
     const folder = this.#folder;
     const { flags, progress } = this.#start;
     if (folder.kind === 'whole' && flags.isNumbered) {
-      const clusterWithout = await this.#askIfLeft(folder);
-      if (clusterWithout !== '') return { ...NOTHING, clusterWithout };
+      // An older cluster does not gain this data by writing on.
+      if (this.#known.clusterWithout === '')
+        this.#learn({ clusterWithout: await this.#askIfLeft(folder) });
+      if (this.#known.clusterWithout !== '') return this.#known;
     }
     if (folder.kind === 'whole' && isOrderedToForce(folder, flags)) {
       const asked = folder.otherVoters.map((voter) => this.#askVoter(voter, folder.log.clusterId));

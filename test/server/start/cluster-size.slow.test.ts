@@ -138,12 +138,14 @@ test('such a disk also joins if nobody has answered at its start', async () => {
 });
 
 test('an old disk is not given up for a cluster that has begun empty', async () => {
-  const { cluster, resizer, hook, resize, loseAll } = await serving(3);
+  const { cluster, resizer, at, hook, resize, loseAll } = await serving(3);
   await resize(1);
   await loseAll();
   await hook(3);
   resizer.apply(3);
   await cluster.until(() => /m2: .*the cluster has a lower revision/.test(cluster.log.join('\n')));
+  await cluster.put('unrelated', at(0));
+  await cluster.run(20_000);
   assert.doesNotMatch(cluster.plans.join(), /set-aside/);
 });
 
@@ -154,4 +156,33 @@ test('founders with different sizes wait for each other', async () => {
   await cluster.run(10_000);
   assert.match(cluster.log.join(), /another --cluster-size/);
   assert.doesNotMatch(cluster.plans.join(), /found/);
+});
+
+test('a member that has only heard of its removal never runs with that data again', async () => {
+  const { cluster, resizer, at, hook, untilWhole } = await serving(3, { backup: 'restores' });
+  for (const other of ['m0', 'm1']) cluster.network.cut('m2', other);
+  await cluster.run(6000);
+  await hook(1);
+  cluster.network.healAll();
+  await cluster.until(() => !at(1).isAlive && !at(2).isAlive);
+  resizer.apply(1);
+  await cluster.put('later', at(0));
+  await cluster.run(5000);
+  await hook(3);
+  at(0).loseDisk();
+  cluster.forgetHistory();
+  cluster.plans.length = 0;
+  resizer.apply(3);
+  cluster.startAll();
+  await cluster.run(20_000);
+  assert.deepEqual([...new Set(cluster.plans)].sort(), ['m0: wait', 'm1: wait', 'm2: wait']);
+  for (const number of [1, 2]) at(number).loseDisk();
+  await untilWhole();
+  assert.deepEqual(await cluster.keysAt(at(2)), ['kept', 'later']);
+});
+
+test('a shrink without a leader says so', async () => {
+  const { at, hook } = await serving(2);
+  at(1).kill();
+  await assert.rejects(hook(1), /m0: no quorum: it knows of no leader/);
 });
