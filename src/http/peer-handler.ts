@@ -174,7 +174,7 @@ function postAnswerer(answer: (body: Buffer) => Promise<Buffer>): Answer {
         sendBody(response, 200, 'application/octet-stream', await answer(body));
       } catch (error) {
         const status = error instanceof PeerRequestError ? error.status : undefined;
-        sendText(response, status ?? 500, `${errorText(error)}\n`);
+        sendText(response, status ?? replacementStatus(error), `${errorText(error)}\n`);
       }
     });
   };

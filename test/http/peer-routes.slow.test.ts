@@ -30,6 +30,7 @@ test('the peer port of a member with users', async (t) => {
       '/raft': post(),
       '/raft/snapshot': post(),
       '/raft/snapshot/files': post(),
+      '/kvorum/resize': post('{"cluster":"1","size":1,"removes":true}'),
       '/kvorum/replace-member': post(JSON.stringify(replacement)),
       '/kvorum/state': post(`cluster=${cluster}&member=${own}&min-index=0&data-format=2`),
       '/kvorum/state/piece': post('transfer=1&offset=0'),

@@ -52,7 +52,10 @@ async function serve(context: TestContext, condition: Condition): Promise<number
   ] as number[]);
   const server: Partial<KvorumServer> = {
     isLearner: condition.isLearner ?? false,
-    options: { forceNewCluster: false } as KvorumServer['options'],
+    options: {
+      forceNewCluster: false,
+      advertisePeerUrls: [] as readonly string[],
+    } as KvorumServer['options'],
     isVoter: !condition.isLearner,
     leaderId: condition.leaderId ?? 1n,
     linearizableRead: (callback) => callback(readError ?? null),

@@ -107,6 +107,7 @@ export class Replacements {
 
   /** Takes turns with replacements, so that none goes on under a size that has changed. */
   async resize(request: ResizeRequest): Promise<void> {
+    if (request.clusterId !== this.#dependencies.cluster.clusterId) refuse('cluster ID mismatch');
     const size = this.#dependencies.size ?? refuse('the asked member runs without --cluster-size');
     if (request.removes && this.#dependencies.driver.leader === 0n)
       refuse('no quorum: it knows of no leader');
