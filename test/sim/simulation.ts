@@ -222,7 +222,7 @@ export class Simulation {
   /** Throws what anybody has found wrong. */
   check(): void {
     this.#invariants.check(this.machines);
-    if (this.has('root password')) checkClosed(this.machines);
+    if (this.has('root password') && !this.rescuer?.mayHaveLostUsers) checkClosed(this.machines);
     this.#checkPace();
     this.clients.check();
     const failure = this.#ledger?.failure ?? this.rescuer?.failure;

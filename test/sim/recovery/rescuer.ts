@@ -28,6 +28,8 @@ class Overtaken extends Error {}
  */
 export class Rescuer {
   failure: unknown;
+  /** He has restored a salvaged file that came with a warning of this. */
+  mayHaveLostUsers = false;
   readonly #simulation: Simulation;
   readonly #ledger: Ledger;
   readonly #growth: Growth;
@@ -235,6 +237,7 @@ export class Rescuer {
     if (salvaged === undefined || salvaged.revision <= FIRST_REVISION) return undefined;
     const { isExact, revision, notes } = salvaged;
     this.#note(`has revision ${revision}: ${notes.join('; ')}`);
+    this.mayHaveLostUsers ||= /authentication may be off/.test(notes.join());
     const hasAll = machines.length === 1 && !/may be missing|--skip-gaps/.test(notes.join());
     this.#ledger.keepOnly((receipt) => hasAll || (isExact && receipt.revision <= revision));
     this.#simulation.beginHistory();
