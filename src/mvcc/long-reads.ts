@@ -11,6 +11,7 @@ export interface LongReadsDependencies {
   readonly space: KeySpace;
   readonly pins: RevisionPins;
   readonly clock: Clock;
+  readonly onUrgentEnd: () => void;
 }
 
 /**
@@ -36,6 +37,7 @@ export class LongReads {
   readonly #rests: Scope;
   /** A long read has already run in this turn of the event loop. */
   #isTurnTaken = false;
+  #urgentCount = 0;
 
   /** `sliceWork` is the work of one turn, in index entries. */
   constructor(sliceWork: number, dependencies: LongReadsDependencies) {
@@ -43,6 +45,10 @@ export class LongReads {
     this.#dependencies = dependencies;
     this.#turns = new TurnQueue(dependencies);
     this.#rests = new Scope(dependencies.clock);
+  }
+
+  get hasUrgentWork(): boolean {
+    return this.#urgentCount > 0;
   }
 
   /** Wakes the reads that rest, so that they find the store closed. */
@@ -74,10 +80,11 @@ export class LongReads {
     oldest: number,
     isUrgent: boolean,
   ): Promise<T> {
-    const { space, pins } = this.#dependencies;
+    const { space, pins, onUrgentEnd } = this.#dependencies;
     const { epoch } = space;
     const release = pins.pin(oldest);
     if (!this.#places.takeNow(isUrgent)) await this.#places.take();
+    if (isUrgent) this.#urgentCount++;
     try {
       for (let failure: unknown; ; ) {
         await this.#turn(isUrgent);
@@ -91,6 +98,7 @@ export class LongReads {
     } finally {
       release();
       this.#places.release();
+      if (isUrgent && --this.#urgentCount === 0) onUrgentEnd();
     }
   }
 

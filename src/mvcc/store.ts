@@ -96,7 +96,9 @@ export class MvccStore {
     this.space = new KeySpace(new Records(options.cacheSizeBytes, recordStore, clock), leases);
     const { space, pins } = this;
     this.sliceWork = options.sliceWork;
-    this.longReads = new LongReads(this.sliceWork, { space, pins, clock });
+    const onUrgentEnd = (): void => this.checkpointer?.resume();
+    const longReads = new LongReads(this.sliceWork, { space, pins, clock, onUrgentEnd });
+    this.longReads = longReads;
     this.inspector = new Inspector({ space, store: this, clock });
     this.hashes = new Hashes({
       ...{ space, store: recordStore, pins, clock },
@@ -130,7 +132,7 @@ export class MvccStore {
       store &&
       new Checkpointer(
         { dueBytes: options.checkpointDueBytes },
-        { space, file, store, marks, pins, compactor: this.compactor, clock, logger },
+        { space, file, store, marks, pins, compactor: this.compactor, longReads, clock, logger },
       );
     this.hub = new WatchHub(
       {
@@ -251,6 +253,7 @@ export class MvccStore {
     invariant(this.transaction === transaction, 'a transaction is committed once');
     this.transaction = undefined;
     this.space.isChanging = false;
+    this.checkpointer?.resume();
     this.count(transaction);
     if (transaction.changes === 0) return;
     const { revision } = transaction;

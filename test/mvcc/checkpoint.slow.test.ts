@@ -168,6 +168,54 @@ test('a checkpoint is right though keys come, change and go while it is written'
   assert.deepEqual(found[0], found[1]);
 });
 
+/** A store that is about to write a checkpoint, whose blocks are counted and take no time on disk. */
+async function countingBlocks(t: TestContext) {
+  const live = await start(join(temporaryFolder(t), 'store'), new Model(), 1 << 20);
+  const seen = { blocks: 0 };
+  t.mock.method(live.backend.checkpoint, 'write', async (blocks: AsyncIterable<Buffer>) => {
+    for await (const _ of blocks) seen.blocks++;
+  });
+  live.write(...Array.from({ length: 3000 }, (_, index) => put(`${index}`.padEnd(1000, '.'))));
+  return { live, seen };
+}
+
+test('a checkpoint gives way to long transactions, but only to a few', async (t) => {
+  const { live, seen } = await countingBlocks(t);
+  const progress: number[] = [];
+  while (live.store.upkeepCounts.checkpoints === 0) {
+    const transaction = live.store.begin();
+    await turns(1000);
+    progress.push(seen.blocks);
+    transaction.commit();
+  }
+  await live.stop();
+  // The header is the first block.
+  assert.deepEqual(progress.slice(0, -1), [2, 2, 2, 2]);
+  assert.ok(seen.blocks > 6);
+});
+
+for (const isUrgent of [true, false]) {
+  test(`a checkpoint ${isUrgent ? 'gives way to urgent' : 'goes on beside other'} reads`, async (t) => {
+    const { live, seen } = await countingBlocks(t);
+    function* read() {
+      for (let turn = 0; turn < 1000; turn++) yield;
+      return seen.blocks;
+    }
+    const blocks = await live.store.inTurns(read, live.store.revision, isUrgent);
+    await live.checkpointed();
+    await live.stop();
+    assert.equal(blocks, isUrgent ? 2 : seen.blocks);
+  });
+}
+
+test('a stop ends a checkpoint that waits for a transaction', async (t) => {
+  const { live, seen } = await countingBlocks(t);
+  live.store.begin();
+  await turns(1000);
+  await live.stop();
+  assert.equal(seen.blocks, 2);
+});
+
 test('a compaction reads nothing, and a checkpoint from before it learns what it has removed', async (t) => {
   const { path, model } = await checkpointedStore(t);
   const compacting = await start(path, model, NEVER);

@@ -15,6 +15,8 @@ const REST_MS_PER_VERSION = 0.01;
 const MIN_REST_MS = 10_000;
 const URGENT_FACTOR = 4;
 const RETRY_MS = 60_000;
+/** A checkpoint pauses for long work that all writes wait for; but it must also come to an end. */
+const MAX_PAUSES = 4;
 
 export interface CheckpointerOptions {
   /** A checkpoint is due when a start would have to read this much. */
@@ -28,6 +30,7 @@ export interface CheckpointerDependencies {
   readonly marks: { readonly finished: number | undefined };
   readonly pins: RevisionPins;
   readonly compactor: { readonly isTrimming: boolean };
+  readonly longReads: { readonly hasUrgentWork: boolean };
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -60,6 +63,7 @@ export class Checkpointer {
   #coveredMs = Number.NEGATIVE_INFINITY;
   #cancelTimer: (() => void) | undefined;
   #running: Promise<void> | undefined;
+  #endPause: (() => void) | undefined;
   #isStopped = true;
   /** For metrics. */
   readonly counts = { written: 0, failed: 0 };
@@ -83,6 +87,12 @@ export class Checkpointer {
   written(costBytes: number): void {
     this.#tailBytes += costBytes;
     if (this.#tailBytes >= this.#wakeBytes) this.check();
+  }
+
+  /** Call it at the end of each transaction, and of urgent work. */
+  resume(): void {
+    this.#endPause?.();
+    this.#endPause = undefined;
   }
 
   /** Starts or plans a checkpoint if one is due. */
@@ -149,6 +159,7 @@ export class Checkpointer {
   /** Resolves when the file is no longer used. */
   async stop(): Promise<void> {
     this.#isStopped = true;
+    this.resume();
     this.check();
     await this.#running;
   }
@@ -198,13 +209,19 @@ export class Checkpointer {
   }
 
   async *#blocks(revision: number, encoded: () => void): AsyncGenerator<Buffer, void> {
-    const { space, marks, compactor, clock } = this.#dependencies;
+    const { space, marks, compactor, longReads, clock } = this.#dependencies;
     const { tree } = space;
     yield encodeHeader({ revision, finishedCompaction: marks.finished ?? -1 });
+    const doWritesWait = (): boolean => space.isChanging || longReads.hasUrgentWork;
+    let pauses = 0;
     for (const block of encodeIndex(tree, revision)) {
       invariant(!compactor.isTrimming, 'the index is not trimmed during a checkpoint');
       yield block;
       await nextTurn(clock);
+      while (doWritesWait() && !this.#isStopped && pauses++ < MAX_PAUSES) {
+        await new Promise<void>((resolve) => (this.#endPause = resolve));
+        await nextTurn(clock);
+      }
       if (this.#isStopped || space.tree !== tree) throw new Abandoned();
     }
     encoded();
