@@ -1,4 +1,5 @@
 import { goQuote } from '../base/go/text.js';
+import { parseTime, wantedTime } from '../base/parse-time.js';
 import { invalidConfig } from './errors.js';
 import type { FlagValues } from './flags.js';
 
@@ -35,15 +36,9 @@ export function initialRestoreConfig(values: FlagValues): InitialRestoreConfig |
       `--initial-restore-cluster is an id from "etcdutl backup list", not ${goQuote(cluster)}`,
     );
   }
-  return { url, cluster, unixMs: at === '' ? undefined : parseTime(at), isOptional };
-}
-
-function parseTime(text: string): number {
-  const [, date = ''] = /^(\d{4}-\d\d-\d\d)T.*(?:Z|[+-]\d\d:\d\d)$/.exec(text) ?? [];
-  const unixMs = date === '' ? Number.NaN : Date.parse(text);
-  // JavaScript takes February 30 for March 2.
-  if (!Number.isNaN(unixMs) && new Date(date).toISOString().startsWith(date)) return unixMs;
-  throw invalidConfig(
-    `--initial-restore-at is a time like 2026-12-17T09:30:00Z, not ${goQuote(text)}`,
-  );
+  const unixMs = parseTime(at);
+  if (at !== '' && unixMs === undefined) {
+    throw invalidConfig(`--initial-restore-at is ${wantedTime(at)}`);
+  }
+  return { url, cluster, unixMs, isOptional };
 }

@@ -15,6 +15,7 @@ import {
   writeLine,
 } from '../../backup/index.js';
 import { systemClock } from '../../base/clock.js';
+import { parseTime, wantedTime } from '../../base/parse-time.js';
 import { shellLine } from '../../base/shell-line.js';
 import { type Restored, restoreBackup } from '../../server/backup/index.js';
 import { foundingOf } from '../../server/start/directory/founding.js';
@@ -204,21 +205,12 @@ const verify: Command<UtlContext> = {
   }),
 };
 
-/** The time of `2026-12-17T09:30:00Z`; undefined if there is none. */
-function parseTime(text: string): number | undefined {
-  const [, date = ''] = /^(\d{4}-\d\d-\d\d)T.*(?:Z|[+-]\d\d:\d\d)$/.exec(text) ?? [];
-  const unixMs = date === '' ? Number.NaN : Date.parse(text);
-  if (Number.isNaN(unixMs)) return undefined;
-  // JavaScript takes February 30 for March 2.
-  return timeText(Date.parse(date)).startsWith(date) ? unixMs : undefined;
-}
-
 /** @throws UsageError if the time or revision is invalid */
 function wantedMoment({ options }: Invocation): Moment {
   const at = options.text('at');
   const unixMs = parseTime(at);
   if (at !== '' && unixMs === undefined) {
-    throw new UsageError(`--at takes a time like 2026-12-17T09:30:00Z, not ${JSON.stringify(at)}`);
+    throw new UsageError(`--at takes ${wantedTime(at)}`);
   }
   const revision = options.isGiven('revision') ? options.integer('revision') : undefined;
   return at === '' ? { revision } : { unixMs, expectedRevision: revision };

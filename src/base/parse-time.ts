@@ -1,0 +1,52 @@
+import { unquoted } from './unquoted.js';
+
+const MONTHS = 'JAN FEB MAR APR MAY JUN JUL AUG SEP OCT NOV DEC'.split(' ');
+const WEEKDAY = '(?:(?:MON|TUE|WED|THU|FRI|SAT|SUN),? )?';
+const YEAR = String.raw`(?<year>\d{4})`;
+const MONTH = `(?<month>${MONTHS.join('|')})`;
+const DAY = String.raw`(?<day>\d\d?)`;
+const CLOCK = String.raw`(?<hour>\d\d?)(?<rest>:\d\d(?::\d\d(?:[.,]\d+)?)?)(?: (?<half>[AP]M))?`;
+/** Other names are ambiguous: CST is in China, Cuba and Chicago. */
+const ZONE = String.raw`(?:Z|UTC|GMT|(?<zoneHours>[+-]\d\d)(?::?(?<zoneMinutes>\d\d))?)`;
+/** After an offset, Go prints the zone's name and its monotonic clock. */
+const GO_END = String.raw`(?:(?<=\d{4}) (?:[A-Z]{3,5}|[+-]\d+)(?: M=[+-][\d.]+)?)?`;
+
+const FORMS = [
+  // RFC 3339, the logs of etcd and kvorum, journalctl, Go
+  String.raw`${YEAR}[-/](?<month>\d\d)[-/]${DAY}[T ]${CLOCK} ?${ZONE}${GO_END}`,
+  // RFC 5322, `kubectl describe`
+  `${DAY} ${MONTH} ${YEAR} ${CLOCK} ${ZONE}`,
+  // date(1)
+  `${MONTH} ${DAY} ${CLOCK} ${ZONE} ${YEAR}`,
+].map((form) => new RegExp(`^${WEEKDAY}${form}$`));
+
+/**
+ * Milliseconds since 1970 of a time as people type it or paste it from a log; undefined if there is
+ * none. It must name its zone: a guess could restore the state of another hour.
+ */
+export function parseTime(given: string): number | undefined {
+  const text = unquoted(given).toUpperCase().replaceAll(/\s+/g, ' ');
+  // Without the `@` of date(1), a number could be a revision.
+  const [, seconds, fraction = ''] = /^@(\d{1,10})(?:\.(\d{1,3})\d*)?$/.exec(text) ?? [];
+  if (seconds !== undefined) return Number(seconds + fraction.padEnd(3, '0'));
+  const parts = FORMS.map((form) => form.exec(text)?.groups).find(Boolean);
+  if (parts === undefined) return undefined;
+  const { year, month = '', day = '', hour = '', rest = '', half } = parts;
+  const { zoneHours = '+00', zoneMinutes = '00' } = parts;
+  if (half !== undefined && Number(hour) > 12) return undefined;
+  const hours = half === undefined ? hour : (Number(hour) % 12) + (half === 'PM' ? 12 : 0);
+  const date = `${year}-${twoDigits(MONTHS.indexOf(month) + 1 || month)}-${twoDigits(day)}`;
+  const clock = twoDigits(hours) + rest.replace(',', '.');
+  const unixMs = Date.parse(`${date}T${clock}${zoneHours}:${zoneMinutes}`);
+  // JavaScript takes February 30 for March 2.
+  return !Number.isNaN(unixMs) && new Date(date).getUTCDate() === Number(day) ? unixMs : undefined;
+}
+
+const twoDigits = (number: number | string): string => String(number).padStart(2, '0');
+
+/** For a text that {@link parseTime} refuses: the end of a sentence like "--at takes …". */
+export function wantedTime(text: string): string {
+  const lacksZone = parseTime(`${unquoted(text).replace(/ [A-Z]{3,5}$/, '')} UTC`) !== undefined;
+  const advice = lacksZone ? ': end it with UTC, or with an offset like +01:00' : '';
+  return `a time like 2026-12-17T09:30:00Z, not ${JSON.stringify(text)}${advice}`;
+}
