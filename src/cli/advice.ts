@@ -10,8 +10,8 @@ const DISK_FULL = 'the disk is full, or has no inodes left (df -i): make room';
  */
 export function adviceFor(error: unknown, config: Config): string | undefined {
   if (!(error instanceof Error)) return undefined;
-  const { code, syscall, path, port } = error as NodeJS.ErrnoException & { port?: number };
-  if (syscall === 'listen') return adviceForAddress(code, listenFlag(config, port));
+  const { code, syscall, path } = error as NodeJS.ErrnoException;
+  if (syscall === 'listen') return adviceForAddress(error, config);
   const folder = path === undefined ? undefined : folderWith(config, path);
   if (folder !== undefined) return adviceForFolder(code, folder);
   // LevelDB's errors have no code, and those of a write name no file.
@@ -20,10 +20,22 @@ export function adviceFor(error: unknown, config: Config): string | undefined {
   return flag === undefined ? undefined : `check the file that ${flag} names`;
 }
 
-function adviceForAddress(code: string | undefined, flag: string): string | undefined {
-  switch (code) {
+interface ListenError extends NodeJS.ErrnoException {
+  /** An IP address, or the path of a Unix socket. */
+  readonly address?: string;
+  readonly port?: number;
+}
+
+function adviceForAddress(error: ListenError, config: Config): string | undefined {
+  const claims = claimsOn(error, config);
+  const failed = claims.find(({ address }) => address === error.address) ?? claims[0];
+  const flag = failed?.flag ?? '--listen-client-urls';
+  switch (error.code) {
     case 'EADDRINUSE':
-      return `another program is using this address: stop it, or choose another address with ${flag}`;
+      return (
+        (config.socketReusePort ? undefined : overlapOf(claims)) ??
+        `another program is using this address: stop it, or choose another address with ${flag}`
+      );
     case 'EACCES':
       return `only root can use ports below 1024: choose a higher one with ${flag}`;
     case 'EADDRNOTAVAIL':
@@ -33,17 +45,46 @@ function adviceForAddress(code: string | undefined, flag: string): string | unde
   }
 }
 
-/**
- * The flag that requested a port. If the port is unknown, as with Unix sockets, it is the flag for clients.
- */
-function listenFlag(config: Config, port: number | undefined): string {
-  const has = (urls: readonly ListenUrl[]): boolean =>
-    urls.some((url) => url.kind === 'tcp' && url.port === port);
-  if (has(config.listenPeerUrls)) return '--listen-peer-urls';
-  if (has(config.listenClientHttpUrls)) return '--listen-client-http-urls';
-  if (has(config.listenMetricsUrls)) return '--listen-metrics-urls';
-  if (has(config.listenUiUrls)) return '--listen-ui-urls';
-  return '--listen-client-urls';
+/** A URL on which the member wants to listen. */
+interface Claim {
+  readonly flag: string;
+  readonly text: string;
+  readonly address: string;
+}
+
+/** The member's URLs with the port or the socket file that has failed. */
+function claimsOn({ address, port }: ListenError, config: Config): Claim[] {
+  const urlsByFlag: Record<string, readonly ListenUrl[]> = {
+    '--listen-peer-urls': config.listenPeerUrls,
+    '--listen-client-urls': config.listenClientUrls,
+    '--listen-client-http-urls': config.listenClientHttpUrls,
+    '--listen-metrics-urls': config.listenMetricsUrls,
+    '--listen-ui-urls': config.listenUiUrls,
+  };
+  return Object.entries(urlsByFlag).flatMap(([flag, urls]) =>
+    urls
+      .filter((url) => (url.kind === 'tcp' ? url.port === port : url.path === address))
+      .map((url) => ({
+        flag,
+        text: url.text,
+        address: url.kind === 'tcp' ? url.address : url.path,
+      })),
+  );
+}
+
+function overlapOf(claims: readonly Claim[]): string | undefined {
+  for (const first of claims) {
+    const takesAll = first.address === '0.0.0.0' || first.address === '::';
+    // The URLs of one flag share the socket of their address.
+    const second = claims.find(({ flag, address }) =>
+      address === first.address ? flag !== first.flag : takesAll,
+    );
+    if (second === undefined) continue;
+    const both = `${first.flag} ${first.text} and ${second.flag} ${second.text}`;
+    const why = takesAll ? `, because ${first.address} means all addresses` : '';
+    return `${both} overlap${why}: remove or change one of them`;
+  }
+  return undefined;
 }
 
 interface Folder {

@@ -1,5 +1,6 @@
 import { FlagValueError, goQuote } from '../base/go/text.js';
 import { misspelledName } from '../base/spelling.js';
+import { unquoted } from '../base/unquoted.js';
 import { adviceOf, invalidConfig, type Notice, StartError } from './errors.js';
 import type { FlagSet } from './flag-set.js';
 import { FLAG_NAMES } from './flags.js';
@@ -10,6 +11,11 @@ export type Environment = Readonly<Record<string, string | undefined>>;
 const CONFLICT =
   'conflicting environment variable is shadowed by corresponding command-line flag ' +
   '(either unset environment variable or disable flag))';
+
+/** They are not removed here: a member may have its data in a folder with such a name. */
+const QUOTES = 'the quotes around an environment variable are part of its value';
+const QUOTES_ADVICE =
+  'Unlike a shell, docker --env-file keeps quotes: write the value without them.';
 
 /** The environment variable of a flag: `data-dir` is read from ETCD_DATA_DIR. */
 export function variableName(flagName: string): string {
@@ -42,13 +48,18 @@ export function applyEnvironment(environment: Environment, flags: FlagSet): Noti
     const value = environment[variable];
     if (!value || fromCommandLine.has(variable) || used.has(variable)) continue;
     used.add(variable);
+    const isQuoted = unquoted(value) !== value.trim();
     try {
       flags.set(name, value);
     } catch (error) {
       if (!(error instanceof FlagValueError)) throw error;
       const reason = `invalid value ${goQuote(value)} for ${variable}: ${error.message}`;
-      invalid = invalidConfig(reason, adviceOf(error));
+      invalid = invalidConfig(reason, isQuoted ? QUOTES_ADVICE : adviceOf(error));
       continue;
+    }
+    if (isQuoted) {
+      const fields = { 'variable-name': variable, advice: QUOTES_ADVICE };
+      notices.push({ level: 'warn', message: QUOTES, fields });
     }
     const fields = { 'variable-name': variable, 'variable-value': loggable(name, value) };
     notices.push({ level: 'info', message: 'recognized and used environment variable', fields });

@@ -13,7 +13,7 @@ import { parseSizeWithUnit, SIZE_EXAMPLES } from '../base/sizes.js';
 import { didYouMean } from '../base/spelling.js';
 import { AdvisedValueError } from './errors.js';
 import { type GateSettings, parseGates } from './feature-gates.js';
-import { type EtcdUrl, parseUrls } from './urls.js';
+import { type EtcdUrl, meantUrls, parseUrls } from './urls.js';
 
 /**
  * A flag with its type, default and help. It parses values from the command line and the environment
@@ -311,7 +311,7 @@ export function urls(
     if (exceptions.includes(given)) {
       return { spellings: [...previous.spellings, given], urls: previous.urls };
     }
-    const byText = new Map(parseUrls(given).map((url) => [url.text, url]));
+    const byText = new Map(parseUrlsWithAdvice(given).map((url) => [url.text, url]));
     return { spellings: [...byText.keys()], urls: [...byText.values()] };
   };
   const empty: UrlListValue = { spellings: [], urls: [] };
@@ -340,4 +340,14 @@ export function gates(help: string): Flag<GateSettings> {
     fromFile: (value, previous) =>
       typeof value === 'string' ? parseGates(value, previous) : undefined,
   });
+}
+
+function parseUrlsWithAdvice(given: string): EtcdUrl[] {
+  try {
+    return parseUrls(given);
+  } catch (error) {
+    const meant = meantUrls(given);
+    if (meant === undefined || !(error instanceof FlagValueError)) throw error;
+    throw new AdvisedValueError(error.message, `Did you mean ${meant}?`);
+  }
 }

@@ -1,5 +1,6 @@
 import { isIP } from 'node:net';
 import { hasControlCharacter } from '../base/control-characters.js';
+import { splitAddresses } from '../base/go/endpoint.js';
 import { FlagValueError, goQuote } from '../base/go/text.js';
 
 /** A parsed URL with one of etcd's four schemes; `text` is its canonical spelling. */
@@ -146,6 +147,22 @@ export function parseUrls(list: string): EtcdUrl[] {
     .split(',')
     .map(parseUrl)
     .sort((left, right) => compareText(left.text, right.text));
+}
+
+/**
+ * The valid list that a refused one may stand for. It is only advice: ids are made from URLs, and a
+ * missing scheme may be `https`.
+ */
+export function meantUrls(list: string): string | undefined {
+  const meant = splitAddresses(list)
+    .map((url) => (url.includes('://') ? url : `http://${url}`).replace(/\/$/, ''))
+    .join(',');
+  try {
+    parseUrls(meant);
+    return meant;
+  } catch {
+    return undefined;
+  }
 }
 
 /**

@@ -159,3 +159,10 @@ test('a socket of the file system is addressed by its name', async (context) => 
   await etcdctl(['put', 'k', 'v', '--endpoints=unix://member:2379']);
   assert.deepEqual(addressees, ['member:2379']);
 });
+
+test('an endpoint may have quotes and capitals', async (context) => {
+  const addressees: string[] = [];
+  const port = await startRefuser(context, addressees, { port: 0 });
+  await etcdctl(['put', 'k', 'v', `--endpoints="HTTP://127.0.0.1:${port}/"`]);
+  assert.deepEqual(addressees, [`127.0.0.1:${port}`]);
+});

@@ -67,6 +67,8 @@ function folderOf(url: string, purpose: string): string {
   try {
     return fileURLToPath(url);
   } catch (error) {
-    throw new BackupError(`${JSON.stringify(url)}: ${errorText(error)}`);
+    const { host, pathname } = new URL(url);
+    const advice = host === '' ? '' : `; a folder has three slashes: file:///${host}${pathname}`;
+    throw new BackupError(`${JSON.stringify(url)}: ${errorText(error)}${advice}`);
   }
 }

@@ -1,5 +1,20 @@
 /** Endpoints as etcd's client reads them. */
 
+import { unquoted } from '../unquoted.js';
+
+/** Brackets around a list, as JSON and Go print it, and not around an IPv6 address. */
+const BRACKETED = /^\[(?![\da-f]*:[\da-f]*:)(.*)\]$/is;
+
+/** The addresses of a list, also one that was pasted: `a,b`, `"a, b"`, `["a","b"]`, `[a b]`. */
+export function splitAddresses(list: string): string[] {
+  return unquoted(list)
+    .replace(BRACKETED, '$1')
+    .split(',')
+    .map(unquoted)
+    .flatMap((item) => (/^unixs?:/.test(item) ? item : item.split(/\s+/).map(unquoted)))
+    .filter((item) => item !== '');
+}
+
 export interface EndpointParts {
   /** `host:port`, or the path of a Unix socket. */
   readonly address: string;

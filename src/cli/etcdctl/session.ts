@@ -1,4 +1,5 @@
 import { asError } from '../../base/errors.js';
+import { splitAddresses } from '../../base/go/endpoint.js';
 import { CommandError, EXIT } from '../framework/exit.js';
 import type { OptionValues } from '../framework/options.js';
 import type { Terminal } from '../framework/terminal.js';
@@ -61,7 +62,7 @@ export class Session {
   async #findEndpoints(): Promise<string[]> {
     const { options } = this;
     const domain = options.text('discovery-srv');
-    const given = options.text('endpoints').split(',');
+    const given = splitAddresses(options.text('endpoints'));
     if (domain !== '') {
       const { discoverEndpoints } = await import('./discovery.js');
       const serviceName = options.text('discovery-srv-name');
@@ -71,7 +72,8 @@ export class Session {
       );
       if (found.length > 0) return found;
     }
-    return given.map((endpoint) => endpoint.trim());
+    // A command over all endpoints must not succeed because there are none.
+    return given.length > 0 ? given : [''];
   }
 
   /** Makes all checks that etcdctl makes before it connects, without connecting. */

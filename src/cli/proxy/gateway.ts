@@ -1,4 +1,5 @@
 import { systemClock } from '../../base/clock.js';
+import { splitAddresses } from '../../base/go/endpoint.js';
 import type { Logger } from '../../base/logger.js';
 import { maxOpenFiles } from '../../base/process-limits.js';
 import { systemRandom } from '../../base/random.js';
@@ -60,8 +61,9 @@ async function startGateway(options: OptionValues, logger: Logger): Promise<TcpG
   const address = parseHostPort(listenText);
   if (address === undefined) throw failure(`failed to validate listen address: ${listenText}`);
   const discovered = await discoveredEndpoints(options, logger);
-  const given = options.text('endpoints').split(',');
+  const given = splitAddresses(options.text('endpoints'));
   const endpoints = discovered.length > 0 ? discovered : given.map(parseEndpoint);
+  if (endpoints.length === 0) throw failure('error parsing endpoint ""');
   await refuseOwnAddress(address, endpoints);
   const files = Math.floor((maxOpenFiles() - RESERVED_FILES) / FILES_PER_CONNECTION);
   const gateway = new TcpGateway(

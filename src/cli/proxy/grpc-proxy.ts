@@ -1,4 +1,5 @@
 import { systemClock } from '../../base/clock.js';
+import { splitAddresses } from '../../base/go/endpoint.js';
 import type { Logger } from '../../base/logger.js';
 import { maxOpenFiles } from '../../base/process-limits.js';
 import { joinHostPort } from '../../discovery/srv-lookup.js';
@@ -101,7 +102,9 @@ async function startGrpcProxy(options: OptionValues, logger: Logger): Promise<Gr
       },
       upstream: {
         endpoints:
-          discovered.length > 0 ? discovered.map(({ url }) => url) : listOf(options, 'endpoints'),
+          discovered.length > 0
+            ? discovered.map(({ url }) => url)
+            : splitAddresses(options.text('endpoints')),
         maxSendBytes,
         maxReceiveBytes: options.integer('max-recv-bytes'),
         keepaliveTimeMs: options.duration('dial-keepalive-time'),
