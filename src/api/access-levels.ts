@@ -136,12 +136,17 @@ class AccessCheck {
  * milliseconds.
  */
 export const MAX_EARLY_MESSAGES = 1000;
+/** More may wait while all are this small together: a proxy that returns sends all its watches at once. */
+export const MAX_EARLY_BYTES = 4 << 20;
+/** An allowance for the object of a message. */
+const MESSAGE_BYTES = 128;
 
 /** Buffers the messages of a stream until its caller is checked, then passes them to the real receiver. */
 class BufferingReceiver implements StreamReceiver {
   readonly #call: StreamCall;
   #receiver: StreamReceiver | undefined;
   #early: Buffer[] = [];
+  #earlyBytes = 0;
   #isHalfClosed = false;
   #isClosed = false;
 
@@ -170,7 +175,13 @@ class BufferingReceiver implements StreamReceiver {
 
   message(bytes: Buffer): void {
     if (this.#receiver !== undefined) this.#receiver.message(bytes);
-    else if (this.#early.length < MAX_EARLY_MESSAGES) this.#early.push(bytes);
+    else this.#keep(bytes);
+  }
+
+  #keep(bytes: Buffer): void {
+    this.#earlyBytes += MESSAGE_BYTES + bytes.length;
+    const hasRoom = this.#early.length < MAX_EARLY_MESSAGES || this.#earlyBytes <= MAX_EARLY_BYTES;
+    if (hasRoom) this.#early.push(bytes);
     else this.refuse(new EtcdError('RequestTooManyRequests'));
   }
 

@@ -25,6 +25,7 @@ export { Callers, type Claims, type TokenOwners, tokenOf } from './callers.js';
 export { ROOT } from './decisions.js';
 export type { KeyRanges } from './key-ranges.js';
 export { LoginThrottle } from './login-throttle.js';
+export { PasswordChecks } from './password-checks.js';
 export { PasswordWork } from './password-work.js';
 export { BCRYPT_COST } from './passwords.js';
 export { RenewalAccess } from './renewal-access.js';

@@ -19,8 +19,8 @@ const THREAD = new URL('./password-thread.js', import.meta.url);
 const THREAD_HEAP_MEGABYTES = 64;
 /** One thread for each processor beyond the first, which serves requests; at most four. */
 const MAX_THREADS = Math.max(1, Math.min(4, availableParallelism() - 1));
-/** Limit of waiting tasks. With the usual cost factor, more than this take longer than clients wait. */
-export const MAX_WAITING = 100;
+/** Limit of waiting tasks. A thousand users may return together; this many take a thread minutes. */
+export const MAX_WAITING = 2000;
 /** A task that takes longer has a cost factor set by mistake, and would occupy the thread for days. */
 export const MAX_TASK_MS = 30_000;
 /** Idle threads end after this time. */

@@ -1,4 +1,4 @@
-import { LoginThrottle, PasswordWork } from '../auth/index.js';
+import { PasswordChecks, PasswordWork } from '../auth/index.js';
 import { EtcdError } from '../base/errors.js';
 import { LimitedLog } from '../base/limited-log.js';
 import { InternalAuthenticateRequest } from '../proto/generated/etcdserverpb.js';
@@ -23,7 +23,7 @@ export class Logins {
   readonly #dependencies: LoginDependencies;
   readonly #bcryptCost: number;
   readonly #passwords: PasswordWork;
-  readonly #throttle: LoginThrottle;
+  readonly #checks: PasswordChecks;
   readonly #log: LimitedLog;
   /** A hash that matches no password. */
   readonly #unknownHash: string;
@@ -34,8 +34,8 @@ export class Logins {
     this.#bcryptCost = bcryptCost;
     this.#dependencies = dependencies;
     this.#passwords = new PasswordWork(dependencies);
-    this.#throttle = new LoginThrottle(dependencies);
     const { scope, logger } = dependencies;
+    this.#checks = new PasswordChecks({ scope, passwords: this.#passwords });
     this.#log = new LimitedLog({ clock: scope, logger: logger.child('server/logins') });
   }
 
@@ -59,11 +59,8 @@ export class Logins {
     await this.#caughtUp();
     const { auth } = this.#dependencies;
     if (!auth.isEnabled) throw new EtcdError('AuthNotEnabled');
-    // All unknown names count as one account, so that guessing user names is slowed down too.
-    const account = auth.hasUser(userName) ? userName : '';
-    await this.#throttle.turn(address, account);
     for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
-      const hash = await this.#check(userName, password, address, account);
+      const hash = await this.#check(userName, password, address);
       const result = await this.#propose(userName);
       // Each hash has its own salt, so an equal hash proves that the password has not changed. All other
       // changes are checked when the token is used.
@@ -73,24 +70,17 @@ export class Logins {
   }
 
   /** Returns the hash with which the password was compared. */
-  async #check(
-    userName: string,
-    password: string,
-    address: string,
-    account: string,
-  ): Promise<string> {
+  async #check(userName: string, password: string, address: string): Promise<string> {
     const { auth, metrics } = this.#dependencies;
     const user = auth.user(userName);
     if (user?.options?.noPassword === true) throw new EtcdError('NoPasswordUser');
     // Compare the password even if the user does not exist, so that the response time does not reveal it.
     const hash = this.#hashOf(userName) ?? this.#unknownHash;
-    const isCorrect = await this.#passwords.isCorrect(password, hash);
-    if (isCorrect && user !== undefined) {
-      this.#throttle.succeeded(address, account);
-      return hash;
-    }
+    // All unknown names count as one account, so that guessing user names is slowed down too.
+    const account = user === undefined ? '' : userName;
+    const isCorrect = await this.#checks.isCorrect({ address, account, userName, password, hash });
+    if (isCorrect && user !== undefined) return hash;
     metrics.failedLogins++;
-    this.#throttle.failed(address, account);
     // Do not log the name: some users type their password there.
     this.#log.warn('invalid authentication was requested', { 'remote-addr': address });
     throw new EtcdError('AuthFailed');

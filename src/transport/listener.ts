@@ -71,6 +71,11 @@ export const FIRST_BYTES_TIMEOUT_MS = 60_000;
  * silent connection, some of them after 4 minutes.
  */
 export const TCP_KEEPALIVE = { keepAlive: true, keepAliveInitialDelay: 180_000 };
+/**
+ * Connections that may wait to be accepted: as many as the system allows (`net.core.somaxconn`), as in Go. Beyond
+ * Node's 511, clients that return together would wait for seconds, or be refused on a Unix socket.
+ */
+export const BACKLOG = 65_535;
 
 /**
  * Listens on an address and sorts connections by their first bytes, so that TLS and plaintext, gRPC and plain
@@ -254,12 +259,12 @@ function tryToBind(
       resolve();
     };
     if (address.kind === 'unix') {
-      server.listen(address.path, bound);
+      server.listen(address.path, BACKLOG, bound);
       return;
     }
     // As in Go, 0.0.0.0 means all IPv4 and IPv6 addresses.
     const host = address.address === '0.0.0.0' ? undefined : address.address;
-    const options = { port: address.port, host, reusePort: sharesPort };
+    const options = { port: address.port, host, reusePort: sharesPort, backlog: BACKLOG };
     server.listen(options, bound);
   });
 }

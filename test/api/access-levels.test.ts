@@ -159,3 +159,32 @@ describe('a method is served to those whom it is for', () => {
     assert.equal(answer('authenticated', 'jim', member), 'served');
   });
 });
+
+it('a stream may bring thousands of small messages before its caller is known, but not without end', () => {
+  const outcomeOf = (count: number): number | string => {
+    const member = new Member();
+    let catchUp = (_: Error | null): void => {};
+    member.linearizableRead = (callback) => {
+      catchUp = callback;
+    };
+    let received = 0;
+    const refusals: (Error | null)[] = [];
+    const open = () => ({ message: () => received++, halfClosed() {}, drained() {}, closed() {} });
+    const [method] = enforceAccessLevels(
+      [{ kind: 'bidi', path: '/a', accessLevel: 'authenticated', open }],
+      member,
+    );
+    assert.ok(method?.kind === 'bidi');
+    const stream = method.open({
+      metadata: () => 'jim',
+      write: () => true,
+      end: (error) => refusals.push(error),
+    });
+    for (let sent = 0; sent < count; sent++) stream.message(Buffer.alloc(50));
+    member.users.add('jim');
+    catchUp(null);
+    return refusals[0]?.message ?? received;
+  };
+  assert.equal(outcomeOf(10_000), 10_000);
+  assert.equal(outcomeOf(30_000), 'etcdserver: too many requests');
+});

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { compareSync } from 'bcryptjs';
 import { LoginThrottle, PasswordWork } from '../../src/auth/index.js';
+import { MAX_WAITING } from '../../src/auth/password-work.js';
 import { systemClock } from '../../src/base/clock.js';
 import { isEtcdError } from '../../src/base/errors.js';
 import { Scope } from '../../src/base/scope.js';
@@ -34,7 +35,7 @@ describe('passwords', () => {
   it('beyond what can be done in time are refused, and the end answers all', async () => {
     const scope = new Scope(systemClock);
     const passwords = new PasswordWork({ scope });
-    const results = Array.from({ length: 200 }, () =>
+    const results = Array.from({ length: MAX_WAITING + 100 }, () =>
       passwords.hash('secret', 20).then(
         () => 'hashed',
         (error: unknown) => (isEtcdError(error, 'Stopped') ? 'stopped' : String(error)),

@@ -8,6 +8,7 @@ import * as leaseKeepAlive from '../../src/api/lease/lease-keep-alive.js';
 import * as snapshot from '../../src/api/snapshot.js';
 import * as auditChanges from '../../src/audit/changes.js';
 import * as loginThrottle from '../../src/auth/login-throttle.js';
+import * as passwordChecks from '../../src/auth/password-checks.js';
 import * as passwordWork from '../../src/auth/password-work.js';
 import * as jwtTokens from '../../src/auth/tokens/jwt-tokens.js';
 import * as simpleTokens from '../../src/auth/tokens/simple-tokens.js';
@@ -183,7 +184,17 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
     ],
     ['name of a user or a role', size(auth.MAX_NAME_BYTES), 'refused'],
     ['password', size(passwordWork.MAX_PASSWORD_BYTES), 'refused'],
-    ['passwords that wait to be hashed or checked', count(passwordWork.MAX_WAITING), 'refused'],
+    [
+      'different passwords that wait to be hashed or checked',
+      count(passwordWork.MAX_WAITING),
+      'refused',
+    ],
+    ['those of one address for one user', count(passwordChecks.MAX_GUESSES), 'refused'],
+    [
+      'memory of waiting logins, less with little memory',
+      size(passwordChecks.MAX_WAITING_BYTES),
+      'refused',
+    ],
     ['time to hash or check one', time(passwordWork.MAX_TASK_MS), 'the call fails'],
     [
       'wrong passwords without a delay',
@@ -191,12 +202,16 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
       'logins are delayed',
     ],
     ['that delay', time(loginThrottle.MAX_PAUSE_MS), ''],
-    ['delayed logins of one source', count(loginThrottle.MAX_WAITING), '`too many requests`'],
+    [
+      'different delayed logins of one source',
+      count(loginThrottle.MAX_WAITING),
+      '`too many requests`',
+    ],
     ['simple tokens', count(simpleTokens.MAX_TOKENS), 'the longest unused ends'],
     ['JWT token', size(jwtTokens.MAX_TOKEN_LENGTH), 'refused'],
     [
       'messages of a stream before its permission is checked',
-      count(accessLevels.MAX_EARLY_MESSAGES),
+      `${count(accessLevels.MAX_EARLY_MESSAGES)}, or more within ${size(accessLevels.MAX_EARLY_BYTES)}`,
       '`too many requests`',
     ],
     ['quotas for prefixes, and for roles', count(quotaRule.MAX_RULES), 'ignored'],

@@ -7,7 +7,7 @@ import { LimitedLog } from '../../base/limited-log.js';
 import type { Logger } from '../../base/logger.js';
 import type { Random } from '../../base/random.js';
 import { joinHostPort, type ServiceRecord } from '../../discovery/srv-lookup.js';
-import { TCP_KEEPALIVE } from '../../transport/listener.js';
+import { BACKLOG, TCP_KEEPALIVE } from '../../transport/listener.js';
 import { type Backend, Backends } from './backends.js';
 
 export interface GatewayOptions {
@@ -72,7 +72,11 @@ export class TcpGateway {
   /** Starts listening. Rejects with the system's error if the address cannot be used. */
   async start(): Promise<void> {
     const { host, port, retryDelayMs } = this.#options;
-    this.#server.listen(port, ...(host === '' || host === '0.0.0.0' ? [] : [host]));
+    this.#server.listen({
+      port,
+      host: host === '' || host === '0.0.0.0' ? undefined : host,
+      backlog: BACKLOG,
+    });
     await once(this.#server, 'listening');
     this.#server.on('error', (error) => {
       this.#logger.error('cannot accept connections', { error: error.message });
