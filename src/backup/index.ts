@@ -49,5 +49,6 @@ export type { BackupSource, BaseImage, Descent, StoreHash } from './source.js';
 export { readKey } from './storage/encrypted.js';
 export { type OpenRecords, openRecords, openStorage } from './storage/open.js';
 export type { ConditionalRecords, Replacement, VersionedRecord } from './storage/records.js';
+export { ThrottledError } from './storage/records.js';
 export type { BackupStorage } from './storage/storage.js';
 export { type Findings, findDamage } from './verify.js';

@@ -1,3 +1,8 @@
+import { BackupError } from '../errors.js';
+
+/** The service wants fewer writes. */
+export class ThrottledError extends BackupError {}
+
 /** The content of a record, and the version that a replacement has to name. */
 export interface VersionedRecord {
   readonly bytes: Buffer;
@@ -15,6 +20,11 @@ export type Replacement =
  * encrypted. Each call makes one attempt, and rejects at once when its signal is aborted.
  */
 export interface ConditionalRecords {
+  /**
+   * The same records, with conditions spelled as some services need them. Others may ignore such a
+   * condition, so check that a wrong version is a conflict before you use this.
+   */
+  readonly respelled?: ConditionalRecords | undefined;
   /** Undefined if there is no such record. */
   read(name: string, signal?: AbortSignal): Promise<VersionedRecord | undefined>;
   /**

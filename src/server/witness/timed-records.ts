@@ -6,10 +6,12 @@ const CALL_TIMEOUT_MS = 3000;
 
 /** Records with a time limit for each call. The close of the scope ends them. */
 export class TimedRecords implements ConditionalRecords {
+  readonly respelled: TimedRecords | undefined;
   readonly #records: ConditionalRecords;
   readonly #scope: Scope;
 
   constructor(records: ConditionalRecords, scope: Scope) {
+    this.respelled = records.respelled && new TimedRecords(records.respelled, scope);
     this.#records = records;
     this.#scope = scope;
   }

@@ -1,4 +1,4 @@
-import type { VersionedRecord } from '../../backup/index.js';
+import type { ConditionalRecords, VersionedRecord } from '../../backup/index.js';
 import { errorText } from '../../base/errors.js';
 import { invariant } from '../../base/invariant.js';
 import type { Logger } from '../../base/logger.js';
@@ -12,7 +12,7 @@ import type { WitnessPlace } from '../options.js';
 import type { LinearizableReads } from '../replication/linearizable-reads.js';
 import type { RaftDriver } from '../replication/raft-driver.js';
 import { BootstrapError } from '../start/directory/errors.js';
-import { keepsConditions } from './conditions.js';
+import { trustedRecords } from './conditions.js';
 import {
   ALONE,
   type Finding,
@@ -78,7 +78,9 @@ export class Witness {
   partner: WitnessReport | undefined;
   readonly #options: WitnessOptions;
   readonly #dependencies: WitnessDependencies;
-  readonly #records: TimedRecords;
+  readonly #untried: TimedRecords;
+  /** The same, in the spelling that has passed the last check of conditions. */
+  #records: ConditionalRecords;
   readonly #logger: Logger;
   #keepsConditions: boolean | undefined;
   #finding: Finding = { kind: 'unread' };
@@ -98,7 +100,8 @@ export class Witness {
   constructor(options: WitnessOptions, dependencies: WitnessDependencies) {
     this.#options = options;
     this.#dependencies = dependencies;
-    this.#records = new TimedRecords(dependencies.place.records, dependencies.scope);
+    this.#untried = new TimedRecords(dependencies.place.records, dependencies.scope);
+    this.#records = this.#untried;
     this.#logger = dependencies.logger.child('server/witness');
   }
 
@@ -221,8 +224,11 @@ export class Witness {
   }
 
   async #checkConditions(): Promise<boolean> {
+    if (this.#keepsConditions !== undefined) return this.#keepsConditions;
     const name = `probe-${formatId(this.#options.localId)}`;
-    this.#keepsConditions ??= await keepsConditions(this.#records, name, this.#dependencies.random);
+    const trusted = await trustedRecords(this.#untried, name, this.#dependencies);
+    this.#records = trusted ?? this.#records;
+    this.#keepsConditions = trusted !== undefined;
     return this.#keepsConditions;
   }
 

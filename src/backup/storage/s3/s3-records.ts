@@ -1,10 +1,19 @@
-import type { ConditionalRecords, Replacement, VersionedRecord } from '../records.js';
+import { BackupError } from '../../errors.js';
+import {
+  type ConditionalRecords,
+  type Replacement,
+  ThrottledError,
+  type VersionedRecord,
+} from '../records.js';
 import { S3Error } from './answers.js';
 import type { S3Client } from './client.js';
 import { bytesOf, etagOf, payloadOf } from './objects.js';
 
 /** The record has another version, is being written by somebody else, or was deleted. */
 const CONFLICT_CODES = ['PreconditionFailed', 'ConditionalRequestConflict', 'NoSuchKey'];
+const NO_CONDITIONS = 'a witness needs a service with conditional writes (If-Match, If-None-Match)';
+const READ_RIGHTS =
+  'a witness needs s3:GetObject, and s3:ListBucket to see that a record is missing';
 
 /**
  * Records as objects, whose versions are their ETags. A service may ignore the conditions, as
@@ -12,9 +21,14 @@ const CONFLICT_CODES = ['PreconditionFailed', 'ConditionalRequestConflict', 'NoS
  * MinIO ignores the version of a record that was deleted, and creates it again.
  */
 export class S3Records implements ConditionalRecords {
+  /** Ceph's gateway and DigitalOcean Spaces are reported to match an ETag only without its quotes. */
+  readonly respelled: S3Records | undefined;
+  readonly #dropsQuotes: boolean;
   readonly #client: Pick<S3Client, 'once' | 'objectOf'>;
 
-  constructor(client: Pick<S3Client, 'once' | 'objectOf'>) {
+  constructor(client: Pick<S3Client, 'once' | 'objectOf'>, dropsQuotes = false) {
+    this.respelled = dropsQuotes ? undefined : new S3Records(client, true);
+    this.#dropsQuotes = dropsQuotes;
     this.#client = client;
   }
 
@@ -30,7 +44,8 @@ export class S3Records implements ConditionalRecords {
       );
     } catch (error) {
       if (error instanceof S3Error && error.code === 'NoSuchKey') return undefined;
-      throw error;
+      if (!(error instanceof S3Error && error.code === 'AccessDenied')) throw error;
+      throw new BackupError(`${error.message}; ${READ_RIGHTS}`, { cause: error });
     }
   }
 
@@ -40,7 +55,8 @@ export class S3Records implements ConditionalRecords {
     version: string | undefined,
     signal?: AbortSignal,
   ): Promise<Replacement> {
-    const condition = version === undefined ? { IfNoneMatch: '*' } : { IfMatch: version };
+    const IfMatch = this.#dropsQuotes ? version?.replace(/^"(.+)"$/, '$1') : version;
+    const condition = IfMatch === undefined ? { IfNoneMatch: '*' } : { IfMatch };
     const request = { ...this.#client.objectOf(name), ...payloadOf(bytes), ...condition };
     try {
       const etag = await this.#client.once(
@@ -50,8 +66,12 @@ export class S3Records implements ConditionalRecords {
       );
       return { outcome: 'replaced', version: etag };
     } catch (error) {
-      const isConflict = error instanceof S3Error && CONFLICT_CODES.includes(error.code);
-      if (isConflict) return { outcome: 'conflict' };
+      if (!(error instanceof S3Error)) throw error;
+      const { status, code, message } = error;
+      if (status === 412 || CONFLICT_CODES.includes(code)) return { outcome: 'conflict' };
+      if (status === 429 || code === 'SlowDown')
+        throw new ThrottledError(message, { cause: error });
+      if (status === 501) throw new BackupError(`${message}; ${NO_CONDITIONS}`, { cause: error });
       throw error;
     }
   }
