@@ -1,9 +1,9 @@
-import { once } from 'node:events';
-import { closeSync, constants, openSync, statSync } from 'node:fs';
+import { closeSync, openSync, statSync } from 'node:fs';
 import pino from 'pino';
+import { backgroundClock } from '../base/clock.js';
 import type { LogFields, Logger } from '../base/logger.js';
 import type { LoggingConfig, LogRotation } from '../config/index.js';
-import { type LineStream, RotatingFile } from './rotating-file.js';
+import { LogFile, OPENING } from './log-file.js';
 
 /** The server's logger: the common interface plus the level `fatal`, for errors that end the process. */
 export interface DaemonLogger extends Logger {
@@ -40,9 +40,6 @@ const JOURNAL_PRIORITIES: Readonly<Record<string, string>> = {
   fatal: '<2>',
 };
 
-/** Open the file without blocking: a pipe without a reader is an error, not a reason to wait. */
-const OPENING = constants.O_WRONLY | constants.O_APPEND | constants.O_CREAT | constants.O_NONBLOCK;
-
 /** Whether the file may be renamed for rotation. Pipes and `/dev/stdout`, wherever it leads, may not. */
 const isOrdinaryFile = (path: string): boolean =>
   !path.startsWith('/dev/') && statSync(path).isFile();
@@ -71,25 +68,16 @@ export function openOutput(
   // A closed pipe or a full disk must not end the server.
   stream.on('error', (error: Error) => onFailure(error.message));
   stream.on('drop', () => onFailure('the output is blocked, and log lines are lost'));
-  let opened: Promise<unknown> = Promise.resolve();
-  const lines: LineStream = {
-    write: (line) => stream.write(line),
-    reopen() {
-      opened = once(stream, 'ready').catch(() => {});
-      stream.reopen();
-    },
-  };
-  const file =
-    rotation === undefined || descriptor !== undefined || !isOrdinaryFile(output)
-      ? undefined
-      : new RotatingFile(
-          { ...rotation, path: output },
-          { stream: lines, unixMs: () => Date.now() },
-        );
+  const isFile = descriptor === undefined && isOrdinaryFile(output);
+  const file = isFile
+    ? new LogFile(
+        { path: output, rotation, permissions },
+        { stream, onFailure, clock: backgroundClock },
+      )
+    : undefined;
   /** Writes the buffered lines, and closes the file. */
   const end = async (): Promise<void> => {
-    // A stream that is ended while it reopens its file would never write its buffered lines, so wait.
-    await opened;
+    await file?.stop();
     await new Promise<void>((resolve) => {
       stream.once('close', () => resolve());
       stream.end();

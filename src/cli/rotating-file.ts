@@ -62,6 +62,11 @@ export class RotatingFile {
     this.#stream.write(line);
   }
 
+  /** The file was emptied or replaced, perhaps by another program. */
+  shrankTo(sizeBytes: number): void {
+    this.#sizeBytes = Math.min(this.#sizeBytes, sizeBytes);
+  }
+
   /** Resolves when no old file is being compressed or removed. */
   settled(): Promise<void> {
     return this.#cleaning;

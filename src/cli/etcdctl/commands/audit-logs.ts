@@ -1,7 +1,7 @@
 /** Reads the files of `--audit-log` for `history`. */
 import { createReadStream } from 'node:fs';
-import { stat } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { access, constants, readdir, stat } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { createGunzip } from 'node:zlib';
 import { type Author, AuthorSearch, type SoughtVersion } from '../../../audit/index.js';
@@ -33,12 +33,40 @@ export async function searchAuditLogs(
   return search.authors;
 }
 
-/** Goes from the newest file back to the first one that is older than all that is sought. */
 async function searchLog(path: string, search: AuthorSearch, oldestSought: number): Promise<void> {
   // Reading a pipe would take its lines away from their real reader.
   if (!(await stat(path)).isFile()) throw new Error('not a regular file');
   const oldFiles = backupsOf(path).map(({ name }) => join(dirname(path), name));
-  for (const file of [path, ...oldFiles]) {
+  if (await searchBack([path], search, oldestSought)) return;
+  await searchBack(oldFiles, search, oldestSought);
+  await searchBack(await logrotateFilesOf(path), search, oldestSought);
+}
+
+/** `audit.log.1`, `audit.log.2.gz` and `audit.log-20261217`, newest first. */
+async function logrotateFilesOf(path: string): Promise<string[]> {
+  const own = basename(path);
+  const names = new Set(await readdir(dirname(path)));
+  const found: { file: string; writtenMs: number }[] = [];
+  for (const name of names) {
+    if (!name.startsWith(own) || !/^[.-][\d-]+(?:\.gz)?$/.test(name.slice(own.length))) continue;
+    const isUnfinished = name.endsWith(PACKED) && names.has(name.slice(0, -PACKED.length));
+    const file = join(dirname(path), name);
+    // Files that this user cannot read must not hide the authors in the others.
+    const stats = await access(file, constants.R_OK)
+      .then(() => stat(file))
+      .catch(() => undefined);
+    if (stats?.isFile() && !isUnfinished) found.push({ file, writtenMs: stats.mtimeMs });
+  }
+  return found.sort((a, b) => b.writtenMs - a.writtenMs).map(({ file }) => file);
+}
+
+/** Goes back to the first file that is older than all that is sought; false if there is none. */
+async function searchBack(
+  files: readonly string[],
+  search: AuthorSearch,
+  oldestSought: number,
+): Promise<boolean> {
+  for (const file of files) {
     let oldestSeen = Number.POSITIVE_INFINITY;
     await readLines(file, (line) => {
       oldestSeen = Math.min(oldestSeen, search.take(line) ?? oldestSeen);
@@ -46,8 +74,9 @@ async function searchLog(path: string, search: AuthorSearch, oldestSought: numbe
       // The member has just compressed or removed it.
       if (error.code !== 'ENOENT') throw error;
     });
-    if (oldestSeen < oldestSought) return;
+    if (oldestSeen < oldestSought) return true;
   }
+  return false;
 }
 
 function readLines(path: string, take: (line: string) => void): Promise<void> {
