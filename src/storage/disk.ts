@@ -5,6 +5,7 @@
  */
 import * as fs from 'node:fs';
 import { link, mkdir, open, readdir, rename, rm, stat, statfs, unlink } from 'node:fs/promises';
+import { promisify } from 'node:util';
 import { isLocked } from './file-locks.js';
 
 /** Called once, with `null` on success, and never during the call that received it. */
@@ -46,6 +47,8 @@ export interface DiskFile {
   /** Truncates the file to `sizeBytes`, or extends it with zeros. */
   truncate(sizeBytes: number): Promise<void>;
   sizeBytes(): Promise<number>;
+  /** The size of this file if `path` still leads to it. A simulated disk has no programs that move files. */
+  sizeBytesAt?(path: string): Promise<number | undefined>;
   close(): Promise<void>;
 }
 
@@ -81,6 +84,8 @@ export interface Disk {
   /** Makes creations, renames and removals in the directory durable (fsync). */
   syncDirectory(path: string): Promise<void>;
 }
+
+const fstat = promisify(fs.fstat);
 
 const OPEN_FLAGS = { read: 'r', write: 'r+', create: 'w+' } as const;
 
@@ -145,6 +150,20 @@ class NodeFile implements DiskFile {
         else resolve(stats.size);
       });
     });
+  }
+
+  async sizeBytesAt(path: string): Promise<number | undefined> {
+    try {
+      const options = { bigint: true } as const;
+      const [own, named] = await Promise.all([
+        fstat(this.#descriptor, options),
+        stat(path, options),
+      ]);
+      return own.ino === named.ino ? Number(own.size) : undefined;
+    } catch (error) {
+      if (hasCode(error, 'ENOENT')) return undefined;
+      throw error;
+    }
   }
 
   async close(): Promise<void> {

@@ -8,7 +8,7 @@ import type { Clock } from '../../base/clock.js';
 import { errorText } from '../../base/errors.js';
 import { invariant } from '../../base/invariant.js';
 import type { Logger } from '../../base/logger.js';
-import type { Disk, DiskFile } from '../disk.js';
+import type { Disk, DiskCallback, DiskFile } from '../disk.js';
 import { promised } from '../disk.js';
 import type { HardState, LogEntry } from '../raft-codec.js';
 import type { AppendCallback, Chunk, LogPosition } from './append-buffer.js';
@@ -16,6 +16,7 @@ import { AppendBuffer } from './append-buffer.js';
 import { WalClosedError, WalFailedError, WalQueueFullError, WalSnapshotError } from './errors.js';
 import { EntryMarks, type LogPiece, type PieceRequest, readPiece } from './read-ahead.js';
 import { MAX_ENTRY_OVERHEAD_BYTES, MAX_RECORD_OVERHEAD_BYTES } from './record-encoder.js';
+import { SegmentGuard } from './segment-guard.js';
 import type { Segment } from './segments.js';
 import { listSegments } from './segments.js';
 import { SyncMark, SyncMarkWriter } from './sync-mark.js';
@@ -98,6 +99,7 @@ export class Wal {
   /** The offset up to which the current segment is durable. */
   #syncedEnd: number;
   readonly #zerosAhead: ZerosAhead;
+  readonly #guard: SegmentGuard | undefined;
   readonly #syncMark: SyncMarkWriter | undefined;
   /** Some written data is not durable yet, for example a new commit index. */
   #hasUnsynced = false;
@@ -120,6 +122,7 @@ export class Wal {
     this.#fileEnd = start.offset;
     this.#syncedEnd = start.offset;
     this.#zerosAhead = new ZerosAhead(this.#segmentSizeBytes);
+    if (this.#sync) this.#guard = new SegmentGuard(this.#segmentSizeBytes);
     if (this.#sync && options.keepsSyncMark === true) {
       const mark = new SyncMark(start.segment.sequence, start.offset);
       this.#syncMark = new SyncMarkWriter(options.directory, mark, dependencies);
@@ -345,13 +348,21 @@ export class Wal {
       );
       return;
     }
-    const complete = (error: Error | null): void => {
+    const complete = this.#guarded(startMs, (error) => {
       if (error === null) this.#written(chunk);
       else this.#fail(error);
-    };
+    });
     if (chunk.mustSync && this.#sync && !this.#hasUnsynced && chunk.length > 0) {
       this.#writeThrough(chunk, startMs, complete);
     } else this.#writeAndSync(chunk, startMs, complete);
+  }
+
+  /** The guard looks while the disk writes. A log that is closing may have lost its folder to a clean-up. */
+  #guarded(nowMs: number, done: DiskCallback): DiskCallback {
+    if (this.#closing !== undefined) return done;
+    const checking = this.#guard?.checkIfDue(this.#file, this.#fileSegment.path, nowMs);
+    if (checking === undefined) return done;
+    return (error) => void checking.then((fault) => done(error ?? fault));
   }
 
   /** The usual way to write a chunk: write and sync in one step. */
@@ -390,6 +401,9 @@ export class Wal {
   async #beginSegment(chunk: Chunk, segment: Segment): Promise<void> {
     const { disk, logger } = this.#dependencies;
     const old = this.#file;
+    const checking = this.#guard?.check(old, this.#fileSegment.path);
+    const fault = checking && (await checking);
+    if (fault) throw fault;
     await old.truncate(this.#fileEnd);
     await promised((done) => this.#syncFile(old, done));
     const temporary = join(this.#directory, `${segment.sequence % 2}.tmp`);
