@@ -6,6 +6,8 @@ import {
   HistoryRequest,
   HistoryResponse,
   Inspect,
+  RevisionAtRequest,
+  RevisionAtResponse,
   SearchRequest,
   SearchResponse,
   UsageRequest,
@@ -46,13 +48,16 @@ export function inspectMethods(
   auditLogPath: string,
 ): RpcMethod[] {
   const inspection = new Inspection(server, headers, auditLogPath);
-  const { usage, history, browse, search } = Inspect.methods;
+  const { usage, history, revisionAt, browse, search } = Inspect.methods;
   return [
     cancellableUnary(usage.path, (bytes, caller) =>
       inspection.usage(UsageRequest.decode(bytes), caller),
     ),
     cancellableUnary(history.path, (bytes, caller) =>
       inspection.history(HistoryRequest.decode(bytes), caller),
+    ),
+    cancellableUnary(revisionAt.path, (bytes, caller) =>
+      inspection.revisionAt(RevisionAtRequest.decode(bytes), caller),
     ),
     cancellableUnary(browse.path, (bytes, caller) =>
       inspection.browse(BrowseRequest.decode(bytes), caller),
@@ -135,6 +140,16 @@ class Inspection {
       complete: result.isComplete,
       missingVersions: result.missingVersions,
       auditLog: isAdmin ? this.#auditLogPath : '',
+    });
+  }
+
+  revisionAt({ unixMs }: RevisionAtRequest, caller: Caller): Promise<Buffer> {
+    const { store, revisionTimes } = this.#server;
+    return this.#answer({ serializable: false }, caller, async (requester) => {
+      // Any user may know; this refuses everybody else.
+      this.#readableKeys(requester);
+      const header = this.#headers.message(store.revision);
+      return RevisionAtResponse.encode({ header, ...revisionTimes.at(unixMs) });
     });
   }
 

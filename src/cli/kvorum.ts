@@ -35,6 +35,14 @@ const OWN_HELP: ReadonlySet<string> = new Set([
   'call',
   'resize',
 ]);
+/** Commands of the client that its own small bundle lacks. */
+const TRANSFER_COMMANDS = ['undo', 'export', 'import'];
+/** A line with one of these words gets the client with all commands, which starts more slowly. */
+const NEEDS_ALL_COMMANDS: ReadonlySet<string> = new Set([
+  ...TRANSFER_COMMANDS,
+  'help',
+  'completion',
+]);
 /** The subcommands of `snapshot`, and whether each works without a server. */
 const SNAPSHOT_COMMANDS = new Map([
   ['save', false],
@@ -103,8 +111,14 @@ export async function runKvorum(
 ): Promise<void> {
   const { program, argv } = routeOf(commandLine);
   if (program === 'etcdctl') {
-    const { KVORUM, processTerminal, runEtcdctl } = loadClient();
-    const others = { words: [...OWN_HELP], ofSnapshot: [...SNAPSHOT_COMMANDS.keys()] };
+    const needsAll = argv.some((word) => NEEDS_ALL_COMMANDS.has(word));
+    const { KVORUM, processTerminal, runEtcdctl } = needsAll
+      ? await loadWholeClient()
+      : loadClient();
+    const others = {
+      words: [...OWN_HELP, ...TRANSFER_COMMANDS],
+      ofSnapshot: [...SNAPSHOT_COMMANDS.keys()],
+    };
     refuse(await mistakenCommand(argv, KVORUM, others), 1);
     process.exit(await runEtcdctl(argv, processTerminal(), KVORUM));
   }
@@ -135,6 +149,11 @@ export async function runKvorum(
     const isWatched = isInteractiveStart(argv, environment, process.stderr.isTTY === true);
     await runEtcd(argv, environment, isWatched ? terminalReporter(environment) : undefined);
   }
+}
+
+async function loadWholeClient(): Promise<ClientProgram> {
+  const { KVORUM_WITH_TRANSFER } = await import('./transfer/program.js');
+  return { ...(await import('./etcdctl.js')), KVORUM: KVORUM_WITH_TRANSFER };
 }
 
 /** Ends the process if there is a mistake to report. */

@@ -13,6 +13,8 @@ export const OVERVIEW = `Usage:
   kvorum snapshot save FILE        saves a backup
   kvorum snapshot restore FILE     makes a data directory of it, without a server
   kvorum backup list URL           shows what --backup-url has saved; backup restore URL restores it
+  kvorum undo --prefix P --at T    puts some keys back as they were, while the cluster runs
+  kvorum export --prefix P         writes keys as JSON Lines; kvorum import FILE reads them
   kvorum resize SIZE [flags]       prepares a cluster for another --cluster-size
   kvorum call KV/Range '{…}'       calls any method of the API, in JSON
   kvorum version                   shows the version

@@ -23,6 +23,14 @@ export interface RevisionTime {
   readonly byUnixMs: number;
 }
 
+/** Two looks at the newest revision, around a time. */
+export interface RevisionsAround {
+  readonly revision: number;
+  readonly unixMs: number;
+  readonly nextRevision: number;
+  readonly nextUnixMs: number;
+}
+
 /** A revision and the period in which it was recorded as the newest one. */
 interface Mark {
   readonly revision: number;
@@ -57,6 +65,22 @@ export class RevisionTimes {
     // The clock may have been set back in between.
     const afterUnixMs = Math.min(this.#marks[index - 1]?.untilUnixMs ?? 0, byUnixMs);
     return { afterUnixMs, byUnixMs };
+  }
+
+  /** Undefined if the time is before the first mark, or has occurred twice because the clock was set back. */
+  at(unixMs: number): RevisionsAround | undefined {
+    const { clock, store } = this.#dependencies;
+    const now = { revision: store.revision, unixMs: clock.unixMs() };
+    const looks = this.#marks.flatMap(({ revision, fromUnixMs, untilUnixMs }) => [
+      { revision, unixMs: fromUnixMs },
+      { revision, unixMs: untilUnixMs },
+    ]);
+    looks.push(now);
+    const index = looks.findLastIndex((look) => look.unixMs <= unixMs);
+    const [last, next = now] = [looks[index], looks[index + 1]];
+    if (last === undefined || looks.slice(0, index).some((look) => look.unixMs > unixMs))
+      return undefined;
+    return { ...last, nextRevision: next.revision, nextUnixMs: next.unixMs };
   }
 
   /**

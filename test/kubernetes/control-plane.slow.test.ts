@@ -5,6 +5,7 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
+import { untilSaved } from '../backup/saved.js';
 import { CertificateAuthority } from '../support/certificates.js';
 import { CleanupList } from '../support/cleanup.js';
 import { temporaryFolder } from '../support/folders.js';
@@ -19,6 +20,7 @@ const NAMESPACES = '/api/v1/namespaces';
 const DEPLOYMENTS = '/apis/apps/v1/namespaces/default/deployments';
 
 const cleanup = new CleanupList();
+const backupUrl = `file://${temporaryFolder(cleanup)}`;
 let store: Store;
 let eventStore: Store;
 let server: ApiServer;
@@ -26,7 +28,7 @@ let client: KubernetesClient;
 
 async function startControlPlane(): Promise<void> {
   const authority = CertificateAuthority.create(cleanup);
-  store = await Store.start(cleanup, authority, ['m1', 'm2', 'm3']);
+  store = await Store.start(cleanup, authority, ['m1', 'm2', 'm3'], [`--backup-url=${backupUrl}`]);
   eventStore = await Store.start(cleanup, authority, ['events']);
   const { certFile, keyFile } = authority.issue('api', { names: [], usages: 'clientAuth' });
   server = await startApiServer(cleanup, {
@@ -84,6 +86,20 @@ function untilPods(app: string, count: number) {
   return eventually(`${count} pods of ${app}`, async () => (await namesAt(pods)).length === count);
 }
 
+async function defineResource(kind: string, scope: 'Cluster' | 'Namespaced'): Promise<void> {
+  const plural = `${kind.toLowerCase()}s`;
+  const schema = { type: 'object', properties: { size: { type: 'integer' } } };
+  await client.create('/apis/apiextensions.k8s.io/v1/customresourcedefinitions', {
+    metadata: { name: `${plural}.example.com` },
+    spec: {
+      ...{ group: 'example.com', scope, names: { plural, kind } },
+      versions: [{ name: 'v1', served: true, storage: true, schema: { openAPIV3Schema: schema } }],
+    },
+  });
+  const path = `/apis/example.com/v1/${plural}`;
+  await eventually(plural, async () => (await client.send('GET', path)).status === 200);
+}
+
 describe('a control plane', () => {
   before(startControlPlane);
   after(() => cleanup.run());
@@ -110,19 +126,8 @@ describe('a control plane', () => {
   });
 
   test('a custom resource is stored, and an update from a stale version is refused', async () => {
-    const schema = { type: 'object', properties: { size: { type: 'integer' } } };
-    await client.create('/apis/apiextensions.k8s.io/v1/customresourcedefinitions', {
-      metadata: { name: 'widgets.example.com' },
-      spec: {
-        ...{ group: 'example.com', scope: 'Cluster' },
-        names: { plural: 'widgets', kind: 'Widget' },
-        versions: [
-          { name: 'v1', served: true, storage: true, schema: { openAPIV3Schema: schema } },
-        ],
-      },
-    });
+    await defineResource('Widget', 'Cluster');
     const widgets = '/apis/example.com/v1/widgets';
-    await eventually('widgets', async () => (await client.send('GET', widgets)).status === 200);
     const widget = { apiVersion: 'example.com/v1', kind: 'Widget', metadata: { name: 'a' } };
     const first = await client.create(widgets, { ...widget, size: 1 });
     await client.call('PUT', `${widgets}/a`, { ...first, size: 2 });
@@ -130,6 +135,67 @@ describe('a control plane', () => {
     const key = '/registry/example.com/widgets/a';
     const stored = succeeded(await store.etcdctl(['get', key, '--print-value-only']));
     assert.equal(JSON.parse(stored).size, 2);
+  });
+
+  test('one command brings a deleted namespace back from the backup, and it stays', async () => {
+    await defineResource('Cart', 'Namespaced');
+    const shop = await newNamespace('shop');
+    const apps = '/apis/apps/v1/namespaces/shop';
+    const carts = '/apis/example.com/v1/namespaces/shop/carts';
+    const type = { apiVersion: 'example.com/v1', kind: 'Cart' };
+    const cart = await client.create(carts, { ...type, metadata: { name: 'a' }, size: 7 });
+    const ownerReferences = [{ ...type, name: 'a', uid: cart.metadata.uid }];
+    const data = { password: 'c2VjcmV0' };
+    await client.create(`${shop}/secrets`, { metadata: { name: 'db', ownerReferences }, data });
+    await client.create(`${apps}/deployments`, deployment('till', 2));
+    await eventually('two pods', async () => (await namesAt(`${shop}/pods`)).length === 2);
+    const kinds = [
+      carts,
+      `${apps}/deployments`,
+      `${apps}/replicasets`,
+      `${shop}/pods`,
+      `${shop}/secrets`,
+    ];
+    const uids = async () => {
+      const lists = await Promise.all(kinds.map((path) => client.get<List>(path)));
+      return lists.flatMap(({ items }) => items.map(({ metadata }) => metadata.uid));
+    };
+    const before = await uids();
+    const maps = `${await newNamespace('shop-other')}/configmaps`;
+    const then = (await client.create(maps, { metadata: { name: 'a' } })).metadata.resourceVersion;
+
+    await client.call('DELETE', shop);
+    await eventually('its end', async () => (await client.send('GET', shop)).status === 404);
+    assert.deepEqual(await uids(), []);
+    const later = await client.call('PATCH', `${maps}/a`, { data: { changed: 'later' } });
+    succeeded(await store.etcdctl(['compaction', later.metadata.resourceVersion]));
+    await untilSaved(backupUrl, Number(then));
+    const undo = ['undo', '--kubernetes-namespace=shop', `--rev=${then}`, '--yes'];
+    assert.match((await store.kvorum(undo)).stderr, /has been compacted/);
+    assert.match(
+      succeeded(await store.kvorum([...undo, `--from=${backupUrl}`])),
+      /Done: (\d+) of \1 keys/,
+    );
+
+    // The garbage collector and the controller of namespaces have each done later work.
+    const missing = { apiVersion: 'v1', kind: 'ConfigMap', name: 'missing', uid: 'missing' };
+    await client.create(`${shop}/secrets`, {
+      metadata: { name: 'orphan', ownerReferences: [missing] },
+    });
+    const passing = await newNamespace('passing');
+    await client.call('DELETE', passing);
+    for (const path of [`${shop}/secrets/orphan`, passing]) {
+      await eventually(
+        `the end of ${path}`,
+        async () => (await client.send('GET', path)).status === 404,
+      );
+    }
+    assert.deepEqual(await uids(), before);
+    assert.deepEqual((await client.get<{ data: unknown }>(`${shop}/secrets/db`)).data, data);
+    assert.equal((await client.get<{ size: number }>(`${carts}/a`)).size, 7);
+    assert.deepEqual(await client.get(`${maps}/a`), later);
+    await client.call('PATCH', `${apps}/deployments/till`, { spec: { replicas: 3 } });
+    await eventually('a third pod', async () => (await namesAt(`${shop}/pods`)).length === 3);
   });
 
   test('watches get every write once and in order while each member is killed as leader', {

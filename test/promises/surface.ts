@@ -99,7 +99,7 @@ export function helpPages(): Promise<HelpPage[]> {
 async function readHelpPages(): Promise<HelpPage[]> {
   const pages: HelpPage[] = [];
   // `kvorum` hands all other commands to these programs.
-  const own = ['kvorum call', 'kvorum status'];
+  const own = ['call', 'status', 'undo', 'export', 'import'].map((word) => `kvorum ${word}`);
   for (const command of ['etcdctl', 'etcdutl', 'etcd gateway', 'etcd grpc-proxy', ...own]) {
     pages.push(...(await helpPagesOf(command)));
   }

@@ -45,6 +45,27 @@ describe('the times of revisions', () => {
     assert.deepEqual(member.timeOf(5), [68, 68.5]);
   });
 
+  it('tell the revisions around a time, unless it was before the start or has occurred twice', (t) => {
+    const { clock, times, write } = createMember();
+    const startMs = clock.unixMs();
+    const around = (seconds: number) => {
+      const found = times.at(startMs + seconds * 1000);
+      return found && [found.revision, found.nextRevision];
+    };
+    clock.advance(5000);
+    write(3, 10);
+    assert.deepEqual([0.5, 3, 5.5, 6, 9].map(around), [
+      undefined,
+      [1, 1],
+      [1, 11],
+      [11, 21],
+      [31, 31],
+    ]);
+    t.mock.method(clock, 'unixMs', () => startMs + 6000);
+    write(1);
+    assert.deepEqual([3, 6.5].map(around), [[1, 1], undefined]);
+  });
+
   it('stay what they were when the machine was suspended, or its clock was set, since', () => {
     const member = createMember();
     member.write(2);

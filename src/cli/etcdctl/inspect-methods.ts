@@ -2,6 +2,8 @@ import { GrpcCode } from '../../base/errors.js';
 import {
   HistoryRequest,
   HistoryResponse,
+  RevisionAtRequest,
+  RevisionAtResponse,
   UsageRequest,
   type UsageRequest_Order,
   UsageResponse,
@@ -17,6 +19,14 @@ export const USAGE: Method<UsageRequest, UsageResponse> = {
   encode: UsageRequest.encode,
   decode: UsageResponse.decode,
   encodeResponse: UsageResponse.encode,
+  repeatable: true,
+};
+
+export const REVISION_AT: Method<RevisionAtRequest, RevisionAtResponse> = {
+  path: `${INSPECT}/RevisionAt`,
+  encode: RevisionAtRequest.encode,
+  decode: RevisionAtResponse.decode,
+  encodeResponse: RevisionAtResponse.encode,
   repeatable: true,
 };
 

@@ -162,7 +162,10 @@ function clientProgram(name: string, ...additions: Program['groups']): Program {
 export const ETCDCTL = clientProgram('etcdctl');
 
 /** The commands for a running server in the program `kvorum`. */
-export const KVORUM = clientProgram('kvorum', {
-  title: 'Additional commands of kvorum',
-  commands: OF_KVORUM,
-});
+export const kvorumProgram = (more: Entries = {}): Program =>
+  clientProgram('kvorum', {
+    title: 'Additional commands of kvorum',
+    commands: { ...OF_KVORUM, ...more },
+  });
+
+export const KVORUM = kvorumProgram();

@@ -26,7 +26,12 @@ import { draw } from '../etcdctl/output/table.js';
 import { UsageError } from '../framework/arguments.js';
 import type { Command, CommandGroup, Invocation } from '../framework/command.js';
 import { CommandError, EXIT } from '../framework/exit.js';
-import { booleanOption, type OptionSpec, textOption } from '../framework/options.js';
+import {
+  booleanOption,
+  type OptionSpec,
+  type OptionValues,
+  textOption,
+} from '../framework/options.js';
 import {
   BUMP_OPTION,
   CLUSTER_OPTION,
@@ -206,18 +211,18 @@ const verify: Command<UtlContext> = {
 };
 
 /** @throws UsageError if the time or revision is invalid */
-function wantedMoment({ options }: Invocation): Moment {
+export function wantedMoment(options: OptionValues, revisionFlag: string): Moment {
   const at = options.text('at');
   const unixMs = parseTime(at);
   if (at !== '' && unixMs === undefined) {
     throw new UsageError(`--at takes ${wantedTime(at)}`);
   }
-  const revision = options.isGiven('revision') ? options.integer('revision') : undefined;
+  const revision = options.isGiven(revisionFlag) ? options.integer(revisionFlag) : undefined;
   return at === '' ? { revision } : { unixMs, expectedRevision: revision };
 }
 
 /** What to know about a state that is older than requested. */
-function lateNote({ unixMs, nextUnixMs }: Restored): string {
+export function lateNote({ unixMs, nextUnixMs }: Pick<Restored, 'unixMs' | 'nextUnixMs'>): string {
   return nextUnixMs === undefined
     ? 'this is the newest state in the backup, which has no later writes'
     : `the backup has no writes between ${timeText(unixMs)} and ${timeText(nextUnixMs)}. If there were any, they are missing`;
@@ -256,7 +261,7 @@ const restore: Command<UtlContext> = {
     const name = options.text('name');
     const dataDir = options.text('data-dir') || `${name}.etcd`;
     const history = options.text('history');
-    const moment = wantedMoment(invocation);
+    const moment = wantedMoment(options, 'revision');
     const members = await initialMembers(invocation, logger);
     const initialClusterToken = options.text('initial-cluster-token');
     const founding = { name, ...members, initialClusterToken };

@@ -537,6 +537,16 @@ export const MESSAGES: Readonly<Record<string, readonly FieldDescriptor[]>> = {
     { name: 'written_after_unix_ms', id: 9, type: 'int64' },
     { name: 'written_by_unix_ms', id: 10, type: 'int64' },
   ],
+  'kvorumpb.RevisionAtRequest': [
+    { name: 'unix_ms', id: 1, type: 'int64' },
+  ],
+  'kvorumpb.RevisionAtResponse': [
+    { name: 'header', id: 1, type: 'message', typeName: 'etcdserverpb.ResponseHeader' },
+    { name: 'revision', id: 2, type: 'int64' },
+    { name: 'unix_ms', id: 3, type: 'int64' },
+    { name: 'next_revision', id: 4, type: 'int64' },
+    { name: 'next_unix_ms', id: 5, type: 'int64' },
+  ],
   'kvorumpb.BrowseRequest': [
     { name: 'prefix', id: 1, type: 'bytes' },
     { name: 'delimiter', id: 2, type: 'bytes' },
@@ -657,6 +667,7 @@ export const METHOD_TYPES: Readonly<Record<string, MethodTypes>> = {
   '/v3electionpb.Election/Resign': { request: 'v3electionpb.ResignRequest', response: 'v3electionpb.ResignResponse' },
   '/kvorumpb.Inspect/Usage': { request: 'kvorumpb.UsageRequest', response: 'kvorumpb.UsageResponse' },
   '/kvorumpb.Inspect/History': { request: 'kvorumpb.HistoryRequest', response: 'kvorumpb.HistoryResponse' },
+  '/kvorumpb.Inspect/RevisionAt': { request: 'kvorumpb.RevisionAtRequest', response: 'kvorumpb.RevisionAtResponse' },
   '/kvorumpb.Inspect/Browse': { request: 'kvorumpb.BrowseRequest', response: 'kvorumpb.BrowseResponse' },
   '/kvorumpb.Inspect/Search': { request: 'kvorumpb.SearchRequest', response: 'kvorumpb.SearchResponse' },
   '/grpc.health.v1.Health/Check': { request: 'grpc.health.v1.HealthCheckRequest', response: 'grpc.health.v1.HealthCheckResponse' },

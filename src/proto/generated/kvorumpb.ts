@@ -625,6 +625,122 @@ export const KeyVersion = {
   },
 };
 
+export interface RevisionAtRequest {
+  unixMs: number;
+}
+
+export function newRevisionAtRequest(): RevisionAtRequest {
+  return { unixMs: 0 };
+}
+
+export function readRevisionAtRequestInto(reader: ProtoReader, message: RevisionAtRequest): void {
+  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
+    switch (tag) {
+      case 8: {
+        message.unixMs = reader.int64Number();
+        break;
+      }
+      default:
+        reader.skip(tag);
+    }
+  }
+}
+
+export function writeRevisionAtRequest(writer: ProtoWriter, message: Init<RevisionAtRequest>): void {
+  if (message.unixMs !== undefined && message.unixMs !== 0) {
+    writer.int64Number(message.unixMs);
+    writer.uint32(8);
+  }
+}
+
+export const RevisionAtRequest = {
+  encode: (message: Init<RevisionAtRequest>): Buffer => encodeWith(writeRevisionAtRequest, message),
+  decode(bytes: Uint8Array): RevisionAtRequest {
+    const message = newRevisionAtRequest();
+    readRevisionAtRequestInto(new ProtoReader(bytes), message);
+    return message;
+  },
+};
+
+export interface RevisionAtResponse {
+  header: ResponseHeader | undefined;
+  revision: number;
+  unixMs: number;
+  nextRevision: number;
+  nextUnixMs: number;
+}
+
+export function newRevisionAtResponse(): RevisionAtResponse {
+  return { header: undefined, revision: 0, unixMs: 0, nextRevision: 0, nextUnixMs: 0 };
+}
+
+export function readRevisionAtResponseInto(reader: ProtoReader, message: RevisionAtResponse): void {
+  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
+    switch (tag) {
+      case 10: {
+        const outerEnd = reader.enter();
+        const nested = message.header ?? newResponseHeader();
+        message.header = nested;
+        readResponseHeaderInto(reader, nested);
+        reader.leave(outerEnd);
+        break;
+      }
+      case 16: {
+        message.revision = reader.int64Number();
+        break;
+      }
+      case 24: {
+        message.unixMs = reader.int64Number();
+        break;
+      }
+      case 32: {
+        message.nextRevision = reader.int64Number();
+        break;
+      }
+      case 40: {
+        message.nextUnixMs = reader.int64Number();
+        break;
+      }
+      default:
+        reader.skip(tag);
+    }
+  }
+}
+
+export function writeRevisionAtResponse(writer: ProtoWriter, message: Init<RevisionAtResponse>): void {
+  if (message.nextUnixMs !== undefined && message.nextUnixMs !== 0) {
+    writer.int64Number(message.nextUnixMs);
+    writer.uint32(40);
+  }
+  if (message.nextRevision !== undefined && message.nextRevision !== 0) {
+    writer.int64Number(message.nextRevision);
+    writer.uint32(32);
+  }
+  if (message.unixMs !== undefined && message.unixMs !== 0) {
+    writer.int64Number(message.unixMs);
+    writer.uint32(24);
+  }
+  if (message.revision !== undefined && message.revision !== 0) {
+    writer.int64Number(message.revision);
+    writer.uint32(16);
+  }
+  if (message.header !== undefined) {
+    const sizeBefore = writer.sizeBytes;
+    writeResponseHeader(writer, message.header);
+    writer.length(sizeBefore);
+    writer.uint32(10);
+  }
+}
+
+export const RevisionAtResponse = {
+  encode: (message: Init<RevisionAtResponse>): Buffer => encodeWith(writeRevisionAtResponse, message),
+  decode(bytes: Uint8Array): RevisionAtResponse {
+    const message = newRevisionAtResponse();
+    readRevisionAtResponseInto(new ProtoReader(bytes), message);
+    return message;
+  },
+};
+
 export interface BrowseRequest {
   prefix: Buffer;
   delimiter: Buffer;
@@ -1133,6 +1249,14 @@ export const Inspect = {
       path: '/kvorumpb.Inspect/History',
       request: HistoryRequest,
       response: HistoryResponse,
+      clientStream: false,
+      serverStream: false,
+    },
+    revisionAt: {
+      name: 'RevisionAt',
+      path: '/kvorumpb.Inspect/RevisionAt',
+      request: RevisionAtRequest,
+      response: RevisionAtResponse,
       clientStream: false,
       serverStream: false,
     },

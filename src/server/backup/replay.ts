@@ -12,7 +12,7 @@ import { type MemberState, restoreState, type StateOptions } from '../state/stat
 
 const CHECKPOINT_POLL_MS = 10;
 
-/** During a replay nobody reads the state, and leases end only by log entries. */
+/** During a replay no client reads the state, and leases end only by log entries. */
 const OPTIONS: StateOptions = {
   ...{ electionTicks: 10, tickMs: 100, maxLearners: Number.MAX_SAFE_INTEGER },
   ...{ quotaBackendBytes: -1, quotaMemoryBytes: -1 },
@@ -112,6 +112,10 @@ export class Replay {
 
   get compactedRevision(): number {
     return this.#state.store.compactedRevision;
+  }
+
+  get keys(): Pick<MemberState['store'], 'range' | 'openRangeReader'> {
+    return this.#state.store;
   }
 
   hash(): Promise<StoreHash> {

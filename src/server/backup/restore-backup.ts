@@ -86,12 +86,6 @@ export async function restoreBackup(
     const { backendPath } = member.layout;
     logger.info('reading the last base before that moment', { name: plan.base.name });
     const position = await replayTo(options, backendPath, plan, { ...tools, storage });
-    const { expectedRevision = position.revision } = moment;
-    if (position.revision !== expectedRevision) {
-      throw new BackupError(
-        `the backup has revision ${position.revision} at that time, not ${expectedRevision}`,
-      );
-    }
     await refoundStore(member, { cluster, revision: position.revision, revisionBump }, tools);
     const { isLate, nextUnixMs } = plan;
     return { ...position, isLate, nextUnixMs, revisionBump };
@@ -120,8 +114,8 @@ export async function unpackBase(
 }
 
 /** Makes a backend with the state at the end of a plan. */
-async function replayTo(
-  { moment, observer, histories }: BackupRestoreOptions,
+export async function replayTo(
+  { moment, observer, histories }: Pick<BackupRestoreOptions, 'moment' | 'observer' | 'histories'>,
   backendPath: string,
   { base, segments, last }: RestorePlan,
   tools: ReplayDependencies & { readonly storage: BackupStorage },
@@ -155,6 +149,12 @@ async function replayTo(
     const isThere = last === undefined ? revision === moment.revision : index === last.index;
     if (!isThere)
       throw new BackupError(`the backup does not lead there: it ends with revision ${revision}`);
+    const { expectedRevision = revision } = moment;
+    if (revision !== expectedRevision) {
+      throw new BackupError(
+        `the backup has revision ${revision} at that time, not ${expectedRevision}`,
+      );
+    }
     await observer?.ended(replay);
     await replay.sync();
     return { index, revision, unixMs };

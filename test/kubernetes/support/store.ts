@@ -30,6 +30,7 @@ export class Store {
     cleanup: Cleanup,
     authority: CertificateAuthority,
     names: readonly string[],
+    moreFlags: readonly string[] = [],
   ): Promise<Store> {
     const folder = makeTemporaryFolder();
     const places = [];
@@ -54,6 +55,7 @@ export class Store {
         '--watch-progress-notify-interval=5s',
         // A busy machine must not cause elections of its own.
         '--election-timeout=5000',
+        ...moreFlags,
       ];
       return new Member({ ...place, flags, readyTimeoutMs: PATIENCE_MS });
     });
@@ -73,6 +75,11 @@ export class Store {
   etcdctl(words: readonly string[], member = this.members[0]): Promise<CommandResult> {
     const endpoint = `--endpoints=${secure(member?.clientPort ?? 0)}`;
     return run('etcdctl', [endpoint, ...this.#credentials, '--command-timeout=60s', ...words]);
+  }
+
+  kvorum(words: readonly string[]): Promise<CommandResult> {
+    const endpoints = `--endpoints=${this.clientUrls.join()}`;
+    return run('kvorum', [endpoints, ...this.#credentials, '--command-timeout=60s', ...words]);
   }
 
   async keys(prefix: string): Promise<string[]> {

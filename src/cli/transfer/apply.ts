@@ -1,0 +1,79 @@
+import { GrpcCode } from '../../base/errors.js';
+import { Compare_CompareTarget as Target } from '../../proto/generated/etcdserverpb.js';
+import { CallError } from '../etcdctl/connection.js';
+import { LEASE_GRANT, TXN } from '../etcdctl/methods.js';
+import { type Cluster, isRefusal } from './cluster.js';
+import { type Change, type EndedLeases, isSame, type Plan } from './plan.js';
+import { inBatches } from './state.js';
+import { Tally } from './tally.js';
+
+/** `done`: the key is as wanted. The others say why it was left alone. */
+export type Outcome = 'done' | 'changed' | 'ended' | 'tooLarge';
+
+/**
+ * Carries a plan out. Each key has a transaction of its own that compares its revision first. So a write may be
+ * repeated when its answer is lost, and every object has its own revision, as Kubernetes' watchers assume.
+ * @throws CallError
+ */
+export async function applyPlan(
+  plan: Plan,
+  onProgress: (done: number) => void,
+): Promise<Record<Outcome, Tally>> {
+  const keys = {
+    done: new Tally(),
+    changed: new Tally(),
+    ended: new Tally(),
+    tooLarge: new Tally(),
+  };
+  let done = 0;
+  for (const groups of plan.order.stages()) {
+    for await (const batch of inBatches(plan.writesOf(groups))) {
+      const results = await Promise.allSettled(
+        batch.map(async (change) => {
+          keys[await write(plan.present.cluster, change, plan.options.endedLeases)].add(change.key);
+        }),
+      );
+      for (const result of results) if (result.status === 'rejected') throw result.reason;
+      done += batch.length;
+      onProgress(done);
+    }
+  }
+  return keys;
+}
+
+async function write(cluster: Cluster, change: Change, endedLeases: EndedLeases): Promise<Outcome> {
+  try {
+    return await writeGuarded(cluster, change);
+  } catch (error) {
+    if (isTooLarge(error)) return 'tooLarge';
+    if (!isRefusal(error, 'LeaseNotFound')) throw error;
+  }
+  if (endedLeases === 'skip') return 'ended';
+  if (endedLeases === 'permanent') return write(cluster, { ...change, lease: 0n }, 'skip');
+  // With its old id, a lease is shared by the same keys, also in a second run, and its holder can renew it.
+  await cluster
+    .call(LEASE_GRANT, { id: change.lease, ttl: endedLeases })
+    .catch((error: unknown) => {
+      if (!isRefusal(error, 'LeaseExist')) throw error;
+    });
+  return write(cluster, change, 'skip');
+}
+
+async function writeGuarded(cluster: Cluster, change: Change): Promise<Outcome> {
+  const { key, value, lease, guard } = change;
+  const deletes = change.action === 'delete';
+  const { succeeded, responses } = await cluster.call(TXN, {
+    compare: [{ key, target: Target.MOD, modRevision: guard }],
+    success: [deletes ? { requestDeleteRange: { key } } : { requestPut: { key, value, lease } }],
+    failure: [{ requestRange: { key } }],
+  });
+  if (succeeded) return 'done';
+  const current = responses[0]?.responseRange?.kvs[0];
+  return (deletes ? current === undefined : isSame(current, change)) ? 'done' : 'changed';
+}
+
+const isTooLarge = (error: unknown): boolean =>
+  isRefusal(error, 'RequestTooLarge') ||
+  (error instanceof CallError &&
+    error.code === GrpcCode.resourceExhausted &&
+    error.details.includes('larger than max'));

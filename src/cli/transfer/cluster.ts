@@ -1,0 +1,133 @@
+import { type Clock, sleep } from '../../base/clock.js';
+import { EtcdError, type EtcdErrorName, GrpcCode } from '../../base/errors.js';
+import type { RangeRequest, RangeResponse } from '../../proto/generated/etcdserverpb.js';
+import type { KeyValue } from '../../proto/generated/mvccpb.js';
+import type { Init } from '../../proto/wire.js';
+import { CallError, type Connection, type Method } from '../etcdctl/connection.js';
+import { RANGE, RANGE_STREAM } from '../etcdctl/methods.js';
+import type { KeyRange } from '../etcdctl/ranges.js';
+import { keyAfter, type State } from './state.js';
+
+/** Longer than an election or the restart of a member. */
+const PATIENCE_MS = 30_000;
+const RETRY_PAUSE_MS = 200;
+/** Pages begin with one key, and double while they stay below these. */
+const PAGE_BYTES = 4 * 1024 * 1024;
+const MAX_PAGE_KEYS = 4096;
+
+export const isRefusal = (error: unknown, name: EtcdErrorName): boolean =>
+  error instanceof CallError && error.details === new EtcdError(name).message;
+
+const mayPass = (error: unknown): boolean =>
+  error instanceof CallError &&
+  (error.isTransient ||
+    error.code === GrpcCode.deadlineExceeded ||
+    isRefusal(error, 'RequestTooManyRequests'));
+
+/** A running kvorum or etcd. Long work outlasts its elections and its limits of rate. */
+export class Cluster {
+  readonly connection: Pick<Connection, 'unary' | 'serverStream'>;
+  readonly #timeoutMs: number;
+  readonly #clock: Clock;
+  /** A cluster that has never answered is not waited for. */
+  #hasAnswered = false;
+  #answeredMs = 0;
+
+  constructor(connection: Cluster['connection'], timeoutMs: number, clock: Clock) {
+    this.connection = connection;
+    this.#timeoutMs = timeoutMs;
+    this.#clock = clock;
+  }
+
+  /** The request must do no harm when it is carried out twice. @throws CallError */
+  async call<Request, Response>(
+    method: Method<Request, Response>,
+    request: Init<Request>,
+  ): Promise<Response> {
+    const startMs = this.#clock.nowMs();
+    for (;;) {
+      try {
+        const response = await this.connection.unary(method, request, this.#timeoutMs);
+        this.#hasAnswered = true;
+        this.#answeredMs = this.#clock.nowMs();
+        return response;
+      } catch (error) {
+        const silentMs = this.#clock.nowMs() - Math.max(startMs, this.#answeredMs);
+        if (!this.#hasAnswered || !mayPass(error) || silentMs > PATIENCE_MS) throw error;
+        await sleep(this.#clock, RETRY_PAUSE_MS);
+      }
+    }
+  }
+
+  /** Its id as a backup names it, and its newest revision. The user must be allowed to read `key`. */
+  async head(key: Buffer): Promise<{ readonly id: string; readonly revision: number }> {
+    const { header } = await this.call(RANGE, { key, countOnly: true });
+    return { id: (header?.clusterId ?? 0n).toString(16), revision: header?.revision ?? 0 };
+  }
+}
+
+/** A revision in the history of a cluster. Reads fail once it is compacted. */
+export class HistoryState implements State {
+  readonly cluster: Cluster;
+  readonly revision: number;
+
+  constructor(cluster: Cluster, revision: number) {
+    this.cluster = cluster;
+    this.revision = revision;
+  }
+
+  range(request: Init<RangeRequest>): Promise<RangeResponse> {
+    return this.cluster.call(RANGE, { ...request, revision: this.revision });
+  }
+
+  async probe(range: KeyRange): ReturnType<State['probe']> {
+    const { kvs, count } = await this.range({ ...range, limit: 1, keysOnly: true });
+    return { first: kvs[0]?.key, count };
+  }
+
+  async *read(range: KeyRange, keysOnly: boolean): AsyncGenerator<readonly KeyValue[]> {
+    let { key } = range;
+    // Only a stream limits the bytes of a part. Pages take over where it breaks, or etcd lacks it.
+    if (!keysOnly) {
+      try {
+        const request = { ...range, revision: this.revision };
+        for await (const part of this.cluster.connection.serverStream(RANGE_STREAM, request)) {
+          const kvs = part.rangeResponse?.kvs ?? [];
+          const last = kvs.at(-1);
+          if (last !== undefined) key = keyAfter(last.key);
+          yield kvs;
+        }
+        return;
+      } catch (error) {
+        if (!(error instanceof CallError)) throw error;
+      }
+    }
+    for (let limit = 1; !key.equals(range.rangeEnd) || key === range.key; ) {
+      const { kvs, more } = await this.range({ ...range, key, keysOnly, limit });
+      yield kvs;
+      const last = kvs.at(-1);
+      if (!more || last === undefined) return;
+      key = keyAfter(last.key);
+      const sizeBytes = kvs.reduce((sum, pair) => sum + pair.key.length + pair.value.length, 0);
+      limit = Math.min(2 * limit, Math.ceil((PAGE_BYTES * limit) / sizeBytes), MAX_PAGE_KEYS);
+    }
+  }
+}
+
+/**
+ * The revision of a cluster that a plan is made for. Once it is compacted, the newest one is read instead: a key
+ * that was written since still shows that by its `modRevision`.
+ */
+export class PresentState extends HistoryState {
+  #isCompacted = false;
+
+  override async range(request: Init<RangeRequest>): Promise<RangeResponse> {
+    try {
+      if (!this.#isCompacted) return await super.range(request);
+    } catch (error) {
+      if (!isRefusal(error, 'Compacted')) throw error;
+      this.#isCompacted = true;
+    }
+    return this.cluster.call(RANGE, request);
+  }
+}

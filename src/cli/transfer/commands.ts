@@ -1,0 +1,159 @@
+/** `export` reads a state, `import` writes keys through a plan, and `undo` does both. */
+import { open } from 'node:fs/promises';
+import { systemClock } from '../../base/clock.js';
+import { asError } from '../../base/errors.js';
+import type { Command } from '../etcdctl/command.js';
+import { openErrorText } from '../etcdctl/file-errors.js';
+import type { Session } from '../etcdctl/session.js';
+import { UsageError } from '../framework/arguments.js';
+import { booleanOption } from '../framework/options.js';
+import { Cluster } from './cluster.js';
+import { EntryReader, firstLine, lastLine, lineOf } from './file-format.js';
+import type { Plan } from './plan.js';
+import { PLAN_OPTIONS, PlanRun, withProgress } from './plan-run.js';
+import { DEFAULT_REGISTRY, SELECTION_OPTIONS, Selection } from './selection.js';
+import { SOURCE_OPTIONS, Source, TEMP_OPTION } from './source.js';
+import { countIn, type Entry, inBatches, keysIn, newerKeys, type State } from './state.js';
+import { keysText } from './tally.js';
+
+const connect = async (session: Session): Promise<Cluster> =>
+  new Cluster(await session.connect(), session.commandTimeoutMs, systemClock);
+
+const confirmation = ({ present }: Plan): string =>
+  `Nothing was changed. To do this, add: --yes --unchanged-since=${present.revision}`;
+
+export const exportKeys: Command = {
+  usage: 'export --prefix {prefix}',
+  summary: 'Writes the keys of one revision as JSON Lines',
+  options: [...SELECTION_OPTIONS, ...SOURCE_OPTIONS],
+  async run(session, invocation) {
+    const { terminal } = session;
+    const selection = new Selection(invocation);
+    const source = new Source(invocation.options, terminal);
+    const write = async (state: State): Promise<void> => {
+      await selection.checkNamespace(state);
+      const ranges = await selection.rangesIn(state);
+      let count = 0;
+      await withProgress(
+        terminal,
+        'Exporting',
+        await countIn(state, ranges),
+        async (onProgress) => {
+          terminal.write(firstLine(state.revision));
+          for await (const batch of inBatches(keysIn(state, ranges))) {
+            terminal.write(Buffer.from(batch.map(lineOf).join('')));
+            count += batch.length;
+            onProgress(count);
+          }
+          terminal.write(lastLine(count));
+        },
+      );
+      terminal.writeError(`Exported ${keysText(count)}.\n`);
+    };
+    if (!source.isHistory) return source.withSaved('', write);
+    const cluster = await connect(session);
+    await source.withHistory(cluster, (await cluster.head(selection.firstKey)).revision, write);
+  },
+};
+
+export const importKeys: Command = {
+  usage: 'import <file, or - for standard input>',
+  summary: 'Writes the keys of a file of "export" or "get -w json"',
+  options: [
+    booleanOption('yes', 'also if that replaces values', 'y'),
+    booleanOption('allow-empty-values', 'accept a file in which no key has a value'),
+    ...PLAN_OPTIONS,
+    TEMP_OPTION,
+  ],
+  async run(session, { arguments: given, options }) {
+    const { terminal } = session;
+    const [path] = given;
+    if (path === undefined || given.length > 1) {
+      throw new UsageError(`accepts 1 arg(s), received ${given.length}`);
+    }
+    const run = new PlanRun(options, terminal);
+    const cluster = await connect(session);
+    const reader = new EntryReader(options.boolean('allow-empty-values'));
+    const rest = reader.read(path === '-' ? terminal.stdin : chunksOf(path));
+    const unchanged = (error: unknown): never => {
+      throw new Error(`${asError(error).message}\nNothing was changed.`);
+    };
+    // The first key is one for which this user may ask the cluster for its revision.
+    const first = await rest.next().catch(unchanged);
+    if (first.done) return terminal.write('The file has no keys.\n');
+    async function* entries(): AsyncGenerator<Entry> {
+      yield first.value;
+      yield* rest;
+    }
+    const { revision: newest } = await cluster.head(first.value.key);
+    await run.withPlan({ cluster, newest, registry: DEFAULT_REGISTRY }, async (plan) => {
+      await withProgress(terminal, 'Checking', 0, (onProgress) =>
+        plan.addWanted(entries(), onProgress),
+      ).catch(unchanged);
+      for (const note of reader.notes) terminal.writeError(`note: ${note}\n`);
+      await run.show(plan);
+      if (plan.writes === 0 || options.boolean('dry-run')) return;
+      if (plan.keys.replace.count > 0 && !options.boolean('yes')) {
+        throw new Error(`the file would replace values.\n${confirmation(plan)}`);
+      }
+      await run.apply(plan);
+    });
+  },
+};
+
+async function* chunksOf(path: string): AsyncGenerator<Buffer> {
+  try {
+    yield* (await open(path)).createReadStream();
+  } catch (error) {
+    throw new Error(openErrorText(path, error));
+  }
+}
+
+export const undo: Command = {
+  usage: 'undo --prefix {prefix} --rev {revision}',
+  summary: 'Puts keys back as they were, while the cluster runs',
+  options: [
+    ...SELECTION_OPTIONS,
+    ...SOURCE_OPTIONS,
+    booleanOption('yes', 'make the changes; without it they are only shown', 'y'),
+    booleanOption('delete-newer', 'also delete the keys that did not exist then'),
+    ...PLAN_OPTIONS,
+  ],
+  async run(session, invocation) {
+    const { terminal } = session;
+    const { options } = invocation;
+    const selection = new Selection(invocation);
+    const source = new Source(options, terminal);
+    const run = new PlanRun(options, terminal);
+    if (!source.hasMoment && !(await source.isSnapshot())) {
+      throw new UsageError('--rev or --at is required; "kvorum history KEY" shows both');
+    }
+    const cluster = await connect(session);
+    const { id, revision: newest } = await cluster.head(selection.firstKey);
+    await run.withPlan({ cluster, newest, registry: selection.registry }, async (plan) => {
+      const compare = async (past: State): Promise<void> => {
+        await selection.checkNamespace(past);
+        const ranges = await selection.rangesIn(past);
+        const total = await countIn(past, ranges);
+        if (total === 0) terminal.write(`At revision ${past.revision}, no key had this prefix.\n`);
+        await withProgress(terminal, 'Comparing', total, (onProgress) =>
+          plan.addWanted(keysIn(past, ranges), onProgress),
+        );
+        const newer = newerKeys(past, plan.present, await selection.rangesIn(plan.present));
+        await plan.addNewer(newer, options.boolean('delete-newer') ? 'delete' : 'newer');
+      };
+      await (source.isHistory
+        ? source.withHistory(cluster, newest, compare)
+        : source.withSaved(id, compare));
+      await run.show(plan);
+      if (plan.writes === 0 || options.boolean('dry-run')) return;
+      if (selection.namespace !== '') {
+        terminal.write(
+          'note: what belongs to no namespace does not come back, such as PersistentVolumes and CustomResourceDefinitions\n',
+        );
+      }
+      if (options.boolean('yes')) await run.apply(plan);
+      else terminal.write(`${confirmation(plan)}\n`);
+    });
+  },
+};

@@ -1,0 +1,115 @@
+/** Cuts JSON of any length into its objects, for `JSON.parse`: `etcdctl get -w json` writes a whole store in one line. */
+import { TextDecoder } from 'node:util';
+
+/** Far above the largest request of a server, in base64. */
+const MAX_OBJECT_LENGTH = 128 * 1024 * 1024;
+const MAX_DEPTH = 8;
+
+export interface JsonObject {
+  /** Its lists are empty: the objects in them have come before. */
+  text: string;
+  readonly line: number;
+  /** Whether it stands in a list of another object. */
+  readonly isNested: boolean;
+}
+
+export class InputError extends Error {
+  constructor(line: number, problem: string) {
+    super(`line ${line}: ${problem}`);
+  }
+}
+
+/**
+ * The objects at the top and in lists, each when it ends. Text is UTF-8, or UTF-16 with a byte order mark, as
+ * PowerShell writes it.
+ * @throws InputError
+ */
+export async function* jsonObjects(chunks: AsyncIterable<Buffer>): AsyncGenerator<JsonObject> {
+  const splitter = new Splitter();
+  let decoder: TextDecoder | undefined;
+  const decode = (chunk?: Buffer): string => {
+    try {
+      return decoder?.decode(chunk, { stream: chunk !== undefined }) ?? '';
+    } catch {
+      throw new InputError(
+        splitter.line,
+        'from here on, some bytes are not UTF-8. Save the file as UTF-8; unpack a compressed one; give a snapshot to undo --from',
+      );
+    }
+  };
+  for await (const chunk of chunks) {
+    if (chunk.length === 0) continue;
+    const encoding = { 255: 'utf-16le', 254: 'utf-16be' }[chunk[0] as 254 | 255] ?? 'utf-8';
+    decoder ??= new TextDecoder(encoding, { fatal: true });
+    yield* splitter.take(decode(chunk));
+  }
+  splitter.end();
+  decode();
+}
+
+const IN_STRING = /["\\\n]/g;
+const IN_OBJECT = /["{}[\n]/g;
+const IN_LIST = /[^ \t\r,\ufeff]/g;
+
+class Splitter {
+  line = 1;
+  /** What is open, the innermost last. An object that is the value of a field repeats the one around it. */
+  readonly #open: (JsonObject | 'list')[] = [];
+  #isInString = false;
+  #isEscaped = false;
+
+  *take(text: string): Generator<JsonObject> {
+    for (let at = 0; at < text.length; ) {
+      const inner = this.#open.at(-1) ?? 'list';
+      const pattern = inner === 'list' ? IN_LIST : this.#isInString ? IN_STRING : IN_OBJECT;
+      pattern.lastIndex = this.#isEscaped ? at + 1 : at;
+      this.#isEscaped = false;
+      const found = pattern.test(text) ? text.charAt(pattern.lastIndex - 1) : '';
+      const end = found === '' ? text.length : pattern.lastIndex;
+      if (inner === 'list') this.#inList(found);
+      else {
+        inner.text += text.slice(at, end);
+        if (this.#inObject(found, inner)) yield inner;
+      }
+      if (found === '\n') this.line++;
+      if (this.#open.length > MAX_DEPTH) throw new InputError(this.line, 'nested too deeply');
+      at = end;
+    }
+  }
+
+  end(): void {
+    if (this.#open.length === 0) return;
+    const { line } = this.#open.findLast((open) => open !== 'list') ?? this;
+    throw new InputError(line, 'the file is cut off: this object or list does not end');
+  }
+
+  #inList(found: string): void {
+    if (found === '' || found === '\n') return;
+    if (found === '{') {
+      const isNested = this.#open.some((open) => open !== 'list');
+      this.#open.push({ text: '{', line: this.line, isNested });
+    } else if (found === '[') this.#open.push('list');
+    else if (found !== ']' || this.#open.pop() === undefined) {
+      throw new InputError(
+        this.line,
+        `found ${JSON.stringify(found)} in place of a JSON object. Files of "kvorum export" and "etcdctl get -w json" can be read`,
+      );
+    }
+  }
+
+  /** Returns whether the object is complete. */
+  #inObject(found: string, object: JsonObject): boolean {
+    if (object.text.length > MAX_OBJECT_LENGTH)
+      throw new InputError(object.line, 'the object is too large');
+    if (found === '"') this.#isInString = !this.#isInString;
+    else if (found === '\\') this.#isEscaped = true;
+    else if (found === '\n' && this.#isInString) {
+      throw new InputError(this.line, 'the line ends inside quotes');
+    } else if (found === '{') this.#open.push(object);
+    else if (found === '[') {
+      object.text += ']';
+      this.#open.push('list');
+    } else if (found === '}') return this.#open.pop() !== this.#open.at(-1);
+    return false;
+  }
+}

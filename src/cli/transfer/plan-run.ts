@@ -1,0 +1,160 @@
+/** What `undo` and `import` share: the options of a plan, and what users are told of it. */
+import { asError } from '../../base/errors.js';
+import { formatDuration, parseDurationNanoseconds } from '../../base/go/duration.js';
+import { groupDigits, showKey } from '../etcdctl/output/columns.js';
+import { UsageError } from '../framework/arguments.js';
+import { CommandError, EXIT } from '../framework/exit.js';
+import {
+  booleanOption,
+  integerOption,
+  type OptionValues,
+  textOption,
+} from '../framework/options.js';
+import { ProgressBar } from '../framework/progress-bar.js';
+import type { Terminal } from '../framework/terminal.js';
+import { applyPlan } from './apply.js';
+import { type Cluster, PresentState } from './cluster.js';
+import { type EndedLeases, Plan } from './plan.js';
+import { tempFolderOf } from './source.js';
+import { FileSpool } from './spool.js';
+import { keysText } from './tally.js';
+
+export const PLAN_OPTIONS = [
+  booleanOption('dry-run', 'only show what would change'),
+  booleanOption('list', 'name every key, not only the first ones'),
+  integerOption(
+    'unchanged-since',
+    'leave keys alone that have changed after this revision; by default the newest',
+  ),
+  textOption(
+    'ended-leases',
+    'skip',
+    'for keys whose lease has ended: skip, permanent, or a time like 10m to grant it again',
+  ),
+];
+
+const MAX_TTL_SECONDS = 9_000_000_000;
+/** Without a terminal, progress is a line for so many keys. */
+const KEYS_PER_LINE = 50_000;
+
+/** A bar on a terminal, and otherwise a line from time to time. A total of 0 is unknown. */
+export async function withProgress<T>(
+  terminal: Terminal,
+  title: string,
+  total: number,
+  work: (onProgress: (done: number) => void) => Promise<T>,
+): Promise<T> {
+  const bar = new ProgressBar(terminal, title);
+  let told = 0;
+  try {
+    return await work((done) => {
+      if (terminal.showsProgress && total > 0) bar.show(done, total);
+      else if (done >= told + KEYS_PER_LINE) {
+        told += KEYS_PER_LINE;
+        const amount = total > 0 ? `${groupDigits(told)} of ${keysText(total)}` : keysText(told);
+        terminal.writeError(`${title}: ${amount}\n`);
+      }
+    });
+  } finally {
+    bar.finish();
+  }
+}
+
+export class PlanRun {
+  readonly #options: OptionValues;
+  readonly #terminal: Terminal;
+  readonly #endedLeases: EndedLeases;
+
+  /** @throws UsageError */
+  constructor(options: OptionValues, terminal: Terminal) {
+    this.#options = options;
+    this.#terminal = terminal;
+    this.#endedLeases = parseEndedLeases(options.text('ended-leases'));
+    if (options.isGiven('unchanged-since') && options.integer('unchanged-since') < 1) {
+      throw new UsageError('--unchanged-since must be 1 or more');
+    }
+  }
+
+  /** Gives `work` an empty plan for a cluster whose newest revision is `newest`. */
+  async withPlan(
+    { cluster, newest, registry }: { cluster: Cluster; newest: number; registry: Buffer },
+    work: (plan: Plan) => Promise<void>,
+  ): Promise<void> {
+    const revision = this.#options.integer('unchanged-since') || newest;
+    if (revision > newest) throw new Error(`the cluster is only at revision ${newest}`);
+    const spool = new FileSpool(tempFolderOf(this.#options));
+    const options = { endedLeases: this.#endedLeases, registry };
+    await work(new Plan(new PresentState(cluster, revision), options, spool)).finally(() =>
+      spool.close(),
+    );
+  }
+
+  async show(plan: Plan): Promise<void> {
+    const { keys, leased } = plan;
+    if (this.#options.boolean('list')) {
+      for await (const { action, key } of plan.changes()) {
+        this.#terminal.write(`${action.padEnd(8)}${showKey(key)}\n`);
+      }
+    }
+    const line = (count: number, what: string): string =>
+      count === 0 ? '' : `${keysText(count)} ${what}\n`;
+    const instead =
+      typeof this.#endedLeases === 'number'
+        ? `with an ended lease, which is granted again for ${formatDuration(this.#endedLeases * 1000)}`
+        : 'to become permanent, because the lease has ended';
+    const parts = [
+      keys.create.describe('to create'),
+      keys.replace.describe('to replace'),
+      keys.delete.describe('to delete'),
+      line(leased.alive, 'to return to a lease that still lives, and to end with it'),
+      line(leased.ended, instead),
+      keys.ended.describe('left out, because the lease has ended (see --ended-leases)'),
+      keys.newer.describe('created later, and kept (see --delete-newer)'),
+      line(keys.same.count, 'already right'),
+      plan.writes === 0 ? 'Nothing to change.\n' : '',
+    ];
+    this.#terminal.write(parts.join(''));
+  }
+
+  /** @throws CommandError if the cluster refuses a key */
+  async apply(plan: Plan): Promise<void> {
+    const terminal = this.#terminal;
+    const again = `run the command again with --unchanged-since=${plan.present.revision}`;
+    terminal.writeError(`Writing. If this is interrupted, ${again}\n`);
+    const keys = await withProgress(terminal, 'Writing', plan.writes, (onProgress) =>
+      applyPlan(plan, onProgress),
+    ).catch((error: unknown) => {
+      const advice = `Some keys may have been written. For the rest, ${again}`;
+      throw new CommandError(EXIT.error, `${asError(error).message}\n${advice}`);
+    });
+    const parts = [
+      keys.changed.describe('changed meanwhile, and left alone'),
+      keys.ended.describe('left out, because the lease has ended meanwhile'),
+      keys.tooLarge.describe('too large for a transaction'),
+      `Done: ${groupDigits(keys.done.count)} of ${keysText(plan.writes)}.\n`,
+    ];
+    terminal.write(parts.join(''));
+    if (plan.order.stopsDeletion) {
+      terminal.write(
+        'note: a namespace was terminating, and its controller may delete once more. Check in a minute, without --yes\n',
+      );
+    }
+    if (keys.tooLarge.count > 0) {
+      const advice = `raise --max-request-bytes on the members and here, and ${again}`;
+      throw new CommandError(EXIT.error, `${keysText(keys.tooLarge.count)} not written: ${advice}`);
+    }
+  }
+}
+
+function parseEndedLeases(text: string): EndedLeases {
+  if (text === 'skip' || text === 'permanent') return text;
+  try {
+    const seconds = Math.ceil(Number(parseDurationNanoseconds(text)) / 1e9);
+    if (seconds > 0 && seconds <= MAX_TTL_SECONDS) return seconds;
+  } catch {
+    // Explained below.
+  }
+  throw new UsageError(
+    `--ended-leases takes skip, permanent or a time like 10m, not ${JSON.stringify(text)}`,
+  );
+}

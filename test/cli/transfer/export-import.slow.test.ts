@@ -1,0 +1,87 @@
+import assert from 'node:assert/strict';
+import { randomBytes } from 'node:crypto';
+import { join } from 'node:path';
+import { it } from 'node:test';
+import { KV } from '../../../src/proto/generated/etcdserverpb.js';
+import { runCommand } from '../../support/command.js';
+import { temporaryFolder } from '../../support/folders.js';
+import { programAt, requireProgram } from '../../support/programs.js';
+import { numbered, type Store, startStore } from './support.js';
+
+const bytesIn = async ({ client }: Store) =>
+  (await client.range('')).kvs.map(({ key, value }) => [key, value]);
+
+const linesOf = (pairs: Record<string, string>) =>
+  Object.entries(pairs)
+    .map(([key, value]) => `{"key_text":"${key}","value_text":"${value}"}\n`)
+    .join('');
+
+it('any bytes go to etcd, and come back by export, by its etcdctl and from its snapshot', async (t) => {
+  const [server, etcdctl] = [requireProgram(t, 'etcd'), requireProgram(t, 'etcdctl')];
+  if (server === undefined || etcdctl === undefined) return;
+  const [ours, etcd] = await Promise.all([
+    startStore(t),
+    startStore(t, { program: programAt(server) }),
+  ]);
+  await Promise.all(
+    Array.from({ length: 256 }, (_, byte) =>
+      ours.client.call(KV.methods.put, { key: Buffer.from([byte]), value: randomBytes(byte * 40) }),
+    ),
+  );
+  const wanted = await bytesIn(ours);
+  await etcd.kvorum('import -', await ours.kvorum('export --prefix='));
+  assert.deepEqual(await bytesIn(etcd), wanted);
+
+  const snapshot = join(temporaryFolder(t), 'etcd.db');
+  await etcd.kvorum(`snapshot save ${snapshot}`);
+  const get = [
+    `--endpoints=${etcd.member.clientUrl}`,
+    'get',
+    '',
+    '--prefix',
+    '-w',
+    'json',
+    '--order=DESCEND',
+  ];
+  for (const file of [
+    await etcd.kvorum('export --prefix='),
+    await etcd.kvorum(`export --prefix= --from=${snapshot}`),
+    (await runCommand(etcdctl, get)).stdout,
+  ]) {
+    await ours.kvorum('del  --prefix');
+    assert.match(await ours.kvorum('import -', file), /Done: 256 of 256/);
+    assert.deepEqual(await bytesIn(ours), wanted);
+  }
+
+  const then = await etcd.revision();
+  await etcd.kvorum('del a z');
+  await etcd.kvorum(`undo --prefix= --rev=${then} --yes`);
+  assert.deepEqual(await bytesIn(etcd), wanted);
+  await etcd.refuses(`undo --prefix= --at=${new Date().toISOString()}`, /use --rev/);
+});
+
+it('import writes nothing of a faulty file, and replaces values only when asked', async (t) => {
+  const store = await startStore(t, { flags: ['--max-request-bytes=10000', '--max-txn-ops=1'] });
+  const keys = numbered('/', 300, 'x'.repeat(4000));
+  const file = linesOf(keys);
+  const revision = await store.put({ '/7': 'mine' });
+  await store.refuses(
+    'import - --yes',
+    /line 301: .*cut off.*\nNothing was changed/,
+    `${file}{"key`,
+  );
+  await store.refuses('import - --yes', /the key \/3 is given twice/, file + linesOf({ '/3': '' }));
+  await store.refuses('import - --yes --temp-dir=missing', /Choose a folder with --temp-dir/, file);
+  await store.refuses('import missing.jsonl', /no such file/);
+  await store.refuses('import -', /would replace values/, file);
+  await store.kvorum('import - --yes --dry-run', file);
+  assert.equal(await store.revision(), revision);
+
+  const large = linesOf({ '/large': 'x'.repeat(10_000), '/huge': 'x'.repeat(3_000_000) });
+  await store.refuses(
+    'import - --yes',
+    /2 keys not written: raise --max-request-bytes/,
+    large + file,
+  );
+  assert.deepEqual(await store.content('/'), keys);
+});

@@ -1,0 +1,121 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { EntryReader, firstLine, lastLine, lineOf } from '../../../src/cli/transfer/file-format.js';
+import fc from '../../support/fast-check.js';
+
+async function read(file: string | Buffer, chunkBytes = 7, reader = new EntryReader(false)) {
+  const bytes = Buffer.from(file);
+  async function* chunks() {
+    for (let at = 0; at < bytes.length; at += chunkBytes) yield bytes.subarray(at, at + chunkBytes);
+  }
+  const entries = [];
+  for await (const entry of reader.read(chunks())) entries.push(entry);
+  return entries;
+}
+
+const ENTRIES = [
+  { key: Buffer.from('/a'), value: Buffer.from('grün'), lease: 7587891234567890123n },
+  { key: Buffer.from('/b'), value: Buffer.alloc(0), lease: 0n },
+];
+const EXPORT = firstLine(5) + ENTRIES.map(lineOf).join('') + lastLine(2);
+const KVS = [
+  '{"key":"L2E=","create_revision":2,"mod_revision":2,"version":1,"value":"Z3LDvG4=","lease":7587891234567890123}',
+  '{"key":"L2I=","create_revision":3,"mod_revision":3,"version":1}',
+];
+const responseOf = (...kvs: unknown[]) =>
+  `{"header":{"cluster_id":14841639068965178418,"revision":5},"kvs":[${kvs}],"count":${kvs.length}}\n`;
+
+describe('a file of keys', () => {
+  it('has readable lines', () => {
+    assert.deepEqual(EXPORT.split('\n'), [
+      '{"kvorum_export":1,"revision":5}',
+      '{"key_text":"/a","value_text":"grün","lease":"7587891234567890123"}',
+      '{"key_text":"/b","value_text":""}',
+      '{"exported_keys":2}',
+      '',
+    ]);
+  });
+
+  it('keeps any bytes, however it is cut into chunks, and sends no control to a terminal', async () => {
+    const tricky = fc.constantFrom(...'"\\{}[],\n\r\ufeff\u009b\u2028é😀', '"lease":1,');
+    const bytes = fc.oneof(
+      fc.uint8Array().map((array) => Buffer.from(array)),
+      fc.array(tricky).map((parts) => Buffer.from(parts.join(''))),
+    );
+    const lease = fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n);
+    const entry = fc
+      .tuple(
+        bytes.filter(({ length }) => length > 0),
+        bytes,
+        lease,
+      )
+      .map(([key, value, lease]) => ({ key, value, lease }));
+    await fc.assert(
+      fc.asyncProperty(fc.array(entry), fc.integer({ min: 1, max: 99 }), async (entries, size) => {
+        const file = firstLine(1) + entries.map(lineOf).join('') + lastLine(entries.length);
+        assert.deepEqual(await read(file, size), entries);
+        assert.doesNotMatch(file.replaceAll('\n', ''), /\p{C}/u);
+      }),
+    );
+  });
+
+  for (const [name, file] of Object.entries({
+    'with CRLF and empty lines': EXPORT.replaceAll('\n', '\r\n\r\n'),
+    'with a byte order mark': `\ufeff${EXPORT}`,
+    'in UTF-16': Buffer.from(`\ufeff${EXPORT}`, 'utf16le'),
+    'in UTF-16, big-endian': Buffer.from(`\ufeff${EXPORT}`, 'utf16le').swap16(),
+    'after grep': ENTRIES.map(lineOf).join('').trim(),
+    'of etcdctl': responseOf(...KVS),
+    'of etcdctl, twice': KVS.map((kv) => responseOf(kv)).join(''),
+    'of del --prev-kv': responseOf(...KVS)
+      .replace('kvs', 'prev_kvs')
+      .replace('count', 'deleted'),
+    'of the gateway': responseOf(...KVS).replace(/:(\d+)/g, ':"$1"'),
+    'after jq .': responseOf(...KVS).replace(/[[\]{},:]/g, '\n  $& '),
+    'after jq .kvs': `[${KVS}]`,
+    'after jq .kvs[]': KVS.join('\n'),
+  })) {
+    it(`is read ${name}`, async () => assert.deepEqual(await read(file), ENTRIES));
+  }
+
+  it('is refused wherever it is cut off', async () => {
+    for (const file of [EXPORT.trim(), responseOf(...KVS).trim()].map((text) =>
+      Buffer.from(text),
+    )) {
+      for (let end = 0; end < file.length; end++) {
+        await assert.rejects(read(file.subarray(0, end), 1000), /cut off|is empty/);
+      }
+    }
+  });
+
+  for (const [file, message] of [
+    ['{"key":"/abc","value":"abcd"}', /line 1: "key" could be text or base64/],
+    ['\n\n{"key_text":"a","vaule":"b"}', /line 3: unknown field "vaule"/],
+    ['{"key_text":"a"}', /"value_text" or "value_base64" is missing/],
+    ['{"key_text":"","value_text":""}', /key is missing or empty/],
+    ['{"key_text":"a","value_text":1}', /must be a string/],
+    ['{"key_text":"a","key_base64":"YQ=="}', /give either/],
+    ['{"key_text":"\\ud800","value_text":""}', /surrogate/],
+    ['{"key_text":"a","value_text":"","lease":7.5e18}', /decimal digits/],
+    ['{"key_text":"a\n"}', /ends inside quotes/],
+    [responseOf(KVS[0], '{"key":"/shop/a"}'), /key 2: "key" is not base64/],
+    [responseOf(KVS[1]), /--keys-only/],
+    ['/shop/a\n3\n', /in place of a JSON object/],
+    [firstLine(1) + EXPORT, /line 2: the export is cut off/],
+    ['{"kvorum_export":2}', /newer kvorum/],
+    ['['.repeat(100), /nested too deeply/],
+    [Buffer.from(EXPORT, 'latin1'), /not UTF-8/],
+  ] as const) {
+    it(`is refused with ${message}`, () => assert.rejects(read(file), message));
+  }
+
+  it('is read with a note if it is a part on purpose', async () => {
+    const reader = new EntryReader(true);
+    await read(
+      responseOf(KVS[1]).replace('"count"', '"more":true,$&') + firstLine(1) + lastLine(1),
+      7,
+      reader,
+    );
+    assert.match([...reader.notes].join(), /--limit,lines were added or removed/);
+  });
+});
