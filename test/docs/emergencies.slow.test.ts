@@ -19,7 +19,7 @@ const FOLDERS = [
   ...['etc/default', 'mnt/backups/etcd', 'mnt/var/lib/etcd', 'programs'],
   ...['var/lib/etcd', 'var/log/etcd'],
 ];
-const PORTS = ['2379', '2380', '2381', '12379', '12380'];
+const PORTS = ['2379', '2380', '2381'];
 /** The moment that the page restores. */
 const MOMENT = '2026-12-17T09:30:00Z';
 
@@ -73,7 +73,7 @@ async function createMachine(cleanup: Cleanup): Promise<Machine> {
   const free = await freePorts(PORTS.length);
   const translate = (text: string): string =>
     text
-      .replace(/\b1?23(?:79|80|81)\b/g, (port) => `${free[PORTS.indexOf(port)]}`)
+      .replace(/\b23(?:79|80|81)\b/g, (port) => `${free[PORTS.indexOf(port)]}`)
       .replace(/\/(?:etc|mnt|var)\//g, (folder) => root + folder);
   return { root, translate, shell: new Shell(cleanup, { folder: root, programFolder, translate }) };
 }
@@ -149,19 +149,13 @@ async function startWithPassword(shell: Shell): Promise<void> {
   await type(shell, 'export ETCDCTL_USER=root:secret');
 }
 
-/** The page's commands, changed as its text says. */
-const withoutTls = (text: string): string =>
-  text.replace(/^.*\.crt.*\n/gm, '').replaceAll('https:', 'http:');
-const withPassword = (text: string): string =>
-  withoutTls(text).replace('kvorum make-mirror', '$& --dest-user root:secret');
-
 const SETUPS = [
-  { name: 'with TLS and users', start: startSecured, adapt: (text: string) => text },
-  { name: 'without them', start: startPlain, adapt: withoutTls },
-  { name: 'with a password', start: startWithPassword, adapt: withPassword },
+  { name: 'with TLS and users', start: startSecured },
+  { name: 'without them', start: startPlain },
+  { name: 'with a password', start: startWithPassword },
 ];
 
-for (const { name, start, adapt } of sampled(SETUPS, 3)) {
+for (const { name, start } of sampled(SETUPS, 3)) {
   const skip = start === startSecured && !findOnPath('openssl') && missingProgramNotice('openssl');
   test(`yesterday’s state comes back, in part and as a whole, ${name}`, {
     skip,
@@ -180,17 +174,10 @@ for (const { name, start, adapt } of sampled(SETUPS, 3)) {
     await type(shell, 'kvorum put /shop/apples 0', 'OK');
     await type(shell, 'kvorum put /other 0', 'OK');
     while (!(await isSaved())) await sleep(50);
-    const text = adapt(page).replaceAll(MOMENT, moment);
+    const text = page.replaceAll(MOMENT, moment);
     const [some = [], all = []] = blocksOf("Yesterday's state", text);
-    for (const step of some) {
-      if (!step.command.includes('make-mirror')) await shell.run(step);
-      else {
-        // It goes on until a reader ends it.
-        await type(shell, `${step.command} &`);
-        await type(shell, 'until kvorum get /shop/apples | grep -q 3; do sleep 0.1; done');
-        await type(shell, 'kill $!');
-      }
-    }
+    for (const step of some) await shell.run(step);
+    await type(shell, 'kvorum get /shop/apples --print-value-only', '3');
     await type(shell, 'kvorum get /other --print-value-only', '0');
 
     await type(shell, 'kvorum put /shop/apples 0', 'OK');

@@ -44,6 +44,7 @@ const READINGS = [
   ['README.md'],
   ['docs/security.md', 'docs/operations.md', 'docs/inspecting.md'],
   ['docs/library.md'],
+  ['docs/undo.md'],
   ['docs/witness.md'],
   ['docs/coming-from-etcd.md'],
   ['docs/install.md', 'docs/cluster.md', 'docs/kubernetes.md'],

@@ -41,7 +41,7 @@ export const exportKeys: Command = {
         async (onProgress) => {
           terminal.write(firstLine(state.revision));
           for await (const batch of inBatches(keysIn(state, ranges))) {
-            terminal.write(Buffer.from(batch.map(lineOf).join('')));
+            terminal.write(batch.map(lineOf).join(''));
             count += batch.length;
             onProgress(count);
           }

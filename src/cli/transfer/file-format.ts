@@ -2,6 +2,7 @@
 import { isUtf8 } from 'node:buffer';
 import { asError } from '../../base/errors.js';
 import { escapeInvisible, INVISIBLE } from '../../base/invisible.js';
+import { bytesOfText } from '../etcdctl/byte-text.js';
 import { InputError, type JsonObject, jsonObjects } from './json-objects.js';
 import { EMPTY, type Entry } from './state.js';
 
@@ -132,7 +133,7 @@ function bytesOf(fields: Fields, what: 'key' | 'value', isOfEtcd: boolean): Buff
   }
   if (name.endsWith('_text')) {
     if (/\p{Surrogate}/u.test(text)) throw new Error(`"${name}" has half a surrogate pair`);
-    return Buffer.from(text);
+    return bytesOfText(text);
   }
   // Node skips what is not base64.
   const bytes = Buffer.from(text, 'base64');

@@ -63,7 +63,7 @@ export class Selection {
     if (this.namespace === '') return [rangeOfPrefix(this.prefix)];
     const ranges = [rangeOfKey(this.#namespaceKey)];
     for await (const folder of resourceFolders(state, this.prefix)) {
-      ranges.push(rangeOfPrefix(Buffer.concat([folder, Buffer.from(`${this.namespace}/`)])));
+      ranges.push(rangeOfPrefix(Buffer.concat([folder, bytesOfText(`${this.namespace}/`)])));
     }
     return ranges.sort((a, b) => a.key.compare(b.key));
   }
@@ -80,7 +80,7 @@ export class Selection {
   }
 
   get #namespaceKey(): Buffer {
-    return Buffer.concat([this.prefix, Buffer.from(`namespaces/${this.namespace}`)]);
+    return Buffer.concat([this.prefix, bytesOfText(`namespaces/${this.namespace}`)]);
   }
 }
 

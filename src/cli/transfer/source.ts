@@ -216,7 +216,7 @@ function savedState(replay: Replay, revision: number): State {
     ...{ start: key.toString('latin1'), end: rangeEnd.toString('latin1'), revision },
   });
   // Records are views of the store's memory.
-  const decode = (record: Buffer): KeyValue => KeyValue.decode(Buffer.from(record));
+  const decode = (record: Buffer): KeyValue => KeyValue.decode(Buffer.copyBytesFrom(record));
   return {
     revision,
     async probe(range) {
