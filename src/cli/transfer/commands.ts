@@ -76,7 +76,7 @@ export const importKeys: Command = {
     const reader = new EntryReader(options.boolean('allow-empty-values'));
     const rest = reader.read(path === '-' ? terminal.stdin : chunksOf(path));
     const unchanged = (error: unknown): never => {
-      throw new Error(`${asError(error).message}\nNothing was changed.`);
+      throw new Error(`nothing was imported: ${asError(error).message}`);
     };
     // The first key is one for which this user may ask the cluster for its revision.
     const first = await rest.next().catch(unchanged);

@@ -78,11 +78,13 @@ export class EntryReader {
   #take({ text, isNested }: JsonObject): Entry | undefined {
     const fields = JSON.parse(text) as Fields;
     if ('kvorum_export' in fields) {
-      if (fields.kvorum_export !== FORMAT) throw new Error('this format needs a newer kvorum');
+      if (Number(fields.kvorum_export) !== FORMAT) {
+        throw new Error(`"kvorum_export" is not ${FORMAT}: a later format needs a newer kvorum`);
+      }
       if (this.#exportStart !== undefined) throw new Error(CUT_OFF);
       this.#exportStart = this.#count;
     } else if ('exported_keys' in fields) {
-      if (this.#count - (this.#exportStart ?? 0) !== fields.exported_keys) {
+      if (this.#count - (this.#exportStart ?? 0) !== Number(fields.exported_keys)) {
         this.notes.add('lines were added or removed since the export');
       }
       this.#exportStart = undefined;

@@ -12,6 +12,7 @@ import { KeyValue } from '../../proto/generated/mvccpb.js';
 import { Replay, replayTo } from '../../server/backup/index.js';
 import { SnapshotFile } from '../../server/restore/snapshot-file.js';
 import { convertDatabase } from '../../server/snapshots/convert.js';
+import { BoltCorruptError } from '../../storage/bolt/index.js';
 import { nodeDisk } from '../../storage/disk.js';
 import { openErrorText } from '../etcdctl/file-errors.js';
 import { isUnknownMethod, REVISION_AT } from '../etcdctl/inspect-methods.js';
@@ -147,7 +148,12 @@ export class Source {
     if (this.#moment.unixMs !== undefined) {
       throw new Error('a snapshot file knows no times: leave --at out, or use --rev');
     }
-    const file = await SnapshotFile.open(this.#from, nodeDisk);
+    const file = await SnapshotFile.open(this.#from, nodeDisk).catch((error: unknown) => {
+      if (!(error instanceof BoltCorruptError)) throw error;
+      throw new Error(
+        `${this.#from} is no whole snapshot (${error.message}). A file of JSON is for "kvorum import"`,
+      );
+    });
     try {
       if (file.hasDigest) await file.checkDigest();
       else this.#say('note: the file has no checksum, so damage in it may go unnoticed');

@@ -67,7 +67,7 @@ it('import writes nothing of a faulty file, and replaces values only when asked'
   const revision = await store.put({ '/7': 'mine' });
   await store.refuses(
     'import - --yes',
-    /line 301: .*cut off.*\nNothing was changed/,
+    /nothing was imported: line 301: .*cut off/,
     `${file}{"key`,
   );
   await store.refuses('import - --yes', /the key \/3 is given twice/, file + linesOf({ '/3': '' }));

@@ -64,6 +64,7 @@ describe('a file of keys', () => {
     'with a byte order mark': `\ufeff${EXPORT}`,
     'in UTF-16': Buffer.from(`\ufeff${EXPORT}`, 'utf16le'),
     'in UTF-16, big-endian': Buffer.from(`\ufeff${EXPORT}`, 'utf16le').swap16(),
+    'with numbers as text': EXPORT.replace(/:(\d+)/g, ':"$1"'),
     'after grep': ENTRIES.map(lineOf).join('').trim(),
     'of etcdctl': responseOf(...KVS),
     'of etcdctl, twice': KVS.map((kv) => responseOf(kv)).join(''),
