@@ -6,7 +6,7 @@ import { join, relative } from 'node:path';
 /** What members are made of. The other modules are between them and the operating system. */
 const SIMULATED = [
   ...['base', 'proto', 'raft', 'storage', 'mvcc', 'lease', 'auth', 'membership', 'peer'],
-  ...['backup', 'server', 'api'],
+  ...['backup', 'server', 'findings', 'api'],
 ];
 
 /** What gives other results each time, or reaches out of the process. */

@@ -23,7 +23,8 @@ const MODULES = {
   transport: ['base'],
   tracing: ['base', 'proto', 'transport'],
   audit: ['base', 'proto', 'transport'],
-  api: ['base', 'proto', 'mvcc', 'lease', 'auth', 'membership', 'server', 'transport'],
+  findings: ['base', 'membership', 'backup', 'server', 'transport'],
+  api: ['base', 'proto', 'mvcc', 'lease', 'auth', 'membership', 'server', 'transport', 'findings'],
   http: [
     'base',
     'proto',
@@ -32,6 +33,7 @@ const MODULES = {
     'peer',
     'backup',
     'server',
+    'findings',
     'api',
     'transport',
   ],
@@ -39,14 +41,14 @@ const MODULES = {
   config: ['base'],
   discovery: ['base', 'proto', 'storage', 'membership', 'transport', 'config'],
   embed: [
-    'discovery',
+    ...['discovery', 'findings'],
     ...['base', 'proto', 'profiling', 'raft', 'storage', 'mvcc', 'lease', 'auth', 'membership'],
     ...['peer', 'backup', 'server', 'transport', 'tracing', 'audit', 'api', 'http', 'ui', 'config'],
   ],
   proxy: ['base', 'proto', 'transport', 'api', 'http', 'config', 'discovery', 'embed'],
   cli: [
     ...['base', 'proto', 'kubernetes', 'storage', 'backup', 'server', 'transport', 'audit'],
-    ...['auth', 'config', 'discovery', 'embed', 'proxy'],
+    ...['auth', 'findings', 'config', 'discovery', 'embed', 'proxy'],
   ],
   library: ['base', 'config', 'embed', 'cli'],
 };

@@ -40,6 +40,11 @@ export function enforceAccessLevels(
   });
 }
 
+/** Whether the caller has the role `root`, as far as this member knows without asking others. */
+export function isAdminNow(member: AccessSource, call: CallContext): boolean {
+  return new AccessCheck(member).allowsNow('admin', call);
+}
+
 /** Returns why the caller may not do what only the role `root` may do; undefined if it may. */
 export function refusalOfAdmin(
   member: AccessSource,

@@ -2,12 +2,14 @@ import { type ClientLimits, DEFAULT_CLIENT_LIMITS } from '../base/client-limits.
 import type { Clock } from '../base/clock.js';
 import { LimitedLog } from '../base/limited-log.js';
 import { type Logger, silentLogger } from '../base/logger.js';
+import { Findings } from '../findings/index.js';
 import type { KvorumServer } from '../server/index.js';
 import type { RpcMethod } from '../transport/index.js';
 import { enforceAccessLevels } from './access-levels.js';
 import { authMethods } from './auth.js';
 import { clusterMethods } from './cluster.js';
 import { concurrencyMethods } from './concurrency/index.js';
+import { findingsMethod } from './findings.js';
 import { healthMethods, ServingState } from './health.js';
 import { inspectMethods } from './inspect.js';
 import { kvMethods } from './kv/kv.js';
@@ -37,6 +39,8 @@ export interface RpcDependencies {
   readonly logger?: Logger;
   readonly observers?: CallObservers;
   readonly clock: Clock;
+  /** By default, those that need neither samples nor the member's surroundings. */
+  readonly findings?: Findings;
   readonly clientLimits?: Partial<ClientLimits> | undefined;
   /** The absolute path of the audit log, if that is a file. */
   readonly auditLogPath?: string | undefined;
@@ -55,6 +59,7 @@ export function createRpcService(
     clientLimits,
     auditLogPath = '',
     observers = {},
+    findings = new Findings({ server, logger }),
   }: RpcDependencies,
 ): RpcService {
   const headers = new ResponseHeaders(server);
@@ -82,6 +87,7 @@ export function createRpcService(
     ...concurrencyMethods(server, headers, limits),
     ...authMethods(server, headers, limits.auth),
     ...inspectMethods(server, headers, auditLogPath),
+    findingsMethod(server, findings),
     ...healthMethods(serving),
   ];
   const wrappers = wrappersOf(server, monitor, observers);

@@ -19,6 +19,7 @@ import type { RpcMethod, StreamReceiver, UnaryMethod } from '../transport/index.
 /** The methods that every learner serves, in addition to serializable Range. */
 const SERVED: ReadonlySet<string> = new Set([
   Maintenance.methods.status.path,
+  Inspect.methods.findings.path,
   Maintenance.methods.snapshot.path,
   // etcd's learners refuse this one, so `defrag --cluster` fails there.
   Maintenance.methods.defragment.path,

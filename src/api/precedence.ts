@@ -12,6 +12,7 @@ const FIRST: ReadonlySet<string> = new Set([
     Object.values(methods).map(({ path }) => path),
   ),
   Maintenance.methods.status.path,
+  Inspect.methods.findings.path,
 ]);
 
 /** Methods that are refused first: their responses can be large, and they have changed nothing. */

@@ -9,7 +9,7 @@ export function describeKvorum(): string {
 export const OVERVIEW = `Usage:
   kvorum [flags]                   serves; its flags are those of etcd (kvorum --help)
   kvorum get | put | del | watch   and every other command of etcdctl (kvorum help help lists them)
-  kvorum status                    shows size, leader and version of a server
+  kvorum status                    shows how a server is, and what to do
   kvorum snapshot save FILE        saves a backup
   kvorum snapshot restore FILE     makes a data directory of it, without a server
   kvorum backup list URL           shows what --backup-url has saved; backup restore URL restores it

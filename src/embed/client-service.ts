@@ -5,6 +5,7 @@ import type { Clock } from '../base/clock.js';
 import { FairShare } from '../base/fair-share.js';
 import type { Logger } from '../base/logger.js';
 import type { Config } from '../config/index.js';
+import type { Findings } from '../findings/index.js';
 import { Gateway, type MemberHttp } from '../http/index.js';
 import type { KvorumServer } from '../server/index.js';
 import type { Tracer } from '../tracing/index.js';
@@ -27,6 +28,7 @@ export interface ServeDependencies {
   readonly logger: Logger;
   readonly clock: Clock;
   readonly http: MemberHttp;
+  readonly findings: Findings;
   /** Traces calls, if enabled. */
   readonly tracer?: Tracer | undefined;
   /** Writes lines to the audit log, if enabled. */
@@ -82,7 +84,7 @@ export async function createClientService(
 function observedMethods(
   server: KvorumServer,
   { auditLog, clientLimits }: Config,
-  { clock, logger, http, tracer, writeAudit }: ServeDependencies,
+  { clock, logger, http, findings, tracer, writeAudit }: ServeDependencies,
 ): RpcService {
   const isFile = !['', 'stdout', 'stderr', 'systemd/journal'].includes(auditLog);
   const audit = writeAudit && new AuditLog({ clock, callers: server.callers, write: writeAudit });
@@ -90,6 +92,7 @@ function observedMethods(
     clock,
     logger,
     clientLimits,
+    findings,
     auditLogPath: isFile ? resolve(auditLog) : undefined,
     observers: {
       count: (methods) => http.countCalls(methods),

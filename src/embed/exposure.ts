@@ -10,6 +10,23 @@ const LOOPBACK = /^(?:127\.|\[?::1\]?:|localhost:)/;
 export const isLocal = ({ address, isUnix }: ServedAddress): boolean =>
   isUnix || LOOPBACK.test(address);
 
+const OPEN_PEER_PORT =
+  'authentication is enabled, but the peer port checks no certificates: whoever reaches it can read and change the store';
+
+const isOpen = (served: ServedAddress, checksCertificates: boolean): boolean =>
+  !isLocal(served) && !(served.isSecure && checksCertificates);
+
+/** Undefined unless the peer port is a way around authentication. */
+export function dangerOfPeerPort(
+  served: readonly ServedAddress[],
+  checksCertificates: boolean,
+  hasUsers: boolean,
+): string | undefined {
+  return hasUsers && served.some((one) => isOpen(one, checksCertificates))
+    ? OPEN_PEER_PORT
+    : undefined;
+}
+
 /** Warns, now and whenever authentication is switched on, if the peer port is a way around it. */
 export function warnOfOpenPeerPort(
   served: readonly ServedAddress[],
@@ -20,16 +37,16 @@ export function warnOfOpenPeerPort(
   }: { readonly auth: Pick<AuthState, 'isEnabled' | 'observe'>; readonly logger: Logger },
 ): void {
   const addresses = served
-    .filter((one) => !isLocal(one) && !(one.isSecure && checksCertificates))
+    .filter((one) => isOpen(one, checksCertificates))
     .map(({ address }) => address);
   if (addresses.length === 0) return;
   let wasEnabled = false;
   const changed = (): void => {
     if (auth.isEnabled && !wasEnabled) {
-      logger.warn(
-        'authentication is enabled, but the peer port checks no certificates: whoever reaches it can read and change the store',
-        { addresses, advice: 'Use https, --peer-trusted-ca-file and --peer-client-cert-auth.' },
-      );
+      logger.warn(OPEN_PEER_PORT, {
+        addresses,
+        advice: 'Use https, --peer-trusted-ca-file and --peer-client-cert-auth.',
+      });
     }
     wasEnabled = auth.isEnabled;
   };

@@ -161,6 +161,11 @@ export class Listeners {
     this.#serve({ http1, http2: carrier, plainHttp2: http && plainHttp2ServerOf(http), ...rest });
   }
 
+  /** Serves `/findings`, while all but probes still wait. */
+  serveFindings({ handler }: HttpService): void {
+    this.#probes?.attach(handler);
+  }
+
   /** Serves only plain HTTP. */
   serveHttp(service: HttpService): void {
     const http1 = createHttp1Server(service);

@@ -14,16 +14,20 @@ import type { ServedAddress } from './listeners.js';
 
 export interface PageDependencies {
   readonly http: MemberHttp;
-  readonly openGateway: OpenGateway;
   readonly clock: Clock;
   readonly logger: Logger;
+}
+
+export interface OpenPage extends HttpService {
+  /** Until then, the page shows only the findings. */
+  serveMethods(openGateway: OpenGateway): void;
 }
 
 /** Serves the web page on `--listen-ui-urls`. The page's module is loaded only here. */
 export async function openPage(
   { hostWhitelist, advertiseClientUrls }: Config,
-  { http, openGateway, clock, logger }: PageDependencies,
-): Promise<HttpService> {
+  { http, clock, logger }: PageDependencies,
+): Promise<OpenPage> {
   const { Page, readingMethods } = await import('../ui/index.js');
   // The machine's own names are safe against DNS rebinding: whoever controls their DNS records can do worse.
   const ownNames = advertiseClientUrls.flatMap(
@@ -31,9 +35,12 @@ export async function openPage(
   );
   const page = await Page.open(
     { hostNames: [...hostWhitelist, ...ownNames] },
-    { gateway: openGateway(readingMethods), metrics: http.metricsHandler, clock, logger },
+    { metrics: http.metricsHandler, clock, logger },
   );
-  return { handler: page.handler };
+  return {
+    handler: page.handler,
+    serveMethods: (openGateway) => page.attach(openGateway(readingMethods)),
+  };
 }
 
 /**

@@ -1,5 +1,6 @@
 import type { RequestListener } from 'node:http';
 import type { Socket } from 'node:net';
+import { KVORUM_VERSION } from '../base/version.js';
 import { createPeerHandler } from '../http/index.js';
 import type { MemberFacts } from '../peer/index.js';
 import type { KvorumServer } from '../server/index.js';
@@ -39,6 +40,7 @@ function factsOf(server: KvorumServer): MemberFacts {
   const { options, appliedIndex } = server;
   const { isReadable, revision, compactedRevision } = server.store;
   return {
+    version: KVORUM_VERSION,
     standing: server.standing,
     hasHadLeader: server.hasHadLeader,
     leader: server.leaderId,

@@ -5,6 +5,7 @@ import { maxOpenFiles } from '../base/process-limits.js';
 import { type Random, systemRandom } from '../base/random.js';
 import { type Config, startFailed } from '../config/index.js';
 import { discoverCluster, type Resolver, systemResolver } from '../discovery/index.js';
+import { Findings } from '../findings/index.js';
 import { MemberHttp } from '../http/index.js';
 import { HttpPeerNetwork, NodePeerConnector } from '../peer/index.js';
 import { KvorumServer, type Repairs } from '../server/index.js';
@@ -20,9 +21,10 @@ import { firstStartDependencies } from './first-start.js';
 import { checkKubeadmConfig } from './kubeadm-check.js';
 import type { ServedAddress } from './listeners.js';
 import { answerMachineFlags, localAddress } from './machine.js';
-import { dangerOfPage, openPage } from './page.js';
+import { dangerOfPage, type OpenPage, openPage } from './page.js';
 import { httpOptions, serverOptions } from './server-options.js';
 import { bindAll, closeAll, type Sockets, servedUrl, withBoundPorts } from './sockets.js';
+import { type Surroundings, surroundingsOf } from './surroundings.js';
 import { connectTls, tlsOptions } from './tls.js';
 import type { OpenWitness } from './witness.js';
 
@@ -103,10 +105,12 @@ export async function startMember(
   });
   run.listening ??= withBoundPorts(config, sockets);
   let server: KvorumServer;
+  let surroundings: Surroundings;
   // A repair may be waiting for the backup when the stop comes.
   const closeStorage = (): void => storage?.close?.();
   repairs.signal.addEventListener('abort', closeStorage);
   try {
+    surroundings = surroundingsOf(config, sockets, { peerTls, clientTls, clock });
     // 3. Find the other members, and open the data directory.
     const clientUrls = sockets.clients.served.map(servedUrl);
     const peerUrls = sockets.peers.served.map(servedUrl);
@@ -142,7 +146,8 @@ export async function startMember(
   if (repairs.signal.aborted) stop();
   repairs.signal.addEventListener('abort', stop);
   try {
-    return await serve(config, { server, sockets, storage }, { logger, clock, random, writeAudit });
+    const opened = { server, sockets, storage, surroundings };
+    return await serve(config, opened, { logger, clock, random, writeAudit });
   } finally {
     repairs.signal.removeEventListener('abort', stop);
   }
@@ -152,6 +157,7 @@ export async function startMember(
 interface OpenedMember {
   readonly server: KvorumServer;
   readonly sockets: Sockets;
+  readonly surroundings: Surroundings;
   /** Where continuous backups are stored, if anywhere. */
   readonly storage: BackupStorage | undefined;
 }
@@ -159,7 +165,7 @@ interface OpenedMember {
 /** The second half of {@link startMember}. */
 async function serve(
   config: Config,
-  { server, sockets, storage }: OpenedMember,
+  { server, sockets, storage, surroundings }: OpenedMember,
   dependencies: Pick<StartDependencies, 'logger' | 'clock' | 'random' | 'writeAudit'>,
 ): Promise<RunningServer> {
   const { logger, clock, random, writeAudit } = dependencies;
@@ -174,23 +180,35 @@ async function serve(
   // 4. Serve other members and take part: this member needs them to become ready.
   sockets.peers.servePeers(server);
   await server.start();
-  // 5. Start backups and probes, which work without a quorum.
+  // 5. Start backups, findings, probes and the page, which work without a quorum.
   const backup = storage && startBackup(storage, config, { server, clock, logger });
   void server.stopped.then(() => backup?.stop());
+  const findings = new Findings({
+    server,
+    backup,
+    ...surroundings,
+    logger: logger.child('findings'),
+  });
+  findings.start();
   const http = new MemberHttp(httpOptions(config), {
-    ...{ server, backup, clock: server.scope },
+    ...{ server, backup, findings, clock: server.scope },
     logger: logger.child('http'),
   });
   if (config.enablePprof) serveProfiles(config, http, server, tools);
   sockets.metrics.serveHttp({ handler: http.metricsHandler });
+  sockets.clients.serveFindings(http.clients);
+  sockets.httpClients.serveFindings(http.clients);
+  const hasPage = sockets.page.served.length > 0;
+  const webPage = hasPage ? await openPage(config, { ...tools, http }) : undefined;
+  if (webPage !== undefined) sockets.page.serveHttp(webPage);
   // 6. Wait for a leader, then serve clients.
   const isReady = await Promise.race([server.ready.then(() => true), stopped.then(() => false)]);
   if (!isReady) throw new Error('the member stopped before it was ready');
   const tracing = config.tracing.enabled ? await startTracing(config, tools) : undefined;
   void server.stopped.then(() => tracing?.stop());
-  const serving = { logger: log, clock, http, tracer: tracing?.tracer, writeAudit };
+  const serving = { logger: log, clock, http, findings, tracer: tracing?.tracer, writeAudit };
   checkKubeadmConfig(config, server.store, log);
-  await serveClients(config, server, sockets, serving);
+  await serveClients(config, server, sockets, { ...serving, webPage });
   return {
     clientUrls: sockets.clients.served.map(servedUrl),
     pageUrls: sockets.page.served.map(pageUrl),
@@ -220,15 +238,15 @@ async function serveClients(
   config: Config,
   server: KvorumServer,
   { clients, httpClients, page }: Sockets,
-  dependencies: ServeDependencies,
+  dependencies: ServeDependencies & { readonly webPage: OpenPage | undefined },
 ): Promise<void> {
-  const { logger, clock, http } = dependencies;
+  const { logger, http, webPage } = dependencies;
   const { grpc, openGateway } = await createClientService(server, config, dependencies);
   clients.serveGrpc(grpc);
   httpClients.serveHttp(http.clients);
   const pages = page.served;
-  if (pages.length > 0) {
-    page.serveHttp(await openPage(config, { logger, clock, http, openGateway }));
+  if (webPage !== undefined) {
+    webPage.serveMethods(openGateway);
     for (const served of pages) {
       const warning = dangerOfPage(served, config, server.auth.isEnabled);
       if (warning !== undefined) logger.warn(warning, { address: served.address });

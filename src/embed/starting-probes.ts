@@ -14,7 +14,8 @@ export class ProbesWhileStarting {
   readonly #clock: Clock;
   readonly #isRepairing: () => boolean;
   readonly #handler: RequestListener = (request, response) =>
-    answerWhileStarting(request, response, this.#isRepairing());
+    answerWhileStarting(request, response, this.#isRepairing(), this.#member);
+  #member: RequestListener | undefined;
   #http1: Server | undefined;
   #http2: Http2Server | undefined;
 
@@ -38,6 +39,10 @@ export class ProbesWhileStarting {
       else this.#serverOfHttp2().emit('connection', socket);
     }, PATIENCE_MS);
     socket.once('close', cancel);
+  }
+
+  attach(member: RequestListener): void {
+    this.#member = member;
   }
 
   close(): void {

@@ -4,6 +4,7 @@ import type { Logger } from '../base/logger.js';
 import { type Config, type ListenUrl, startFailed, type TlsConfig } from '../config/index.js';
 import type { PeerTls, PeerUrl } from '../peer/index.js';
 import {
+  CertificateEnds,
   hasNoCertificate,
   selfSignedFiles,
   TlsAcceptor,
@@ -11,7 +12,7 @@ import {
   TlsError,
   type TlsOptions,
 } from '../transport/index.js';
-import type { BindDependencies } from './listeners.js';
+import type { BindDependencies, Listeners } from './listeners.js';
 
 export interface TlsDependencies {
   readonly clock: Clock;
@@ -125,6 +126,20 @@ export function checkMetricsUrls(urls: readonly ListenUrl[], clientTls: TlsOptio
   throw startFailed(
     `client TLS key/cert ${flags} must be provided for metrics secure url ${secure.text}`,
   );
+}
+
+/**
+ * Follows the certificates of one side, unless none of its addresses uses them.
+ * @throws StartError
+ */
+export function certificatesOf(
+  side: TlsSide,
+  tls: TlsOptions,
+  listeners: readonly Listeners[],
+  clock: Clock,
+): CertificateEnds[] {
+  const isUsed = listeners.some(({ served }) => served.some(({ isSecure }) => isSecure));
+  return isUsed ? [translateErrors(() => new CertificateEnds(side, tls, clock))] : [];
 }
 
 /** The name that the certificate of the member behind a URL must have. */

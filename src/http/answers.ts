@@ -1,5 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { posix } from 'node:path';
+import type { Report } from '../findings/index.js';
 import type { Cluster } from '../membership/index.js';
 import { announcedVersion } from '../server/index.js';
 
@@ -44,6 +45,15 @@ export function refuseOtherMethods(
   response.setHeader('Allow', method);
   sendText(response, 405, 'Method Not Allowed\n');
   return true;
+}
+
+/** Answers `/findings`, which asks for no user. */
+export function sendFindings(
+  response: ServerResponse,
+  { verdict, findings }: Pick<Report, 'verdict' | 'findings'>,
+): void {
+  response.writeHead(200, { 'Content-Type': 'application/json', 'Cache-Control': 'no-store' });
+  response.end(`${JSON.stringify({ verdict, findings })}\n`);
 }
 
 /** The body of /version. */

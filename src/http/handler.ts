@@ -3,15 +3,23 @@ import type { Socket } from 'node:net';
 import type { Backup } from '../backup/index.js';
 import type { Clock } from '../base/clock.js';
 import type { Logger } from '../base/logger.js';
+import type { Findings } from '../findings/index.js';
 import type { KvorumServer } from '../server/index.js';
 import type { RpcMethod } from '../transport/index.js';
 import { Access, type AccessOptions } from './access.js';
-import { redirectToPlainPath, refuseOtherMethods, sendText, versionText } from './answers.js';
+import {
+  redirectToPlainPath,
+  refuseOtherMethods,
+  sendFindings,
+  sendText,
+  versionText,
+} from './answers.js';
 import { handleDebugVars } from './debug-vars.js';
 import { GATEWAY_PREFIX, type Gateway } from './gateway/gateway.js';
 import { HealthEndpoint } from './health.js';
 import { HealthChecks, livenessChecks, readinessChecks } from './health-checks.js';
 import { backupFamilies } from './metrics/backup-families.js';
+import { findingFamilies } from './metrics/finding-families.js';
 import { healthFamilies } from './metrics/health-families.js';
 import { type FeatureState, memberFamilies } from './metrics/member-families.js';
 import { PeerRoundTrips, peerFamilies, snapshotFamilies } from './metrics/peer-families.js';
@@ -37,6 +45,7 @@ export interface MemberHttpDependencies {
   readonly server: KvorumServer;
   /** The continuous backup; undefined if disabled. */
   readonly backup?: Backup | undefined;
+  readonly findings: Pick<Findings, 'publicReport' | 'certificateEnds'>;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -45,6 +54,7 @@ export interface MemberHttpDependencies {
 export class MemberHttp {
   readonly #server: KvorumServer;
   readonly #backup: Backup | undefined;
+  readonly #findings: MemberHttpDependencies['findings'];
   readonly #routes: ReadonlyMap<string, Route>;
   readonly #health: HealthEndpoint;
   readonly #checks: readonly HealthChecks[];
@@ -58,9 +68,10 @@ export class MemberHttp {
   #registry: Promise<MetricsRegistry> | undefined;
 
   constructor(options: MemberHttpOptions, dependencies: MemberHttpDependencies) {
-    const { server, backup, clock, logger } = dependencies;
+    const { server, backup, findings, clock, logger } = dependencies;
     this.#server = server;
     this.#backup = backup;
+    this.#findings = findings;
     this.#clock = clock;
     this.#health = new HealthEndpoint({ server, logger });
     this.#checks = [
@@ -76,6 +87,7 @@ export class MemberHttp {
     });
     this.#routes = new Map<string, Route>([
       ['/health', (request, response, query) => this.#health.handle(request, response, query)],
+      ['/findings', (request, response) => this.#answerFindings(request, response)],
       ['/metrics', (request, response) => this.#metrics.handle(request, response)],
     ]);
   }
@@ -111,6 +123,7 @@ export class MemberHttp {
       ...snapshotFamilies(this.#server),
       ...backupFamilies(this.#backup),
       ...witnessFamilies(this.#server),
+      ...findingFamilies(this.#findings),
       ...rpcFamilies(this.#calls),
       ...healthFamilies(
         () => this.#health.counts,
@@ -174,6 +187,11 @@ export class MemberHttp {
   /** Handles requests on `--listen-metrics-urls`. */
   get metricsHandler(): RequestListener {
     return (request, response) => this.#answer(this.#routes, request, response);
+  }
+
+  #answerFindings(request: IncomingMessage, response: ServerResponse): void {
+    if (!refuseOtherMethods(request, response))
+      sendFindings(response, this.#findings.publicReport());
   }
 
   #answer(

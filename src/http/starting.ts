@@ -1,12 +1,14 @@
-import type { IncomingMessage, ServerResponse } from 'node:http';
-import { refuseOtherMethods, sendText } from './answers.js';
+import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
+import { CATALOG, listOf } from '../findings/index.js';
+import { refuseOtherMethods, sendFindings, sendText } from './answers.js';
+import { FINDING_METRIC } from './metrics/finding-families.js';
 
-const PROBE = /^GET \/(?:health|livez|readyz)[/? ]/;
+const PROBE = /^GET \/(?:health|livez|readyz|findings)[/? ]/;
 
 const SCRAPE = /^GET \/metrics[? ]/;
 const REPAIR_TEXT = '[-]data_corruption failed: the store is damaged, and is being repaired\n';
 
-/** The only metric of a member whose store is being repaired; that of one which runs is 0. */
+/** A member whose store is being repaired has only this metric and its finding. */
 export const DAMAGED_METRIC = {
   name: 'kvorum_store_damaged',
   help: '1 while the store is damaged and is being repaired.',
@@ -14,19 +16,20 @@ export const DAMAGED_METRIC = {
 
 /** Whether the first bytes of an HTTP/1.1 connection are a health probe, or ask for the metric of a repair. */
 export function isProbe(first: Buffer, isRepairing = false): boolean {
-  const text = first.toString('latin1', 0, 'GET /metrics?'.length);
+  const text = first.toString('latin1', 0, 'GET /findings?'.length);
   return PROBE.test(text) || (isRepairing && SCRAPE.test(text));
 }
 
 /**
  * Answers probes while the member is starting, for example while it converts etcd's data or loads a large
  * store. The process is alive but not ready. If it were restarted now, it would have to start from the
- * beginning.
+ * beginning. Once its data is open, `member` tells the findings.
  */
 export function answerWhileStarting(
   request: IncomingMessage,
   response: ServerResponse,
   isRepairing = false,
+  member?: RequestListener,
 ): void {
   request.resume();
   if (request.httpVersionMajor === 1) response.setHeader('Connection', 'close');
@@ -39,9 +42,13 @@ export function answerWhileStarting(
     const health = isAlive ? 'true' : 'false';
     const reason = isRepairing ? 'REPAIRING' : 'STARTING';
     sendText(response, isAlive ? 200 : 503, `${JSON.stringify({ health, reason })}\n`);
+  } else if (path === '/findings') {
+    const findings = listOf(isRepairing ? { store_damaged: '' } : { starting: '' });
+    if (member !== undefined) member(request, response);
+    else sendFindings(response, { verdict: 'this member has not opened its data yet', findings });
   } else if (isRepairing && path === '/metrics') {
-    const { name, help } = DAMAGED_METRIC;
-    sendText(response, 200, `# HELP ${name} ${help}\n# TYPE ${name} gauge\n${name} 1\n`);
+    const labels = `{name="store_damaged",severity="${CATALOG.store_damaged.severity}"}`;
+    sendText(response, 200, raised(FINDING_METRIC, labels) + raised(DAMAGED_METRIC));
   } else {
     sendText(
       response,
@@ -49,4 +56,8 @@ export function answerWhileStarting(
       isRepairing ? REPAIR_TEXT : '[-]started failed: the member is still starting\n',
     );
   }
+}
+
+function raised({ name, help }: { name: string; help: string }, labels = ''): string {
+  return `# HELP ${name} ${help}\n# TYPE ${name} gauge\n${name}${labels} 1\n`;
 }

@@ -16,6 +16,7 @@ import {
 } from '../peer/index.js';
 import { NOBODY, type Requester, type RequestKind } from '../proto/internal-request.js';
 import { type Backend, damageBehind } from '../storage/backend/index.js';
+import type { Disk } from '../storage/disk.js';
 import { writeSmallFile } from '../storage/write-blocks.js';
 import { BackendTasks } from './backend-tasks.js';
 import { MemberBackupSource } from './backup/member-source.js';
@@ -272,6 +273,14 @@ export class KvorumServer {
     return this.#state.backend;
   }
 
+  get disk(): Pick<Disk, 'freeBytes'> {
+    return this.#data.disk;
+  }
+
+  get queries(): Pick<ClusterQueries, 'fact' | 'version' | 'addressOf'> {
+    return this.#queries;
+  }
+
   get clusterId(): bigint {
     return this.#data.log.clusterId;
   }
@@ -356,11 +365,14 @@ export class KvorumServer {
     return this.#services.leases;
   }
 
-  get scrub(): Pick<Scrub, 'progress' | 'completedPasses'> {
+  get scrub(): Pick<Scrub, 'progress' | 'completedPasses' | 'failure'> {
     return this.#services.scrub;
   }
 
-  get stateCheck(): Pick<StateCheck, 'checkSelf' | 'agreements' | 'incompleteChecks'> {
+  get stateCheck(): Pick<
+    StateCheck,
+    'checkSelf' | 'agreements' | 'incompleteChecks' | 'incompleteInARow'
+  > {
     return this.#services.cluster.stateCheck;
   }
 

@@ -43,6 +43,8 @@ export {
 } from './listener.js';
 export { SLOW_STREAM_TIMEOUT_MS, slowStreamError, unexpected } from './stream-errors.js';
 export {
+  type CertificateEnd,
+  CertificateEnds,
   checkServerName,
   commonName,
   hasNoCertificate,

@@ -1,5 +1,6 @@
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
 import type { Clock } from '../base/clock.js';
+import { GrpcCode } from '../base/errors.js';
 import { LimitedLog } from '../base/limited-log.js';
 import type { Logger } from '../base/logger.js';
 import { GATEWAY_PREFIX, type Gateway, hostOf, ignoreBody, sendText } from '../http/index.js';
@@ -8,13 +9,16 @@ import { type VisitorOptions, Visitors } from './visitors.js';
 
 /** The page's address. */
 const PAGE = '/ui';
+const MONITORING = ['/metrics', '/findings', '/readyz/witness'];
+const NOT_READY = JSON.stringify({
+  code: GrpcCode.unavailable,
+  message: 'This member has not caught up with a leader since its start, so it shows no data yet.',
+});
 
 export interface PageOptions extends VisitorOptions {}
 
 export interface PageDependencies {
-  /** Provides only the methods that the page may call. */
-  readonly gateway: Pick<Gateway, 'handle'>;
-  /** Handles `/metrics` and `/readyz/witness`. */
+  /** Handles {@link MONITORING}. */
   readonly metrics: RequestListener;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -29,6 +33,7 @@ export class Page {
   readonly #visitors: Visitors;
   readonly #dependencies: PageDependencies;
   readonly #log: LimitedLog;
+  #gateway: Pick<Gateway, 'handle'> | undefined;
 
   private constructor(assets: Assets, options: PageOptions, dependencies: PageDependencies) {
     this.#assets = assets;
@@ -42,16 +47,26 @@ export class Page {
     return new Page(await Assets.load(), options, dependencies);
   }
 
+  /**
+   * `gateway` has only the methods that the page may call. Before the member is ready there is none:
+   * it may not have applied the entry that switches authentication on.
+   */
+  attach(gateway: Pick<Gateway, 'handle'>): void {
+    this.#gateway = gateway;
+  }
+
   readonly handler: RequestListener = (request, response) => {
-    const { gateway, metrics, clock } = this.#dependencies;
+    const { metrics, clock } = this.#dependencies;
     const [path = '/'] = (request.url ?? '/').split('?');
     const refusal = this.#refusal(request, path);
     if (refusal !== undefined) {
       ignoreBody(request, clock);
       sendText(response, refusal.status, `${refusal.reason}\n`);
     } else if (path.startsWith(GATEWAY_PREFIX)) {
-      gateway.handle(request, response, path);
-    } else if (path === '/metrics' || path === '/readyz/witness') {
+      if (this.#gateway !== undefined) return this.#gateway.handle(request, response, path);
+      ignoreBody(request, clock);
+      sendText(response, 503, NOT_READY);
+    } else if (MONITORING.includes(path)) {
       metrics(request, response);
     } else {
       ignoreBody(request, clock);

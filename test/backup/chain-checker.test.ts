@@ -11,6 +11,7 @@ import {
   readSegment,
 } from '../../src/backup/index.js';
 import { systemClock } from '../../src/base/clock.js';
+import { findingsOf } from '../findings/backup-findings.js';
 import { HOUR_MS, saveBase } from './saved-hours.js';
 import { live, MemoryStorage, SavedMember, SharedLog } from './saved-member.js';
 
@@ -84,9 +85,11 @@ test('a member that does not write reports a loss, too, and leaves the base to t
   storage.takesBases = false;
   await live(members, 12_000);
   for (const { backup } of members) assert.match(backup.damage ?? '', /is missing/);
+  for (const { backup } of members) assert.ok(findingsOf(backup).includes('backup_damaged'));
   storage.takesBases = true;
   await live(members, 35_000);
   for (const { backup } of members) assert.equal(backup.damage, undefined);
+  for (const { backup } of members) assert.deepEqual(findingsOf(backup), []);
   assert.deepEqual([members[1]?.bases, await restoredIndex(storage)], [0, 70]);
 });
 

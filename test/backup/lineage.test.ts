@@ -13,6 +13,7 @@ import {
 import { type HistoryLine, parseLineName } from '../../src/backup/line.js';
 import { EncryptedStorage } from '../../src/backup/storage/encrypted.js';
 import { systemClock } from '../../src/base/clock.js';
+import { findingsOf } from '../findings/backup-findings.js';
 import { HOUR_MS, saveBase } from './saved-hours.js';
 import { live, MemoryStorage, SavedMember, SharedLog, savedRanges } from './saved-member.js';
 
@@ -125,9 +126,11 @@ test('an idle cluster that a person has replaced only warns, until it is written
   await live([member], 11_000);
   assert.equal(await restored(storage), 3);
   assert.match(backup.conflict ?? '', /another cluster with the same id/);
+  assert.deepEqual(findingsOf(backup), ['backup_conflict']);
   log.write();
   await live([member], 4000);
   assert.deepEqual([await restored(storage), backup.conflict], [21, undefined]);
+  assert.deepEqual(findingsOf(backup), []);
 });
 
 test('files expire only within their line', async () => {

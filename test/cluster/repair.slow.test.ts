@@ -155,6 +155,10 @@ test('while the others are away a damaged member says so, can be stopped, and wa
     'the metric',
     async () => (await metricOf(victim.clientAddress, 'kvorum_store_damaged')) === 1,
   );
+  const told = async (path: string) =>
+    (await fetch(`http://${victim.clientAddress}${path}`)).text();
+  assert.match(await told('/findings'), /"store_damaged"/);
+  assert.match(await told('/metrics'), /^kvorum_finding\{name="store_damaged",\S+ 1$/m);
   const ready = await fetch(`http://${victim.clientAddress}/readyz`);
   assert.deepEqual([ready.status, /is damaged/.test(await ready.text())], [503, true]);
   assert.equal((await fetch(`http://${victim.clientAddress}/livez`)).status, 200);
@@ -162,6 +166,7 @@ test('while the others are away a damaged member says so, can be stopped, and wa
   // One other member has no quorum without this one, and still has a state to give.
   await Promise.all([victim.start(), cluster.others(victim)[0]?.start()]);
   await waitForBalance(victim);
+  assert.deepEqual((await told('/findings')).match(/store_\w+/g), ['store_repaired']);
 });
 
 test('a member that differs from the majority is repaired; without a majority the alarm is raised', {

@@ -71,6 +71,7 @@ async function serve(context: TestContext, condition: Condition): Promise<number
   };
   const dependencies = {
     server: server as KvorumServer,
+    findings: { publicReport: () => assert.fail(), certificateEnds: () => [] },
     clock: scopeOf(context),
     logger: silentLogger,
   };

@@ -9,6 +9,7 @@ import {
   TxnRequest,
   TxnResponse,
 } from '../../src/proto/generated/etcdserverpb.js';
+import { FindingsResponse, Inspect } from '../../src/proto/generated/kvorumpb.js';
 import type { Event } from '../../src/proto/generated/mvccpb.js';
 import { discoverEndpoints } from '../../src/proxy/endpoints.js';
 import { Namespace } from '../../src/proxy/grpc/namespace.js';
@@ -18,6 +19,15 @@ import { callerHeaders } from '../../src/proxy/grpc/upstream.js';
 import { EventBatch, FragmentJoiner } from '../../src/proxy/grpc/watch/event-batch.js';
 import { RecentEvents } from '../../src/proxy/grpc/watch/recent-events.js';
 import { runCommand } from '../support/command.js';
+
+test('findings tell nothing of keys outside a namespace', () => {
+  const rewriting = new Namespace('ns/').rewritings().get(Inspect.methods.findings.path);
+  const answer = FindingsResponse.encode({
+    findings: [{ name: 'tenant_quota_low', detail: '/other/' }],
+  });
+  const [finding] = FindingsResponse.decode(rewriting?.response?.(answer) ?? answer).findings;
+  assert.deepEqual([finding?.name, finding?.detail], ['tenant_quota_low', '']);
+});
 
 test('a range without an end ends with its namespace', () => {
   const rangeOf = (namespace: string): RangeRequest => {

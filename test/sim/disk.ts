@@ -7,8 +7,6 @@ import { type Node, SimFile, SimFolder, systemError } from './files.js';
 import type { Life } from './life.js';
 import type { StoredRecords } from './stored-records.js';
 
-const FREE_BYTES = 1e12;
-
 /** What happens in the middle of a write. */
 export interface Strike {
   writesBefore: number;
@@ -24,6 +22,7 @@ export class SimDisk {
   readonly #loadMs: number;
   /** How long a write or sync takes at most, in ms. */
   slownessMs = 1;
+  freeBytes = 1e12;
   /** Writes and syncs do not come back before this is over. */
   #hangs: Promise<void> | undefined;
   #unhang: () => void = () => {};
@@ -216,7 +215,7 @@ export class ProcessDisk implements DatabaseDisk {
   }
 
   async freeBytes(): Promise<number> {
-    return FREE_BYTES;
+    return this.#disk.freeBytes;
   }
 
   async readDirectory(path: string): Promise<string[]> {

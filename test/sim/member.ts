@@ -99,6 +99,8 @@ export class SimMachine {
   asksForHelp = false;
   /** The timers that were still set after its last stop. */
   leftTimers: readonly string[] = [];
+  /** That of its last start. */
+  backup: Backup | undefined;
   #isDisabled = false;
   #isReplacingItself = false;
   readonly #world: World;
@@ -305,6 +307,7 @@ export class SimMachine {
       bucket &&
       new Backup(bucket.options, { storage: bucket.storageFor(life), source, clock, logger });
     backup?.start();
+    this.backup = backup;
     const stopped = server.stopped.then(async (failure) => {
       // After a failure, the backup ends later than the member, and so do timers for a disk that hangs.
       if (failure === undefined) {

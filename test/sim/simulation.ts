@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict';
 import type { Logger } from '../../src/base/logger.js';
+import { listOf } from '../../src/findings/catalog.js';
+import { judgeQuorum } from '../../src/findings/quorum.js';
 import type { InitialMember, KvorumServer } from '../../src/server/index.js';
 import { DataDirectoryError } from '../../src/server/start/directory/errors.js';
 import { Dice } from '../durability/support/dice.js';
@@ -380,6 +382,10 @@ export class Simulation {
     );
     this.clients.stopReading();
     await this.#reach(() => this.#all(isAtRest).every(Boolean), 'something is left of requests');
+    await this.#reach(
+      () => this.#all((server) => listOf(judgeQuorum(server).found)).flat().length === 0,
+      'a finding about members, quorum or witness stays',
+    );
     const ledger = this.#ledger;
     if (ledger !== undefined) await this.#complete(untilReady(this, ledger), '/readyz is not ok');
     this.rescuer?.stop();

@@ -51,6 +51,7 @@ const READING = [
   'kv/lease/timetolive',
   'kv/range',
   'kvorum/browse',
+  'kvorum/findings',
   'kvorum/history',
   'kvorum/search',
   'kvorum/usage',

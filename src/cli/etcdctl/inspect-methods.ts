@@ -1,5 +1,7 @@
 import { GrpcCode } from '../../base/errors.js';
 import {
+  FindingsRequest,
+  FindingsResponse,
   HistoryRequest,
   HistoryResponse,
   RevisionAtRequest,
@@ -35,6 +37,14 @@ export const HISTORY: Method<HistoryRequest, HistoryResponse> = {
   encode: HistoryRequest.encode,
   decode: HistoryResponse.decode,
   encodeResponse: HistoryResponse.encode,
+  repeatable: true,
+};
+
+export const FINDINGS: Method<FindingsRequest, FindingsResponse> = {
+  path: `${INSPECT}/Findings`,
+  encode: FindingsRequest.encode,
+  decode: FindingsResponse.decode,
+  encodeResponse: FindingsResponse.encode,
   repeatable: true,
 };
 

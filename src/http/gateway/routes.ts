@@ -76,4 +76,5 @@ export const GATEWAY_ROUTES = {
   'kvorum/revision-at': inspect.revisionAt,
   'kvorum/browse': inspect.browse,
   'kvorum/search': inspect.search,
+  'kvorum/findings': inspect.findings,
 } as const;

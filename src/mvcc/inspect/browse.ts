@@ -36,6 +36,7 @@ export interface KeySummary {
   readonly lease: bigint;
   /** Size of the record. */
   readonly sizeBytes: number;
+  readonly valueBytes: number;
 }
 
 export type FolderEntry =
@@ -62,7 +63,15 @@ export function* settled(space: KeySpace): Steps<void> {
 
 export function summaryOf(entry: KeyEntry): KeySummary {
   const { key, createRevision, modRevision, version, lease, sizeBytes } = entry;
-  return { key, createRevision, modRevision, version, lease, sizeBytes };
+  return {
+    key,
+    createRevision,
+    modRevision,
+    version,
+    lease,
+    sizeBytes,
+    valueBytes: entry.valueLength,
+  };
 }
 
 /**

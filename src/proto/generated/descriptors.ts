@@ -575,6 +575,7 @@ export const MESSAGES: Readonly<Record<string, readonly FieldDescriptor[]>> = {
     { name: 'version', id: 4, type: 'int64' },
     { name: 'lease', id: 5, type: 'int64' },
     { name: 'size_bytes', id: 6, type: 'int64' },
+    { name: 'value_bytes', id: 7, type: 'int64' },
   ],
   'kvorumpb.SearchRequest': [
     { name: 'prefix', id: 1, type: 'bytes' },
@@ -590,6 +591,25 @@ export const MESSAGES: Readonly<Record<string, readonly FieldDescriptor[]>> = {
     { name: 'next', id: 3, type: 'bytes' },
     { name: 'examined', id: 4, type: 'int64' },
     { name: 'restricted', id: 5, type: 'bool' },
+  ],
+  'kvorumpb.FindingsRequest': [],
+  'kvorumpb.FindingsResponse': [
+    { name: 'verdict', id: 1, type: 'string' },
+    { name: 'findings', id: 2, type: 'message', typeName: 'kvorumpb.Finding', repeated: true },
+    { name: 'members', id: 3, type: 'message', typeName: 'kvorumpb.SeenMember', repeated: true },
+    { name: 'restricted', id: 4, type: 'bool' },
+  ],
+  'kvorumpb.Finding': [
+    { name: 'name', id: 1, type: 'string' },
+    { name: 'severity', id: 2, type: 'string' },
+    { name: 'summary', id: 3, type: 'string' },
+    { name: 'detail', id: 4, type: 'string' },
+    { name: 'advice', id: 5, type: 'string' },
+  ],
+  'kvorumpb.SeenMember': [
+    { name: 'id', id: 1, type: 'uint64' },
+    { name: 'reached', id: 2, type: 'bool' },
+    { name: 'release', id: 3, type: 'string' },
   ],
   'grpc.health.v1.HealthCheckRequest': [
     { name: 'service', id: 1, type: 'string' },
@@ -670,6 +690,7 @@ export const METHOD_TYPES: Readonly<Record<string, MethodTypes>> = {
   '/kvorumpb.Inspect/RevisionAt': { request: 'kvorumpb.RevisionAtRequest', response: 'kvorumpb.RevisionAtResponse' },
   '/kvorumpb.Inspect/Browse': { request: 'kvorumpb.BrowseRequest', response: 'kvorumpb.BrowseResponse' },
   '/kvorumpb.Inspect/Search': { request: 'kvorumpb.SearchRequest', response: 'kvorumpb.SearchResponse' },
+  '/kvorumpb.Inspect/Findings': { request: 'kvorumpb.FindingsRequest', response: 'kvorumpb.FindingsResponse' },
   '/grpc.health.v1.Health/Check': { request: 'grpc.health.v1.HealthCheckRequest', response: 'grpc.health.v1.HealthCheckResponse' },
   '/grpc.health.v1.Health/Watch': { request: 'grpc.health.v1.HealthCheckRequest', response: 'grpc.health.v1.HealthCheckResponse' },
 };

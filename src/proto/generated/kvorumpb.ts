@@ -988,10 +988,11 @@ export interface KeySummary {
   version: number;
   lease: bigint;
   sizeBytes: number;
+  valueBytes: number;
 }
 
 export function newKeySummary(): KeySummary {
-  return { key: EMPTY_BYTES, createRevision: 0, modRevision: 0, version: 0, lease: 0n, sizeBytes: 0 };
+  return { key: EMPTY_BYTES, createRevision: 0, modRevision: 0, version: 0, lease: 0n, sizeBytes: 0, valueBytes: 0 };
 }
 
 export function readKeySummaryInto(reader: ProtoReader, message: KeySummary): void {
@@ -1021,6 +1022,10 @@ export function readKeySummaryInto(reader: ProtoReader, message: KeySummary): vo
         message.sizeBytes = reader.int64Number();
         break;
       }
+      case 56: {
+        message.valueBytes = reader.int64Number();
+        break;
+      }
       default:
         reader.skip(tag);
     }
@@ -1028,6 +1033,10 @@ export function readKeySummaryInto(reader: ProtoReader, message: KeySummary): vo
 }
 
 export function writeKeySummary(writer: ProtoWriter, message: Init<KeySummary>): void {
+  if (message.valueBytes !== undefined && message.valueBytes !== 0) {
+    writer.int64Number(message.valueBytes);
+    writer.uint32(56);
+  }
   if (message.sizeBytes !== undefined && message.sizeBytes !== 0) {
     writer.int64Number(message.sizeBytes);
     writer.uint32(48);
@@ -1233,6 +1242,240 @@ export const SearchResponse = {
   },
 };
 
+export interface FindingsRequest {
+}
+
+export function newFindingsRequest(): FindingsRequest {
+  return {  };
+}
+
+export function readFindingsRequestInto(reader: ProtoReader, _message: FindingsRequest): void {
+  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
+    reader.skip(tag);
+  }
+}
+
+export function writeFindingsRequest(_writer: ProtoWriter, _message: Init<FindingsRequest>): void {}
+
+export const FindingsRequest = {
+  encode: (message: Init<FindingsRequest>): Buffer => encodeWith(writeFindingsRequest, message),
+  decode(bytes: Uint8Array): FindingsRequest {
+    const message = newFindingsRequest();
+    readFindingsRequestInto(new ProtoReader(bytes), message);
+    return message;
+  },
+};
+
+export interface Finding {
+  name: string;
+  severity: string;
+  summary: string;
+  detail: string;
+  advice: string;
+}
+
+export function newFinding(): Finding {
+  return { name: '', severity: '', summary: '', detail: '', advice: '' };
+}
+
+export function readFindingInto(reader: ProtoReader, message: Finding): void {
+  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
+    switch (tag) {
+      case 10: {
+        message.name = reader.string();
+        break;
+      }
+      case 18: {
+        message.severity = reader.string();
+        break;
+      }
+      case 26: {
+        message.summary = reader.string();
+        break;
+      }
+      case 34: {
+        message.detail = reader.string();
+        break;
+      }
+      case 42: {
+        message.advice = reader.string();
+        break;
+      }
+      default:
+        reader.skip(tag);
+    }
+  }
+}
+
+export function writeFinding(writer: ProtoWriter, message: Init<Finding>): void {
+  if (message.advice !== undefined && message.advice !== '') {
+    writer.string(message.advice);
+    writer.uint32(42);
+  }
+  if (message.detail !== undefined && message.detail !== '') {
+    writer.string(message.detail);
+    writer.uint32(34);
+  }
+  if (message.summary !== undefined && message.summary !== '') {
+    writer.string(message.summary);
+    writer.uint32(26);
+  }
+  if (message.severity !== undefined && message.severity !== '') {
+    writer.string(message.severity);
+    writer.uint32(18);
+  }
+  if (message.name !== undefined && message.name !== '') {
+    writer.string(message.name);
+    writer.uint32(10);
+  }
+}
+
+export const Finding = {
+  encode: (message: Init<Finding>): Buffer => encodeWith(writeFinding, message),
+  decode(bytes: Uint8Array): Finding {
+    const message = newFinding();
+    readFindingInto(new ProtoReader(bytes), message);
+    return message;
+  },
+};
+
+export interface SeenMember {
+  id: bigint;
+  reached: boolean;
+  release: string;
+}
+
+export function newSeenMember(): SeenMember {
+  return { id: 0n, reached: false, release: '' };
+}
+
+export function readSeenMemberInto(reader: ProtoReader, message: SeenMember): void {
+  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
+    switch (tag) {
+      case 8: {
+        message.id = reader.uint64();
+        break;
+      }
+      case 16: {
+        message.reached = reader.bool();
+        break;
+      }
+      case 26: {
+        message.release = reader.string();
+        break;
+      }
+      default:
+        reader.skip(tag);
+    }
+  }
+}
+
+export function writeSeenMember(writer: ProtoWriter, message: Init<SeenMember>): void {
+  if (message.release !== undefined && message.release !== '') {
+    writer.string(message.release);
+    writer.uint32(26);
+  }
+  if (message.reached) {
+    writer.bool(message.reached);
+    writer.uint32(16);
+  }
+  if (message.id !== undefined && message.id !== 0n) {
+    writer.uint64(message.id);
+    writer.uint32(8);
+  }
+}
+
+export const SeenMember = {
+  encode: (message: Init<SeenMember>): Buffer => encodeWith(writeSeenMember, message),
+  decode(bytes: Uint8Array): SeenMember {
+    const message = newSeenMember();
+    readSeenMemberInto(new ProtoReader(bytes), message);
+    return message;
+  },
+};
+
+export interface FindingsResponse {
+  verdict: string;
+  findings: Finding[];
+  members: SeenMember[];
+  restricted: boolean;
+}
+
+export function newFindingsResponse(): FindingsResponse {
+  return { verdict: '', findings: [], members: [], restricted: false };
+}
+
+export function readFindingsResponseInto(reader: ProtoReader, message: FindingsResponse): void {
+  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
+    switch (tag) {
+      case 10: {
+        message.verdict = reader.string();
+        break;
+      }
+      case 18: {
+        const outerEnd = reader.enter();
+        const element = newFinding();
+        readFindingInto(reader, element);
+        message.findings.push(element);
+        reader.leave(outerEnd);
+        break;
+      }
+      case 26: {
+        const outerEnd = reader.enter();
+        const element = newSeenMember();
+        readSeenMemberInto(reader, element);
+        message.members.push(element);
+        reader.leave(outerEnd);
+        break;
+      }
+      case 32: {
+        message.restricted = reader.bool();
+        break;
+      }
+      default:
+        reader.skip(tag);
+    }
+  }
+}
+
+export function writeFindingsResponse(writer: ProtoWriter, message: Init<FindingsResponse>): void {
+  if (message.restricted) {
+    writer.bool(message.restricted);
+    writer.uint32(32);
+  }
+  const membersList = message.members ?? [];
+  for (let i = membersList.length - 1; i >= 0; i--) {
+    const element = membersList[i];
+    if (element === undefined) continue;
+    const sizeBefore = writer.sizeBytes;
+    writeSeenMember(writer, element);
+    writer.length(sizeBefore);
+    writer.uint32(26);
+  }
+  const findingsList = message.findings ?? [];
+  for (let i = findingsList.length - 1; i >= 0; i--) {
+    const element = findingsList[i];
+    if (element === undefined) continue;
+    const sizeBefore = writer.sizeBytes;
+    writeFinding(writer, element);
+    writer.length(sizeBefore);
+    writer.uint32(18);
+  }
+  if (message.verdict !== undefined && message.verdict !== '') {
+    writer.string(message.verdict);
+    writer.uint32(10);
+  }
+}
+
+export const FindingsResponse = {
+  encode: (message: Init<FindingsResponse>): Buffer => encodeWith(writeFindingsResponse, message),
+  decode(bytes: Uint8Array): FindingsResponse {
+    const message = newFindingsResponse();
+    readFindingsResponseInto(new ProtoReader(bytes), message);
+    return message;
+  },
+};
+
 export const Inspect = {
   name: 'kvorumpb.Inspect',
   methods: {
@@ -1273,6 +1516,14 @@ export const Inspect = {
       path: '/kvorumpb.Inspect/Search',
       request: SearchRequest,
       response: SearchResponse,
+      clientStream: false,
+      serverStream: false,
+    },
+    findings: {
+      name: 'Findings',
+      path: '/kvorumpb.Inspect/Findings',
+      request: FindingsRequest,
+      response: FindingsResponse,
       clientStream: false,
       serverStream: false,
     },

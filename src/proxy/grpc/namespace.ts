@@ -17,6 +17,7 @@ import {
   type BrowseEntry,
   BrowseRequest,
   BrowseResponse,
+  FindingsResponse,
   HistoryRequest,
   Inspect,
   SearchRequest,
@@ -236,7 +237,7 @@ export class Namespace {
   }
 
   #ofInspect(): [string, Rewriting][] {
-    const { usage, history, browse, search } = Inspect.methods;
+    const { usage, history, browse, search, findings } = Inspect.methods;
     const below = (request: { prefix: Buffer; from?: Buffer }): void => {
       request.prefix = this.add(request.prefix);
       // Empty for the first page.
@@ -245,6 +246,16 @@ export class Namespace {
       }
     };
     return [
+      [
+        findings.path,
+        {
+          // Details may name prefixes outside the namespace.
+          response: rewrite(FindingsResponse, (answer) => {
+            answer.restricted = true;
+            for (const finding of answer.findings) finding.detail = '';
+          }),
+        },
+      ],
       [
         usage.path,
         {

@@ -22,6 +22,8 @@ export class Scrub {
   /** How far the current or last pass has come; 1: to its end. */
   progress = 0;
   completedPasses = 0;
+  /** Why the last pass could not finish; undefined if it could. */
+  failure: string | undefined;
   readonly #intervalMs: number;
   readonly #dependencies: ScrubDependencies;
 
@@ -44,7 +46,8 @@ export class Scrub {
         pauseMs = this.#intervalMs;
       } catch (error) {
         if (this.#dependencies.scope.isClosed) return;
-        this.#dependencies.logger.warn('failed to verify the store', { error: errorText(error) });
+        this.failure = errorText(error);
+        this.#dependencies.logger.warn('failed to verify the store', { error: this.failure });
         pauseMs = soonMs;
       }
     }
@@ -63,6 +66,7 @@ export class Scrub {
       await this.#pause(sizeBytes / BYTES_PER_MS);
     this.progress = 1;
     this.completedPasses++;
+    this.failure = undefined;
   }
 
   /** Between its steps a pass holds no file open. */

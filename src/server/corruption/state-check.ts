@@ -42,6 +42,8 @@ export class StateCheck {
   agreements = 0;
   /** Comparisons that have found no difference, but have failed or left a member out. */
   incompleteChecks = 0;
+  /** Those since the last agreement, while it was up to this member to compare. */
+  incompleteInARow = 0;
   readonly #options: StateCheckOptions;
   readonly #dependencies: StateCheckDependencies;
   readonly #logger: Logger;
@@ -61,8 +63,9 @@ export class StateCheck {
     this.#lastMs = scope.nowMs();
     scope.setInterval(() => {
       const isDue = scope.nowMs() - this.#lastMs >= (1000 * backend.liveBytes) / BYTES_PER_SECOND;
-      if (!isDue || !driver.isLeader || cluster.membersExcept(memberId).length === 0) return;
-      this.#alone(() => this.#checkAll());
+      if (!driver.isLeader || cluster.membersExcept(memberId).length === 0)
+        this.incompleteInARow = 0;
+      else if (isDue) this.#alone(() => this.#checkAll());
     }, intervalMs);
   }
 
@@ -78,6 +81,7 @@ export class StateCheck {
       .catch((error: unknown) => {
         if (this.#dependencies.scope.isClosed) return;
         this.incompleteChecks++;
+        this.incompleteInARow++;
         this.#logger.warn('the members were not compared', { error: errorText(error) });
       })
       .finally(() => {
@@ -116,8 +120,12 @@ export class StateCheck {
       this.#logger.error('the keys of the members differ', about(differing));
     } else if (uncompared.length > 0) {
       this.incompleteChecks++;
+      this.incompleteInARow++;
       this.#logger.warn('some members were not compared', about(uncompared));
-    } else this.agreements++;
+    } else {
+      this.agreements++;
+      this.incompleteInARow = 0;
+    }
     return comparison;
   }
 

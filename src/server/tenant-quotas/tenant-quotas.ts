@@ -76,6 +76,15 @@ export class TenantQuotas {
     return this.#byPrefix;
   }
 
+  /** The quotas of both kinds, with names for people. */
+  get tenants(): { kind: string; name: string; quota: TenantQuota }[] {
+    const text = (name: string): string => Buffer.from(name, 'latin1').toString();
+    return [
+      ...[...this.#byPrefix].map(([name, quota]) => ({ kind: 'prefix', name: text(name), quota })),
+      ...[...this.#byRole].map(([name, { quota }]) => ({ kind: 'role', name, quota })),
+    ];
+  }
+
   get #isEmpty(): boolean {
     return this.#byPrefix.size + this.#byRole.size === 0;
   }

@@ -65,12 +65,18 @@ export class Authorities {
  * revocation lists, which etcd refuses here, are skipped.
  * @throws TlsError in Go's wording; also if the file contains none, because then nobody would be trusted
  */
-export function readAuthorities(caFile: string): Authorities {
+export function readAuthorityFile(caFile: string): X509Certificate[] {
   const certificates = pemBlocks(readTlsFile(caFile)).flatMap(({ label, der }) => {
     const parse = (): X509Certificate => parseX509(der);
     return label === 'CERTIFICATE' ? [inFile(caFile, parse)] : ifWellFormed(parse);
   });
   if (certificates.length === 0) throw new TlsError(`no certificate found in ${caFile}`);
+  return certificates;
+}
+
+/** @throws TlsError like {@link readAuthorityFile} */
+export function readAuthorities(caFile: string): Authorities {
+  const certificates = readAuthorityFile(caFile);
   return new Authorities(
     certificates.map(({ raw }) => raw),
     certificates.map(String),

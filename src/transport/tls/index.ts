@@ -4,6 +4,7 @@ export {
   type TlsAcceptorOptions,
   verifiedCertificate,
 } from './acceptor.js';
+export { type CertificateEnd, CertificateEnds } from './certificate-ends.js';
 export { TlsConnector, type TlsConnectorDependencies } from './connector.js';
 export { type Dialer, readTlsClient, type TlsClient, tlsDialer } from './dialer.js';
 export { TlsError } from './errors.js';

@@ -10,6 +10,8 @@ export interface KeyPair {
   readonly cert: string;
   readonly key: string;
   readonly leaf: X509Certificate;
+  /** The leaf and its issuers. */
+  readonly chain: readonly X509Certificate[];
 }
 
 /**
@@ -27,7 +29,12 @@ export function readKeyPair(certFile: string, keyFile: string): KeyPair {
   }
   // Written anew, because OpenSSL reads fewer layouts than Go.
   const cert = chain.map(({ raw }) => pemText('CERTIFICATE', raw)).join('');
-  const keyPair = { cert, key: String(privateKey.export({ format: 'pem', type: 'pkcs8' })), leaf };
+  const keyPair = {
+    cert,
+    key: String(privateKey.export({ format: 'pem', type: 'pkcs8' })),
+    leaf,
+    chain,
+  };
   checkUsable(keyPair, certFile);
   return keyPair;
 }

@@ -36,6 +36,7 @@ export class SimCluster {
   /** The plans of all starts, as `name: plan`. */
   readonly plans: string[] = [];
   readonly bucket: SimBucket | undefined;
+  readonly witness: SimWitness | undefined;
   /** Called for each line that a member logs. */
   onLine: (machine: SimMachine, message: string) => void = () => {};
   /** What the latest start has logged. */
@@ -58,6 +59,7 @@ export class SimCluster {
     this.network = new SimNetwork(dice, scheduler);
     const loggerOf = (machine: SimMachine): Logger => this.#loggerOf(machine);
     this.bucket = backup && new SimBucket(dice, scheduler);
+    this.witness = hasWitness ? new SimWitness(dice, scheduler, () => false) : undefined;
     const world = {
       dice,
       scheduler,
@@ -66,7 +68,7 @@ export class SimCluster {
       loggerOf,
       bucket: this.bucket,
       restoresAtFirst: backup === 'restores',
-      witness: hasWitness ? new SimWitness(dice, scheduler, () => false) : undefined,
+      witness: this.witness,
     };
     const initialMembers = names.map((name) => ({ name, peerUrls: [`http://${name}:2380`] }));
     const common = { ...serverOptions(dice), autoReplace: true, initialMembers, ...server };

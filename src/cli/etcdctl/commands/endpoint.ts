@@ -14,6 +14,8 @@ export const CLUSTER_OPTION: OptionSpec = booleanOption(
   'use all members of the cluster instead of --endpoints',
 );
 
+export const LIST_PROBLEM = 'failed to fetch endpoints from etcd cluster member list';
+
 /**
  * The endpoints for the request: those of --endpoints or, with --cluster, of all members.
  * @throws CommandError
@@ -27,8 +29,7 @@ export async function selectEndpoints(session: Session): Promise<string[]> {
     const { members } = await connection.unary(MEMBER_LIST, request, session.commandTimeoutMs);
     return members.flatMap((member) => member.clientUrls);
   } catch (error) {
-    const problem = 'failed to fetch endpoints from etcd cluster member list';
-    throw new CommandError(EXIT.error, `${problem}: ${asError(error).message}`);
+    throw new CommandError(EXIT.error, `${LIST_PROBLEM}: ${asError(error).message}`);
   }
 }
 
@@ -116,7 +117,7 @@ async function askEach<Answer>(
 }
 
 /** The status of each endpoint that responds, and the last failure. */
-export async function statusOfEach(
+async function statusOfEach(
   session: Session,
 ): Promise<{ endpoints: EndpointStatus[]; failure: string | undefined }> {
   const timeoutMs = session.commandTimeoutMs;

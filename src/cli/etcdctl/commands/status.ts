@@ -1,12 +1,58 @@
+import { escapeInvisible } from '../../../base/invisible.js';
+import type { Finding } from '../../../findings/catalog.js';
 import type { StatusResponse } from '../../../proto/generated/etcdserverpb.js';
-import { CommandError, EXIT } from '../../framework/exit.js';
+import { CommandError } from '../../framework/exit.js';
+import { booleanOption, textOption } from '../../framework/options.js';
 import type { Command } from '../command.js';
+import type { EndpointReport, EndpointStatus } from '../output/result.js';
 import { formatBytes } from '../output/rows.js';
 import { draw } from '../output/table.js';
-import { CLUSTER_OPTION, statusOfEach } from './endpoint.js';
-import { witnessOf } from './witness-state.js';
+import { CLUSTER_OPTION } from './endpoint.js';
+import { Survey } from './status-survey.js';
 
 const HEADER = ['endpoint', 'version', 'role', 'db size', 'quota', 'raft index', 'errors'];
+/** As monitoring plugins have them. */
+const CHECK_EXIT = { warning: 1, critical: 2 } as const;
+
+/** The findings, and the most important data of `endpoint status` in a table that fits into a terminal. */
+export const status: Command = {
+  usage: 'status [options]',
+  summary: 'Shows the leader, versions and sizes, what is wrong, and what to do',
+  options: [
+    CLUSTER_OPTION,
+    booleanOption('check', 'exit with 1 for a warning, with 2 for a critical finding or no answer'),
+    textOption('ignore', '', 'leave out the findings with these names, separated by commas'),
+  ],
+  async run(session, { options }) {
+    const isCheck = options.boolean('check');
+    const ignored = options.text('ignore').split(/[\s,]+/);
+    const survey = new Survey(session);
+    const reports = (await survey.run()).map((report) => ({
+      ...report,
+      findings: report.findings.filter(({ name }) => !ignored.includes(name)),
+    }));
+    const endpoints = reports.flatMap(({ status, ...rest }) => (status ? { ...rest, status } : []));
+    const isSilent = reports.every(({ verdict }) => verdict === '');
+    if (session.isSimple) {
+      if (endpoints.length > 0) session.terminal.write(table(endpoints));
+      if (!isSilent) session.terminal.write(`${lines(reports).map(escapeInvisible).join('\n')}\n`);
+    } else {
+      // Scripts count the entries of the JSON, and expect a status in each.
+      session.print({ kind: 'endpointStatus', endpoints, reports: isCheck ? reports : endpoints });
+    }
+    if (!isCheck) {
+      if (survey.failure !== undefined) throw survey.failure;
+      return;
+    }
+    const findings = reports.flatMap((report) => report.findings);
+    // A failed login or list of members has left something unchecked.
+    const problem = survey.failure?.message ?? '';
+    if (isSilent || findings.some(isCritical)) throw new CommandError(CHECK_EXIT.critical, problem);
+    if (findings.length > 0 || problem !== '') throw new CommandError(CHECK_EXIT.warning, problem);
+  },
+};
+
+const isCritical = ({ severity }: Finding): boolean => severity === 'critical';
 
 function roleOf({ header, isLearner, leader }: StatusResponse): string {
   if (isLearner) return 'learner';
@@ -14,33 +60,53 @@ function roleOf({ header, isLearner, leader }: StatusResponse): string {
   return leader === header?.memberId ? 'leader' : 'follower';
 }
 
-/** The most important data of `endpoint status`, in a table that fits into a terminal. */
-export const status: Command = {
-  usage: 'status [options]',
-  summary: 'Shows the leader, versions and sizes; `endpoint status` shows more',
-  options: [CLUSTER_OPTION],
-  async run(session) {
-    const { endpoints, failure } = await statusOfEach(session);
-    if (!session.isSimple) session.print({ kind: 'endpointStatus', endpoints });
-    else if (endpoints.length > 0) {
-      const rows = endpoints.map(({ endpoint, status: answer }) => [
-        endpoint,
-        answer.version,
-        roleOf(answer),
-        formatBytes(answer.dbSize),
-        formatBytes(answer.dbSizeQuota),
-        String(answer.raftIndex),
-        answer.errors.join(', '),
-      ]);
-      session.terminal.write(draw({ header: HEADER, rows }));
-      const witnesses = await Promise.all(
-        endpoints.map(({ endpoint }) => witnessOf(endpoint, session)),
-      );
-      for (const [index, { endpoint }] of endpoints.entries()) {
-        const witness = witnesses[index];
-        if (witness !== undefined) session.terminal.write(`Witness of ${endpoint}: ${witness}\n`);
-      }
+function table(endpoints: readonly EndpointStatus[]): string {
+  const rows = endpoints.map(({ endpoint, status: answer }) => [
+    endpoint,
+    answer.version,
+    roleOf(answer),
+    formatBytes(answer.dbSize),
+    formatBytes(answer.dbSizeQuota),
+    String(answer.raftIndex),
+    answer.errors.join(', '),
+  ]);
+  return draw({ header: HEADER, rows });
+}
+
+function lines(reports: readonly EndpointReport[]): string[] {
+  const verdicts = merge(reports, ({ verdict }) => (verdict === '' ? [] : [verdict]));
+  const findings = merge(reports, (report) => report.findings).sort(
+    (left, right) => Number(isCritical(right.item)) - Number(isCritical(left.item)),
+  );
+  const lacksDetails = reports.some((report) => report.restricted && report.findings.length > 0);
+  return [
+    ...reports.flatMap(({ endpoint, witness }) =>
+      witness === undefined ? [] : `Witness of ${endpoint}: ${witness}`,
+    ),
+    ...verdicts.map(({ item, at }) => `Verdict${verdicts.length > 1 ? ` at ${at}` : ''}: ${item}`),
+    ...(findings.length === 0 ? ['No findings.'] : []),
+    ...findings.flatMap(({ item: { severity, name, summary, detail, advice }, at }) => [
+      '',
+      `${severity.toUpperCase()} ${name}${reports.length > 1 ? ` at ${at}` : ''}`,
+      `  ${summary}${detail === '' ? '.' : `: ${detail}`}`,
+      `  ${advice}`,
+    ]),
+    ...(lacksDetails ? ['', 'Details need the role root, and a member that serves clients.'] : []),
+  ];
+}
+
+/** What several endpoints say alike is shown once. */
+function merge<Item>(
+  reports: readonly EndpointReport[],
+  itemsOf: (report: EndpointReport) => readonly Item[],
+): { item: Item; at: string }[] {
+  const merged = new Map<string, { item: Item; at: string }>();
+  for (const report of reports) {
+    for (const item of itemsOf(report)) {
+      const key = JSON.stringify(item);
+      const known = merged.get(key);
+      merged.set(key, { item, at: known ? `${known.at}, ${report.endpoint}` : report.endpoint });
     }
-    if (failure !== undefined) throw new CommandError(EXIT.error, '');
-  },
-};
+  }
+  return [...merged.values()];
+}

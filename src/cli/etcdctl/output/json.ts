@@ -179,7 +179,15 @@ function convert(result: Result, hex: boolean): GoJson {
         error: omitEmpty(error),
       }));
     case 'endpointStatus': {
-      const { endpoints } = result;
+      const { endpoints, reports = [] } = result;
+      if (reports.length > 0) {
+        return reports.map((item) => ({
+          Endpoint: item.endpoint,
+          Status: item.status && status(item.status),
+          Verdict: item.verdict,
+          Findings: item.findings.map((finding) => ({ ...finding })),
+        }));
+      }
       if (endpoints.length === 0) return null;
       return endpoints.map((item) => ({ Endpoint: item.endpoint, Status: status(item.status) }));
     }

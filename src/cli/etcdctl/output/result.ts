@@ -1,3 +1,4 @@
+import type { Finding } from '../../../findings/catalog.js';
 import type {
   AlarmResponse,
   DeleteRangeResponse,
@@ -37,6 +38,19 @@ export interface EndpointHealth {
 export interface EndpointStatus {
   readonly endpoint: string;
   readonly status: StatusResponse;
+}
+
+/** What `status` has learned of an endpoint. */
+export interface EndpointReport {
+  readonly endpoint: string;
+  readonly status?: StatusResponse;
+  /** `<state>: <reason>` */
+  readonly witness?: string | undefined;
+  /** Empty if it has not answered. */
+  readonly verdict: string;
+  readonly findings: readonly Finding[];
+  /** Whether it has left out their details. */
+  readonly restricted: boolean;
 }
 
 export interface EndpointHash {
@@ -99,5 +113,9 @@ export type Result =
     }
   | { readonly kind: 'alarm'; readonly response: AlarmResponse }
   | { readonly kind: 'endpointHealth'; readonly endpoints: readonly EndpointHealth[] }
-  | { readonly kind: 'endpointStatus'; readonly endpoints: readonly EndpointStatus[] }
+  | {
+      readonly kind: 'endpointStatus';
+      readonly endpoints: readonly EndpointStatus[];
+      readonly reports?: readonly EndpointReport[];
+    }
   | { readonly kind: 'endpointHash'; readonly endpoints: readonly EndpointHash[] };

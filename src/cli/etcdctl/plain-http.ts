@@ -1,21 +1,15 @@
 import { once } from 'node:events';
 import { get, type IncomingMessage } from 'node:http';
 import { connect, type Socket } from 'node:net';
-import { parseEndpoint } from '../grpc/endpoint.js';
-import { dialTls } from '../grpc/tls-socket.js';
-import type { Session } from '../session.js';
+import { parseEndpoint } from './grpc/endpoint.js';
+import { dialTls } from './grpc/tls-socket.js';
+import type { Session } from './session.js';
 
-/** The line has one sentence. */
-const MAX_ANSWER_CHARACTERS = 4096;
-/** Without control characters, which a terminal would obey. */
-const LINE = /^\[\+\]witness \w+: (\P{C}*)/u;
+/** Several times the list of all findings. */
+const MAX_ANSWER_CHARACTERS = 65_536;
 
-/**
- * `<state>: <reason>` of a member's witness. etcd's Status has no field for it, and its `errors`
- * would make kubeadm stop, so this asks the member's check `/readyz/witness`. Undefined if the
- * member has no witness, or does not serve HTTP at this endpoint.
- */
-export async function witnessOf(endpoint: string, session: Session): Promise<string | undefined> {
+/** The body of the answer to a GET; empty if the endpoint does not serve HTTP. */
+export async function getText(endpoint: string, path: string, session: Session): Promise<string> {
   const { address, secure } = parseEndpoint(endpoint);
   const tls = await session.tlsSettings();
   const createConnection = (): Socket =>
@@ -24,7 +18,7 @@ export async function witnessOf(endpoint: string, session: Session): Promise<str
       : connect(address);
   try {
     const request = get({
-      ...{ path: '/readyz/witness?verbose', createConnection },
+      ...{ path, createConnection },
       ...(address.kind === 'tcp' && { host: address.host, port: address.port }),
       signal: AbortSignal.timeout(session.commandTimeoutMs),
     });
@@ -36,8 +30,8 @@ export async function witnessOf(endpoint: string, session: Session): Promise<str
       text += part;
       if (text.length > MAX_ANSWER_CHARACTERS) break;
     }
-    return LINE.exec(text)?.[1];
+    return text;
   } catch {
-    return undefined;
+    return '';
   }
 }

@@ -1,0 +1,196 @@
+/** Everything that can be found wrong. Clients import this file, so it imports nothing. */
+
+export type Severity = 'warning' | 'critical';
+
+/** Names and severities are strings, because a later version may tell others. */
+export interface Finding {
+  readonly name: string;
+  readonly severity: string;
+  readonly summary: string;
+  /** Names, paths, numbers and errors. Only this is not the same for all findings of a name. */
+  readonly detail: string;
+  readonly advice: string;
+}
+
+const kind = (severity: Severity) => (summary: string, advice: string) => ({
+  severity,
+  summary,
+  advice,
+});
+const critical = kind('critical');
+const warning = kind('warning');
+
+const RENEW =
+  'Replace the file; it is used without a restart. With --auto-tls, delete it and restart.';
+
+/** In the order in which they are shown. */
+export const CATALOG = {
+  no_quorum: critical(
+    'Too few members are reached for a quorum',
+    'Start the other members, or mend the network. If they are lost for good, see docs/emergencies.md.',
+  ),
+  no_leader: critical(
+    'This member knows no leader',
+    'An election takes seconds. If this lasts, check that most members run, and read their logs.',
+  ),
+  data_corrupt: critical(
+    "The members' data differ, and writes are refused (alarm CORRUPT)",
+    'Find the member with `kvorum endpoint hashkv --cluster`, and replace it: docs/operations.md, "Alarms".',
+  ),
+  store_full: critical(
+    'The store is full, and puts are refused (alarm NOSPACE)',
+    'Delete keys and compact, or raise the quota: docs/operations.md, "Alarms".',
+  ),
+  store_damaged: critical(
+    'The store is damaged, and is being repaired',
+    "Keep the other members running. If this lasts, this member's log tells what it waits for.",
+  ),
+  disk_hangs: critical('A write to the disk hangs', 'Check the disk, or replace the member.'),
+  disk_full: critical(
+    'The disk is almost full',
+    'Free space or enlarge the volume now: the member stops when a write fails.',
+  ),
+  certificate_expired: critical('A certificate has expired', RENEW),
+  witness_alone: critical(
+    'This member runs alone: its writes are on one disk',
+    'Bring the other member back, or replace it.',
+  ),
+  witness_behind: critical(
+    'This member may lack writes, and cannot lead',
+    'Bring back the other member, which has run alone. If that is lost, see docs/witness.md.',
+  ),
+  backup_failing: critical(
+    'The location of the backup cannot be used',
+    'Check that --backup-url exists, has room and may be written. The backup then goes on by itself.',
+  ),
+  backup_damaged: critical(
+    'Files of the backup are missing or damaged',
+    'The members save a new base. `etcdutl backup verify` tells which moments are lost.',
+  ),
+  backup_conflict: critical(
+    "A restore of the backup may not give this cluster's data",
+    'Give each cluster a --backup-url of its own, or see `etcdutl backup accept` in docs/backup.md.',
+  ),
+  backup_behind: critical(
+    'The backup lacks writes that are older than a minute',
+    'Check the speed of its location. Meanwhile, run `kvorum snapshot save`.',
+  ),
+  no_answer: warning(
+    'The endpoint does not tell its state',
+    'Check that the member runs, and the address, certificates and user of this command.',
+  ),
+  starting: warning(
+    'This member does not serve clients yet',
+    'If this lasts, its log tells what it waits for.',
+  ),
+  members_down: warning(
+    'Not all members are reached',
+    'Start them, or mend the network. If one is lost for good: docs/cluster.md, "Replace a machine".',
+  ),
+  member_behind: warning(
+    'A member lacks writes that are older than 30 seconds',
+    'Let it catch up before you stop another one. If this lasts, check its disk and network.',
+  ),
+  peer_url_unknown: warning(
+    'This member advertises a peer URL that the cluster does not know',
+    'Run `etcdctl member update`, or correct --initial-advertise-peer-urls. Without a quorum: docs/cluster.md, "New addresses".',
+  ),
+  witness_unusable: warning(
+    'The witness cannot be used',
+    'Check --witness-url on both members, and stop neither until it works.',
+  ),
+  witness_unused: warning(
+    'This pair does not use its witness',
+    'Give both members the same --witness-url, and stop neither until it works.',
+  ),
+  quota_low: warning(
+    'The store has used over 80% of its quota',
+    'Delete keys and compact (`kvorum usage` shows what is large), or raise --quota-backend-bytes.',
+  ),
+  memory_quota_low: warning(
+    'The key index has used over 80% of its quota of memory',
+    'Delete keys and compact, or add memory, or raise --quota-memory-bytes.',
+  ),
+  tenant_quota_low: warning(
+    'A prefix or role has used over 80% of its quota',
+    'Delete some of its keys, or raise the limit with `kvorum quota set`.',
+  ),
+  disk_low: warning(
+    'The disk has little room left',
+    'Free space or enlarge the volume: a snapshot or a repair needs a second copy of the store.',
+  ),
+  disk_slow: warning(
+    'The disk is slow',
+    'Give the member an SSD that no other program keeps busy.',
+  ),
+  store_repaired: warning(
+    'The store was damaged, and has been repaired within the last hour',
+    "Check this machine's disk and memory.",
+  ),
+  scrub_failing: warning(
+    'The checksums of the store could not be verified',
+    'Check the disk, and the limit of open files. The member tries again within a minute.',
+  ),
+  comparison_failing: warning(
+    "The last two comparisons of the members' keys were incomplete",
+    'Bring all members up. `kvorum endpoint hashkv --cluster` compares them at once.',
+  ),
+  certificate_expiring: warning('A certificate ends within 30 days', RENEW),
+  mixed_versions: warning(
+    'The members run different versions',
+    'Finish the upgrade, one member at a time.',
+  ),
+  dangerous_flag: warning(
+    'A flag puts the data at risk',
+    'Remove the flag, and restart the member.',
+  ),
+  open_access: warning(
+    'A port is not protected',
+    'Use TLS and authentication on it: docs/security.md.',
+  ),
+} as const;
+
+export type FindingName = keyof typeof CATALOG;
+
+/** The detail of each finding that holds; it may be empty. */
+export type Found = { readonly [Name in FindingName]?: string | false | undefined };
+
+/** The share of a quota above which it is low. */
+export const LOW_QUOTA_SHARE = 0.8;
+/** Errors of other services and lists of names may have any length. */
+const MAX_DETAIL_CHARACTERS = 1000;
+
+/** The findings that hold, the gravest first. */
+export function listOf(found: Found): Finding[] {
+  return Object.entries(CATALOG).flatMap(([name, { severity, summary, advice }]) => {
+    const detail = found[name as FindingName];
+    if (typeof detail !== 'string') return [];
+    return { name, severity, summary, detail: shorten(withoutCredentials(detail)), advice };
+  });
+}
+
+/** A URL may have a password before its host, or a signature in its query. */
+function withoutCredentials(text: string): string {
+  return text.replace(/:\/\/\S+/g, (url) => url.replace(/^:\/\/.*@/, '://').replace(/\?.*/, ''));
+}
+
+function shorten(text: string): string {
+  return text.length > MAX_DETAIL_CHARACTERS ? `${text.slice(0, MAX_DETAIL_CHARACTERS)}…` : text;
+}
+
+/** One detail for several causes; false if there is none. */
+export function anyOf(causes: readonly (string | false | undefined)[]): string | false {
+  return causes.filter(Boolean).join('; ') || false;
+}
+
+export function sizeText(sizeBytes: number): string {
+  const [factor, unit] =
+    sizeBytes < 1e6 ? [1e3, 'kB'] : sizeBytes < 1e9 ? [1e6, 'MB'] : [1e9, 'GB'];
+  return `${Number((sizeBytes / factor).toPrecision(3))} ${unit}`;
+}
+
+/** The detail of a quota that is low. A limit of 0 or less is no amount that could run out. */
+export function lowQuota(usedBytes: number, limitBytes: number): string | false {
+  if (limitBytes <= 0 || usedBytes <= LOW_QUOTA_SHARE * limitBytes) return false;
+  return `${sizeText(usedBytes)} of ${sizeText(limitBytes)}`;
+}

@@ -1,0 +1,63 @@
+import { formatId, type Member } from '../membership/index.js';
+import type { KvorumServer } from '../server/index.js';
+import { anyOf, type Found } from './catalog.js';
+
+export const nameOf = ({ name, id }: Member): string => name || formatId(id);
+
+/** The ids of this member and of those that it reaches. */
+export function reachedBy({ memberId, peerStatistics }: KvorumServer): Set<bigint> {
+  const active = [...peerStatistics].filter(([, peer]) => peer.activeSinceMs !== undefined);
+  return new Set([memberId, ...active.map(([id]) => id)]);
+}
+
+/** Whether writes work and how many losses they survive, as far as this member sees. It asks nobody. */
+export function judgeQuorum(server: KvorumServer): { verdict: string; found: Found } {
+  const { cluster, witnessStatus: witness } = server;
+  const reached = reachedBy(server);
+  const voters = cluster.votingMembers();
+  const present = voters.filter(({ id }) => reached.has(id)).length;
+  const spare = present - (Math.floor(voters.length / 2) + 1);
+  // Another leader may reach members that this one does not, and steps down if it has no quorum.
+  const isLed = server.isLeader ? witness?.state === 'alone' : reached.has(server.leaderId);
+  const lacksQuorum = voters.length > 0 && spare < 0 && !isLed;
+  const absent = anyOf(
+    cluster
+      .members()
+      .filter(({ id }) => !reached.has(id))
+      .map(absenceOf),
+  );
+  const inState = (state: string): string | false => witness?.state === state && witness.reason;
+  const found: Found = {
+    no_quorum: lacksQuorum && absent,
+    no_leader: !lacksQuorum && !server.hasRecentLeader && '',
+    members_down: !lacksQuorum && absent,
+    witness_alone: witness?.state === 'alone' && '',
+    witness_behind: inState('behind'),
+    witness_unusable: inState('unusable'),
+    witness_unused: voters.length === 2 && inState('unused'),
+  };
+  if (voters.length === 0) return { verdict: 'the members are not known yet', found };
+  const count = `${present} of ${voters.length} ${voters.length === 1 ? 'member' : 'members'}`;
+  const outlook = lacksQuorum
+    ? 'no quorum, so nothing can be written here'
+    : outlookOf(server, spare, voters.length - present);
+  return { verdict: `${count}; ${outlook}`, found };
+}
+
+function absenceOf(member: Member): string {
+  const role = member.isLearner ? 'the learner ' : '';
+  const remark = member.name === '' ? ', which has never started' : '';
+  return `${role}${nameOf(member)} at ${member.peerUrls.join(' ')}${remark}`;
+}
+
+function outlookOf(server: KvorumServer, spare: number, lost: number): string {
+  if (!server.hasRecentLeader) return 'no leader, so nothing can be written here';
+  if (server.metrics.logHungMs > 0) return 'the disk hangs, so writes wait here';
+  if (server.alarms.areRaised) return 'an alarm stops writes';
+  if (lost === 0 && server.witnessStatus?.state === 'ready') {
+    return 'with the witness, writes survive one loss';
+  }
+  const more = lost > 0 ? 'more ' : '';
+  if (spare <= 0) return `one ${more}loss stops writes`;
+  return `writes survive ${spare === 1 ? `one ${more}loss` : `${spare} ${more}losses`}`;
+}

@@ -1,0 +1,70 @@
+import { KVORUM_VERSION } from '../base/version.js';
+import type { Member } from '../membership/index.js';
+import type { KvorumServer } from '../server/index.js';
+import { anyOf, type Found } from './catalog.js';
+import { nameOf } from './quorum.js';
+
+const OWN_RELEASE = `kvorum ${KVORUM_VERSION}`;
+/** Behind a proxy, a restart may not show as a new connection. */
+const ASK_AGAIN_MS = 600_000;
+
+interface Answer {
+  readonly release: string;
+  /** Names the connection during which the member has told it. */
+  readonly activeSinceMs: number;
+  readonly askedMs: number;
+}
+
+/** What the members run. Each is asked when it connects, since a question costs a TLS handshake. */
+export class Releases {
+  readonly #server: KvorumServer;
+  readonly #answers = new Map<bigint, Answer>();
+
+  constructor(server: KvorumServer) {
+    this.#server = server;
+  }
+
+  /** Empty unless the member is reached and has told it. */
+  of(id: bigint): string {
+    return id === this.#server.memberId ? OWN_RELEASE : (this.#answerOf(id)?.release ?? '');
+  }
+
+  get found(): Found {
+    const known = this.#server.cluster.members().filter(({ id }) => this.of(id) !== '');
+    const texts = known.map((member) => `${nameOf(member)} runs ${this.of(member.id)}`);
+    const differ = known.some(({ id }) => this.of(id) !== OWN_RELEASE);
+    return { mixed_versions: differ && anyOf(texts.sort()) };
+  }
+
+  async sample(): Promise<void> {
+    const { cluster, memberId } = this.#server;
+    for (const id of this.#answers.keys()) if (!this.#answerOf(id)) this.#answers.delete(id);
+    // One that is silent is asked again by the next sample.
+    await Promise.allSettled(cluster.membersExcept(memberId).map((each) => this.#update(each)));
+  }
+
+  #answerOf(id: bigint): Answer | undefined {
+    const answer = this.#answers.get(id);
+    return answer?.activeSinceMs === this.#activeSinceMs(id) ? answer : undefined;
+  }
+
+  #activeSinceMs(id: bigint): number | undefined {
+    return this.#server.peerStatistics.get(id)?.activeSinceMs;
+  }
+
+  async #update({ id, peerUrls }: Member): Promise<void> {
+    const askedMs = this.#server.scope.nowMs();
+    const activeSinceMs = this.#activeSinceMs(id);
+    const known = this.#answerOf(id);
+    if (activeSinceMs === undefined || (known && askedMs - known.askedMs < ASK_AGAIN_MS)) return;
+    this.#answers.set(id, { release: await this.#ask(peerUrls), activeSinceMs, askedMs });
+  }
+
+  async #ask(urls: readonly string[]): Promise<string> {
+    const { queries } = this.#server;
+    const version = await queries.fact(urls, 'version');
+    if (version !== undefined) return `kvorum ${version}`;
+    if ((await queries.fact(urls, 'hasHadLeader')) !== undefined) return 'an earlier kvorum';
+    return `etcd ${(await Promise.any(urls.map((url) => queries.version(url)))).server}`;
+  }
+}

@@ -1,0 +1,83 @@
+/** The findings that follow from the present state of a member alone. */
+import type { Backup } from '../backup/index.js';
+import { formatId } from '../membership/index.js';
+import { AlarmType, type KvorumServer } from '../server/index.js';
+import type { CertificateEnd } from '../transport/index.js';
+import { anyOf, type Found, LOW_QUOTA_SHARE, lowQuota } from './catalog.js';
+
+const BACKUP_BEHIND_MS = 60_000;
+const REPAIRED_MS = 3_600_000;
+const EXPIRING_MS = 30 * 86_400_000;
+/** Any restart of a member can leave one comparison incomplete. */
+const INCOMPLETE_COMPARISONS = 2;
+
+export type BackupState = Pick<Backup, 'behindMs' | 'failure' | 'damage' | 'conflict'>;
+
+const seconds = (durationMs: number): string => `${Math.round(durationMs / 1000)} s`;
+
+export function ofBackup({ behindMs, failure, damage, conflict }: BackupState): Found {
+  return {
+    backup_failing: failure,
+    backup_damaged: damage,
+    backup_conflict: conflict,
+    backup_behind: behindMs > BACKUP_BEHIND_MS && `it is ${seconds(behindMs)} behind`,
+  };
+}
+
+export function ofQuotas(server: KvorumServer): Found {
+  const { quota, tenantQuotas } = server;
+  const { memoryShare } = quota;
+  return {
+    store_full: alarmed(server, AlarmType.noSpace),
+    quota_low: lowQuota(quota.usedBytes, quota.limitBytes),
+    memory_quota_low: memoryShare > LOW_QUOTA_SHARE && `${Math.round(100 * memoryShare)}%`,
+    tenant_quota_low: anyOf(
+      tenantQuotas.tenants.map(({ kind, name, quota: { usedBytes = 0, rule } }) => {
+        const low = lowQuota(usedBytes, rule.maxBytes);
+        return low && `the ${kind} ${JSON.stringify(name)} has ${low}`;
+      }),
+    ),
+  };
+}
+
+/** A member is opened anew for each repair, so `openForMs` is also the time since the last one. */
+export function ofStore(server: KvorumServer, openForMs: number): Found {
+  const { logHungMs, storeHungMs } = server.metrics;
+  const isUncompared = server.stateCheck.incompleteInARow >= INCOMPLETE_COMPARISONS;
+  return {
+    data_corrupt: alarmed(server, AlarmType.corrupt),
+    disk_hangs: anyOf([
+      logHungMs > 0 && `the log has waited for ${seconds(logHungMs)}`,
+      storeHungMs > 0 && `the store has waited for ${seconds(storeHungMs)}`,
+    ]),
+    store_repaired: server.repairCount > 0 && openForMs < REPAIRED_MS && '',
+    scrub_failing: server.scrub.failure,
+    comparison_failing: server.isLeader && isUncompared && '',
+  };
+}
+
+function alarmed({ alarms, cluster }: KvorumServer, type: number): string | false {
+  const ids = alarms.list(type).map(({ memberId }) => memberId);
+  return anyOf(ids.map((id) => `raised for ${cluster.member(id)?.name || formatId(id)}`));
+}
+
+export function ofFlags({ options, forceDanger }: KvorumServer): Found {
+  return {
+    dangerous_flag: anyOf([
+      forceDanger,
+      options.unsafeNoFsync && 'with --unsafe-no-fsync, a power failure loses acknowledged writes',
+      !options.strictReconfigCheck &&
+        'with --strict-reconfig-check=false, a change of the members can lose the quorum',
+    ]),
+  };
+}
+
+export function ofCertificates(ends: readonly CertificateEnd[], unixMs: number): Found {
+  const near = ends.filter((end) => end.isVerified && end.unixMs <= unixMs + EXPIRING_MS);
+  const text = (end: CertificateEnd): string =>
+    `${end.subject} in ${end.path} (--${end.flag}), at ${new Date(end.unixMs).toISOString()}`;
+  return {
+    certificate_expired: anyOf(near.filter((end) => end.unixMs < unixMs).map(text)),
+    certificate_expiring: anyOf(near.filter((end) => end.unixMs >= unixMs).map(text)),
+  };
+}

@@ -1,0 +1,189 @@
+import assert from 'node:assert/strict';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import type { Finding } from '../../src/findings/index.js';
+import {
+  AlarmRequest_AlarmAction as Action,
+  AlarmType,
+  Auth,
+  Maintenance,
+} from '../../src/proto/generated/etcdserverpb.js';
+import { Inspect } from '../../src/proto/generated/kvorumpb.js';
+import { Cluster } from '../cluster/support/cluster.js';
+import { runCommand } from '../support/command.js';
+import { EtcdClient } from '../support/etcd-client.js';
+import { startMember } from '../support/member.js';
+import { freePorts } from '../support/ports.js';
+import { programAt, requireProgram } from '../support/programs.js';
+import { repositoryRoot } from '../support/repository.js';
+import { waitUntil } from '../support/wait.js';
+import { httpText, metricOf } from '../witness/pair.js';
+
+interface Endpoint {
+  readonly clientAddress: string;
+}
+
+/** The disk of the machine that runs the tests is not their subject. */
+const IGNORE = '--ignore=disk_slow,disk_low,disk_hangs';
+const BRIEF = '--command-timeout=3s';
+
+function status({ clientAddress }: Endpoint, ...flags: string[]) {
+  const program = join(repositoryRoot, 'bin', 'kvorum');
+  return runCommand(process.execPath, [
+    program,
+    'status',
+    `--endpoints=${clientAddress}`,
+    IGNORE,
+    ...flags,
+  ]);
+}
+
+function untilTold(member: Endpoint, text: string): Promise<boolean> {
+  return waitUntil(text, async () =>
+    (await httpText(member, '/findings').catch(String)).includes(text),
+  );
+}
+
+async function enableUsers(client: EtcdClient): Promise<void> {
+  const { userAdd, userGrantRole, authEnable } = Auth.methods;
+  for (const name of ['root', 'guest']) await client.call(userAdd, { name, password: 'sesame' });
+  await client.call(userGrantRole, { user: 'root', role: 'root' });
+  await client.call(authEnable, {});
+}
+
+test('status on a day that gets worse', async (t) => {
+  const cluster = await Cluster.start(t, { size: 3, leader: 0, flags: ['--bcrypt-cost=4'] });
+  const [first, second, third] = cluster.members;
+  assert.ok(first && second && third);
+
+  await t.test('all is well', async () => {
+    for (const member of cluster.members) await untilTold(member, '3 of 3');
+    const { stdout, exitCode } = await status(first, '--cluster', '--check');
+    assert.match(stdout, /\nVerdict: 3 of 3 members; writes survive one loss\nNo findings.\n$/);
+    assert.equal(exitCode, 0);
+  });
+
+  await t.test('a member is down: only --check fails', async () => {
+    await third.kill();
+    await untilTold(first, 'members_down');
+    const { stdout, exitCode } = await status(first);
+    assert.match(stdout, /WARNING members_down\n.*: m3 at http.*\n {2}Start them/);
+    assert.equal(exitCode, 0);
+    const checked = await status(first, '--check', '-w', 'json');
+    const [{ Status, Verdict, Findings }] = JSON.parse(checked.stdout);
+    assert.ok(Status.raftIndex > 0);
+    assert.equal(Verdict, '2 of 3 members; one more loss stops writes');
+    assert.deepEqual(
+      Findings.map(({ name }: Finding) => name),
+      ['members_down'],
+    );
+    assert.equal(checked.exitCode, 1);
+    assert.equal((await status(first, '--check', `${IGNORE},members_down`)).exitCode, 0);
+    assert.equal(
+      await metricOf(first, 'kvorum_finding{name="members_down",severity="warning"}'),
+      1,
+    );
+  });
+
+  await t.test('without a quorum, --cluster still asks all', async () => {
+    await second.kill();
+    await untilTold(first, 'no_quorum');
+    const [plain, checked, dead] = await Promise.all([
+      status(first, BRIEF, '--cluster', '-w', 'json'),
+      status(first, BRIEF, '--cluster', '--check'),
+      status(third, BRIEF, '--check'),
+    ]);
+    assert.equal(JSON.parse(plain.stdout).length, 1);
+    assert.match(checked.stdout, /CRITICAL no_quorum at .*WARNING no_answer at \S+, \S+\n/s);
+    assert.deepEqual([plain.exitCode, checked.exitCode, dead.exitCode], [1, 2, 2]);
+    await second.start();
+  });
+
+  await t.test('with users, only root gets the details', async () => {
+    await enableUsers(first.client);
+    await untilTold(first, 'members_down');
+    const as = (user: string) => status(first, `--user=${user}:sesame`, '--dial-timeout=20s');
+    assert.match((await as('root')).stdout, /m3 at http/);
+    const texts = [
+      (await as('guest')).stdout,
+      (await status(first)).stdout,
+      await httpText(first, '/findings'),
+    ];
+    for (const text of texts) {
+      assert.match(text, /members_down/);
+      assert.doesNotMatch(text, /m3/);
+    }
+    const { members } = await first.client.call(Inspect.methods.findings, {});
+    assert.deepEqual(
+      members.map(({ release }) => release),
+      ['', '', ''],
+    );
+  });
+
+  await t.test('without a quorum nobody can log in, but everybody is told why', async () => {
+    await second.kill();
+    await untilTold(first, 'no_quorum');
+    const { stdout, exitCode } = await status(first, '--user=root:sesame');
+    assert.match(stdout, /^Verdict: 1 of 3 members; no quorum.*CRITICAL no_quorum/s);
+    assert.equal(exitCode, 2);
+  });
+
+  await t.test('so it is by a member that has started without one', async () => {
+    await first.kill();
+    const starting = first.start();
+    await untilTold(first, 'no_quorum');
+    const { stdout, exitCode } = await status(first, BRIEF, '--check');
+    assert.match(stdout, /CRITICAL no_quorum.*WARNING starting/s);
+    assert.equal(exitCode, 2);
+    await Promise.all([starting, second.start(), third.start()]);
+    await untilTold(first, '3 of 3');
+    assert.equal((await status(first, '--check')).exitCode, 0);
+  });
+});
+
+test('an open peer port is told while there are users, also at a port without HTTP', async (t) => {
+  const [peerPort = 0, httpPort] = await freePorts(2);
+  const member = await startMember(t, {
+    peerPort,
+    flags: [
+      '--bcrypt-cost=4',
+      `--listen-peer-urls=http://0.0.0.0:${peerPort}`,
+      `--listen-client-http-urls=http://127.0.0.1:${httpPort}`,
+    ],
+  });
+  const client = new EtcdClient(member.clientAddress);
+  t.after(() => client.close());
+  await enableUsers(client);
+  const root = ['--user=root:sesame', '--dial-timeout=20s'];
+  assert.match((await status(member, ...root)).stdout, /open_access\n.*the peer port checks no/);
+  const etcdctl = join(repositoryRoot, 'bin', 'etcdctl');
+  await runCommand(process.execPath, [
+    etcdctl,
+    `--endpoints=${member.clientAddress}`,
+    ...root,
+    'auth',
+    'disable',
+  ]);
+  assert.match((await status(member)).stdout, /No findings/);
+});
+
+test('an etcd is judged by its status, and named by a kvorum beside it', async (t) => {
+  const path = requireProgram(t, 'etcd');
+  if (path === undefined) return;
+  const programs = [programAt(path), programAt(join(repositoryRoot, 'bin', 'etcd'))];
+  const [etcd, kvorum] = (await Cluster.start(t, { size: 2, programs })).members;
+  assert.ok(etcd && kvorum);
+  const well = await status(etcd, '--check');
+  assert.match(well.stdout, /lists no findings itself/);
+  assert.equal(well.exitCode, 0);
+  await untilTold(kvorum, 'mixed_versions');
+  assert.match((await status(kvorum)).stdout, /m1 runs etcd 3\.\d+\.\d+; m2 runs kvorum \d/);
+  await etcd.client.call(Maintenance.methods.alarm, {
+    action: Action.ACTIVATE,
+    alarm: AlarmType.NOSPACE,
+    memberId: etcd.id,
+  });
+  const full = await status(etcd, '--check');
+  assert.match(full.stdout, /CRITICAL store_full/);
+  assert.equal(full.exitCode, 2);
+});
