@@ -55,10 +55,16 @@ export const session = {
   },
 };
 
-async function send(method: string, request: object, signal?: AbortSignal): Promise<Response> {
+async function send(
+  method: string,
+  request: object,
+  signal?: AbortSignal,
+  needsLeader = false,
+): Promise<Response> {
   const { token } = session;
   const headers = {
     'Content-Type': 'application/json',
+    ...(needsLeader && { 'Grpc-Metadata-hasleader': 'true' }),
     ...(token === null ? {} : { Authorization: token }),
   };
   const body = JSON.stringify(request);
@@ -105,6 +111,29 @@ export async function call<Answer>(
   signal?: AbortSignal,
 ): Promise<Answer> {
   return (await (await send(method, request, signal)).json()) as Answer;
+}
+
+/** The questions, by their signals, for which {@link read} has done without a quorum. */
+export const unconfirmed = new WeakSet<AbortSignal>();
+
+/**
+ * Reads keys. If no quorum confirms that they are current, takes this member's copy.
+ * @throws GatewayError
+ */
+export async function read<Answer>(
+  method: string,
+  request: object,
+  signal: AbortSignal,
+): Promise<Answer> {
+  if (!unconfirmed.has(signal)) {
+    try {
+      return (await (await send(method, request, signal, true)).json()) as Answer;
+    } catch (error) {
+      if (!(error instanceof GatewayError && error.isAway)) throw error;
+      unconfirmed.add(signal);
+    }
+  }
+  return await call(method, { ...request, serializable: true }, signal);
 }
 
 /**

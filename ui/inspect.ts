@@ -1,5 +1,5 @@
 /** What the service `kvorumpb.Inspect` answers, as the gateway's JSON has it: zeros are left out, bytes are base64. */
-import { call } from './gateway.js';
+import { read } from './gateway.js';
 import type { Key } from './keys.js';
 
 export interface FolderUsage {
@@ -26,7 +26,7 @@ export interface KeySummary {
   readonly key: string;
   readonly mod_revision?: string;
   readonly version?: string;
-  readonly size_bytes?: string;
+  readonly value_bytes?: string;
 }
 
 export interface BrowseAnswer {
@@ -71,13 +71,13 @@ export const DELIMITER = '/';
 export type Order = 'BYTES' | 'WRITES' | 'KEYS' | 'OLD_VERSIONS';
 
 export const usage = (prefix: Key, order: Order, signal: AbortSignal): Promise<UsageAnswer> =>
-  call('kvorum/usage', { prefix: btoa(prefix), order, limit: 60, descend: true }, signal);
+  read('kvorum/usage', { prefix: btoa(prefix), order, limit: 60, descend: true }, signal);
 
 export const browse = (prefix: Key, from: string, signal: AbortSignal): Promise<BrowseAnswer> =>
-  call('kvorum/browse', { prefix: btoa(prefix), from, limit: 100, descend: prefix === '' }, signal);
+  read('kvorum/browse', { prefix: btoa(prefix), from, limit: 100, descend: prefix === '' }, signal);
 
 export const history = (key: Key, before: string, signal: AbortSignal): Promise<HistoryAnswer> =>
-  call('kvorum/history', { key: btoa(key), before_revision: before, limit: 50 }, signal);
+  read('kvorum/history', { key: btoa(key), before_revision: before, limit: 50 }, signal);
 
 /** Goes on until something is found: one answer covers some hundred thousand keys. */
 export async function search(
@@ -88,7 +88,7 @@ export async function search(
 ): Promise<SearchAnswer> {
   for (let next = from; ; ) {
     const request = { prefix: btoa(prefix), text: btoa(text), ignore_case: true, from: next };
-    const answer = await call<SearchAnswer>('kvorum/search', { ...request, limit: 100 }, signal);
+    const answer = await read<SearchAnswer>('kvorum/search', { ...request, limit: 100 }, signal);
     if ((answer.keys ?? []).length > 0 || answer.next === undefined) return answer;
     next = answer.next;
   }

@@ -2,6 +2,8 @@ import { render } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import 'uplot/dist/uPlot.min.css';
 import './page.css';
+import { usePolled } from './answers.js';
+import { askFindings, type Report, Verdict } from './findings.js';
 import { session } from './gateway.js';
 import { Login } from './login.js';
 import { linkTo, type Route, useRoute } from './route.js';
@@ -29,6 +31,7 @@ function Page() {
   const [needsLogin, setNeedsLogin] = useState(false);
   const [hasToken, setHasToken] = useState(session.token !== null);
   useEffect(() => session.whenRefused(() => setNeedsLogin(true)), []);
+  const findings = usePolled(`${hasToken} ${needsLogin}`, askFindings);
   const logOut = (): void => {
     session.close();
     setHasToken(false);
@@ -55,6 +58,7 @@ function Page() {
         )}
       </header>
       <main id="main" tabIndex={-1}>
+        <Verdict polled={findings} isOpen={isAt(route, 'health')} />
         {needsLogin ? (
           <Login
             done={() => {
@@ -63,7 +67,7 @@ function Page() {
             }}
           />
         ) : (
-          <View route={route} />
+          <View route={route} report={findings.answer} />
         )}
       </main>
     </>
@@ -76,7 +80,7 @@ function isAt({ view }: Route, place: string): boolean {
   return shown === place || (place === 'keys' && ['key', 'history', 'compare'].includes(shown));
 }
 
-function View({ route }: { readonly route: Route }) {
+function View({ route, report }: { readonly route: Route; readonly report: Report | undefined }) {
   switch (route.view) {
     case 'usage':
       return <UsageView route={route} />;
@@ -94,7 +98,7 @@ function View({ route }: { readonly route: Route }) {
     case 'users':
       return <UsersView />;
     default:
-      return <HealthView />;
+      return <HealthView report={report} />;
   }
 }
 

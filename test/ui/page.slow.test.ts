@@ -1,26 +1,20 @@
 /** The page to look inside, in a real browser, on a server that has an API server's recorded traffic. */
 import assert from 'node:assert/strict';
-import { mkdirSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
 import test from 'node:test';
 import { Permission_Type } from '../../src/proto/generated/authpb.js';
 import { Auth, KV, Lease } from '../../src/proto/generated/etcdserverpb.js';
 import { readTrace } from '../compat/apiserver-trace.js';
 import { readKnown } from '../kubernetes/known-objects.js';
-import { type Look, Tab } from '../support/browser.js';
+import { Tab } from '../support/browser.js';
 import { EtcdClient } from '../support/etcd-client.js';
 import { requireProgram } from '../support/programs.js';
 import { testDataPath } from '../support/repository.js';
+import { DESKTOP, PHONE, PICTURES, savePicture } from './pictures.js';
 import { startWithPage } from './served-page.js';
 
-/** A folder for pictures of the views, as README and guide have them; without it none are made. */
-const PICTURES = process.env.KVORUM_TEST_PICTURES;
 /** So many lines of the recording have objects of many kinds; all of them take some seconds. */
 const RECORDED_LINES = PICTURES === undefined ? 1300 : Number.POSITIVE_INFINITY;
 const WRITING = ['etcdserverpb.KV/Txn', 'etcdserverpb.Lease/LeaseGrant'];
-
-const DESKTOP: Look = { width: 1200, height: 720, scheme: 'light' };
-const PHONE: Look = { width: 390, height: 720, scheme: 'dark' };
 
 const POD = '/registry/pods/shop/web-0';
 const SECRET = '/registry/secrets/shop/database';
@@ -72,11 +66,7 @@ test('the page shows what a store holds', async (t) => {
   await Promise.all([fill(client), tab.look(DESKTOP)]);
 
   const show = (view: string): Promise<void> => tab.visit(`${page}/ui#/${view}`);
-  const takePicture = async (name: string): Promise<void> => {
-    if (PICTURES === undefined) return;
-    mkdirSync(PICTURES, { recursive: true });
-    writeFileSync(join(PICTURES, `${name}.webp`), await tab.picture());
-  };
+  const takePicture = (name: string): Promise<void> => savePicture(tab, name);
 
   await t.test('health: members, alarms, size, and plots', async () => {
     await show('');
@@ -113,6 +103,14 @@ test('the page shows what a store holds', async (t) => {
     await tab.shows('Old versions');
     await tab.click('registry/');
     await tab.shows('rbac.authorization.k8s.io/');
+    await tab.until("document.querySelector('.map div div a')");
+    await tab.until(`new Set([...document.querySelectorAll('.map > div')].map(
+      (part) => getComputedStyle(part).backgroundColor)).size > 5`);
+    await tab.until(`[...document.querySelectorAll('.map a')].every((label) => label.text === '' ||
+      (label.scrollWidth <= label.clientWidth && label.scrollHeight <= label.clientHeight))`);
+    await tab.until(
+      "document.querySelectorAll('tr')[5].getBoundingClientRect().bottom < innerHeight",
+    );
     await takePicture('usage');
   });
 
@@ -125,6 +123,8 @@ test('the page shows what a store holds', async (t) => {
     await tab.evaluate("document.querySelector('.list a').focus()");
     await tab.press('Enter', 13);
     await tab.shows('image: registry.example.com/shop/web:2.4.2');
+    const sizes = String(await tab.evaluate('document.body.innerText')).match(/\d+ bytes/g);
+    assert.deepEqual(sizes, ['559 bytes', '559 bytes']);
     await takePicture('pod');
   });
 
@@ -324,8 +324,9 @@ test('the page shows what a store holds', async (t) => {
     assert.deepEqual(await namesSeenBy('root'), ['reader', 'root', 'reader', 'root']);
   });
 
-  // Refused requests are what the last step is about, and lost ones the step with the restart.
-  const expected = /status of 40[013]|ERR_CONNECTION_REFUSED|ERR_INCOMPLETE_CHUNKED_ENCODING/;
+  // Refused requests are what the last step is about, and lost or early ones the step with the restart.
+  const expected =
+    /status of (?:40[013]|503)|ERR_CONNECTION_(?:REFUSED|RESET)|ERR_EMPTY_RESPONSE|ERR_INCOMPLETE_CHUNKED_ENCODING/;
   const complaints = tab.complaints.filter((text) => !expected.test(text));
   assert.deepEqual(complaints, []);
 });

@@ -1,7 +1,7 @@
 import { Answered, useAnswer } from '../answers.js';
 import { Crumbs } from '../crumbs.js';
 import { countText } from '../figures.js';
-import { call } from '../gateway.js';
+import { read } from '../gateway.js';
 import { type Key, keyText, prefixRange } from '../keys.js';
 import { linkTo, type Route } from '../route.js';
 
@@ -28,7 +28,7 @@ async function compare(
   signal: AbortSignal,
 ): Promise<readonly Difference[]> {
   const ask = (revision: number, options: object): Promise<Found> =>
-    call('kv/range', { ...prefixRange(prefix), revision, keys_only: true, ...options }, signal);
+    read('kv/range', { ...prefixRange(prefix), revision, keys_only: true, ...options }, signal);
   const countAt = async (revision: number): Promise<number> =>
     Number((await ask(revision, { count_only: true })).count ?? 0);
   const count = Math.max(...(await Promise.all([from, to].map(countAt))));
@@ -56,7 +56,7 @@ const USUAL_SPAN = 100;
 
 export function CompareView({ route: { key, choices } }: { readonly route: Route }) {
   const now = useAnswer('revision', async (signal) => {
-    const { header } = await call<Found>('kv/range', { key: btoa('\0'), count_only: true }, signal);
+    const { header } = await read<Found>('kv/range', { key: btoa('\0'), count_only: true }, signal);
     return Number(header.revision);
   });
   return (

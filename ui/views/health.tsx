@@ -1,17 +1,14 @@
 import type { ComponentChildren } from 'preact';
-import { useEffect, useState } from 'preact/hooks';
-import { Problem } from '../answers.js';
+import { useState } from 'preact/hooks';
+import type { FindingName } from '../../src/findings/catalog.js';
+import { Problem, usePolled } from '../answers.js';
 import { countText, secondsText, sizeText } from '../figures.js';
+import type { Report } from '../findings.js';
 import { call } from '../gateway.js';
 import { HealthLog, type Moment, type Spread } from '../health-log.js';
 import { nameText } from '../keys.js';
 import { Metrics, type Sample } from '../metrics.js';
 import { Plot } from '../plot.js';
-
-/** An answer has some hundred kilobytes, and takes the server some milliseconds. */
-const INTERVAL_MS = 5000;
-/** After the first answer: two are needed for a rate. */
-const FIRST_INTERVAL_MS = 1000;
 
 interface Status {
   readonly header: { readonly member_id: string; readonly revision?: string };
@@ -21,7 +18,6 @@ interface Status {
   readonly dbSize?: string;
   readonly dbSizeInUse?: string;
   readonly dbSizeQuota?: string;
-  readonly errors?: readonly string[];
 }
 
 interface Member {
@@ -31,14 +27,7 @@ interface Member {
   readonly isLearner?: boolean;
 }
 
-interface Witness {
-  readonly state: string;
-  readonly reason: string;
-}
-
 interface Health {
-  /** Undefined without `--witness-url`. */
-  readonly witness: Witness | undefined;
   readonly status: Status;
   readonly members: readonly Member[];
   readonly log: HealthLog;
@@ -52,51 +41,17 @@ async function ask(log: HealthLog, signal: AbortSignal): Promise<Health> {
     fetch('/metrics', { signal }).then((response) => response.text()),
   ]);
   log.add(new Metrics(metrics, Date.now()));
-  const hasWitness = log.latest?.samples('kvorum_witness_state').length !== 0;
-  return { status, members, log, witness: hasWitness ? await askWitness(signal) : undefined };
+  return { status, members, log };
 }
 
-async function askWitness(signal: AbortSignal): Promise<Witness> {
-  const text = await (await fetch('/readyz/witness?verbose', { signal })).text();
-  const [, state = 'unknown', reason = text] = /^\[\+\]witness \w+: (\w+): (.*)/.exec(text) ?? [];
-  return { state, reason };
+interface Shown {
+  readonly health: Health;
+  readonly report: Report | undefined;
 }
 
-/** Asks again and again while the view is open and its tab is seen. */
-function useHealth(): { readonly health: Health | undefined; readonly error: Error | undefined } {
-  const [state, setState] = useState<{ health: Health | undefined; error: Error | undefined }>({
-    health: undefined,
-    error: undefined,
-  });
-  useEffect(() => {
-    const controller = new AbortController();
-    const { signal } = controller;
-    const log = new HealthLog();
-    let timer: number | undefined;
-    const next = async (): Promise<void> => {
-      if (!document.hidden) await askOnce();
-      const isFirst = log.moments.length === 0;
-      if (!signal.aborted) timer = setTimeout(next, isFirst ? FIRST_INTERVAL_MS : INTERVAL_MS);
-    };
-    const askOnce = async (): Promise<void> => {
-      try {
-        const health = await ask(log, signal);
-        if (!signal.aborted) setState({ health, error: undefined });
-      } catch (error) {
-        if (!signal.aborted) setState((last) => ({ ...last, error: error as Error }));
-      }
-    };
-    void next();
-    return () => {
-      clearTimeout(timer);
-      controller.abort();
-    };
-  }, []);
-  return state;
-}
-
-export function HealthView() {
-  const { health, error } = useHealth();
+export function HealthView({ report }: Pick<Shown, 'report'>) {
+  const [log] = useState(() => new HealthLog());
+  const { answer: health, error } = usePolled('', (signal) => ask(log, signal));
   return (
     <>
       <h1>Health</h1>
@@ -105,9 +60,8 @@ export function HealthView() {
         error === undefined && <p class="soft">Asking the server…</p>
       ) : (
         <>
-          <Summary health={health} />
-          {health.witness !== undefined && <WitnessReason witness={health.witness} />}
-          <Members health={health} />
+          <Summary health={health} report={report} />
+          <Members health={health} report={report} />
           <Plots moments={health.log.moments} />
         </>
       )}
@@ -115,21 +69,33 @@ export function HealthView() {
   );
 }
 
-function Summary({ health: { status, members, witness } }: { readonly health: Health }) {
+function Summary({ health: { status, members, log }, report }: Shown) {
   const leader = members.find(({ ID }) => ID === status.leader);
   const size = Number(status.dbSize ?? 0);
   const quota = Number(status.dbSizeQuota ?? 0);
-  const alarms = status.errors ?? [];
+  const samples = (name: string) => log.latest?.samples(name) ?? [];
+  const figure = (name: string) => samples(name)[0]?.value;
+  const alarms = [
+    ...new Set(samples('etcd_debugging_server_alarms').map(({ labels }) => labels.alarm_type)),
+  ];
+  const witness = samples('kvorum_witness_state').find(({ value }) => value === 1)?.labels.state;
+  const behind = figure('kvorum_backup_behind_seconds');
+  const found = (report?.findings ?? []).map(({ name = '' }) => name);
+  const has = (...names: FindingName[]): boolean => names.some((name) => found.includes(name));
+  const troubleOf = (part: string) =>
+    found.find((name) => name.startsWith(part))?.slice(part.length);
+  const backup = troubleOf('backup_');
+  const scrubbed = Math.floor(100 * (figure('kvorum_scrub_progress_ratio') ?? 0));
   return (
     <dl class="tiles">
-      <Tile name="Leader" isBad={status.leader === undefined}>
+      <Tile name="Leader" isBad={has('no_quorum', 'no_leader')}>
         {leader === undefined ? 'none' : nameText(leader.name ?? leader.ID)}
         <small>term {status.raftTerm ?? 0}</small>
       </Tile>
-      <Tile name="Alarms" isBad={alarms.length > 0}>
+      <Tile name="Alarms" isBad={has('store_full', 'data_corrupt')}>
         {alarms.length === 0 ? 'none' : alarms.join(', ')}
       </Tile>
-      <Tile name="Store" isBad={quota > 0 && size > 0.8 * quota}>
+      <Tile name="Store" isBad={has('quota_low', 'memory_quota_low')}>
         {sizeText(size)}
         {quota > 0 && (
           <>
@@ -139,21 +105,26 @@ function Summary({ health: { status, members, witness } }: { readonly health: He
         )}
       </Tile>
       <Tile name="Revision">{countText(Number(status.header.revision ?? 0))}</Tile>
+      <Tile name="Backup" isBad={backup !== undefined}>
+        {backup ?? (behind === undefined ? 'none' : 'running')}
+        {behind !== undefined && <small>{countText(Math.round(behind))} s behind</small>}
+      </Tile>
+      <Tile name="Scrub" isBad={has('scrub_failing')}>
+        {scrubbed === 0 ? 'not yet' : `${scrubbed}% verified`}
+      </Tile>
+      <Tile name="Comparisons" isBad={has('comparison_failing')}>
+        {countText(figure('kvorum_state_checks_total') ?? 0)}
+        <small>agreed while this one led</small>
+      </Tile>
+      <Tile name="Repairs" isBad={has('store_repaired')}>
+        {figure('kvorum_store_repairs_total') || 'none'}
+      </Tile>
       {witness !== undefined && (
-        <Tile name="Witness" isBad={witness.state !== 'ready'}>
-          {witness.state}
+        <Tile name="Witness" isBad={troubleOf('witness_') !== undefined}>
+          {witness}
         </Tile>
       )}
     </dl>
-  );
-}
-
-function WitnessReason({ witness: { state, reason } }: { readonly witness: Witness }) {
-  if (state === 'ready') return null;
-  return (
-    <p class="problem" role="status">
-      Witness: {reason}
-    </p>
   );
 }
 
@@ -174,7 +145,10 @@ function Tile({
   );
 }
 
-function Members({ health: { status, members, log } }: { readonly health: Health }) {
+function Members({ health: { status, members, log }, report }: Shown) {
+  const seen = ({ ID }: Member) => report?.members?.find(({ id }) => id === ID);
+  const isLost = (member: Member): boolean =>
+    seen(member) !== undefined && seen(member)?.reached !== true;
   return (
     <section aria-labelledby="members">
       <h2 id="members">Members</h2>
@@ -185,19 +159,23 @@ function Members({ health: { status, members, log } }: { readonly health: Health
               <th>Name</th>
               <th>Role</th>
               <th>Lags by</th>
+              <th>Version</th>
               <th>Clients reach it at</th>
               <th>Id</th>
             </tr>
           </thead>
           <tbody>
             {members.map((member) => (
-              <tr key={member.ID}>
+              <tr key={member.ID} class={isLost(member) ? 'bad' : ''}>
                 <td>
                   {nameText(member.name ?? '') || 'not started'}
                   {member.ID === status.header.member_id && <small> this one</small>}
                 </td>
-                <td data-title="Role">{roleOf(member, status)}</td>
-                <td data-title="Lags by">{lagText(member, status, log.latest)}</td>
+                <td data-title="Role">{isLost(member) ? 'not reached' : roleOf(member, status)}</td>
+                <td data-title="Lags by">
+                  {isLost(member) ? '–' : lagText(member, status, log.latest)}
+                </td>
+                <td data-title="Version">{nameText(seen(member)?.release ?? '–')}</td>
                 <td data-title="Clients">{(member.clientURLs ?? []).join(' ')}</td>
                 <td data-title="Id">
                   <span class="code">{hexId(member)}</span>
@@ -213,20 +191,19 @@ function Members({ health: { status, members, log } }: { readonly health: Health
 
 function roleOf({ ID, isLearner }: Member, { leader }: Status): string {
   if (ID === leader) return 'leader';
-  return isLearner === true ? 'learner' : 'follower';
+  if (isLearner === true) return 'learner';
+  return leader === undefined ? 'without a leader' : 'follower';
 }
 
 const hexId = ({ ID }: Member): string => BigInt(ID).toString(16);
 
-/** What the leader knows of it, or what this member knows of itself. */
+/** Only a leader knows it. */
 function lagText(member: Member, status: Status, metrics: Metrics | undefined): string {
-  if (member.ID === status.leader) return '–';
+  if (status.leader === undefined || member.ID === status.leader) return '–';
   const id = hexId(member);
   const isOf = ({ labels }: Sample): boolean => labels.Remote === id;
-  const reached = metrics?.samples('etcd_network_active_peers').find(isOf);
-  if (reached?.value === 0) return 'not reached';
   const lag = metrics?.samples('kvorum_network_peer_lag_entries').find(isOf)?.value;
-  if (lag === undefined) return 'the leader knows';
+  if (lag === undefined) return "see the leader's page";
   return lag === 0 ? 'nothing' : `${countText(lag)} entries`;
 }
 

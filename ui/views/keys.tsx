@@ -1,7 +1,7 @@
 import { Answered, useAnswer } from '../answers.js';
 import { Crumbs } from '../crumbs.js';
 import { countText, keysText, sizeText } from '../figures.js';
-import { call } from '../gateway.js';
+import { read } from '../gateway.js';
 import { browse, type KeySummary, parentOf, search } from '../inspect.js';
 import { type Key, keyText, parseKey } from '../keys.js';
 import { linkTo, type Route } from '../route.js';
@@ -157,7 +157,7 @@ function KeyRow({ found, place, chosen }: ListProps & { readonly found: KeySumma
     <li>
       <a href={linkToKey(key, place)} aria-current={key === chosen ? 'true' : undefined}>
         <span class="code">{keyText(key.slice(place.folder.length))}</span>
-        <small>{sizeText(Number(found.size_bytes ?? 0))}</small>
+        <small>{sizeText(Number(found.value_bytes ?? 0))}</small>
       </a>
     </li>
   );
@@ -178,7 +178,7 @@ function NextPage({ place, next }: { readonly place: Place; readonly next: strin
 
 function ChosenKey({ name }: { readonly name: Key }) {
   const asked = useAnswer(name, async (signal) => {
-    const { kvs = [] } = await call<{ kvs?: Pair[] }>('kv/range', { key: btoa(name) }, signal);
+    const { kvs = [] } = await read<{ kvs?: Pair[] }>('kv/range', { key: btoa(name) }, signal);
     return kvs;
   });
   return (

@@ -1,16 +1,13 @@
 import { Answered, useAnswer } from '../answers.js';
 import { Crumbs } from '../crumbs.js';
 import { countText, keysText, sizeText } from '../figures.js';
+import { FolderMap, hueOf, type Part } from '../folder-map.js';
 import { type FolderUsage, type Order, type UsageAnswer, usage } from '../inspect.js';
 import { type Key, keyText } from '../keys.js';
 import { linkTo, type Route } from '../route.js';
-import { divide } from '../treemap.js';
 
-/** The map's width by its height; on a phone it is as high as wide. */
-const RATIO = 2;
-/** Smaller parts have no room for their name. */
-const MIN_NAMED_WIDTH = 0.05;
-const MIN_NAMED_HEIGHT = 0.06;
+/** The map shows what is inside so many of the largest folders. Each costs the server another count. */
+const MAX_OPENED = 6;
 
 const bytesOf = ({ live_bytes = '0', old_bytes = '0' }: FolderUsage): number =>
   Number(live_bytes) + Number(old_bytes);
@@ -74,24 +71,32 @@ function Folders({ answer, order }: Shown) {
             ? ` Writes of the last ${Math.max(1, Math.round(minutes))} minutes.`
             : ' Writes are not known yet.')}
       </p>
-      <FolderMap answer={answer} order={order} />
-      <div class="panel scrolls">
-        <table>
-          <thead>
-            <tr>
-              <th>Folder</th>
-              <th class="number">Size</th>
-              <th class="number">Keys</th>
-              <th class="number">Old versions</th>
-              <th class="number">Writes a minute</th>
-            </tr>
-          </thead>
-          <tbody>
-            {folders.map((folder) => (
-              <Row key={folder.name} folder={folder} prefix={prefixOf(answer)} minutes={minutes} />
-            ))}
-          </tbody>
-        </table>
+      <div class="usage">
+        <UsageMap answer={answer} order={order} />
+        <div class="panel scrolls">
+          <table>
+            <thead>
+              <tr>
+                <th>Folder</th>
+                <th class="number">Size</th>
+                <th class="number">Keys</th>
+                <th class="number">Old versions</th>
+                <th class="number">Writes a minute</th>
+              </tr>
+            </thead>
+            <tbody>
+              {folders.map((folder, at) => (
+                <Row
+                  at={at}
+                  key={folder.name}
+                  folder={folder}
+                  prefix={prefixOf(answer)}
+                  minutes={minutes}
+                />
+              ))}
+            </tbody>
+          </table>
+        </div>
       </div>
       {left !== '0' && <p class="soft">{countText(Number(left))} smaller ones are left out.</p>}
     </>
@@ -106,49 +111,53 @@ function linkInto({ name = '', is_key }: FolderUsage, order: Order): string {
   return linkTo('usage', atob(name), { by: order === 'BYTES' ? '' : order });
 }
 
-function FolderMap({ answer, order }: Shown) {
-  const { of, show } = MEASURES[order];
-  const folders = (answer.folders ?? []).filter((folder) => of(folder) > 0);
-  const rest = of(answer.rest ?? {});
-  const areas = divide([...folders.map(of), ...(rest > 0 ? [rest] : [])], RATIO);
-  const style = (at: number) => {
-    const { left = 0, top = 0, width = 0, height = 0 } = areas[at] ?? {};
-    const share = (part: number): string => `${part * 100}%`;
-    return { left: share(left), top: share(top), width: share(width), height: share(height) };
-  };
-  return (
-    <div class="map">
-      {folders.map((folder, at) => {
-        const name = keyText(atob(folder.name ?? '').slice(prefixOf(answer).length));
-        const { width = 0, height = 0 } = areas[at] ?? {};
-        const hasRoom = width > MIN_NAMED_WIDTH && height > MIN_NAMED_HEIGHT;
-        return (
-          <a
-            key={folder.name}
-            href={linkInto(folder, order)}
-            class={hasRoom ? 'named' : ''}
-            style={style(at)}
-            title={`${name}: ${show(of(folder))}`}
-            aria-label={`${name}: ${show(of(folder))}`}
-          >
-            {hasRoom && (
-              <>
-                <span class="code">{name}</span> <small>{show(of(folder))}</small>
-              </>
-            )}
-          </a>
-        );
-      })}
-      {rest > 0 && <span style={style(folders.length)} title={`others: ${show(rest)}`} />}
-    </div>
+function UsageMap({ answer, order }: Shown) {
+  const opened = (answer.folders ?? [])
+    .slice(0, MAX_OPENED)
+    .filter(({ is_key }) => is_key !== true)
+    .map(({ name = '' }) => name);
+  const inner = useAnswer(`${order} ${opened}`, async (signal) => {
+    const found = new Map<string, Part[]>();
+    for (const name of opened) {
+      found.set(
+        name,
+        partsOf({ answer: await usage(atob(name), order, signal), order }, atob(name)),
+      );
+    }
+    return found;
+  });
+  const parts = partsOf(
+    { answer, order },
+    prefixOf(answer),
+    inner.isWaiting ? undefined : inner.answer,
   );
+  return parts.length === 0 ? null : <FolderMap parts={parts} />;
+}
+
+function partsOf(
+  { answer, order }: Shown,
+  within: Key,
+  inner?: ReadonlyMap<string, Part[]>,
+): Part[] {
+  const { of, show } = MEASURES[order];
+  const measured = (folder: FolderUsage) => ({ weight: of(folder), amount: show(of(folder)) });
+  const folders = (answer.folders ?? []).map((folder) => ({
+    ...measured(folder),
+    name: keyText(atob(folder.name ?? '').slice(within.length)),
+    link: linkInto(folder, order),
+    parts: inner?.get(folder.name ?? ''),
+  }));
+  const rest = { ...measured(answer.rest ?? {}), name: 'others' };
+  return [...folders, rest].filter(({ weight }) => weight > 0);
 }
 
 function Row({
+  at,
   folder,
   prefix,
   minutes,
 }: {
+  readonly at: number;
   readonly folder: FolderUsage;
   readonly prefix: Key;
   readonly minutes: number;
@@ -156,7 +165,7 @@ function Row({
   const { name = '', keys = '0', old_versions: old = '0', writes = '0' } = folder;
   return (
     <tr>
-      <td>
+      <td class="swatch" style={hueOf(at)}>
         <a class="code" href={linkInto(folder, 'BYTES')}>
           {keyText(atob(name).slice(prefix.length))}
         </a>

@@ -1,0 +1,117 @@
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { type Area, divide } from './treemap.js';
+
+/** A folder or key on the map. */
+export interface Part {
+  readonly name: string;
+  readonly weight: number;
+  /** The weight for people. */
+  readonly amount: string;
+  /** Undefined for the sum of those that are left out. */
+  readonly link?: string;
+  readonly parts?: readonly Part[] | undefined;
+}
+
+type Size = Pick<Area, 'width' | 'height'>;
+
+/** As `.map a` in page.css has them. Its font is monospaced. */
+const CHARACTER_PX = 7.3;
+const LINE_PX = 15;
+const PADDING_PX = 10;
+/** A name in more lines is hard to read; the table has it, in the same colour. */
+const MAX_NAME_LINES = 3;
+
+/** The golden angle keeps the colours of neighbours apart. */
+export const hueOf = (at: number) => ({ '--hue': String(Math.round(175 + at * 137.5) % 360) });
+
+/** Two levels of folders, each with an area in proportion to its weight. */
+export function FolderMap({ parts }: { readonly parts: readonly Part[] }) {
+  const map = useRef<HTMLDivElement>(null);
+  const [size, setSize] = useState<Size>();
+  useLayoutEffect(() => {
+    const observer = new ResizeObserver(([entry]) => setSize(entry?.contentRect));
+    if (map.current !== null) observer.observe(map.current);
+    return () => observer.disconnect();
+  }, []);
+  return (
+    <div class="map" ref={map}>
+      {size !== undefined && <Parts parts={parts} size={size} fromTop={0} />}
+    </div>
+  );
+}
+
+function Parts({
+  parts,
+  size,
+  fromTop,
+}: {
+  readonly parts: readonly Part[];
+  readonly size: Size;
+  /** The room for the name of the folder around them; 0 if there is none. */
+  readonly fromTop: number;
+}) {
+  const { width } = size;
+  const height = size.height - fromTop;
+  const areas = divide(
+    parts.map(({ weight }) => weight),
+    width / height,
+  );
+  return (
+    <>
+      {parts.map((part, at) => {
+        const area = areas[at];
+        if (area === undefined) return null;
+        const own = { width: area.width * width, height: area.height * height };
+        const style = {
+          ...{ left: `${area.left * width}px`, top: `${fromTop + area.top * height}px` },
+          ...{ width: `${own.width}px`, height: `${own.height}px` },
+          ...(fromTop === 0 && hueOf(at)),
+        };
+        return (
+          <div key={part.link ?? ''} style={style} class={part.link === undefined ? 'rest' : ''}>
+            <Tile part={part} size={own} />
+          </div>
+        );
+      })}
+    </>
+  );
+}
+
+function Tile({ part, size }: { readonly part: Part; readonly size: Size }) {
+  const title = `${part.name}: ${part.amount}`;
+  const lines = labelOf(part, size);
+  const labelPx = lines.length * LINE_PX + PADDING_PX;
+  const hasRoom = lines.length > 0 && size.height >= 2 * labelPx;
+  return (
+    <>
+      {part.link === undefined ? (
+        <span title={title}>{lines.join('\n')}</span>
+      ) : (
+        <a href={part.link} title={title} aria-label={title}>
+          {lines.join('\n')}
+        </a>
+      )}
+      {hasRoom && part.parts !== undefined && (
+        <Parts parts={part.parts} size={size} fromTop={labelPx} />
+      )}
+    </>
+  );
+}
+
+/** The lines of a label; none unless the whole name fits. */
+function labelOf({ name, amount }: Part, { width, height }: Size): string[] {
+  const columns = Math.floor((width - PADDING_PX) / CHARACTER_PX);
+  const rows = Math.floor((height - PADDING_PX) / LINE_PX);
+  // Characters of East Asian scripts and emoji take two columns.
+  const fits = (line: string): boolean =>
+    line.replace(/[\u1100-\u{10ffff}]/gu, '..').length <= columns;
+  const lines = [''];
+  const words = name.split(/(?<=[./:_-])/).flatMap((word) => (fits(word) ? word : [...word]));
+  for (const word of words) {
+    const last = lines.pop() ?? '';
+    lines.push(...(fits(last + word) ? [last + word] : [last, word]));
+  }
+  if (lines.length > MAX_NAME_LINES) return [];
+  const choices = [[`${name} ${amount}`], [...lines, amount], lines];
+  return choices.find((choice) => choice.length <= rows && choice.every(fits)) ?? [];
+}
