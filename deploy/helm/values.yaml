@@ -109,6 +109,11 @@ serviceMonitor:
   interval: 30s
   labels: {}
 
+prometheusRule:
+  # Alerts for the members' findings. Needs serviceMonitor.
+  enabled: false
+  labels: {}
+
 # More flags of the server, like --quota-backend-bytes=4294967296.
 extraArgs: []
 extraEnv: []

@@ -313,3 +313,40 @@ tests:
               description: >-
                 two has --witness-url, but cannot go on if the other member is lost.
                 `/readyz?verbose` tells why.
+
+  - name: one of two members is a quorum if it runs alone, but not if it is behind
+    interval: 1m
+    input_series:
+      - {series: 'up{job="etcd-alone", instance="a"}', values: 1x10}
+      - {series: 'up{job="etcd-alone", instance="b"}', values: 0x10}
+      - {series: 'etcd_server_has_leader{job="etcd-alone", instance="a"}', values: 1x10}
+      - {series: 'up{job="etcd-behind", instance="a"}', values: 1x10}
+      - {series: 'up{job="etcd-behind", instance="b"}', values: 0x10}
+      - {series: 'etcd_server_has_leader{job="etcd-behind", instance="a"}', values: 0x10}
+    alert_rule_test:
+      - eval_time: 8m
+        alertname: etcdInsufficientMembers
+        exp_alerts:
+          - exp_labels: {job: etcd-behind, severity: critical}
+            exp_annotations:
+              summary: Too few members are up for a quorum.
+              description: 'Only 1 member(s) of etcd-behind are up: nothing can be written.'
+
+  - name: a finding fires while it holds, unless it has a rule of its own
+    interval: 1m
+    input_series:
+      - series: kvorum_finding{job="etcd", instance="a", name="certificate_expiring", severity="warning"}
+        values: 1x10 0x5
+      - series: kvorum_finding{job="etcd", instance="a", name="witness_alone", severity="critical"}
+        values: 1x15
+    alert_rule_test:
+      - eval_time: 6m
+        alertname: kvorumFinding
+        exp_alerts:
+          - exp_labels: {job: etcd, instance: a, name: certificate_expiring, severity: warning}
+            exp_annotations:
+              summary: A member has found something wrong.
+              description: a of etcd reports certificate_expiring. `kvorum status --cluster` tells what to do.
+      - eval_time: 12m
+        alertname: kvorumFinding
+        exp_alerts: []

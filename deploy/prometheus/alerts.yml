@@ -21,10 +21,12 @@ groups:
           summary: Members are down.
           description: '{{ $value }} member(s) of {{ $labels.job }} have been down for 20 minutes.'
 
+      # Counting is not enough: a witness can stand in, and learners have no vote. A leader proves a quorum.
       - alert: etcdInsufficientMembers
         expr: |
           sum without (instance, pod) (up{job=~".*etcd.*"} == bool 1)
             < (count without (instance, pod) (up{job=~".*etcd.*"}) + 1) / 2
+          unless sum without (instance, pod) (etcd_server_has_leader{job=~".*etcd.*"} == 1)
         for: 3m
         labels:
           severity: critical
@@ -351,3 +353,18 @@ groups:
           description: >-
             {{ $labels.instance }} has --witness-url, but cannot go on if the other member is lost.
             `/readyz?verbose` tells why.
+
+      # The findings that no rule above covers, also those of later versions. Each brings its severity.
+      - alert: kvorumFinding
+        expr: |
+          kvorum_finding{
+            name!~"no_leader|no_quorum|store_(full|damaged|repaired)|data_corrupt|disk_hangs",
+            name!~"memory_quota_low|backup_(behind|damaged)|witness_(alone|behind|unusable|unused)",
+            name!="members_down"
+          } == 1
+        for: 5m
+        annotations:
+          summary: A member has found something wrong.
+          description: >-
+            {{ $labels.instance }} of {{ $labels.job }} reports {{ $labels.name }}.
+            `kvorum status --cluster` tells what to do.

@@ -4,7 +4,9 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { parse, parseAllDocuments } from 'yaml';
 import { loadConfig } from '../../src/config/index.js';
+import { runCommand } from '../support/command.js';
 import { temporaryFolder } from '../support/folders.js';
+import { requireProgram } from '../support/programs.js';
 import { repositoryRoot } from '../support/repository.js';
 import { CHART, EVERYTHING, helm, IMAGE, render } from './chart.js';
 
@@ -237,3 +239,35 @@ for (const [values, error] of REFUSED) {
     assert.match(stderr, error);
   });
 }
+
+test("the chart's alerts fire for findings of its own job, and when no member answers", async (t) => {
+  const promtool = requireProgram(t, 'promtool');
+  if (promtool === undefined) return;
+  const { find } = await render(t, {
+    serviceMonitor: { enabled: true },
+    prometheusRule: { enabled: true },
+  });
+  const job = find('ServiceMonitor').spec.endpoints[0].relabelings[0].replacement;
+  const firing = (time: string, name: string) => ({
+    eval_time: time,
+    expr: 'count by (alertname) (ALERTS{alertstate="firing"})',
+    exp_samples: [{ labels: `{alertname="${name}"}`, value: 1 }],
+  });
+  const scenario = {
+    interval: '1m',
+    input_series: [
+      { series: `up{job="${job}"}`, values: '1x5 0x9' },
+      { series: `kvorum_finding{job="${job}",severity="critical"}`, values: '1x5 stale' },
+      { series: 'kvorum_finding{job="other",severity="critical"}', values: '1x15' },
+    ],
+    promql_expr_test: [firing('3m', 'kvorumFinding'), firing('12m', 'kvorumNoMemberAnswers')],
+  };
+  const folder = temporaryFolder(t);
+  writeFileSync(join(folder, 'rules.yml'), JSON.stringify(find('PrometheusRule').spec));
+  writeFileSync(
+    join(folder, 'test.yml'),
+    JSON.stringify({ rule_files: ['rules.yml'], tests: [scenario] }),
+  );
+  const result = await runCommand(promtool, ['test', 'rules', join(folder, 'test.yml')]);
+  assert.equal(result.exitCode, 0, result.stdout + result.stderr);
+});

@@ -13,6 +13,7 @@ autoCompaction: {mode: periodic}
 commonLabels: {}
 commonAnnotations: {}
 resizeJob: {}
+prometheusRule: {}
 global: {}
 `) .Values) -}}
 {{- end -}}
