@@ -1,4 +1,5 @@
 import { FlagValueError, goQuote } from '../base/go/text.js';
+import { type MemberLists, movedLists } from '../base/new-addresses.js';
 import { MAX_CLUSTER_SIZE, type NamedMember, numberedMembers } from '../base/numbered-members.js';
 import type { Config } from './config.js';
 import { startFailed } from './errors.js';
@@ -11,7 +12,7 @@ export type InitialCluster = ReadonlyMap<string, readonly string[]>;
  * Parses `name=url,name=url,…`. A name that occurs several times has several URLs.
  * @throws StartError for an invalid URL
  */
-export function parseInitialCluster(text: string): InitialCluster {
+export function parseInitialCluster(text: string, what = 'initial cluster'): InitialCluster {
   const members = new Map<string, string[]>();
   for (const item of text.split(',')) {
     if (item === '') continue;
@@ -27,27 +28,61 @@ export function parseInitialCluster(text: string): InitialCluster {
     }
   } catch (error) {
     if (!(error instanceof FlagValueError)) throw error;
-    throw startFailed(`error setting up initial cluster: ${error.message}`);
+    throw startFailed(`error setting up ${what}: ${error.message}`);
   }
   return members;
 }
+
+type ListConfig = Pick<Config, 'initialCluster' | 'clusterSize'>;
 
 /**
  * The members that a start counts on. With `--cluster-size`, `firstMembers` are those of
  * `--initial-cluster`.
  * @throws StartError
  */
-export function memberLists({
-  initialCluster,
-  clusterSize = 0,
-}: Pick<Config, 'initialCluster' | 'clusterSize'>): {
-  initialMembers: NamedMember[];
-  firstMembers?: NamedMember[];
-} {
-  const listed = [...parseInitialCluster(initialCluster)].map(([name, peerUrls]) => ({
-    name,
-    peerUrls,
-  }));
+export function memberLists(
+  config: ListConfig & Partial<Config>,
+): MemberLists & { readonly newAddresses?: readonly NamedMember[] } {
+  const lists = initialLists(config);
+  if (!config.newAddresses) return lists;
+  const newAddresses = parseNewAddresses(config.newAddresses);
+  if (lists.firstMembers && numberedMembers(newAddresses, 1).length === 0) {
+    throw startFailed(
+      'with --cluster-size, the members in --new-addresses must be numbered like those in --initial-cluster',
+    );
+  }
+  const {
+    name = '',
+    initialClusterState = 'new',
+    initialAdvertisePeerUrls: advertisePeerUrls = [],
+  } = config;
+  return {
+    ...lists,
+    ...movedLists({ ...lists, name, initialClusterState, advertisePeerUrls, newAddresses }),
+    newAddresses,
+  };
+}
+
+const asList = (members: InitialCluster): NamedMember[] =>
+  [...members].map(([name, peerUrls]) => ({ name, peerUrls }));
+
+function parseNewAddresses(text: string): NamedMember[] {
+  const items = text.split(/[\s,]+/).filter((item) => item !== '');
+  const odd = items.length === 0 ? text : items.find((item) => !/^[^=]+=./.test(item));
+  if (odd !== undefined) {
+    throw startFailed(
+      `--new-addresses lists members like m1=http://10.0.0.1:2380, not ${goQuote(odd)}`,
+    );
+  }
+  const members = asList(parseInitialCluster(items.join(), '--new-addresses'));
+  const urls = members.flatMap(({ peerUrls }) => peerUrls);
+  const repeated = urls.find((url, index) => urls.indexOf(url) < index);
+  if (repeated !== undefined) throw startFailed(`--new-addresses has ${repeated} twice`);
+  return members;
+}
+
+function initialLists({ initialCluster, clusterSize = 0 }: ListConfig): MemberLists {
+  const listed = asList(parseInitialCluster(initialCluster));
   if (clusterSize === 0) return { initialMembers: listed };
   if (clusterSize < 1 || clusterSize > MAX_CLUSTER_SIZE)
     throw startFailed(`--cluster-size must be from 1 to ${MAX_CLUSTER_SIZE}`);

@@ -161,6 +161,8 @@ export function buildConfig(values: FlagValues): Config {
     unsafeNoFsync: values['unsafe-no-fsync'],
     forceNewCluster: values['force-new-cluster'],
     forceNewClusterOnce: occasion(values['force-new-cluster-once']),
+    newAddresses: values['new-addresses'],
+    newAddressesBackup: values['new-addresses-backup'],
     memoryMlock: values['memory-mlock'],
     listenClientUrls: values['listen-client-urls'].urls.map(toListenUrl),
     listenClientHttpUrls: values['listen-client-http-urls'].urls.map(toListenUrl),

@@ -99,6 +99,8 @@ export interface Config {
   readonly unsafeNoFsync: boolean;
   readonly forceNewCluster: boolean;
   readonly forceNewClusterOnce?: string;
+  readonly newAddresses?: string;
+  readonly newAddressesBackup?: string;
   readonly memoryMlock: boolean;
 
   readonly listenClientUrls: readonly ListenUrl[];

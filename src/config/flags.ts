@@ -171,6 +171,14 @@ const CLUSTERING = {
   'discovery-srv-name': text('', 'suffix of the SRV service name'),
   'strict-reconfig-check': toggle(true, 'refuse member changes that would lose the quorum'),
   'pre-vote': toggle(true, 'check whether an election could be won before starting it'),
+  'new-addresses': text(
+    '',
+    'name=peer URL of all members, after their addresses have changed; may stay set (not in etcd)',
+  ),
+  'new-addresses-backup': text(
+    '',
+    'confirms that no other cluster writes to --backup-url after that change; the start names the value (not in etcd)',
+  ),
   'auto-replace': toggle(false, 'replace members that have lost their data (not in etcd)'),
   'cluster-size': unsigned(
     0,

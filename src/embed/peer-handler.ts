@@ -41,6 +41,7 @@ function factsOf(server: KvorumServer): MemberFacts {
   const { isReadable, revision, compactedRevision } = server.store;
   return {
     version: KVORUM_VERSION,
+    id: server.memberId,
     standing: server.standing,
     hasHadLeader: server.hasHadLeader,
     leader: server.leaderId,

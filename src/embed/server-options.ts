@@ -27,6 +27,7 @@ export function serverOptions(config: Config, logger: Logger): ServerOptions {
     autoReplace: config.autoReplace === true || Boolean(config.clusterSize),
     forceNewCluster: config.forceNewCluster,
     forceNewClusterOnce: config.forceNewClusterOnce,
+    newAddressesBackup: config.newAddressesBackup,
     advertiseClientUrls: config.advertiseClientUrls,
     tickMs: config.heartbeatIntervalMs,
     electionTicks: Math.floor(config.electionTimeoutMs / config.heartbeatIntervalMs),

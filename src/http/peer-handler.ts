@@ -123,7 +123,7 @@ export class BlankPeerHandler {
   readonly #serve: (handler: RequestListener) => void;
   #standing: Standing | undefined;
 
-  /** `serve` is called at the first announcement. A member that has data makes none. */
+  /** `serve` is called at the first announcement. A member with data makes one only at a new address. */
   constructor(serve: (handler: RequestListener) => void) {
     this.#serve = serve;
   }

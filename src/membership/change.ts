@@ -1,4 +1,4 @@
-import type { Member, WitnessUse } from './member.js';
+import type { Addresses, Member, WitnessUse } from './member.js';
 
 /** One change of the membership, from an applied configuration change. */
 export type MembershipChange =
@@ -15,6 +15,16 @@ export type MembershipChange =
       readonly peerUrls: readonly string[];
       /** Unchanged. Some releases of etcd take the member for a voter if this is missing. */
       readonly isLearner?: boolean;
+    }
+  | {
+      /** To an etcd or an older kvorum it is an update of the member that has proposed it. */
+      readonly kind: 'move';
+      readonly id: bigint;
+      readonly peerUrls: readonly string[];
+      readonly isLearner: boolean;
+      readonly addresses: Addresses;
+      /** The new one, if the cluster has used a witness. */
+      readonly lineage: string | undefined;
     }
   | { readonly kind: 'remove'; readonly id: bigint }
   | {

@@ -1,9 +1,10 @@
 import { EtcdError } from '../base/errors.js';
 import { type Logger, silentLogger } from '../base/logger.js';
+import { areSameUrls } from '../base/new-addresses.js';
 import { changedId, type MembershipChange } from './change.js';
 import { formatId } from './ids.js';
 import { decodeMember, encodeMember } from './json.js';
-import type { Member, WitnessUse } from './member.js';
+import type { Addresses, Destination, Member, WitnessUse } from './member.js';
 
 /** Where the membership is persisted: the backend's buckets. */
 export interface MembershipRecords {
@@ -35,6 +36,8 @@ export class Cluster {
   readonly #records: MembershipRecords;
   /** The limit for changes that this member proposes. */
   readonly maxLearners: number;
+  /** Set during a move. Members are shown at these addresses; what is stored or decided ignores it. */
+  destination: Destination | undefined;
   readonly #logger: Logger;
   readonly #members = new Map<bigint, Member>();
   readonly #removed = new Set<bigint>();
@@ -74,6 +77,15 @@ export class Cluster {
 
   /** All members, ordered by id like in etcd. */
   members(): Member[] {
+    return this.storedMembers().map((member) => this.#located(member));
+  }
+
+  #located(member: Member): Member {
+    return this.destination ? { ...member, peerUrls: this.destination.urlsOf(member) } : member;
+  }
+
+  /** Like {@link members}, whatever the {@link destination}. */
+  storedMembers(): Member[] {
     return [...this.#members.values()].sort((a, b) => (a.id < b.id ? -1 : a.id > b.id ? 1 : 0));
   }
 
@@ -82,7 +94,8 @@ export class Cluster {
   }
 
   member(id: bigint): Member | undefined {
-    return this.#members.get(id);
+    const member = this.#members.get(id);
+    return member && this.#located(member);
   }
 
   /** All members except this one, ordered by id. */
@@ -163,6 +176,16 @@ export class Cluster {
     if (known === undefined) throw new EtcdError('MemberNotFound');
     if (change.kind === 'promote' && !known.isLearner) throw new EtcdError('MemberNotLearner');
     if (change.kind === 'update') this.#validateUrls(id, change.peerUrls);
+    if (change.kind === 'move') this.#validateMove(known, change.addresses);
+  }
+
+  #validateMove(proposer: Member, addresses: Addresses): void {
+    const after = ({ id, peerUrls }: Member): readonly string[] =>
+      addresses[formatId(id)] ?? peerUrls;
+    const urls = this.storedMembers().flatMap(after);
+    // Several members may propose the same move, and a late one must not undo what came since.
+    const isRepeated = areSameUrls(proposer.peerUrls, after(proposer));
+    if (isRepeated || new Set(urls).size < urls.length) throw new EtcdError('PeerURLExist');
   }
 
   #validateUrls(id: bigint, urls: readonly string[]): void {
@@ -192,6 +215,9 @@ export class Cluster {
       case 'update':
         this.updateMember(change.id, change.peerUrls);
         break;
+      case 'move':
+        this.#move(change.addresses, change.lineage);
+        break;
       case 'remove':
         this.removeMember(change.id);
         break;
@@ -207,7 +233,16 @@ export class Cluster {
   }
 
   #setWitness(witness: WitnessUse): void {
-    for (const member of this.votingMembers()) this.#save({ ...member, witness });
+    for (const member of this.storedMembers()) {
+      if (!member.isLearner) this.#save({ ...member, witness });
+    }
+  }
+
+  #move(addresses: Addresses, lineage: string | undefined): void {
+    for (const { id, peerUrls } of this.storedMembers()) {
+      this.updateMember(id, addresses[formatId(id)] ?? peerUrls);
+    }
+    if (lineage !== undefined) this.#setWitness({ lineage, epoch: 0 });
   }
 
   addMember(member: Member): void {

@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import type { Random } from '../base/random.js';
 
 /** The first eight bytes of a SHA-1. etcd creates the ids of members and clusters like this. */
 function sha1Id(bytes: Buffer): bigint {
@@ -28,3 +29,6 @@ export function clusterId(memberIds: readonly bigint[]): bigint {
 export function formatId(id: bigint): string {
   return id.toString(16);
 }
+
+/** See `WitnessUse`. */
+export const newLineage = (random: Random): string => random.bytes(16).toString('hex');

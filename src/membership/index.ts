@@ -6,13 +6,14 @@ export {
   type MembershipRecords,
   quorumOf,
 } from './cluster.js';
-export { clusterId, formatId, memberId } from './ids.js';
+export { clusterId, formatId, memberId, newLineage } from './ids.js';
 export {
   type DecodedMember,
   decodeMember,
   encodeAddition,
   encodeMember,
+  encodeMove,
   encodePromotion,
 } from './json.js';
-export type { Member, WitnessUse } from './member.js';
+export type { Destination, Member, WitnessUse } from './member.js';
 export { parseMemberUrls } from './member-urls.js';

@@ -2,7 +2,7 @@
  * Reads and writes JSON like Go's encoding/json, for data that etcd stores as JSON. Ids are plain numbers
  * beyond 2^53, which JSON.parse and JSON.stringify would round.
  */
-import type { Member } from './member.js';
+import type { Addresses, Member } from './member.js';
 
 /** Go escapes these characters in strings, so that the JSON can be embedded in HTML and JavaScript. */
 const GO_ESCAPES = /[<>&\u2028\u2029]/g;
@@ -37,6 +37,16 @@ export function encodeAddition(member: Member, maxLearners: number | undefined):
   return `${text.slice(0, -1)},"maxLearners":${maxLearners}}`;
 }
 
+interface Move {
+  readonly addresses: Addresses;
+  readonly lineage: string | undefined;
+}
+
+/** The context of a move: the member that proposes it, with a field that etcd ignores. */
+export function encodeMove(member: Member, { addresses, lineage }: Move): string {
+  return `${encodeMember(member).slice(0, -1)},"move":${JSON.stringify({ addresses, lineage })}}`;
+}
+
 /** The context of a promotion: a member of which only the id is set. */
 export function encodePromotion(id: bigint): string {
   return `{"id":${id},"peerURLs":null,"isPromote":true}`;
@@ -47,6 +57,7 @@ export interface DecodedMember extends Member {
   readonly isPromote: boolean;
   /** See {@link encodeAddition}. */
   readonly maxLearners?: number;
+  readonly move?: Move;
 }
 
 /** Decodes a member written by {@link encodeMember} or by etcd. Throws SyntaxError. */
@@ -68,6 +79,7 @@ export function decodeMember(text: string): DecodedMember {
     isPromote: fields.get('isPromote') === true,
     ...(typeof limit === 'number' && Number.isSafeInteger(limit) && { maxLearners: limit }),
     ...witnessField(fields.get('witness')),
+    ...moveField(fields.get('move')),
   };
 }
 
@@ -75,6 +87,20 @@ function witnessField(value: unknown): Pick<Member, 'witness'> {
   const { lineage, epoch } = Object(value) as Record<string, unknown>;
   if (typeof lineage !== 'string' || typeof epoch !== 'number') return {};
   return { witness: { lineage, epoch } };
+}
+
+function moveField(value: unknown): Pick<DecodedMember, 'move'> {
+  if (value === undefined) return {};
+  const { addresses, lineage } = Object(value) as Record<string, unknown>;
+  const pairs = Object.entries(Object(addresses)).map(
+    ([id, urls]) => [id, stringList(urls)] as const,
+  );
+  return {
+    move: {
+      addresses: Object.fromEntries(pairs),
+      lineage: typeof lineage === 'string' ? lineage : undefined,
+    },
+  };
 }
 
 function stringList(value: unknown): string[] {

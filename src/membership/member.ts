@@ -17,3 +17,15 @@ export interface WitnessUse {
   /** The index of the entry that has switched the witness on; 0 if it is off. */
   readonly epoch: number;
 }
+
+/** The new peer URLs of all members, by their ids in hexadecimal. */
+export type Addresses = Readonly<Record<string, readonly string[]>>;
+
+/** Where the members are, while the store still has their old addresses. */
+export interface Destination {
+  /** Before it has this entry, the store cannot show that the move is over. */
+  readonly index: number;
+  /** That entry is the move, and is committed. */
+  readonly isDecided: boolean;
+  urlsOf(member: Member): readonly string[];
+}

@@ -7,6 +7,7 @@ import { decodeStanding, encodeStanding, type Standing } from './standing.js';
 export interface MemberFacts {
   /** Of kvorum; `/version` tells that of etcd. */
   readonly version: string;
+  readonly id: bigint;
   readonly standing: Standing;
   /** Whether the cluster has ever had a leader, as far as the member knows. */
   readonly hasHadLeader: boolean;
@@ -53,6 +54,7 @@ export function encodeFacts(facts: MemberFacts): string {
 /** Each throws PeerRequestError if the value is not of its kind. */
 export const FACT_DECODERS: { [Name in FactName]: (json: unknown) => MemberFacts[Name] } = {
   version: (json) => stringList([json])[0] ?? '',
+  id: (json) => idList([json])[0] ?? 0n,
   standing: (json) => decodeStanding(objectFields(json)),
   hasHadLeader: (json) => like(false, json),
   leader: (json) => idList([json])[0] ?? 0n,

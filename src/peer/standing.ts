@@ -1,9 +1,10 @@
 import { PeerRequestError } from './errors.js';
 import { parseId } from './headers.js';
+import { objectFields } from './json.js';
 
 const STAGES = ['blank', 'prepared', 'founded', 'running'] as const;
 
-/** What a member tells those that start without data (`/kvorum/standing`). */
+/** What a member tells those that start without data, or at new addresses (`/kvorum/standing`). */
 export interface Standing {
   readonly clusterId: bigint;
   /**
@@ -17,10 +18,17 @@ export interface Standing {
   readonly origin: string;
   /** Its `--cluster-size`, if that differs from its `--initial-cluster`. */
   readonly size?: number | undefined;
+  /** Its `--new-addresses`. No move is under way for a member whose data has its address. */
+  readonly move?: {
+    readonly list: string;
+    readonly memberId: bigint;
+    readonly isUnderWay: boolean;
+  };
 }
 
-export function encodeStanding({ clusterId, stage, origin, size }: Standing): string {
-  return JSON.stringify({ cluster: clusterId.toString(16), stage, origin, size });
+export function encodeStanding({ clusterId, stage, origin, size, move }: Standing): string {
+  const told = move && { ...move, memberId: move.memberId.toString(16) };
+  return JSON.stringify({ cluster: clusterId.toString(16), stage, origin, size, move: told });
 }
 
 /** @throws PeerRequestError */
@@ -32,5 +40,18 @@ export function decodeStanding(fields: ReadonlyMap<string, unknown>): Standing {
     throw new PeerRequestError('the response is not the standing of a member');
   }
   const size = fields.get('size');
-  return { clusterId, stage, origin, ...(typeof size === 'number' && { size }) };
+  return {
+    clusterId,
+    stage,
+    origin,
+    ...(typeof size === 'number' && { size }),
+    ...decodeMove(objectFields(fields.get('move') ?? {})),
+  };
+}
+
+function decodeMove(fields: ReadonlyMap<string, unknown>): Pick<Standing, 'move'> {
+  const list = fields.get('list');
+  const memberId = parseId(String(fields.get('memberId')));
+  if (typeof list !== 'string' || memberId === undefined) return {};
+  return { move: { list, memberId, isUnderWay: fields.get('isUnderWay') === true } };
 }

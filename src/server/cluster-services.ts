@@ -11,6 +11,7 @@ import {
   ClusterSize,
   Leadership,
   MembershipChanges,
+  Mover,
   PreferredLeader,
   PromotionForwarder,
   Replacements,
@@ -34,6 +35,11 @@ export class ClusterServices {
   readonly stateCheck: StateCheck;
   readonly donor: StateDonor;
   readonly witness: Witness | undefined;
+  /** Resolves when no move to new addresses is under way. */
+  readonly arrived: Promise<void>;
+  readonly #mover: Mover;
+  #tellArrival: () => void = () => {};
+  #hasArrived = false;
   readonly #witnessSwitch: WitnessSwitch;
   readonly #corruptionMonitor: CorruptionMonitor;
   readonly forwarder: PromotionForwarder;
@@ -54,6 +60,10 @@ export class ClusterServices {
       { localId, strictReconfigCheck, timeoutMs },
       { ...core, forwarder: this.forwarder, leadership: this.leadership },
     );
+    this.#mover = new Mover(localId, { ...core, membership: this.membership });
+    this.arrived = new Promise((resolve) => {
+      this.#tellArrival = resolve;
+    });
     const { autoReplace: isEnabled = false, initialMembers, firstMembers } = options;
     const { sizeFile } = layoutOf(options.dataDir);
     const size =
@@ -88,8 +98,12 @@ export class ClusterServices {
   start(): void {
     this.#preferredLeader.start();
     this.replacements.start();
-    this.witness?.start();
-    this.#witnessSwitch.start();
+    this.#mover.run(() => {
+      this.#hasArrived = true;
+      this.witness?.start();
+      this.#witnessSwitch.start();
+      this.#tellArrival();
+    });
     this.versions.start();
     this.#autoCompactor?.start();
     this.#corruptionMonitor.start();
@@ -99,6 +113,6 @@ export class ClusterServices {
   /** This member has applied the first entry of its own term. */
   becameLeader(): void {
     this.versions.check();
-    this.#witnessSwitch.start();
+    if (this.#hasArrived) this.#witnessSwitch.start();
   }
 }

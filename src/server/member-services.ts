@@ -73,6 +73,7 @@ export class MemberServices {
   }
 
   async #tellWhenReady(tell: () => void): Promise<void> {
+    await this.cluster.arrived;
     await this.publisher.published;
     await this.cluster.versions.decidedIfAlone();
     await settleRootPassword(this.#options, this.#core);

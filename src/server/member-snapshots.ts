@@ -72,7 +72,7 @@ export class MemberSnapshots {
         syncBackend: () => backend.sync(),
         snapshotter,
         membership: () => ({
-          members: cluster.members(),
+          members: cluster.storedMembers(),
           removedIds: cluster.removedIds(),
           clusterVersion: cluster.version,
         }),

@@ -35,6 +35,11 @@ export interface ServerOptions {
   readonly initialMembers: readonly InitialMember[];
   /** Only with `--cluster-size`; see `FoundingOptions`. */
   readonly firstMembers?: readonly InitialMember[] | undefined;
+  /** Only with `--new-addresses`; see `FoundingOptions`. */
+  readonly foundedAs?: readonly InitialMember[] | undefined;
+  /** Where the members are now (`start/new-addresses.ts`). */
+  readonly newAddresses?: readonly InitialMember[] | undefined;
+  readonly newAddressesBackup?: string | undefined;
   /** Whether a member without data founds a new cluster with the others or joins a running one. */
   readonly initialClusterState: 'new' | 'existing';
   readonly initialClusterToken: string;

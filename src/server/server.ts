@@ -46,10 +46,11 @@ import type { SnapshotTraffic } from './snapshots/index.js';
 import type { StateDonor } from './snapshots/state-donor.js';
 import { returnAdvice } from './start/advice.js';
 import { BootstrapError } from './start/directory/errors.js';
-import { changedSizeOf } from './start/directory/founding.js';
 import { findClusterWithout } from './start/former-member.js';
 import { FounderGate } from './start/founders.js';
 import { openMemberData } from './start/index.js';
+import { withMove } from './start/new-addresses.js';
+import { hasHadLeader, standingOf } from './start/raft-log.js';
 import type { Alarms } from './state/alarms.js';
 import type { DowngradeInfo } from './state/downgrade-state.js';
 import type { Quota } from './state/quota.js';
@@ -293,18 +294,20 @@ export class KvorumServer {
     return this.#replica.driver.leader;
   }
 
-  /** Whether the cluster has ever had a leader, as far as this member knows. The founding entries have the first term. */
+  /** Whether the cluster has ever had a leader, as far as this member knows. */
   get hasHadLeader(): boolean {
-    const { storage } = this.#data.log;
-    return (storage.term(storage.lastIndex()) ?? 0) > 1;
+    return hasHadLeader(this.#data.log);
   }
 
   /** What this member tells those that start without data. */
   get standing(): Standing {
-    const { clusterId, origin } = this.#data.log;
-    const isRunning = this.hasHadLeader || origin === '';
-    if (isRunning) return { clusterId, stage: 'running', origin: '' };
-    return { clusterId, stage: 'founded', origin, size: changedSizeOf(this.options) };
+    const isMoving = this.cluster.destination !== undefined;
+    return withMove(
+      standingOf(this.#data.log, this.options),
+      this.options,
+      this.memberId,
+      isMoving,
+    );
   }
 
   /** Why `--force-new-cluster` must not stay set; undefined if it is not, or can do no harm. */

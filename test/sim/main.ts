@@ -32,6 +32,7 @@ const { values } = parseArgs({
     disasters: { type: 'boolean', default: false },
     features: { type: 'boolean', default: false },
     numbered: { type: 'boolean', default: false },
+    moves: { type: 'boolean', default: false },
     verbose: { type: 'boolean', default: false },
   },
 });
@@ -75,7 +76,8 @@ const loggerOf = values.verbose ? printer : () => silentLogger;
 const bias = {
   ...(values.witness && { members: 2 }),
   ...(values.numbered && { firstMembers: 3 }),
-  ...((values.disasters || values.features || values.numbered) && {
+  ...(values.moves && { moves: true }),
+  ...((values.disasters || values.moves || values.features || values.numbered) && {
     hasDisasters: values.disasters,
   }),
 };

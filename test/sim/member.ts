@@ -4,6 +4,7 @@ import { Backup } from '../../src/backup/index.js';
 import { backendFolder } from '../../src/base/layout.js';
 import type { Logger } from '../../src/base/logger.js';
 import { silentLogger } from '../../src/base/logger.js';
+import { movedLists } from '../../src/base/new-addresses.js';
 import { seededRandom } from '../../src/base/random.js';
 import { peerHandlerOf } from '../../src/embed/peer-handler.js';
 import { HealthChecks, readinessChecks } from '../../src/http/health-checks.js';
@@ -91,8 +92,12 @@ export class SimMachine {
   hasWitness = true;
   /** Whether its next start has a quota of memory that is used up. */
   isShortOfMemory = false;
+  /** The flags of a machine that has moved. They outlast its disk. */
+  address: Partial<ServerOptions> = {};
   /** What its last start has logged. */
   logEnd: LogEnd | undefined;
+  /** A start has logged that while it waited for others at their new addresses. */
+  waitsToMove = false;
   /** The plan of the start, or the command, that is under way. */
   plan: string | undefined;
   /** A start has logged that it waits or refuses, and none has opened the data since. */
@@ -132,6 +137,10 @@ export class SimMachine {
   }
 
   get peerUrl(): string {
+    return this.address.advertisePeerUrls?.[0] ?? this.firstPeerUrl;
+  }
+
+  get firstPeerUrl(): string {
     return `http://${this.name}:2380`;
   }
 
@@ -142,12 +151,14 @@ export class SimMachine {
 
   /** The flags of its next process. */
   get options(): ServerOptions {
-    return {
+    const given = {
       ...{ ...this.#options.server, name: this.name, dataDir: DATA_DIR },
       ...(this.#world.bucket && { backupUrl: BUCKET_URL }),
       ...(this.isShortOfMemory && { quotaMemoryBytes: 1 }),
       ...this.#changes,
+      ...this.address,
     };
+    return { ...given, ...movedLists(given) };
   }
 
   get isRepairing(): boolean {
@@ -235,7 +246,7 @@ export class SimMachine {
     this.#server = undefined;
     this.#service = undefined;
     this.#readiness = undefined;
-    const network = new ProcessNetwork(this.name, this.#world.network, life);
+    const network = new ProcessNetwork(new URL(this.peerUrl).hostname, this.#world.network, life);
     const dependencies = { ...this.#dependencies(options, life, network), repairs };
     try {
       const server = await KvorumServer.open(options, dependencies);

@@ -41,7 +41,7 @@ interface Listening {
   readonly waiting: (() => void)[];
 }
 
-/** The ways between machines: slow, lossy, or cut in one direction. Machines are named by their host. */
+/** The ways between machines: slow, lossy, or cut in one direction. Machines are named by the first label of their host. */
 export class SimNetwork {
   readonly #dice: Dice;
   readonly #scheduler: Scheduler;
@@ -77,7 +77,7 @@ export class SimNetwork {
   }
 
   isCut(from: string, to: string): boolean {
-    return this.#cut.has(`${from}>${to}`);
+    return this.#cut.size > 0 && this.#cut.has(`${machineAt(from)}>${machineAt(to)}`);
   }
 
   listen(host: string, life: Life): Listening {
@@ -219,6 +219,8 @@ class SimTransport implements RaftTransport {
   readonly #network: SimNetwork;
   readonly #life: Life;
   readonly #peers = new Map<NodeId, KnownPeer>();
+  /** The hosts of members that have opened their streams here, and so are reached at any address. */
+  readonly #callers = new Map<NodeId, string>();
   readonly #cancelLooks: () => void;
   #isStopped = false;
 
@@ -255,7 +257,8 @@ class SimTransport implements RaftTransport {
     const delayMs = this.#network.delayMs(`${this.#host}>${peer.host} ${channel}`);
     const isLost = this.#network.isLost(message);
     this.#network.after(delayMs, () => {
-      const target = this.#network.reach(this.#host, peer.host);
+      const caller = this.#network.reach(this.#host, this.#callers.get(message.to) ?? peer.host);
+      const target = caller ?? this.#network.reach(this.#host, peer.host);
       if (target === undefined || isLost) this.#lost(message.to);
       else if (target.transport !== undefined) {
         const { transport } = target;
@@ -278,6 +281,7 @@ class SimTransport implements RaftTransport {
     }
     const message = decodeMessage(bytes);
     if (message.to !== this.#options.memberId) return;
+    if (sender.#peers.get(message.to)?.isMember) this.#callers.set(from, sender.#host);
     if (!this.#peers.has(from)) this.addRemote(from, sender.#options.peerUrls);
     this.#handlers.receive([message]);
   }
@@ -395,3 +399,5 @@ function endOf(life: Life): Promise<never> {
 function hostOf([url = '']: readonly string[]): string {
   return new URL(url).hostname;
 }
+
+export const machineAt = (host: string): string => host.split('.')[0] ?? host;

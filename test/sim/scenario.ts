@@ -73,6 +73,8 @@ export interface Scenario {
   readonly features?: readonly Feature[];
   /** With `--cluster-size`, which changes: the length of `--initial-cluster`. It needs `features`. */
   readonly firstMembers?: number;
+  /** All machines get new addresses now and then. It needs `features`. */
+  readonly moves?: boolean;
   /** Disks are lost and damaged without regard to the quorum. It needs `features`, be they none. */
   readonly hasDisasters?: boolean;
   /** Options that are not left to chance. */
@@ -87,6 +89,7 @@ const THEME_PERCENT = 20;
 const PAIR_PERCENT = 5;
 const FEATURES_PERCENT = 20;
 const NUMBERED_PERCENT = 30;
+const MOVES_PERCENT = 30;
 const DISASTERS_PERCENT = 60;
 /** Sometimes a member reads its keys for longer than an election takes: the others must not wait for it. */
 const SLOW_LOAD_PERCENT = 15;
@@ -109,8 +112,9 @@ export function scenarioOf(seed: number, bias: Bias = {}): Scenario {
   if (hasFeatures || bias.hasDisasters !== undefined) {
     const sizeDice = new Dice(seed ^ 0x512e);
     const numbered = sizeDice.chance(NUMBERED_PERCENT) && { firstMembers: sizeDice.between(1, 3) };
+    const moves = new Dice(seed ^ 0xadd2).chance(MOVES_PERCENT);
     const drawn = withFeatures({ ...chosen, loadMs, ...numbered }, featureDice, bias);
-    return { ...withFirstFiles(drawn, new Dice(seed ^ 0xf11e)), ...bias };
+    return { ...withFirstFiles(drawn, new Dice(seed ^ 0xf11e)), ...(moves && { moves }), ...bias };
   }
   const pairDice = new Dice(seed ^ 0x2a1b);
   const isPair =

@@ -15,6 +15,7 @@ import { SimBucket } from './recovery/bucket.js';
 import { drill, untilReady } from './recovery/drill.js';
 import { PASSWORD_FILE, SNAPSHOT, SNAPSHOT_FILE } from './recovery/first-files.js';
 import { Ledger } from './recovery/ledger.js';
+import { Relocation } from './recovery/relocation.js';
 import { Rescuer } from './recovery/rescuer.js';
 import { Resizer } from './recovery/resizer.js';
 import { Standbys } from './recovery/standbys.js';
@@ -65,6 +66,7 @@ export class Simulation {
   readonly #founders: readonly SimMachine[];
   /** Only with `--cluster-size`. */
   readonly resizer: Resizer | undefined;
+  readonly relocation: Relocation;
   /** Only lives with features have these. */
   readonly bucket: SimBucket | undefined;
   readonly standbys: readonly SimMachine[];
@@ -148,6 +150,7 @@ export class Simulation {
       machine.disable();
     }
     this.#guest = this.#createMachine('guest', names);
+    this.relocation = new Relocation([...this.#members, this.#guest], this);
     this.#operator = new Operator(() => this.machines, scheduler);
     for (const machine of this.machines) machine.start();
     this.clients = new Clients(() => this.machines, scenario, dice, scheduler);
@@ -194,6 +197,16 @@ export class Simulation {
     await this.resizer?.upgrade(size, dice);
   }
 
+  /** All addresses change, unless an operator is at work already. */
+  async move(dice: Dice): Promise<void> {
+    if (this.#areFineWithout(this.#guest) && this.rescuer?.isDone) await this.relocation.move(dice);
+  }
+
+  /** Whether the size or the addresses are changing. */
+  get #isChanging(): boolean {
+    return this.relocation.isAtWork || this.resizer?.isAtWork === true;
+  }
+
   /** A machine that belongs to no cluster yet. */
   spareMachine(kind = 'spare'): SimMachine {
     const name = `${kind}${++this.#spares}`;
@@ -215,7 +228,7 @@ export class Simulation {
   }
 
   #areFineWithout(machine: SimMachine): boolean {
-    if (this.resizer?.isAtWork) return false;
+    if (this.#isChanging) return false;
     return this.machines.every(
       (each) => !each.isInCare && (each === machine || (each.hasServed && !each.isDamaged)),
     );
@@ -340,7 +353,7 @@ export class Simulation {
             this.#restart(machine);
           }
         }
-        if (this.rescuer?.isDone === false || this.resizer?.isAtWork) return false;
+        if (this.rescuer?.isDone === false || this.#isChanging) return false;
         const areServing = this.machines.every(
           (each) => each.service && !each.isInCare && !each.hasDamagedStore,
         );

@@ -96,6 +96,11 @@ export class Situations {
       machine.asksForHelp ||= ['wait', 'refuse'].includes(machine.plan);
       this.coverage.began(machine, machine.plan);
       if (machine.plan === 'set-aside') machine.setsDataAside();
+      const [, occasion, term, index] =
+        /cluster-once=(\w+@(\d+)\.(\d+)\S*)/.exec(String(fields?.reason)) ?? [];
+      if (occasion === undefined) return;
+      machine.logEnd = { term: Number(term), index: Number(index), occasion };
+      machine.waitsToMove = true;
     } else if (message === 'restarting local member') {
       machine.logEnd = {
         term: Number(fields?.['last-term']),

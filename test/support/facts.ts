@@ -2,6 +2,7 @@ import type { ClusterQueries, MemberFacts } from '../../src/peer/index.js';
 
 export const FACTS: MemberFacts = {
   version: '0.2.0',
+  id: 0x1dn,
   standing: { clusterId: 1n, stage: 'running', origin: '' },
   hasHadLeader: true,
   leader: 0x8e9e05c52164694dn,

@@ -154,14 +154,19 @@ export class ConfChangeApplier {
   }
 
   #connect(change: MembershipChange): void {
-    const { connections } = this.#dependencies;
+    const { connections, cluster } = this.#dependencies;
     const { localId } = this.#options;
+    // During a move, the address in the entry may be an old one.
+    const urlsOf = (id: NodeId): readonly string[] => cluster.member(id)?.peerUrls ?? [];
     if (change.kind === 'add') {
-      const { id, peerUrls } = change.member;
-      if (id !== localId) connections.addPeer(id, peerUrls);
+      const { id } = change.member;
+      if (id !== localId) connections.addPeer(id, urlsOf(id));
+    } else if (change.kind === 'move') {
+      for (const { id, peerUrls } of cluster.membersExcept(localId))
+        connections.updatePeer(id, peerUrls);
     } else if (change.id !== localId) {
       if (change.kind === 'remove') connections.removePeer(change.id);
-      else if (change.kind === 'update') connections.updatePeer(change.id, change.peerUrls);
+      else if (change.kind === 'update') connections.updatePeer(change.id, urlsOf(change.id));
     }
   }
 

@@ -2,6 +2,7 @@ import {
   decodeMember,
   encodeAddition,
   encodeMember,
+  encodeMove,
   encodePromotion,
   type MembershipChange,
 } from '../../membership/index.js';
@@ -30,6 +31,16 @@ export function toConfChange(id: bigint, change: MembershipChange): ConfChange {
       const member = { id: nodeId, peerUrls, isLearner, name: '', clientUrls: [] };
       return { id, type: ConfChangeType.updateNode, nodeId, context: utf8(encodeMember(member)) };
     }
+    case 'move': {
+      const { id: nodeId, peerUrls, isLearner } = change;
+      const member = { id: nodeId, peerUrls, isLearner, name: '', clientUrls: [] };
+      return {
+        id,
+        type: ConfChangeType.updateNode,
+        nodeId,
+        context: utf8(encodeMove(member, change)),
+      };
+    }
     case 'witness': {
       const { id: nodeId, peerUrls, witness } = change;
       const member = { id: nodeId, peerUrls, isLearner: false, name: '', clientUrls: [], witness };
@@ -47,10 +58,11 @@ export function toConfChange(id: bigint, change: MembershipChange): ConfChange {
 export function toMembershipChange(confChange: ConfChange): MembershipChange {
   const { type, nodeId } = confChange;
   if (type === ConfChangeType.removeNode) return { kind: 'remove', id: nodeId };
-  const { isPromote, maxLearners, ...member } = decodeContext(confChange);
+  const { isPromote, maxLearners, move, ...member } = decodeContext(confChange);
   if (member.id !== nodeId) throw new MalformedConfChangeError('a change of two members at once');
   if (type === ConfChangeType.updateNode) {
     const { peerUrls, isLearner, witness } = member;
+    if (move !== undefined) return { kind: 'move', id: nodeId, peerUrls, isLearner, ...move };
     if (witness !== undefined) return { kind: 'witness', id: nodeId, peerUrls, witness };
     return { kind: 'update', id: nodeId, peerUrls, isLearner };
   }

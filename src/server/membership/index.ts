@@ -19,6 +19,7 @@ export {
   type MembershipChangeOptions,
   MembershipChanges,
 } from './membership-changes.js';
+export { Mover } from './mover.js';
 export { PreferredLeader } from './preferred-leader.js';
 export { PromotionAccess } from './promotion-access.js';
 export {

@@ -144,6 +144,28 @@ export class MembershipChanges {
   }
 
   /**
+   * Stores the addresses at which the members are shown during a move (`Mover`).
+   * @throws EtcdError MemberNotFound, PeerURLExist, Timeout
+   */
+  async move(lineage: string | undefined): Promise<void> {
+    const { cluster } = this.#dependencies;
+    const members = cluster.members();
+    const updateOf = (id: bigint): MembershipChange & { kind: 'update'; isLearner: boolean } => {
+      const { peerUrls = [], isLearner = false } = cluster.member(id) ?? {};
+      return { kind: 'update', id, peerUrls, isLearner };
+    };
+    const addresses = Object.fromEntries(
+      members.map(({ id, peerUrls }) => [formatId(id), peerUrls]),
+    );
+    const own = updateOf(this.#options.localId);
+    await this.#change({ ...own, kind: 'move', addresses, lineage }, () => {});
+    // These change nothing here. They are for an etcd or an older kvorum that reads this log later.
+    for (const { id } of cluster.membersExcept(own.id)) {
+      await this.#change(updateOf(id), async () => updateOf(id));
+    }
+  }
+
+  /**
    * Switches the witness on in a new epoch, or off. Resolves with the epoch that this call has begun.
    * @throws EtcdError MemberNotFound, Timeout
    */

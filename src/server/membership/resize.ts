@@ -13,6 +13,7 @@ const RETRY_MS = 1000;
 
 export interface ResizeOptions {
   readonly firstMembers: readonly InitialMember[];
+  readonly foundedAs?: readonly InitialMember[] | undefined;
   /** The members at the present size. */
   readonly initialMembers: readonly InitialMember[];
   readonly initialClusterToken: string;
@@ -104,9 +105,9 @@ async function announce(
 /** It is an easy mistake to change `--initial-cluster` with the size. */
 function checkFounders(clusterId: bigint, options: ResizeOptions): void {
   for (let count = 1; count <= MAX_CLUSTER_SIZE; count++) {
-    const firstMembers = numberedMembers(options.firstMembers, count);
+    const firstMembers = numberedMembers(options.foundedAs ?? options.firstMembers, count);
     if (count === options.firstMembers.length) continue;
-    if (clusterIdOf({ ...options, firstMembers }) !== clusterId) continue;
+    if (clusterIdOf({ ...options, foundedAs: firstMembers }) !== clusterId) continue;
     throw new ResizeError(
       `--initial-cluster must keep the ${count} with which this cluster began: in the Helm chart, ` +
         `set initialMembers=${count}`,

@@ -1,6 +1,8 @@
 /** The commands with which a person goes on where a member cannot. */
+
 import { dirname, join, resolve, sep } from 'node:path';
 import { DAMAGED_MEMBER, layoutOf, memberLayoutOf, UNFINISHED_MEMBER } from '../../base/layout.js';
+import { asFounded } from '../../base/new-addresses.js';
 import { shellLine } from '../../base/shell-line.js';
 import { syncMarkPath, walExists } from '../../storage/wal/index.js';
 import type { ServerOptions } from '../options.js';
@@ -173,7 +175,8 @@ function folderFlags({ dataDir, walDir }: AdviceOptions): string {
   return shellLine(...flags);
 }
 
-function memberFlags(options: ServerOptions): string {
+function memberFlags(present: ServerOptions): string {
+  const options = asFounded(present);
   const { firstMembers, initialMembers } = options;
   const cluster = (firstMembers ?? initialMembers).flatMap(({ name, peerUrls }) =>
     peerUrls.map((url) => `${name}=${url}`),

@@ -29,6 +29,32 @@ export interface WholeFolder {
   readonly isRemoved: boolean;
   /** Whether `--force-new-cluster-once` names this member and the end of its log. */
   readonly order: 'none' | 'current' | 'outdated';
+  readonly address?: ChangedAddress | undefined;
+}
+
+/** The member advertises other peer URLs than its data has for it. */
+export interface ChangedAddress {
+  readonly id: string;
+  readonly known: readonly string[];
+  readonly advertised: readonly string[];
+  /** `--new-addresses` has the advertised ones (`move`), or neither (`mistaken`). */
+  readonly order: 'none' | 'move' | 'mistaken';
+  /** The names of all members. */
+  readonly members: readonly string[];
+  /** The value that `--new-addresses-backup` lacks; otherwise ''. */
+  readonly missingBackupWord: string;
+  readonly occasion: string;
+}
+
+/** What is heard at one address of `--new-addresses`. */
+export interface MoveAnswer extends InitialMember {
+  /** `yes`: it has the same list. `come`: it runs, and expects this member at its new address. */
+  readonly says: 'yes' | 'come' | 'no' | 'nothing';
+  readonly problem: string;
+  readonly id?: bigint | undefined;
+  readonly isOwn: boolean;
+  /** The data has some member at this address. */
+  readonly isOld: boolean;
 }
 
 /** The log is sound; the store is damaged or missing. */
@@ -96,6 +122,15 @@ export interface Surroundings {
   readonly clusterWithout: '' | 'as-new' | 'older';
   /** Since this start began, all others have told it that they know of no leader. */
   readonly hasSeenFounding: boolean;
+  /** The member of this folder runs elsewhere. */
+  readonly isCopy?: boolean;
+  /** Only for a move. `unlisted`: the members that `--new-addresses` lacks. */
+  readonly move?:
+    | {
+        readonly answers: readonly MoveAnswer[];
+        readonly unlisted: readonly string[];
+      }
+    | undefined;
 }
 
 export type RepairKind = 'repair-from-log' | 'repair-from-peer' | 'repair-from-backup';

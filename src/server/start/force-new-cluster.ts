@@ -103,7 +103,8 @@ function membersAt(log: RaftLog, applied: AppliedPosition, last: number): Map<No
   return membersAfter(applied.confState ?? log.confState, entriesUpTo(log, applied, last));
 }
 
-function entriesUpTo(
+/** Those that the store lacks. */
+export function entriesUpTo(
   { storage }: RaftLog,
   applied: AppliedPosition,
   last: number,

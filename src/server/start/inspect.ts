@@ -25,9 +25,9 @@ import {
 } from '../../storage/wal/index.js';
 import type { RaftLog } from '../member-data.js';
 import { hasOwnData, isBehindLog } from '../migration/take-over.js';
-import type { InitialMember } from '../options.js';
 import { appliedPosition } from '../raft-node.js';
 import { recoverStagedBackend } from '../snapshots/index.js';
+import type { MemberAddress } from '../state/log-membership.js';
 import { type MemberState, openBackend, restoreState } from '../state/state.js';
 import type { Start } from './context.js';
 import { clusterIdOf } from './directory/founding.js';
@@ -43,6 +43,7 @@ import {
   type WholeFolder,
 } from './facts.js';
 import { votersOf } from './force-new-cluster.js';
+import { announceDamaged, findChangedAddress } from './new-addresses.js';
 import { judgeOrder } from './occasion.js';
 import { isUnusedFounding, reopenLog } from './raft-log.js';
 import { readOwnLog } from './repair/own-log.js';
@@ -61,7 +62,7 @@ export interface OpenFiles extends OpenBackend {
 }
 
 export type Inspected =
-  | (WholeFolder & OpenFiles & { readonly otherVoters: readonly InitialMember[] })
+  | (WholeFolder & OpenFiles & { readonly otherVoters: readonly MemberAddress[] })
   | (BlankFolder & OpenBackend)
   | (DamagedFolder & { readonly damage: Error; readonly repair: StoreRepair })
   | (EtcdFolder & { readonly etcdDatabase: string })
@@ -188,6 +189,7 @@ async function inspectLog(opened: OpenBackend, start: Start): Promise<Inspected>
         state.cluster.isRemoved(log.memberId) ||
         (start.flags.isNumbered && (await disk.exists(layout.removedMark))),
       hasCluster: log.storage.lastIndex() > 0 && !isJustRestored,
+      address: findChangedAddress({ log, state }, options),
       order: judgeOrder(options, log.storage, state.store.revision),
     };
   } catch (error) {
@@ -207,6 +209,7 @@ async function inspectDamage(error: unknown, start: Start): Promise<Inspected> {
   if (!(await walExists(disk, layout.walFolder))) return { kind: 'broken-log', problem, damage };
   if (repairs !== undefined) repairs.isUnderWay = true;
   const log = await readOwnLog(start);
+  if (log.mayMove) announceDamaged(log, start);
   const cutHistory = log.reachIndex === 0 ? 'complete' : 'partial';
   return {
     kind: 'damaged',

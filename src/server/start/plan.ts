@@ -1,9 +1,11 @@
 /** Decides how a member starts. It has no effects; docs/architecture.md shows it as a diagram. */
 import {
   type BlankFolder,
+  type ChangedAddress,
   type DamagedFolder,
   EMPTY_ORIGIN,
   type FolderFacts,
+  type MoveAnswer,
   plainOrigin,
   type RepairKind,
   type StartFlags,
@@ -15,6 +17,7 @@ import {
 
 export const PLAN_KINDS = [
   'restart',
+  'move',
   'force',
   'take-over',
   'found',
@@ -75,7 +78,7 @@ export function planStart(
 ): Plan {
   switch (folder.kind) {
     case 'whole':
-      return planReturn(folder, flags, surroundings) ?? planWithData(folder, flags, surroundings);
+      return planReturn(folder, flags, surroundings) ?? planAtAddress(folder, flags, surroundings);
     case 'damaged':
       return planRepair(folder, flags, progress);
     case 'blank':
@@ -142,6 +145,87 @@ function planReturn(
   return mayReplaceItself(flags)
     ? { kind: 'set-aside', reason: left, isAlarming: true }
     : refuse(left, 'replace');
+}
+
+function planAtAddress(folder: WholeFolder, flags: StartFlags, surroundings: Surroundings): Plan {
+  const { address } = folder;
+  const plan = planWithData(folder, flags, surroundings);
+  if (address === undefined || plan.kind === 'refuse') return plan;
+  const { id, order, members, missingBackupWord } = address;
+  const [known, advertised] = [address.known.join(), address.advertised.join()];
+  if (order === 'move') {
+    if (flags.hasBackupUrl && missingBackupWord !== '') {
+      return refuse(
+        'a copy of a cluster must not write to the backup of its original. If the cluster is gone from its old ' +
+          `addresses, or this --backup-url is a new one, add on all members: --new-addresses-backup=${missingBackupWord}`,
+      );
+    }
+    return plan.kind === 'force' ? plan : planMove(address, surroundings);
+  }
+  if (order === 'mistaken') {
+    return refuse(
+      `--new-addresses lacks ${flags.name}=${advertised}, which this member has as --name and ` +
+        '--initial-advertise-peer-urls: correct one of them, or remove --new-addresses if it is of an earlier move',
+    );
+  }
+  const list = members.map((name) => `${name}=${name === flags.name ? advertised : 'URL'}`).join();
+  const move = `start each with --new-addresses=${list}`;
+  if (surroundings.isCopy) {
+    return refuse(
+      `this folder is a copy of member ${id}, which runs at ${known}. To make a cluster of the copies of all members, ${move}`,
+    );
+  }
+  const advice =
+    `it advertises ${advertised}, but its cluster has it at ${known}. If it has not moved, correct ` +
+    `--initial-advertise-peer-urls; if all members have new addresses, ${move}; ` +
+    `if only this one has, run: kvorum member update ${id} --peer-urls=${advertised}`;
+  // Nobody has to reach a single member.
+  return {
+    ...plan,
+    reason: `${plan.reason}; ${advice}`,
+    ...(members.length > 1 && { isAlarming: true }),
+  };
+}
+
+/** Raft sees to the quorum. This finds mistakes before anything is written, and keeps a copy away from its original. */
+function planMove({ advertised, occasion }: ChangedAddress, { move, peers }: Surroundings): Plan {
+  const { answers = [], unlisted = [] } = move ?? {};
+  const told = (some: readonly MoveAnswer[]): string =>
+    some
+      .map(({ name, peerUrls, problem }) => `${name} at ${peerUrls.join()} (${problem})`)
+      .join(', ');
+  const hold = (reason: string): Plan =>
+    wait(`the move to new addresses has changed nothing yet: ${reason}`);
+  const uncertified = answers.filter(({ problem }) =>
+    /certificate is (not )?valid for/.test(problem),
+  );
+  const renew = `make a peer certificate with the new address, and put it in the place of the old one, for ${told(uncertified)}`;
+  if (uncertified.some(({ isOwn }) => isOwn)) return hold(renew);
+  const saying = (word: MoveAnswer['says']): MoveAnswer[] =>
+    answers.filter(({ says, isOwn }) => says === word && !isOwn);
+  const silent = saying('nothing');
+  const without = silent.length === 0 ? '' : `, for now without ${told(silent)}`;
+  const plan: Plan = {
+    kind: 'move',
+    reason: `this member moves to ${advertised.join()}${without}`,
+  };
+  // Its own data may be too old to judge the list.
+  if (saying('come').length > 0) return plan;
+  if (saying('no').length > 0)
+    return hold(`all members need the same list, but see ${told(saying('no'))}`);
+  if (unlisted.length > 0)
+    return hold(`--new-addresses lacks ${unlisted.join(', ')}: list every member, by name or id`);
+  if (uncertified.length > 0) return hold(renew);
+  const doubtful = silent.filter(({ isOld }) => isOld);
+  if (doubtful.length > 0) {
+    return hold(
+      `an old address is used only if its member agrees, so start ${told(doubtful)}, or list an unused address for it`,
+    );
+  }
+  if (saying('yes').length > 0 || peers.length === 0) return plan;
+  return hold(
+    `it waits for ${told(silent)}; if all others are lost for good, add --force-new-cluster-once=${occasion}`,
+  );
 }
 
 /** `peers` are the other voters. */

@@ -18,6 +18,7 @@ import { EMPTY_ORIGIN, type Surroundings } from './facts.js';
 import { forceNewCluster } from './force-new-cluster.js';
 import { closeFolder, type Inspected, type OpenBackend, type OpenFiles } from './inspect.js';
 import { type Joining, joinCluster } from './join.js';
+import { listedDestination, loggedDestination } from './new-addresses.js';
 import type { Plan } from './plan.js';
 import { createLog, resumeLog } from './raft-log.js';
 import { rejoin } from './rejoin.js';
@@ -37,7 +38,10 @@ export async function prepare(
 ): Promise<Prepared> {
   const { layout, progress, logger } = start;
   if (plan.kind === 'wait')
-    return await pause(folder.kind === 'blank' ? FOUNDING_PAUSES : REPAIR_PAUSES, start);
+    return await pause(
+      folder.kind === 'blank' || surroundings.move ? FOUNDING_PAUSES : REPAIR_PAUSES,
+      start,
+    );
   if (folder.kind === 'blank') return await prepareBlank(plan, folder, surroundings, start);
   if (folder.kind === 'damaged')
     return (await folder.repair.run(plan.kind)) ? 'inspect again' : 'ask again';
@@ -49,6 +53,11 @@ export async function prepare(
   }
   invariant(folder.kind === 'whole', 'an unusable folder is refused');
   await resumeLog(folder, start);
+  const { cluster } = folder.state;
+  if (surroundings.move !== undefined) {
+    const staying = surroundings.move.answers.filter(({ isOwn }) => isOwn || plan.kind === 'move');
+    cluster.destination = listedDestination(folder, staying);
+  } else if (folder.address === undefined) cluster.destination = loggedDestination(folder);
   if (plan.kind === 'force')
     await forceNewCluster(folder.log, appliedPosition(folder.backend), logger);
   return folder;

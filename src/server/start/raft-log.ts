@@ -1,5 +1,7 @@
 /** Creates and opens the log of a member. */
+
 import { formatId } from '../../membership/index.js';
+import type { Standing } from '../../peer/index.js';
 import { EMPTY_CONF_STATE, MemoryStorage } from '../../raft/index.js';
 import { readWholeFile } from '../../storage/disk.js';
 import {
@@ -15,7 +17,13 @@ import {
 import { writeSmallFile } from '../../storage/write-blocks.js';
 import type { MemberData, RaftLog } from '../member-data.js';
 import type { Start } from './context.js';
-import { type Founding, foundingOf, foundingPeers } from './directory/founding.js';
+import {
+  changedSizeOf,
+  type Founding,
+  type FoundingOptions,
+  foundingOf,
+  foundingPeers,
+} from './directory/founding.js';
 import { asEntry, decodeMetadata, encodeMetadata } from './directory/log-metadata.js';
 import { EMPTY_ORIGIN, UNKNOWN_ORIGIN } from './facts.js';
 import { occasionOf } from './occasion.js';
@@ -145,4 +153,14 @@ export async function resumeLog(
     'last-index': storage.lastIndex(),
     occasion: occasionOf(options.name, storage, state.store.revision),
   });
+}
+
+/** The founding entries have the first term. */
+export const hasHadLeader = ({ storage }: RaftLog): boolean =>
+  (storage.term(storage.lastIndex()) ?? 0) > 1;
+
+export function standingOf(log: RaftLog, options: FoundingOptions): Standing {
+  const { clusterId, origin } = log;
+  if (hasHadLeader(log) || origin === '') return { clusterId, stage: 'running', origin: '' };
+  return { clusterId, stage: 'founded', origin, size: changedSizeOf(options) };
 }

@@ -11,6 +11,7 @@ import { EMPTY_ORIGIN, type PeerFacts, type Surroundings } from './facts.js';
 import { findClusterWithout } from './former-member.js';
 import type { Inspected } from './inspect.js';
 import { findByUrls } from './join.js';
+import { askAboutMove, askForOriginal, finderOf } from './new-addresses.js';
 import { asksFirst, isBeyondSize, isOrderedToForce, mayReplaceItself } from './plan.js';
 import { readSavedCluster } from './saved-cluster.js';
 
@@ -53,9 +54,14 @@ export class Survey {
         this.#learn({ clusterWithout: await this.#askIfLeft(folder) });
       if (this.#known.clusterWithout !== '') return this.#known;
     }
+    if (folder.kind === 'whole' && folder.address?.order === 'move')
+      return await this.#askAboutMove(folder);
     if (folder.kind === 'whole' && isOrderedToForce(folder, flags)) {
       const asked = folder.otherVoters.map((voter) => this.#askVoter(voter, folder.log.clusterId));
       return { ...NOTHING, peers: await Promise.all(asked) };
+    }
+    if (folder.kind === 'whole' && folder.address && folder.address.members.length > 1) {
+      return { ...NOTHING, isCopy: await askForOriginal(folder, this.#start) };
     }
     if (folder.kind === 'broken-log' && mayReplaceItself(flags)) {
       return { ...NOTHING, isReplaceable: await this.#askForQuorum() };
@@ -63,6 +69,22 @@ export class Survey {
     if (folder.kind === 'blank' && !progress.failures.rejoin && !isBeyondSize(flags))
       await this.#askWithoutData();
     return this.#known;
+  }
+
+  async #askAboutMove(folder: Inspected & { kind: 'whole' }): Promise<Surroundings> {
+    const move = await askAboutMove(folder, this.#start);
+    const find = finderOf(move?.answers ?? [], folder);
+    const peers = folder.otherVoters.map((voter): PeerFacts => {
+      const { says = 'nothing', problem = '' } = find(voter) ?? {};
+      return {
+        ...voter,
+        namedBy: 'log',
+        stage: says === 'nothing' ? 'silent' : 'running',
+        origin: '',
+        problem,
+      };
+    });
+    return { ...NOTHING, move, peers };
   }
 
   async #askIfLeft(folder: Inspected & { kind: 'whole' }): Promise<Surroundings['clusterWithout']> {

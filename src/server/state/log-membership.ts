@@ -1,5 +1,7 @@
-import { decodeMember, type Member } from '../../membership/index.js';
+import { areSameUrls } from '../../base/new-addresses.js';
+import { type DecodedMember, decodeMember, formatId, type Member } from '../../membership/index.js';
 import {
+  type ConfChange,
   ConfChangeType,
   type ConfState,
   confChangeOfEntry,
@@ -54,13 +56,35 @@ export function addressesAfter(
       if (entry.index <= committedIndex) members.delete(id);
       continue;
     }
-    try {
-      const { name, peerUrls } = decodeMember(Buffer.from(change.context).toString());
-      // A promotion has no URLs.
-      if (peerUrls.length > 0) members.set(id, { id, name, peerUrls });
-    } catch {
-      // Members refuse such a change.
+    const { name = '', peerUrls = [], move, witness } = contextOf(change) ?? {};
+    const known = members.get(id);
+    if (move === undefined) {
+      // A promotion has no URLs, and an update no name.
+      const tellsUrls = peerUrls.length > 0 && !(witness && known?.peerUrls.length);
+      if (tellsUrls) members.set(id, { id, name: name || (known?.name ?? ''), peerUrls });
+    } else if (!areSameUrls(known?.peerUrls, peerUrls)) {
+      for (const each of members.values()) {
+        members.set(each.id, {
+          ...each,
+          peerUrls: move.addresses[formatId(each.id)] ?? each.peerUrls,
+        });
+      }
     }
   }
   return [...members.values()];
+}
+
+/** Whether the entry gives all members new addresses. */
+export function isMove(entry: Entry): boolean {
+  const change = entry.type === EntryType.normal ? undefined : confChangeOfEntry(entry);
+  return change !== undefined && !isConfChangeV2(change) && contextOf(change)?.move !== undefined;
+}
+
+/** Undefined if it is unreadable; members refuse such a change. */
+function contextOf({ context }: ConfChange): DecodedMember | undefined {
+  try {
+    return decodeMember(Buffer.from(context).toString());
+  } catch {
+    return undefined;
+  }
 }

@@ -2,7 +2,7 @@ import { errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
 import type { Random } from '../../base/random.js';
 import type { Scope } from '../../base/scope.js';
-import { type Cluster, formatId, type Member } from '../../membership/index.js';
+import { type Cluster, formatId, type Member, newLineage } from '../../membership/index.js';
 import type { ClusterQueries, WitnessReport } from '../../peer/index.js';
 import type { NodeId } from '../../raft/index.js';
 import type { MembershipChanges } from '../membership/index.js';
@@ -10,7 +10,6 @@ import type { RaftDriver } from '../replication/raft-driver.js';
 import type { Witness } from './witness.js';
 
 const CHECK_INTERVAL_MS = 1000;
-const LINEAGE_BYTES = 16;
 
 export interface WitnessSwitchDependencies {
   readonly scope: Scope;
@@ -76,7 +75,7 @@ export class WitnessSwitch {
     if (obstacle !== undefined) {
       if (this.#isOn) await membership.setWitness(cluster.witness?.lineage ?? '', false);
     } else if (witness?.needsEpoch === true) {
-      const lineage = witness.lineage || random.bytes(LINEAGE_BYTES).toString('hex');
+      const lineage = witness.lineage || newLineage(random);
       witness.began(await membership.setWitness(lineage, true));
     }
   }

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 import type {
   FolderFacts,
+  MoveAnswer,
   PeerFacts,
   StartFlags,
   StartProgress,
@@ -321,6 +322,51 @@ test('founders with a root password or a snapshot file', () => {
           flags: { autoReplace: true, hasRestoreUrl, hasRootPassword: password === 'yes' },
           around: { peers: peer('a', `prepared:${origin}`), allowsEmpty: !hasRestoreUrl, snapshot },
           progress: { origin: prepared === 'yes' ? origin : '' },
+        },
+      );
+    },
+  );
+});
+
+test('a member at another address', () => {
+  const answers = 'yes come no nothing old uncertified';
+  check(
+    {
+      order: 'none mistaken move',
+      copy: EITHER,
+      backup: 'none unconfirmed confirmed',
+      own: 'no nothing uncertified',
+      unlisted: EITHER,
+      a: answers,
+      c: answers,
+    },
+    `order=none copy=no       → restart
+     order=none|mistaken      → refuse
+     backup=unconfirmed       → refuse
+     own=uncertified          → wait
+     a=come                   → move
+     c=come                   → move
+     unlisted=yes             → wait
+     a=yes c=yes|nothing      → move
+     a=nothing c=yes          → move
+                              → wait`,
+    ({ order, copy, backup, own, unlisted, a, c }) => {
+      const missingBackupWord = backup === 'confirmed' ? '' : 'keep-1';
+      const address = { order, missingBackupWord, known: [], advertised: [], members: [] };
+      const answerOf = (word: string | undefined, index: number): MoveAnswer => ({
+        ...{ name: '', peerUrls: [], isOwn: index === 0, isOld: word === 'old' },
+        says: word === 'yes' || word === 'come' || word === 'no' ? word : 'nothing',
+        problem: word === 'uncertified' ? 'certificate is valid for x, not y' : '',
+      });
+      const move = {
+        answers: [own, a, c].map(answerOf),
+        unlisted: unlisted === 'yes' ? ['d'] : [],
+      };
+      return plan(
+        { kind: 'whole', order: 'none', address },
+        {
+          flags: { hasBackupUrl: backup !== 'none' },
+          around: { move, isCopy: copy === 'yes', peers: peer('a', 'silent') },
         },
       );
     },

@@ -1,5 +1,7 @@
 /** `etcdutl`, as a person uses it: again after a failure, with the options that its error names. */
+
 import { type Moment, readCatalog } from '../../../src/backup/index.js';
+import { asFounded } from '../../../src/base/new-addresses.js';
 import { restoreBackup } from '../../../src/server/backup/restore-backup.js';
 import { type Promoted, promoteStandby } from '../../../src/server/backup/standby/promote.js';
 import type { ServerOptions } from '../../../src/server/index.js';
@@ -52,7 +54,13 @@ export class Restore {
       const pieces = histories.flatMap(({ bases, segments }) => [...bases, ...segments]);
       const newestRevision = Math.max(0, ...pieces.map(({ revision }) => revision));
       const choice = { moment: this.#moment, revisionBump: this.#revisionBump };
-      const options = { ...machine.options, ...TARGETS, ...choice, histories, newestRevision };
+      const options = {
+        ...asFounded(machine.options),
+        ...TARGETS,
+        ...choice,
+        histories,
+        newestRevision,
+      };
       return restoreBackup(storage, options, tools);
     });
   }
@@ -82,7 +90,7 @@ export async function restoreFile(machine: SimMachine, file: SimFile): Promise<v
   const source = { snapshotPath: `/${SNAPSHOT}`, skipHashCheck: false, revisionBump: 1e9 };
   try {
     await machine.runCommand('snapshot restore', (tools) =>
-      restoreSnapshot({ ...machine.options, ...source }, tools),
+      restoreSnapshot({ ...asFounded(machine.options), ...source }, tools),
     );
   } catch (error) {
     emptyIfComplete(machine, error);

@@ -138,6 +138,10 @@ export const RECOVERY_FAULTS = {
     // The operator of disasters counts the machines, so other faults but no disasters meet the change.
     return simulation.scenario.hasDisasters || dice.chance(40) ? resized : undefined;
   }),
+  'all addresses change': special((_, simulation, dice) => {
+    const moved = simulation.move(dice);
+    return dice.chance(40) ? moved : undefined;
+  }),
   'the backup is away': special((_, simulation, dice) => {
     const { bucket } = simulation;
     if (bucket !== undefined) bucket.isAway = true;
@@ -199,6 +203,7 @@ export function recoveryWeights(simulation: Simulation): Weights {
   return {
     ...(simulation.scenario.hasDisasters && DISASTERS),
     ...(simulation.resizer && { 'the size changes': 150 }),
+    ...(simulation.scenario.moves && { 'all addresses change': 200 }),
     ...(simulation.bucket && { 'the backup is away': 15, 'the backup is slow': 10 }),
     ...(simulation.has('standby') && {
       'a standby loses power while it writes': 15,

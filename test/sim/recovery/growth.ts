@@ -1,6 +1,7 @@
 import { Cluster, type Member } from '../../../src/proto/generated/etcdserverpb.js';
 import { SimClient } from '../client.js';
 import type { SimMachine } from '../member.js';
+import { machineAt } from '../network.js';
 import type { Simulation } from '../simulation.js';
 
 const { memberList, memberRemove, memberAdd, memberPromote } = Cluster.methods;
@@ -69,7 +70,7 @@ export class Growth {
   /** With the settings that `member add` prints. All its other flags stay. */
   #join(machine: SimMachine, members: readonly Member[]): void {
     const initialMembers = members.map(({ peerUrls }) => ({
-      name: new URL(peerUrls[0] ?? '').hostname,
+      name: machineAt(new URL(peerUrls[0] ?? '').hostname),
       peerUrls,
     }));
     machine.configure({ initialClusterState: 'existing', initialMembers });

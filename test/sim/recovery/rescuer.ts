@@ -1,3 +1,4 @@
+import { asFounded } from '../../../src/base/new-addresses.js';
 import { DataDirectoryError } from '../../../src/server/start/directory/errors.js';
 import { FIRST_REVISION } from '../../cluster/support/revisions.js';
 import type { SimDisk } from '../disk.js';
@@ -96,18 +97,19 @@ export class Rescuer {
   }
 
   #lostAll(): void {
-    const { machines, bucket } = this.#simulation;
+    const { machines, bucket, resizer, relocation } = this.#simulation;
     const restores = this.#simulation.has('initial restore');
-    // Until the backup knows who has left, the members rightly wait for those.
-    const resizedMs = this.#simulation.resizer?.endedMs;
-    const isSizeSaved = resizedMs === undefined || this.#isSavedSince(resizedMs);
+    // Until the backup knows who has left or moved, the members rightly wait for those.
+    const isChangeSaved = [resizer?.endedMs, relocation.endedMs].every(
+      (endedMs) => endedMs === undefined || this.#isSavedSince(endedMs),
+    );
     this.#acceptBackup();
     // Members must not go back to their snapshot file while the backup has more.
     const beginsEmpty = !restores && !this.#simulation.has('snapshot file');
     this.#ledger.isSuspended = bucket?.hasBase === true && beginsEmpty;
     this.#expectsSelfHelp =
       restores &&
-      isSizeSaved &&
+      isChangeSaved &&
       machines.every(
         ({ isDisabled, options }) => !isDisabled && options.initialClusterState === 'new',
       );
@@ -216,12 +218,16 @@ export class Rescuer {
     for (const machine of this.#simulation.machines) {
       if (!machine.hasServed || machine.hasDamagedStore) continue;
       this.#note(`looks at ${machine.name}`);
+      machine.waitsToMove = false;
       machine.enable();
       const isOver = () =>
-        machine.server !== undefined || refusesData(machine) || machine.hasDamagedStore;
+        machine.waitsToMove ||
+        machine.server !== undefined ||
+        refusesData(machine) ||
+        machine.hasDamagedStore;
       await this.#until(isOver, 1);
       const { server, logEnd } = machine;
-      const isMember = server?.cluster.isRemoved(server.memberId) === false;
+      const isMember = machine.waitsToMove || server?.cluster.isRemoved(server.memberId) === false;
       if (isMember && logEnd !== undefined) found.push({ machine, ...logEnd });
       machine.disable();
     }
@@ -279,7 +285,10 @@ export class Rescuer {
     const { founders, bucket, witness } = this.#simulation;
     if (salvaged === undefined) this.#acceptBackup();
     this.#ledger.isSuspended = false;
-    const initialMembers = founders.map(({ name, peerUrl }) => ({ name, peerUrls: [peerUrl] }));
+    const initialMembers = founders.map(({ name, firstPeerUrl }) => ({
+      name,
+      peerUrls: [firstPeerUrl],
+    }));
     for (const each of founders) each.configure({ initialClusterState: 'new', initialMembers });
     if (salvaged !== undefined) {
       for (const each of founders) {
@@ -312,7 +321,7 @@ export class Rescuer {
     const disks = [];
     try {
       for (const { standby, founder } of pairs) {
-        const promote = (): Promise<boolean> => promotion.run(standby, founder.options);
+        const promote = (): Promise<boolean> => promotion.run(standby, asFounded(founder.options));
         if (!(await this.#insist(`promotes ${standby.name}`, promote))) return false;
         disks.push({ founder, disk: standby.disk });
         standby.loseDisk();

@@ -21,6 +21,8 @@ export interface FoundingOptions {
    * `--initial-cluster`. They give the cluster its id, by which peers and backup know it at any size.
    */
   readonly firstMembers?: readonly InitialMember[] | undefined;
+  /** With `--new-addresses`, both lists have those. This is `--initial-cluster`, for the id. */
+  readonly foundedAs?: readonly InitialMember[] | undefined;
   readonly initialClusterToken: string;
 }
 
@@ -33,8 +35,13 @@ export function changedSizeOf({
 }
 
 export function clusterIdOf(options: Omit<FoundingOptions, 'name'>): bigint {
-  const { initialMembers, firstMembers = initialMembers, initialClusterToken } = options;
-  const ids = firstMembers.map(({ peerUrls }) => memberId(peerUrls, initialClusterToken));
+  const {
+    initialMembers,
+    firstMembers = initialMembers,
+    foundedAs = firstMembers,
+    initialClusterToken,
+  } = options;
+  const ids = foundedAs.map(({ peerUrls }) => memberId(peerUrls, initialClusterToken));
   return clusterId(ids.sort((a, b) => (a < b ? -1 : 1)));
 }
 

@@ -1,3 +1,4 @@
+import { areSameUrls } from '../../../base/new-addresses.js';
 import type { Entry, NodeId } from '../../../raft/index.js';
 import { decodeV2Members } from '../../../storage/snap/index.js';
 import {
@@ -11,6 +12,7 @@ import { addressesAfter } from '../../state/log-membership.js';
 import type { Start } from '../context.js';
 import type { Identity } from '../directory/founding.js';
 import { asEntry, decodeMetadata } from '../directory/log-metadata.js';
+import { orderedList } from '../new-addresses.js';
 
 /** What the log of a member says without its store. */
 export interface OwnLog extends Identity {
@@ -25,6 +27,8 @@ export interface OwnLog extends Identity {
   readonly otherIds: ReadonlySet<NodeId> | undefined;
   /** Where the others may be. Empty if there are none, whatever `--initial-cluster` says. */
   readonly peerUrls: readonly string[];
+  /** It has `--new-addresses`, and the log does not show that the move is over. */
+  readonly mayMove: boolean;
   termOf(index: number): number | undefined;
 }
 
@@ -43,19 +47,27 @@ export async function readOwnLog({ options, layout, disk, snapshotter }: Start):
     ...confState.votersOutgoing,
     ...confState.learners,
   ];
-  const others = addressesAfter(
+  const members = addressesAfter(
     before?.map(
       (id) => listed.find((member) => member.id === id) ?? { id, name: '', peerUrls: [] },
     ) ?? listed,
     entries.map(asEntry),
     hardState.commit,
-  ).filter(({ id }) => id !== ids.memberId);
+  );
+  const others = members.filter(({ id }) => id !== ids.memberId);
+  const known = members.find(({ id }) => id === ids.memberId)?.peerUrls;
+  const moved = areSameUrls(known, options.advertisePeerUrls)
+    ? undefined
+    : orderedList(options, ids.memberId);
   const isAlone = confState !== undefined && others.length === 0;
-  const flagged = isAlone ? [] : options.initialMembers.filter(({ name }) => name !== options.name);
-  const urls = new Set([...others, ...flagged].flatMap(({ peerUrls }) => peerUrls));
+  const flagged = options.initialMembers.filter(({ name }) => name !== options.name);
+  // A copy must not take the state of its original.
+  const asked = isAlone ? [] : (moved ?? [...others, ...flagged]);
+  const urls = new Set(asked.flatMap(({ peerUrls }) => peerUrls));
   return {
     ...ids,
     snapshot,
+    mayMove: moved !== undefined,
     isShort: (await startingSnapshot(disk, layout.walFolder, 0)).index === 0,
     // A replay does not follow Raft's configuration, so it ends where that is known.
     reachIndex: confState === undefined ? snapshot.index : Math.min(reach.index, snapshot.index),

@@ -1,0 +1,69 @@
+/** `--new-addresses` lists members like `--initial-cluster`, each by its name or its id. */
+import { type NamedMember, numberedMembers } from './numbered-members.js';
+
+export const areSameUrls = (a: readonly string[] | undefined, b: readonly string[]): boolean =>
+  a?.toSorted().join() === b.toSorted().join();
+
+/** The same text for the same members in any order. */
+export const listText = (members: readonly NamedMember[]): string =>
+  members
+    .flatMap(({ name, peerUrls }) => peerUrls.map((url) => `${name}=${url}`))
+    .sort()
+    .join();
+
+export const urlsOf = (
+  members: readonly NamedMember[] | undefined,
+  name: string,
+): readonly string[] | undefined => members?.find((member) => member.name === name)?.peerUrls;
+
+/** See `FoundingOptions`. */
+export interface MemberLists {
+  readonly initialMembers: readonly NamedMember[];
+  readonly firstMembers?: readonly NamedMember[] | undefined;
+  readonly foundedAs?: readonly NamedMember[] | undefined;
+}
+
+interface MovedMember extends MemberLists {
+  readonly name: string;
+  readonly advertisePeerUrls: readonly string[];
+  readonly initialClusterState: 'new' | 'existing';
+  readonly newAddresses?: readonly NamedMember[] | undefined;
+}
+
+/**
+ * `--initial-cluster` gives a cluster its id, so it stays as it is. A member that loses its disk
+ * must find the others at their new addresses all the same. Undefined if the flag is outdated.
+ */
+export function movedLists(member: MovedMember): MemberLists | undefined {
+  const { name, advertisePeerUrls, initialMembers, firstMembers, newAddresses } = member;
+  if (newAddresses === undefined) return undefined;
+  if (firstMembers !== undefined) {
+    return {
+      initialMembers: numberedMembers(newAddresses, initialMembers.length),
+      firstMembers: numberedMembers(newAddresses, firstMembers.length),
+      foundedAs: firstMembers,
+    };
+  }
+  const isListed = (list: readonly NamedMember[]): boolean =>
+    areSameUrls(urlsOf(list, name), advertisePeerUrls);
+  const hasJoinedSince = member.initialClusterState === 'existing' && isListed(initialMembers);
+  if (!isListed(newAddresses) || hasJoinedSince) return undefined;
+  return {
+    initialMembers: initialMembers.map((each) => ({
+      name: each.name,
+      peerUrls: urlsOf(newAddresses, each.name) ?? each.peerUrls,
+    })),
+    foundedAs: initialMembers,
+  };
+}
+
+/** The way back: a restore with these keeps the cluster's id, and its first start moves it again. */
+export function asFounded<Member extends MovedMember>(member: Member): Member {
+  const { name, foundedAs, firstMembers } = member;
+  if (foundedAs === undefined) return member;
+  const { length } = member.initialMembers;
+  const initialMembers = firstMembers ? numberedMembers(foundedAs, length) : foundedAs;
+  const advertisePeerUrls = urlsOf(initialMembers, name);
+  if (initialMembers.length !== length || advertisePeerUrls === undefined) return member;
+  return { ...member, initialMembers, firstMembers: firstMembers && foundedAs, advertisePeerUrls };
+}

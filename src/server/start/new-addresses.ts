@@ -1,0 +1,215 @@
+/**
+ * What a start finds out about changed addresses. `--new-addresses` acts only while it lists the
+ * address that the member advertises, and the member's data has another. So it is spent with the
+ * move, and nothing has to remember it. `membership/mover.ts` has the steps.
+ */
+import { crc32c } from '../../base/crc32c.js';
+import { errorText } from '../../base/errors.js';
+import { areSameUrls, listText, urlsOf } from '../../base/new-addresses.js';
+import { type Destination, formatId } from '../../membership/index.js';
+import { ClusterQueries, type Standing } from '../../peer/index.js';
+import type { MemberData } from '../member-data.js';
+import type { InitialMember, ServerOptions } from '../options.js';
+import { appliedPosition } from '../raft-node.js';
+import { addressesAfter, isMove, type MemberAddress } from '../state/log-membership.js';
+import type { Start } from './context.js';
+import type { Identity } from './directory/founding.js';
+import type { ChangedAddress, MoveAnswer, Surroundings } from './facts.js';
+import { entriesUpTo } from './force-new-cluster.js';
+import { occasionOf } from './occasion.js';
+import { standingOf } from './raft-log.js';
+
+/** A machine that is off holds up the start so long. */
+const ASK_TIMEOUT_MS = 4000;
+const OLD_ADDRESS_TIMEOUT_MS = 1500;
+
+type Data = Pick<MemberData, 'log' | 'state'>;
+
+/** The value of `--new-addresses-backup`. A copy has another list, so an inherited value is void. */
+export const backupWordOf = (list: readonly InitialMember[]): string =>
+  `keep-${crc32c(Buffer.from(listText(list))).toString(16)}`;
+
+/** `--new-addresses`, if it has this member where that says it is. */
+export function orderedList(
+  { name, newAddresses, advertisePeerUrls }: ServerOptions,
+  id: bigint,
+): readonly InitialMember[] | undefined {
+  const listed = urlsOf(newAddresses, formatId(id)) ?? urlsOf(newAddresses, name);
+  return areSameUrls(listed, advertisePeerUrls) ? newAddresses : undefined;
+}
+
+export function withMove(
+  standing: Standing,
+  options: ServerOptions,
+  memberId: bigint,
+  isUnderWay: boolean,
+): Standing {
+  const list = orderedList(options, memberId);
+  return list ? { ...standing, move: { list: listText(list), memberId, isUnderWay } } : standing;
+}
+
+/** The others may have to move before they can repair this member, and wait for its word. */
+export function announceDamaged({ memberId, clusterId }: Identity, start: Start): void {
+  const running: Standing = { clusterId, stage: 'running', origin: '' };
+  start.announcer?.announce(withMove(running, start.options, memberId, true));
+}
+
+/** The members at the end of the log, and the last move that the store lacks. */
+function readLogEnd({ log, state }: Data): { members: MemberAddress[]; moveIndex: number } {
+  const entries = entriesUpTo(log, appliedPosition(state.backend), log.storage.lastIndex());
+  const { commit } = log.storage.initialState().hardState;
+  return {
+    members: addressesAfter(state.cluster.storedMembers(), entries, commit),
+    moveIndex: entries.findLast(isMove)?.index ?? 0,
+  };
+}
+
+/** Undefined if the member is where its data says. */
+export function findChangedAddress(data: Data, options: ServerOptions): ChangedAddress | undefined {
+  const { memberId, storage } = data.log;
+  const { members } = readLogEnd(data);
+  const known = members.find(({ id }) => id === memberId)?.peerUrls;
+  const { advertisePeerUrls: advertised, newAddresses = [] } = options;
+  if (areSameUrls(known, advertised) || data.state.cluster.isRemoved(memberId)) return undefined;
+  const isOrdered = orderedList(options, memberId) !== undefined;
+  // A member that has just joined knows no addresses.
+  if (known === undefined && !isOrdered) return undefined;
+  const isSpent = newAddresses.some(({ peerUrls }) => areSameUrls(known, peerUrls));
+  const unordered = newAddresses.length === 0 || isSpent ? 'none' : 'mistaken';
+  const word = backupWordOf(newAddresses);
+  return {
+    ...{ id: formatId(memberId), known: known ?? [], advertised },
+    order: isOrdered ? 'move' : unordered,
+    members: members.map(({ id, name }) => name || formatId(id)).sort(),
+    missingBackupWord: options.newAddressesBackup === word ? '' : word,
+    occasion: occasionOf(options.name, storage, data.state.store.revision),
+  };
+}
+
+/** Whether this folder is a copy: its member runs at the address that the data has. */
+export function askForOriginal(data: Data, start: Start): Promise<boolean> {
+  const { memberId, clusterId } = data.log;
+  const known = readLogEnd(data).members.find(({ id }) => id === memberId)?.peerUrls ?? [];
+  // That address may lead to this process, which then must not keep itself waiting.
+  start.announcer?.announce(standingOf(data.log, start.options));
+  return withQueries(OLD_ADDRESS_TIMEOUT_MS, start, async (queries) => {
+    if ((await queries.fact(known, 'id')) !== memberId) return false;
+    return (await queries.fact(known, 'standing'))?.clusterId === clusterId;
+  }).catch(() => false);
+}
+
+/** Asks at all listed addresses, and at no other. This member's own shows a wrong certificate. */
+export async function askAboutMove(data: Data, start: Start): Promise<Surroundings['move']> {
+  const { options, announcer } = start;
+  const { log, state } = data;
+  const { members } = readLogEnd(data);
+  const oldUrls = members.flatMap(({ peerUrls }) => peerUrls);
+  announcer?.announce(withMove(standingOf(log, options), options, log.memberId, true));
+  const answers = await withQueries(ASK_TIMEOUT_MS, start, (queries) => {
+    const asked = (options.newAddresses ?? []).map(async (listed): Promise<MoveAnswer> => {
+      const { peerUrls } = listed;
+      const told = await Promise.any(peerUrls.map((url) => ask(url, log, options, queries))).catch(
+        (all: AggregateError): Told => ({ says: 'nothing', problem: errorText(all.errors[0]) }),
+      );
+      const isOwn = areSameUrls(peerUrls, options.advertisePeerUrls);
+      return { ...listed, ...told, isOwn, isOld: peerUrls.some((url) => oldUrls.includes(url)) };
+    });
+    return Promise.all(asked);
+  });
+  // Additions in the log may have been refused, and a member without a name has never served.
+  const served = members.filter(({ id }) => state.cluster.member(id)?.name);
+  const find = finderOf(answers, data);
+  const unlisted = served.filter((member) => find(member) === undefined);
+  return { answers, unlisted: unlisted.map(({ id, name }) => `${name} (${formatId(id)})`) };
+}
+
+type Told = Pick<MoveAnswer, 'says' | 'problem' | 'id'>;
+
+/** @throws if no member of this cluster with data answers */
+async function ask(
+  url: string,
+  { memberId, clusterId }: Identity,
+  { newAddresses = [], advertisePeerUrls }: ServerOptions,
+  queries: ClusterQueries,
+): Promise<Told> {
+  const standing = await queries.standing(url);
+  const { move, stage } = standing ?? {};
+  if (stage === 'blank' || stage === 'prepared') throw new Error('it has no data');
+  const told = (standing ?? (await queries.members(url))).clusterId;
+  if (told !== clusterId) throw new Error(`it is of another cluster, ${formatId(told)}`);
+  const answer = (says: Told['says'], problem = ''): Told => ({
+    says,
+    problem,
+    id: move?.memberId,
+  });
+  const hasSameList = move?.list === listText(newAddresses);
+  if (move?.isUnderWay && !hasSameList) return answer('no', `has --new-addresses=${move.list}`);
+  if (move?.memberId === memberId) return answer('no', 'has the data of this same member');
+  // One that still waits tells no members.
+  const listed = await queries.members(url).catch(() => undefined);
+  const known = listed?.members.find(({ id }) => id === memberId)?.peerUrls;
+  if (areSameUrls(known, advertisePeerUrls)) return answer('come');
+  if (move?.isUnderWay) return answer('yes');
+  if (await queries.fact([url], 'leader').catch(() => undefined)) {
+    const update = `kvorum member update ${formatId(memberId)} --peer-urls=${advertisePeerUrls.join()}`;
+    const has = `has this member at ${known?.join()}; unless this folder is a copy, run: ${update}`;
+    return answer('no', `is in a working cluster that ${known ? has : 'lacks this member'}`);
+  }
+  // It keeps its address.
+  return hasSameList ? answer('yes') : answer('no', 'runs without this --new-addresses');
+}
+
+async function withQueries<Result>(
+  timeoutMs: number,
+  start: Start,
+  use: (queries: ClusterQueries) => Promise<Result>,
+): Promise<Result> {
+  const queries = new ClusterQueries({ timeoutMs }, start);
+  const forget = start.scope.onClose(() => queries.close());
+  try {
+    return await use(queries);
+  } finally {
+    forget();
+    queries.close();
+  }
+}
+
+/** Ids come first: machines may get new names with their addresses, and names need not be unique. */
+export function finderOf(
+  answers: readonly MoveAnswer[],
+  { log, state }: Data,
+): (member: MemberAddress) => MoveAnswer | undefined {
+  return ({ id, name }) => {
+    if (id === log.memberId) return answers.find(({ isOwn }) => isOwn);
+    const others = answers.filter(({ isOwn }) => !isOwn);
+    const byId =
+      others.find((each) => each.id === id) ?? others.find((each) => each.name === formatId(id));
+    const rest = state.cluster.storedMembers().filter((each) => each.id !== id);
+    const byName = others.find((each) => each.name === name);
+    const isTaken = rest.some((each) => each.name === name || each.id === byName?.id);
+    return byId ?? (isTaken ? undefined : byName);
+  };
+}
+
+/** Its old address may be that of the original, so an unlisted member gets none (RFC 6761, 6.4). */
+const nowhere = (id: bigint): string[] => [`http://${formatId(id)}.invalid:2380`];
+
+export function listedDestination(data: Data, answers: readonly MoveAnswer[]): Destination {
+  const find = finderOf(answers, data);
+  return {
+    index: data.log.storage.lastIndex(),
+    isDecided: false,
+    urlsOf: (member) => find(member)?.peerUrls ?? nowhere(member.id),
+  };
+}
+
+/** After a crash or a repair, the store may be from before a move that the log has. */
+export function loggedDestination(data: Data): Destination | undefined {
+  const { members, moveIndex: index } = readLogEnd(data);
+  if (index === 0) return undefined;
+  return {
+    index,
+    isDecided: index <= data.log.storage.initialState().hardState.commit,
+    urlsOf: ({ id }) => members.find((member) => member.id === id)?.peerUrls ?? nowhere(id),
+  };
+}

@@ -1,0 +1,255 @@
+/** `--new-addresses` in virtual time; test/cluster has it with sockets, copies and certificates. */
+
+import assert from 'node:assert/strict';
+import test from 'node:test';
+import { formatId } from '../../../src/membership/index.js';
+import { backupWordOf } from '../../../src/server/start/new-addresses.js';
+import type { SimMachine } from '../../sim/member.js';
+import { damageStore } from '../../sim/store-changes.js';
+import { sized } from '../../support/size.js';
+import { SimCluster } from './sim-cluster.js';
+
+const NEW = 'a=a.new b=b.new c=c.new';
+const PAIR = 'a=a.new b=b.new';
+const at = (host = ''): string[] => [`http://${host}:2380`];
+const serverOf = ({ server }: SimMachine) => server ?? assert.fail('it is not open');
+
+/** Kills the machines, and gives them the flags for a list of `name=host`. */
+function readdress(machines: readonly SimMachine[], list = NEW): void {
+  const hosts = new Map(list.split(' ').map((pair) => pair.split('=') as [string, string]));
+  const newAddresses = [...hosts].map(([name, host]) => ({ name, peerUrls: at(host) }));
+  for (const machine of machines) {
+    machine.kill();
+    const advertisePeerUrls = at(hosts.get(machine.name));
+    machine.address = {
+      advertisePeerUrls,
+      newAddresses,
+      newAddressesBackup: backupWordOf(newAddresses),
+    };
+  }
+}
+
+/** Starts the machines; each must then serve the old key, and have stored this list. */
+async function expectAt(
+  cluster: SimCluster,
+  list = NEW,
+  machines = cluster.machines,
+): Promise<void> {
+  for (const machine of machines) machine.start();
+  await cluster.until(() => machines.every(({ service }) => service));
+  await cluster.run(3000);
+  for (const machine of machines) {
+    assert.ok((await cluster.keysAt(machine)).includes('kept'));
+    const members = serverOf(machine).cluster.storedMembers();
+    const pairs = members.map(
+      ({ name, peerUrls }) => `${name}=${new URL(peerUrls.join()).hostname}`,
+    );
+    assert.equal(pairs.sort().join(' '), list);
+  }
+}
+
+async function expectWait(
+  cluster: SimCluster,
+  reason: RegExp,
+  machines = cluster.machines,
+): Promise<void> {
+  for (const machine of machines) machine.start();
+  await cluster.run(20_000);
+  assert.match(cluster.log.join('\n'), reason);
+  assert.ok(machines.every(({ server, isAlive }) => isAlive && server === undefined));
+}
+
+for (const [title, ...lists] of [
+  [
+    'three members move, move again, and return',
+    NEW,
+    'a=a.far b=b.far c=c.far',
+    'a=a b=b c=c',
+    NEW,
+  ],
+  ["members take each other's addresses", 'a=b b=c c=a'],
+  ['two members swap, and the third stays', 'a=b b=a c=c'],
+  ['a single member moves', 'a=a.new'],
+]) {
+  test(`${title}`, async () => {
+    const cluster = await SimCluster.serving({ names: lists[0]?.match(/\w(?==)/g) ?? [] });
+    const ids = () => [serverOf(cluster.a).clusterId, ...cluster.members.map(({ id }) => id)];
+    const before = ids();
+    for (const list of lists) {
+      readdress(cluster.machines, list);
+      await expectAt(cluster, list);
+    }
+    assert.deepEqual(ids(), before);
+  });
+}
+
+test('the power fails during a move, and no old address is ever dialled', async () => {
+  for (
+    let writesBefore = 0, isStruck = true;
+    isStruck;
+    writesBefore += sized({ quick: 3, full: 1 })
+  ) {
+    const cluster = await SimCluster.serving();
+    readdress(cluster.machines);
+    await cluster.run(100);
+    const { network } = cluster;
+    const reach = network.reach.bind(network);
+    const hosts = new Set<string>();
+    network.reach = (from, to) => hosts.add(to) && reach(from, to);
+    isStruck = false;
+    const run = (): void => {
+      isStruck = !cluster.machines.every(({ service }) => service);
+      for (const machine of cluster.machines) machine.losePower();
+      cluster.scheduler.after(1, () => cluster.startAll());
+    };
+    cluster.a.disk.duringWrite({ writesBefore, isOfNames: false, run });
+    await expectAt(cluster);
+    assert.deepEqual([...hosts].sort(), ['a.new', 'b.new', 'c.new']);
+  }
+});
+
+test('a member that has missed a removal and the move comes later, and takes a snapshot', async () => {
+  const names = ['a', 'b', 'c', 'd', 'e'];
+  const list = names.map((name) => `${name}=${name}.new`).join(' ');
+  const cluster = await SimCluster.serving({
+    names,
+    server: { snapshotCount: 10, snapshotCatchupEntries: 1, maxWals: 1 },
+  });
+  const { a, b, c } = cluster;
+  c.kill();
+  await cluster.run(8000);
+  const { memberId } = serverOf(b);
+  await cluster.settle(serverOf(a).membershipChanges.remove(memberId));
+  readdress(cluster.machines, list);
+  const staying = cluster.machines.filter((each) => each !== b);
+  const left = list.replace('b=b.new ', '');
+  await expectAt(
+    cluster,
+    left,
+    staying.filter((each) => each !== c),
+  );
+  for (let key = 0; key < 40; key++) await cluster.put(`${key}`);
+  const lines: string[] = [];
+  cluster.onLine = (_, message) => lines.push(message);
+  readdress([c], left);
+  await expectAt(cluster, left, staying);
+  assert.ok(lines.includes('log starts to restore snapshot'));
+});
+
+test('the flag that stays does not undo a later "member update"', async () => {
+  const cluster = await SimCluster.serving();
+  const { a, c } = cluster;
+  readdress(cluster.machines);
+  await expectAt(cluster);
+  await cluster.settle(serverOf(a).membershipChanges.update(serverOf(c).memberId, at('c.later')));
+  await cluster.run(1000);
+  for (const machine of cluster.machines) machine.kill();
+  c.address = { ...c.address, advertisePeerUrls: at('c.later') };
+  await expectAt(cluster, 'a=a.new b=b.new c=c.later');
+});
+
+test('after a move, a lost disk is replaced and all lost disks are restored', async () => {
+  const cluster = await SimCluster.serving({ backup: 'restores' });
+  readdress(cluster.machines);
+  await expectAt(cluster);
+  for (const lost of [[cluster.c], cluster.machines]) {
+    await cluster.run(10_000);
+    cluster.wipe(...lost);
+    await cluster.untilWhole();
+    await expectAt(cluster);
+  }
+});
+
+test('a learner moves with the others, and stays one', async () => {
+  const server = { autoReplace: false, learnerReads: true, strictReconfigCheck: false };
+  const cluster = await SimCluster.serving({ server });
+  const { a, c } = cluster;
+  await cluster.settle(serverOf(a).membershipChanges.remove(serverOf(c).memberId));
+  c.renew({ initialClusterState: 'existing' });
+  await cluster.settle(serverOf(a).membershipChanges.add(at('c'), true));
+  await expectAt(cluster, 'a=a b=b c=c');
+  readdress(cluster.machines);
+  await expectAt(cluster);
+  assert.ok(serverOf(c).isLearner);
+});
+
+test('a store that has not survived the journey is repaired from the only other member', async () => {
+  const cluster = await SimCluster.serving({ names: ['a', 'b'], server: { snapshotCount: 10 } });
+  for (let key = 0; key < 40; key++) await cluster.put(`${key}`);
+  readdress(cluster.machines, PAIR);
+  damageStore(cluster.b, 'folder', cluster.dice);
+  await expectAt(cluster, PAIR);
+  assert.ok(cluster.plans.includes('b: repair-from-peer'));
+});
+
+test('a pair needs both members to move, and then has its witness again', async () => {
+  const cluster = await SimCluster.serving({ names: ['a', 'b'], hasWitness: true });
+  const { a, b, machines } = cluster;
+  const isReady = () => machines.every(({ server }) => server?.witnessStatus?.state === 'ready');
+  await cluster.until(isReady);
+  readdress(machines, PAIR);
+  await expectWait(cluster, /it waits for b at/, [a]);
+  await expectAt(cluster, PAIR);
+  await cluster.until(isReady);
+  a.losePower();
+  b.losePower();
+  await expectAt(cluster, PAIR, [b]);
+});
+
+test('a last survivor at a new address is forced as its log says', async () => {
+  const cluster = await SimCluster.serving();
+  const { a } = cluster;
+  readdress(cluster.machines);
+  await expectWait(cluster, /lost for good/, [a]);
+  a.kill();
+  a.configure({ forceNewClusterOnce: /cluster-once=(\S+)/.exec(cluster.log.join(' '))?.[1] });
+  await expectAt(cluster, 'a=a.new', [a]);
+});
+
+for (const [title, ofA, ofOthers, reason] of [
+  ['lists that differ', 'a=a.new b=b.new c=c.typo', NEW, /same list, but see a at .*c\.typo/],
+  ['a misspelt name', 'a=a.new b=b.new cc=c.new', '', /--new-addresses lacks c \(/],
+  ['an old address that is silent', 'a=a.new b=b.new c=c', '', /only if its member agrees/],
+] as const) {
+  test(`${title}: nothing changes`, async () => {
+    const cluster = await SimCluster.serving();
+    const { a, b, c } = cluster;
+    await cluster.run(1000);
+    readdress([a], ofA);
+    readdress([b, c], ofOthers || ofA);
+    await expectWait(cluster, reason, [a, b]);
+    for (const machine of cluster.machines) {
+      machine.kill();
+      machine.address = {};
+    }
+    await expectAt(cluster, 'a=a b=b c=c');
+  });
+}
+
+test('a member that is away may be listed by its id, and a wrong address for it is corrected', async () => {
+  const cluster = await SimCluster.serving();
+  const { a, b, c } = cluster;
+  const { memberId } = serverOf(c);
+  readdress([a, b], `a=a.new b=b.new ${formatId(memberId)}=c.typo`);
+  readdress([c]);
+  await expectAt(cluster, 'a=a.new b=b.new c=c.typo', [a, b]);
+  await expectWait(cluster, /member update \w+ --peer-urls=http:\/\/c.new:2380/, [c]);
+  await cluster.settle(serverOf(a).membershipChanges.update(memberId, at('c.new')));
+  await expectAt(cluster);
+});
+
+test('without the flag, the log names it', async () => {
+  const cluster = await SimCluster.serving();
+  for (const machine of cluster.machines) {
+    machine.kill();
+    machine.address = { advertisePeerUrls: at(`${machine.name}.new`) };
+  }
+  cluster.startAll();
+  await cluster.run(5000);
+  assert.match(
+    cluster.log.join('\n'),
+    /has it at http:\/\/b:2380.* --new-addresses=a=URL,b=http:\/\/b.new:2380,c=URL/,
+  );
+  readdress(cluster.machines);
+  await expectAt(cluster);
+});
