@@ -118,6 +118,8 @@ export class Replacements {
     if (!this.#options.isEnabled) throw new ReplacementsDisabledError();
     if (clusterId !== this.#dependencies.cluster.clusterId)
       refuse('the asked member is of another cluster');
+    // The list of the move would not have the new member.
+    if (this.#dependencies.cluster.destination) refuse('the cluster is moving to new addresses');
     if (this.#isReplacing) refuse('another replacement is in progress');
     this.#isReplacing = true;
     try {
