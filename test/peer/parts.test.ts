@@ -198,7 +198,15 @@ describe('cluster queries', { timeout: 20_000 }, () => {
       FACTS,
       { ...FACTS, witness: null, position: null, leader: 0n, followers: null },
     ]) {
-      const { version: _v, position: _p, promoting: _r, leader: _l, followers: _f, ...old } = facts;
+      const {
+        id: _i,
+        version: _v,
+        position: _p,
+        promoting: _r,
+        leader: _l,
+        followers: _f,
+        ...old
+      } = facts;
       assert.deepEqual(await toldBy({ '/kvorum/member': { write: encodeFacts } }, facts), facts);
       assert.deepEqual(await toldBy(FACT_VIEWS, facts), old);
     }

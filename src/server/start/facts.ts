@@ -124,6 +124,8 @@ export interface Surroundings {
   readonly hasSeenFounding: boolean;
   /** The member of this folder runs elsewhere. */
   readonly isCopy?: boolean;
+  /** It has not moved, although its URLs read differently. */
+  readonly isInPlace?: boolean;
   /** Only for a move. `unlisted`: the members that `--new-addresses` lacks. */
   readonly move?:
     | {

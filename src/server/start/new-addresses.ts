@@ -14,14 +14,17 @@ import { appliedPosition } from '../raft-node.js';
 import { addressesAfter, isMove, type MemberAddress } from '../state/log-membership.js';
 import type { Start } from './context.js';
 import type { Identity } from './directory/founding.js';
-import type { ChangedAddress, MoveAnswer, Surroundings } from './facts.js';
+import { type ChangedAddress, EMPTY_ORIGIN, type MoveAnswer, type Surroundings } from './facts.js';
 import { entriesUpTo } from './force-new-cluster.js';
+import { findByUrls } from './join.js';
 import { occasionOf } from './occasion.js';
 import { standingOf } from './raft-log.js';
 
 /** A machine that is off holds up the start so long. */
 const ASK_TIMEOUT_MS = 4000;
 const OLD_ADDRESS_TIMEOUT_MS = 1500;
+/** What a member advertises without the flag, which only its first start needs. */
+const DEFAULT_URLS = ['http://localhost:2380'];
 
 type Data = Pick<MemberData, 'log' | 'state'>;
 
@@ -98,6 +101,18 @@ export function askForOriginal(data: Data, start: Start): Promise<boolean> {
   }).catch(() => false);
 }
 
+/** Whether the URLs differ without a move: one has a name and the other its address, or none is given. */
+export async function checkInPlace(
+  { known, advertised }: ChangedAddress,
+  { queries, scope }: Start,
+): Promise<boolean> {
+  if (areSameUrls(advertised, DEFAULT_URLS)) return true;
+  const found = findByUrls([{ name: '', peerUrls: known }], advertised, queries);
+  return (
+    (await Promise.race([found, scope.sleep(OLD_ADDRESS_TIMEOUT_MS)]).catch(() => {})) !== undefined
+  );
+}
+
 /** Asks at all listed addresses, and at no other. This member's own shows a wrong certificate. */
 export async function askAboutMove(data: Data, start: Start): Promise<Surroundings['move']> {
   const { options, announcer } = start;
@@ -134,7 +149,9 @@ async function ask(
 ): Promise<Told> {
   const standing = await queries.standing(url);
   const { move, stage } = standing ?? {};
-  if (stage === 'blank' || stage === 'prepared') throw new Error('it has no data');
+  // A founder that has lost its disk answers, too, but will never vote.
+  const isEmptied = standing?.origin === EMPTY_ORIGIN && !move?.isUnderWay;
+  if (stage === 'blank' || stage === 'prepared' || isEmptied) throw new Error('it has no data');
   const told = (standing ?? (await queries.members(url))).clusterId;
   if (told !== clusterId) throw new Error(`it is of another cluster, ${formatId(told)}`);
   const answer = (says: Told['says'], problem = ''): Told => ({

@@ -175,6 +175,7 @@ function planAtAddress(folder: WholeFolder, flags: StartFlags, surroundings: Sur
       `this folder is a copy of member ${id}, which runs at ${known}. To make a cluster of the copies of all members, ${move}`,
     );
   }
+  if (surroundings.isInPlace) return plan;
   const advice =
     `it advertises ${advertised}, but its cluster has it at ${known}. If it has not moved, correct ` +
     `--initial-advertise-peer-urls; if all members have new addresses, ${move}; ` +

@@ -11,7 +11,7 @@ import { EMPTY_ORIGIN, type PeerFacts, type Surroundings } from './facts.js';
 import { findClusterWithout } from './former-member.js';
 import type { Inspected } from './inspect.js';
 import { findByUrls } from './join.js';
-import { askAboutMove, askForOriginal, finderOf } from './new-addresses.js';
+import { askAboutMove, askForOriginal, checkInPlace, finderOf } from './new-addresses.js';
 import { asksFirst, isBeyondSize, isOrderedToForce, mayReplaceItself } from './plan.js';
 import { readSavedCluster } from './saved-cluster.js';
 
@@ -61,7 +61,11 @@ export class Survey {
       return { ...NOTHING, peers: await Promise.all(asked) };
     }
     if (folder.kind === 'whole' && folder.address && folder.address.members.length > 1) {
-      return { ...NOTHING, isCopy: await askForOriginal(folder, this.#start) };
+      const [isCopy, isInPlace] = await Promise.all([
+        askForOriginal(folder, this.#start),
+        checkInPlace(folder.address, this.#start),
+      ]);
+      return { ...NOTHING, isCopy, isInPlace };
     }
     if (folder.kind === 'broken-log' && mayReplaceItself(flags)) {
       return { ...NOTHING, isReplaceable: await this.#askForQuorum() };

@@ -253,3 +253,11 @@ test('without the flag, the log names it', async () => {
   readdress(cluster.machines);
   await expectAt(cluster);
 });
+
+test('a member that restarts without --initial-advertise-peer-urls gets no such advice', async () => {
+  const cluster = await SimCluster.serving();
+  cluster.a.kill();
+  cluster.a.configure({ advertisePeerUrls: at('localhost') });
+  await expectAt(cluster, 'a=a b=b c=c');
+  assert.doesNotMatch(cluster.log.join('\n'), /new-addresses/);
+});
