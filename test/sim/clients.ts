@@ -13,6 +13,7 @@ import { PartWatcher } from './part-watcher.js';
 import { readingThePast } from './past-reads.js';
 import type { Reader, Scenario } from './scenario.js';
 import type { Scheduler } from './scheduler.js';
+import { isOfUndoer, Undoer } from './undoer.js';
 import { type PutAs, Users } from './users.js';
 import { SimWatcher } from './watcher.js';
 
@@ -45,6 +46,7 @@ export class Clients {
   readonly #secondWatcher: SimWatcher | undefined;
   readonly #partWatcher: PartWatcher;
   readonly #pageReader: PageReader | undefined;
+  readonly #undoer: Undoer | undefined;
   readonly #users: Users | undefined;
   readonly #readers: readonly { readonly failure: unknown; stop(): void }[];
   readonly #machines: () => readonly SimMachine[];
@@ -94,6 +96,7 @@ export class Clients {
     this.#partWatcher = new PartWatcher(isRoaming, clients, this.revisions, dice, scheduler);
     this.#pageReader = perhaps('lists', () => new PageReader(clients, dice, scheduler));
     this.#users = perhaps('users', () => new Users(machines, this.#putAs, dice, scheduler));
+    this.#undoer = perhaps('undo', () => new Undoer(clients, dice, scheduler));
     if (readers.includes('reads of the past'))
       this.#pastIsRead = this.#readThePast(dice, scheduler);
     const all = [this.#watcher, this.#secondWatcher, this.#partWatcher, this.#pageReader];
@@ -181,6 +184,7 @@ export class Clients {
     this.load.check();
     for (const client of this.leases) client.check(this.#machines());
     if (this.#failure !== undefined) throw this.#failure;
+    if (this.#undoer?.failure !== undefined) throw this.#undoer.failure;
     if (this.backups.failure !== undefined) throw this.backups.failure;
     for (const { failure } of this.#readers) if (failure !== undefined) throw failure;
   }
@@ -188,7 +192,8 @@ export class Clients {
   /** Throws if all that clients have seen does not come from one history; `revisions` must be complete. */
   checkHistory(): void {
     if (!this.#hasOneHistory) return;
-    checkRevisions(this.revisions, this.load.operations);
+    checkRevisions(this.revisions, this.load.operations, isOfUndoer);
+    this.#undoer?.checkAll(this.revisions);
     checkRegisters(this.load.operations);
     assert.equal(this.seenRevision, this.revisions.last);
     this.#partWatcher.checkAll();
@@ -199,7 +204,12 @@ export class Clients {
   /** Resolves when no write is under way any more. */
   async stopWriting(): Promise<void> {
     this.#isStopped = true;
-    await Promise.all([this.load.stop(), this.#users?.stop(), this.#pastIsRead]);
+    await Promise.all([
+      this.load.stop(),
+      this.#users?.stop(),
+      this.#undoer?.stop(),
+      this.#pastIsRead,
+    ]);
   }
 
   /** No more watches and lists. */

@@ -11,6 +11,7 @@ export const READERS = [
   'leases',
   'users',
   'reads of the past',
+  'undo',
 ] as const;
 export type Reader = (typeof READERS)[number];
 
@@ -95,6 +96,7 @@ const DISASTERS_PERCENT = 60;
 const SLOW_LOAD_PERCENT = 15;
 const SLOW_LOAD_MS = 1500;
 /** These are there in fewer lives: they write all the time, and most of what goes wrong does so without them. */
+const UNDO_PERCENT = 10;
 const SELDOM: ReadonlySet<Reader> = new Set(['users', 'reads of the past']);
 
 /**
@@ -102,6 +104,12 @@ const SELDOM: ReadonlySet<Reader> = new Set(['users', 'reads of the past']);
  * wrong in a short one too, and many of these pass in the same time.
  */
 export function scenarioOf(seed: number, bias: Bias = {}): Scenario {
+  const drawn = withoutUndo(seed, bias);
+  const hasUndo = bias.readers === undefined && new Dice(seed ^ 0x0d0).chance(UNDO_PERCENT);
+  return hasUndo ? { ...drawn, readers: [...drawn.readers, 'undo'] } : drawn;
+}
+
+function withoutUndo(seed: number, bias: Bias): Scenario {
   const dice = new Dice(seed ^ 0x5eed);
   const chosen = dice.chance(LONG_PERCENT) ? long(dice) : short(dice);
   const theme = dice.chance(THEME_PERCENT) ? dice.pick(THEMES) : undefined;
@@ -161,7 +169,9 @@ function pair(dice: Dice): Bias {
 }
 
 function readersOf(dice: Dice, percent: number): Reader[] {
-  return READERS.filter((name) => dice.chance(SELDOM.has(name) ? percent / 3 : percent));
+  return READERS.filter(
+    (name) => name !== 'undo' && dice.chance(SELDOM.has(name) ? percent / 3 : percent),
+  );
 }
 
 function short(dice: Dice): Scenario {

@@ -2,6 +2,11 @@ import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { it } from 'node:test';
+import { systemClock } from '../../../src/base/clock.js';
+import { GrpcCode } from '../../../src/base/errors.js';
+import { CallError } from '../../../src/cli/etcdctl/connection.js';
+import { Cluster, HistoryState } from '../../../src/cli/transfer/cluster.js';
+import { EMPTY, keysIn, rangeOfPrefix } from '../../../src/cli/transfer/state.js';
 import { KV } from '../../../src/proto/generated/etcdserverpb.js';
 import { runCommand } from '../../support/command.js';
 import { temporaryFolder } from '../../support/folders.js';
@@ -84,4 +89,29 @@ it('import writes nothing of a faulty file, and replaces values only when asked'
     large + file,
   );
   assert.deepEqual(await store.content('/'), keys);
+});
+
+it('a stream that breaks goes on in pages, at the same revision', async (t) => {
+  const store = await startStore(t);
+  const revision = await store.put(numbered('/', 100, 'x'.repeat(4000)));
+  const wanted = await bytesIn(store);
+  const connection: Cluster['connection'] = {
+    unary: (method, request) =>
+      store.client.call({ ...method, request: method, response: method }, request),
+    async *serverStream(method, request) {
+      const parts = await store.client.collect(
+        { ...method, request: method, response: method },
+        request,
+      );
+      assert.ok(parts.length > 1);
+      yield* parts.slice(0, 1);
+      await store.put(numbered('/', 200, 'later'));
+      throw new CallError(GrpcCode.unavailable, 'connection closed');
+    },
+  };
+  const state = new HistoryState(new Cluster(connection, 60_000, systemClock), revision);
+  const found = [];
+  for await (const { key, value } of keysIn(state, [rangeOfPrefix(EMPTY)]))
+    found.push([key, value]);
+  assert.deepEqual(found, wanted);
 });

@@ -14,9 +14,14 @@ import { FIRST_REVISION, type Revisions } from './revisions.js';
  * - serializable reads of one life of a member never go back.
  *
  * With these, the order of the revisions is a linearization of everything, over all keys at once.
+ * Keys that are `checkedElsewhere` have another writer.
  */
-export function checkRevisions(revisions: Revisions, operations: readonly Operation[]): void {
-  checkOwners(revisions, operations);
+export function checkRevisions(
+  revisions: Revisions,
+  operations: readonly Operation[],
+  checkedElsewhere = (_key: string) => false,
+): void {
+  checkOwners(revisions, operations, checkedElsewhere);
   for (const operation of operations) {
     if (operation.answer === undefined) continue;
     if (hasWritten(operation)) checkWrite(revisions, operation, operation.answer.revision);
@@ -53,8 +58,13 @@ function ownersOf(revisions: Revisions): Map<string, number[]> {
 }
 
 /** Every revision has one request, every request one revision at most. */
-function checkOwners(revisions: Revisions, operations: readonly Operation[]): void {
+function checkOwners(
+  revisions: Revisions,
+  operations: readonly Operation[],
+  checkedElsewhere: (key: string) => boolean,
+): void {
   for (const [mark, made] of ownersOf(revisions)) {
+    if (checkedElsewhere(mark)) continue;
     assert.equal(made.length, 1, `${mark} was put more than once: in revisions ${made.join()}`);
   }
   const owned = new Set<number>();
@@ -70,6 +80,7 @@ function checkOwners(revisions: Revisions, operations: readonly Operation[]): vo
     }
   }
   for (let revision = FIRST_REVISION + 1; revision <= revisions.last; revision++) {
+    if (revisions.at(revision).every(({ key }) => checkedElsewhere(key))) continue;
     assert.ok(owned.has(revision), `nobody asked for revision ${revision}`);
   }
 }

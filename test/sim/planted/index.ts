@@ -5,6 +5,7 @@ import type { PlantedBug } from './plant.js';
 import { RAFT_BUGS } from './raft.js';
 import { START_BUGS } from './starts.js';
 import { STORAGE_BUGS } from './storage.js';
+import { UNDO_BUGS } from './undo.js';
 import { WATCH_BUGS } from './watches.js';
 import { WITNESS_BUGS } from './witness.js';
 
@@ -18,4 +19,5 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
   ...WITNESS_BUGS,
   ...START_BUGS,
   ...KNOWN_BUGS,
+  ...UNDO_BUGS,
 };
