@@ -47,7 +47,7 @@ export interface DiskFile {
   /** Truncates the file to `sizeBytes`, or extends it with zeros. */
   truncate(sizeBytes: number): Promise<void>;
   sizeBytes(): Promise<number>;
-  /** The size of this file if `path` still leads to it. A simulated disk has no programs that move files. */
+  /** The size of this file if it still has a name, `path` or another. A simulated disk has no other programs. */
   sizeBytesAt?(path: string): Promise<number | undefined>;
   close(): Promise<void>;
 }
@@ -155,11 +155,10 @@ class NodeFile implements DiskFile {
   async sizeBytesAt(path: string): Promise<number | undefined> {
     try {
       const options = { bigint: true } as const;
-      const [own, named] = await Promise.all([
-        fstat(this.#descriptor, options),
-        stat(path, options),
-      ]);
-      return own.ino === named.ino ? Number(own.size) : undefined;
+      const own = await fstat(this.#descriptor, options);
+      // Some file systems count no links.
+      const hasName = own.nlink > 0n || own.ino === (await stat(path, options)).ino;
+      return hasName ? Number(own.size) : undefined;
     } catch (error) {
       if (hasCode(error, 'ENOENT')) return undefined;
       throw error;

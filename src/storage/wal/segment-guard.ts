@@ -5,7 +5,8 @@ const INTERVAL_MS = 100;
 
 /**
  * Notices that another program has taken the open segment away. The system goes on accepting writes
- * to such a file, but the next start would not find them.
+ * to such a file, but the next start would not find them. A moved file keeps them, and a stop would only
+ * hasten a start without it.
  */
 export class SegmentGuard {
   readonly #segmentSizeBytes: number;
@@ -21,7 +22,7 @@ export class SegmentGuard {
     return file.sizeBytesAt?.(path).then(
       (sizeBytes) => {
         if (sizeBytes !== undefined && sizeBytes >= this.#segmentSizeBytes) return null;
-        const deed = sizeBytes === undefined ? 'deleted, moved or replaced' : 'truncated';
+        const deed = sizeBytes === undefined ? 'deleted or replaced' : 'truncated';
         return new Error(`another program has ${deed} the open segment`);
       },
       // That proves nothing. If the disk fails, the write says so.

@@ -1,6 +1,14 @@
 /** Another program works on the files of an open log. */
 import assert from 'node:assert/strict';
-import { cpSync, linkSync, renameSync, rmSync, symlinkSync, truncateSync } from 'node:fs';
+import {
+  cpSync,
+  linkSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  truncateSync,
+} from 'node:fs';
 import { dirname, join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { silentLogger } from '../../../src/base/logger.js';
@@ -32,7 +40,7 @@ async function openLog(t: TestContext) {
 const HARMS: Record<string, (path: string) => void> = {
   deleted: (path) => rmSync(path),
   emptied: (path) => truncateSync(path),
-  'moved with its folder': (path) => renameSync(dirname(path), `${dirname(path)}.old`),
+  'deleted with its folder': (path) => rmSync(dirname(path), { recursive: true }),
   'replaced by a copy'(path) {
     cpSync(path, `${path}.copy`);
     renameSync(`${path}.copy`, path);
@@ -70,4 +78,14 @@ test('a copy, a hard link, and a move that leaves a symbolic link do no harm', a
     await put(sizeBytes);
   }
   await wal.close();
+});
+
+test('a moved log keeps its writes, so its member is not sent to a start without data', async (t) => {
+  const { wal, clock, put, path } = await openLog(t);
+  renameSync(dirname(path), `${dirname(path)}.old`);
+  clock.advance(100);
+  await put(1000);
+  renameSync(`${dirname(path)}.old`, dirname(path));
+  await wal.close();
+  assert.ok(readFileSync(path).includes(Buffer.alloc(1000, 1)));
 });
