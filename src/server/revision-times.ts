@@ -1,5 +1,6 @@
 import type { Clock } from '../base/clock.js';
 import type { MvccStore } from '../mvcc/index.js';
+import type { LinearizableReads } from './replication/linearizable-reads.js';
 
 /** How often the newest revision is recorded. */
 const PERIOD_MS = 1000;
@@ -14,6 +15,7 @@ export interface RevisionTimesDependencies {
   readonly store: Pick<MvccStore, 'revision' | 'isReadable'>;
   /** Without a leader, writes arrive later and all at once, so their times are not known. */
   readonly driver: { readonly leader: bigint };
+  readonly reads: Pick<LinearizableReads, 'wait'>;
 }
 
 /** When a revision was created, in milliseconds since 1970: between these two times. */
@@ -49,6 +51,7 @@ export class RevisionTimes {
   readonly #dependencies: RevisionTimesDependencies;
   /** Ordered by revision. */
   #marks: Mark[] = [];
+  #isAsking = false;
 
   constructor(dependencies: RevisionTimesDependencies) {
     this.#dependencies = dependencies;
@@ -111,9 +114,20 @@ export class RevisionTimes {
     return low;
   }
 
+  /** Only the leader can tell whether this member is behind. Then its revision would be that of an earlier time. */
   #sample(): void {
-    const { clock, store, driver } = this.#dependencies;
-    if (driver.leader === 0n || !store.isReadable) return;
+    const { clock, store, driver, reads } = this.#dependencies;
+    if (this.#isAsking || driver.leader === 0n || !store.isReadable) return;
+    const askedMs = clock.nowMs();
+    this.#isAsking = true;
+    reads.wait((error) => {
+      this.#isAsking = false;
+      if (error === null && clock.nowMs() - askedMs < PERIOD_MS) this.#mark();
+    });
+  }
+
+  #mark(): void {
+    const { clock, store } = this.#dependencies;
     const nowMs = clock.nowMs();
     const unixMs = clock.unixMs();
     const { revision } = store;

@@ -8,12 +8,14 @@ function createMember() {
   const clock = new ManualClock();
   const store = { revision: 1, isReadable: true };
   const driver = { leader: 1n };
-  const times = new RevisionTimes({ clock, store, driver });
+  const reads = { wait: (callback: (error: Error | null) => void) => callback(null) };
+  const dependencies = { clock, store, driver, reads };
+  const times = new RevisionTimes(dependencies);
   times.start();
   const startMs = clock.unixMs();
   const secondsOf = (unixMs: number): number => (unixMs === 0 ? 0 : (unixMs - startMs) / 1000);
   return {
-    ...{ clock, store, driver, times },
+    ...{ clock, store, driver, reads, times },
     /** Writes so many times a second. */
     write(seconds: number, perSecond = 1): void {
       for (let second = 0; second < seconds; second++) {
@@ -64,6 +66,26 @@ describe('the times of revisions', () => {
     t.mock.method(clock, 'unixMs', () => startMs + 6000);
     write(1);
     assert.deepEqual([3, 6.5].map(around), [[1, 1], undefined]);
+  });
+
+  it('are not taken from a member that is behind', (t) => {
+    const { clock, store, reads, times } = createMember();
+    const startMs = clock.unixMs();
+    clock.advance(2000);
+    const wait = t.mock.method(reads, 'wait', () => {});
+    clock.advance(20_000);
+    const { calls } = wait.mock;
+    wait.mock.restore();
+    store.revision = 5;
+    calls[0]?.arguments[0]?.(null);
+    clock.advance(1000);
+    assert.deepEqual(times.at(startMs + 15_000), {
+      revision: 1,
+      unixMs: startMs + 2000,
+      nextRevision: 5,
+      nextUnixMs: startMs + 23_000,
+    });
+    assert.equal(calls.length, 1);
   });
 
   it('stay what they were when the machine was suspended, or its clock was set, since', () => {
