@@ -46,7 +46,17 @@ const twoDigits = (number: number | string): string => String(number).padStart(2
 
 /** For a text that {@link parseTime} refuses: the end of a sentence like "--at takes …". */
 export function wantedTime(text: string): string {
-  const lacksZone = parseTime(`${unquoted(text).replace(/ [A-Z]{3,5}$/, '')} UTC`) !== undefined;
-  const advice = lacksZone ? ': end it with UTC, or with an offset like +01:00' : '';
+  const asUtc = parseTime(`${unquoted(text).replace(/ [A-Z]{3,5}$/, '')} UTC`);
+  const advice =
+    asUtc === undefined
+      ? ''
+      : `: end it with ${localOffset(asUtc)} for this machine's time, as "history" shows it, or with another offset or UTC`;
   return `a time like 2026-12-17T09:30:00Z, not ${JSON.stringify(text)}${advice}`;
+}
+
+/** The offset that this machine had when its clock showed what is `asUtc` in UTC. */
+function localOffset(asUtc: number): string {
+  const minutes = -new Date(new Date(asUtc).toISOString().slice(0, -1)).getTimezoneOffset();
+  const size = Math.abs(minutes);
+  return `${minutes < 0 ? '-' : '+'}${twoDigits(Math.floor(size / 60))}:${twoDigits(size % 60)}`;
 }

@@ -38,7 +38,7 @@ test('a time that does not exist, or has several meanings, is refused', () => {
 });
 
 test('the refusal says when only the zone is wrong', () => {
-  assert.match(wantedTime('2026-12-07 09:30'), /end it with UTC/);
-  assert.match(wantedTime('Mon 2026-12-07 09:30:00 CET'), /end it with UTC/);
+  assert.match(wantedTime('2026-12-07 09:30'), /end it with [+-]\d\d:\d\d for this machine's time/);
+  assert.match(wantedTime('Mon 2026-12-07 09:30:00 CET'), /end it with .*UTC/);
   assert.doesNotMatch(wantedTime('2026-02-30 09:30 UTC'), /end it with/);
 });
