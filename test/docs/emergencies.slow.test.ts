@@ -177,6 +177,7 @@ for (const { name, start } of sampled(SETUPS, 3)) {
     const text = page.replaceAll(MOMENT, moment);
     const [some = [], all = []] = blocksOf("Yesterday's state", text);
     for (const step of some) await shell.run(step);
+    await type(shell, `${some.at(-1)?.command} --yes`);
     await type(shell, 'kvorum get /shop/apples --print-value-only', '3');
     await type(shell, 'kvorum get /other --print-value-only', '0');
 

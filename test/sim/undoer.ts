@@ -141,7 +141,7 @@ export class Undoer {
     };
     this.#runs.push(run);
     // So small a plan never reaches the disk.
-    const options = { endedLeases: 'skip', registry: DEFAULT_REGISTRY } as const;
+    const options = { since: present, endedLeases: 'skip', registry: DEFAULT_REGISTRY } as const;
     const plan = new Plan(new PresentState(cluster, present), options, new FileSpool(''));
     await plan.addWanted(keysIn(new HistoryState(cluster, run.past), [range]), () => {});
     await this.#pause();

@@ -1,11 +1,11 @@
-import { GrpcCode } from '../../base/errors.js';
+import { asError, GrpcCode } from '../../base/errors.js';
 import { Compare_CompareTarget as Target } from '../../proto/generated/etcdserverpb.js';
 import { CallError } from '../etcdctl/connection.js';
-import { LEASE_GRANT, TXN } from '../etcdctl/methods.js';
+import { LEASE_GRANT, RANGE, TXN } from '../etcdctl/methods.js';
 import { type Cluster, isRefusal } from './cluster.js';
 import { type Change, type EndedLeases, isSame, type Plan } from './plan.js';
 import { inBatches } from './state.js';
-import { Tally } from './tally.js';
+import { shortKey, Tally } from './tally.js';
 
 /** `done`: the key is as wanted. The others say why it was left alone. */
 export type Outcome = 'done' | 'changed' | 'ended' | 'tooLarge';
@@ -33,12 +33,34 @@ export async function applyPlan(
           keys[await write(plan.present.cluster, change, plan.options.endedLeases)].add(change.key);
         }),
       );
-      for (const result of results) if (result.status === 'rejected') throw result.reason;
+      for (const [at, result] of results.entries()) {
+        if (result.status === 'fulfilled') continue;
+        const error = asError(result.reason);
+        error.message += ` (at the key ${shortKey((batch[at] as Change).key)})`;
+        throw error;
+      }
       done += batch.length;
       onProgress(done);
     }
   }
   return keys;
+}
+
+/** The objects of Kubernetes that were to be created, but are not there. Those with a lease may end. */
+export async function missingObjects(plan: Plan): Promise<Tally> {
+  const missing = new Tally();
+  for await (const batch of inBatches(plan.changes())) {
+    const objects = batch.filter(
+      ({ action, key, lease }) => action === 'create' && lease === 0n && plan.order.isObject(key),
+    );
+    await Promise.all(
+      objects.map(async ({ key }) => {
+        const { count } = await plan.present.cluster.call(RANGE, { key, countOnly: true });
+        if (count === 0) missing.add(key);
+      }),
+    );
+  }
+  return missing;
 }
 
 async function write(cluster: Cluster, change: Change, endedLeases: EndedLeases): Promise<Outcome> {

@@ -14,13 +14,13 @@ import { PLAN_OPTIONS, PlanRun, withProgress } from './plan-run.js';
 import { DEFAULT_REGISTRY, SELECTION_OPTIONS, Selection } from './selection.js';
 import { SOURCE_OPTIONS, Source, TEMP_OPTION } from './source.js';
 import { countIn, type Entry, inBatches, keysIn, newerKeys, type State } from './state.js';
-import { keysText } from './tally.js';
+import { keysText, shortKey } from './tally.js';
 
 const connect = async (session: Session): Promise<Cluster> =>
   new Cluster(await session.connect(), session.commandTimeoutMs, systemClock);
 
-const confirmation = ({ present }: Plan): string =>
-  `Nothing was changed. To do this, add: --yes --unchanged-since=${present.revision}`;
+const confirmation = ({ options }: Plan): string =>
+  `Nothing was changed. To do this, add: --yes --unchanged-since=${options.since}`;
 
 export const exportKeys: Command = {
   usage: 'export --prefix {prefix}',
@@ -31,7 +31,7 @@ export const exportKeys: Command = {
     const selection = new Selection(invocation);
     const source = new Source(invocation.options, terminal);
     const write = async (state: State): Promise<void> => {
-      await selection.checkNamespace(state);
+      await selection.checkNamespace(state, terminal);
       const ranges = await selection.rangesIn(state);
       let count = 0;
       await withProgress(
@@ -132,15 +132,27 @@ export const undo: Command = {
     const { id, revision: newest } = await cluster.head(selection.firstKey);
     await run.withPlan({ cluster, newest, registry: selection.registry }, async (plan) => {
       const compare = async (past: State): Promise<void> => {
-        await selection.checkNamespace(past);
+        await selection.checkNamespace(past, terminal);
         const ranges = await selection.rangesIn(past);
         const total = await countIn(past, ranges);
         if (total === 0) terminal.write(`At revision ${past.revision}, no key had this prefix.\n`);
         await withProgress(terminal, 'Comparing', total, (onProgress) =>
           plan.addWanted(keysIn(past, ranges), onProgress),
         );
-        const newer = newerKeys(past, plan.present, await selection.rangesIn(plan.present));
-        await plan.addNewer(newer, options.boolean('delete-newer') ? 'delete' : 'newer');
+        const deletes = options.boolean('delete-newer');
+        let doubt: string | undefined;
+        for await (const current of newerKeys(
+          past,
+          plan.present,
+          await selection.rangesIn(plan.present),
+        )) {
+          if (current.createRevision <= past.revision) {
+            doubt ??= `the source is not this cluster's past: it lacks ${shortKey(current.key)}, which existed at its revision`;
+            if (deletes) throw new Error(`${doubt}. So --delete-newer cannot tell what is newer`);
+          }
+          await plan.addNewer(current, deletes);
+        }
+        if (doubt !== undefined) terminal.write(`note: ${doubt}\n`);
       };
       await (source.isHistory
         ? source.withHistory(cluster, newest, compare)

@@ -43,7 +43,8 @@ export class EntryReader {
   readonly notes = new Set<string>();
   readonly #allowsEmptyValues: boolean;
   #count = 0;
-  #hasValues = false;
+  /** Since the last response of etcd; undefined without a key. */
+  #hasValues: boolean | undefined;
   /** The count at the first line of an export whose last line has not come yet. */
   #exportStart: number | undefined;
 
@@ -67,12 +68,11 @@ export class EntryReader {
     }
     if (line === 0) throw new InputError(1, 'the file is empty');
     if (this.#exportStart !== undefined) throw new InputError(line, CUT_OFF);
-    if (this.#count > 0 && !this.#hasValues && !this.#allowsEmptyValues) {
-      throw new InputError(
-        line,
-        'no key has a value, as after --keys-only. If the values are meant to be empty, add --allow-empty-values',
-      );
-    }
+    if (this.#lacksValues) throw new InputError(line, NO_VALUES);
+  }
+
+  get #lacksValues(): boolean {
+    return this.#hasValues === false && !this.#allowsEmptyValues;
   }
 
   #take({ text, isNested }: JsonObject): Entry | undefined {
@@ -90,6 +90,8 @@ export class EntryReader {
       this.#exportStart = undefined;
     } else if ('header' in fields || 'kvs' in fields) {
       refuseOthers(fields, OF_RESPONSE);
+      if (this.#lacksValues) throw new Error(NO_VALUES);
+      this.#hasValues = undefined;
       if (!Array.isArray(fields.kvs ?? [])) throw new Error('"kvs" must be a list');
       if (fields.more === true || Number(fields.count) > this.#count) {
         this.notes.add(
@@ -106,6 +108,15 @@ export class EntryReader {
       if (value === undefined && !isOfEtcd)
         throw new Error('"value_text" or "value_base64" is missing');
       const lease = leaseOf(fields.lease ?? '0', text);
+      if (
+        typeof fields.lease === 'number' &&
+        !Number.isSafeInteger(fields.lease) &&
+        `${fields.lease}` === `${lease}`
+      ) {
+        this.notes.add(
+          'ids of leases look rounded, as by jq 1.6. Such leases are not found, and count as ended',
+        );
+      }
       this.#hasValues ||= value !== undefined;
       this.#count++;
       return { key, value: value ?? EMPTY, lease };
@@ -114,6 +125,8 @@ export class EntryReader {
   }
 }
 
+const NO_VALUES =
+  'no key has a value, as after --keys-only. If the values are meant to be empty, add --allow-empty-values';
 const CUT_OFF = 'the export is cut off here: its last line, with "exported_keys", is missing';
 
 function refuseOthers(fields: Fields, known: readonly string[]): void {

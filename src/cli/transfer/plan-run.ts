@@ -1,4 +1,5 @@
 /** What `undo` and `import` share: the options of a plan, and what users are told of it. */
+import { sleep, systemClock } from '../../base/clock.js';
 import { asError } from '../../base/errors.js';
 import { formatDuration, parseDurationNanoseconds } from '../../base/go/duration.js';
 import { groupDigits, showKey } from '../etcdctl/output/columns.js';
@@ -12,12 +13,12 @@ import {
 } from '../framework/options.js';
 import { ProgressBar } from '../framework/progress-bar.js';
 import type { Terminal } from '../framework/terminal.js';
-import { applyPlan } from './apply.js';
+import { applyPlan, missingObjects } from './apply.js';
 import { type Cluster, PresentState } from './cluster.js';
 import { type EndedLeases, Plan } from './plan.js';
 import { tempFolderOf } from './source.js';
 import { FileSpool } from './spool.js';
-import { keysText } from './tally.js';
+import { keysText, Tally } from './tally.js';
 
 export const PLAN_OPTIONS = [
   booleanOption('dry-run', 'only show what would change'),
@@ -33,6 +34,8 @@ export const PLAN_OPTIONS = [
   ),
 ];
 
+/** Kubernetes' controllers usually answer a write within this time. */
+const CONTROLLERS_MS = 3000;
 const MAX_TTL_SECONDS = 9_000_000_000;
 /** Without a terminal, progress is a line for so many keys. */
 const KEYS_PER_LINE = 50_000;
@@ -80,11 +83,11 @@ export class PlanRun {
     { cluster, newest, registry }: { cluster: Cluster; newest: number; registry: Buffer },
     work: (plan: Plan) => Promise<void>,
   ): Promise<void> {
-    const revision = this.#options.integer('unchanged-since') || newest;
-    if (revision > newest) throw new Error(`the cluster is only at revision ${newest}`);
+    const since = this.#options.integer('unchanged-since') || newest;
+    if (since > newest) throw new Error(`the cluster is only at revision ${newest}`);
     const spool = new FileSpool(tempFolderOf(this.#options));
-    const options = { endedLeases: this.#endedLeases, registry };
-    await work(new Plan(new PresentState(cluster, revision), options, spool)).finally(() =>
+    const options = { since, endedLeases: this.#endedLeases, registry };
+    await work(new Plan(new PresentState(cluster, newest), options, spool)).finally(() =>
       spool.close(),
     );
   }
@@ -109,6 +112,7 @@ export class PlanRun {
       line(leased.alive, 'to return to a lease that still lives, and to end with it'),
       line(leased.ended, instead),
       keys.ended.describe('left out, because the lease has ended (see --ended-leases)'),
+      keys.changed.describe('changed meanwhile, and left alone (see --unchanged-since)'),
       keys.newer.describe('created later, and kept (see --delete-newer)'),
       line(keys.same.count, 'already right'),
       plan.writes === 0 ? 'Nothing to change.\n' : '',
@@ -119,7 +123,7 @@ export class PlanRun {
   /** @throws CommandError if the cluster refuses a key */
   async apply(plan: Plan): Promise<void> {
     const terminal = this.#terminal;
-    const again = `run the command again with --unchanged-since=${plan.present.revision}`;
+    const again = `run the command again with --unchanged-since=${plan.options.since}`;
     terminal.writeError(`Writing. If this is interrupted, ${again}\n`);
     const keys = await withProgress(terminal, 'Writing', plan.writes, (onProgress) =>
       applyPlan(plan, onProgress),
@@ -127,22 +131,35 @@ export class PlanRun {
       const advice = `Some keys may have been written. For the rest, ${again}`;
       throw new CommandError(EXIT.error, `${asError(error).message}\n${advice}`);
     });
+    const missing =
+      plan.order.hasObjects && keys.tooLarge.count === 0
+        ? await this.#lookAgain(plan)
+        : new Tally();
     const parts = [
       keys.changed.describe('changed meanwhile, and left alone'),
       keys.ended.describe('left out, because the lease has ended meanwhile'),
       keys.tooLarge.describe('too large for a transaction'),
-      `Done: ${groupDigits(keys.done.count)} of ${keysText(plan.writes)}.\n`,
+      missing.describe(
+        'deleted again, perhaps for lack of an owner. Try once more, without --unchanged-since',
+      ),
+      `Done: ${groupDigits(Math.max(keys.done.count - missing.count, 0))} of ${keysText(plan.writes)}.\n`,
     ];
     terminal.write(parts.join(''));
     if (plan.order.stopsDeletion) {
       terminal.write(
-        'note: a namespace was terminating, and its controller may delete once more. Check in a minute, without --yes\n',
+        'note: if the namespace was terminating, its controller may delete once more. Check in a minute, without --yes and --unchanged-since\n',
       );
     }
     if (keys.tooLarge.count > 0) {
       const advice = `raise --max-request-bytes on the members and here, and ${again}`;
       throw new CommandError(EXIT.error, `${keysText(keys.tooLarge.count)} not written: ${advice}`);
     }
+  }
+
+  async #lookAgain(plan: Plan): Promise<Tally> {
+    this.#terminal.writeError('Looking whether the objects stay\n');
+    await sleep(systemClock, CONTROLLERS_MS);
+    return missingObjects(plan);
   }
 }
 

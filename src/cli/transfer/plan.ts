@@ -1,14 +1,14 @@
 import { crc32c } from '../../base/crc32c.js';
 import type { KeyValue } from '../../proto/generated/mvccpb.js';
 import { LEASE_TIME_TO_LIVE } from '../etcdctl/methods.js';
-import type { PresentState } from './cluster.js';
+import { PresentState } from './cluster.js';
 import type { Spool } from './spool.js';
 import { EMPTY, type Entry, inBatches } from './state.js';
 import { shortKey, Tally } from './tally.js';
 import { WriteOrder } from './write-order.js';
 
 /** The first three write. */
-const ACTIONS = ['create', 'replace', 'delete', 'same', 'ended', 'newer'] as const;
+const ACTIONS = ['create', 'replace', 'delete', 'same', 'changed', 'ended', 'newer'] as const;
 export type Action = (typeof ACTIONS)[number];
 const isWrite = (action: Action): boolean => ACTIONS.indexOf(action) < 3;
 
@@ -23,7 +23,15 @@ export interface Change extends Entry {
   readonly group: number;
 }
 
+/** A key in the cluster. */
+interface Found {
+  readonly current: KeyValue | undefined;
+  readonly hasChanged: boolean;
+}
+
 export interface PlanOptions {
+  /** Keys that have changed after this revision are left alone. At most that of the present. */
+  readonly since: number;
   readonly endedLeases: EndedLeases;
   /** The prefix below which a Kubernetes API server keeps its objects. */
   readonly registry: Buffer;
@@ -51,12 +59,16 @@ export class Plan {
   /** Keys to write that had a lease. */
   readonly leased = { alive: 0, ended: 0 };
   readonly #spool: Spool;
+  /** Tells which keys were deleted after {@link PlanOptions.since}. */
+  readonly #earlier: PresentState | undefined;
 
   constructor(present: PresentState, options: PlanOptions, spool: Spool) {
     this.present = present;
     this.options = options;
     this.order = new WriteOrder(options.registry);
     this.#spool = spool;
+    if (options.since < present.revision)
+      this.#earlier = new PresentState(present.cluster, options.since);
   }
 
   get writes(): number {
@@ -72,10 +84,10 @@ export class Plan {
     for await (const batch of inBatches(entries)) {
       const [ended, answers] = await Promise.all([
         this.#endedLeases(batch),
-        Promise.all(batch.map(({ key }) => this.present.range({ key }))),
+        Promise.all(batch.map(({ key }) => this.#find(key))),
       ]);
       for (const [at, entry] of batch.entries()) {
-        await this.#add(this.#decide(entry, answers[at]?.kvs[0], ended.has(entry.lease)));
+        await this.#add(this.#decide(entry, answers[at] as Found, ended.has(entry.lease)));
         isAscending &&= previous.compare(entry.key) < 0;
         previous = entry.key;
         keyBytes += entry.key.length + SET_ENTRY_BYTES;
@@ -86,11 +98,16 @@ export class Plan {
     if (!isAscending) await this.#refuseDuplicates(Math.ceil(keyBytes / ROUND_BYTES));
   }
 
-  async addNewer(keys: AsyncIterable<KeyValue>, action: 'delete' | 'newer'): Promise<void> {
-    for await (const current of keys) {
-      const group = this.order.groupOfDeletions;
-      await this.#add({ ...current, action, guard: this.#guardOf(current), group });
-    }
+  /** Adds a key that the cluster has, but that is not wanted. */
+  addNewer(current: KeyValue, deletes: boolean): Promise<void> {
+    const found = { ...current, guard: current.modRevision, group: 0 };
+    if (!deletes) return this.#add({ ...found, action: 'newer' });
+    if (current.modRevision > this.options.since) return this.#add({ ...found, action: 'changed' });
+    return this.#add({
+      ...found,
+      action: 'delete',
+      group: this.order.groupOfDeletion(current.key),
+    });
   }
 
   /** Every key that was added. */
@@ -105,20 +122,24 @@ export class Plan {
     }
   }
 
-  #decide(entry: Entry, current: KeyValue | undefined, hasEnded: boolean): Change {
+  async #find(key: Buffer): Promise<Found> {
+    const [current] = (await this.present.range({ key })).kvs;
+    if (current !== undefined)
+      return { current, hasChanged: current.modRevision > this.options.since };
+    const before = await this.#earlier?.range({ key, countOnly: true });
+    return { current, hasChanged: before?.count === 1 };
+  }
+
+  #decide(entry: Entry, { current, hasChanged }: Found, hasEnded: boolean): Change {
     const { endedLeases } = this.options;
     const lease = hasEnded && endedLeases === 'permanent' ? 0n : entry.lease;
-    const wanted = { key: entry.key, value: entry.value, lease, guard: this.#guardOf(current) };
+    const wanted = { key: entry.key, value: entry.value, lease, guard: current?.modRevision ?? 0 };
     if (hasEnded && endedLeases === 'skip') return { ...wanted, action: 'ended', group: 0 };
     if (isSame(current, wanted)) return { ...wanted, action: 'same', group: 0 };
+    if (hasChanged) return { ...wanted, action: 'changed', group: 0 };
     if (entry.lease !== 0n) this.leased[hasEnded ? 'ended' : 'alive']++;
     const action = current === undefined ? 'create' : 'replace';
     return { ...wanted, action, group: this.order.groupOf(entry, current) };
-  }
-
-  /** A key that is newer than the plan gets a guard that it can never meet. */
-  #guardOf(current: KeyValue | undefined): number {
-    return Math.min(current?.modRevision ?? 0, this.present.revision);
   }
 
   #add(change: Change): Promise<void> {

@@ -5,6 +5,7 @@ import type { KeyRange } from '../etcdctl/ranges.js';
 import { UsageError } from '../framework/arguments.js';
 import type { Invocation } from '../framework/command.js';
 import { textOption } from '../framework/options.js';
+import type { Terminal } from '../framework/terminal.js';
 import { keyAfter, keysIn, rangeOfKey, rangeOfPrefix, type State } from './state.js';
 import { shortKey } from './tally.js';
 
@@ -69,11 +70,17 @@ export class Selection {
   }
 
   /** @throws Error if the namespace is missing in a state, or its objects were already going */
-  async checkNamespace(state: State): Promise<void> {
+  async checkNamespace(state: State, terminal: Pick<Terminal, 'writeError'>): Promise<void> {
     if (this.namespace === '') return;
     const then = `at revision ${state.revision}, the namespace ${this.namespace}`;
     for await (const { value } of keysIn(state, [rangeOfKey(this.#namespaceKey)])) {
-      if (lifecycleOf(value)?.isBeingDeleted !== true) return;
+      const object = lifecycleOf(value);
+      if (object === undefined) {
+        terminal.writeError(
+          `note: ${then} cannot be read. Make sure that its deletion had not begun\n`,
+        );
+      }
+      if (object?.isBeingDeleted !== true) return;
       throw new Error(`${then} was already being deleted. Choose an earlier moment`);
     }
     throw new Error(`${then} did not exist: there was no key ${shortKey(this.#namespaceKey)}`);

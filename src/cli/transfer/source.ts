@@ -10,7 +10,7 @@ import { asError } from '../../base/errors.js';
 import { silentLogger } from '../../base/logger.js';
 import { KeyValue } from '../../proto/generated/mvccpb.js';
 import { Replay, replayTo } from '../../server/backup/index.js';
-import { SnapshotFile } from '../../server/restore/snapshot-file.js';
+import { SnapshotFile, salvageCommand } from '../../server/restore/snapshot-file.js';
 import { convertDatabase } from '../../server/snapshots/convert.js';
 import { BoltCorruptError } from '../../storage/bolt/index.js';
 import { nodeDisk } from '../../storage/disk.js';
@@ -113,7 +113,9 @@ export class Source {
     const remove = (): void => rmSync(folder, { recursive: true, force: true, maxRetries: 3 });
     // The folder has the whole store, without encryption.
     process.once('exit', remove);
-    const stopListening = this.#terminal.onInterrupt(() => process.exit(EXIT.interrupted));
+    const exit = (): never => process.exit(EXIT.interrupted);
+    process.once('SIGHUP', exit);
+    const stopListening = this.#terminal.onInterrupt(exit);
     try {
       const path = join(folder, 'backend');
       this.#say(`Unpacking into ${folder}`);
@@ -130,7 +132,7 @@ export class Source {
       }
     } finally {
       stopListening();
-      process.off('exit', remove);
+      process.off('exit', remove).off('SIGHUP', exit);
       remove();
     }
   }
@@ -141,7 +143,13 @@ export class Source {
     const found = await stat(this.#from).catch((error: unknown) => {
       throw new Error(openErrorText(this.#from, error));
     });
-    return found.isDirectory() ? pathToFileURL(resolve(this.#from)).href : undefined;
+    if (!found.isDirectory()) return undefined;
+    if (await nodeDisk.exists(join(this.#from, 'member'))) {
+      throw new Error(
+        `${this.#from} is a data directory. For a snapshot of it, run: ${salvageCommand(this.#from)}`,
+      );
+    }
+    return pathToFileURL(resolve(this.#from)).href;
   }
 
   async #unpackSnapshot(path: string): Promise<string> {

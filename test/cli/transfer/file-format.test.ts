@@ -67,7 +67,7 @@ describe('a file of keys', () => {
     'with numbers as text': EXPORT.replace(/:(\d+)/g, ':"$1"'),
     'after grep': ENTRIES.map(lineOf).join('').trim(),
     'of etcdctl': responseOf(...KVS),
-    'of etcdctl, twice': KVS.map((kv) => responseOf(kv)).join(''),
+    'of etcdctl, twice': responseOf() + responseOf(...KVS),
     'of del --prev-kv': responseOf(...KVS)
       .replace('kvs', 'prev_kvs')
       .replace('count', 'deleted'),
@@ -100,7 +100,8 @@ describe('a file of keys', () => {
     ['{"key_text":"a","value_text":"","lease":7.5e18}', /decimal digits/],
     ['{"key_text":"a\n"}', /ends inside quotes/],
     [responseOf(KVS[0], '{"key":"/shop/a"}'), /key 2: "key" is not base64/],
-    [responseOf(KVS[1]), /--keys-only/],
+    [KVS[1] ?? '', /--keys-only/],
+    [responseOf(KVS[0]) + responseOf(KVS[1]), /line 2: no key has a value/],
     ['/shop/a\n3\n', /in place of a JSON object/],
     [firstLine(1) + EXPORT, /line 2: the export is cut off/],
     ['{"kvorum_export":2}', /newer kvorum/],
@@ -109,6 +110,12 @@ describe('a file of keys', () => {
   ] as const) {
     it(`is refused with ${message}`, () => assert.rejects(read(file), message));
   }
+
+  it('is read with a note if jq has rounded a lease', async () => {
+    const reader = new EntryReader(false);
+    await read(JSON.stringify(JSON.parse(responseOf(...KVS))), 7, reader);
+    assert.match([...reader.notes].join(), /look rounded/);
+  });
 
   it('is read with a note if it is a part on purpose', async () => {
     const reader = new EntryReader(true);

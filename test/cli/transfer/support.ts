@@ -10,7 +10,7 @@ import { type MemberOptions, startMember } from '../../support/member.js';
 export async function startStore(cleanup: Cleanup, options: MemberOptions = {}) {
   const member = await startMember(cleanup, options);
   const client = connect(cleanup, member);
-  async function run(line: string, input = '') {
+  async function run(line: string, input = '', onError = (_text: string): unknown => undefined) {
     const result = { stdout: '', stderr: '' };
     const write = (bytes: Uint8Array | string) => {
       result.stdout += Buffer.from(bytes).toString();
@@ -19,6 +19,7 @@ export async function startStore(cleanup: Cleanup, options: MemberOptions = {}) 
       ...{ stdin: Readable.from([Buffer.from(input)]), write, writeOrDrop: write },
       writeError: (text: string) => {
         result.stderr += text;
+        onError(text);
       },
       environment: {
         ETCDCTL_ENDPOINTS: member.clientUrl,

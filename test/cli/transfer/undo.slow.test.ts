@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -75,8 +76,10 @@ describe('undo', () => {
     const output = await store.kvorum(
       `undo --prefix=/b/ --rev=${then} --delete-newer -y --unchanged-since=${shown}`,
     );
-    assert.match(output, /4 keys changed meanwhile.*Done: 1 of 5/s);
+    assert.match(output, /5 keys changed meanwhile.*Done: 1 of 1/s);
     assert.deepEqual(await store.content('/b/'), { ...later, '/b/3': 'good' });
+    const again = await store.kvorum(`undo --prefix=/b/ --rev=${then} --unchanged-since=${then}`);
+    assert.match(again, /3 keys changed meanwhile.*1 key already right/s);
   });
 
   it('returns a key to its lease, and brings back no lock whose lease has ended', async () => {
@@ -141,6 +144,13 @@ describe('undo', () => {
     assert.deepEqual(await store.content('/e/'), { '/e/a': 'second', '/e/b': 'later' });
     await store.kvorum(`${undo} --rev=${first} --delete-newer`);
     assert.deepEqual(await store.content('/e/'), { '/e/a': 'first' });
+    const other = await startStore(t);
+    await other.put({ '/e/own': '' });
+    await other.refuses(`${undo} --delete-newer`, /is not this cluster's past: it lacks \/e\/own/);
+    await store.refuses(
+      `undo --prefix=/e/ --from=${store.member.dataFolder}`,
+      /is a data directory/,
+    );
     await store.refuses(`${undo} --rev=${shown}`, /has only the revisions/);
     writeFileSync(file, readFileSync(file, 'latin1').replace('second', 'Second'), 'latin1');
     await store.refuses(undo, /expected sha256/);
@@ -185,12 +195,15 @@ describe('undo', () => {
         metadata: { ownerReferences: owners.map((kind) => ({ kind })) },
       });
     const own = {
+      '/k/serviceaccounts/specs/a': object('ServiceAccount'),
+      '/k/z.example.com/secretapps/specs/a': 'k8s:enc:aescbc:v1:key1:…',
       '/k/z.example.com/apps/specs/a': object('App'),
       '/k/deployments/specs/a': object('Deployment', 'App'),
       '/k/replicasets/specs/a': object('ReplicaSet', 'Deployment'),
       '/k/pods/specs/a': object('Pod', 'ReplicaSet'),
       '/k/services/specs/specs/a': object('Service', 'Pod'),
       '/k/secrets/specs/a': 'k8s:enc:aescbc:v1:key1:…',
+      '/k/configmaps/specs/a': object('ConfigMap', 'Secret'),
       '/k/namespaces/specs': object('Namespace'),
     };
     const others = [
@@ -225,6 +238,21 @@ describe('undo', () => {
     await store.refuses(`${undo} --rev=${late}`, /was already being deleted/);
     assert.match(await store.kvorum(`${undo} --rev=${then}`), /was terminating/);
     assert.equal((await written())[0], '/k/namespaces/specs');
+  });
+
+  it('names the objects that controllers delete again', async () => {
+    const then = await store.put({ '/registry/pods/a/b': '', '/registry/pods/a/c': '' });
+    await store.kvorum('del /registry/ --prefix');
+    const del = [
+      `--endpoints=${store.member.clientUrl}`,
+      '--command-timeout=60s',
+      'del',
+      '/registry/pods/a/b',
+    ];
+    const onError = (text: string) =>
+      text.startsWith('Looking') && execFileSync(join(repositoryRoot, 'bin/etcdctl'), del);
+    const { stdout } = await store.run(`undo --prefix=/registry/ --rev=${then} --yes`, '', onError);
+    assert.match(stdout, /1 key deleted again.*\n {2}\/registry\/pods\/a\/b\nDone: 1 of 2/);
   });
 
   it('explains a wrong command line, and changes nothing', async () => {
