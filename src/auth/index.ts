@@ -35,6 +35,7 @@ export {
   hashPassword,
   isRootLocked,
   isRootPassword,
+  lostRootRecords,
   parsePasswordFile,
 } from './root-password.js';
 export { createTokens, type TokenOptions } from './tokens/index.js';

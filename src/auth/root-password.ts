@@ -23,8 +23,22 @@ const SALT_BYTES = 16;
  * password, so they are the same for all founders, whatever their files say.
  */
 export function closingRecords(store: Pick<Backend, 'getSync'>): AuthRecord[] {
-  const enabled = enabledRecord(true);
-  if (store.getSync('auth', enabled.key)?.equals(enabled.value)) return [];
+  return isClosed(store) ? [] : lockedRootRecords(store);
+}
+
+/** The records that give a damaged store its root back, without whom nobody could ever open it. */
+export function lostRootRecords(store: Pick<Backend, 'getSync'>): AuthRecord[] {
+  const user = store.getSync('authUsers', Buffer.from(ROOT));
+  const hasRoot = user !== undefined && User.decode(user).roles.includes(ROOT);
+  return isClosed(store) && !hasRoot ? lockedRootRecords(store) : [];
+}
+
+function isClosed(store: Pick<Backend, 'getSync'>): boolean {
+  const { key, value } = enabledRecord(true);
+  return store.getSync('auth', key)?.equals(value) === true;
+}
+
+function lockedRootRecords(store: Pick<Backend, 'getSync'>): AuthRecord[] {
   const name = Buffer.from(ROOT);
   const user = store.getSync('authUsers', name);
   const roles = [...new Set([ROOT, ...(user ? User.decode(user).roles : [])])].sort((a, b) =>
@@ -35,7 +49,7 @@ export function closingRecords(store: Pick<Backend, 'getSync'>): AuthRecord[] {
     ...(store.getSync('authRoles', name) ? [] : [roleRecord({ name })]),
     userRecord({ name, roles, password: NOT_YET_SET, options: { noPassword: false } }),
     revisionRecord(Number(revision) + 1),
-    enabled,
+    enabledRecord(true),
   ];
 }
 

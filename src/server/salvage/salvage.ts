@@ -1,4 +1,5 @@
 import { join } from 'node:path';
+import { lostRootRecords } from '../../auth/index.js';
 import { EMPTY_REVISION } from '../../backup/index.js';
 import { errorText } from '../../base/errors.js';
 import { DATABASE, RETIRED_DATABASE } from '../../base/layout.js';
@@ -206,6 +207,17 @@ export class Salvage {
           ? ': to apply what the log has after its gap, add --skip-gaps'
           : '';
       throw new RestoreError(`no key can be read in ${memberFolder}${advice}`);
+    }
+    if (!result.isExact) {
+      await changeStore(result.backendPath, this.#dependencies, (backend) => {
+        const records = lostRootRecords(backend);
+        if (records.length === 0) return;
+        for (const { bucket, key, value } of records) if (value) backend.put(bucket, key, value);
+        backend.closeGroup();
+        notes.push(
+          'the user root was lost, and is back without a password: after the start, run "etcdutl reset-root-password"',
+        );
+      });
     }
     return { ...result, notes: [...(await this.#sourceNotes(result, survey)), ...notes] };
   }
