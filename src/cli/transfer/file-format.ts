@@ -77,7 +77,7 @@ export class EntryReader {
 
   #take({ text, isNested }: JsonObject): Entry | undefined {
     const fields = JSON.parse(text) as Fields;
-    if ('kvorum_export' in fields) {
+    if (fields.kvorum_export !== undefined) {
       if (Number(fields.kvorum_export) !== FORMAT) {
         throw new Error(`"kvorum_export" is not ${FORMAT}: a later format needs a newer kvorum`);
       }
