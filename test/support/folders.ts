@@ -1,3 +1,4 @@
+import { setMaxListeners } from 'node:events';
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -9,7 +10,7 @@ const MAX_ATTEMPTS = 5;
 /** A new empty folder, removed when the test (or suite) that `cleanup` stands for has ended. */
 export function temporaryFolder(cleanup: Cleanup): string {
   const folder = makeTemporaryFolder();
-  cleanup.after(() => removeFolder(folder));
+  removeLast(cleanup, folder);
   return folder;
 }
 
@@ -20,8 +21,18 @@ export function temporaryFolder(cleanup: Cleanup): string {
 export function temporaryFolderInMemory(cleanup: Cleanup): string {
   const parent = existsSync('/dev/shm') ? '/dev/shm' : tmpdir();
   const folder = mkdtempSync(join(parent, 'kvorum-test-'));
-  cleanup.after(() => removeFolder(folder));
+  removeLast(cleanup, folder);
   return folder;
+}
+
+/** A test's hooks run first to last, and a log fails when its file is deleted. Its signal comes after all of them. */
+function removeLast(cleanup: Cleanup, folder: string): void {
+  const signal = 'signal' in cleanup ? cleanup.signal : undefined;
+  cleanup.after(() => {
+    if (!(signal instanceof AbortSignal) || signal.aborted) return removeFolder(folder);
+    setMaxListeners(0, signal);
+    signal.addEventListener('abort', () => removeFolder(folder));
+  });
 }
 
 /** A new empty folder for a caller that removes it itself. */
