@@ -1,7 +1,11 @@
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import type { Finding } from '../../src/findings/index.js';
+import { answerWhileStarting } from '../../src/http/starting.js';
 import {
   AlarmRequest_AlarmAction as Action,
   AlarmType,
@@ -104,6 +108,16 @@ test('status on a day that gets worse', async (t) => {
     await untilTold(first, 'members_down');
     const as = (user: string) => status(first, `--user=${user}:sesame`, '--dial-timeout=20s');
     assert.match((await as('root')).stdout, /m3 at http/);
+    const refused = await status(
+      first,
+      '--user=nobody:wrong',
+      '--dial-timeout=20s',
+      '-w',
+      'json',
+      '--ignore=typo',
+    );
+    assert.deepEqual([refused.stdout, refused.exitCode], ['', 2]);
+    assert.match(refused.stderr, /knows no finding "typo"/);
     const texts = [
       (await as('guest')).stdout,
       (await status(first)).stdout,
@@ -139,6 +153,16 @@ test('status on a day that gets worse', async (t) => {
     await untilTold(first, '3 of 3');
     assert.equal((await status(first, '--check')).exitCode, 0);
   });
+});
+
+test('it is critical when all members only wait for their start', async (t) => {
+  const server = createServer(answerWhileStarting).listen(0, '127.0.0.1');
+  t.after(() => void server.close());
+  await once(server, 'listening');
+  const clientAddress = `127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const { stdout, exitCode } = await status({ clientAddress }, BRIEF, '--check');
+  assert.match(stdout, /WARNING starting/);
+  assert.equal(exitCode, 2);
 });
 
 test('an open peer port is told while there are users, also at a port without HTTP', async (t) => {

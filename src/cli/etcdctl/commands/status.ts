@@ -1,7 +1,7 @@
 import { escapeInvisible } from '../../../base/invisible.js';
-import type { Finding } from '../../../findings/catalog.js';
+import { CATALOG, type Finding } from '../../../findings/catalog.js';
 import type { StatusResponse } from '../../../proto/generated/etcdserverpb.js';
-import { CommandError } from '../../framework/exit.js';
+import { CommandError, EXIT } from '../../framework/exit.js';
 import { booleanOption, textOption } from '../../framework/options.js';
 import type { Command } from '../command.js';
 import type { EndpointReport, EndpointStatus } from '../output/result.js';
@@ -20,12 +20,20 @@ export const status: Command = {
   summary: 'Shows the leader, versions and sizes, what is wrong, and what to do',
   options: [
     CLUSTER_OPTION,
-    booleanOption('check', 'exit with 1 for a warning, with 2 for a critical finding or no answer'),
+    booleanOption(
+      'check',
+      'exit with 1 for a warning, with 2 for a critical finding or if none serves',
+    ),
     textOption('ignore', '', 'leave out the findings with these names, separated by commas'),
   ],
   async run(session, { options }) {
     const isCheck = options.boolean('check');
     const ignored = options.text('ignore').split(/[\s,]+/);
+    for (const name of ignored.filter((name) => name !== '' && !Object.hasOwn(CATALOG, name))) {
+      session.terminal.writeError(
+        `warning: --ignore: this version knows no finding ${JSON.stringify(name)}\n`,
+      );
+    }
     const survey = new Survey(session);
     const reports = (await survey.run()).map((report) => ({
       ...report,
@@ -36,8 +44,8 @@ export const status: Command = {
     if (session.isSimple) {
       if (endpoints.length > 0) session.terminal.write(table(endpoints));
       if (!isSilent) session.terminal.write(`${lines(reports).map(escapeInvisible).join('\n')}\n`);
-    } else {
-      // Scripts count the entries of the JSON, and expect a status in each.
+    } else if (isCheck || survey.failure?.exitCode !== EXIT.badConnection) {
+      // Scripts count the entries of the JSON, and expect a status in each, or nothing after a failed login.
       session.print({ kind: 'endpointStatus', endpoints, reports: isCheck ? reports : endpoints });
     }
     if (!isCheck) {
@@ -47,7 +55,11 @@ export const status: Command = {
     const findings = reports.flatMap((report) => report.findings);
     // A failed login or list of members has left something unchecked.
     const problem = survey.failure?.message ?? '';
-    if (isSilent || findings.some(isCritical)) throw new CommandError(CHECK_EXIT.critical, problem);
+    const nobodyServes = reports.every(
+      (report) => report.verdict === '' || report.findings.some(({ name }) => name === 'starting'),
+    );
+    if (nobodyServes || findings.some(isCritical))
+      throw new CommandError(CHECK_EXIT.critical, problem);
     if (findings.length > 0 || problem !== '') throw new CommandError(CHECK_EXIT.warning, problem);
   },
 };
