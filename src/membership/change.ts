@@ -1,4 +1,4 @@
-import type { Addresses, Member, WitnessUse } from './member.js';
+import type { Addresses, Landmark, Member, WitnessUse } from './member.js';
 
 /** One change of the membership, from an applied configuration change. */
 export type MembershipChange =
@@ -25,6 +25,8 @@ export type MembershipChange =
       readonly addresses: Addresses;
       /** The new one, if the cluster has used a witness. */
       readonly lineage: string | undefined;
+      /** Known once it is applied. */
+      readonly entry?: Landmark;
     }
   | { readonly kind: 'remove'; readonly id: bigint }
   | {

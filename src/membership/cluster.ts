@@ -216,7 +216,7 @@ export class Cluster {
         this.updateMember(change.id, change.peerUrls);
         break;
       case 'move':
-        this.#move(change.addresses, change.lineage);
+        this.#move(change);
         break;
       case 'remove':
         this.removeMember(change.id);
@@ -238,9 +238,12 @@ export class Cluster {
     }
   }
 
-  #move(addresses: Addresses, lineage: string | undefined): void {
-    for (const { id, peerUrls } of this.storedMembers()) {
-      this.updateMember(id, addresses[formatId(id)] ?? peerUrls);
+  #move({ addresses, lineage, entry }: MembershipChange & { kind: 'move' }): void {
+    for (const before of this.storedMembers()) {
+      const peerUrls = addresses[formatId(before.id)] ?? before.peerUrls;
+      const member = { ...before, peerUrls, ...(entry && { moved: { ...entry, peerUrls } }) };
+      this.#save(member);
+      this.#log('updated member', member);
     }
     if (lineage !== undefined) this.#setWitness({ lineage, epoch: 0 });
   }

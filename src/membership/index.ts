@@ -15,5 +15,5 @@ export {
   encodeMove,
   encodePromotion,
 } from './json.js';
-export type { Destination, Member, WitnessUse } from './member.js';
+export type { Destination, Landmark, Member, WitnessUse } from './member.js';
 export { parseMemberUrls } from './member-urls.js';

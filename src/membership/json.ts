@@ -23,6 +23,7 @@ export function encodeMember(member: Member): string {
   if (member.name !== '') parts.push(`"name":${goString(member.name)}`);
   if (member.clientUrls.length > 0) parts.push(`"clientURLs":${goStrings(member.clientUrls)}`);
   if (member.witness !== undefined) parts.push(`"witness":${JSON.stringify(member.witness)}`);
+  if (member.moved !== undefined) parts.push(`"moved":${JSON.stringify(member.moved)}`);
   return `{${parts.join(',')}}`;
 }
 
@@ -79,6 +80,7 @@ export function decodeMember(text: string): DecodedMember {
     isPromote: fields.get('isPromote') === true,
     ...(typeof limit === 'number' && Number.isSafeInteger(limit) && { maxLearners: limit }),
     ...witnessField(fields.get('witness')),
+    ...movedField(fields.get('moved')),
     ...moveField(fields.get('move')),
   };
 }
@@ -87,6 +89,12 @@ function witnessField(value: unknown): Pick<Member, 'witness'> {
   const { lineage, epoch } = Object(value) as Record<string, unknown>;
   if (typeof lineage !== 'string' || typeof epoch !== 'number') return {};
   return { witness: { lineage, epoch } };
+}
+
+function movedField(value: unknown): Pick<Member, 'moved'> {
+  const { index, term, peerUrls } = Object(value) as Record<string, unknown>;
+  if (typeof index !== 'number' || typeof term !== 'number') return {};
+  return { moved: { index, term, peerUrls: stringList(peerUrls) } };
 }
 
 function moveField(value: unknown): Pick<DecodedMember, 'move'> {

@@ -8,6 +8,14 @@ export interface Member {
   readonly clientUrls: readonly string[];
   /** Only on members that are or were voters with a witness. A restore drops it with the members. */
   readonly witness?: WitnessUse;
+  /** The last move of the cluster: its entry, and the URLs that it gave this member. */
+  readonly moved?: Landmark & { readonly peerUrls: readonly string[] };
+}
+
+/** An entry of the log by which members compare their histories. */
+export interface Landmark {
+  readonly index: number;
+  readonly term: number;
 }
 
 /** How a cluster of two uses its witness. */

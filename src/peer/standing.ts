@@ -1,6 +1,6 @@
 import { PeerRequestError } from './errors.js';
 import { parseId } from './headers.js';
-import { objectFields } from './json.js';
+import { integerField, objectFields } from './json.js';
 
 const STAGES = ['blank', 'prepared', 'founded', 'running'] as const;
 
@@ -24,11 +24,21 @@ export interface Standing {
     readonly memberId: bigint;
     readonly isUnderWay: boolean;
   };
+  /** During and after a move: some of its committed entries, in their order. */
+  readonly landmarks?: readonly { readonly index: number; readonly term: number }[];
 }
 
-export function encodeStanding({ clusterId, stage, origin, size, move }: Standing): string {
+export function encodeStanding(standing: Standing): string {
+  const { clusterId, stage, origin, size, move, landmarks } = standing;
   const told = move && { ...move, memberId: move.memberId.toString(16) };
-  return JSON.stringify({ cluster: clusterId.toString(16), stage, origin, size, move: told });
+  return JSON.stringify({
+    cluster: clusterId.toString(16),
+    stage,
+    origin,
+    size,
+    move: told,
+    landmarks,
+  });
 }
 
 /** @throws PeerRequestError */
@@ -46,7 +56,17 @@ export function decodeStanding(fields: ReadonlyMap<string, unknown>): Standing {
     origin,
     ...(typeof size === 'number' && { size }),
     ...decodeMove(objectFields(fields.get('move') ?? {})),
+    ...decodeLandmarks(fields.get('landmarks')),
   };
+}
+
+function decodeLandmarks(value: unknown): Pick<Standing, 'landmarks'> {
+  if (!Array.isArray(value)) return {};
+  const landmarks = value.map(objectFields).map((fields) => ({
+    index: integerField(fields, 'index'),
+    term: integerField(fields, 'term'),
+  }));
+  return { landmarks };
 }
 
 function decodeMove(fields: ReadonlyMap<string, unknown>): Pick<Standing, 'move'> {

@@ -49,8 +49,8 @@ import { BootstrapError } from './start/directory/errors.js';
 import { findClusterWithout } from './start/former-member.js';
 import { FounderGate } from './start/founders.js';
 import { openMemberData } from './start/index.js';
-import { withMove } from './start/new-addresses.js';
-import { hasHadLeader, standingOf } from './start/raft-log.js';
+import { standingWithMove } from './start/new-addresses.js';
+import { hasHadLeader } from './start/raft-log.js';
 import type { Alarms } from './state/alarms.js';
 import type { DowngradeInfo } from './state/downgrade-state.js';
 import type { Quota } from './state/quota.js';
@@ -302,12 +302,7 @@ export class KvorumServer {
   /** What this member tells those that start without data. */
   get standing(): Standing {
     const isMoving = this.cluster.destination !== undefined;
-    return withMove(
-      standingOf(this.#data.log, this.options),
-      this.options,
-      this.memberId,
-      isMoving,
-    );
+    return standingWithMove(this.#data, this.options, isMoving);
   }
 
   /** Why `--force-new-cluster` must not stay set; undefined if it is not, or can do no harm. */

@@ -100,7 +100,7 @@ export class ConfChangeApplier {
     const confChange = decodeConfChange(entry.data);
     let change: MembershipChange;
     try {
-      change = this.#completed(toMembershipChange(confChange), entry.index);
+      change = this.#completed(toMembershipChange(confChange), entry);
       this.#dependencies.cluster.validate(change);
     } catch (error) {
       if (error instanceof EtcdError || error instanceof MalformedConfChangeError) {
@@ -113,7 +113,8 @@ export class ConfChangeApplier {
     return this.#outcome(confChange.id, null, change);
   }
 
-  #completed(change: MembershipChange, index: number): MembershipChange {
+  #completed(change: MembershipChange, { index, term }: Entry): MembershipChange {
+    if (change.kind === 'move') return { ...change, entry: { index, term } };
     if (change.kind === 'witness' && change.witness.epoch !== 0) {
       return { ...change, witness: { ...change.witness, epoch: index } };
     }

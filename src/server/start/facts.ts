@@ -48,8 +48,13 @@ export interface ChangedAddress {
 
 /** What is heard at one address of `--new-addresses`. */
 export interface MoveAnswer extends InitialMember {
-  /** `yes`: it has the same list. `come`: it runs, and expects this member at its new address. */
-  readonly says: 'yes' | 'come' | 'no' | 'nothing';
+  /**
+   * `yes`: it has the same list. `come`: it runs, and expects this member at its new address.
+   * `parted`: it has another history.
+   */
+  readonly says: 'yes' | 'come' | 'no' | 'parted' | 'nothing';
+  /** It has completed the move, so this member is a latecomer. */
+  readonly hasArrived?: boolean;
   readonly problem: string;
   readonly id?: bigint | undefined;
   readonly isOwn: boolean;

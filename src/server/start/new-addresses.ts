@@ -18,6 +18,7 @@ import { type ChangedAddress, EMPTY_ORIGIN, type MoveAnswer, type Surroundings }
 import { entriesUpTo } from './force-new-cluster.js';
 import { findByUrls } from './join.js';
 import { occasionOf } from './occasion.js';
+import { compareHistory, landmarksOf } from './parting.js';
 import { standingOf } from './raft-log.js';
 
 /** A machine that is off holds up the start so long. */
@@ -41,7 +42,18 @@ export function orderedList(
   return areSameUrls(listed, advertisePeerUrls) ? newAddresses : undefined;
 }
 
-export function withMove(
+/** What a member with data tells. A latecomer needs its landmarks even if the flag is gone. */
+export function standingWithMove(
+  data: Data,
+  options: ServerOptions,
+  isUnderWay: boolean,
+): Standing {
+  const standing = withMove(standingOf(data.log, options), options, data.log.memberId, isUnderWay);
+  const hasMoved = data.state.cluster.storedMembers().some(({ moved }) => moved);
+  return standing.move || hasMoved ? { ...standing, landmarks: landmarksOf(data) } : standing;
+}
+
+function withMove(
   standing: Standing,
   options: ServerOptions,
   memberId: bigint,
@@ -116,14 +128,14 @@ export async function checkInPlace(
 /** Asks at all listed addresses, and at no other. This member's own shows a wrong certificate. */
 export async function askAboutMove(data: Data, start: Start): Promise<Surroundings['move']> {
   const { options, announcer } = start;
-  const { log, state } = data;
+  const { state } = data;
   const { members } = readLogEnd(data);
   const oldUrls = members.flatMap(({ peerUrls }) => peerUrls);
-  announcer?.announce(withMove(standingOf(log, options), options, log.memberId, true));
+  announcer?.announce(standingWithMove(data, options, true));
   const answers = await withQueries(ASK_TIMEOUT_MS, start, (queries) => {
     const asked = (options.newAddresses ?? []).map(async (listed): Promise<MoveAnswer> => {
       const { peerUrls } = listed;
-      const told = await Promise.any(peerUrls.map((url) => ask(url, log, options, queries))).catch(
+      const told = await Promise.any(peerUrls.map((url) => ask(url, data, options, queries))).catch(
         (all: AggregateError): Told => ({ says: 'nothing', problem: errorText(all.errors[0]) }),
       );
       const isOwn = areSameUrls(peerUrls, options.advertisePeerUrls);
@@ -138,17 +150,18 @@ export async function askAboutMove(data: Data, start: Start): Promise<Surroundin
   return { answers, unlisted: unlisted.map(({ id, name }) => `${name} (${formatId(id)})`) };
 }
 
-type Told = Pick<MoveAnswer, 'says' | 'problem' | 'id'>;
+type Told = Pick<MoveAnswer, 'says' | 'problem' | 'id' | 'hasArrived'>;
 
 /** @throws if no member of this cluster with data answers */
 async function ask(
   url: string,
-  { memberId, clusterId }: Identity,
+  data: Data,
   { newAddresses = [], advertisePeerUrls }: ServerOptions,
   queries: ClusterQueries,
 ): Promise<Told> {
+  const { memberId, clusterId } = data.log;
   const standing = await queries.standing(url);
-  const { move, stage } = standing ?? {};
+  const { move, stage, landmarks = [] } = standing ?? {};
   // A founder that has lost its disk answers, too, but will never vote.
   const isEmptied = standing?.origin === EMPTY_ORIGIN && !move?.isUnderWay;
   if (stage === 'blank' || stage === 'prepared' || isEmptied) throw new Error('it has no data');
@@ -162,10 +175,27 @@ async function ask(
   const hasSameList = move?.list === listText(newAddresses);
   if (move?.isUnderWay && !hasSameList) return answer('no', `has --new-addresses=${move.list}`);
   if (move?.memberId === memberId) return answer('no', 'has the data of this same member');
+  const history = compareHistory(data, landmarks);
+  if (history === 'parted') {
+    // Of two that are on their way, the one that has leapt belongs here.
+    const hasLeapt = landmarksOf(data).some((own) =>
+      landmarks.every(({ term }) => term < own.term),
+    );
+    if (move?.isUnderWay && hasLeapt) throw new Error('its data is of another copy');
+    return answer('parted', 'has committed other entries');
+  }
   // One that still waits tells no members.
   const listed = await queries.members(url).catch(() => undefined);
   const known = listed?.members.find(({ id }) => id === memberId)?.peerUrls;
-  if (areSameUrls(known, advertisePeerUrls)) return answer('come');
+  if (areSameUrls(known, advertisePeerUrls)) {
+    if (move?.isUnderWay) return answer('come');
+    if (history !== 'unproven') return { ...answer('come'), hasArrived: history === 'behind' };
+    return answer(
+      'no',
+      'has older data: this folder has gone on in another cluster, or that member has missed a ' +
+        'move, and must be stopped until the others have arrived',
+    );
+  }
   if (move?.isUnderWay) return answer('yes');
   if (await queries.fact([url], 'leader').catch(() => undefined)) {
     const update = `kvorum member update ${formatId(memberId)} --peer-urls=${advertisePeerUrls.join()}`;

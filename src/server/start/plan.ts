@@ -204,6 +204,13 @@ function planMove({ advertised, occasion }: ChangedAddress, { move, peers }: Sur
   if (uncertified.some(({ isOwn }) => isOwn)) return hold(renew);
   const saying = (word: MoveAnswer['says']): MoveAnswer[] =>
     answers.filter(({ says, isOwn }) => says === word && !isOwn);
+  if (saying('parted').length > 0) {
+    return refuse(
+      `this folder has gone on in another cluster since the others were copied or moved: see ${told(saying('parted'))}. ` +
+        'Copy all folders again before any of them starts, or give up the data of this one',
+      'replace',
+    );
+  }
   const silent = saying('nothing');
   const without = silent.length === 0 ? '' : `, for now without ${told(silent)}`;
   const plan: Plan = {

@@ -19,6 +19,7 @@ import { forceNewCluster } from './force-new-cluster.js';
 import { closeFolder, type Inspected, type OpenBackend, type OpenFiles } from './inspect.js';
 import { type Joining, joinCluster } from './join.js';
 import { listedDestination, loggedDestination } from './new-addresses.js';
+import { leapTerm } from './parting.js';
 import type { Plan } from './plan.js';
 import { createLog, resumeLog } from './raft-log.js';
 import { rejoin } from './rejoin.js';
@@ -57,6 +58,8 @@ export async function prepare(
   if (surroundings.move !== undefined) {
     const staying = surroundings.move.answers.filter(({ isOwn }) => isOwn || plan.kind === 'move');
     cluster.destination = listedDestination(folder, staying);
+    // A latecomer takes the term of the others, and leaves them their leader.
+    if (!staying.some(({ hasArrived }) => hasArrived)) await leapTerm(folder.log, start.random);
   } else if (folder.address === undefined) cluster.destination = loggedDestination(folder);
   if (plan.kind === 'force')
     await forceNewCluster(folder.log, appliedPosition(folder.backend), logger);

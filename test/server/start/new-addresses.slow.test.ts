@@ -3,7 +3,10 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { formatId } from '../../../src/membership/index.js';
+import { KV } from '../../../src/proto/generated/etcdserverpb.js';
+import type { ServerOptions } from '../../../src/server/index.js';
 import { backupWordOf } from '../../../src/server/start/new-addresses.js';
+import { SimClient } from '../../sim/client.js';
 import type { SimMachine } from '../../sim/member.js';
 import { damageStore } from '../../sim/store-changes.js';
 import { sized } from '../../support/size.js';
@@ -260,4 +263,88 @@ test('a member that restarts without --initial-advertise-peer-urls gets no such 
   cluster.a.configure({ advertisePeerUrls: at('localhost') });
   await expectAt(cluster, 'a=a b=b c=c');
   assert.doesNotMatch(cluster.log.join('\n'), /new-addresses/);
+});
+
+/** Twins of one seed: a and b are copied and move, while the original goes on. Then c is copied. */
+async function withLateCopy(
+  goOn: (original: SimCluster) => Promise<void>,
+  server: Partial<ServerOptions> = { snapshotCount: 10_000 },
+): Promise<SimCluster> {
+  const original = await SimCluster.serving({ server });
+  const copy = await SimCluster.serving({ server });
+  for (const machine of original.machines) machine.kill();
+  await goOn(original);
+  original.c.kill();
+  readdress(copy.machines);
+  await expectAt(copy, NEW, [copy.a, copy.b]);
+  for (let key = 0; key < 30; key++) await copy.put(`copy${key}`);
+  copy.c.disk = original.c.disk;
+  return copy;
+}
+
+const writing = (count: number) => async (original: SimCluster) => {
+  await expectAt(original, 'a=a b=b c=c');
+  for (let key = 0; key < count; key++) await original.put('original', original.c);
+};
+
+async function movingOn(original: SimCluster): Promise<void> {
+  await writing(60)(original);
+  for (const site of ['x', 'y', 'z']) {
+    readdress(original.machines, NEW.replaceAll('new', site));
+    await expectAt(original, NEW.replaceAll('new', site));
+  }
+}
+
+const SHORT_LOG = { snapshotCount: 5, snapshotCatchupEntries: 1 };
+
+for (const [title, goOn, server] of [
+  ['has only restarted', writing(0), undefined],
+  ['has written less', writing(10), undefined],
+  ['has written less, in short logs', writing(10), SHORT_LOG],
+  ['has written more, in short logs', writing(60), SHORT_LOG],
+  ['has higher terms', movingOn, undefined],
+  ['has higher terms, in short logs', movingOn, SHORT_LOG],
+] as const) {
+  test(`a late copy stays out, also of an election, if its original ${title}`, async () => {
+    const copy = await withLateCopy(goOn, server);
+    const { a, b, c } = copy;
+    for (const down of [[c], [b, c]]) {
+      for (const machine of down) machine.kill();
+      c.start();
+      await copy.run(10_000);
+      assert.equal(c.server, undefined);
+      assert.match(`${c.failure} ${copy.log}`, /gone on in another cluster/);
+    }
+    await expectAt(copy, NEW, [a, b]);
+    assert.equal((await copy.keysAt(a)).length, 31);
+  });
+}
+
+test('a latecomer with an uncommitted tail joins without it, and without an election', async () => {
+  const cluster = await SimCluster.serving();
+  const late = cluster.machines.find(({ server }) => server?.isLeader) ?? assert.fail();
+  const others = cluster.machines.filter((each) => each !== late);
+  readdress(others);
+  const client = new SimClient(late, cluster.scheduler);
+  for (let count = 0; count < 30; count++)
+    client.call(KV.methods.put, { key: Buffer.from('tail') }).catch(() => {});
+  await cluster.run(300);
+  readdress([late]);
+  await expectAt(cluster, NEW, others);
+  const lines: string[] = [];
+  cluster.onLine = (_, message) => lines.push(message);
+  await expectAt(cluster);
+  assert.deepEqual(await cluster.keysAt(late), ['kept']);
+  assert.doesNotMatch(lines.join(), /became leader/);
+});
+
+test('a member that has missed a move takes part in the move back', async () => {
+  const cluster = await SimCluster.serving({ server: { snapshotCount: 10_000 } });
+  const { a, b, c } = cluster;
+  readdress(cluster.machines);
+  await expectAt(cluster, NEW, [a, b]);
+  readdress(cluster.machines, 'a=a b=b c=c');
+  await expectAt(cluster, 'a=a b=b c=c', [a, c]);
+  const { memberId, options } = serverOf(c);
+  assert.deepEqual(serverOf(a).cluster.member(memberId)?.clientUrls, options.advertiseClientUrls);
 });
