@@ -24,21 +24,17 @@ export interface Standing {
     readonly memberId: bigint;
     readonly isUnderWay: boolean;
   };
+  /** Random. A start that dials an address recognizes itself by it. */
+  readonly caller?: string;
   /** During and after a move: some of its committed entries, in their order. */
   readonly landmarks?: readonly { readonly index: number; readonly term: number }[];
 }
 
 export function encodeStanding(standing: Standing): string {
-  const { clusterId, stage, origin, size, move, landmarks } = standing;
+  const { clusterId, stage, origin, size, move, landmarks, caller } = standing;
   const told = move && { ...move, memberId: move.memberId.toString(16) };
-  return JSON.stringify({
-    cluster: clusterId.toString(16),
-    stage,
-    origin,
-    size,
-    move: told,
-    landmarks,
-  });
+  const cluster = clusterId.toString(16);
+  return JSON.stringify({ cluster, stage, origin, size, move: told, landmarks, caller });
 }
 
 /** @throws PeerRequestError */
@@ -49,12 +45,14 @@ export function decodeStanding(fields: ReadonlyMap<string, unknown>): Standing {
   if (clusterId === undefined || stage === undefined || typeof origin !== 'string') {
     throw new PeerRequestError('the response is not the standing of a member');
   }
+  const caller = fields.get('caller');
   const size = fields.get('size');
   return {
     clusterId,
     stage,
     origin,
     ...(typeof size === 'number' && { size }),
+    ...(typeof caller === 'string' && { caller }),
     ...decodeMove(objectFields(fields.get('move') ?? {})),
     ...decodeLandmarks(fields.get('landmarks')),
   };

@@ -32,12 +32,12 @@ export interface WholeFolder {
   readonly address?: ChangedAddress | undefined;
 }
 
-/** The member advertises other peer URLs than its data has for it. */
+/** The member advertises other peer URLs than its data, or a new list, has for it. */
 export interface ChangedAddress {
   readonly id: string;
   readonly known: readonly string[];
   readonly advertised: readonly string[];
-  /** `--new-addresses` has the advertised ones (`move`), or neither (`mistaken`). */
+  /** A `--new-addresses` that is not spent has the advertised ones (`move`), or not (`mistaken`). */
   readonly order: 'none' | 'move' | 'mistaken';
   /** The names of all members. */
   readonly members: readonly string[];

@@ -189,7 +189,7 @@ async function inspectLog(opened: OpenBackend, start: Start): Promise<Inspected>
         state.cluster.isRemoved(log.memberId) ||
         (start.flags.isNumbered && (await disk.exists(layout.removedMark))),
       hasCluster: log.storage.lastIndex() > 0 && !isJustRestored,
-      address: findChangedAddress({ log, state }, options),
+      address: await findChangedAddress({ log, state }, start),
       order: judgeOrder(options, log.storage, state.store.revision),
     };
   } catch (error) {

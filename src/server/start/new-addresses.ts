@@ -1,7 +1,7 @@
 /**
  * What a start finds out about changed addresses. `--new-addresses` acts only while it lists the
- * address that the member advertises, and the member's data has another. So it is spent with the
- * move, and nothing has to remember it. `membership/mover.ts` has the steps.
+ * address that the member advertises, and the member's data has another. A list that was
+ * carried out undoes no later change. `membership/mover.ts` has the steps.
  */
 import { crc32c } from '../../base/crc32c.js';
 import { errorText } from '../../base/errors.js';
@@ -79,26 +79,83 @@ function readLogEnd({ log, state }: Data): { members: MemberAddress[]; moveIndex
   };
 }
 
-/** Undefined if the member is where its data says. */
-export function findChangedAddress(data: Data, options: ServerOptions): ChangedAddress | undefined {
+/** Undefined if the member is where its data says, and no list says otherwise. */
+export async function findChangedAddress(
+  data: Data,
+  start: Start,
+): Promise<ChangedAddress | undefined> {
+  const { options } = start;
   const { memberId, storage } = data.log;
+  if (data.state.cluster.isRemoved(memberId)) return undefined;
   const { members } = readLogEnd(data);
   const known = members.find(({ id }) => id === memberId)?.peerUrls;
   const { advertisePeerUrls: advertised, newAddresses = [] } = options;
-  if (areSameUrls(known, advertised) || data.state.cluster.isRemoved(memberId)) return undefined;
-  const isOrdered = orderedList(options, memberId) !== undefined;
-  // A member that has just joined knows no addresses.
-  if (known === undefined && !isOrdered) return undefined;
-  const isSpent = newAddresses.some(({ peerUrls }) => areSameUrls(known, peerUrls));
-  const unordered = newAddresses.length === 0 || isSpent ? 'none' : 'mistaken';
+  const order = await judgeList(members, data, start);
+  if (order === 'none' && (known === undefined || areSameUrls(known, advertised))) return undefined;
   const word = backupWordOf(newAddresses);
   return {
     ...{ id: formatId(memberId), known: known ?? [], advertised },
-    order: isOrdered ? 'move' : unordered,
+    order,
     members: members.map(({ id, name }) => name || formatId(id)).sort(),
     missingBackupWord: options.newAddressesBackup === word ? '' : word,
     occasion: occasionOf(options.name, storage, data.state.store.revision),
   };
+}
+
+/** Tells a new list from one that has stayed in the flags while members were updated or replaced. */
+async function judgeList(
+  members: readonly MemberAddress[],
+  data: Data,
+  start: Start,
+): Promise<ChangedAddress['order']> {
+  const { options } = start;
+  const { memberId } = data.log;
+  const { advertisePeerUrls: advertised, newAddresses = [] } = options;
+  const known = members.find(({ id }) => id === memberId)?.peerUrls;
+  const isOrdered = orderedList(options, memberId) !== undefined;
+  // A member that has just joined knows no addresses.
+  if (known === undefined) return isOrdered ? 'move' : 'none';
+  const isUnchanged = areSameUrls(known, advertised);
+  if (newAddresses.length === 0 || (isOrdered && isUnchanged)) return 'none';
+  const listed = members.flatMap(({ id, name, peerUrls, moved }) => {
+    const urls =
+      urlsOf(newAddresses, formatId(id)) ??
+      urlsOf(newAddresses, id === memberId ? options.name : name);
+    return urls
+      ? [
+          {
+            id,
+            isThere: areSameUrls(peerUrls, urls),
+            wasSent: moved && areSameUrls(moved.peerUrls, urls),
+          },
+        ]
+      : [];
+  });
+  const wasCarriedOut =
+    listed.some(({ wasSent }) => wasSent) && listed.every(({ wasSent }) => wasSent !== false);
+  // A restore, or the replacement of all members, leaves no other trace of the move.
+  const there = listed.filter(({ isThere }) => isThere);
+  const isHalfThere = 2 * there.length >= listed.length;
+  if (!isOrdered) {
+    if (listed.length === 0 && !isUnchanged) return 'mistaken';
+    return wasCarriedOut || isHalfThere || there.some(({ id }) => id === memberId)
+      ? 'none'
+      : 'mistaken';
+  }
+  if (wasCarriedOut && isHalfThere) return 'none';
+  if (!wasCarriedOut && !isHalfThere) return 'move';
+  // The members may have left one by one and return together, or their URLs only read differently.
+  return (await checkLeadsHere(known, data, start)) ? 'none' : 'move';
+}
+
+/** Whether this very process answers at these URLs. */
+function checkLeadsHere(urls: readonly string[], { log }: Data, start: Start): Promise<boolean> {
+  const caller = start.random.bytes(8).toString('hex');
+  start.announcer?.announce({ ...standingOf(log, start.options), caller });
+  return withQueries(OLD_ADDRESS_TIMEOUT_MS, start, async (queries) => {
+    const told = await Promise.all(urls.map((url) => queries.standing(url).catch(() => undefined)));
+    return told.some((standing) => standing?.caller === caller);
+  });
 }
 
 /** Whether this folder is a copy: its member runs at the address that the data has. */

@@ -39,7 +39,7 @@ export function isForcedRemoval(entry: Entry): boolean {
   return change.type === ConfChangeType.removeNode && change.id === 0n;
 }
 
-export type MemberAddress = Pick<Member, 'id' | 'name' | 'peerUrls'>;
+export type MemberAddress = Pick<Member, 'id' | 'name' | 'peerUrls' | 'moved'>;
 
 /** Where the members are after the changes in some entries. Removals count up to `committedIndex`. */
 export function addressesAfter(
@@ -61,13 +61,13 @@ export function addressesAfter(
     if (move === undefined) {
       // A promotion has no URLs, and an update no name.
       const tellsUrls = peerUrls.length > 0 && !(witness && known?.peerUrls.length);
-      if (tellsUrls) members.set(id, { id, name: name || (known?.name ?? ''), peerUrls });
+      const kept = known?.moved && { moved: known.moved };
+      if (tellsUrls) members.set(id, { ...kept, id, name: name || (known?.name ?? ''), peerUrls });
     } else if (!areSameUrls(known?.peerUrls, peerUrls)) {
       for (const each of members.values()) {
-        members.set(each.id, {
-          ...each,
-          peerUrls: move.addresses[formatId(each.id)] ?? each.peerUrls,
-        });
+        const urls = move.addresses[formatId(each.id)] ?? each.peerUrls;
+        const moved = { index: entry.index, term: entry.term, peerUrls: urls };
+        members.set(each.id, { ...each, peerUrls: urls, moved });
       }
     }
   }

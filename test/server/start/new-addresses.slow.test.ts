@@ -348,3 +348,57 @@ test('a member that has missed a move takes part in the move back', async () => 
   const { memberId, options } = serverOf(c);
   assert.deepEqual(serverOf(a).cluster.member(memberId)?.clientUrls, options.advertiseClientUrls);
 });
+
+async function expectRefusal(cluster: SimCluster, machine: SimMachine, reason: RegExp) {
+  machine.start();
+  await cluster.run(5000);
+  assert.match(String(machine.failure), reason);
+}
+
+test('a list with the old --initial-advertise-peer-urls is refused', async () => {
+  const cluster = await SimCluster.serving();
+  const { a } = cluster;
+  for (const list of [NEW, 'a=b b=a c=c']) {
+    readdress([a], list);
+    a.address = { ...a.address, advertisePeerUrls: at('a') };
+    await expectRefusal(cluster, a, /lacks a=http:..a:2380.*--initial-advertise-peer-urls/);
+  }
+});
+
+async function update(cluster: SimCluster, name: string, host: string): Promise<void> {
+  const asked = serverOf(name === 'a' ? cluster.b : cluster.a);
+  const { id } = asked.cluster.members().find((each) => each.name === name) ?? assert.fail();
+  await cluster.settle(asked.membershipChanges.update(id, at(host)));
+  await cluster.run(1000);
+}
+
+test('a list that was carried out does not act on a member with unchanged flags', async () => {
+  const cluster = await SimCluster.serving();
+  readdress(cluster.machines);
+  await expectAt(cluster);
+  await update(cluster, 'c', 'c.alias');
+  cluster.plans.length = 0;
+  cluster.c.kill();
+  cluster.c.start();
+  await cluster.run(5000);
+  assert.deepEqual(cluster.plans, ['c: restart']);
+});
+
+test('members are updated while they are down, and the same list brings all back', async () => {
+  const cluster = await SimCluster.serving();
+  readdress(cluster.machines);
+  await expectAt(cluster);
+  for (const host of ['c.next', 'c.far', 'b.far', 'a.far']) {
+    const machine = cluster.machine(host.charAt(0));
+    machine.kill();
+    await cluster.run(8000);
+    await update(cluster, machine.name, host);
+    machine.address = { ...machine.address, advertisePeerUrls: at(host) };
+    machine.start();
+    await cluster.untilWhole();
+  }
+  for (const machine of cluster.machines) machine.kill();
+  await expectAt(cluster, 'a=a.far b=b.far c=c.far');
+  readdress(cluster.machines);
+  await expectAt(cluster);
+});
