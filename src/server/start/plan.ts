@@ -170,7 +170,8 @@ function planAtAddress(folder: WholeFolder, flags: StartFlags, surroundings: Sur
   }
   const list = members.map((name) => `${name}=${name === flags.name ? advertised : 'URL'}`).join();
   const move = `start each with --new-addresses=${list}`;
-  if (surroundings.isCopy) {
+  // A forced member leaves the others at once.
+  if (surroundings.isCopy && plan.kind !== 'force') {
     return refuse(
       `this folder is a copy of member ${id}, which runs at ${known}. To make a cluster of the copies of all members, ${move}`,
     );

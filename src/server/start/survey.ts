@@ -56,23 +56,26 @@ export class Survey {
     }
     if (folder.kind === 'whole' && folder.address?.order === 'move')
       return await this.#askAboutMove(folder);
-    if (folder.kind === 'whole' && isOrderedToForce(folder, flags)) {
-      const asked = folder.otherVoters.map((voter) => this.#askVoter(voter, folder.log.clusterId));
-      return { ...NOTHING, peers: await Promise.all(asked) };
-    }
-    if (folder.kind === 'whole' && folder.address && folder.address.members.length > 1) {
-      const [isCopy, isInPlace] = await Promise.all([
-        askForOriginal(folder, this.#start),
-        checkInPlace(folder.address, this.#start),
-      ]);
-      return { ...NOTHING, isCopy, isInPlace };
-    }
+    if (folder.kind === 'whole') return await this.#askWithData(folder);
     if (folder.kind === 'broken-log' && mayReplaceItself(flags)) {
       return { ...NOTHING, isReplaceable: await this.#askForQuorum() };
     }
     if (folder.kind === 'blank' && !progress.failures.rejoin && !isBeyondSize(flags))
       await this.#askWithoutData();
     return this.#known;
+  }
+
+  async #askWithData(folder: Inspected & { kind: 'whole' }): Promise<Surroundings> {
+    const start = this.#start;
+    const { address, otherVoters, log } = folder;
+    const voters = isOrderedToForce(folder, start.flags) ? otherVoters : [];
+    const isElsewhere = address?.order === 'none' && address.members.length > 1;
+    const [peers, isCopy, isInPlace] = await Promise.all([
+      Promise.all(voters.map((voter) => this.#askVoter(voter, log.clusterId))),
+      isElsewhere && askForOriginal(folder, start),
+      isElsewhere && checkInPlace(address, start),
+    ]);
+    return { ...NOTHING, peers, isCopy, isInPlace };
   }
 
   async #askAboutMove(folder: Inspected & { kind: 'whole' }): Promise<Surroundings> {

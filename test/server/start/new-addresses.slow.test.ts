@@ -2,12 +2,13 @@
 
 import assert from 'node:assert/strict';
 import test from 'node:test';
+import { silentLogger } from '../../../src/base/logger.js';
 import { formatId } from '../../../src/membership/index.js';
 import { KV } from '../../../src/proto/generated/etcdserverpb.js';
 import type { ServerOptions } from '../../../src/server/index.js';
 import { backupWordOf } from '../../../src/server/start/new-addresses.js';
 import { SimClient } from '../../sim/client.js';
-import type { SimMachine } from '../../sim/member.js';
+import { SimMachine } from '../../sim/member.js';
 import { damageStore } from '../../sim/store-changes.js';
 import { sized } from '../../support/size.js';
 import { SimCluster } from './sim-cluster.js';
@@ -401,4 +402,23 @@ test('members are updated while they are down, and the same list brings all back
   await expectAt(cluster, 'a=a.far b=b.far c=c.far');
   readdress(cluster.machines);
   await expectAt(cluster);
+});
+
+test('an order to force that has no effect does not let a copy pose as its original', async () => {
+  const [cluster, twin] = [await SimCluster.serving(), await SimCluster.serving()];
+  for (const machine of twin.machines) machine.kill();
+  twin.a.start();
+  await twin.run(1000);
+  twin.a.kill();
+  const server = {
+    ...twin.a.options,
+    advertisePeerUrls: at('a.new'),
+    forceNewClusterOnce: twin.occasion,
+  };
+  const { dice, scheduler, network } = cluster;
+  const world = { dice, scheduler, network, loadMs: 0, loggerOf: () => silentLogger };
+  const copy = new SimMachine({ name: 'a', clockRate: 1, server }, world);
+  copy.address = server;
+  copy.disk = twin.a.disk;
+  await expectRefusal(cluster, copy, /this folder is a copy/);
 });
