@@ -16,6 +16,11 @@ export const urlsOf = (
   name: string,
 ): readonly string[] | undefined => members?.find((member) => member.name === name)?.peerUrls;
 
+/** Stands in for an old address, which may be that of a copy's original (RFC 6761, 6.4). */
+export const nowhere = (label: string, port = 2380): string[] => [
+  `http://${label}.invalid:${port}`,
+];
+
 /** See `FoundingOptions`. */
 export interface MemberLists {
   readonly initialMembers: readonly NamedMember[];

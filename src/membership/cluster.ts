@@ -1,6 +1,6 @@
 import { EtcdError } from '../base/errors.js';
 import { type Logger, silentLogger } from '../base/logger.js';
-import { areSameUrls } from '../base/new-addresses.js';
+import { areSameUrls, nowhere } from '../base/new-addresses.js';
 import { changedId, type MembershipChange } from './change.js';
 import { formatId } from './ids.js';
 import { decodeMember, encodeMember } from './json.js';
@@ -38,6 +38,8 @@ export class Cluster {
   readonly maxLearners: number;
   /** Set during a move. Members are shown at these addresses; what is stored or decided ignores it. */
   destination: Destination | undefined;
+  /** A move was applied, and may have taken this member's client URLs. */
+  onMoved?: () => void;
   readonly #logger: Logger;
   readonly #members = new Map<bigint, Member>();
   readonly #removed = new Set<bigint>();
@@ -241,11 +243,20 @@ export class Cluster {
   #move({ addresses, lineage, entry }: MembershipChange & { kind: 'move' }): void {
     for (const before of this.storedMembers()) {
       const peerUrls = addresses[formatId(before.id)] ?? before.peerUrls;
-      const member = { ...before, peerUrls, ...(entry && { moved: { ...entry, peerUrls } }) };
+      const keeps = before.clientUrls.length === 0 || areSameUrls(before.peerUrls, peerUrls);
+      // Not an empty list: to etcd and kvorum, that means that the id was never used.
+      const clientUrls = keeps ? before.clientUrls : nowhere(formatId(before.id), 2379);
+      const member = {
+        ...before,
+        peerUrls,
+        clientUrls,
+        ...(entry && { moved: { ...entry, peerUrls } }),
+      };
       this.#save(member);
       this.#log('updated member', member);
     }
     if (lineage !== undefined) this.#setWitness({ lineage, epoch: 0 });
+    this.onMoved?.();
   }
 
   addMember(member: Member): void {

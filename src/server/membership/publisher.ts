@@ -8,6 +8,8 @@ import { isKnownAt } from '../state/releases.js';
 
 /** Delay before the member tries again to publish its name. */
 const RETRY_MS = 500;
+/** How often to check whether a move is over. */
+const MOVE_CHECK_MS = 50;
 
 export interface PublisherOptions {
   readonly memberId: bigint;
@@ -19,7 +21,7 @@ export interface PublisherOptions {
 export interface PublisherDependencies {
   readonly scope: Scope;
   readonly logger: Logger;
-  readonly cluster: Pick<Cluster, 'version'>;
+  readonly cluster: Pick<Cluster, 'version' | 'onMoved'> & Partial<Pick<Cluster, 'destination'>>;
   readonly proposals: Pick<Proposals, 'submit' | 'submitInBothForms'>;
 }
 
@@ -30,6 +32,7 @@ export class Publisher {
   readonly #options: PublisherOptions;
   readonly #dependencies: PublisherDependencies;
   #resolve: () => void = () => {};
+  #isPublishing = false;
 
   constructor(options: PublisherOptions, dependencies: PublisherDependencies) {
     this.#options = options;
@@ -47,6 +50,14 @@ export class Publisher {
     const { name, clientUrls } = this.#options;
     const known = [...(member?.clientUrls ?? [])].sort().join();
     if (member?.name === name && known === [...clientUrls].sort().join()) this.#resolve();
+    else if (member?.moved) this.#repeat();
+  }
+
+  /** A member that did not know of a move has published too early. */
+  #repeat(): void {
+    this.#dependencies.scope.setTimeout(() => {
+      if (!this.#isPublishing) this.start();
+    }, RETRY_MS);
   }
 
   /** Repeats the proposal until it is applied: it waits for a leader, and can be lost if the leader changes. */
@@ -54,6 +65,13 @@ export class Publisher {
     const { memberId, clusterId, name, clientUrls } = this.#options;
     const { scope, cluster, logger, proposals } = this.#dependencies;
     if (scope.isClosed) return;
+    this.#isPublishing = true;
+    // The move replaces the client URLs that were published before it.
+    if (cluster.destination !== undefined) {
+      scope.setTimeout(() => this.start(), MOVE_CHECK_MS);
+      return;
+    }
+    cluster.onMoved = () => this.#repeat();
     const body = ClusterMemberAttrSetRequest.encode({
       memberId,
       memberAttributes: { name, clientUrls: [...clientUrls] },
@@ -64,6 +82,7 @@ export class Publisher {
           'local-member-id': formatId(memberId),
           'cluster-id': formatId(clusterId),
         });
+        this.#isPublishing = false;
         this.#resolve();
         return;
       }

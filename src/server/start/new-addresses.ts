@@ -5,7 +5,7 @@
  */
 import { crc32c } from '../../base/crc32c.js';
 import { errorText } from '../../base/errors.js';
-import { areSameUrls, listText, urlsOf } from '../../base/new-addresses.js';
+import { areSameUrls, listText, nowhere, urlsOf } from '../../base/new-addresses.js';
 import { type Destination, formatId } from '../../membership/index.js';
 import { ClusterQueries, type Standing } from '../../peer/index.js';
 import type { MemberData } from '../member-data.js';
@@ -295,15 +295,12 @@ export function finderOf(
   };
 }
 
-/** Its old address may be that of the original, so an unlisted member gets none (RFC 6761, 6.4). */
-const nowhere = (id: bigint): string[] => [`http://${formatId(id)}.invalid:2380`];
-
 export function listedDestination(data: Data, answers: readonly MoveAnswer[]): Destination {
   const find = finderOf(answers, data);
   return {
     index: data.log.storage.lastIndex(),
     isDecided: false,
-    urlsOf: (member) => find(member)?.peerUrls ?? nowhere(member.id),
+    urlsOf: (member) => find(member)?.peerUrls ?? nowhere(formatId(member.id)),
   };
 }
 
@@ -314,6 +311,7 @@ export function loggedDestination(data: Data): Destination | undefined {
   return {
     index,
     isDecided: index <= data.log.storage.initialState().hardState.commit,
-    urlsOf: ({ id }) => members.find((member) => member.id === id)?.peerUrls ?? nowhere(id),
+    urlsOf: ({ id }) =>
+      members.find((member) => member.id === id)?.peerUrls ?? nowhere(formatId(id)),
   };
 }

@@ -422,3 +422,18 @@ test('an order to force that has no effect does not let a copy pose as its origi
   copy.disk = twin.a.disk;
   await expectRefusal(cluster, copy, /this folder is a copy/);
 });
+
+test('a member that has not arrived has no old client URL, and its id counts as used', async () => {
+  const cluster = await SimCluster.serving({ server: { autoReplace: false } });
+  const { a, b, c } = cluster;
+  const id = formatId(serverOf(c).memberId);
+  readdress(cluster.machines);
+  for (const each of [a, b]) each.configure({ advertiseClientUrls: [`http://${each.name}.new:1`] });
+  await expectAt(cluster, NEW, [a, b]);
+  assert.deepEqual(
+    serverOf(a).cluster.clientUrls(),
+    ['http://a.new:1', 'http://b.new:1', `http://${id}.invalid:2379`].sort(),
+  );
+  c.renew({ initialClusterState: 'existing' });
+  await expectRefusal(cluster, c, /already been bootstrapped/);
+});
