@@ -37,7 +37,8 @@ interface MovedMember extends MemberLists {
 
 /**
  * `--initial-cluster` gives a cluster its id, so it stays as it is. A member that loses its disk
- * must find the others at their new addresses all the same. Undefined if the flag is outdated.
+ * must find the others at their new addresses all the same. It never gets an old one.
+ * Undefined if the flag is outdated.
  */
 export function movedLists(member: MovedMember): MemberLists | undefined {
   const { name, advertisePeerUrls, initialMembers, firstMembers, newAddresses } = member;
@@ -49,17 +50,45 @@ export function movedLists(member: MovedMember): MemberLists | undefined {
       foundedAs: firstMembers,
     };
   }
-  const isListed = (list: readonly NamedMember[]): boolean =>
-    areSameUrls(urlsOf(list, name), advertisePeerUrls);
-  const hasJoinedSince = member.initialClusterState === 'existing' && isListed(initialMembers);
-  if (!isListed(newAddresses) || hasJoinedSince) return undefined;
+  if (hasJoinedSince(member)) return undefined;
   return {
-    initialMembers: initialMembers.map((each) => ({
+    initialMembers: initialMembers.map((each, index) => ({
       name: each.name,
-      peerUrls: urlsOf(newAddresses, each.name) ?? each.peerUrls,
+      peerUrls:
+        each.name === name
+          ? advertisePeerUrls
+          : (urlsOf(newAddresses, each.name) ?? nowhere(`unlisted-${index}`)),
     })),
     foundedAs: initialMembers,
   };
+}
+
+/** Whether `--initial-cluster` is what `member add` has printed after the move. */
+function hasJoinedSince(member: MovedMember): boolean {
+  const { name, advertisePeerUrls, initialMembers, newAddresses = [] } = member;
+  return (
+    member.initialClusterState === 'existing' &&
+    areSameUrls(urlsOf(initialMembers, name), advertisePeerUrls) &&
+    initialMembers.some((each) =>
+      newAddresses.some(({ peerUrls }) => areSameUrls(each.peerUrls, peerUrls)),
+    )
+  );
+}
+
+export const unlistedText = (name: string, advertised: readonly string[]): string =>
+  `--new-addresses lacks ${name}=${advertised.join()}, which this member has as --name and ` +
+  '--initial-advertise-peer-urls: correct one of them, or remove --new-addresses if it is of an earlier move';
+
+/** Why a member without data cannot go by its {@link movedLists}; undefined if it can. */
+export function listProblemOf(member: MovedMember): string | undefined {
+  const { name, advertisePeerUrls, foundedAs, firstMembers, newAddresses } = member;
+  if (foundedAs === undefined || firstMembers !== undefined) return undefined;
+  const others = foundedAs.map((each) => each.name).filter((each) => each !== name);
+  const own = newAddresses?.find(({ peerUrls }) => areSameUrls(peerUrls, advertisePeerUrls));
+  if (own === undefined || others.includes(own.name)) return unlistedText(name, advertisePeerUrls);
+  // Some founders may have left before the move.
+  if (others.length === 0 || others.some((each) => urlsOf(newAddresses, each))) return undefined;
+  return `this member has no data, so --new-addresses must list the members of --initial-cluster by name: it lacks ${others.join(', ')}`;
 }
 
 /** The way back: a restore with these keeps the cluster's id, and its first start moves it again. */

@@ -1,4 +1,5 @@
 import { type Layout, layoutOf } from '../../base/layout.js';
+import { listProblemOf } from '../../base/new-addresses.js';
 import { Scope } from '../../base/scope.js';
 import { ClusterQueries } from '../../peer/index.js';
 import { type Disk, nodeDisk } from '../../storage/disk.js';
@@ -69,6 +70,7 @@ export function beginStart(options: ServerOptions, dependencies: MemberDataDepen
       hasRootPassword: Boolean(options.initialRootPasswordFile),
       hasWalDir: options.walDir !== '',
       isForced: options.forceNewCluster,
+      listProblem: listProblemOf(options),
       isRestart: repairs?.hasOpened === true,
     },
     progress: { origin: '', failures: {}, repairs: 0, waits: 0, hasConverted: false },

@@ -98,6 +98,8 @@ export interface StartFlags {
   readonly isForced: boolean;
   /** This process has had the member open before. */
   readonly isRestart: boolean;
+  /** Why `--new-addresses` is of no use without data. */
+  readonly listProblem?: string | undefined;
 }
 
 export interface PeerFacts extends InitialMember {

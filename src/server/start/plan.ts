@@ -1,4 +1,5 @@
 /** Decides how a member starts. It has no effects; docs/architecture.md shows it as a diagram. */
+import { unlistedText } from '../../base/new-addresses.js';
 import {
   type BlankFolder,
   type ChangedAddress,
@@ -82,6 +83,7 @@ export function planStart(
     case 'damaged':
       return planRepair(folder, flags, progress);
     case 'blank':
+      if (flags.listProblem) return refuse(flags.listProblem);
       if (isBeyondSize(flags)) return refuseBeyondSize(flags);
       return planWithoutData(folder, flags, surroundings, progress);
     case 'etcd':
@@ -162,12 +164,7 @@ function planAtAddress(folder: WholeFolder, flags: StartFlags, surroundings: Sur
     }
     return plan.kind === 'force' ? plan : planMove(address, surroundings);
   }
-  if (order === 'mistaken') {
-    return refuse(
-      `--new-addresses lacks ${flags.name}=${advertised}, which this member has as --name and ` +
-        '--initial-advertise-peer-urls: correct one of them, or remove --new-addresses if it is of an earlier move',
-    );
-  }
+  if (order === 'mistaken') return refuse(unlistedText(flags.name, address.advertised));
   const list = members.map((name) => `${name}=${name === flags.name ? advertised : 'URL'}`).join();
   const move = `start each with --new-addresses=${list}`;
   // A forced member leaves the others at once.

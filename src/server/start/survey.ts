@@ -57,6 +57,7 @@ export class Survey {
     if (folder.kind === 'whole' && folder.address?.order === 'move')
       return await this.#askAboutMove(folder);
     if (folder.kind === 'whole') return await this.#askWithData(folder);
+    if (flags.listProblem) return NOTHING;
     if (folder.kind === 'broken-log' && mayReplaceItself(flags)) {
       return { ...NOTHING, isReplaceable: await this.#askForQuorum() };
     }

@@ -437,3 +437,31 @@ test('a member that has not arrived has no old client URL, and its id counts as 
   c.renew({ initialClusterState: 'existing' });
   await expectRefusal(cluster, c, /already been bootstrapped/);
 });
+
+for (const [title, list, host, state, reason] of [
+  ['lacks the others', 'c=c.new', 'c.new', 'new', /by name: it lacks a, b/],
+  ['has only ids', '1=a.new 2=b.new 3=c.new', 'c.new', 'new', /by name: it lacks a, b/],
+  ['has a founder elsewhere', NEW, 'c', 'new', /lacks c=http:..c:2380/],
+  ['has a later member elsewhere', NEW, 'c', 'existing', /lacks c=http:..c:2380/],
+] as const) {
+  test(`an empty member keeps off the old addresses if the list ${title}`, async () => {
+    const cluster = await SimCluster.serving();
+    const { c } = cluster;
+    readdress([c], list);
+    c.address = { ...c.address, advertisePeerUrls: at(host) };
+    c.renew({ initialClusterState: state });
+    await expectRefusal(cluster, c, reason);
+  });
+}
+
+test('a member that is listed by its id replaces itself', async () => {
+  const cluster = await SimCluster.serving();
+  const { c } = cluster;
+  readdress(cluster.machines, NEW.replace('c=', `${formatId(serverOf(c).memberId)}=`));
+  c.address = { ...c.address, advertisePeerUrls: at('c.new') };
+  await expectAt(cluster);
+  cluster.wipe(c);
+  await cluster.untilWhole();
+  c.kill();
+  await expectAt(cluster);
+});
