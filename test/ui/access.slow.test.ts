@@ -53,6 +53,7 @@ const READING = [
   'kvorum/browse',
   'kvorum/findings',
   'kvorum/history',
+  'kvorum/revision-at',
   'kvorum/search',
   'kvorum/usage',
   'lease/leases',
