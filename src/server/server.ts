@@ -50,6 +50,7 @@ import { findClusterWithout } from './start/former-member.js';
 import { FounderGate } from './start/founders.js';
 import { openMemberData } from './start/index.js';
 import { standingWithMove } from './start/new-addresses.js';
+import { occasionOf } from './start/occasion.js';
 import { hasHadLeader } from './start/raft-log.js';
 import type { Alarms } from './state/alarms.js';
 import type { DowngradeInfo } from './state/downgrade-state.js';
@@ -297,6 +298,14 @@ export class KvorumServer {
   /** Whether the cluster has ever had a leader, as far as this member knows. */
   get hasHadLeader(): boolean {
     return hasHadLeader(this.#data.log);
+  }
+
+  /** The last entry of the log, and the `--force-new-cluster-once` that names it. */
+  get logEnd(): { readonly term: number; readonly index: number; readonly occasion: string } {
+    const { storage } = this.#data.log;
+    const index = storage.lastIndex();
+    const occasion = occasionOf(this.options.name, storage, this.store.revision);
+    return { term: storage.term(index) ?? 0, index, occasion };
   }
 
   /** What this member tells those that start without data. */
