@@ -23,7 +23,7 @@ const MODULES = {
   transport: ['base'],
   tracing: ['base', 'proto', 'transport'],
   audit: ['base', 'proto', 'transport'],
-  findings: ['base', 'membership', 'backup', 'server', 'transport'],
+  findings: ['base', 'proto', 'membership', 'backup', 'server', 'transport'],
   api: ['base', 'proto', 'mvcc', 'lease', 'auth', 'membership', 'server', 'transport', 'findings'],
   http: [
     'base',

@@ -27,7 +27,7 @@ const RENEW =
 export const CATALOG = {
   no_quorum: critical(
     'Too few members are reached for a quorum',
-    'Start the other members, or mend the network. If they are lost for good or have new addresses, see docs/emergencies.md.',
+    'Start the other members, or mend the network. If they are lost for good or have new addresses, see `kvorum status --cluster` and docs/emergencies.md.',
   ),
   no_leader: critical(
     'This member knows no leader',

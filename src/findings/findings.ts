@@ -1,10 +1,11 @@
 import type { Logger } from '../base/logger.js';
+import type { Position } from '../proto/generated/kvorumpb.js';
 import type { KvorumServer } from '../server/index.js';
 import type { CertificateEnd } from '../transport/index.js';
 import { anyOf, type Finding, type FindingName, listOf } from './catalog.js';
 import { FreeSpace } from './free-space.js';
 import { OwnAddress } from './own-address.js';
-import { judgeQuorum, reachedBy } from './quorum.js';
+import { judgeQuorum, positionOf, reachedBy } from './quorum.js';
 import { Releases } from './releases.js';
 import { type BackupState, ofBackup, ofCertificates, ofFlags, ofQuotas, ofStore } from './rules.js';
 import { SAMPLE_INTERVAL_MS, Trends } from './trends.js';
@@ -23,6 +24,7 @@ export interface Report {
   readonly verdict: string;
   readonly findings: Finding[];
   readonly members: { id: bigint; reached: boolean; release: string }[];
+  readonly position: Position;
 }
 
 export interface FindingsDependencies {
@@ -95,14 +97,15 @@ export class Findings {
     const members = server.cluster
       .members()
       .map(({ id }) => ({ id, reached: reached.has(id), release: this.#releases.of(id) }));
-    return { verdict, findings: listOf(all), members };
+    return { verdict, findings: listOf(all), members, position: positionOf(server, found) };
   }
 
   /** For anybody: what the metrics tell too, in sentences. */
   publicReport(): Report {
-    const { verdict, findings, members } = this.report();
+    const { verdict, findings, members, position } = this.report();
     return {
       verdict,
+      position,
       findings: findings.map((finding) => ({ ...finding, detail: '' })),
       members: members.map((member) => ({ ...member, release: '' })),
     };

@@ -1,4 +1,5 @@
 import { formatId, type Member } from '../membership/index.js';
+import type { Position } from '../proto/generated/kvorumpb.js';
 import type { KvorumServer } from '../server/index.js';
 import { anyOf, type Found } from './catalog.js';
 
@@ -42,6 +43,32 @@ export function judgeQuorum(server: KvorumServer): { verdict: string; found: Fou
     ? 'no quorum, so nothing can be written here'
     : outlookOf(server, spare, voters.length - present);
   return { verdict: `${count}; ${outlook}`, found };
+}
+
+/**
+ * What `status` needs to choose among survivors. Nobody can log in without a quorum, so anybody
+ * gets it; but names, URLs and the end of the log only while the quorum may be lost.
+ */
+export function positionOf(server: KvorumServer, found: Found): Position {
+  const { cluster, leaderId } = server;
+  const reached = reachedBy(server);
+  const present = cluster.votingMembers().filter(({ id }) => reached.has(id)).length;
+  const mayLackQuorum = leaderId === 0n || (!server.isLeader && present < cluster.quorumSize());
+  const isSurvivor = server.hasHadLeader && mayLackQuorum;
+  return {
+    clusterId: formatId(server.clusterId),
+    memberId: formatId(server.memberId),
+    // A learner never campaigns, so it remembers a leader that is gone.
+    leaderId: leaderId === 0n || (found.no_quorum && !server.isLeader) ? '' : formatId(leaderId),
+    members: cluster.members().map(({ id, name, clientUrls, isLearner }) => ({
+      id: formatId(id),
+      name: isSurvivor ? name : '',
+      clientUrls: isSurvivor ? [...clientUrls] : [],
+      isLearner,
+      hasOtherHistory: false,
+    })),
+    logEnd: isSurvivor ? server.logEnd : undefined,
+  };
 }
 
 function absenceOf(member: Member): string {

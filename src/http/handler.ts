@@ -87,7 +87,7 @@ export class MemberHttp {
     });
     this.#routes = new Map<string, Route>([
       ['/health', (request, response, query) => this.#health.handle(request, response, query)],
-      ['/findings', (request, response) => this.#answerFindings(request, response)],
+      ['/findings', (request, response) => this.#answerFindings(request, response, false)],
       ['/metrics', (request, response) => this.#metrics.handle(request, response)],
     ]);
   }
@@ -146,6 +146,7 @@ export class MemberHttp {
   #clientHandler(): RequestListener {
     const routes = new Map([
       ...this.#routes,
+      ['/findings', (request, response) => this.#answerFindings(request, response, true)],
       ['/version', (request, response) => answerVersion(this.#server, request, response)],
       ['/debug/vars', (request, response) => handleDebugVars(this.#server, request, response)],
     ] satisfies [string, Route][]);
@@ -189,9 +190,11 @@ export class MemberHttp {
     return (request, response) => this.#answer(this.#routes, request, response);
   }
 
-  #answerFindings(request: IncomingMessage, response: ServerResponse): void {
-    if (!refuseOtherMethods(request, response))
-      sendFindings(response, this.#findings.publicReport());
+  /** The position is for `status`. The port for metrics often lacks the TLS of the client port. */
+  #answerFindings(request: IncomingMessage, response: ServerResponse, isClient: boolean): void {
+    if (refuseOtherMethods(request, response)) return;
+    const { position, ...rest } = this.#findings.publicReport();
+    sendFindings(response, { ...rest, ...(isClient && { position }) });
   }
 
   #answer(

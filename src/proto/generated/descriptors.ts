@@ -598,6 +598,7 @@ export const MESSAGES: Readonly<Record<string, readonly FieldDescriptor[]>> = {
     { name: 'findings', id: 2, type: 'message', typeName: 'kvorumpb.Finding', repeated: true },
     { name: 'members', id: 3, type: 'message', typeName: 'kvorumpb.SeenMember', repeated: true },
     { name: 'restricted', id: 4, type: 'bool' },
+    { name: 'position', id: 5, type: 'message', typeName: 'kvorumpb.Position' },
   ],
   'kvorumpb.Finding': [
     { name: 'name', id: 1, type: 'string' },
@@ -610,6 +611,25 @@ export const MESSAGES: Readonly<Record<string, readonly FieldDescriptor[]>> = {
     { name: 'id', id: 1, type: 'uint64' },
     { name: 'reached', id: 2, type: 'bool' },
     { name: 'release', id: 3, type: 'string' },
+  ],
+  'kvorumpb.Position': [
+    { name: 'cluster_id', id: 1, type: 'string' },
+    { name: 'member_id', id: 2, type: 'string' },
+    { name: 'leader_id', id: 3, type: 'string' },
+    { name: 'members', id: 4, type: 'message', typeName: 'kvorumpb.Position.Member', repeated: true },
+    { name: 'log_end', id: 5, type: 'message', typeName: 'kvorumpb.Position.LogEnd' },
+  ],
+  'kvorumpb.Position.Member': [
+    { name: 'id', id: 1, type: 'string' },
+    { name: 'name', id: 2, type: 'string' },
+    { name: 'client_urls', id: 3, type: 'string', repeated: true },
+    { name: 'is_learner', id: 4, type: 'bool' },
+    { name: 'has_other_history', id: 5, type: 'bool' },
+  ],
+  'kvorumpb.Position.LogEnd': [
+    { name: 'term', id: 1, type: 'uint64' },
+    { name: 'index', id: 2, type: 'uint64' },
+    { name: 'occasion', id: 3, type: 'string' },
   ],
   'grpc.health.v1.HealthCheckRequest': [
     { name: 'service', id: 1, type: 'string' },

@@ -1394,15 +1394,235 @@ export const SeenMember = {
   },
 };
 
+export interface Position_Member {
+  id: string;
+  name: string;
+  clientUrls: string[];
+  isLearner: boolean;
+  hasOtherHistory: boolean;
+}
+
+export function newPosition_Member(): Position_Member {
+  return { id: '', name: '', clientUrls: [], isLearner: false, hasOtherHistory: false };
+}
+
+export function readPosition_MemberInto(reader: ProtoReader, message: Position_Member): void {
+  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
+    switch (tag) {
+      case 10: {
+        message.id = reader.string();
+        break;
+      }
+      case 18: {
+        message.name = reader.string();
+        break;
+      }
+      case 26: {
+        message.clientUrls.push(reader.string());
+        break;
+      }
+      case 32: {
+        message.isLearner = reader.bool();
+        break;
+      }
+      case 40: {
+        message.hasOtherHistory = reader.bool();
+        break;
+      }
+      default:
+        reader.skip(tag);
+    }
+  }
+}
+
+export function writePosition_Member(writer: ProtoWriter, message: Init<Position_Member>): void {
+  if (message.hasOtherHistory) {
+    writer.bool(message.hasOtherHistory);
+    writer.uint32(40);
+  }
+  if (message.isLearner) {
+    writer.bool(message.isLearner);
+    writer.uint32(32);
+  }
+  const clientUrlsList = message.clientUrls ?? [];
+  for (let i = clientUrlsList.length - 1; i >= 0; i--) {
+    const element = clientUrlsList[i];
+    if (element === undefined) continue;
+    writer.string(element);
+    writer.uint32(26);
+  }
+  if (message.name !== undefined && message.name !== '') {
+    writer.string(message.name);
+    writer.uint32(18);
+  }
+  if (message.id !== undefined && message.id !== '') {
+    writer.string(message.id);
+    writer.uint32(10);
+  }
+}
+
+export const Position_Member = {
+  encode: (message: Init<Position_Member>): Buffer => encodeWith(writePosition_Member, message),
+  decode(bytes: Uint8Array): Position_Member {
+    const message = newPosition_Member();
+    readPosition_MemberInto(new ProtoReader(bytes), message);
+    return message;
+  },
+};
+
+export interface Position_LogEnd {
+  term: number;
+  index: number;
+  occasion: string;
+}
+
+export function newPosition_LogEnd(): Position_LogEnd {
+  return { term: 0, index: 0, occasion: '' };
+}
+
+export function readPosition_LogEndInto(reader: ProtoReader, message: Position_LogEnd): void {
+  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
+    switch (tag) {
+      case 8: {
+        message.term = reader.uint64Number();
+        break;
+      }
+      case 16: {
+        message.index = reader.uint64Number();
+        break;
+      }
+      case 26: {
+        message.occasion = reader.string();
+        break;
+      }
+      default:
+        reader.skip(tag);
+    }
+  }
+}
+
+export function writePosition_LogEnd(writer: ProtoWriter, message: Init<Position_LogEnd>): void {
+  if (message.occasion !== undefined && message.occasion !== '') {
+    writer.string(message.occasion);
+    writer.uint32(26);
+  }
+  if (message.index !== undefined && message.index !== 0) {
+    writer.int64Number(message.index);
+    writer.uint32(16);
+  }
+  if (message.term !== undefined && message.term !== 0) {
+    writer.int64Number(message.term);
+    writer.uint32(8);
+  }
+}
+
+export const Position_LogEnd = {
+  encode: (message: Init<Position_LogEnd>): Buffer => encodeWith(writePosition_LogEnd, message),
+  decode(bytes: Uint8Array): Position_LogEnd {
+    const message = newPosition_LogEnd();
+    readPosition_LogEndInto(new ProtoReader(bytes), message);
+    return message;
+  },
+};
+
+export interface Position {
+  clusterId: string;
+  memberId: string;
+  leaderId: string;
+  members: Position_Member[];
+  logEnd: Position_LogEnd | undefined;
+}
+
+export function newPosition(): Position {
+  return { clusterId: '', memberId: '', leaderId: '', members: [], logEnd: undefined };
+}
+
+export function readPositionInto(reader: ProtoReader, message: Position): void {
+  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
+    switch (tag) {
+      case 10: {
+        message.clusterId = reader.string();
+        break;
+      }
+      case 18: {
+        message.memberId = reader.string();
+        break;
+      }
+      case 26: {
+        message.leaderId = reader.string();
+        break;
+      }
+      case 34: {
+        const outerEnd = reader.enter();
+        const element = newPosition_Member();
+        readPosition_MemberInto(reader, element);
+        message.members.push(element);
+        reader.leave(outerEnd);
+        break;
+      }
+      case 42: {
+        const outerEnd = reader.enter();
+        const nested = message.logEnd ?? newPosition_LogEnd();
+        message.logEnd = nested;
+        readPosition_LogEndInto(reader, nested);
+        reader.leave(outerEnd);
+        break;
+      }
+      default:
+        reader.skip(tag);
+    }
+  }
+}
+
+export function writePosition(writer: ProtoWriter, message: Init<Position>): void {
+  if (message.logEnd !== undefined) {
+    const sizeBefore = writer.sizeBytes;
+    writePosition_LogEnd(writer, message.logEnd);
+    writer.length(sizeBefore);
+    writer.uint32(42);
+  }
+  const membersList = message.members ?? [];
+  for (let i = membersList.length - 1; i >= 0; i--) {
+    const element = membersList[i];
+    if (element === undefined) continue;
+    const sizeBefore = writer.sizeBytes;
+    writePosition_Member(writer, element);
+    writer.length(sizeBefore);
+    writer.uint32(34);
+  }
+  if (message.leaderId !== undefined && message.leaderId !== '') {
+    writer.string(message.leaderId);
+    writer.uint32(26);
+  }
+  if (message.memberId !== undefined && message.memberId !== '') {
+    writer.string(message.memberId);
+    writer.uint32(18);
+  }
+  if (message.clusterId !== undefined && message.clusterId !== '') {
+    writer.string(message.clusterId);
+    writer.uint32(10);
+  }
+}
+
+export const Position = {
+  encode: (message: Init<Position>): Buffer => encodeWith(writePosition, message),
+  decode(bytes: Uint8Array): Position {
+    const message = newPosition();
+    readPositionInto(new ProtoReader(bytes), message);
+    return message;
+  },
+};
+
 export interface FindingsResponse {
   verdict: string;
   findings: Finding[];
   members: SeenMember[];
   restricted: boolean;
+  position: Position | undefined;
 }
 
 export function newFindingsResponse(): FindingsResponse {
-  return { verdict: '', findings: [], members: [], restricted: false };
+  return { verdict: '', findings: [], members: [], restricted: false, position: undefined };
 }
 
 export function readFindingsResponseInto(reader: ProtoReader, message: FindingsResponse): void {
@@ -1432,6 +1652,14 @@ export function readFindingsResponseInto(reader: ProtoReader, message: FindingsR
         message.restricted = reader.bool();
         break;
       }
+      case 42: {
+        const outerEnd = reader.enter();
+        const nested = message.position ?? newPosition();
+        message.position = nested;
+        readPositionInto(reader, nested);
+        reader.leave(outerEnd);
+        break;
+      }
       default:
         reader.skip(tag);
     }
@@ -1439,6 +1667,12 @@ export function readFindingsResponseInto(reader: ProtoReader, message: FindingsR
 }
 
 export function writeFindingsResponse(writer: ProtoWriter, message: Init<FindingsResponse>): void {
+  if (message.position !== undefined) {
+    const sizeBefore = writer.sizeBytes;
+    writePosition(writer, message.position);
+    writer.length(sizeBefore);
+    writer.uint32(42);
+  }
   if (message.restricted) {
     writer.bool(message.restricted);
     writer.uint32(32);

@@ -2,6 +2,7 @@
 import { asError } from '../../../base/errors.js';
 import { type Finding, listOf, lowQuota } from '../../../findings/catalog.js';
 import type { StatusResponse } from '../../../proto/generated/etcdserverpb.js';
+import { Position } from '../../../proto/generated/kvorumpb.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
 import type { Connection } from '../connection.js';
 import { FINDINGS, isUnknownMethod } from '../inspect-methods.js';
@@ -10,12 +11,13 @@ import type { EndpointReport } from '../output/result.js';
 import { getText } from '../plain-http.js';
 import type { Session } from '../session.js';
 import { LIST_PROBLEM } from './endpoint.js';
+import { recoveryOf } from './status-recovery.js';
 
 /** If no quorum confirms the list of members in this time, that of one member will do. */
 const CONFIRMATION_MS = 1000;
 const NO_LOGIN = { user: '', password: '', prompt: '' };
 
-type Told = Pick<EndpointReport, 'verdict' | 'findings' | 'restricted'>;
+type Told = Pick<EndpointReport, 'verdict' | 'findings' | 'restricted' | 'position'>;
 
 export class Survey {
   /** What has kept the first list, login or status from coming. */
@@ -29,8 +31,12 @@ export class Survey {
   async run(): Promise<EndpointReport[]> {
     await this.#session.prepare();
     const given = await this.#session.endpoints();
-    const endpoints = this.#session.options.boolean('cluster') ? await this.#members(given) : given;
-    return await Promise.all(endpoints.map((endpoint) => this.#ask(endpoint)));
+    const isCluster = this.#session.options.boolean('cluster');
+    const endpoints = isCluster ? await this.#members(given) : given;
+    const reports = await Promise.all(endpoints.map((endpoint) => this.#ask(endpoint)));
+    // Without --cluster, a member that nobody has tried to ask may have a leader.
+    if (!isCluster) return reports;
+    return reports.map((report) => ({ ...report, recovery: recoveryOf(report, reports) }));
   }
 
   async #members(given: string[]): Promise<string[]> {
@@ -42,9 +48,25 @@ export class Survey {
         .catch(() => connection.unary(MEMBER_LIST, { linearizable: false }, timeoutMs));
       return members.flatMap(({ clientUrls }) => clientUrls);
     } catch (error) {
+      const urls = await this.#membersOfSurvivor(given, connection);
+      if (urls !== undefined) return urls;
       this.failure ??= new CommandError(EXIT.error, `${LIST_PROBLEM}: ${asError(error).message}`);
       return given;
     }
+  }
+
+  /** The member list needs gRPC and a login. A survivor tells its members without either. */
+  #membersOfSurvivor(given: string[], connection: Connection): Promise<string[] | undefined> {
+    const answers = [
+      connection.unary(FINDINGS, {}, this.#session.commandTimeoutMs),
+      ...given.map((endpoint) => this.#byHttp(endpoint, '')),
+    ];
+    const lists = answers.map(async (answer) => {
+      const urls = (await answer).position?.members.flatMap(({ clientUrls }) => clientUrls) ?? [];
+      if (urls.length === 0) throw new Error('not a survivor');
+      return urls;
+    });
+    return Promise.any(lists).catch(() => undefined);
   }
 
   /** A login needs a quorum. Without it, members still tell their findings. */
@@ -124,9 +146,11 @@ function parseFindings(text: string): Told | undefined {
   const fields = ['name', 'severity', 'summary', 'detail', 'advice'] as const;
   const isWhole = (one: Finding): boolean => fields.every((name) => typeof one[name] === 'string');
   try {
-    const { verdict, findings } = JSON.parse(text) as Told;
+    const { verdict, findings, position } = JSON.parse(text) as Told;
     if (typeof verdict !== 'string' || !findings.every(isWhole)) return undefined;
-    return { verdict, findings, restricted: true };
+    // The codec fills in missing fields, and gives the others their types or throws.
+    const checked = position && Position.decode(Position.encode(position));
+    return { verdict, findings, restricted: true, position: checked };
   } catch {
     return undefined;
   }

@@ -8,6 +8,7 @@ import type { EndpointReport, EndpointStatus } from '../output/result.js';
 import { formatBytes } from '../output/rows.js';
 import { draw } from '../output/table.js';
 import { CLUSTER_OPTION } from './endpoint.js';
+import { recoveryLines } from './status-recovery.js';
 import { Survey } from './status-survey.js';
 
 const HEADER = ['endpoint', 'version', 'role', 'db size', 'quota', 'raft index', 'errors'];
@@ -104,6 +105,9 @@ function lines(reports: readonly EndpointReport[]): string[] {
       `  ${advice}`,
     ]),
     ...(lacksDetails ? ['', 'Details need the role root, and a member that serves clients.'] : []),
+    ...merge(reports, ({ recovery }) => (recovery ? [recovery] : [])).flatMap(({ item }) =>
+      recoveryLines(item),
+    ),
   ];
 }
 

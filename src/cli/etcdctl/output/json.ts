@@ -186,6 +186,7 @@ function convert(result: Result, hex: boolean): GoJson {
           Status: item.status && status(item.status),
           Verdict: item.verdict,
           Findings: item.findings.map((finding) => ({ ...finding })),
+          Recovery: item.recovery,
         }));
       }
       if (endpoints.length === 0) return null;

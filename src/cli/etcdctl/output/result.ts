@@ -17,6 +17,7 @@ import type {
   TxnResponse,
   WatchResponse,
 } from '../../../proto/generated/etcdserverpb.js';
+import type { Position } from '../../../proto/generated/kvorumpb.js';
 import type { ObjectChoices } from '../object-options.js';
 import type { GoJson } from './go-json.js';
 
@@ -51,7 +52,21 @@ export interface EndpointReport {
   readonly findings: readonly Finding[];
   /** Whether it has left out their details. */
   readonly restricted: boolean;
+  /** Undefined for an etcd, an earlier kvorum, and a member that has not opened its data. */
+  readonly position?: Position | undefined;
+  readonly recovery?: Recovery | undefined;
 }
+
+/** How the survivors of a lost quorum can go on. Members are given by name. */
+export type Recovery = {
+  /** The one with the newest log. */
+  readonly survivor: string;
+  readonly forceNewClusterOnce: string;
+  /** Those of all survivors, the newest first. */
+  readonly logs: readonly { name: string; term: number; index: number; isLearner: boolean }[];
+  /** The members whose log is unknown. */
+  readonly notAsked: readonly string[];
+};
 
 export interface EndpointHash {
   readonly endpoint: string;

@@ -1,0 +1,73 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { recoveryOf } from '../../src/cli/etcdctl/commands/status-recovery.js';
+import type { EndpointReport } from '../../src/cli/etcdctl/output/result.js';
+import { listOf } from '../../src/findings/index.js';
+import type { Position } from '../../src/proto/generated/kvorumpb.js';
+
+/** Five voters and the learner `a`. */
+const listed = (ignored = '') =>
+  [...'abcdef'].map((id) => ({
+    ...{ id, name: id, clientUrls: [] },
+    ...{ isLearner: id === 'a', hasOtherHistory: id === ignored },
+  }));
+
+function survivor(id: string, term = 2, index = 9, more: Partial<Position> = {}): EndpointReport {
+  const logEnd = { term, index, occasion: `${id}@${term}.${index}` };
+  return {
+    ...{
+      endpoint: id,
+      verdict: 'no quorum',
+      findings: listOf({ no_quorum: '' }),
+      restricted: true,
+    },
+    position: { clusterId: '1', memberId: id, leaderId: '', members: listed(), logEnd, ...more },
+  };
+}
+
+const serving = (id: string, more: Partial<Position> = {}): EndpointReport => ({
+  ...survivor(id, 0, 0, { leaderId: id, logEnd: undefined, ...more }),
+  findings: [],
+});
+
+/** The survivor that the first report names. */
+const chosen = (first: EndpointReport, ...others: EndpointReport[]) =>
+  recoveryOf(first, [first, ...others])?.survivor;
+
+test('the term decides, then the index, then the vote, then the name', () => {
+  assert.equal(chosen(survivor('b', 2, 99), survivor('c', 3, 5)), 'c');
+  assert.equal(chosen(survivor('b', 2, 9), survivor('a', 2, 10)), 'a');
+  assert.equal(chosen(survivor('a'), survivor('b')), 'b');
+  assert.equal(chosen(survivor('c'), survivor('b')), 'b');
+  assert.equal(chosen(survivor('b'), survivor('c')), 'b');
+});
+
+test('a member with two client URLs counts once', () => {
+  assert.equal(chosen(survivor('b'), survivor('b'), survivor('c')), 'b');
+});
+
+test('nobody is named while a member of the cluster has a leader', () => {
+  assert.equal(chosen(survivor('b'), serving('c')), undefined);
+  assert.equal(chosen(survivor('b'), serving('c', { leaderId: 'd' })), undefined);
+  assert.equal(chosen(survivor('b'), { ...serving('c'), position: undefined }), undefined);
+});
+
+test('a learner that remembers a leader which has stepped down is no obstacle', () => {
+  assert.equal(chosen(survivor('b'), survivor('a', 2, 9, { leaderId: 'b' })), 'b');
+});
+
+test('nobody is named while a majority answers', () => {
+  assert.equal(chosen(survivor('b'), survivor('c'), survivor('d')), undefined);
+});
+
+test('members of another cluster or history do not count', () => {
+  const own = survivor('b', 2, 9, { members: listed('c') });
+  assert.equal(chosen(own, serving('d', { clusterId: '2' })), 'b');
+  assert.equal(chosen(own, serving('c')), 'b');
+  assert.equal(chosen(own, survivor('c', 7, 99)), 'b');
+});
+
+test('a survivor that was forced already keeps the others from being named', () => {
+  const forced = serving('c', { members: listed().filter(({ id }) => id === 'c') });
+  assert.equal(chosen(survivor('b', 2, 9, { members: listed('c') }), forced), undefined);
+});
