@@ -137,6 +137,10 @@ spec:
             secretName: {{ first $secret | quote }}
             # 0440: for the group of fsGroup.
             defaultMode: 288
+            {{- if eq $volume "root-password" }}
+            # Only the founding of a cluster needs it.
+            optional: true
+            {{- end }}
             {{- with last $secret }}
             items:
               - key: {{ . | quote }}

@@ -29,7 +29,10 @@ export async function readInitialPassword(path: string, disk: Disk): Promise<str
   }
 }
 
-/** Switches authentication on in what a founder has prepared, and returns the origin of that. */
+/**
+ * Switches authentication on in what a founder has prepared, and returns the origin of that.
+ * @throws BootstrapError if root needs a password, and the file has none
+ */
 export async function closePrepared(origin: string, start: Start): Promise<string> {
   const { options, layout, disk, clock, logger } = start;
   const dataDir = layout.initialRestore;
@@ -42,10 +45,12 @@ export async function closePrepared(origin: string, start: Start): Promise<strin
     // Like any empty cluster, it continues nothing that its backup has (`backup/lineage.ts`).
     await writeSmallFile(disk, layoutOf(dataDir).descentFile, timeName(clock.unixMs()));
   }
-  await changeStore(layoutOf(dataDir).backendPath, tools, (backend) => {
+  await changeStore(layoutOf(dataDir).backendPath, tools, async (backend) => {
     const records = closingRecords(backend);
     if (records.length === 0)
       logger.info('the restored data has authentication on, and keeps its users and passwords');
+    // A file that cannot be used must not found a cluster.
+    else await readInitialPassword(options.initialRootPasswordFile ?? '', disk);
     for (const { bucket, key, value } of records) if (value) backend.put(bucket, key, value);
     backend.closeGroup();
   });

@@ -10,7 +10,7 @@ import { writeSmallFile } from '../../storage/write-blocks.js';
 import { takeOverEtcdData } from '../migration/take-over.js';
 import { appliedPosition } from '../raft-node.js';
 import { restoreState } from '../state/state.js';
-import { closePrepared, readInitialPassword } from './closed-founding.js';
+import { closePrepared } from './closed-founding.js';
 import type { Start } from './context.js';
 import { BootstrapError } from './directory/errors.js';
 import { type Founding, foundingOf } from './directory/founding.js';
@@ -107,15 +107,12 @@ async function prepareBlank(
     const joining = await rejoinByAny(surroundings, start);
     return joining ? await beginMember(joining, 'joins', opened, start) : 'ask again';
   }
-  const passwordFile = options.initialRootPasswordFile;
-  // A file that cannot be used must not found a cluster.
-  if (passwordFile) await readInitialPassword(passwordFile, disk);
   let prepared = EMPTY_ORIGIN;
   if (kind !== 'offer-empty') {
     invariant(kind.startsWith('restore') && restorer !== undefined, 'a restore has a source');
     prepared = await restorer.restore(layout.initialRestore, origin);
   }
-  if (passwordFile) prepared = await closePrepared(prepared, start);
+  if (options.initialRootPasswordFile) prepared = await closePrepared(prepared, start);
   if (prepared !== EMPTY_ORIGIN) {
     await writeSmallFile(disk, layoutOf(layout.initialRestore).originFile, prepared);
   }

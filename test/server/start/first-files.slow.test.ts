@@ -161,3 +161,23 @@ test("the snapshot does not win over the cluster's backup, unless the token is n
   await restart(cluster);
   assert.deepEqual(await cluster.keysAt(cluster.a), [SNAPSHOT_KEY]);
 });
+
+test('a backup with authentication on is restored without the password file', async () => {
+  const cluster = await restart(closed({ backup: 'restores' }));
+  await cluster.run(5000);
+  for (const { mounts } of cluster.machines) mounts.delete(PASSWORD_FILE);
+  cluster.wipe(...cluster.machines);
+  await cluster.untilWhole();
+  assert.ok(hasPassword(cluster, 'first'));
+});
+
+test('data with authentication off is not served without the password file', async () => {
+  const cluster = withSnapshot(closed({ names: ['a'] }));
+  cluster.a.mounts.delete(PASSWORD_FILE);
+  for (let start = 0; start < 2; start++) {
+    cluster.a.start();
+    await cluster.until(() => !cluster.a.isAlive);
+    assert.match(`${cluster.a.failure}`, /--initial-root-password-file: /);
+  }
+  assert.doesNotMatch(cluster.plans.join(), /found/);
+});
