@@ -15,7 +15,7 @@ const MODULES = {
   auth: ['base', 'proto', 'storage'],
   membership: ['base', 'proto', 'storage'],
   peer: ['base', 'proto', 'raft'],
-  backup: ['base', 'raft', 'storage', 'transport'],
+  backup: ['base', 'proto', 'raft', 'storage', 'transport'],
   server: [
     ...['base', 'proto', 'raft', 'storage', 'mvcc', 'lease', 'auth', 'membership', 'peer'],
     'backup',

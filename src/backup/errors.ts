@@ -16,3 +16,23 @@ export class MissingFileError extends DamageError {}
 
 /** A file does not fit the key, and no other file has shown that the key is right. */
 export class WrongKeyError extends BackupError {}
+
+/** How a program's user names a time and a revision. */
+interface MomentFlags {
+  readonly at: string;
+  readonly revision: string;
+}
+
+/** The moment cannot be restored, but another one can. The message has the flags of `etcdutl`. */
+export class MomentError extends BackupError {
+  readonly describe: (flags: MomentFlags) => string;
+
+  constructor(describe: (flags: MomentFlags) => string) {
+    super(describe({ at: '--at', revision: '--revision' }));
+    this.describe = describe;
+  }
+}
+
+/** Whether a service has refused a call for its credentials. */
+export const isDenied = (error: unknown): boolean =>
+  error instanceof BackupError && 'status' in error && error.status === 403;

@@ -26,8 +26,10 @@ export {
   readCatalog,
   segmentsAfter,
 } from './catalog.js';
-export { BackupError, DamageError, skipDamage, WrongKeyError } from './errors.js';
+export { BackupError, DamageError, MomentError, skipDamage, WrongKeyError } from './errors.js';
+export { findForeignFiles } from './foreign-files.js';
 export { type HashRecord, readNewestHash } from './hash-record.js';
+export { withoutIdleHistories } from './idle-histories.js';
 export { identifiesHistory } from './known-pieces.js';
 export {
   ANY_LINE,
@@ -37,7 +39,7 @@ export {
   unrelatedText,
   writeLine,
 } from './line.js';
-export { type Piece, type Position, parsePiece, timeName } from './pieces.js';
+export { type Piece, type Position, parsePiece, REVISION_STEP, timeName } from './pieces.js';
 export {
   lineAt,
   type Moment,

@@ -20,6 +20,12 @@
 /** Clocks that differ by less are not worth a question. */
 export const MAX_CLOCK_DIFFERENCE_MS = 1000;
 
+/**
+ * After a restore, revisions jump by a multiple of this. The cluster cannot have written half as many
+ * since the last saved one.
+ */
+export const REVISION_STEP = 1_000_000_000;
+
 /** A position of the store, and the time at which it was reached. */
 export interface Position {
   /** The last applied entry of the Raft log. */

@@ -10,7 +10,8 @@ import {
   piecesOf,
   segmentsAfter,
 } from './catalog.js';
-import { BackupError } from './errors.js';
+import { BackupError, MomentError } from './errors.js';
+import { withoutIdleHistories } from './idle-histories.js';
 import { isSameLine } from './line.js';
 import { MAX_CLOCK_DIFFERENCE_MS, type Piece, type Position } from './pieces.js';
 import { readSegment, type Segment } from './segment.js';
@@ -107,7 +108,12 @@ export async function planRestore(
     throw new BackupError('the backup does not have a base yet');
   }
   if (revision !== undefined) return planToRevision(histories, revision);
-  return planToTime(storage, histories, unixMs, expectedRevision);
+  return planToTime(
+    storage,
+    await withoutIdleHistories(storage, histories),
+    unixMs,
+    expectedRevision,
+  );
 }
 
 /**
@@ -198,12 +204,12 @@ function baseAfter(
 
 function withoutWrites(last: Position, next: Position | undefined): BackupError {
   const from = timeText(last.unixMs);
-  return new BackupError(
+  return new MomentError(({ at }) =>
     next === undefined
       ? `the writes after ${from} are missing in the backup, and nothing later can be restored without a new base: use ` +
-          'that time with --at'
+        `that time with ${at}`
       : `the writes between ${from} and ${timeText(next.unixMs)} are missing in the backup: use one of these two times ` +
-          'with --at',
+        `with ${at}`,
   );
 }
 
@@ -368,9 +374,10 @@ function checkTimed(last: Position, segments: readonly Piece[], parts: readonly 
   // The members were restarted, but clients had not written anything.
   if (next?.revision === last.revision) return;
   const after = nearest([...marks, ...segments.filter(isLater)]) as Position;
-  throw new BackupError(
-    `the backup does not tell which writes between ${timeText(last.unixMs)} and ${timeText(after.unixMs)} had been made ` +
-      `by then, because nobody recorded their times: use one of these two times with --at, or a revision with --revision`,
+  throw new MomentError(
+    ({ at, revision }) =>
+      `the backup does not tell which writes between ${timeText(last.unixMs)} and ${timeText(after.unixMs)} had been made ` +
+      `by then, because nobody recorded their times: use one of these two times with ${at}, or a revision with ${revision}`,
   );
 }
 
@@ -411,9 +418,10 @@ function planToRevision(histories: readonly History[], revision: number): Restor
 
 function occurredTwice(unixMs: number, first: Position | undefined, second: Position): BackupError {
   const when = first === undefined ? 'before the backup began' : `with ${positionText(first)}`;
-  return new BackupError(
-    `${timeText(unixMs)} occurred twice, because a clock was behind or was set back: first ${when}, ` +
-      `then with ${positionText(second)}. Choose one by adding its --revision`,
+  return new MomentError(
+    ({ revision }) =>
+      `${timeText(unixMs)} occurred twice, because a clock was behind or was set back: first ${when}, ` +
+      `then with ${positionText(second)}. Choose one by adding its ${revision}`,
   );
 }
 
@@ -451,12 +459,13 @@ function notLedTo(
   const isEarlier = ({ history, index }: Piece): boolean =>
     history < wanted.history || (history === wanted.history && index <= wanted.index);
   const end = histories.flatMap(chainsOf).findLast(({ base }) => isEarlier(base))?.end;
-  const rest =
+  const rest = (at: string): string =>
     end === undefined
       ? 'There is no earlier state either'
-      : `To restore ${positionText(end)} instead, add --at=${timeText(end.unixMs)}`;
-  return new BackupError(
-    `the backup has writes up to ${timeText(wanted.unixMs)}, but files that lead to them are missing; ` +
-      `"${shellLine('etcdutl', 'backup', 'verify', url)}" lists them. ${rest}`,
+      : `To restore ${positionText(end)} instead, add ${at}=${timeText(end.unixMs)}`;
+  return new MomentError(
+    ({ at }) =>
+      `the backup has writes up to ${timeText(wanted.unixMs)}, but files that lead to them are missing; ` +
+      `"${shellLine('etcdutl', 'backup', 'verify', url)}" lists them. ${rest(at)}`,
   );
 }

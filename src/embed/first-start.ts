@@ -2,8 +2,11 @@ import { posix } from 'node:path';
 import querystring from 'node:querystring';
 import { fileURLToPath } from 'node:url';
 import { BackupError, type BackupStorage, openStorage, readKey } from '../backup/index.js';
+import { KEY_BYTES } from '../backup/storage/encrypted.js';
 import type { Clock } from '../base/clock.js';
+import { errorText } from '../base/errors.js';
 import type { Logger } from '../base/logger.js';
+import { systemRandom } from '../base/random.js';
 import { type Config, startFailed } from '../config/index.js';
 import { BlankPeerHandler } from '../http/index.js';
 import type { ServerDependencies, ServerOptions } from '../server/index.js';
@@ -11,14 +14,13 @@ import { InitialRestore } from '../server/start/initial-restore.js';
 import {
   InitialSnapshot,
   type InitialSnapshotDependencies,
-  SNAPSHOT_SUFFIX,
 } from '../server/start/initial-snapshot.js';
 import { nodeDisk } from '../storage/disk.js';
 import type { Listeners } from './listeners.js';
 
 /**
  * What a member needs for `--auto-replace` and `--initial-restore-url` if it has no data.
- * @throws StartError for an unsupported URL or an invalid key
+ * @throws StartError for an unsupported URL or an invalid key of `--backup-url`
  */
 export async function firstStartDependencies(
   config: Pick<Config, 'initialRestore' | 'backup'>,
@@ -36,11 +38,18 @@ export async function firstStartDependencies(
   try {
     const { url } = initialRestore;
     const { encryptionKeyFile } = backup;
-    const key = encryptionKeyFile === '' ? undefined : await readKey(encryptionKeyFile);
+    const withoutKey = (error: unknown): Buffer => {
+      if (backup.url !== '') throw error;
+      // A snapshot file needs no key, nor does a member that has data. This one opens no backup.
+      logger.warn('no encrypted backup can be restored', { reason: errorText(error) });
+      return systemRandom.bytes(KEY_BYTES);
+    };
+    const key =
+      encryptionKeyFile === '' ? undefined : await readKey(encryptionKeyFile).catch(withoutKey);
     const [storage, hiddenStorage] = await openBothWays(url, key);
     const settings = { ...options, ...initialRestore };
     const tools = { storage, hiddenStorage, disk: nodeDisk, clock, logger };
-    const file = url === backup.url ? undefined : await asFile(url);
+    const file = await asFile(url);
     if (file === undefined) return { announcer, restorer: new InitialRestore(settings, tools) };
     const ownBackups = backup.url === '' ? [] : await openBothWays(backup.url, key);
     const restorer = new InitialSnapshot(settings, { ...tools, file, ownBackups });
@@ -65,7 +74,7 @@ async function asFile(url: string): Promise<InitialSnapshotDependencies['file'] 
   const parsed = new URL(url);
   const { protocol, pathname } = parsed;
   if (protocol === 'file:') return fileURLToPath(url);
-  if (!pathname.endsWith(SNAPSHOT_SUFFIX)) return undefined;
+  if (posix.basename(pathname) === '') return undefined;
   parsed.pathname = posix.dirname(pathname);
   return {
     folder: await openStorage(parsed.href),

@@ -3,7 +3,10 @@ import { existsSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'node:test';
 import { pathToFileURL } from 'node:url';
-import { openStorage } from '../../src/backup/index.js';
+import { openStorage, readCatalog } from '../../src/backup/index.js';
+import { FolderStorage } from '../../src/backup/storage/folder.js';
+import { systemClock } from '../../src/base/clock.js';
+import { nodeDisk } from '../../src/storage/disk.js';
 import { temporaryFolder } from '../support/folders.js';
 
 test('a missing directory is not created, because its file system may not be mounted', async (context) => {
@@ -20,4 +23,15 @@ test('a missing directory is not created, because its file system may not be mou
   mkdirSync(folder);
   await storage.write('c1/1/2/file', [Buffer.from('x')], 1);
   assert.deepEqual(await names(), ['c1/1/2/file']);
+});
+
+test('lost+found, which only root may read, does not hide a backup', async (context) => {
+  const folder = temporaryFolder(context);
+  mkdirSync(join(folder, 'lost+found'));
+  const readDirectory = (path: string) =>
+    path.endsWith('lost+found')
+      ? Promise.reject(new Error('EACCES'))
+      : nodeDisk.readDirectory(path);
+  const disk = Object.create(nodeDisk, { readDirectory: { value: readDirectory } });
+  assert.deepEqual(await readCatalog(new FolderStorage('', folder, disk), systemClock), []);
 });

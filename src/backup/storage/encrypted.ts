@@ -7,7 +7,7 @@ import type { BackupStorage, FileContent } from './storage.js';
 /** The suffix of encrypted files; a storage can also contain older, unencrypted ones. */
 const SUFFIX = '.enc';
 const ALGORITHM = 'aes-256-gcm';
-const KEY_BYTES = 32;
+export const KEY_BYTES = 32;
 const MAX_KEY_FILE_BYTES = 4096;
 const SALT_BYTES = 16;
 /** Distinguishes a wrong key from a damaged file. */

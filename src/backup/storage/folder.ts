@@ -12,6 +12,8 @@ const NAME_PARTS = 4;
  * folder is removed.
  */
 const PART_SUFFIX = '.part';
+/** A new file system has this directory, and only root may read it. */
+const LOST_AND_FOUND = 'lost+found';
 const READ_BYTES = 1 << 20;
 
 /** A backup in a folder, for example on a network file system. */
@@ -34,6 +36,20 @@ export class FolderStorage implements BackupStorage {
         // Skip the folders before the one that contains `after`.
         if (name >= after.slice(0, name.length)) yield* this.list(name, after);
       } else if (name > after && !name.endsWith(PART_SUFFIX)) yield name;
+    }
+  }
+
+  async *listAll(start: string, folder = ''): AsyncGenerator<string> {
+    for (const entry of await this.#namesIn(folder)) {
+      const name = folder === '' ? entry : `${folder}/${entry}`;
+      // Hidden directories belong to the file server, like `.snapshot`, and may be huge.
+      if (entry.startsWith('.')) continue;
+      const isDirectory = await this.#disk.readDirectory(join(this.#root, name)).then(
+        () => true,
+        (error) => !hasCode(error, 'ENOTDIR'),
+      );
+      if (isDirectory) yield* this.listAll(start, name);
+      else if (name.startsWith(start)) yield name;
     }
   }
 
@@ -96,7 +112,8 @@ export class FolderStorage implements BackupStorage {
   /** Returns nothing if the folder does not exist. */
   async #namesIn(folder: string): Promise<string[]> {
     try {
-      return await this.#disk.readDirectory(join(this.#root, folder));
+      const names = await this.#disk.readDirectory(join(this.#root, folder));
+      return names.filter((name) => name !== LOST_AND_FOUND);
     } catch (error) {
       if (!hasCode(error, 'ENOENT') && !hasCode(error, 'ENOTDIR')) throw error;
       await this.#mustBeThere();

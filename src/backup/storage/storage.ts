@@ -11,6 +11,8 @@ export interface BackupStorage {
   readonly records?: ConditionalRecords | undefined;
   /** Names in `folder` and its subfolders, ascending, starting after `after`. */
   list(folder: string, after?: string): AsyncIterable<string>;
+  /** All names that begin with `start`, also outside the layout of a backup. Undefined with encryption. */
+  listAll?(start: string): AsyncIterable<string>;
   /** Writes a file, which appears only when it is complete. Replaces an existing file. */
   write(name: string, content: FileContent, sizeBytes: number): Promise<void>;
   /** @throws MissingFileError if the storage answers that there is no such file */

@@ -1,11 +1,5 @@
-import { BackupError, type Position } from '../../backup/index.js';
+import { BackupError, type Position, REVISION_STEP } from '../../backup/index.js';
 import type { InitialMember } from '../options.js';
-
-/**
- * Revisions jump by a multiple of this. The cluster cannot have written half as many since the last
- * saved one.
- */
-export const REVISION_STEP = 1_000_000_000;
 
 /**
  * Chooses how far revisions jump after a restore, so that clients never see one twice. One step is

@@ -1,12 +1,15 @@
 import {
   BackupError,
   type BackupStorage,
+  findForeignFiles,
   type History,
   hasPiece,
   type Moment,
+  MomentError,
   newestRevisionOf,
   planRestore,
   readCatalog,
+  withoutIdleHistories,
 } from '../../backup/index.js';
 import type { Clock } from '../../base/clock.js';
 import type { Logger } from '../../base/logger.js';
@@ -53,6 +56,13 @@ interface Choice {
   readonly revisionBump: number;
 }
 
+const BEGIN_EMPTY = 'start all founders once without the --initial-restore flags';
+/** A server has no flag for a revision. */
+const MOMENT_FLAGS = {
+  at: '--initial-restore-at',
+  revision: '--revision in "etcdutl backup restore"',
+};
+
 /** Restores a continuous backup for a member that founds its cluster (`--initial-restore-url`). */
 export class InitialRestore implements Restorer {
   readonly #options: InitialRestoreOptions;
@@ -69,12 +79,34 @@ export class InitialRestore implements Restorer {
   async allowsEmpty(): Promise<boolean> {
     if (!this.#options.isOptional) return false;
     const { storage, hiddenStorage, clock, logger } = this.#dependencies;
-    const isEmpty = async (part: BackupStorage) => (await readCatalog(part, clock)).length === 0;
-    const areBothEmpty = async () => (await isEmpty(storage)) && (await isEmpty(hiddenStorage));
-    if (!(await explained(areBothEmpty))) return false;
-    // A mistyped prefix looks like a first installation.
-    logger.warn('there is no backup to restore, so this member begins empty', { url: storage.url });
-    return true;
+    return await explained(async () => {
+      const saved = await withoutIdleHistories(storage, await readCatalog(storage, clock));
+      if (saved.length > 0 || (await readCatalog(hiddenStorage, clock)).length > 0) return false;
+      const { notes, unknown } = await this.#findForeignFiles();
+      if (unknown !== undefined) return false;
+      // A mistyped prefix looks like a first installation.
+      logger.warn('there is no backup to restore, so this member begins empty', {
+        url: storage.url,
+        ...(notes.length > 0 && { 'other-files': notes }),
+      });
+      return true;
+    });
+  }
+
+  #findForeignFiles(): ReturnType<typeof findForeignFiles> {
+    const { storage, hiddenStorage } = this.#dependencies;
+    return findForeignFiles(storage.listAll ? storage : hiddenStorage);
+  }
+
+  /** @throws BackupError if a location without a backup has something else */
+  async #checkNoForeignFiles(): Promise<void> {
+    const { url } = this.#dependencies.storage;
+    const { unknown } = await this.#findForeignFiles();
+    if (unknown === undefined) return;
+    throw new BackupError(
+      `${url} has no backup, but other files, such as ${unknown}. Name one uncompressed snapshot ` +
+        `file, or the --backup-url of a cluster. To begin without data, move those files away, or ${BEGIN_EMPTY}`,
+    );
   }
 
   get commandArguments(): string[] {
@@ -133,7 +165,9 @@ export class InitialRestore implements Restorer {
   async #choose(readable: readonly History[]): Promise<Choice> {
     const { storage, hiddenStorage, clock } = this.#dependencies;
     const hidden = await readCatalog(hiddenStorage, clock);
-    const all = [...readable, ...hidden].sort((a, b) => (a.name < b.name ? -1 : 1));
+    const used = await withoutIdleHistories(storage, readable);
+    const all = [...used, ...hidden].sort((a, b) => (a.name < b.name ? -1 : 1));
+    if (all.length === 0) await this.#checkNoForeignFiles();
     const ownCluster = formatId(foundingOf(this.#options).clusterId);
     const cluster = this.#chooseCluster(all, ownCluster);
     const moment = { unixMs: this.#options.unixMs };
@@ -145,9 +179,12 @@ export class InitialRestore implements Restorer {
         'the state to restore was saved with another setting of --backup-encryption-key-file',
       );
     }
+    checkHasBase(all, cluster);
     const { base } = await planRestore(storage, readable.filter(isChosen), moment);
     // Clients may also have seen the revisions of this cluster's earlier histories.
-    const seen = all.filter((history) => isChosen(history) || history.cluster === ownCluster);
+    const seen = [...readable, ...hidden].filter(
+      (history) => isChosen(history) || history.cluster === ownCluster,
+    );
     // This member chooses alone, while no other one runs.
     const alone = this.#options.initialMembers.slice(0, 1);
     const revisionBump = chooseRevisionBump(base.revision, newestRevisionOf(seen), alone);
@@ -188,6 +225,15 @@ export class InitialRestore implements Restorer {
   }
 }
 
+function checkHasBase(all: readonly History[], cluster: string): void {
+  const whole = all.filter(({ bases }) => bases.length > 0).map((history) => history.cluster);
+  if (whole.includes(cluster)) return;
+  const advice = whole.length > 0 ? `set --initial-restore-cluster=${whole.at(-1)}` : BEGIN_EMPTY;
+  throw new BackupError(
+    `the backup has writes of cluster ${cluster}, but does not have a base yet. To give them up, ${advice}`,
+  );
+}
+
 function hasBegun(history: History, { unixMs = Number.POSITIVE_INFINITY }: Moment): boolean {
   return hasPiece(history, (piece) => piece.unixMs <= unixMs);
 }
@@ -205,6 +251,7 @@ async function explained<T>(work: () => Promise<T>): Promise<T> {
     return await work();
   } catch (error) {
     if (!(error instanceof BackupError)) throw error;
-    throw new BootstrapError(`--initial-restore-url: ${error.message}`, { cause: error });
+    const text = error instanceof MomentError ? error.describe(MOMENT_FLAGS) : error.message;
+    throw new BootstrapError(`--initial-restore-url: ${text}`, { cause: error });
   }
 }

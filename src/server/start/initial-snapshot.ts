@@ -1,10 +1,12 @@
 import { createHash } from 'node:crypto';
 import { join } from 'node:path';
-import { MissingFileError } from '../../backup/errors.js';
+import { isDenied, MissingFileError } from '../../backup/errors.js';
 import {
   type BackupStorage,
   EMPTY_REVISION,
+  listPieces,
   newestRevisionOf,
+  REVISION_STEP,
   readCatalog,
 } from '../../backup/index.js';
 import { errorText } from '../../base/errors.js';
@@ -16,7 +18,6 @@ import { BoltCorruptError } from '../../storage/bolt/index.js';
 import { type Disk, hasCode } from '../../storage/disk.js';
 import { makeFolder } from '../../storage/make-folder.js';
 import { writeBlocks } from '../../storage/write-blocks.js';
-import { REVISION_STEP } from '../backup/revision-bump.js';
 import type { Restorer, SavedCluster, ServerOptions, SnapshotFacts } from '../options.js';
 import { restoreSnapshot } from '../restore/restore-snapshot.js';
 import { SECTOR_BYTES, SnapshotFile } from '../restore/snapshot-file.js';
@@ -29,15 +30,20 @@ import {
 } from './initial-restore.js';
 import { readSavedCluster } from './saved-cluster.js';
 
-/** Marks a snapshot where nothing else tells it from a backup: in S3, or if the file is gone. */
-export const SNAPSHOT_SUFFIX = '.db';
+/** Marks a snapshot where nothing else tells it from a backup: if the file is gone or cannot be read. */
+const SNAPSHOT_SUFFIX = '.db';
 const READ_BYTES = 1 << 20;
 
 type Options = InitialRestoreOptions & Pick<ServerOptions, 'dataDir'>;
 
+interface BucketObject {
+  readonly folder: Pick<BackupStorage, 'read' | 'listAll'>;
+  readonly name: string;
+}
+
 export interface InitialSnapshotDependencies extends InitialRestoreDependencies {
   /** The URL as a file: its path, or an object. */
-  readonly file: string | { readonly folder: Pick<BackupStorage, 'read'>; readonly name: string };
+  readonly file: string | BucketObject;
   /** `--backup-url`, and the same with the other setting of encryption; empty without one. */
   readonly ownBackups: readonly BackupStorage[];
 }
@@ -78,7 +84,8 @@ export class InitialSnapshot extends InitialRestore implements Restorer {
   async snapshotArguments(): Promise<string[] | undefined> {
     const { file, disk } = this.#dependencies;
     // Advice does not wait for a network.
-    if (typeof file !== 'string') return this.#isFile === false ? undefined : ['DOWNLOADED_FILE'];
+    if (typeof file !== 'string')
+      return (this.#isFile ?? this.#isNamedAsFile) ? ['DOWNLOADED_FILE'] : undefined;
     if (!(await this.#findFile())) return undefined;
     const sizeBytes = await disk.fileSizeBytes(file).catch(() => 1);
     return sizeBytes % SECTOR_BYTES === 0 ? [file, '--skip-hash-check'] : [file];
@@ -100,6 +107,12 @@ export class InitialSnapshot extends InitialRestore implements Restorer {
     return formatId(foundingOf(this.#options).clusterId);
   }
 
+  get #isNamedAsFile(): boolean {
+    const { file, storage, ownBackups } = this.#dependencies;
+    const name = typeof file === 'string' ? file : file.name;
+    return name.endsWith(SNAPSHOT_SUFFIX) && storage.url !== ownBackups[0]?.url;
+  }
+
   #explain(cause: unknown): BootstrapError {
     const { url } = this.#dependencies.storage;
     const kind = cause instanceof BoltCorruptError ? ' is not a whole, uncompressed snapshot' : '';
@@ -113,27 +126,40 @@ export class InitialSnapshot extends InitialRestore implements Restorer {
   }
 
   async #look(): Promise<boolean> {
-    const { file, disk, storage, clock } = this.#dependencies;
-    if (typeof file === 'string') {
-      return await disk.readDirectory(file).then(
-        () => false,
-        (error) => hasCode(error, 'ENOTDIR') || file.endsWith(SNAPSHOT_SUFFIX),
-      );
+    const { file, disk } = this.#dependencies;
+    if (typeof file !== 'string') {
+      return await this.#lookInBucket(file).catch((error: unknown) => {
+        throw this.#explain(error);
+      });
     }
-    // The credentials may allow only the object, or only what is below the prefix.
-    if ((await readCatalog(storage, clock).catch(() => [])).length > 0) return false;
+    return await disk.readDirectory(file).then(
+      () => false,
+      (error) => hasCode(error, 'ENOTDIR') || this.#isNamedAsFile,
+    );
+  }
+
+  /** The credentials may allow only the object, or only what is below the prefix. */
+  async #lookInBucket({ folder, name }: BucketObject): Promise<boolean> {
+    const { storage, hiddenStorage, clock } = this.#dependencies;
+    const isNamed = this.#isNamedAsFile;
+    const skipDenial = (error: unknown): undefined => {
+      if (!isNamed && !isDenied(error)) throw error;
+    };
+    for (const part of [storage, hiddenStorage]) {
+      if (await firstOf(listPieces(part, clock)).catch(skipDenial)) return false;
+    }
     try {
-      for await (const _ of file.folder.read(file.name)) break;
-      return true;
+      // Some services and tools keep an empty object for a directory.
+      return Boolean((await firstOf(folder.read(name)))?.length) || isNamed;
     } catch (error) {
-      return !(error instanceof MissingFileError && this.#options.isOptional);
+      if (error instanceof MissingFileError) return isNamed && !this.#options.isOptional;
+      // A listing also shows an object that may not be read.
+      return isNamed || (await firstOf(folder.listAll?.(name) ?? []).catch(skipDenial)) === name;
     }
   }
 
   async #findObstacle(): Promise<string> {
     const { ownBackups, clock, logger } = this.#dependencies;
-    if (this.#options.unixMs !== undefined || this.#options.cluster !== '')
-      return 'it has only one state: remove --initial-restore-at and --initial-restore-cluster';
     for (const backup of ownBackups) {
       const all = await readCatalog(backup, clock).catch(refuseUnchecked);
       const own = all.filter(({ cluster }) => cluster === this.#ownCluster);
@@ -174,6 +200,11 @@ export class InitialSnapshot extends InitialRestore implements Restorer {
     await restoreSnapshot({ ...this.#options, ...source, dataDir, walDir: '' }, this.#dependencies);
     if ((await originOf(path, disk)) !== own)
       throw new RestoreError('it has changed while it was read');
+    if (this.#options.unixMs !== undefined || this.#options.cluster !== '') {
+      logger.warn(
+        'a snapshot has only one state, so --initial-restore-at and --initial-restore-cluster are ignored',
+      );
+    }
     if (!hasDigest) {
       logger.warn(
         'the snapshot has no checksum. A copy of member/snap/db is whole only if etcd was stopped in order',
@@ -182,6 +213,11 @@ export class InitialSnapshot extends InitialRestore implements Restorer {
     }
     return own;
   }
+}
+
+async function firstOf<Item>(items: AsyncIterable<Item> | Item[]): Promise<Item | undefined> {
+  for await (const item of items) return item;
+  return undefined;
 }
 
 function refuseUnchecked(cause: unknown): never {

@@ -4,7 +4,8 @@ import { generateKeyPairSync } from 'node:crypto';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'node:test';
-import { gunzipSync } from 'node:zlib';
+import { gunzipSync, gzipSync } from 'node:zlib';
+import { s3Error, startRelay } from '../../backup/s3-relay.js';
 import { sdkAt, startS3Server } from '../../backup/s3-server.js';
 import type { Cleanup } from '../../support/cleanup.js';
 import { runCommand } from '../../support/command.js';
@@ -110,8 +111,18 @@ test('a file that is no whole snapshot is refused, even if it is optional', asyn
     /expected sha256/,
   );
   await assert.rejects(start('/no/such/etcd.db'), /no such file/);
-  await assert.rejects(start(fileWith(t, whole), '--initial-restore-cluster=5a'), /only one state/);
   await assertKeysOf('3.7.1', await start(fileWith(t, whole)));
+});
+
+test('settings that are left over from a backup do not block the restore of a snapshot', async (t) => {
+  const flags = [
+    `--initial-restore-url=file://${fileWith(t, saved('3.7.1/snapshot.db'))}`,
+    ...['--initial-restore-cluster=5a', '--initial-restore-at=2026-12-17T09:30:00Z'],
+    '--backup-encryption-key-file=/no/such/key',
+  ];
+  const member = await startMember(t, { flags });
+  await assertKeysOf('3.7.1', member);
+  assert.match(member.output, /only one state/);
 });
 
 test('a snapshot can be an object in S3', async (t) => {
@@ -124,4 +135,30 @@ test('a snapshot can be an object in S3', async (t) => {
   await assertKeysOf('3.7.1', await start(object.Key));
   await assert.rejects(start('none.db'), /none.db is missing/);
   assert.match((await start('none.db', '--initial-restore-optional')).output, /begins empty/);
+});
+
+test('an object of any name is restored, and none is taken for nothing', async (t) => {
+  const variables = await startS3Server(t);
+  if (variables === undefined) return;
+  const sdk = sdkAt(variables.AWS_ENDPOINT_URL ?? '');
+  const Body = saved('3.7.1/snapshot.db');
+  await sdk.putObject({ Bucket: 'backups', Key: 'k3s/on-demand-1', Body });
+  await sdk.putObject({ Bucket: 'backups', Key: 'etcd.db.gz', Body: gzipSync(Body) });
+  const relay = await startRelay(t, variables);
+  const start = (key: string) => {
+    const flags = [`--initial-restore-url=s3://backups/${key}`, '--initial-restore-optional'];
+    return startMember(t, { environment: relay.variables, flags });
+  };
+  await assertKeysOf('3.7.1', await start('k3s/on-demand-1'));
+  await assert.rejects(start('etcd.db.gz'), /not a whole, uncompressed snapshot/);
+  await assert.rejects(start('k3s'), /other files, such as on-demand-1/);
+
+  const denied = s3Error(403, 'AccessDenied');
+  relay.misbehave = ({ url }) => (url.searchParams.has('prefix') ? denied : undefined);
+  await assertKeysOf('3.7.1', await start('k3s/on-demand-1'));
+  relay.misbehave = ({ url }) => (url.searchParams.has('prefix') ? undefined : denied);
+  await assert.rejects(start('k3s/on-demand-1'), /AccessDenied/);
+  // These credentials allow only what is below the prefix.
+  relay.misbehave = ({ url }) => (url.searchParams.get('prefix') === 'new/' ? undefined : denied);
+  assert.match((await start('new')).output, /begins empty/);
 });

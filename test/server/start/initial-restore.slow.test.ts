@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
-import { writeFileSync } from 'node:fs';
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { gzipSync } from 'node:zlib';
 import { chainsOf, openStorage, readCatalog, readKey } from '../../../src/backup/index.js';
 import { systemClock } from '../../../src/base/clock.js';
 import type { Cleanup } from '../../support/cleanup.js';
@@ -74,4 +75,20 @@ test('a member that finds no backup says that it begins empty', async (t) => {
   const warnings = output.split('\n').filter((line) => line.includes('begins empty'));
   assert.equal(warnings.length, 1, output);
   assert.ok(warnings[0]?.includes(url));
+});
+
+test('a directory with files that may hold data is not taken for empty', async (t) => {
+  const folder = temporaryFolder(t);
+  const start = () => keysAfter(t, `file://${folder}`, '--initial-restore-optional');
+  for (const name of ['lost+found', 'daily']) mkdirSync(join(folder, name));
+  for (const name of ['lost+found/#12', '.DS_Store']) writeFileSync(join(folder, name), '\0');
+  writeFileSync(join(folder, 'README'), 'Backups of etcd.\n');
+  writeFileSync(join(folder, 'witness.000000000000001'), '{}');
+  const others = { 'daily/etcd.db.gz': gzipSync('etcd'), export: '{"kvorum_export":1}\n' };
+  for (const [name, content] of Object.entries(others)) {
+    writeFileSync(join(folder, name), content);
+    await assert.rejects(start(), new RegExp(`other files, such as ${name}`));
+    rmSync(join(folder, name));
+  }
+  assert.deepEqual(await start(), []);
 });

@@ -58,6 +58,11 @@ export class S3Storage implements BackupStorage {
     }
   }
 
+  async *listAll(start: string): AsyncGenerator<string> {
+    const { prefix } = this.#client.settings;
+    for await (const key of this.#listing.keys(prefix + start, '')) yield key.slice(prefix.length);
+  }
+
   async write(name: string, content: FileContent, sizeBytes: number): Promise<void> {
     const partBytes = Math.max(PART_BYTES, Math.ceil(sizeBytes / MAX_PARTS));
     const parts = partsOf(content, partBytes);

@@ -1,0 +1,69 @@
+/**
+ * A new history saves its log at once, and its first base later. If the cluster is lost in between,
+ * the history cannot be restored. That loses nothing unless clients have written to it.
+ */
+import { decodeInternalRequest, RequestKind } from '../proto/internal-request.js';
+import { WireError } from '../proto/wire.js';
+import type { Entry } from '../raft/index.js';
+import { farthest, type History, piecesOf } from './catalog.js';
+import { skipDamage } from './errors.js';
+import { identifiesHistory } from './known-pieces.js';
+import { EMPTY_REVISION } from './line.js';
+import { REVISION_STEP } from './pieces.js';
+import { readSegment } from './segment.js';
+import type { BackupStorage } from './storage/storage.js';
+
+/** Requests that members make themselves, or that only read. The end of a lease with keys shows in the revision. */
+const WITHOUT_DATA: ReadonlySet<RequestKind> = new Set([
+  ...[RequestKind.compaction, RequestKind.alarm, RequestKind.leaseRevoke],
+  ...[RequestKind.leaseCheckpoint, RequestKind.clusterVersionSet, RequestKind.clusterMemberAttrSet],
+  ...[RequestKind.authenticate, RequestKind.authStatus, RequestKind.authUserGet],
+  ...[RequestKind.authUserList, RequestKind.authRoleGet, RequestKind.authRoleList],
+]);
+
+/**
+ * Leaves out the histories that have no base, begin where the cluster's previous one ends, and have
+ * no write. A cluster's first history may begin empty, or where another cluster ends.
+ */
+export async function withoutIdleHistories(
+  storage: BackupStorage,
+  histories: readonly History[],
+): Promise<History[]> {
+  const kept: History[] = [];
+  for (const history of histories) {
+    if (history.bases.length === 0) {
+      const previous = kept.findLast(({ cluster }) => cluster === history.cluster);
+      const ends = previous ? [endOf(previous)] : [EMPTY_REVISION, ...kept.map(endOf)];
+      const revision = endOf(history);
+      const continues = ends.some(
+        (end) => revision >= end && (revision - end) % REVISION_STEP === 0,
+      );
+      if (continues && (await lacksWrites(storage, history))) continue;
+    }
+    kept.push(history);
+  }
+  return kept;
+}
+
+const endOf = (history: History): number => farthest(piecesOf(history))?.revision ?? 0;
+
+/** False if that cannot be told, because entries are missing or damaged. */
+async function lacksWrites(storage: BackupStorage, { segments }: History): Promise<boolean> {
+  let next: number | undefined;
+  for (const piece of segments) {
+    if (piece.first > (next ?? piece.first)) return false;
+    next = Math.max(next ?? 0, piece.index + 1);
+    const segment = await readSegment(storage, piece).catch(skipDamage);
+    if (!segment || segment.lostFrom !== undefined || segment.entries.some(isWrite)) return false;
+  }
+  return true;
+}
+
+function isWrite(entry: Entry): boolean {
+  try {
+    return identifiesHistory(entry) && !WITHOUT_DATA.has(decodeInternalRequest(entry.data).kind);
+  } catch (error) {
+    if (error instanceof WireError) return true;
+    throw error;
+  }
+}
