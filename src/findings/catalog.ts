@@ -25,6 +25,10 @@ const RENEW =
 
 /** In the order in which they are shown. */
 export const CATALOG = {
+  different_clusters: critical(
+    'The endpoints belong to different clusters, each with its own data',
+    'Keep clients away from all but one. Decide which data to keep, and replace the other members: docs/cluster.md, "Replace a machine".',
+  ),
   no_quorum: critical(
     'Too few members are reached for a quorum',
     'Start the other members, or mend the network. If they are lost for good or have new addresses, see `kvorum status --cluster` and docs/emergencies.md.',

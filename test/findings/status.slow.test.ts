@@ -155,6 +155,39 @@ test('status on a day that gets worse', async (t) => {
   });
 });
 
+test('endpoints with different cluster ids are critical', async (t) => {
+  const [one, other] = await Promise.all([startMember(t), startMember(t)]);
+  const both = { clientAddress: `${one.clientAddress},${other.clientAddress}` };
+  const { stdout, exitCode } = await status(both, '--check');
+  const places = [one, other].map(({ clientAddress }) => `cluster \\w+ at ${clientAddress}`);
+  assert.match(stdout, RegExp(`CRITICAL different_clusters .*\n.*: ${places.join('; ')}\n`));
+  assert.equal(exitCode, 2);
+  assert.equal((await status(both, '--check', `${IGNORE},different_clusters`)).exitCode, 0);
+});
+
+test('so is a forced member beside the rest of its cluster', async (t) => {
+  const flags: string[] = [];
+  const cluster = await Cluster.start(t, {
+    size: 3,
+    withNetwork: true,
+    memberFlags: [flags, [], []],
+  });
+  const [forced, ...rest] = cluster.members;
+  assert.ok(forced);
+  await forced.stop();
+  cluster.network?.isolate(forced.name, ['m2', 'm3']);
+  flags.push('--force-new-cluster');
+  forced.create(`${forced.name}=${forced.peerUrl}`, 'new');
+  await forced.start();
+  const leader = await cluster.waitForLeader(rest);
+  const { stdout, exitCode } = await status(leader, '--cluster', '--check');
+  assert.match(
+    stdout,
+    RegExp(`different_clusters .*\n.* under leader \\w+ at http://${forced.clientAddress}(;|\n)`),
+  );
+  assert.equal(exitCode, 2);
+});
+
 test('it is critical when all members only wait for their start', async (t) => {
   const server = createServer(answerWhileStarting).listen(0, '127.0.0.1');
   t.after(() => void server.close());

@@ -11,6 +11,7 @@ import type { EndpointReport } from '../output/result.js';
 import { getText } from '../plain-http.js';
 import type { Session } from '../session.js';
 import { LIST_PROBLEM } from './endpoint.js';
+import { compareClusters } from './status-clusters.js';
 import { recoveryOf } from './status-recovery.js';
 
 /** If no quorum confirms the list of members in this time, that of one member will do. */
@@ -28,12 +29,13 @@ export class Survey {
     this.#session = session;
   }
 
-  async run(): Promise<EndpointReport[]> {
+  async run(): Promise<readonly EndpointReport[]> {
     await this.#session.prepare();
     const given = await this.#session.endpoints();
     const isCluster = this.#session.options.boolean('cluster');
     const endpoints = isCluster ? await this.#members(given) : given;
-    const reports = await Promise.all(endpoints.map((endpoint) => this.#ask(endpoint)));
+    const answers = await Promise.all(endpoints.map((endpoint) => this.#ask(endpoint)));
+    const reports = await compareClusters(answers, (endpoint) => this.#confirmedMembers(endpoint));
     // Without --cluster, a member that nobody has tried to ask may have a leader.
     if (!isCluster) return reports;
     return reports.map((report) => ({ ...report, recovery: recoveryOf(report, reports) }));
@@ -67,6 +69,16 @@ export class Survey {
       return urls;
     });
     return Promise.any(lists).catch(() => undefined);
+  }
+
+  async #confirmedMembers(endpoint: string): Promise<bigint[] | undefined> {
+    const { connection } = await this.#connect([endpoint]);
+    return await connection
+      .unary(MEMBER_LIST, { linearizable: true }, this.#session.commandTimeoutMs)
+      .then(
+        ({ members }) => members.map(({ id }) => id),
+        () => undefined,
+      );
   }
 
   /** A login needs a quorum. Without it, members still tell their findings. */

@@ -1,0 +1,53 @@
+/** Finds out whether the endpoints are one cluster, which no member can see by itself. */
+import { anyOf, listOf } from '../../../findings/catalog.js';
+import type { EndpointReport } from '../output/result.js';
+
+/** The ids of an endpoint's members; undefined unless a quorum confirms them. */
+type ConfirmedMembers = (endpoint: string) => Promise<readonly bigint[] | undefined>;
+
+const clusterOf = ({ status, position }: EndpointReport): string | undefined =>
+  status?.header?.clusterId.toString(16) ?? position?.clusterId;
+
+const leaderOf = ({ status }: EndpointReport): bigint => status?.leader ?? 0n;
+
+/** The reports, with the finding `different_clusters` if it holds. */
+export async function compareClusters(
+  reports: readonly EndpointReport[],
+  confirmedMembers: ConfirmedMembers,
+): Promise<readonly EndpointReport[]> {
+  const known = reports.filter((report) => clusterOf(report) !== undefined);
+  const voters = known.filter((report) => leaderOf(report) !== 0n && !report.status?.isLearner);
+  const splits = await Promise.all(
+    voters.flatMap((one) => voters.map((other) => isOutside(one, other, confirmedMembers))),
+  );
+  const isSplit = splits.includes(true);
+  const places = new Map<string, string[]>();
+  for (const report of known) {
+    const leader = leaderOf(report);
+    const side = leader === 0n ? ' without a leader' : ` under leader ${leader.toString(16)}`;
+    const name = `cluster ${clusterOf(report)}${isSplit ? side : ''}`;
+    places.set(name, [...(places.get(name) ?? []), report.endpoint]);
+  }
+  if (places.size < 2) return reports;
+  const texts = [...places].map(([name, endpoints]) => `${name} at ${endpoints.join(', ')}`);
+  const found = listOf({ different_clusters: anyOf(texts) });
+  return reports.map((report) =>
+    known.includes(report) ? { ...report, findings: [...found, ...report.findings] } : report,
+  );
+}
+
+/**
+ * Whether `one` has a quorum although the quorum of `other` does not list it. An election or a
+ * membership change cannot look like that: `one` has answered before, so it had been added, and a
+ * list confirmed later lacks it only after its removal. Then its old cluster confirms it nothing.
+ */
+async function isOutside(
+  one: EndpointReport,
+  other: EndpointReport,
+  confirmedMembers: ConfirmedMembers,
+): Promise<boolean> {
+  if (clusterOf(one) !== clusterOf(other) || leaderOf(one) === leaderOf(other)) return false;
+  const id = one.status?.header?.memberId ?? 0n;
+  if ((await confirmedMembers(other.endpoint))?.includes(id) !== false) return false;
+  return (await confirmedMembers(one.endpoint))?.includes(id) === true;
+}
