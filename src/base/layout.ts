@@ -55,8 +55,10 @@ export interface MemberLayout {
   readonly promotedMark: string;
   /** The line of the backup that this data continues, or that it was restored. */
   readonly descentFile: string;
-  /** The size that `kvorum resize` has last told. */
+  /** The size that `kvorum resize` has last asked this member for. */
   readonly sizeFile: string;
+  /** The term and index of its last entry at that time. Earlier versions allow only a number in `sizeFile`. */
+  readonly sizeAskedFile: string;
   /** Empty; a numbered member has heard that it was removed. */
   readonly removedMark: string;
   /** While `etcdutl reset-root-password` runs: what it asks of the member, and the result. */
@@ -88,6 +90,7 @@ export function memberLayoutOf(memberFolder: string, walDir = ''): MemberLayout 
     promotedMark: join(memberFolder, 'promoted'),
     descentFile: join(memberFolder, 'descent'),
     sizeFile: join(memberFolder, 'size'),
+    sizeAskedFile: join(memberFolder, 'size-asked'),
     removedMark: join(memberFolder, 'removed'),
     passwordRequest: join(memberFolder, 'root-password.request'),
     passwordAnswer: join(memberFolder, 'root-password.answer'),

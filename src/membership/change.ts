@@ -15,6 +15,10 @@ export type MembershipChange =
       readonly peerUrls: readonly string[];
       /** Unchanged. Some releases of etcd take the member for a voter if this is missing. */
       readonly isLearner?: boolean;
+      /** Sets the size of a numbered cluster. An etcd or an older kvorum ignores it. */
+      readonly clusterSize?: number | undefined;
+      /** Known once it is applied. */
+      readonly entry?: Landmark;
     }
   | {
       /** To an etcd or an older kvorum it is an update of the member that has proposed it. */

@@ -4,13 +4,14 @@ import { areSameUrls, nowhere } from '../base/new-addresses.js';
 import { changedId, type MembershipChange } from './change.js';
 import { formatId } from './ids.js';
 import { decodeMember, encodeMember } from './json.js';
-import type { Addresses, Destination, Member, WitnessUse } from './member.js';
+import type { Addresses, Destination, Landmark, Member, WitnessUse } from './member.js';
 
 /** Where the membership is persisted: the backend's buckets. */
 export interface MembershipRecords {
   putMember(key: Buffer, value: Buffer): void;
   deleteMember(key: Buffer): void;
   putRemovedMember(key: Buffer, value: Buffer): void;
+  putSize(value: Buffer): void;
   putVersion(version: Buffer): void;
   putStorageVersion(version: Buffer): void;
   deleteStorageVersion(): void;
@@ -22,6 +23,13 @@ export interface ClusterSettings {
   readonly logger?: Logger;
 }
 
+/** The size of a numbered cluster, and the entry that has set it. */
+export interface LoggedSize extends Landmark {
+  readonly size: number;
+}
+
+/** In the bucket `cluster`: a {@link LoggedSize} as JSON. */
+export const SIZE_KEY = Buffer.from('kvorumSize');
 /** The default of --max-learners. */
 export const DEFAULT_MAX_LEARNERS = 1;
 /** The stored value for the id of a removed member, which can never be used again. */
@@ -43,6 +51,7 @@ export class Cluster {
   readonly #logger: Logger;
   readonly #members = new Map<bigint, Member>();
   readonly #removed = new Set<bigint>();
+  #size: LoggedSize | undefined;
   #version: string | undefined;
   #storageVersion: string | undefined;
 
@@ -64,6 +73,10 @@ export class Cluster {
     this.#removed.add(BigInt(`0x${key.toString('latin1')}`));
   }
 
+  restoreSize(value: Buffer | undefined): void {
+    this.#size = value && JSON.parse(value.toString());
+  }
+
   restoreVersions(version: string | undefined, storageVersion: string | undefined): void {
     this.#version = version;
     this.#storageVersion = storageVersion;
@@ -73,6 +86,7 @@ export class Cluster {
   reset(): void {
     this.#members.clear();
     this.#removed.clear();
+    this.#size = undefined;
     this.#version = undefined;
     this.#storageVersion = undefined;
   }
@@ -126,6 +140,11 @@ export class Cluster {
     if (lineage === undefined) return undefined;
     const [epoch = 0, ...others] = this.votingMembers().map(({ witness }) => witness?.epoch);
     return { lineage, epoch: others.length === 1 && others[0] === epoch ? epoch : 0 };
+  }
+
+  /** Undefined until `kvorum resize` has set one. */
+  get loggedSize(): LoggedSize | undefined {
+    return this.#size;
   }
 
   /** The client URLs of all members, sorted. */
@@ -216,6 +235,8 @@ export class Cluster {
         break;
       case 'update':
         this.updateMember(change.id, change.peerUrls);
+        if (change.clusterSize !== undefined && change.entry !== undefined)
+          this.#setSize({ size: change.clusterSize, ...change.entry });
         break;
       case 'move':
         this.#move(change);
@@ -232,6 +253,12 @@ export class Cluster {
     if (witness !== undefined && this.votingMembers().length !== voterCount) {
       this.#setWitness({ ...witness, epoch: 0 });
     }
+  }
+
+  #setSize(size: LoggedSize): void {
+    this.#size = size;
+    this.#records.putSize(Buffer.from(JSON.stringify(size)));
+    this.#logger.info('set the size of the cluster', { size: size.size });
   }
 
   #setWitness(witness: WitnessUse): void {

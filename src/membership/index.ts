@@ -5,6 +5,7 @@ export {
   DEFAULT_MAX_LEARNERS,
   type MembershipRecords,
   quorumOf,
+  SIZE_KEY,
 } from './cluster.js';
 export { clusterId, formatId, memberId, newLineage } from './ids.js';
 export {
@@ -14,6 +15,7 @@ export {
   encodeMember,
   encodeMove,
   encodePromotion,
+  encodeUpdate,
 } from './json.js';
 export type { Destination, Landmark, Member, WitnessUse } from './member.js';
 export { parseMemberUrls } from './member-urls.js';

@@ -48,6 +48,12 @@ export function encodeMove(member: Member, { addresses, lineage }: Move): string
   return `${encodeMember(member).slice(0, -1)},"move":${JSON.stringify({ addresses, lineage })}}`;
 }
 
+/** The context of an update. etcd ignores the size. */
+export function encodeUpdate(member: Member, clusterSize: number | undefined): string {
+  const text = encodeMember(member);
+  return clusterSize === undefined ? text : `${text.slice(0, -1)},"clusterSize":${clusterSize}}`;
+}
+
 /** The context of a promotion: a member of which only the id is set. */
 export function encodePromotion(id: bigint): string {
   return `{"id":${id},"peerURLs":null,"isPromote":true}`;
@@ -59,6 +65,7 @@ export interface DecodedMember extends Member {
   /** See {@link encodeAddition}. */
   readonly maxLearners?: number;
   readonly move?: Move;
+  readonly clusterSize?: number;
 }
 
 /** Decodes a member written by {@link encodeMember} or by etcd. Throws SyntaxError. */
@@ -71,6 +78,7 @@ export function decodeMember(text: string): DecodedMember {
   const id = fields.get('id');
   if (typeof id !== 'string') throw new SyntaxError('a member without an id');
   const limit = fields.get('maxLearners');
+  const clusterSize = fields.get('clusterSize');
   return {
     id: BigInt(id),
     peerUrls: stringList(fields.get('peerURLs')),
@@ -79,6 +87,7 @@ export function decodeMember(text: string): DecodedMember {
     clientUrls: stringList(fields.get('clientURLs')),
     isPromote: fields.get('isPromote') === true,
     ...(typeof limit === 'number' && Number.isSafeInteger(limit) && { maxLearners: limit }),
+    ...(typeof clusterSize === 'number' && { clusterSize }),
     ...witnessField(fields.get('witness')),
     ...movedField(fields.get('moved')),
     ...moveField(fields.get('move')),

@@ -65,11 +65,11 @@ export class ClusterServices {
       this.#tellArrival = resolve;
     });
     const { autoReplace: isEnabled = false, initialMembers, firstMembers } = options;
-    const { sizeFile } = layoutOf(options.dataDir);
+    const { sizeFile, sizeAskedFile } = layoutOf(options.dataDir);
     const size =
       firstMembers &&
       new ClusterSize(
-        { localId, firstMembers, sizeFile },
+        { localId, firstMembers, sizeFile, sizeAskedFile },
         { ...core, membership: this.membership },
       );
     // Founders are voters, even if all members share one configuration with --learner-reads.

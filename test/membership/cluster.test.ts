@@ -29,6 +29,7 @@ function createCluster(members: readonly Member[], settings: ClusterSettings = {
       deleteMember: (key) => memberBucket.delete(key.toString()),
       putRemovedMember: (key, value) => removedBucket.set(key.toString(), value.toString()),
       putVersion() {},
+      putSize() {},
       putStorageVersion() {},
       deleteStorageVersion() {},
     },

@@ -12,6 +12,7 @@ export function unsavedCluster(
       putMember: nowhere,
       deleteMember: nowhere,
       putRemovedMember: nowhere,
+      putSize: nowhere,
       putVersion: nowhere,
       putStorageVersion: nowhere,
       deleteStorageVersion: nowhere,

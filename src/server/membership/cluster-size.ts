@@ -9,16 +9,20 @@ import { writeSmallFile } from '../../storage/write-blocks.js';
 import type { InitialMember } from '../options.js';
 import type { PeerLink } from '../peer-link.js';
 import type { LinearizableReads } from '../replication/linearizable-reads.js';
+import type { RaftDriver } from '../replication/raft-driver.js';
 import type { MembershipChanges } from './membership-changes.js';
 import { HEALTH_INTERVAL_MS, isConnectedSince } from './strict-reconfig.js';
 
-/** The file has one digit. */
-const MAX_FILE_BYTES = 16;
+/** A file has one or two numbers. */
+const MAX_FILE_BYTES = 64;
+/** `kvorum resize` waits 5 s for the answer. */
+const LOG_PATIENCE_MS = 2000;
 
 export interface ClusterSizeOptions {
   readonly localId: bigint;
   readonly firstMembers: readonly InitialMember[];
   readonly sizeFile: string;
+  readonly sizeAskedFile: string;
 }
 
 export interface ClusterSizeDependencies {
@@ -28,7 +32,8 @@ export interface ClusterSizeDependencies {
   readonly cluster: Cluster;
   readonly peers: Pick<PeerLink, 'activeSinceMs'>;
   readonly reads: Pick<LinearizableReads, 'ready'>;
-  readonly membership: Pick<MembershipChanges, 'remove'>;
+  readonly membership: Pick<MembershipChanges, 'remove' | 'setSize'>;
+  readonly driver: Pick<RaftDriver, 'isLeader' | 'lastTerm' | 'lastIndex'>;
   readonly queries: Pick<ClusterQueries, 'resize'>;
 }
 
@@ -48,11 +53,15 @@ export function membersBeyond<Listed extends InitialMember>(
  * data (`Replacements`). A member that stays shrinks the cluster in three steps:
  *
  * 1. It checks that those who stay are a quorum.
- * 2. All that it reaches store the new size. The leavers run on with their old flags for a while,
- *    and would join again otherwise.
+ * 2. It logs the new size. The leavers run on with their old flags for a while, and would join again
+ *    otherwise. It also tells all that it reaches, since kvorum 0.2 does not read that entry.
  * 3. It removes the leavers, the silent ones first, so that each step leaves a quorum.
  *
  * After a crash, the same request completes it, and one with the old size takes it back.
+ *
+ * Growth, and taking a change back, must work without a quorum. So each member that is asked stores
+ * the size in a file, which counts until the log has a later one. A leader logs it at once, any other
+ * member before it lets somebody in.
  */
 export class ClusterSize {
   readonly #options: ClusterSizeOptions;
@@ -67,24 +76,61 @@ export class ClusterSize {
     return membersBeyond([member], this.#options.firstMembers, 0).length > 0;
   }
 
-  /** Who may join. A running member's own `--cluster-size` may be outdated, so it does not count. */
+  /**
+   * Who may join; call it after a linearizable read. A running member's own `--cluster-size` may be
+   * outdated, so it does not count.
+   * @throws EtcdError if the size cannot be logged
+   */
   async admitted(): Promise<readonly InitialMember[]> {
-    const { firstMembers, sizeFile } = this.#options;
+    const { cluster, membership } = this.#dependencies;
+    const asked = await this.#readAsked();
+    const logged = cluster.loggedSize?.size;
+    if (asked !== undefined && logged !== undefined && asked !== logged)
+      await membership.setSize(asked);
+    return numberedMembers(this.#options.firstMembers, asked ?? logged ?? MAX_CLUSTER_SIZE);
+  }
+
+  /** The size in the file, unless the log has a later one. Every logged one is later than a file of kvorum 0.2. */
+  async #readAsked(): Promise<number | undefined> {
+    const [size] = await this.#readNumbers(this.#options.sizeFile);
+    const [term = 0, index = 0] = await this.#readNumbers(this.#options.sizeAskedFile);
+    const logged = this.#dependencies.cluster.loggedSize;
+    const isOutdated = logged !== undefined && (logged.term - term || logged.index - index) > 0;
+    return isOutdated ? undefined : size;
+  }
+
+  async #readNumbers(path: string): Promise<number[]> {
     const { disk } = this.#dependencies;
-    const isTold = await disk.exists(sizeFile);
-    const bytes = isTold ? await readWholeFile(disk, sizeFile, MAX_FILE_BYTES) : [];
-    return numberedMembers(firstMembers, Number(Buffer.from(bytes).toString()) || MAX_CLUSTER_SIZE);
+    const bytes = (await disk.exists(path)) ? await readWholeFile(disk, path, MAX_FILE_BYTES) : [];
+    return Buffer.from(bytes).toString().split(' ').map(Number).filter(Boolean);
+  }
+
+  /** In this order, a crash cannot make an outdated size count again. */
+  async #storeAsked(size: number): Promise<void> {
+    const { disk, driver } = this.#dependencies;
+    const { lastTerm, lastIndex } = driver;
+    await writeSmallFile(disk, this.#options.sizeFile, String(size));
+    await writeSmallFile(disk, this.#options.sizeAskedFile, `${lastTerm} ${lastIndex}`);
   }
 
   /** @throws PeerRequestError if it is refused, or EtcdError if a step fails */
   async resize(request: ResizeRequest): Promise<void> {
-    const { cluster, reads, peers, queries, membership, disk, logger } = this.#dependencies;
+    const { cluster, reads, peers, queries, membership, driver, scope, logger } =
+      this.#dependencies;
     const { size, removes } = request;
-    const store = (): Promise<void> => writeSmallFile(disk, this.#options.sizeFile, String(size));
-    if (!removes) return await store();
+    if (!removes) {
+      await this.#storeAsked(size);
+      // All are asked at the same time, and Raft takes only one change at a time.
+      if (driver.isLeader)
+        await Promise.race([membership.setSize(size), scope.sleep(LOG_PATIENCE_MS)]).catch(
+          () => {},
+        );
+      return;
+    }
     await reads.ready().catch((error: unknown) => refuse(`no quorum: ${errorText(error)}`));
     this.#nextLeaver(size);
-    await store();
+    await this.#storeAsked(size);
+    await membership.setSize(size);
     for (const { id, peerUrls } of cluster.members()) {
       if (peers.activeSinceMs(id) !== undefined)
         await queries.resize(peerUrls, { ...request, removes: false });

@@ -114,7 +114,8 @@ export class ConfChangeApplier {
   }
 
   #completed(change: MembershipChange, { index, term }: Entry): MembershipChange {
-    if (change.kind === 'move') return { ...change, entry: { index, term } };
+    if (change.kind === 'move' || (change.kind === 'update' && change.clusterSize !== undefined))
+      return { ...change, entry: { index, term } };
     if (change.kind === 'witness' && change.witness.epoch !== 0) {
       return { ...change, witness: { ...change.witness, epoch: index } };
     }

@@ -4,6 +4,7 @@ import {
   encodeMember,
   encodeMove,
   encodePromotion,
+  encodeUpdate,
   type MembershipChange,
 } from '../../membership/index.js';
 import { type ConfChange, ConfChangeType, EMPTY_BYTES } from '../../raft/index.js';
@@ -29,7 +30,8 @@ export function toConfChange(id: bigint, change: MembershipChange): ConfChange {
     case 'update': {
       const { id: nodeId, peerUrls, isLearner = false } = change;
       const member = { id: nodeId, peerUrls, isLearner, name: '', clientUrls: [] };
-      return { id, type: ConfChangeType.updateNode, nodeId, context: utf8(encodeMember(member)) };
+      const context = utf8(encodeUpdate(member, change.clusterSize));
+      return { id, type: ConfChangeType.updateNode, nodeId, context };
     }
     case 'move': {
       const { id: nodeId, peerUrls, isLearner } = change;
@@ -58,13 +60,13 @@ export function toConfChange(id: bigint, change: MembershipChange): ConfChange {
 export function toMembershipChange(confChange: ConfChange): MembershipChange {
   const { type, nodeId } = confChange;
   if (type === ConfChangeType.removeNode) return { kind: 'remove', id: nodeId };
-  const { isPromote, maxLearners, move, ...member } = decodeContext(confChange);
+  const { isPromote, maxLearners, move, clusterSize, ...member } = decodeContext(confChange);
   if (member.id !== nodeId) throw new MalformedConfChangeError('a change of two members at once');
   if (type === ConfChangeType.updateNode) {
     const { peerUrls, isLearner, witness } = member;
     if (move !== undefined) return { kind: 'move', id: nodeId, peerUrls, isLearner, ...move };
     if (witness !== undefined) return { kind: 'witness', id: nodeId, peerUrls, witness };
-    return { kind: 'update', id: nodeId, peerUrls, isLearner };
+    return { kind: 'update', id: nodeId, peerUrls, isLearner, ...(clusterSize && { clusterSize }) };
   }
   if (isPromote) return { kind: 'promote', id: nodeId };
   return { kind: 'add', member, maxLearners };

@@ -150,19 +150,33 @@ export class MembershipChanges {
   async move(lineage: string | undefined): Promise<void> {
     const { cluster } = this.#dependencies;
     const members = cluster.members();
-    const updateOf = (id: bigint): MembershipChange & { kind: 'update'; isLearner: boolean } => {
-      const { peerUrls = [], isLearner = false } = cluster.member(id) ?? {};
-      return { kind: 'update', id, peerUrls, isLearner };
-    };
     const addresses = Object.fromEntries(
       members.map(({ id, peerUrls }) => [formatId(id), peerUrls]),
     );
-    const own = updateOf(this.#options.localId);
+    const own = this.#updateOf(this.#options.localId);
     await this.#change({ ...own, kind: 'move', addresses, lineage }, () => {});
     // These change nothing here. They are for an etcd or an older kvorum that reads this log later.
     for (const { id } of cluster.membersExcept(own.id)) {
-      await this.#change(updateOf(id), async () => updateOf(id));
+      await this.#change(this.#updateOf(id), async () => this.#updateOf(id));
     }
+  }
+
+  /**
+   * Logs the size of a numbered cluster (`ClusterSize`).
+   * @throws EtcdError MemberNotFound, Timeout
+   */
+  async setSize(clusterSize: number): Promise<void> {
+    const change = (): MembershipChange => ({
+      ...this.#updateOf(this.#options.localId),
+      clusterSize,
+    });
+    await this.#change(change(), async () => change());
+  }
+
+  /** An update that changes nothing. */
+  #updateOf(id: bigint): MembershipChange & { kind: 'update'; isLearner: boolean } {
+    const { peerUrls = [], isLearner = false } = this.#dependencies.cluster.member(id) ?? {};
+    return { kind: 'update', id, peerUrls, isLearner };
   }
 
   /**

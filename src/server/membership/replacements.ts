@@ -82,6 +82,7 @@ export class Replacements {
   replace(request: ReplacementRequest): Promise<readonly Member[]> {
     const { reads, membership, logger, size } = this.#dependencies;
     return this.#alone(request.clusterId, async () => {
+      await reads.ready().catch((error: unknown) => refuse(`no quorum: ${errorText(error)}`));
       const admitted = size ? await size.admitted() : this.#options.initialMembers;
       // Only such a member is added without an old one to replace.
       const isAdmitted = admitted.some(
@@ -91,7 +92,6 @@ export class Replacements {
         refuse(
           `the size of the cluster is ${admitted.length}: "kvorum resize" or "helm upgrade" changes it`,
         );
-      await reads.ready().catch((error: unknown) => refuse(`no quorum: ${errorText(error)}`));
       const old = this.#findOld(request, isAdmitted);
       // A lost learner gives up its place in any case: a lost voter may need that first.
       const leavesAtOnce = old?.isLearner === true && isAdmitted;

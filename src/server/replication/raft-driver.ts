@@ -165,6 +165,10 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
     return this.#storage.lastIndex();
   }
 
+  get lastTerm(): number {
+    return this.#storage.term(this.lastIndex) ?? 0;
+  }
+
   /** Whether Raft has accepted the snapshot at this index, and it is not installed yet. */
   awaitsSnapshot(index: number): boolean {
     return this.#appends.awaitsSnapshot(index);

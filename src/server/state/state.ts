@@ -8,7 +8,7 @@ import {
 } from '../../auth/index.js';
 import { backendFolder } from '../../base/layout.js';
 import { Lessor } from '../../lease/index.js';
-import { Cluster } from '../../membership/index.js';
+import { Cluster, SIZE_KEY } from '../../membership/index.js';
 import { MvccStore } from '../../mvcc/index.js';
 import { Backend, Bucket } from '../../storage/backend/index.js';
 import { nodeDisk } from '../../storage/disk.js';
@@ -108,6 +108,7 @@ export async function restoreState(
     deleteMember: (key: Buffer) => backend.delete(Bucket.members, key),
     putRemovedMember: (key: Buffer, value: Buffer) =>
       backend.put(Bucket.membersRemoved, key, value),
+    putSize: (value: Buffer) => backend.put(Bucket.cluster, SIZE_KEY, value),
     putVersion: (version: Buffer) => backend.put(Bucket.cluster, CLUSTER_VERSION_KEY, version),
     putStorageVersion: (version: Buffer) => backend.put(Bucket.meta, STORAGE_VERSION_KEY, version),
     deleteStorageVersion: () => backend.delete(Bucket.meta, STORAGE_VERSION_KEY),
@@ -213,10 +214,12 @@ async function readSmallBuckets(backend: Backend): Promise<RestoreSmall> {
   const version = backend.getSync(Bucket.cluster, CLUSTER_VERSION_KEY)?.toString();
   refuseNewerCluster(version);
   const storageVersion = backend.getSync(Bucket.meta, STORAGE_VERSION_KEY)?.toString();
+  const size = backend.getSync(Bucket.cluster, SIZE_KEY);
   const downgradeInfo = backend.getSync(Bucket.cluster, DOWNGRADE_KEY);
   return ({ cluster, alarms, auth, downgrade }) => {
     for (const [, value] of members) cluster.restoreMember(value);
     for (const [key] of removed) cluster.restoreRemoved(key);
+    cluster.restoreSize(size);
     cluster.restoreVersions(version, storageVersion);
     downgrade.restore(downgradeInfo);
     for (const [key] of raised) alarms.restore(key);

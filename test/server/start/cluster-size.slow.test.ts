@@ -1,5 +1,8 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
+import { layoutOf } from '../../../src/base/layout.js';
+import { writeSmallFile } from '../../../src/storage/write-blocks.js';
+import { DATA_DIR } from '../../sim/member.js';
 import { Resizer } from '../../sim/recovery/resizer.js';
 import { SimCluster, type SimClusterOptions } from './sim-cluster.js';
 
@@ -9,8 +12,8 @@ const membersOf = (count: number) =>
 
 /** A numbered cluster that serves, and has the key `kept`. */
 async function serving(size: number, options: SimClusterOptions = {}) {
-  const server = { firstMembers: membersOf(size), strictReconfigCheck: true };
-  const cluster = new SimCluster({ names, server, ...options });
+  const server = { firstMembers: membersOf(size), strictReconfigCheck: true, ...options.server };
+  const cluster = new SimCluster({ names, ...options, server });
   const resizer = new Resizer(cluster.machines, size, cluster);
   const at = (number: number) => cluster.machine(`m${number}`);
   const hook = (wanted: number) => cluster.settle(resizer.hook(wanted));
@@ -81,6 +84,82 @@ test('leavers with the old size stay out through restarts, until the change is t
   assert.equal(members().length, 1);
   assert.match(cluster.log.join(), /the size of the cluster is 1/);
   assert.deepEqual(await hook(3), []);
+  await untilWhole();
+});
+
+/** The supervisor restarts all five for half a minute. */
+async function keepStarting(cluster: SimCluster): Promise<void> {
+  for (let round = 0; round < 6; round++) {
+    cluster.startAll();
+    await cluster.run(5000);
+  }
+}
+
+const SHORT_LOG = {
+  snapshotCount: 10,
+  snapshotCatchupEntries: 1,
+  walSegmentBytes: 1024,
+  maxWals: 1,
+};
+
+for (const [source, server] of Object.entries({ log: {}, snapshot: SHORT_LOG })) {
+  test(`a member that has missed a shrink learns of it from the ${source}`, async () => {
+    const { cluster, at, hook, members } = await serving(5, { server });
+    await hook(5);
+    at(2).kill();
+    await cluster.run(6000);
+    await hook(3);
+    for (let count = 0; count < 60; count++) await cluster.put('more', at(0));
+    await keepStarting(cluster);
+    assert.equal(members().length, 3);
+  });
+}
+
+test('a size file of kvorum 0.2 counts until a size is logged', async () => {
+  const { cluster, at, hook, members } = await serving(5);
+  const write = async (number: number, size: string) => {
+    at(number).kill();
+    await cluster.settle(
+      at(number).runCommand('backup restore', ({ disk }) =>
+        writeSmallFile(disk, layoutOf(DATA_DIR).sizeFile, size),
+      ),
+    );
+  };
+  for (const number of [0, 1, 2, 3]) await write(number, '4');
+  at(4).loseDisk();
+  await keepStarting(cluster);
+  assert.match(cluster.log.join(), /the size of the cluster is 4/);
+  assert.equal(at(4).server, undefined);
+  at(2).kill();
+  await cluster.run(6000);
+  await hook(3);
+  await keepStarting(cluster);
+  assert.equal(members().length, 3);
+});
+
+test('a growth without a quorum reaches the log with the first member that joins', async () => {
+  const { cluster, resizer, at, hook, resize, untilWhole } = await serving(3);
+  await resize(2);
+  at(1).kill();
+  await cluster.run(6000);
+  await hook(3);
+  resizer.apply(3);
+  await untilWhole();
+  for (const number of [0, 2]) {
+    at(number).loseDisk();
+    await untilWhole();
+  }
+});
+
+test('a restore forgets the size', async () => {
+  const { cluster, resizer, resize, loseAll, untilWhole } = await serving(3, {
+    backup: 'restores',
+  });
+  await resize(1);
+  await cluster.run(5000);
+  resizer.apply(3);
+  await loseAll();
+  cluster.machine('m2').loseDisk();
   await untilWhole();
 });
 

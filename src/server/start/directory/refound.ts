@@ -1,7 +1,7 @@
 import { EMPTY_REVISION } from '../../../backup/index.js';
 import type { Clock } from '../../../base/clock.js';
 import type { Logger } from '../../../base/logger.js';
-import { encodeMember, formatId } from '../../../membership/index.js';
+import { encodeMember, formatId, SIZE_KEY } from '../../../membership/index.js';
 import { encodeMainRevision } from '../../../mvcc/revision-key.js';
 import { AlarmMember } from '../../../proto/generated/etcdserverpb.js';
 import { Backend, Bucket } from '../../../storage/backend/index.js';
@@ -118,6 +118,8 @@ async function replaceMembers(backend: Backend, cluster: Founding): Promise<void
       Buffer.from(encodeMember(member)),
     );
   }
+  // A backup may be restored at any size.
+  backend.delete(Bucket.cluster, SIZE_KEY);
   const voters = simpleConfState(cluster.members.map(({ id }) => id));
   backend.put(Bucket.meta, CONF_STATE_KEY, confStateJson(voters));
 }
