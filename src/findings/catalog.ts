@@ -1,6 +1,10 @@
 /** Everything that can be found wrong. Clients import this file, so it imports nothing. */
 
-export type Severity = 'warning' | 'critical';
+/**
+ * A notice is about a healthy cluster. Checks and alerts of earlier versions fail on any finding,
+ * so notices are sent in a list of their own, and have no metric.
+ */
+export type Severity = 'notice' | 'warning' | 'critical';
 
 /** Names and severities are strings, because a later version may tell others. */
 export interface Finding {
@@ -19,6 +23,7 @@ const kind = (severity: Severity) => (summary: string, advice: string) => ({
 });
 const critical = kind('critical');
 const warning = kind('warning');
+const notice = kind('notice');
 
 const RENEW =
   'Replace the file; it is used without a restart. With --auto-tls, delete it and restart.';
@@ -152,6 +157,10 @@ export const CATALOG = {
     'A port is not protected',
     'Use TLS and authentication on it: docs/security.md.',
   ),
+  would_create_cluster: notice(
+    'If this member loses its data directory while no other member calls it, it creates a new, empty cluster',
+    'Set --initial-cluster-state=existing (under kubeadm also in `etcd.local.extraArgs` of the ConfigMap kubeadm-config), or a --backup-url.',
+  ),
 } as const;
 
 export type FindingName = keyof typeof CATALOG;
@@ -172,6 +181,8 @@ export function listOf(found: Found): Finding[] {
     return { name, severity, summary, detail: shorten(withoutCredentials(detail)), advice };
   });
 }
+
+export const isNotice = ({ severity }: Pick<Finding, 'severity'>): boolean => severity === 'notice';
 
 /** A URL may have a password before its host, or a signature in its query. */
 function withoutCredentials(text: string): string {

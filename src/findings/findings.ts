@@ -2,7 +2,7 @@ import type { Logger } from '../base/logger.js';
 import type { Position } from '../proto/generated/kvorumpb.js';
 import type { KvorumServer } from '../server/index.js';
 import type { CertificateEnd } from '../transport/index.js';
-import { anyOf, type Finding, type FindingName, listOf } from './catalog.js';
+import { anyOf, type Finding, type FindingName, isNotice, listOf } from './catalog.js';
 import { FreeSpace } from './free-space.js';
 import { OwnAddress } from './own-address.js';
 import { judgeQuorum, positionOf, reachedBy } from './quorum.js';
@@ -23,6 +23,7 @@ export interface Report {
   /** Such as "2 of 3 members; one more loss stops writes". */
   readonly verdict: string;
   readonly findings: Finding[];
+  readonly notices: Finding[];
   readonly members: { id: bigint; reached: boolean; release: string }[];
   readonly position: Position;
 }
@@ -97,16 +98,25 @@ export class Findings {
     const members = server.cluster
       .members()
       .map(({ id }) => ({ id, reached: reached.has(id), release: this.#releases.of(id) }));
-    return { verdict, findings: listOf(all), members, position: positionOf(server, found) };
+    const listed = listOf(all);
+    return {
+      verdict,
+      findings: listed.filter((finding) => !isNotice(finding)),
+      notices: listed.filter(isNotice),
+      members,
+      position: positionOf(server, found),
+    };
   }
 
   /** For anybody: what the metrics tell too, in sentences. */
   publicReport(): Report {
-    const { verdict, findings, members, position } = this.report();
+    const { verdict, findings, notices, members, position } = this.report();
+    const withoutDetail = (finding: Finding): Finding => ({ ...finding, detail: '' });
     return {
       verdict,
       position,
-      findings: findings.map((finding) => ({ ...finding, detail: '' })),
+      findings: findings.map(withoutDetail),
+      notices: notices.map(withoutDetail),
       members: members.map((member) => ({ ...member, release: '' })),
     };
   }

@@ -1,2 +1,2 @@
-export { CATALOG, type Finding, type FindingName, listOf } from './catalog.js';
+export { CATALOG, type Finding, type FindingName, isNotice, listOf } from './catalog.js';
 export { Findings, type FindingsDependencies, type Report } from './findings.js';

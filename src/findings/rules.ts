@@ -1,7 +1,7 @@
 /** The findings that follow from the present state of a member alone. */
 import type { Backup } from '../backup/index.js';
 import { formatId } from '../membership/index.js';
-import { AlarmType, type KvorumServer } from '../server/index.js';
+import { AlarmType, clusterIdOf, type KvorumServer } from '../server/index.js';
 import type { CertificateEnd } from '../transport/index.js';
 import { anyOf, type Found, LOW_QUOTA_SHARE, lowQuota } from './catalog.js';
 
@@ -61,8 +61,10 @@ function alarmed({ alarms, cluster }: KvorumServer, type: number): string | fals
   return anyOf(ids.map((id) => `raised for ${cluster.member(id)?.name || formatId(id)}`));
 }
 
-export function ofFlags({ options, forceDanger }: KvorumServer): Found {
+export function ofFlags(server: KvorumServer): Found {
+  const { options, forceDanger } = server;
   return {
+    would_create_cluster: otherClusterOf(server),
     dangerous_flag: anyOf([
       forceDanger,
       options.unsafeNoFsync && 'with --unsafe-no-fsync, a power failure loses acknowledged writes',
@@ -70,6 +72,18 @@ export function ofFlags({ options, forceDanger }: KvorumServer): Found {
         'with --strict-reconfig-check=false, a change of the members can lose the quorum',
     ]),
   };
+}
+
+/** Why a start with these flags and without data would not look for this cluster. */
+function otherClusterOf({ options, cluster, clusterId }: KvorumServer): string | false {
+  const { name, initialMembers, initialClusterState, backupUrl } = options;
+  if (initialClusterState !== 'new' || backupUrl || cluster.memberCount < 2) return false;
+  // Such a start is refused, or gets its list by discovery.
+  if (!initialMembers.some((member) => member.name === name)) return false;
+  if (initialMembers.length === 1) return `--initial-cluster names only ${name}`;
+  const id = clusterIdOf(options);
+  if (id === clusterId) return false;
+  return `--initial-cluster and its token give the cluster id ${formatId(id)}, not ${formatId(clusterId)}`;
 }
 
 export function ofCertificates(ends: readonly CertificateEnd[], unixMs: number): Found {

@@ -50,10 +50,10 @@ export function refuseOtherMethods(
 /** Answers `/findings`, which asks for no user. */
 export function sendFindings(
   response: ServerResponse,
-  { verdict, findings, position }: Pick<Report, 'verdict' | 'findings'> & Partial<Report>,
+  { verdict, findings, notices, position }: Pick<Report, 'verdict' | 'findings'> & Partial<Report>,
 ): void {
   response.writeHead(200, { 'Content-Type': 'application/json', 'Cache-Control': 'no-store' });
-  response.end(`${JSON.stringify({ verdict, findings, position })}\n`);
+  response.end(`${JSON.stringify({ verdict, findings, notices, position })}\n`);
 }
 
 /** The body of /version. */

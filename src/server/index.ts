@@ -22,6 +22,7 @@ export type {
 export { KvorumServer } from './server.js';
 export { DatabaseSnapshot } from './snapshots/database-snapshot.js';
 export { DataDirectoryError } from './start/directory/errors.js';
+export { clusterIdOf } from './start/directory/founding.js';
 export { Restarts } from './start/restarts.js';
 export { type Alarms, AlarmType } from './state/alarms.js';
 export { leaseGrantCost, putCost, txnCost } from './state/quota.js';

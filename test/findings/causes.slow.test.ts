@@ -257,6 +257,29 @@ test('dangerous flags are set', async () => {
   await finds(['members_down']);
 });
 
+test('the flags of a member would create another cluster after the loss of its data', async () => {
+  const { cluster, restart } = await start();
+  const { initialMembers, initialClusterToken } = serverOf(cluster.a).options;
+  const usual = { initialMembers, initialClusterToken, initialClusterState: 'new' } as const;
+  const alone = { initialMembers: initialMembers.slice(0, 1) };
+  const noticeWith = async (changes: Partial<ServerOptions>) => {
+    const unset = { backupUrl: '', firstMembers: undefined, foundedAs: undefined };
+    await restart(cluster.a, { ...usual, ...unset, ...changes });
+    const findings = new Findings({ server: serverOf(cluster.a), logger: silentLogger });
+    return findings.report().notices[0]?.detail;
+  };
+  assert.equal(await noticeWith({}), undefined);
+  assert.equal(await noticeWith(alone), '--initial-cluster names only a');
+  assert.match(`${await noticeWith({ initialClusterToken: 'other' })}`, /the cluster id \w+, not/);
+  assert.equal(await noticeWith({ ...alone, initialClusterState: 'existing' }), undefined);
+  assert.equal(await noticeWith({ ...alone, backupUrl: 'file:///backup' }), undefined);
+  // With discovery, a restart has no list.
+  assert.equal(await noticeWith({ initialMembers: [] }), undefined);
+  const changed = { initialMembers: initialMembers.slice(0, 2) };
+  assert.equal(await noticeWith({ ...changed, firstMembers: initialMembers }), undefined);
+  assert.equal(await noticeWith({ ...changed, foundedAs: initialMembers }), undefined);
+});
+
 test('a member advertises another peer URL than its cluster lists', async () => {
   const { cluster, finds, restart, call, logged } = await start();
   const peerUrls = ['http://a:2390'];

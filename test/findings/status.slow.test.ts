@@ -188,6 +188,22 @@ test('so is a forced member beside the rest of its cluster', async (t) => {
   assert.equal(exitCode, 2);
 });
 
+test('a notice is shown, but fails no check and is in no metric', async (t) => {
+  const cluster = await Cluster.start(t, { size: 1 });
+  const [first = assert.fail()] = cluster.members;
+  assert.doesNotMatch((await status(first)).stdout, /NOTICE/);
+  await cluster.add('m2');
+  await untilTold(first, '2 of 2 members; one loss');
+  const { stdout, exitCode } = await status(first, '--check');
+  assert.match(stdout, /No findings.\n\nNOTICE would_create_cluster\n.*only m1\n.*=existing/);
+  assert.equal(exitCode, 0);
+  const [{ Findings, Notices }] = JSON.parse((await status(first, '-w', 'json')).stdout);
+  assert.deepEqual([Findings, Notices[0].name], [[], 'would_create_cluster']);
+  assert.doesNotMatch((await status(first, `${IGNORE},would_create_cluster`)).stdout, /NOTICE/);
+  assert.doesNotMatch(await httpText(first, '/metrics'), /would_create_cluster/);
+  assert.doesNotMatch(await httpText(first, '/findings'), /m1/);
+});
+
 test('it is critical when all members only wait for their start', async (t) => {
   const server = createServer(answerWhileStarting).listen(0, '127.0.0.1');
   t.after(() => void server.close());

@@ -1,4 +1,4 @@
-import { CATALOG, type Findings } from '../../findings/index.js';
+import { CATALOG, type Findings, isNotice } from '../../findings/index.js';
 import { type Family, gauges } from './family.js';
 
 export const FINDING_METRIC = {
@@ -12,7 +12,8 @@ export function findingFamilies(
   return [
     gauges(FINDING_METRIC.name, FINDING_METRIC.help, () => {
       const found = findings.publicReport().findings.map(({ name }) => name);
-      return Object.entries(CATALOG).map(([name, { severity }]) => ({
+      const kinds = Object.entries(CATALOG).filter(([, kind]) => !isNotice(kind));
+      return kinds.map(([name, { severity }]) => ({
         labels: { name, severity },
         value: Number(found.includes(name)),
       }));

@@ -599,6 +599,7 @@ export const MESSAGES: Readonly<Record<string, readonly FieldDescriptor[]>> = {
     { name: 'members', id: 3, type: 'message', typeName: 'kvorumpb.SeenMember', repeated: true },
     { name: 'restricted', id: 4, type: 'bool' },
     { name: 'position', id: 5, type: 'message', typeName: 'kvorumpb.Position' },
+    { name: 'notices', id: 6, type: 'message', typeName: 'kvorumpb.Finding', repeated: true },
   ],
   'kvorumpb.Finding': [
     { name: 'name', id: 1, type: 'string' },

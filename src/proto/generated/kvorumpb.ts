@@ -1619,10 +1619,11 @@ export interface FindingsResponse {
   members: SeenMember[];
   restricted: boolean;
   position: Position | undefined;
+  notices: Finding[];
 }
 
 export function newFindingsResponse(): FindingsResponse {
-  return { verdict: '', findings: [], members: [], restricted: false, position: undefined };
+  return { verdict: '', findings: [], members: [], restricted: false, position: undefined, notices: [] };
 }
 
 export function readFindingsResponseInto(reader: ProtoReader, message: FindingsResponse): void {
@@ -1660,6 +1661,14 @@ export function readFindingsResponseInto(reader: ProtoReader, message: FindingsR
         reader.leave(outerEnd);
         break;
       }
+      case 50: {
+        const outerEnd = reader.enter();
+        const element = newFinding();
+        readFindingInto(reader, element);
+        message.notices.push(element);
+        reader.leave(outerEnd);
+        break;
+      }
       default:
         reader.skip(tag);
     }
@@ -1667,6 +1676,15 @@ export function readFindingsResponseInto(reader: ProtoReader, message: FindingsR
 }
 
 export function writeFindingsResponse(writer: ProtoWriter, message: Init<FindingsResponse>): void {
+  const noticesList = message.notices ?? [];
+  for (let i = noticesList.length - 1; i >= 0; i--) {
+    const element = noticesList[i];
+    if (element === undefined) continue;
+    const sizeBefore = writer.sizeBytes;
+    writeFinding(writer, element);
+    writer.length(sizeBefore);
+    writer.uint32(50);
+  }
   if (message.position !== undefined) {
     const sizeBefore = writer.sizeBytes;
     writePosition(writer, message.position);

@@ -18,7 +18,7 @@ import { recoveryOf } from './status-recovery.js';
 const CONFIRMATION_MS = 1000;
 const NO_LOGIN = { user: '', password: '', prompt: '' };
 
-type Told = Pick<EndpointReport, 'verdict' | 'findings' | 'restricted' | 'position'>;
+type Told = Pick<EndpointReport, 'verdict' | 'findings' | 'notices' | 'restricted' | 'position'>;
 
 export class Survey {
   /** What has kept the first list, login or status from coming. */
@@ -158,11 +158,11 @@ function parseFindings(text: string): Told | undefined {
   const fields = ['name', 'severity', 'summary', 'detail', 'advice'] as const;
   const isWhole = (one: Finding): boolean => fields.every((name) => typeof one[name] === 'string');
   try {
-    const { verdict, findings, position } = JSON.parse(text) as Told;
-    if (typeof verdict !== 'string' || !findings.every(isWhole)) return undefined;
+    const { verdict, findings, notices = [], position } = JSON.parse(text) as Told;
+    if (typeof verdict !== 'string' || ![...findings, ...notices].every(isWhole)) return undefined;
     // The codec fills in missing fields, and gives the others their types or throws.
     const checked = position && Position.decode(Position.encode(position));
-    return { verdict, findings, restricted: true, position: checked };
+    return { verdict, findings, notices, restricted: true, position: checked };
   } catch {
     return undefined;
   }

@@ -35,10 +35,12 @@ export const status: Command = {
         `warning: --ignore: this version knows no finding ${JSON.stringify(name)}\n`,
       );
     }
+    const isWanted = ({ name }: Finding): boolean => !ignored.includes(name);
     const survey = new Survey(session);
     const reports = (await survey.run()).map((report) => ({
       ...report,
-      findings: report.findings.filter(({ name }) => !ignored.includes(name)),
+      findings: report.findings.filter(isWanted),
+      notices: report.notices?.filter(isWanted),
     }));
     const endpoints = reports.flatMap(({ status, ...rest }) => (status ? { ...rest, status } : []));
     const isSilent = reports.every(({ verdict }) => verdict === '');
@@ -91,6 +93,7 @@ function lines(reports: readonly EndpointReport[]): string[] {
   const findings = merge(reports, (report) => report.findings).sort(
     (left, right) => Number(isCritical(right.item)) - Number(isCritical(left.item)),
   );
+  const notices = merge(reports, (report) => report.notices ?? []);
   const lacksDetails = reports.some((report) => report.restricted && report.findings.length > 0);
   return [
     ...reports.flatMap(({ endpoint, witness }) =>
@@ -98,12 +101,14 @@ function lines(reports: readonly EndpointReport[]): string[] {
     ),
     ...verdicts.map(({ item, at }) => `Verdict${verdicts.length > 1 ? ` at ${at}` : ''}: ${item}`),
     ...(findings.length === 0 ? ['No findings.'] : []),
-    ...findings.flatMap(({ item: { severity, name, summary, detail, advice }, at }) => [
-      '',
-      `${severity.toUpperCase()} ${name}${reports.length > 1 ? ` at ${at}` : ''}`,
-      `  ${summary}${detail === '' ? '.' : `: ${detail}`}`,
-      `  ${advice}`,
-    ]),
+    ...[...findings, ...notices].flatMap(
+      ({ item: { severity, name, summary, detail, advice }, at }) => [
+        '',
+        `${severity.toUpperCase()} ${name}${reports.length > 1 ? ` at ${at}` : ''}`,
+        `  ${summary}${detail === '' ? '.' : `: ${detail}`}`,
+        `  ${advice}`,
+      ],
+    ),
     ...(lacksDetails ? ['', 'Details need the role root, and a member that serves clients.'] : []),
     ...merge(reports, ({ recovery }) => (recovery ? [recovery] : [])).flatMap(({ item }) =>
       recoveryLines(item),

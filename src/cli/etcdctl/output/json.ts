@@ -186,6 +186,7 @@ function convert(result: Result, hex: boolean): GoJson {
           Status: item.status && status(item.status),
           Verdict: item.verdict,
           Findings: item.findings.map((finding) => ({ ...finding })),
+          Notices: omitEmpty(item.notices?.map((notice) => ({ ...notice }))),
           Recovery: item.recovery,
         }));
       }

@@ -50,6 +50,7 @@ export interface EndpointReport {
   /** Empty if it has not answered. */
   readonly verdict: string;
   readonly findings: readonly Finding[];
+  readonly notices?: readonly Finding[] | undefined;
   /** Whether it has left out their details. */
   readonly restricted: boolean;
   /** Undefined for an etcd, an earlier kvorum, and a member that has not opened its data. */
