@@ -1,18 +1,18 @@
-/** The page for emergencies, run to the letter on a machine whose root is a folder and whose systemd is a small script. */
+/** The page for emergencies, run to the letter on machines whose root is a directory and whose systemd is a small script. */
 import assert from 'node:assert/strict';
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { untilSaved } from '../backup/saved.js';
 import type { Cleanup } from '../support/cleanup.js';
 import { temporaryFolder } from '../support/folders.js';
-import { startMember } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
 import { findOnPath, missingProgramNotice } from '../support/programs.js';
 import { repositoryRoot } from '../support/repository.js';
-import { sampled } from '../support/size.js';
+import { sampled, UNLESS_FULL } from '../support/size.js';
 import { examplesOf, type Step } from './examples.js';
+import { assertOneCluster, type Host, MOMENT, recipe, UNDER_SYSTEMD } from './recipes.js';
 import { Shell } from './shell.js';
 
 const FOLDERS = [
@@ -20,8 +20,6 @@ const FOLDERS = [
   ...['var/lib/etcd', 'var/log/etcd'],
 ];
 const PORTS = ['2379', '2380', '2381'];
-/** The moment that the page restores. */
-const MOMENT = '2026-12-17T09:30:00Z';
 
 const SETTINGS = `
 ETCD_NAME=master1
@@ -35,55 +33,105 @@ const METRICS = '\nETCD_LISTEN_METRICS_URLS=http://127.0.0.1:2381';
 
 const PROGRAMS = {
   chown: '',
-  journalctl: '[ "$1" != -u ] || cat "$(dirname "$0")/../log"',
+  journalctl: '',
   systemctl: `
 cd "$(dirname "$0")/.."
-case $1 in
-  set-environment) echo "$2" > manager ;;
-  stop)
-    kill "$(cat pid)"
-    while kill -0 "$(cat pid)" 2> /dev/null; do sleep 0.05; done ;;
-  start)
-    touch manager
+runs() { [ -e pid ] && kill -0 "$(cat pid)" 2> /dev/null; }
+stop() {
+  ! runs || kill "$(cat pid)"
+  while runs; do sleep 0.05; done
+  rm -f pid
+}
+start() {
+  if ! runs; then
     rm -f log
-    env $(cat manager etc/default/etcd) ETCD_DATA_DIR="$PWD/var/lib/etcd/default" etcd < /dev/null &> log &
+    (set -a; . etc/default/etcd; ETCD_DATA_DIR="$PWD/var/lib/etcd/default" exec etcd) < /dev/null &> log &
     echo $! > pid
-    line='ready to serve client requests'
-    [ "$2" != --no-block ] || line='restarting local member'
-    until grep -qs "$line" log; do
-      kill -0 $! || { cat log; exit 1; }
-      sleep 0.05
-    done ;;
+  fi
+  until [[ $* = *--no-block* ]] || grep -qs 'ready to serve client requests' log; do
+    runs || { cat log; exit 1; }
+    sleep 0.05
+  done
+}
+case "$1 $2" in
+  stop* | 'disable --now') stop ;;
+  start* | 'enable --now') start "$@" ;;
+  restart*) stop; start "$@" ;;
+  *) exit 1 ;;
 esac`,
 };
 
-interface Machine {
+interface Machine extends Host {
   readonly root: string;
   readonly shell: Shell;
   readonly translate: (text: string) => string;
 }
 
-async function createMachine(cleanup: Cleanup): Promise<Machine> {
+async function createMachine(cleanup: Cleanup, name = 'master1'): Promise<Machine> {
   const root = temporaryFolder(cleanup);
   for (const folder of FOLDERS) mkdirSync(join(root, folder), { recursive: true });
   const programFolder = join(root, 'programs');
-  for (const [name, script] of Object.entries(PROGRAMS)) {
-    writeFileSync(join(programFolder, name), `#!/bin/bash\n${script}\n`, { mode: 0o755 });
+  for (const [program, script] of Object.entries(PROGRAMS)) {
+    writeFileSync(join(programFolder, program), `#!/bin/bash\n${script}\n`, { mode: 0o755 });
   }
   const free = await freePorts(PORTS.length);
   const translate = (text: string): string =>
     text
       .replace(/\b23(?:79|80|81)\b/g, (port) => `${free[PORTS.indexOf(port)]}`)
       .replace(/\/(?:etc|mnt|var)\//g, (folder) => root + folder);
-  return { root, translate, shell: new Shell(cleanup, { folder: root, programFolder, translate }) };
+  const shell = new Shell(cleanup, { folder: root, programFolder, translate });
+  return {
+    ...{ name, root, translate, shell, peerUrl: translate('http://127.0.0.1:2380') },
+    async attempt(script) {
+      // `status` would wait for a lost member as long as this shell lets a command take.
+      const usual = script.replace(/^kvorum status/, 'env -u ETCDCTL_COMMAND_TIMEOUT $&');
+      const { exitCode, output } = await shell.attempt(usual);
+      return { exitCode, stdout: output, stderr: '' };
+    },
+    async run(script) {
+      const { exitCode, output } = await shell.attempt(script);
+      assert.equal(exitCode, 0, `${name}: ${script}\n${output}`);
+      return output;
+    },
+  };
+}
+
+/** Three running members with one backup, which has the key `greeting`. */
+async function startCluster(cleanup: Cleanup): Promise<[Machine, Machine, Machine]> {
+  const first = await createMachine(cleanup);
+  const second = await createMachine(cleanup, 'master2');
+  const third = await createMachine(cleanup, 'master3');
+  for (const { root } of [second, third]) {
+    rmSync(join(root, 'mnt/backups'), { recursive: true });
+    symlinkSync(join(first.root, 'mnt/backups'), join(root, 'mnt/backups'));
+  }
+  const all = [first, second, third];
+  const list = all.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join();
+  for (const { name, shell } of all) {
+    const text = `${SETTINGS}\nETCD_NAME=${name}\nETCD_INITIAL_CLUSTER=${list}`;
+    shell.save({ name: 'etc/default/etcd', text });
+  }
+  await Promise.all(all.map((machine) => machine.run('systemctl start etcd')));
+  await first.run('kvorum put greeting hello');
+  await untilSaved(first.translate('file:///mnt/backups/etcd'), 2);
+  return [first, second, third];
+}
+
+const LOSE_DISK = 'systemctl stop etcd; rm -r /var/lib/etcd/default';
+
+async function assertRecovered(machines: readonly Machine[]): Promise<void> {
+  await assertOneCluster(machines);
+  for (const machine of machines) {
+    assert.equal(await machine.run('kvorum get "" --prefix'), 'greeting\nhello\n');
+  }
 }
 
 const readPage = (name: string): string => readFileSync(join(repositoryRoot, 'docs', name), 'utf8');
 const page = readPage('emergencies.md');
 
 /** The commands below a heading, block by block. */
-function blocksOf(heading: string, text = page): (readonly Step[])[] {
-  const blocks = examplesOf(text).filter(
+function blocksOf(heading: string): (readonly Step[])[] {
+  const blocks = examplesOf(page).filter(
     (example) => example.heading === heading && !example.obstacle,
   );
   assert.notEqual(blocks.length, 0, heading);
@@ -94,26 +142,42 @@ async function type(shell: Shell, command: string, ...expected: string[]): Promi
   await shell.run({ command, expected: expected.length === 0 ? undefined : expected });
 }
 
-test('when the quorum is lost, a survivor goes on alone with all data', async (context) => {
-  const { shell, translate } = await createMachine(context);
-  const ports = await freePorts(2);
-  const others = ports.map((peerPort, i) => ({ name: `master${i + 2}`, peerPort }));
-  const list = others.map(({ name, peerPort }) => `,${name}=http://127.0.0.1:${peerPort}`).join('');
-  shell.save({ name: 'etc/default/etcd', text: SETTINGS + list });
-  const flags = [translate(`--initial-cluster=master1=http://127.0.0.1:2380${list}`)];
-  const [, ...members] = await Promise.all([
-    type(shell, 'systemctl start etcd'),
-    ...others.map((other) => startMember(context, { ...other, flags })),
-  ]);
-  await type(shell, 'kvorum put greeting hello', 'OK');
-  for (const member of members) await member.kill();
+test('when the quorum is lost, a survivor goes on alone with all data, and the others join it', async (context) => {
+  const [first, second, third] = await startCluster(context);
+  await second.run(LOSE_DISK);
+  await third.run('systemctl stop etcd');
+  await first.run('systemctl stop etcd');
 
-  await type(shell, 'systemctl stop etcd && systemctl start --no-block etcd');
-  for (const step of blocksOf('The quorum is lost').flat()) await shell.run(step);
-  await type(shell, 'kvorum get greeting --print-value-only', 'hello');
-  await type(shell, `grep -c '"plan":"force"' log`, '1');
-  await type(shell, 'systemctl stop etcd && systemctl start etcd');
-  await type(shell, `grep -c 'is for another occasion' log`, '1');
+  await UNDER_SYSTEMD.force(first);
+  await type(first.shell, `grep -c '"plan":"force"' log`, '1');
+  await first.run('systemctl restart etcd');
+  await type(first.shell, `grep -c 'is for another occasion' log`, '1');
+  const others = sampled([third, second], 2);
+  for (const other of others) await UNDER_SYSTEMD.add(first, other);
+  await assertRecovered([first, ...others]);
+});
+
+test('three machines are restored to the same moment, with or without their old data', {
+  skip: UNLESS_FULL,
+}, async (context) => {
+  const all = await startCluster(context);
+  const [first, second] = all;
+  const moment = new Date().toISOString();
+  // Times in a backup are exact to 0.1 s.
+  await sleep(300);
+  await first.run('kvorum put accident yes');
+  await untilSaved(first.translate('file:///mnt/backups/etcd'), 3);
+  await second.run(LOSE_DISK);
+
+  await UNDER_SYSTEMD.restoreAll(all, moment);
+  await assertRecovered(all);
+});
+
+test('one machine is restored, and the others join it', { skip: UNLESS_FULL }, async (context) => {
+  const [first, second, third] = await startCluster(context);
+  await UNDER_SYSTEMD.restoreOne(second, [first, third]);
+  for (const other of [first, third]) await UNDER_SYSTEMD.add(second, other);
+  await assertRecovered([first, second, third]);
 });
 
 /** Gives the machine the certificates and users of the page about security. */
@@ -160,7 +224,8 @@ for (const { name, start } of sampled(SETUPS, 3)) {
   test(`yesterday’s state comes back, in part and as a whole, ${name}`, {
     skip,
   }, async (context) => {
-    const { shell, translate } = await createMachine(context);
+    const machine = await createMachine(context);
+    const { shell, translate } = machine;
     await start(shell);
     await type(shell, 'kvorum put /shop/apples 3', 'OK');
     const metrics = translate('http://127.0.0.1:2381/metrics');
@@ -174,15 +239,14 @@ for (const { name, start } of sampled(SETUPS, 3)) {
     await type(shell, 'kvorum put /shop/apples 0', 'OK');
     await type(shell, 'kvorum put /other 0', 'OK');
     while (!(await isSaved())) await sleep(50);
-    const text = page.replaceAll(MOMENT, moment);
-    const [some = [], all = []] = blocksOf("Yesterday's state", text);
-    for (const step of some) await shell.run(step);
-    await type(shell, `${some.at(-1)?.command} --yes`);
+    const steps = recipe("Yesterday's state", 'list', 'undo');
+    const undo = steps.undo.replace(MOMENT, moment);
+    for (const command of [steps.list, undo, `${undo} --yes`]) await type(shell, command);
     await type(shell, 'kvorum get /shop/apples --print-value-only', '3');
     await type(shell, 'kvorum get /other --print-value-only', '0');
 
     await type(shell, 'kvorum put /shop/apples 0', 'OK');
-    for (const step of all) await shell.run(step);
+    await UNDER_SYSTEMD.restoreAll([machine], moment);
     await type(shell, 'kvorum get / --prefix', '/shop/apples', '3');
   });
 }

@@ -63,10 +63,7 @@ export class Shell {
 
   /** Runs a line and checks its exit code and what it promises. */
   async run({ command, expected }: Step): Promise<void> {
-    this.#output = '';
-    const mark = `line ${++this.#count} ended with`;
-    this.#bash.stdin.write(`${this.#translate(command)}\nprintf '\\n%s\\n' "${mark} $?"\n`);
-    await this.#until(() => this.#output.includes(mark));
+    const mark = await this.#type(command);
     assert.match(this.#output, new RegExp(`${mark} 0\\n`), `${command}\n${this.#output}`);
     if (/\bwatch\b.*&$/.test(command)) await this.#untilWatched();
     if (expected === undefined) return;
@@ -78,6 +75,22 @@ export class Shell {
     await this.#until(() => isAsExpected(lines(), wanted)).catch(() => {
       assert.deepEqual(lines(), wanted, command);
     });
+  }
+
+  /** Runs lines until one fails. Their output includes their errors. */
+  async attempt(script: string): Promise<{ exitCode: number; output: string }> {
+    const mark = await this.#type(`(set -e\n${script}\n) 2>&1 < /dev/null`);
+    const [output = '', rest = ''] = this.#output.split(`\n${mark} `);
+    return { exitCode: Number.parseInt(rest, 10), output };
+  }
+
+  /** Waits until the command has ended. Returns the words that stand before its exit code in the output. */
+  async #type(command: string): Promise<string> {
+    this.#output = '';
+    const mark = `line ${++this.#count} ended with`;
+    this.#bash.stdin.write(`${this.#translate(command)}\nprintf '\\n%s\\n' "${mark} $?"\n`);
+    await this.#until(() => this.#output.includes(mark));
+    return mark;
   }
 
   /** A reader types the next line when the watch has long begun. */
