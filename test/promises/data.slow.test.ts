@@ -23,6 +23,9 @@ interface Recorded {
 /** They name the member, or change with time. */
 const VARYING = ['header', 'cluster_id', 'member_id', 'revision', 'raft_term', 'ttl'];
 
+/** On a busy machine, a login takes longer than etcdctl waits by default. */
+const PATIENCE = { ETCDCTL_DIAL_TIMEOUT: '60s', ETCDCTL_COMMAND_TIMEOUT: '60s' };
+
 /** What etcdctl prints, errors included. It runs in this process: there are hundreds of calls. */
 async function etcdctl(member: Member, login: readonly string[], line: string): Promise<string> {
   let output = '';
@@ -32,7 +35,7 @@ async function etcdctl(member: Member, login: readonly string[], line: string): 
   const terminal = Object.create(processTerminal(), {
     write: { value: write },
     writeError: { value: write },
-    environment: { value: { ETCDCTL_ENDPOINTS: member.clientUrl } },
+    environment: { value: { ETCDCTL_ENDPOINTS: member.clientUrl, ...PATIENCE } },
   });
   await runEtcdctl([...login, ...line.split(' ')], terminal);
   return output;
@@ -64,12 +67,16 @@ async function assertWhole(t: TestContext, dataFolder: string, recorded: Recorde
   assert.equal(await etcdctl(member, recorded.login, 'get new'), 'new\nyes\n');
 }
 
-/** The stored witness lets `a` serve alone; then `b` gets the write that it has missed. */
-async function assertPair(t: TestContext, folder: string, recorded: Recorded): Promise<void> {
-  // Their stored peer URLs are sockets in the working folder.
+/** Stored peer URLs are sockets in the working directory. */
+function workIn(t: TestContext, folder: string): void {
   const before = process.cwd();
   process.chdir(folder);
   t.after(() => process.chdir(before));
+}
+
+/** The stored witness lets `a` serve alone; then `b` gets the write that it has missed. */
+async function assertPair(t: TestContext, folder: string, recorded: Recorded): Promise<void> {
+  workIn(t, folder);
   for (const name of ['a', 'b']) {
     const flags = [
       `--listen-peer-urls=unix://${name}:1`,
@@ -79,6 +86,41 @@ async function assertPair(t: TestContext, folder: string, recorded: Recorded): P
     assert.equal(await etcdctl(member, recorded.login, 'get alone'), 'alone\nyes\n');
     await assertAnswers(member, recorded);
   }
+}
+
+/** Both start with the flags of their move, which is not made again. Then they move once more. */
+async function assertMoved(t: TestContext, folder: string, recorded: Recorded): Promise<void> {
+  workIn(t, folder);
+  for (const port of [2, 3]) {
+    const start = (name: string): Promise<Member> => {
+      const flags = [
+        `--listen-peer-urls=unix://${name}:${port}`,
+        `--initial-advertise-peer-urls=unix://${name}:${port}`,
+        '--initial-cluster=a=unix://a:1,b=unix://b:1',
+        `--new-addresses=a=unix://a:${port},b=unix://b:${port}`,
+      ];
+      return startMember(t, { name, dataFolder: join(folder, name), flags });
+    };
+    const members = await Promise.all(['a', 'b'].map(start));
+    for (const member of members) {
+      assert.equal(member.output.includes('"plan":"move"'), port === 3, member.output);
+      assert.equal(await etcdctl(member, recorded.login, 'get moved'), 'moved\nyes\n');
+      await assertAnswers(member, recorded);
+    }
+    await Promise.all(members.map((member) => member.kill()));
+  }
+}
+
+/** A new cluster gets the keys and values; their revisions and leases are its own. */
+async function assertImported(t: TestContext, file: string, { answers }: Recorded): Promise<void> {
+  const member = await startMember(t);
+  const args = ['import', file, '--ended-leases=permanent', `--endpoints=${member.clientUrl}`];
+  const { exitCode, stderr } = await runCommand(join(repositoryRoot, 'bin', 'kvorum'), args);
+  assert.equal(exitCode, 0, stderr);
+  const pairsOf = (answer: unknown): string[][] =>
+    (answer as { kvs: { key: string; value: string }[] }).kvs.map(({ key, value }) => [key, value]);
+  const imported = JSON.parse(await etcdctl(member, [], 'get / --prefix -w json'));
+  assert.deepEqual(pairsOf(imported), pairsOf(answers['get / --prefix']));
 }
 
 async function etcdutl(...args: string[]): Promise<void> {
@@ -130,5 +172,9 @@ for (const commit of COMMITS) {
       await assertWhole(t, at('standby'), recorded);
     });
     await t.test('two members and their witness', (t) => assertPair(t, at('pair'), recorded));
+    // The third has neither moves nor export files.
+    if (commit === COMMITS[2]) return;
+    await t.test('two members that have moved', (t) => assertMoved(t, at('moved'), recorded));
+    await t.test('the export file', (t) => assertImported(t, at('export.jsonl'), recorded));
   });
 }

@@ -18,6 +18,8 @@ const hasBackup = run('etcd', ['--help']).includes('--backup-url');
 const hasUsers = hasBackup;
 /** Standbys came with the same commit as witnesses. */
 const hasWitness = run('etcd', ['--help']).includes('--witness-url');
+/** Export files came with the same release as moves. */
+const hasMoves = run('etcd', ['--help']).includes('--new-addresses');
 let login = [];
 const ctl = (line, input) => run('etcdctl', [`--endpoints=${url}`, ...login, ...line.split(' ')], input);
 
@@ -101,6 +103,28 @@ async function makePair() {
   await kill(a);
 }
 
+/** Two members that have moved from the sockets `a:1` and `b:1` to `a:2` and `b:2`, and have written a key there. */
+async function makeMoved() {
+  const own = (name, port) => [
+    ...[`--name=${name}`, `--data-dir=moved/${name}`, `--initial-advertise-peer-urls=unix://${name}:${port}`],
+    '--initial-cluster=a=unix://a:1,b=unix://b:1',
+  ];
+  const serveBoth = (port, ...more) =>
+    Promise.all(
+      Object.entries({ a: url, b: 'http://127.0.0.1:23812' }).map(([name, clientUrl]) =>
+        serve([
+          ...[...own(name, port), `--listen-peer-urls=unix://${name}:${port}`, ...more],
+          ...[`--listen-client-urls=${clientUrl}`, `--advertise-client-urls=${clientUrl}`],
+        ]),
+      ),
+    );
+  for (const name of ['a', 'b']) run('etcdutl', ['snapshot', 'restore', 'snapshot.db', ...own(name, 1)]);
+  await Promise.all((await serveBoth(1)).map(kill));
+  const moved = await serveBoth(2, '--new-addresses=a=unix://a:2,b=unix://b:2');
+  ctl('put moved yes');
+  await Promise.all(moved.map(kill));
+}
+
 function isBackedUp() {
   const key = `--backup-encryption-key-file=${folder}/backup.key`;
   try {
@@ -159,13 +183,16 @@ for (const question of questions) {
 await end(member, 'SIGKILL', 'killed');
 member = await start();
 ctl(`snapshot save ${folder}/snapshot.db`);
+if (hasMoves) writeFileSync(join(folder, 'export.jsonl'), run('kvorum', ['export', '--prefix', '/', `--endpoints=${url}`, ...login]));
 while (hasBackup && !isBackedUp()) await setTimeout(500);
 await end(member, 'SIGTERM', 'stopped');
 if (hasWitness) await makePair();
+if (hasMoves) await makeMoved();
 
 writeFileSync(join(folder, 'answers.json'), JSON.stringify({ login, compacted: 11, revision: last, answers }));
 const parts = ['answers.json', 'killed', 'stopped', 'snapshot.db', ...(hasBackup ? ['backup', 'backup.key'] : [])];
 if (hasWitness) parts.push('standby', 'pair');
+if (hasMoves) parts.push('moved', 'export.jsonl');
 execFileSync('find', ['.', '-name', 'LOG*', '-delete'], { cwd: folder });
 // The log is preallocated: zeros, which a sparse archive leaves out.
 execFileSync('find', ['.', '-size', '+1M', '-exec', 'fallocate', '--dig-holes', '{}', ';'], { cwd: folder });
