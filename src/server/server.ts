@@ -238,8 +238,8 @@ export class KvorumServer {
       if (this.#stopping !== undefined) return;
       if (hasRestored) {
         this.#logger.warn('this member has no data, and waits for a restored founder to lead');
-        this.#replica.driver.allowCampaigns(false);
-        void this.ready.then(() => this.#replica.driver.allowCampaigns(true));
+        this.#replica.driver.allowCampaigns(false, 'empty founder');
+        void this.ready.then(() => this.#replica.driver.allowCampaigns(true, 'empty founder'));
       }
       this.#services.start(this.#replica);
     } catch (error) {

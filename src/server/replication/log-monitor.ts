@@ -101,7 +101,7 @@ export class LogMonitor {
   #began(): void {
     const { logger, driver, lessor, metrics } = this.#dependencies;
     this.#isHung = true;
-    driver.allowCampaigns(false);
+    driver.allowCampaigns(false, 'log hangs');
     lessor.hold();
     logger.error('the disk hangs: a write to the log does not finish', {
       tookMs: Math.round(metrics.logHungMs),
@@ -115,7 +115,7 @@ export class LogMonitor {
     metrics.logHungMs = 0;
     this.#handedOverAtTick = undefined;
     lessor.resume();
-    driver.allowCampaigns(metrics.storeHungMs === 0);
+    driver.allowCampaigns(true, 'log hangs');
     logger.warn('the disk accepts writes to the log again', { tookMs });
   }
 

@@ -28,6 +28,9 @@ export interface RaftDriverOptions {
   readonly tickMs: number;
 }
 
+/** Why a member must not campaign. Each reason has one owner, who alone lifts it. */
+export type CampaignBan = 'log hangs' | 'store hangs' | 'empty founder' | 'history';
+
 /** The owner of the log and the state. */
 export interface DriverOwner extends ApplyOwner, SnapshotOwner {
   roleChanged(state: SoftState): void;
@@ -69,6 +72,7 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
   readonly #held: HeldProposals;
   readonly #appends: AppendQueue;
   readonly #applies: ApplyQueue;
+  readonly #bans = new Set<CampaignBan>();
   #outlets: DriverOutlets | undefined;
   #isProcessing = false;
   #cancelTicks: (() => void) | undefined;
@@ -285,9 +289,15 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
     this.process();
   }
 
-  /** Sets whether this member may campaign in elections. */
-  allowCampaigns(mayCampaign: boolean): void {
-    this.#node.allowCampaigns(mayCampaign);
+  /** Sets or lifts one ban. The member campaigns only while there is none. */
+  allowCampaigns(isAllowed: boolean, ban: CampaignBan): void {
+    if (isAllowed) this.#bans.delete(ban);
+    else this.#bans.add(ban);
+    this.#node.allowCampaigns(this.mayCampaign);
+  }
+
+  get mayCampaign(): boolean {
+    return this.#bans.size === 0;
   }
 
   readIndex(context: Uint8Array): void {

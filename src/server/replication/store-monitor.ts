@@ -61,7 +61,7 @@ export class StoreMonitor {
     if (hungTicks < 0) return;
     metrics.storeHungMs = clock.nowMs() - sinceMs;
     if (hungTicks === 0) {
-      driver.allowCampaigns(false);
+      driver.allowCampaigns(false, 'store hangs');
       const tookMs = Math.round(metrics.storeHungMs);
       logger.error('the disk hangs: a write to the store does not finish', { tookMs });
     }
@@ -77,7 +77,7 @@ export class StoreMonitor {
       tookMs: Math.round(metrics.storeHungMs),
     });
     metrics.storeHungMs = 0;
-    driver.allowCampaigns(metrics.logHungMs === 0);
+    driver.allowCampaigns(true, 'store hangs');
   }
 
   #transfer(attempt: number): void {

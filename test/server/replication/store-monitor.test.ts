@@ -19,7 +19,10 @@ function createLeader() {
         isLeader: true,
         matchIndex: (id) => Number(id),
         transferLeader: (id) => void calls.push(`hand over to ${id}`),
-        allowCampaigns: (may) => void calls.push(may ? 'may campaign' : 'may not campaign'),
+        allowCampaigns(may, ban) {
+          assert.equal(ban, 'store hangs');
+          calls.push(may ? 'may campaign' : 'may not campaign');
+        },
       },
     },
   ).start();
@@ -42,7 +45,7 @@ test('a leader whose store hangs offers the leadership to each of the others in 
   assert.equal(metrics.storeHungMs, 0);
 });
 
-test('slow writes are no hang, and a log that hangs too keeps the member from campaigning', () => {
+test("slow writes are no hang, and the end of one lifts only the store's ban on campaigns", () => {
   const { clock, backend, metrics, after } = createLeader();
   for (let write = 0; write < 3; write++) {
     backend.writingSinceMs = clock.nowMs();
@@ -51,5 +54,5 @@ test('slow writes are no hang, and a log that hangs too keeps the member from ca
   metrics.logHungMs = 1;
   assert.deepEqual(after(2000), ['may not campaign']);
   backend.writingSinceMs = undefined;
-  assert.deepEqual(after(100), ['may not campaign']);
+  assert.deepEqual(after(100), ['may campaign']);
 });
