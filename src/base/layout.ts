@@ -59,8 +59,10 @@ export interface MemberLayout {
   readonly sizeFile: string;
   /** The term and index of its last entry at that time. Earlier versions allow only a number in `sizeFile`. */
   readonly sizeAskedFile: string;
-  /** Empty; a numbered member has heard that it was removed. */
+  /** The member does not start: empty if it was removed, or else why its data is outdated. */
   readonly removedMark: string;
+  /** What a member without data has learned of its cluster. */
+  readonly knownClusterFile: string;
   /** While `etcdutl reset-root-password` runs: what it asks of the member, and the result. */
   readonly passwordRequest: string;
   readonly passwordAnswer: string;
@@ -92,6 +94,7 @@ export function memberLayoutOf(memberFolder: string, walDir = ''): MemberLayout 
     sizeFile: join(memberFolder, 'size'),
     sizeAskedFile: join(memberFolder, 'size-asked'),
     removedMark: join(memberFolder, 'removed'),
+    knownClusterFile: join(memberFolder, 'known-cluster'),
     passwordRequest: join(memberFolder, 'root-password.request'),
     passwordAnswer: join(memberFolder, 'root-password.answer'),
   };

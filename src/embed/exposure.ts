@@ -10,6 +10,9 @@ const LOOPBACK = /^(?:127\.|\[?::1\]?:|localhost:)/;
 export const isLocal = ({ address, isUnix }: ServedAddress): boolean =>
   isUnix || LOOPBACK.test(address);
 
+export const isLocalUrl = (url: string): boolean =>
+  url.startsWith('unix') || LOOPBACK.test(url.replace(/^https?:\/\//, ''));
+
 const OPEN_PEER_PORT =
   'authentication is enabled, but the peer port checks no certificates: whoever reaches it can read and change the store';
 

@@ -23,6 +23,7 @@ export function peerHandlerOf(
       return await server.membershipChanges.promoteLocally(id);
     },
     facts: () => factsOf(server),
+    standing: (question) => server.history.answer(question),
     replace: (request) => server.replacements.replace(request),
     resize: (request) => server.replacements.resize(request),
     donor: server.donor,
@@ -42,7 +43,7 @@ function factsOf(server: KvorumServer): MemberFacts {
   return {
     version: KVORUM_VERSION,
     id: server.memberId,
-    standing: server.standing,
+    standing: server.history.standing,
     hasHadLeader: server.hasHadLeader,
     leader: server.leaderId,
     followers: server.followers ?? null,

@@ -4,12 +4,19 @@ import { type Config, describeFeatures } from '../config/index.js';
 import type { MemberHttpOptions } from '../http/index.js';
 import type { ServerOptions } from '../server/index.js';
 import { authOptions } from './auth-options.js';
+import { isLocalUrl } from './exposure.js';
 
 const MEBIBYTE = 2 ** 20;
 
 /** The defaults of the flags, for a program whose configuration lacks these fields. */
 const DEFAULT_STATE_CHECK_MS = 5 * 60_000;
 const DEFAULT_SCRUB_MS = 24 * 60 * 60_000;
+
+/**
+ * etcd and kvorum dial a lost member every 100 ms. If its machine was off, TCP repeats the attempt
+ * that is under way after a second.
+ */
+const LISTEN_FOR_CALLS_MS = 1500;
 
 /** The settings for src/server. */
 export function serverOptions(config: Config, logger: Logger): ServerOptions {
@@ -21,6 +28,7 @@ export function serverOptions(config: Config, logger: Logger): ServerOptions {
     initialClusterState: config.initialClusterState,
     initialClusterToken: config.initialClusterToken,
     advertisePeerUrls: config.initialAdvertisePeerUrls,
+    listenForCallsMs: config.initialAdvertisePeerUrls.every(isLocalUrl) ? 0 : LISTEN_FOR_CALLS_MS,
     strictReconfigCheck: config.strictReconfigCheck,
     maxLearners: config.maxLearners,
     learnerReads: config.learnerReads,

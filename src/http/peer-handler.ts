@@ -2,6 +2,8 @@ import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http
 import { errorText } from '../base/errors.js';
 import { type Cluster, encodeMember, type Member } from '../membership/index.js';
 import {
+  type Call,
+  callOf,
   decodePieceRequest,
   decodeReplacementRequest,
   decodeResizeRequest,
@@ -12,11 +14,13 @@ import {
   FACT_VIEWS,
   type MemberFacts,
   PeerRequestError,
+  questionOf,
   type ReplacementRequest,
   type ResizeRequest,
   STATE_PATH,
   STATE_PIECE_PATH,
   type Standing,
+  type StandingQuestion,
 } from '../peer/index.js';
 import type { PeerAnswer } from '../server/leases/index.js';
 import {
@@ -45,6 +49,7 @@ export interface PeerServices {
   /** Promotes a learner to a voting member; only the leader can do it. */
   promote(id: bigint, token: string | undefined): Promise<readonly Member[]>;
   facts(): MemberFacts;
+  standing(question: StandingQuestion): Promise<Standing>;
   /** Gives a member without data a new identity. */
   replace(request: ReplacementRequest): Promise<readonly Member[]>;
   resize(request: ResizeRequest): Promise<void>;
@@ -64,13 +69,15 @@ export interface PeerServices {
 
 type Answer = (request: IncomingMessage, response: ServerResponse, path: string) => void;
 
-type View = keyof typeof FACT_VIEWS;
-const isView = (route: PeerRoute): route is View => route in FACT_VIEWS;
-
 const PROMOTE_PREFIX = '/members/promote/';
 const STANDING_PATH = '/kvorum/standing';
+/** More than a cluster has members. Anybody can claim to be one. */
+const MAX_CALLERS = 16;
 const CLUSTER_ID_HEADER = 'X-Etcd-Cluster-ID';
 const MAX_ID = 0xffff_ffff_ffff_ffffn;
+
+type View = Exclude<keyof typeof FACT_VIEWS, typeof STANDING_PATH>;
+const isView = (route: PeerRoute): route is View => route in FACT_VIEWS && route !== STANDING_PATH;
 
 /** Handles requests of other members. `PEER_ROUTES` says who may make each. */
 export function createPeerHandler(server: PeerSource, services: PeerServices): RequestListener {
@@ -91,6 +98,7 @@ export function createPeerHandler(server: PeerSource, services: PeerServices): R
     '/members/hashkv': hashAnswerer(services, clusterId),
     '/downgrade/enabled': downgradeAnswerer(services, clusterId),
     '/kvorum/member': kvorumAnswerer(() => encodeFacts(services.facts())),
+    [STANDING_PATH]: standingAnswerer(services),
     '/kvorum/replace-member': replaceAnswerer(services),
     '/kvorum/resize': postAnswerer((body) =>
       services.resize(decodeResizeRequest(body)).then(() => Buffer.alloc(0)),
@@ -121,11 +129,17 @@ function answerNotFound(request: IncomingMessage, response: ServerResponse): voi
 /** Answers other members while this one has no data and decides how to begin. */
 export class BlankPeerHandler {
   readonly #serve: (handler: RequestListener) => void;
+  readonly #calls = new Map<bigint, Call>();
   #standing: Standing | undefined;
 
   /** `serve` is called at the first announcement. A member with data makes one only at a new address. */
   constructor(serve: (handler: RequestListener) => void) {
     this.#serve = serve;
+  }
+
+  /** The last call of each member that has dialed this one since the first announcement. */
+  get calls(): readonly Call[] {
+    return [...this.#calls.values()];
   }
 
   announce(standing: Standing): void {
@@ -136,6 +150,7 @@ export class BlankPeerHandler {
     this.#serve((request, response) => {
       // The next request may be for the member itself.
       response.setHeader('Connection', 'close');
+      this.#note(callOf(request.headers));
       if (request.url === STANDING_PATH) {
         answer(request, response, STANDING_PATH);
         return;
@@ -144,6 +159,24 @@ export class BlankPeerHandler {
       sendText(response, 503, 'this member has no data yet\n');
     });
   }
+
+  #note(call: Call | undefined): void {
+    if (call === undefined || call.peerUrls.length === 0) return;
+    this.#calls.set(call.from, call);
+    const [oldest = 0n] = this.#calls.keys();
+    if (this.#calls.size > MAX_CALLERS) this.#calls.delete(oldest);
+  }
+}
+
+function standingAnswerer(services: PeerServices): Answer {
+  return (request, response) => {
+    request.resume();
+    if (refuseOtherMethods(request, response)) return;
+    services.standing(questionOf(request.headers)).then(
+      (standing) => sendText(response, 200, encodeStanding(standing)),
+      (error: unknown) => sendText(response, 500, `${errorText(error)}\n`),
+    );
+  };
 }
 
 function replaceAnswerer(services: PeerServices): Answer {

@@ -48,6 +48,8 @@ export class Cluster {
   destination: Destination | undefined;
   /** A move was applied, and may have taken this member's client URLs. */
   onMoved?: () => void;
+  /** The revision with which a restore has begun this history; 0 if none has. Entries never change it. */
+  restoredRevision = 0;
   readonly #logger: Logger;
   readonly #members = new Map<bigint, Member>();
   readonly #removed = new Set<bigint>();

@@ -14,7 +14,7 @@ import { parsePeerUrl } from './peer-url.js';
 import { encodeReplacementRequest, type ReplacementRequest } from './replacement-request.js';
 import type { Answer } from './request-scope.js';
 import { encodeResizeRequest, type ResizeRequest } from './resize-request.js';
-import type { Standing } from './standing.js';
+import { questionHeaders, type Standing, type StandingQuestion } from './standing.js';
 
 /** A replacement takes a read and two changes of the membership, each with its own time limit. */
 const REPLACEMENT_TIMEOUT_MS = 30_000;
@@ -146,21 +146,26 @@ export class ClusterQueries {
   }
 
   /** Like {@link fact}; a member without data tells only this. */
-  standing(url: string): Promise<Standing | undefined> {
-    return this.#view(url, 'standing');
+  standing(url: string, question: StandingQuestion = {}): Promise<Standing | undefined> {
+    return this.#view(url, 'standing', questionHeaders(question));
   }
 
   async #view<Name extends FactName>(
     url: string,
     name: Name,
+    headers: Readonly<Record<string, string>> = {},
   ): Promise<MemberFacts[Name] | undefined> {
     const [path, view] = Object.entries(FACT_VIEWS).find(([, { fact }]) => fact === name) ?? [];
-    const text = path && (await this.#getIfKnown(url, path));
+    const text = path && (await this.#getIfKnown(url, path, headers));
     return text === undefined ? undefined : FACT_DECODERS[name](view?.read(text));
   }
 
-  async #getIfKnown(url: string, path: string): Promise<string | undefined> {
-    const answer = await this.exchange(url, { method: 'GET', path });
+  async #getIfKnown(
+    url: string,
+    path: string,
+    headers: Readonly<Record<string, string>> = {},
+  ): Promise<string | undefined> {
+    const answer = await this.exchange(url, { method: 'GET', path, headers });
     return answer.status === 404 ? undefined : expectOk(answer).body.toString('utf8');
   }
 

@@ -1,6 +1,7 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import { formatNodeId, type NodeId } from '../raft/index.js';
 import type { PeerSettings } from './options.js';
+import { parsePeerUrl } from './peer-url.js';
 import { compareMinor, parseVersion, type SemanticVersion } from './semantic-version.js';
 
 /** The lowest version that is compatible with this member. */
@@ -68,4 +69,35 @@ export function supportsStreams(headers: IncomingHttpHeaders, settings: PeerSett
   if (remote === undefined || own === undefined) return false;
   if (compareMinor(remote, own) >= 0 || remote.major === 3) return true;
   return remote.major === 2 && remote.minor >= 1 && remote.minor <= 3;
+}
+
+/** A request in which a member of a cluster introduces itself. */
+export interface Call {
+  readonly clusterId: bigint;
+  readonly from: NodeId;
+  /** The caller's own; empty if it has just joined. */
+  readonly peerUrls: readonly string[];
+  /** The member of which it wants a stream. */
+  readonly to: NodeId | undefined;
+  /** The host and port that it has dialed. */
+  readonly host: string;
+}
+
+/** Reads the headers of {@link introduction}; undefined if they are missing. */
+export function callOf(headers: IncomingHttpHeaders): Call | undefined {
+  const [clusterId, from, to] = ['x-etcd-cluster-id', 'x-server-from', 'x-raft-to'].map((name) =>
+    parseId(headerText(headers, name)),
+  );
+  if (clusterId === undefined || from === undefined) return undefined;
+  const peerUrls = headerText(headers, 'x-peerurls').split(',').filter(isPeerUrl);
+  return { clusterId, from, peerUrls, to, host: headerText(headers, 'host') };
+}
+
+function isPeerUrl(text: string): boolean {
+  try {
+    parsePeerUrl(text);
+    return true;
+  } catch {
+    return false;
+  }
 }

@@ -27,7 +27,7 @@ export {
   PeerRequestError,
   PeerUrlError,
 } from './errors.js';
-export { parseId } from './headers.js';
+export { type Call, callOf, parseId } from './headers.js';
 export {
   encodeFacts,
   FACT_VIEWS,
@@ -55,7 +55,14 @@ export type { Answer } from './request-scope.js';
 export { decodeResizeRequest, type ResizeRequest } from './resize-request.js';
 export { compareMinor, parseVersion, type SemanticVersion } from './semantic-version.js';
 export { PEER_SERVER_OPTIONS } from './server-options.js';
-export { encodeStanding, type Standing } from './standing.js';
+export {
+  type CommittedEntry,
+  encodeStanding,
+  type HistoryReport,
+  questionOf,
+  type Standing,
+  type StandingQuestion,
+} from './standing.js';
 export {
   decodePieceRequest,
   decodeStateRequest,

@@ -84,8 +84,8 @@ export interface PeerHandlers {
   /** Reports whether this member has stored a snapshot. */
   reportSnapshot(id: NodeId, succeeded: boolean): void;
 
-  /** Another member reports that this one was removed from the cluster, so it has to stop. */
-  removedFromCluster(): void;
+  /** The member with this id reports that this one was removed from the cluster. */
+  removedFromCluster(id: NodeId): void;
 }
 
 export interface PeerTransportDependencies {

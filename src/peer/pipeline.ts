@@ -106,6 +106,6 @@ export class Pipeline {
       'remote-peer-id': peerId,
       error: errorText(error),
     });
-    if (isRemovedResponse(error)) handlers.removedFromCluster();
+    if (isRemovedResponse(error)) handlers.removedFromCluster(this.#peerId);
   }
 }

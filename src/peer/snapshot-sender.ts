@@ -72,7 +72,7 @@ export class SnapshotSender {
     this.#status.counters.sentFailures++;
     reports.unreachable(this.#peerId);
     reports.snapshot(this.#peerId, false);
-    if (isRemovedResponse(failure)) handlers.removedFromCluster();
+    if (isRemovedResponse(failure)) handlers.removedFromCluster(this.#peerId);
   }
 
   async #post(snapshot: OutgoingSnapshot, url: PeerUrl): Promise<void> {

@@ -1,10 +1,12 @@
+import type { IncomingHttpHeaders } from 'node:http';
 import { PeerRequestError } from './errors.js';
-import { parseId } from './headers.js';
-import { integerField, objectFields } from './json.js';
+import { type Call, callOf, headerText, parseId } from './headers.js';
+import { integerField, objectFields, stringList } from './json.js';
 
 const STAGES = ['blank', 'prepared', 'founded', 'running'] as const;
+const LEADER_STATES = ['now', 'earlier', 'never'] as const;
 
-/** What a member tells those that start without data, or at new addresses (`/kvorum/standing`). */
+/** How a member answers the question whose cluster and history it has (`/kvorum/standing`). */
 export interface Standing {
   readonly clusterId: bigint;
   /**
@@ -26,15 +28,63 @@ export interface Standing {
   };
   /** Random. A start that dials an address recognizes itself by it. */
   readonly caller?: string;
-  /** During and after a move: some of its committed entries, in their order. */
-  readonly landmarks?: readonly { readonly index: number; readonly term: number }[];
+  /** Some of its committed entries, in their order. An earlier kvorum has them only with a move. */
+  readonly landmarks?: readonly CommittedEntry[];
+  /** It has no data, and its flags would found the cluster `clusterId`. */
+  readonly founds?: boolean;
+  /** Undefined while it starts, or if it is an earlier kvorum. */
+  readonly history?: HistoryReport;
 }
 
-export function encodeStanding(standing: Standing): string {
-  const { clusterId, stage, origin, size, move, landmarks, caller } = standing;
+export interface CommittedEntry {
+  readonly index: number;
+  readonly term: number;
+  /** The CRC-32C of its data. Only the last request has one, and the entry that was asked for. */
+  readonly checksum?: number;
+}
+
+export interface HistoryReport {
+  /** The revision with which a restore has begun this history; 0 if it began empty. */
+  readonly restoredRevision: number;
+  /** Those that it advertises. A cached DNS answer may lead to another member. */
+  readonly peerUrls: readonly string[];
+  /** Whether it has a leader, or has had one since its start. */
+  readonly leader: (typeof LEADER_STATES)[number];
+  /** If it is the leader itself: its term, and the index of its last entry. */
+  readonly leads?: CommittedEntry;
+  readonly hasRemovedAsker: boolean;
+}
+
+/** What a member with data adds to the question. It travels in headers, which others ignore. */
+export interface StandingQuestion {
+  /** To a member without data, the question is a call like any other. */
+  readonly asker?: Pick<Call, 'clusterId' | 'from' | 'peerUrls'> | undefined;
+  /** The asker's last committed request, whose checksum it wants to compare. */
+  readonly index?: number | undefined;
+}
+
+export function questionHeaders({ asker, index }: StandingQuestion): Record<string, string> {
+  return {
+    ...(asker && {
+      'X-Etcd-Cluster-ID': asker.clusterId.toString(16),
+      'X-Server-From': asker.from.toString(16),
+      'X-PeerURLs': asker.peerUrls.join(),
+    }),
+    ...(index !== undefined && { 'X-Kvorum-Entry': String(index) }),
+  };
+}
+
+export function questionOf(headers: IncomingHttpHeaders): StandingQuestion {
+  const digits = headerText(headers, 'x-kvorum-entry');
+  return {
+    asker: callOf(headers),
+    index: /^[1-9]\d{0,14}$/.test(digits) ? Number(digits) : undefined,
+  };
+}
+
+export function encodeStanding({ clusterId, move, ...rest }: Standing): string {
   const told = move && { ...move, memberId: move.memberId.toString(16) };
-  const cluster = clusterId.toString(16);
-  return JSON.stringify({ cluster, stage, origin, size, move: told, landmarks, caller });
+  return JSON.stringify({ cluster: clusterId.toString(16), ...rest, move: told });
 }
 
 /** @throws PeerRequestError */
@@ -47,6 +97,7 @@ export function decodeStanding(fields: ReadonlyMap<string, unknown>): Standing {
   }
   const caller = fields.get('caller');
   const size = fields.get('size');
+  const landmarks = fields.get('landmarks');
   return {
     clusterId,
     stage,
@@ -54,17 +105,29 @@ export function decodeStanding(fields: ReadonlyMap<string, unknown>): Standing {
     ...(typeof size === 'number' && { size }),
     ...(typeof caller === 'string' && { caller }),
     ...decodeMove(objectFields(fields.get('move') ?? {})),
-    ...decodeLandmarks(fields.get('landmarks')),
+    ...(Array.isArray(landmarks) && { landmarks: landmarks.map(decodeEntry) }),
+    ...(fields.get('founds') === true && { founds: true }),
+    ...(fields.has('history') && { history: decodeHistory(objectFields(fields.get('history'))) }),
   };
 }
 
-function decodeLandmarks(value: unknown): Pick<Standing, 'landmarks'> {
-  if (!Array.isArray(value)) return {};
-  const landmarks = value.map(objectFields).map((fields) => ({
+function decodeEntry(json: unknown): CommittedEntry {
+  const fields = objectFields(json);
+  return {
     index: integerField(fields, 'index'),
     term: integerField(fields, 'term'),
-  }));
-  return { landmarks };
+    ...(fields.has('checksum') && { checksum: integerField(fields, 'checksum') }),
+  };
+}
+
+function decodeHistory(fields: ReadonlyMap<string, unknown>): HistoryReport {
+  return {
+    restoredRevision: integerField(fields, 'restoredRevision'),
+    peerUrls: stringList(fields.get('peerUrls')),
+    leader: LEADER_STATES.find((state) => state === fields.get('leader')) ?? 'never',
+    ...(fields.has('leads') && { leads: decodeEntry(fields.get('leads')) }),
+    hasRemovedAsker: fields.get('hasRemovedAsker') === true,
+  };
 }
 
 function decodeMove(fields: ReadonlyMap<string, unknown>): Pick<Standing, 'move'> {

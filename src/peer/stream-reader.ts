@@ -159,7 +159,7 @@ export class StreamReader {
       case 410:
         // The member was removed permanently, so stop connecting.
         this.#isRemoved = true;
-        handlers.removedFromCluster();
+        handlers.removedFromCluster(this.#peerId);
         return new PeerRequestError(
           'the member has been permanently removed from the cluster',
           410,

@@ -3,7 +3,7 @@ import type { BackupStorage, ConditionalRecords } from '../backup/index.js';
 import type { Clock } from '../base/clock.js';
 import type { Logger } from '../base/logger.js';
 import type { Random } from '../base/random.js';
-import type { PeerNetwork, Standing } from '../peer/index.js';
+import type { Call, PeerNetwork, Standing } from '../peer/index.js';
 import type { Disk } from '../storage/disk.js';
 
 /** A founding member of the cluster. */
@@ -45,6 +45,8 @@ export interface ServerOptions {
   readonly initialClusterToken: string;
   /** The peer URLs of this member, for the other members. */
   readonly advertisePeerUrls: readonly string[];
+  /** How long a first start listens for the calls of a cluster before it begins one; absent or 0: not at all. */
+  readonly listenForCallsMs?: number;
   /** Refuse membership changes that could cost the cluster its quorum. */
   readonly strictReconfigCheck: boolean;
   readonly maxLearners: number;
@@ -135,7 +137,7 @@ export interface ServerDependencies {
   /** The file system for log and snapshot files (default: the operating system's). */
   readonly disk?: Disk;
   /** Answers other members before this one is open. `autoReplace` and `restorer` need it. */
-  readonly announcer?: { announce(standing: Standing): void };
+  readonly announcer?: { announce(standing: Standing): void; readonly calls?: readonly Call[] };
   /** Provides the data with which a new cluster begins. */
   readonly restorer?: Restorer;
   /** The location of `--backup-url`. */
@@ -163,6 +165,8 @@ export interface Repairs {
 
 /** A cluster at the end of its backup. */
 export interface SavedCluster {
+  /** Undefined if it is not this member's cluster, although its members may be in the way. */
+  readonly clusterId?: bigint | undefined;
   readonly members: readonly InitialMember[];
   readonly newestPiece: string;
 }

@@ -2,7 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { errorText } from '../base/errors.js';
 import type { Logger } from '../base/logger.js';
 import type { Scope } from '../base/scope.js';
-import { type Cluster, formatId, type Member } from '../membership/index.js';
+import type { Cluster, Member } from '../membership/index.js';
 import type { ListedMember, PeerNetwork, PeerStatistics, RaftTransport } from '../peer/index.js';
 import { type Message, MessageType, type NodeId } from '../raft/index.js';
 import type { Backend } from '../storage/backend/index.js';
@@ -16,7 +16,6 @@ import {
   type PeerFormats,
   SnapshotTraffic,
 } from './snapshots/index.js';
-import { DataDirectoryError, REPLACE_MEMBER } from './start/directory/errors.js';
 
 export interface PeerLinkOptions {
   readonly memberId: NodeId;
@@ -39,10 +38,16 @@ export interface PeerLinkDependencies {
   readonly formats: PeerFormats;
   readonly driver: RaftDriver;
   readonly leaderLoss: Pick<LeaderLoss, 'refused'>;
-  /** Another member reports that this one was removed from the cluster, so it has to stop. */
-  readonly removed: () => void;
-  /** The member must stop. */
-  readonly failed: (error: Error) => void;
+}
+
+/** Decides whose messages reach Raft (`start/history-guard.ts`). */
+export interface MessageGuard {
+  /** Those that pass now. It may pass others to {@link PeerLink.deliver} later. */
+  admit(messages: readonly Message[]): readonly Message[];
+  admitSnapshot(message: Message): Promise<boolean>;
+  isOther(id: NodeId): boolean;
+  /** This member reports that the local one was removed from the cluster. */
+  removedBy(id: NodeId): void;
 }
 
 /**
@@ -58,6 +63,7 @@ export class PeerLink {
   readonly sentSnapshots: SnapshotTraffic;
   readonly receivedSnapshots: SnapshotTraffic;
   #takesPart = false;
+  #guard: MessageGuard | undefined;
 
   constructor(options: PeerLinkOptions, dependencies: PeerLinkDependencies) {
     const { scope, logger, network, cluster, driver, leaderLoss } = dependencies;
@@ -78,7 +84,7 @@ export class PeerLink {
         // Ignore this report: the code that opens and sends the snapshot reports the result to Raft, once.
         reportSnapshot() {},
         connectionRefused: (id) => leaderLoss.refused(id),
-        removedFromCluster: dependencies.removed,
+        removedFromCluster: (id) => this.#guard?.removedBy(id),
       },
     });
     this.#commitHold = new CommitHold({ clock: scope, transport: this.#transport });
@@ -93,6 +99,11 @@ export class PeerLink {
         if (this.#takesPart) driver.reportSnapshot(id, succeeded);
       },
     });
+  }
+
+  /** Call it before {@link start}. */
+  attach(guard: MessageGuard): void {
+    this.#guard = guard;
   }
 
   /** Starts sending and receiving. Messages that arrive earlier are dropped, as if they were lost. */
@@ -113,9 +124,14 @@ export class PeerLink {
   }
 
   #receive(messages: readonly Message[]): void {
+    if (this.#takesPart) this.deliver(this.#guard?.admit(messages) ?? messages);
+  }
+
+  /** Passes messages of other members to Raft. */
+  deliver(messages: readonly Message[]): void {
     const { driver, incoming } = this.#dependencies;
+    if (!this.#takesPart || messages.length === 0) return;
     this.#commitHold.received(messages);
-    if (!this.#takesPart || this.#isOfOtherHistory(messages)) return;
     driver.receive(messages);
     for (const { type, snapshot } of messages) {
       // Up to etcd 3.5, all messages contain a snapshot, which is empty in the others.
@@ -124,32 +140,10 @@ export class PeerLink {
     }
   }
 
-  /**
-   * Whether the sender is unknown, although this member's data says that it is the whole cluster. Their histories
-   * differ, which Raft would not notice. Stop only as leader: before that, the entry that adds the sender may not be
-   * applied yet.
-   */
-  #isOfOtherHistory(messages: readonly Message[]): boolean {
-    const { cluster, driver, failed } = this.#dependencies;
-    if (cluster.memberCount > 1 || !driver.isAlone) return false;
-    // The last messages of a member may arrive after its removal.
-    const isUnknown = ({ from }: Message): boolean =>
-      cluster.member(from) === undefined && !cluster.isRemoved(from);
-    const other = messages.find(isUnknown);
-    if (other === undefined) return false;
-    if (driver.leader !== this.#localId) return true;
-    failed(
-      new DataDirectoryError(
-        `this member is the only one in its data, but member ${formatId(other.from)} takes it for one of its cluster: ` +
-          'this data directory was emptied or restored while others had data. To continue with the data of the others, ' +
-          `${REPLACE_MEMBER}. To continue with the data of this one, stop the others for good`,
-      ),
-    );
-    return true;
-  }
-
   async #save(message: Message, database: AsyncIterable<Buffer>): Promise<void> {
     const { from } = message;
+    if (this.#takesPart && (await this.#guard?.admitSnapshot(message)) === false)
+      throw new Error('the sender is not known to have the history of this member');
     this.receivedSnapshots.began(from);
     let isSaved = false;
     try {
@@ -177,6 +171,12 @@ export class PeerLink {
   removePeer(id: NodeId): void {
     this.#commitHold.forget(id);
     this.#transport.removePeer(id);
+  }
+
+  /** Opens all connections to a member anew. */
+  reconnect({ id, peerUrls }: Member): void {
+    this.removePeer(id);
+    this.addPeer(id, peerUrls);
   }
 
   /** Adds the members of a cluster that this one is about to join. */
@@ -210,9 +210,17 @@ export class PeerLink {
     return found;
   }
 
-  /** Since when a member has been reachable, on the monotonic clock; undefined if it is not. */
+  isConnected(id: NodeId): boolean {
+    return this.#transport.activeSinceMs(id) !== undefined;
+  }
+
+  /** Since when a member has been reachable, on the monotonic clock; undefined if it is not, or has another history. */
   activeSinceMs(id: NodeId): number | undefined {
-    return this.#transport.activeSinceMs(id);
+    return this.isOfOtherHistory(id) ? undefined : this.#transport.activeSinceMs(id);
+  }
+
+  isOfOtherHistory(id: NodeId): boolean {
+    return this.#guard?.isOther(id) === true;
   }
 
   /** Resolves when nothing is being sent or received. Close the scope first. */

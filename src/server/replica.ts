@@ -59,8 +59,6 @@ export interface ReplicaOwner {
   becameLeader(): void;
   /** An applied request has filled the backend. */
   spaceExceeded(): void;
-  /** Another member reports that this one was removed from the cluster. */
-  removed(): void;
   /** The member must stop. */
   failed(error: Error): void;
 }
@@ -176,8 +174,6 @@ export class Replica implements DriverOwner, ApplyObserver {
         ...{ scope, logger, network, cluster: state.cluster, backend: state.backend },
         ...{ driver: this.driver, incoming, holds, leaderLoss: this.#leaderLoss },
         formats,
-        removed: () => this.#owner.removed(),
-        failed: (error) => this.#owner.failed(error),
       },
     );
   }
@@ -238,7 +234,7 @@ export class Replica implements DriverOwner, ApplyObserver {
     this.logMonitor.start();
     this.#storeMonitor.start();
     this.#heartbeatMonitor.start();
-    this.#campaignIfAlone();
+    this.campaignIfAlone();
     if (this.#options.initialElectionTickAdvance) this.#advanceTicks();
   }
 
@@ -262,7 +258,7 @@ export class Replica implements DriverOwner, ApplyObserver {
     this.reads.applied();
     this.#owner.applied();
     this.#snapshots.truncateIfDue(index, this.#applyLoop.confState);
-    this.#campaignIfAlone();
+    this.campaignIfAlone();
   }
 
   roleChanged({ leader }: SoftState): void {
@@ -343,12 +339,12 @@ export class Replica implements DriverOwner, ApplyObserver {
   }
 
   /** A single voter can start an election at once, because there cannot be another leader. */
-  #campaignIfAlone(): void {
+  campaignIfAlone(): void {
     const { log, state } = this.#data;
     const { voters } = this.#applyLoop.confState;
     const isAlone = voters.length === 1 && voters[0] === log.memberId;
     const isApplied = state.backend.consistentIndex >= this.driver.committedIndex;
-    if (isAlone && isApplied && this.driver.leader === NO_NODE) {
+    if (isAlone && isApplied && this.driver.leader === NO_NODE && this.driver.mayCampaign) {
       this.#dependencies.clock.setImmediate(() => {
         if (this.driver.leader === NO_NODE && !this.#dependencies.scope.isClosed)
           this.driver.campaign();
@@ -364,7 +360,7 @@ export class Replica implements DriverOwner, ApplyObserver {
   #advanceTicks(attemptsLeft = TICK_ADVANCE_ATTEMPTS): void {
     if (attemptsLeft === 0 || this.driver.leader !== NO_NODE) return;
     const { memberId, bootstrapPeers } = this.#data.log;
-    if (this.peers.activePeerCount > 1) {
+    if (this.peers.activePeerCount > 1 && this.driver.mayCampaign) {
       if (bootstrapPeers[0]?.id === memberId) this.driver.campaign();
       else this.driver.advanceTicks(this.#options.electionTicks - 2);
     } else {

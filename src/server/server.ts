@@ -8,12 +8,7 @@ import { Scope } from '../base/scope.js';
 import type { Lessor } from '../lease/index.js';
 import type { Cluster } from '../membership/index.js';
 import type { MvccStore } from '../mvcc/index.js';
-import {
-  ClusterQueries,
-  type PeerStatistics,
-  type Standing,
-  type WitnessReport,
-} from '../peer/index.js';
+import { ClusterQueries, type PeerStatistics, type WitnessReport } from '../peer/index.js';
 import { NOBODY, type Requester, type RequestKind } from '../proto/internal-request.js';
 import { type Backend, damageBehind } from '../storage/backend/index.js';
 import type { Disk } from '../storage/disk.js';
@@ -44,13 +39,15 @@ import type { ProposalCallback } from './replication/proposals.js';
 import type { RevisionTimes } from './revision-times.js';
 import type { SnapshotTraffic } from './snapshots/index.js';
 import type { StateDonor } from './snapshots/state-donor.js';
-import { returnAdvice } from './start/advice.js';
-import { BootstrapError } from './start/directory/errors.js';
+import { outdatedAdvice } from './start/advice.js';
+import { DataDirectoryError } from './start/directory/errors.js';
 import { findClusterWithout } from './start/former-member.js';
 import { FounderGate } from './start/founders.js';
+import { HistoryGuard } from './start/history-guard.js';
 import { openMemberData } from './start/index.js';
-import { standingWithMove } from './start/new-addresses.js';
+import { rememberCluster } from './start/known-cluster.js';
 import { occasionOf } from './start/occasion.js';
+import { REMOVED_TEXT } from './start/plan.js';
 import { hasHadLeader } from './start/raft-log.js';
 import type { Alarms } from './state/alarms.js';
 import type { DowngradeInfo } from './state/downgrade-state.js';
@@ -63,7 +60,6 @@ import type { WitnessStatus } from './witness/index.js';
 
 /** Timeout of requests to other members. */
 const QUERY_TIMEOUT_MS = 5000;
-const REMOVED_TEXT = 'the member has been permanently removed from the cluster';
 /** After its removal, a member continues to respond for this time. */
 const REMOVED_STOP_DELAY_MS = 1000;
 const ASK_IF_LEFT_MS = 1000;
@@ -98,6 +94,8 @@ export class KvorumServer {
   readonly tenantQuotas: TenantQuotas;
   /** The data of this member for continuous backups. */
   readonly backupSource: BackupSource;
+  /** Knows which members have the history of this one, and answers their question about it. */
+  readonly history: HistoryGuard;
   readonly #dependencies: ServerDependencies;
   readonly #data: MemberData;
   readonly #state: MemberState;
@@ -107,7 +105,8 @@ export class KvorumServer {
   readonly #services: MemberServices;
   readonly #tasks: BackendTasks;
   #resolveStopped: (error: Error | undefined) => void = () => {};
-  #isRemoved = false;
+  /** The content of the mark that keeps this member from starting again; see `base/layout.ts`. */
+  #exclusion: string | undefined;
   #stopping: Promise<void> | undefined;
 
   /**
@@ -168,6 +167,12 @@ export class KvorumServer {
     this.ready = this.#services.ready;
     const { logHolds: holds, diskLog } = this.#replica;
     this.backupSource = new MemberBackupSource(data, { holds, diskLog, driver, reads, clock });
+    this.history = new HistoryGuard(
+      options,
+      { log, state, diskLog },
+      { ...core, logger: this.#logger, exclude: (reason) => this.#exclude(reason) },
+    );
+    peers.attach(this.history);
   }
 
   #ownerOfReplica(): ReplicaOwner {
@@ -184,21 +189,25 @@ export class KvorumServer {
       },
       becameLeader: () => this.#services.cluster.becameLeader(),
       spaceExceeded: () => void this.#services.space.raise(),
-      removed: () => this.#stopAsRemoved(0),
       failed: (error) => this.#fail(error),
     };
   }
 
   /**
    * Starts to participate in the cluster. Throws DataInconsistencyError if the initial corruption check is
-   * enabled and this member's data differs from the others, and BootstrapError if it was removed from the
-   * cluster or its witness ignores conditions. The member is stopped then. One that founds a cluster with
-   * others participates when they have answered.
+   * enabled and this member's data differs from the others, and BootstrapError if its witness ignores
+   * conditions. The member is stopped then. One that founds a cluster with others participates when
+   * they have answered.
    */
   async start(): Promise<void> {
-    // 1. Data that differs from the others' must not take part, nor a witness that cannot be trusted.
+    // 1. It finds out who has another history. Until then it does not campaign.
+    const identified = this.history.start();
+    this.scope.spawn(identified);
+    // 2. Data that differs from the others' must not take part, nor a witness that cannot be trusted.
     const { corruption, witness } = this.#services.cluster;
     try {
+      if (this.options.initialCorruptCheck && this.cluster.memberCount > 1) await identified;
+      if (this.#stopping !== undefined) return;
       if (this.options.initialCorruptCheck) await corruption.initialCheck();
       if (witness !== undefined) await witness.checkAtStart();
     } catch (error) {
@@ -206,16 +215,12 @@ export class KvorumServer {
       throw error;
     }
     if (this.#stopping !== undefined) return;
-    // 2. Nor must a member that knows of its removal.
-    if (this.cluster.isRemoved(this.memberId)) {
-      await this.stop();
-      throw new BootstrapError(
-        `${REMOVED_TEXT}; to bring it back, ${returnAdvice(this.options, this.scope.unixMs())}`,
-      );
-    }
     // 3. Raft and the services start; those of a founder, when it is sure to be one.
     if (this.#data.log.bootstrapPeers.length > 1) void this.#found();
-    else this.#services.start(this.#replica);
+    else {
+      this.#services.start(this.#replica);
+      this.scope.spawn(identified.then(() => this.#replica.campaignIfAlone()));
+    }
     if (this.options.firstMembers !== undefined) this.#stopIfLeft();
   }
 
@@ -225,14 +230,16 @@ export class KvorumServer {
     const tools = { queries: this.#queries, scope: this.scope };
     this.scope.setTimeout(async () => {
       if (this.hasRecentLeader) return;
-      if ((await findClusterWithout(this.memberId, options, tools)) === undefined)
-        this.#stopIfLeft();
+      if ((await findClusterWithout(this.#data, options, tools)) === undefined) this.#stopIfLeft();
       else this.#stopAsRemoved(0);
     }, ASK_IF_LEFT_MS);
   }
 
   async #found(): Promise<void> {
-    const tools = { ...this.#dependencies, clock: this.scope };
+    const { options, clusterId } = this;
+    const remember = (): Promise<void> =>
+      rememberCluster({ clusterId, members: [] }, { options, disk: this.#data.disk });
+    const tools = { ...this.#dependencies, clock: this.scope, remember };
     try {
       const hasRestored = await new FounderGate(this.options, this.#data.log, tools).opened();
       if (this.#stopping !== undefined) return;
@@ -308,10 +315,9 @@ export class KvorumServer {
     return { term: storage.term(index) ?? 0, index, occasion };
   }
 
-  /** What this member tells those that start without data. */
-  get standing(): Standing {
-    const isMoving = this.cluster.destination !== undefined;
-    return standingWithMove(this.#data, this.options, isMoving);
+  /** The connected members that are ignored, because their data is of another history. */
+  get membersOfOtherHistory(): readonly bigint[] {
+    return this.history.others;
   }
 
   /** Why `--force-new-cluster` must not stay set; undefined if it is not, or can do no harm. */
@@ -519,14 +525,27 @@ export class KvorumServer {
   }
 
   #stopAsRemoved(delayMs: number): void {
-    this.#isRemoved = true;
+    this.#exclusion = '';
     this.#logger.warn('server error', { error: REMOVED_TEXT });
     this.scope.setTimeout(() => void this.#stop(undefined).catch(() => {}), delayMs);
   }
 
-  /** Its log may lack the removal. If this disk came back, it could pass for a survivor. */
-  #markRemoved(): Promise<void> {
-    return writeSmallFile(this.#data.disk, layoutOf(this.options.dataDir).removedMark, '');
+  #exclude(reason: string | undefined): void {
+    if (reason === undefined) {
+      this.#stopAsRemoved(0);
+      return;
+    }
+    // A restore that has not served yet is newer than whatever it has met, which the operator may still stop.
+    if (this.hasHadLeader) this.#exclusion = reason;
+    const advice = outdatedAdvice(this.options, this.scope.unixMs(), this.hasHadLeader);
+    this.#fail(new DataDirectoryError(`${reason}; ${advice}`));
+  }
+
+  /** Its log may lack the removal. Two such members would elect each other while the cluster is silent. */
+  async #markExclusion(): Promise<void> {
+    if (this.#exclusion === undefined) return;
+    const { removedMark } = layoutOf(this.options.dataDir);
+    await writeSmallFile(this.#data.disk, removedMark, this.#exclusion);
   }
 
   #fail(error: Error): void {
@@ -559,7 +578,7 @@ export class KvorumServer {
     const steps = [
       // 2. Raft and the apply loop end, and with them all writes.
       () => this.#replica.stop(),
-      ...(this.#isRemoved && this.options.firstMembers ? [() => this.#markRemoved()] : []),
+      () => this.#markExclusion(),
       // 3. Compactions and checkpoints end.
       () => this.#state.store.close(),
       // 4. The files are closed, each even if the one before has failed.

@@ -670,6 +670,7 @@ describe('Lease requests between members', () => {
       {
         raft: () => false,
         donor: { offer: () => assert.fail(), piece: () => assert.fail() },
+        standing: () => assert.fail(),
         checkState: () => assert.fail(),
         promote: () => Promise.reject(new Error('unused')),
         hashKv: () => Promise.reject(new Error('unused')),

@@ -1,5 +1,6 @@
 import type { RequestListener } from 'node:http';
 import type { Clock } from '../../src/base/clock.js';
+import { introduction } from '../../src/peer/headers.js';
 import {
   type Answer,
   decodeMessage,
@@ -14,6 +15,7 @@ import {
   type PeerTransportOptions,
   type RaftTransport,
 } from '../../src/peer/index.js';
+import { toSettings } from '../../src/peer/options.js';
 import { type Message, MessageType, type NodeId } from '../../src/raft/index.js';
 import type { Dice } from '../durability/support/dice.js';
 import { askHandler, type HttpRequest } from './http-exchange.js';
@@ -178,7 +180,11 @@ export class ProcessNetwork implements PeerNetwork {
           if (isClosed) return end();
           open.add(end);
           this.#life.later(this.#network.delayMs(`${this.#host}>${url.host}?`), () =>
-            this.#deliver(url.host, { method, path, headers, body }, end),
+            this.#deliver(
+              url.host,
+              { method, path, headers: { Host: `${url.host}:${url.port}`, ...headers }, body },
+              end,
+            ),
           );
         }),
       close() {
@@ -276,7 +282,7 @@ class SimTransport implements RaftTransport {
   receive(bytes: Buffer, from: NodeId, sender: SimTransport): void {
     if (this.#isStopped || sender.#options.clusterId !== this.#options.clusterId) return;
     if (this.#handlers.isRemoved(from)) {
-      sender.#life.later(0, () => sender.#handlers.removedFromCluster());
+      sender.#life.later(0, () => sender.#handlers.removedFromCluster(this.#options.memberId));
       return;
     }
     const message = decodeMessage(bytes);
@@ -382,11 +388,25 @@ class SimTransport implements RaftTransport {
 
   #look(): void {
     for (const [id, peer] of this.#peers) {
-      const isReached = this.#network.reach(this.#host, peer.host)?.transport !== undefined;
+      const target = this.#network.reach(this.#host, peer.host);
+      const isReached = target?.transport !== undefined;
+      if (!isReached && peer.isMember && target?.handler && !target.life.isHeld)
+        this.#call(id, peer, target.handler);
       if (!isReached) peer.activeSinceMs = undefined;
       else peer.activeSinceMs ??= this.#life.nowMs();
       if (this.#network.refuses(this.#host, peer.host)) this.#handlers.connectionRefused?.(id);
     }
+  }
+
+  /** Asks a member that has no transport yet for a stream, which it refuses. */
+  #call(id: NodeId, { host }: KnownPeer, handler: RequestListener): void {
+    const headers = {
+      ...introduction(toSettings(this.#options)),
+      'X-Raft-To': id.toString(16),
+      Host: `${host}:2380`,
+    };
+    const path = `/raft/stream/message/${this.#options.memberId.toString(16)}`;
+    void askHandler(handler, { method: 'GET', path, headers, body: undefined });
   }
 }
 

@@ -2,6 +2,7 @@ import { errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
 import type { Cluster, Member } from '../../membership/index.js';
 import { type ClusterQueries, type MemberHash, PeerRequestError } from '../../peer/index.js';
+import type { PeerLink } from '../peer-link.js';
 
 /** A peer's hash, or the reason why it has none. */
 export interface PeerHash {
@@ -26,6 +27,7 @@ export function hashRefusal(error: unknown): HashRefusal {
 export interface PeerHashesDependencies {
   readonly cluster: Pick<Cluster, 'membersExcept' | 'clusterId'>;
   readonly queries: Pick<ClusterQueries, 'hashKv'>;
+  readonly peers?: Pick<PeerLink, 'isOfOtherHistory'>;
   readonly logger: Logger;
 }
 
@@ -51,6 +53,8 @@ export class PeerHashes {
   /** Sends the request to the member's URLs, one after the other. */
   async #ask(peer: Member, revision: number, timeoutMs?: number): Promise<PeerHash> {
     const { queries, cluster } = this.#dependencies;
+    if (this.#dependencies.peers?.isOfOtherHistory(peer.id))
+      return { peer, hash: undefined, error: new Error('its data is of another history') };
     let lastError: unknown;
     for (const url of peer.peerUrls) {
       try {

@@ -32,7 +32,7 @@ export interface MoverDependencies {
  *
  * 1. The start compares its list with the others', and has `Cluster` show the members at their new
  *    addresses (`start/new-addresses.ts`). So they elect a leader, by the usual quorum, in a
- *    term that no other copy has (`start/parting.ts`).
+ *    term that no other copy has (`start/identity.ts`).
  * 2. One entry changes all addresses. It also gives the witness a new lineage, since this may be a
  *    copy of a cluster that still uses the record.
  * 3. A member that has applied it goes by its store again. Only then does it serve, or use the witness.

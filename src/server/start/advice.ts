@@ -27,7 +27,7 @@ export interface Situation {
 export async function adviceFor(
   { kind, remedies = [] }: Plan,
   start: Start,
-  { backup }: Pick<Surroundings, 'backup'>,
+  { backup, peers }: Pick<Surroundings, 'backup' | 'peers'>,
 ): Promise<string[]> {
   if (remedies.length === 0) return [];
   const { options, layout, disk, startedUnixMs: unixMs } = start;
@@ -39,9 +39,11 @@ export async function adviceFor(
       'with the URL of the backup that it follows: ' +
       `kvorum backup promote URL${keyFlag(options)} ${memberFlags(options)}`,
     replace: `if other members have a quorum, ${replaceAdvice(options, situation)}`,
+    return: `to bring it back, ${joinAdvice('add', options, `${setAside(options, situation)} && `)}`,
+    'keep-outdated': outdatedAdvice(options, unixMs, true),
     force:
-      'if the quorum is lost for good, restart a member that has data, and then start it with ' +
-      '--force-new-cluster-once set to the "occasion" in its log',
+      'if the quorum is lost for good, run "kvorum status --cluster" beside a member that has data, ' +
+      'and start the one that it names with the --force-new-cluster-once that it prints',
     'begin-empty':
       'to begin empty without the others, start the founders with a new --initial-cluster-token, ' +
       'and without --auto-replace, --cluster-size and the --initial-restore flags' +
@@ -49,7 +51,13 @@ export async function adviceFor(
         ? '; --initial-root-password-file needs all founders, so name only those that run in --initial-cluster'
         : ''),
     'restore-all': remedies.includes('restore-all')
-      ? restoreAllAdvice(options, await savedSource(start, backup), situation, kind === 'wait')
+      ? restoreAllAdvice(
+          options,
+          await savedSource(start, backup),
+          situation,
+          kind === 'wait',
+          peers.some(({ namedBy }) => namedBy !== 'flags'),
+        )
       : '',
   };
   const advice = remedies.map((remedy) => texts[remedy]);
@@ -121,7 +129,14 @@ function restoreAllAdvice(
   source: string,
   situation: Situation,
   mayOthersHaveData: boolean,
+  hasUnlistedPeers: boolean,
 ): string {
+  if (options.initialMembers.length === 1 && hasUnlistedPeers) {
+    return (
+      'if the quorum is lost for good and you prefer the backup, stop all members, add the others ' +
+      `afterwards with "etcdctl member add", and on this one alone run: ${restoreLine(source, options, situation)}`
+    );
+  }
   if (!mayOthersHaveData)
     return `to go on with the backup instead, stop all founders, and on each run: ${restoreLine(source, options, situation)}`;
   const initialClusterToken = successorToken(options.initialClusterToken);
@@ -200,9 +215,13 @@ export function replaceAdvice(options: AdviceOptions, situation: Situation): str
   return joinAdvice('replace', options, `${setAside(options, situation)} && `);
 }
 
-/** For a member that has been removed, and still has its data. */
-export function returnAdvice(options: AdviceOptions, unixMs: number): string {
-  return joinAdvice('add', options, `${setAside(options, { hasLog: true, unixMs })} && `);
+/** For a member whose cluster goes on in another history. `isMarked`: it has stored that. */
+export function outdatedAdvice(options: AdviceOptions, unixMs: number, isMarked: boolean): string {
+  const unmark = `, and run: ${shellLine('rm', layoutOf(options.dataDir).removedMark)}`;
+  return (
+    `to continue with the data of this one, stop the others for good${isMarked ? unmark : ''}; ` +
+    `to continue with the data of the others, ${replaceAdvice(options, { hasLog: true, unixMs })}`
+  );
 }
 
 export function joinAdvice(

@@ -27,6 +27,10 @@ export interface WholeFolder {
   readonly isVoter: boolean;
   /** It knows that it has left the cluster. */
   readonly isRemoved: boolean;
+  /** How it has learned that its cluster goes on in another history. */
+  readonly outdatedBy?: string | undefined;
+  /** The `--force-new-cluster-once` that names the end of its log. */
+  readonly occasion: string;
   /** Whether `--force-new-cluster-once` names this member and the end of its log. */
   readonly order: 'none' | 'current' | 'outdated';
   readonly address?: ChangedAddress | undefined;
@@ -43,7 +47,6 @@ export interface ChangedAddress {
   readonly members: readonly string[];
   /** The value that `--new-addresses-backup` lacks; otherwise ''. */
   readonly missingBackupWord: string;
-  readonly occasion: string;
 }
 
 /** What is heard at one address of `--new-addresses`. */
@@ -103,17 +106,23 @@ export interface StartFlags {
 }
 
 export interface PeerFacts extends InitialMember {
-  readonly namedBy: 'flags' | 'backup' | 'log';
+  readonly namedBy: 'flags' | 'backup' | 'calls' | 'log';
   /** `silent` also if it answers for another cluster. */
   readonly stage: Standing['stage'] | 'silent';
   readonly origin: string;
   /** Why it counts as silent. */
   readonly problem: string;
+  /** It has no data either, and its flags would found another cluster than this member's. */
+  readonly foundsOther?: boolean;
+  /** It serves in the place of this member's history. */
+  readonly hasTakenOver?: boolean;
 }
 
 /** What peers, backup and witness say. */
 export interface Surroundings {
   readonly peers: readonly PeerFacts[];
+  /** The clusters that count this member's address among theirs, as calls and the backup show. */
+  readonly knownClusterIds?: readonly bigint[] | undefined;
   /** Whether `--backup-url` has data of this cluster. */
   readonly backup: 'none' | 'saved' | 'unreadable';
   /** Why the members that it names cannot be read just now; otherwise ''. */

@@ -1,4 +1,5 @@
 import type { Logger } from '../../base/logger.js';
+import type { Random } from '../../base/random.js';
 import { encodePromotion, formatId } from '../../membership/index.js';
 import {
   type ConfChange,
@@ -14,6 +15,7 @@ import type { RaftLog } from '../member-data.js';
 import type { AppliedPosition } from '../raft-node.js';
 import { addressesAfter, type MemberAddress, membersAfter } from '../state/log-membership.js';
 import { BootstrapError } from './directory/errors.js';
+import { distantTerm } from './identity.js';
 
 /** The voters at the end of the log. The store may be far behind that, or empty after a repair. */
 export function votersOf(
@@ -40,7 +42,7 @@ export function votersOf(
 export async function forceNewCluster(
   log: RaftLog,
   applied: AppliedPosition,
-  logger: Logger,
+  { logger, random }: { readonly logger: Logger; readonly random: Random },
 ): Promise<void> {
   const { storage, memberId } = log;
   const { hardState } = storage.initialState();
@@ -82,7 +84,10 @@ export async function forceNewCluster(
       data: encodeConfChange(change),
     }),
   );
-  const forced = { term, vote, commit: last + entries.length };
+  // The entries keep the old term: with a distant one and without their commit, they would win any election.
+  const election =
+    changes.length > 0 ? { term: distantTerm(storage, random), vote: NO_NODE } : { term, vote };
+  const forced = { ...election, commit: last + entries.length };
   await new Promise<void>((resolve, reject) => {
     log.wal.append(forced, entries, () => {});
     log.wal.sync((error) => (error === null ? resolve() : reject(error)));

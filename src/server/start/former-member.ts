@@ -5,16 +5,18 @@
 import type { Scope } from '../../base/scope.js';
 import type { ClusterQueries } from '../../peer/index.js';
 import { clusterIdOf, type FoundingOptions } from './directory/founding.js';
+import { identify, type OwnData } from './identity.js';
 
 /** Members that start together answer each other only after this. */
 const PATIENCE_MS = 3000;
 
 /**
- * The revision of this member's cluster, if a quorum of that goes on without this id. Undefined if
- * nobody says so in time, or, with `believesFirst`, as soon as somebody lists the id.
+ * The revision of this member's cluster, if a quorum of that goes on without this data: without its id,
+ * or in another history. Undefined if nobody says so in time, or, with `believesFirst`, as soon as
+ * somebody counts on it.
  */
 export function findClusterWithout(
-  memberId: bigint,
+  data: OwnData,
   options: FoundingOptions & { readonly believesFirst: boolean },
   { queries, scope }: { readonly queries: ClusterQueries; readonly scope: Scope },
 ): Promise<number | undefined> {
@@ -24,18 +26,22 @@ export function findClusterWithout(
       cancel();
       resolve(revision);
     };
-    const lacksId = async (url: string): Promise<boolean> => {
-      const { clusterId, members } = await queries.members(url);
-      const isListed = members.some(({ id }) => id === memberId);
+    const isWithout = async (url: string): Promise<boolean> => {
+      const { relation, standing } = await identify(url, data, queries);
+      if (relation === 'other-history') return true;
+      // This disk may be from a cluster with an earlier token.
+      if (relation === 'other-cluster') return standing.clusterId === clusterIdOf(options);
+      const { members } = await queries.members(url);
+      const isListed = members.some(({ id }) => id === data.log.memberId);
       if (isListed && options.believesFirst) end();
-      return !isListed && clusterId === clusterIdOf(options);
+      return !isListed && standing.clusterId === clusterIdOf(options);
     };
     const ask = async (url: string): Promise<void> => {
-      if (!(await lacksId(url))) return;
+      if (!(await isWithout(url))) return;
       // It answers only after it has asked a quorum.
       await queries.isDowngradeEnabled(url);
       const position = await queries.fact([url], 'position');
-      if (position && (await lacksId(url))) end(position.revision);
+      if (position && (await isWithout(url))) end(position.revision);
     };
     const others = options.initialMembers.filter(({ name }) => name !== options.name);
     void Promise.allSettled(others.flatMap(({ peerUrls }) => peerUrls).map(ask)).then(() => end());

@@ -2,12 +2,16 @@ import type { Clock } from '../../base/clock.js';
 import { errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
 import { Scope } from '../../base/scope.js';
+import { formatId } from '../../membership/index.js';
 import { ClusterQueries, type PeerNetwork, PeerRequestError } from '../../peer/index.js';
+import type { InitialMember } from '../options.js';
 import { BootstrapError } from './directory/errors.js';
 import type { Identity } from './directory/founding.js';
+import { FOUNDING_TERM } from './directory/founding-log.js';
 import { EMPTY_ORIGIN } from './facts.js';
+import { identify, mayHaveToken } from './identity.js';
 import type { JoinOptions } from './join.js';
-import { hasPublished, listUnlessPublished, refuseIfUsed } from './used-id.js';
+import { hasPublished, notListedError, refuseIfUsed, usedIdError } from './used-id.js';
 
 /** Timeout of a request to another founder. Over a slow network, a TLS connection alone may take seconds. */
 const FOUNDING_TIMEOUT_MS = 10_000;
@@ -17,10 +21,19 @@ const STRAGGLERS_MS = 1000;
 /** The others may be starting at the same time. */
 const REPORT_AFTER_MS = 3000;
 
+/**
+ * - `empty`, `restored`: it has founded the cluster from that, and knows of no leader.
+ * - `has served`: it has data that an empty cluster must not displace.
+ * - `admits`: a quorum confirms that this member has never served.
+ */
+type FounderAnswer = 'empty' | 'restored' | 'has served' | 'admits';
+
 export interface FounderGateDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly network: Pick<PeerNetwork, 'createRequests' | 'addressOf'>;
+  /** Stores that the cluster exists, for the next start. */
+  readonly remember: () => Promise<void>;
 }
 
 /**
@@ -36,8 +49,10 @@ export class FounderGate {
   readonly #queries: ClusterQueries;
   readonly #reportAtMs: number;
   readonly #reported = new Set<string>();
-  /** The names of the founders that know of no cluster. */
-  readonly #withoutCluster = new Set<string>();
+  readonly #remember: () => Promise<void>;
+  #remembered: Promise<void> | undefined;
+  /** The last answer of each founder, by name. Silence changes none. */
+  readonly #answers = new Map<string, FounderAnswer>();
 
   constructor(options: JoinOptions, identity: Identity, dependencies: FounderGateDependencies) {
     const { clock, logger, network } = dependencies;
@@ -48,65 +63,92 @@ export class FounderGate {
     this.#queries = new ClusterQueries({ timeoutMs: FOUNDING_TIMEOUT_MS }, { clock, network });
     this.#scope.onClose(() => this.#queries.close());
     this.#reportAtMs = clock.nowMs() + REPORT_AFTER_MS;
-    this.#withoutCluster.add(options.name);
+    this.#remember = dependencies.remember;
   }
 
   /**
    * Resolves when this member may take part: to whether another founder has restored data, and so has
    * to be the first leader. A clock that is a scope ends the wait with its close.
-   * @throws BootstrapError if the member has already served in this cluster, which means that its data is gone
+   * @throws BootstrapError if the member has already served in this cluster, or was removed from it
    */
   async opened(): Promise<boolean> {
     const { initialMembers, name } = this.#options;
     const others = initialMembers.filter((member) => member.name !== name);
     try {
       // Each is asked by itself, so one that does not answer holds up nobody.
-      await Promise.race(others.map((other) => this.#askUntilOpen(other.name, other.peerUrls)));
-      return await this.#findRestored(others.flatMap(({ peerUrls }) => peerUrls));
+      await Promise.race(others.map((other) => this.#askUntilOpen(other, others)));
+      return this.#count('restored') > 0 && this.#count('admits') === 0;
     } finally {
       this.#scope.close();
     }
   }
 
-  async #findRestored(urls: readonly string[]): Promise<boolean> {
-    let isFound = false;
-    const asked = urls.map(async (url) => {
-      const standing = await this.#queries.standing(url);
-      if (standing?.clusterId !== this.#identity.clusterId) return;
-      isFound ||= standing.stage === 'founded' && standing.origin !== EMPTY_ORIGIN;
-    });
-    await Promise.race([Promise.allSettled(asked), this.#scope.sleep(STRAGGLERS_MS)]);
-    return isFound;
+  #count(answer: FounderAnswer): number {
+    return [...this.#answers.values()].filter((each) => each === answer).length;
   }
 
-  async #askUntilOpen(name: string, urls: readonly string[]): Promise<void> {
+  get #mayFound(): boolean {
+    const withoutLeader = 1 + this.#count('empty') + this.#count('restored');
+    return (
+      this.#count('has served') === 0 && 2 * withoutLeader > this.#options.initialMembers.length
+    );
+  }
+
+  async #askUntilOpen(founder: InitialMember, all: readonly InitialMember[]): Promise<void> {
     for (;;) {
-      for (const url of urls) {
-        const answer = await this.#ask(url);
-        if (answer === 'never served') return;
-        if (answer === 'no cluster') this.#withoutCluster.add(name);
+      await this.#ask(founder);
+      if (this.#mayFound && this.#count('admits') === 0) {
+        // The majority may be those that have lost their disks, and only quicker than the survivor.
+        const asked = Promise.all(all.map((other) => this.#ask(other)));
+        await Promise.race([asked, this.#scope.sleep(STRAGGLERS_MS)]);
       }
-      if (2 * this.#withoutCluster.size > this.#options.initialMembers.length) return;
+      if (this.#mayFound || this.#count('admits') > 0) return;
       await this.#scope.sleep(RETRY_MS);
     }
   }
 
-  /** Undefined if the founder does not answer, or cannot know. */
-  async #ask(url: string): Promise<'no cluster' | 'never served' | undefined> {
-    const queries = this.#queries;
-    try {
-      const members = await listUnlessPublished(url, this.#identity, queries);
-      const hasServed = members.some(hasPublished);
-      if (!((await queries.hasHadLeader(url)) ?? hasServed)) return 'no cluster';
-      // It may have been down for a while. After this request, it knows everything that was decided before.
-      await confirmWithQuorum(url, queries);
-      await refuseIfUsed(url, this.#identity, queries);
-      return 'never served';
-    } catch (error) {
-      if (error instanceof BootstrapError) throw error;
-      this.#report(url, errorText(error));
-      return undefined;
+  async #ask({ name, peerUrls }: InitialMember): Promise<void> {
+    for (const url of peerUrls) {
+      try {
+        return await this.#askAt(url, (answer) => {
+          if (this.#answers.get(name) !== 'admits') this.#answers.set(name, answer);
+        });
+      } catch (error) {
+        if (error instanceof BootstrapError) throw error;
+        this.#report(url, errorText(error));
+      }
     }
+  }
+
+  async #askAt(url: string, note: (answer: FounderAnswer) => void): Promise<void> {
+    const queries = this.#queries;
+    const { memberId, clusterId } = this.#identity;
+    const { relation, standing } = await identify(url, clusterId, queries);
+    const { stage, origin, history, landmarks } = standing;
+    if (relation === 'other-cluster') {
+      // A survivor that was restored as a cluster of one has another id.
+      const token = this.#options.initialClusterToken;
+      if (history?.restoredRevision && mayHaveToken(token, standing.clusterId, [history]))
+        note('has served');
+      throw new PeerRequestError(`it belongs to another cluster, ${formatId(standing.clusterId)}`);
+    }
+    if (stage === 'blank' || stage === 'prepared') throw new PeerRequestError('it has no data yet');
+    if (stage === 'founded') return note(origin === EMPTY_ORIGIN ? 'empty' : 'restored');
+    // At once: a majority waits only so long for the further answers.
+    if ((landmarks?.at(-1)?.term ?? 0) > FOUNDING_TERM) note('has served');
+    const { members } = await queries.members(url);
+    if (!((await queries.hasHadLeader(url)) ?? members.some(hasPublished))) return note('empty');
+    note('has served');
+    this.#remembered ??= this.#remember();
+    await this.#remembered;
+    const own = members.find(({ id }) => id === memberId);
+    if (own !== undefined && hasPublished(own)) throw usedIdError(own);
+    // It may have been down for a while. After this request, it knows everything that was decided before.
+    await confirmWithQuorum(url, queries);
+    const { name, initialMembers } = this.#options;
+    if (!(await refuseIfUsed(url, this.#identity, queries)))
+      throw notListedError(initialMembers.find((each) => each.name === name) as InitialMember);
+    note('admits');
   }
 
   #report(url: string, error: string): void {

@@ -10,6 +10,14 @@
  * 5. **What has a good copy within reach repairs itself.** A check that could not be made has not
  *    passed.
  * 6. **No dead end.** Each refusal names a command that works as printed (`advice.ts`).
+ * 7. **A member of another history is never counted, followed or voted for** (`identity.ts`).
+ * 8. **What a member has learned is stored before it exits**: that its cluster exists
+ *    (`known-cluster.ts`), that it was removed, that its data is outdated. A supervisor starts it again
+ *    at a moment when nobody answers.
+ * 9. **A cluster is known by its members' addresses**, in calls and in the backup. Flags may give
+ *    another id. Only a new token says that a new cluster is wanted.
+ * 10. **A setting that is left over or not needed never blocks a restore.** Something that exists but
+ *    is not understood is never "nothing".
  *
  * As in etcd, a cluster of which nothing is known may be founded by a majority (`founders.ts`).
  *

@@ -19,11 +19,11 @@ import { restoreBackup } from '../backup/restore-backup.js';
 import { chooseRevisionBump } from '../backup/revision-bump.js';
 import type { Restorer, SavedCluster } from '../options.js';
 import { BootstrapError } from './directory/errors.js';
-import { type FoundingOptions, foundingOf } from './directory/founding.js';
-import { readSavedCluster } from './saved-cluster.js';
+import { foundingOf } from './directory/founding.js';
+import { type AddressOptions, findSavedCluster, readSavedCluster } from './saved-cluster.js';
 import { findSuccessor } from './successor.js';
 
-export interface InitialRestoreOptions extends FoundingOptions {
+export interface InitialRestoreOptions extends AddressOptions {
   /** The id of the saved cluster; '' for this one, or else the only one there. */
   readonly cluster: string;
   /** The moment to restore; undefined for the newest. */
@@ -69,6 +69,8 @@ export class InitialRestore implements Restorer {
   readonly #dependencies: InitialRestoreDependencies;
   /** The saved cluster, as far as it is known. */
   #cluster: string;
+  /** The cluster that has a member at this one's address, and another id than its flags give. */
+  #atAddress: string | undefined;
 
   constructor(options: InitialRestoreOptions, dependencies: InitialRestoreDependencies) {
     this.#options = options;
@@ -125,12 +127,22 @@ export class InitialRestore implements Restorer {
     return explained(async () => {
       const histories = await readCatalog(storage, clock);
       if (histories.length === 0) return undefined;
+      const options = this.#options;
+      this.#atAddress = await findSavedCluster(
+        storage,
+        histories,
+        options,
+        scratchFolder,
+        this.#dependencies,
+      );
       const cluster = this.#chooseCluster(histories, formatId(clusterId));
       this.#cluster = cluster;
       const saved = await readSavedCluster(storage, cluster, scratchFolder, this.#dependencies);
       const savedUrls = saved?.members.flatMap(({ peerUrls }) => peerUrls) ?? [];
       const isOwn =
         cluster === formatId(clusterId) || savedUrls.some((url) => ownUrls.includes(url));
+      if (saved && cluster === this.#atAddress)
+        return { ...saved, clusterId: BigInt(`0x${cluster}`) };
       return isOwn ? saved : undefined;
     });
   }
@@ -217,7 +229,10 @@ export class InitialRestore implements Restorer {
           '--initial-restore-optional',
       );
     }
-    const wanted = this.#options.cluster || (saved.length === 1 ? first : ownCluster);
+    // A moment that the operator has named may be from before that cluster.
+    const isPinned = this.#options.unixMs !== undefined && saved.includes(ownCluster);
+    const own = isPinned ? ownCluster : (this.#atAddress ?? ownCluster);
+    const wanted = this.#options.cluster || (saved.length === 1 ? first : own);
     if (saved.includes(wanted)) return wanted;
     throw new BackupError(
       `cluster ${wanted} is not saved there: set --initial-restore-cluster to one of ${saved.join()}`,

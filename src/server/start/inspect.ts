@@ -4,6 +4,7 @@
  */
 
 import { join } from 'node:path';
+import { EMPTY_REVISION } from '../../backup/index.js';
 import { errorText } from '../../base/errors.js';
 import { DATABASE, type Layout } from '../../base/layout.js';
 import type { Logger } from '../../base/logger.js';
@@ -14,6 +15,7 @@ import {
   BackendCorruptError,
   damageBehind,
 } from '../../storage/backend/index.js';
+import { readWholeFile } from '../../storage/disk.js';
 import { makeFolder } from '../../storage/make-folder.js';
 import {
   listSegments,
@@ -44,7 +46,7 @@ import {
 } from './facts.js';
 import { votersOf } from './force-new-cluster.js';
 import { announceDamaged, findChangedAddress } from './new-addresses.js';
-import { judgeOrder } from './occasion.js';
+import { judgeOrder, occasionOf } from './occasion.js';
 import { isUnusedFounding, reopenLog } from './raft-log.js';
 import { readOwnLog } from './repair/own-log.js';
 import { MissingStoreError, StoreRepair } from './repair/store-repair.js';
@@ -62,7 +64,12 @@ export interface OpenFiles extends OpenBackend {
 }
 
 export type Inspected =
-  | (WholeFolder & OpenFiles & { readonly otherVoters: readonly MemberAddress[] })
+  | (WholeFolder &
+      OpenFiles & {
+        readonly otherVoters: readonly MemberAddress[];
+        /** It has restored keys, and has had no leader since. */
+        readonly isRestored: boolean;
+      })
   | (BlankFolder & OpenBackend)
   | (DamagedFolder & { readonly damage: Error; readonly repair: StoreRepair })
   | (EtcdFolder & { readonly etcdDatabase: string })
@@ -178,6 +185,7 @@ async function inspectLog(opened: OpenBackend, start: Start): Promise<Inspected>
     }
     checkConsistency(log, backend, layout);
     state = await restoreState(options, start, backend, log.clusterId);
+    const exclusion = await readExclusion(start);
     const isJustRestored = !['', EMPTY_ORIGIN, UNKNOWN_ORIGIN].includes(log.origin);
     return {
       ...opened,
@@ -185,9 +193,10 @@ async function inspectLog(opened: OpenBackend, start: Start): Promise<Inspected>
       kind: 'whole',
       log,
       state,
-      isRemoved:
-        state.cluster.isRemoved(log.memberId) ||
-        (start.flags.isNumbered && (await disk.exists(layout.removedMark))),
+      isRestored: !['', EMPTY_ORIGIN].includes(log.origin) && state.store.revision > EMPTY_REVISION,
+      isRemoved: state.cluster.isRemoved(log.memberId) || exclusion === '',
+      outdatedBy: exclusion || undefined,
+      occasion: occasionOf(options.name, log.storage, state.store.revision),
       hasCluster: log.storage.lastIndex() > 0 && !isJustRestored,
       address: await findChangedAddress({ log, state }, start),
       order: judgeOrder(options, log.storage, state.store.revision),
@@ -197,6 +206,16 @@ async function inspectLog(opened: OpenBackend, start: Start): Promise<Inspected>
     await log.wal.close().catch(() => {});
     throw error;
   }
+}
+
+/** Far more than the one sentence that it has. */
+const MAX_MARK_BYTES = 65_536;
+
+/** A mark that cannot be read still says that the member must not start. */
+async function readExclusion({ layout, disk }: Start): Promise<string | undefined> {
+  if (!(await disk.exists(layout.removedMark))) return undefined;
+  const bytes = await readWholeFile(disk, layout.removedMark, MAX_MARK_BYTES).catch(() => []);
+  return Buffer.from(bytes).toString();
 }
 
 /** Throws `error` again unless it tells of a damaged store. */

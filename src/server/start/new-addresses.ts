@@ -14,11 +14,10 @@ import { appliedPosition } from '../raft-node.js';
 import { addressesAfter, isMove, type MemberAddress } from '../state/log-membership.js';
 import type { Start } from './context.js';
 import type { Identity } from './directory/founding.js';
-import { type ChangedAddress, EMPTY_ORIGIN, type MoveAnswer, type Surroundings } from './facts.js';
+import type { ChangedAddress, MoveAnswer, Surroundings } from './facts.js';
 import { entriesUpTo } from './force-new-cluster.js';
+import { compareAge, identify, landmarksOf } from './identity.js';
 import { findByUrls } from './join.js';
-import { occasionOf } from './occasion.js';
-import { compareHistory, landmarksOf } from './parting.js';
 import { standingOf } from './raft-log.js';
 
 /** A machine that is off holds up the start so long. */
@@ -42,15 +41,14 @@ export function orderedList(
   return areSameUrls(listed, advertisePeerUrls) ? newAddresses : undefined;
 }
 
-/** What a member with data tells. A latecomer needs its landmarks even if the flag is gone. */
+/** The standing of a member with data. One that runs adds its history (`history-guard.ts`). */
 export function standingWithMove(
   data: Data,
   options: ServerOptions,
   isUnderWay: boolean,
 ): Standing {
   const standing = withMove(standingOf(data.log, options), options, data.log.memberId, isUnderWay);
-  const hasMoved = data.state.cluster.storedMembers().some(({ moved }) => moved);
-  return standing.move || hasMoved ? { ...standing, landmarks: landmarksOf(data) } : standing;
+  return { ...standing, landmarks: landmarksOf(data) };
 }
 
 function withMove(
@@ -85,7 +83,7 @@ export async function findChangedAddress(
   start: Start,
 ): Promise<ChangedAddress | undefined> {
   const { options } = start;
-  const { memberId, storage } = data.log;
+  const { memberId } = data.log;
   if (data.state.cluster.isRemoved(memberId)) return undefined;
   const { members } = readLogEnd(data);
   const known = members.find(({ id }) => id === memberId)?.peerUrls;
@@ -98,7 +96,6 @@ export async function findChangedAddress(
     order,
     members: members.map(({ id, name }) => name || formatId(id)).sort(),
     missingBackupWord: options.newAddressesBackup === word ? '' : word,
-    occasion: occasionOf(options.name, storage, data.state.store.revision),
   };
 }
 
@@ -216,14 +213,12 @@ async function ask(
   { newAddresses = [], advertisePeerUrls }: ServerOptions,
   queries: ClusterQueries,
 ): Promise<Told> {
-  const { memberId, clusterId } = data.log;
-  const standing = await queries.standing(url);
-  const { move, stage, landmarks = [] } = standing ?? {};
-  // A founder that has lost its disk answers, too, but will never vote.
-  const isEmptied = standing?.origin === EMPTY_ORIGIN && !move?.isUnderWay;
-  if (stage === 'blank' || stage === 'prepared' || isEmptied) throw new Error('it has no data');
-  const told = (standing ?? (await queries.members(url))).clusterId;
-  if (told !== clusterId) throw new Error(`it is of another cluster, ${formatId(told)}`);
+  const { memberId } = data.log;
+  const { relation, standing } = await identify(url, data, queries);
+  const { move, clusterId, landmarks = [] } = standing;
+  if (relation === 'other-cluster')
+    throw new Error(`it is of another cluster, ${formatId(clusterId)}`);
+  if (relation === 'no-data') throw new Error('it has no data');
   const answer = (says: Told['says'], problem = ''): Told => ({
     says,
     problem,
@@ -232,8 +227,7 @@ async function ask(
   const hasSameList = move?.list === listText(newAddresses);
   if (move?.isUnderWay && !hasSameList) return answer('no', `has --new-addresses=${move.list}`);
   if (move?.memberId === memberId) return answer('no', 'has the data of this same member');
-  const history = compareHistory(data, landmarks);
-  if (history === 'parted') {
+  if (relation === 'other-history') {
     // Of two that are on their way, the one that has leapt belongs here.
     const hasLeapt = landmarksOf(data).some((own) =>
       landmarks.every(({ term }) => term < own.term),
@@ -246,7 +240,8 @@ async function ask(
   const known = listed?.members.find(({ id }) => id === memberId)?.peerUrls;
   if (areSameUrls(known, advertisePeerUrls)) {
     if (move?.isUnderWay) return answer('come');
-    if (history !== 'unproven') return { ...answer('come'), hasArrived: history === 'behind' };
+    const age = compareAge(data, landmarks);
+    if (age !== 'unproven') return { ...answer('come'), hasArrived: age === 'behind' };
     return answer(
       'no',
       'has older data: this folder has gone on in another cluster, or that member has missed a ' +

@@ -47,7 +47,9 @@ export type Remedy =
   | 'restore'
   | 'force'
   | 'restore-all'
-  | 'begin-empty';
+  | 'begin-empty'
+  | 'return'
+  | 'keep-outdated';
 
 export interface Plan {
   readonly kind: PlanKind;
@@ -79,7 +81,10 @@ export function planStart(
 ): Plan {
   switch (folder.kind) {
     case 'whole':
-      return planReturn(folder, flags, surroundings) ?? planAtAddress(folder, flags, surroundings);
+      return (
+        planReturn(folder, flags, surroundings) ??
+        unlessExcluded(planAtAddress(folder, flags, surroundings), folder)
+      );
     case 'damaged':
       return planRepair(folder, flags, progress);
     case 'blank':
@@ -149,6 +154,18 @@ function planReturn(
     : refuse(left, 'replace');
 }
 
+export const REMOVED_TEXT = 'the member has been permanently removed from the cluster';
+
+/** Only a forced start brings back data that its cluster has left behind: it may be the last copy. */
+function unlessExcluded(plan: Plan, { isRemoved, outdatedBy, occasion }: WholeFolder): Plan {
+  if (plan.kind === 'force') return plan;
+  if (isRemoved) {
+    const lastCopy = `if that cluster is lost for good, add --force-new-cluster-once=${occasion}`;
+    return refuse(`${REMOVED_TEXT}; ${lastCopy}`, 'return');
+  }
+  return outdatedBy === undefined ? plan : refuse(outdatedBy, 'keep-outdated');
+}
+
 function planAtAddress(folder: WholeFolder, flags: StartFlags, surroundings: Surroundings): Plan {
   const { address } = folder;
   const plan = planWithData(folder, flags, surroundings);
@@ -162,7 +179,7 @@ function planAtAddress(folder: WholeFolder, flags: StartFlags, surroundings: Sur
           `addresses, or this --backup-url is a new one, add on all members: --new-addresses-backup=${missingBackupWord}`,
       );
     }
-    return plan.kind === 'force' ? plan : planMove(address, surroundings);
+    return plan.kind === 'force' ? plan : planMove(address, folder.occasion, surroundings);
   }
   if (order === 'mistaken') return refuse(unlistedText(flags.name, address.advertised));
   const list = members.map((name) => `${name}=${name === flags.name ? advertised : 'URL'}`).join();
@@ -187,7 +204,11 @@ function planAtAddress(folder: WholeFolder, flags: StartFlags, surroundings: Sur
 }
 
 /** Raft sees to the quorum. This finds mistakes before anything is written, and keeps a copy away from its original. */
-function planMove({ advertised, occasion }: ChangedAddress, { move, peers }: Surroundings): Plan {
+function planMove(
+  { advertised }: ChangedAddress,
+  occasion: string,
+  { move, peers }: Surroundings,
+): Plan {
   const { answers = [], unlisted = [] } = move ?? {};
   const told = (some: readonly MoveAnswer[]): string =>
     some
@@ -244,10 +265,13 @@ function planWithData(folder: WholeFolder, flags: StartFlags, { peers }: Surroun
   const alive = peers.filter(({ stage }) => stage !== 'silent').length;
   const own = Number(folder.isVoter);
   const count = `${alive} of the ${peers.length} other members answer`;
-  if (alive === 0 || 2 * (alive + own) <= peers.length + own) {
+  const successor = peers.find(({ hasTakenOver }) => hasTakenOver);
+  if (successor === undefined && (alive === 0 || 2 * (alive + own) <= peers.length + own)) {
     return { kind: 'force', reason: `a new cluster is ordered, and ${count}` };
   }
-  const lives = `${count}, so the cluster has a quorum`;
+  const lives = successor
+    ? `${successor.name} serves a cluster that has gone on without this member`
+    : `${count}, so the cluster has a quorum`;
   if (flags.isForced) {
     return refuse(
       `${lives}: remove --force-new-cluster, which would delete them and what they have written. ` +
@@ -282,10 +306,18 @@ function planRepair(
 }
 
 /** Whether a member without data asks the others before it has a log, and needs all their answers. */
-export function asksFirst(flags: StartFlags, backup: Surroundings['backup']): boolean {
+export function asksFirst(
+  flags: StartFlags,
+  { backup, knownClusterIds = [] }: Pick<Surroundings, 'backup' | 'knownClusterIds'>,
+): boolean {
   if (flags.autoReplace && flags.founders.length > 1) return true;
+  if (knownClusterIds.length > 0) return true;
   return !flags.isExisting && (flags.hasRestoreUrl || flags.hasRootPassword || backup === 'saved');
 }
+
+/** False if its flags say that it joins, and name whom to ask. */
+export const looksForCluster = ({ isExisting, founders }: StartFlags): boolean =>
+  !isExisting || founders.length === 1;
 
 function planWithoutData(
   { hasOtherFounding }: BlankFolder,
@@ -294,7 +326,7 @@ function planWithoutData(
   progress: Readonly<StartProgress>,
 ): Plan {
   const { peers, backup, backupProblem, witnessed } = surroundings;
-  const asks = asksFirst(flags, backup);
+  const asks = asksFirst(flags, surroundings);
   const fromBackup: Remedy[] = flags.hasRestoreUrl || backup === 'saved' ? ['restore-all'] : [];
   if (flags.isExisting && !asks) return { kind: 'join', reason: 'this member is new' };
   if (flags.isExisting || peers.some(({ stage }) => stage === 'running')) {
@@ -303,6 +335,9 @@ function planWithoutData(
     return wait(
       `this member has no data, and cannot join its cluster yet: ${failure.text}`,
       'force',
+      ...(flags.isExisting || !surroundings.knownClusterIds?.length
+        ? []
+        : ['begin-empty' as const]),
       ...fromBackup,
     );
   }
@@ -322,6 +357,12 @@ function planWithoutData(
     );
     const reason = `${WAITS_FOR} ${whom.join(', ')}: a cluster is founded only when all answer`;
     return wait(reason, 'force', ...overrides);
+  }
+  // As kubeadm's control planes after an upgrade: each would found a cluster of its own.
+  const rivals = peers.filter(({ foundsOther }) => foundsOther).map(({ name }) => name);
+  if (rivals.length > 0) {
+    const reason = `this member has no data, nor has ${rivals.join(', ')}, with another --initial-cluster`;
+    return wait(`${reason}: only one of them may found the cluster`, ...overrides);
   }
   if (backupProblem !== '') {
     return wait(`${WAITS_FOR} the backup to tell its members: ${backupProblem}`, ...overrides);

@@ -16,10 +16,10 @@ import { BootstrapError } from './directory/errors.js';
 import { type Founding, foundingOf } from './directory/founding.js';
 import { EMPTY_ORIGIN, type Surroundings } from './facts.js';
 import { forceNewCluster } from './force-new-cluster.js';
+import { beginRestoredHistory, distantTerm, leapTo } from './identity.js';
 import { closeFolder, type Inspected, type OpenBackend, type OpenFiles } from './inspect.js';
 import { type Joining, joinCluster } from './join.js';
 import { listedDestination, loggedDestination } from './new-addresses.js';
-import { leapTerm } from './parting.js';
 import type { Plan } from './plan.js';
 import { createLog, resumeLog } from './raft-log.js';
 import { rejoin } from './rejoin.js';
@@ -37,7 +37,7 @@ export async function prepare(
   surroundings: Surroundings,
   start: Start,
 ): Promise<Prepared> {
-  const { layout, progress, logger } = start;
+  const { layout, progress } = start;
   if (plan.kind === 'wait')
     return await pause(
       folder.kind === 'blank' || surroundings.move ? FOUNDING_PAUSES : REPAIR_PAUSES,
@@ -54,15 +54,20 @@ export async function prepare(
   }
   invariant(folder.kind === 'whole', 'an unusable folder is refused');
   await resumeLog(folder, start);
+  if (folder.isRestored) await beginRestoredHistory(folder);
   const { cluster } = folder.state;
   if (surroundings.move !== undefined) {
     const staying = surroundings.move.answers.filter(({ isOwn }) => isOwn || plan.kind === 'move');
     cluster.destination = listedDestination(folder, staying);
     // A latecomer takes the term of the others, and leaves them their leader.
-    if (!staying.some(({ hasArrived }) => hasArrived)) await leapTerm(folder.log, start.random);
+    if (!staying.some(({ hasArrived }) => hasArrived))
+      await leapTo(distantTerm(folder.log.storage, start.random), folder.log);
   } else if (folder.address === undefined) cluster.destination = loggedDestination(folder);
-  if (plan.kind === 'force')
-    await forceNewCluster(folder.log, appliedPosition(folder.backend), logger);
+  if (plan.kind === 'force') {
+    await forceNewCluster(folder.log, appliedPosition(folder.backend), start);
+    await start.disk.removeTree(layout.removedMark);
+    await start.disk.syncDirectory(layout.memberFolder);
+  }
   return folder;
 }
 
@@ -142,7 +147,7 @@ async function beginMember(
 
 /** Asks the one that is known to run first. Undefined if none can let this member in now. */
 async function rejoinByAny(
-  { peers, hasSeenFounding }: Surroundings,
+  { peers, hasSeenFounding, knownClusterIds }: Surroundings,
   start: Start,
 ): Promise<Joining | undefined> {
   const { options, progress } = start;
@@ -150,7 +155,7 @@ async function rejoinByAny(
   const problems: string[] = [];
   for (const url of new Set(others.flatMap(({ peerUrls }) => peerUrls))) {
     try {
-      return await rejoin(url, { ...options, hasSeenFounding }, start);
+      return await rejoin(url, { ...options, hasSeenFounding, knownClusterIds }, start);
     } catch (error) {
       if (error instanceof BootstrapError) throw error;
       const isRefusal = error instanceof PeerRequestError && error.body !== '';

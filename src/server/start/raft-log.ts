@@ -142,6 +142,7 @@ export async function resumeLog(
 ): Promise<void> {
   const { storage, snapshotIndex } = log;
   await disk.removeTree(layout.foundingMark);
+  await disk.removeTree(layout.knownClusterFile);
   logger.info('restarting local member', {
     'cluster-id': formatId(log.clusterId),
     'local-member-id': formatId(log.memberId),

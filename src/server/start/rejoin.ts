@@ -7,12 +7,12 @@ import {
   PeerRequestError,
 } from '../../peer/index.js';
 import type { ServerOptions } from '../options.js';
-import { joinAdvice } from './advice.js';
 import { BootstrapError } from './directory/errors.js';
 import { foundingOf } from './directory/founding.js';
+import type { Surroundings } from './facts.js';
 import { confirmWithQuorum } from './founders.js';
 import { checkVersions, findByUrls, type Joining, type JoinOptions, joinCluster } from './join.js';
-import { checkAcknowledged, hasPublished, usedIdError } from './used-id.js';
+import { checkAcknowledged, hasPublished, notListedError, usedIdError } from './used-id.js';
 
 export type RejoinOptions = JoinOptions &
   Pick<ServerOptions, 'initialClusterState' | 'autoReplace'>;
@@ -39,32 +39,47 @@ const WITHOUT_FLAG: ReadonlySet<number | undefined> = new Set([403, 404]);
  */
 export async function rejoin(
   url: string,
-  options: RejoinOptions & { readonly hasSeenFounding: boolean },
+  options: RejoinOptions & Pick<Surroundings, 'hasSeenFounding' | 'knownClusterIds'>,
   { queries, logger }: RejoinDependencies,
 ): Promise<Joining> {
   const { name, initialMembers, initialClusterState, hasSeenFounding } = options;
   const ownUrls = initialMembers.find((member) => member.name === name)?.peerUrls ?? [];
-  if (initialClusterState === 'existing') {
-    const { members } = await queries.members(url);
-    const added = await findByUrls(members, ownUrls, queries);
-    // The second voter of a cluster cannot wait for a quorum: it is a part of it.
-    if (added && (await checkUnused(url, members, added, queries).catch(() => true)))
-      return await joinCluster(options, queries, logger);
+  const { knownClusterIds = [] } = options;
+  const listOwnCluster = async (): Promise<ListedCluster> => {
+    const listed = await queries.members(url);
+    const isOwn = [foundingOf(options).clusterId, ...knownClusterIds].includes(listed.clusterId);
+    if (isOwn || initialClusterState === 'existing') return listed;
+    throw new PeerRequestError(`it belongs to another cluster, ${formatId(listed.clusterId)}`);
+  };
+  const { members } = await listOwnCluster();
+  const added = await findByUrls(members, ownUrls, queries);
+  const hasListOfAdd = initialClusterState === 'existing' && initialMembers.length > 1;
+  // The second voter of a cluster cannot wait for a quorum: it is a part of it.
+  if (added && (hasListOfAdd || added.name === '')) {
+    const listOfCluster = members.map(({ id, peerUrls }) => ({
+      name: id === added.id ? name : formatId(id),
+      peerUrls,
+    }));
+    const joining = hasListOfAdd ? options : { ...options, initialMembers: listOfCluster };
+    if (await checkUnused(url, members, added, queries).catch(() => true))
+      return await joinCluster(joining, queries, logger);
   }
   await confirmWithQuorum(url, queries);
-  const listed = await queries.members(url);
-  const { clusterId } = listed;
-  if (initialClusterState === 'new' && clusterId !== foundingOf(options).clusterId) {
-    throw new PeerRequestError(`it belongs to another cluster, ${formatId(clusterId)}`);
-  }
+  const listed = await listOwnCluster();
   const old = await findByUrls(listed.members, ownUrls, queries);
   const isUnused = old !== undefined && (await checkUnused(url, listed.members, old, queries));
   const asBefore = isUnused ? { ...listed, memberId: old.id } : undefined;
   if (options.autoReplace !== true) {
     if (asBefore !== undefined) return asBefore;
-    if (old !== undefined) throw usedIdError(old);
-    const advice = joinAdvice('add', { name, advertisePeerUrls: ownUrls });
-    throw new BootstrapError(`${name} is not in the cluster: ${advice}`);
+    const { message } = old ? usedIdError(old) : notListedError({ name, peerUrls: ownUrls });
+    const isOfFlags =
+      initialClusterState === 'existing' || listed.clusterId === foundingOf(options).clusterId;
+    throw new BootstrapError(
+      isOfFlags
+        ? message
+        : `this member has no data, and cluster ${formatId(listed.clusterId)} at ${url} knows its address. To begin a ` +
+            `separate cluster, set a new --initial-cluster-token. Otherwise: ${message}`,
+    );
   }
   // A founder may have voted, and lost its disk before it could publish itself.
   if (asBefore !== undefined && (hasSeenFounding || old?.name === '')) return asBefore;

@@ -10,24 +10,89 @@ import {
   readCatalog,
   readSegment,
   skipDamage,
+  WrongKeyError,
 } from '../../backup/index.js';
 import type { Clock } from '../../base/clock.js';
 import { errorText } from '../../base/errors.js';
 import { DATABASE } from '../../base/layout.js';
 import type { Logger } from '../../base/logger.js';
-import { decodeMember } from '../../membership/index.js';
+import { decodeMember, formatId } from '../../membership/index.js';
+import { ClusterMemberAttrSetRequest } from '../../proto/generated/membershippb.js';
+import { decodeInternalRequest, RequestKind } from '../../proto/internal-request.js';
+import { type Entry, EntryType } from '../../raft/index.js';
 import { Bucket } from '../../storage/backend/index.js';
 import { BoltFile } from '../../storage/bolt/index.js';
 import type { Disk } from '../../storage/disk.js';
 import { makeFolder } from '../../storage/make-folder.js';
 import { writeBlocks } from '../../storage/write-blocks.js';
-import type { InitialMember, SavedCluster } from '../options.js';
-import { addressesAfter, type MemberAddress } from '../state/log-membership.js';
+import type { InitialMember, SavedCluster, ServerOptions } from '../options.js';
+import { addressesAfter, isForcedRemoval, type MemberAddress } from '../state/log-membership.js';
+import { type FoundingOptions, foundingOf } from './directory/founding.js';
+import { mayHaveToken } from './identity.js';
+
+/** The search by address downloads a full backup for each history, so it looks only at the newest. */
+const MAX_SEARCHED_CLUSTERS = 8;
+const MAX_SEARCHED_HISTORIES = 3;
+/** What a restore without flags gives its member. It says nothing of the machine. */
+const DEFAULT_PEER_URL = 'http://localhost:2380';
+const DEFAULT_CLIENT_URL = 'http://localhost:2379';
+
+export type AddressOptions = FoundingOptions & Partial<Pick<ServerOptions, 'advertiseClientUrls'>>;
+
+type SavedMember = MemberAddress & { readonly clientUrls: readonly string[] };
 
 interface Dependencies {
   readonly disk: Disk;
   readonly clock: Clock;
   readonly logger: Logger;
+}
+
+/**
+ * The cluster that has saved last with a member at this one's address, unless that is the cluster of its
+ * flags. Flags give another id after `kubeadm upgrade`, or after a restore with other ones.
+ * @throws BackupError, or the error of the disk or storage
+ */
+export async function findSavedCluster(
+  storage: BackupStorage,
+  histories: readonly History[],
+  options: AddressOptions,
+  scratchFolder: string,
+  dependencies: Dependencies,
+): Promise<string | undefined> {
+  const { clusterId, memberId, members: founders } = foundingOf(options);
+  const ownUrls = founders.find(({ id }) => id === memberId)?.peerUrls ?? [];
+  const isHere = ({ peerUrls }: SavedMember): boolean =>
+    peerUrls.some((url) => url !== DEFAULT_PEER_URL && ownUrls.includes(url));
+  const hasPublishedHere = ({ name, peerUrls, clientUrls }: SavedMember): boolean =>
+    peerUrls.join() === DEFAULT_PEER_URL &&
+    name === options.name &&
+    clientUrls.some(
+      (url) => url !== DEFAULT_CLIENT_URL && options.advertiseClientUrls?.includes(url),
+    );
+  const endsMs = new Map(
+    histories.map((each) => [each.cluster, farthest(piecesOf(each))?.unixMs ?? 0]),
+  );
+  const newestFirst = [...endsMs].sort(([, a], [, b]) => b - a).slice(0, MAX_SEARCHED_CLUSTERS);
+  for (const [cluster] of newestFirst) {
+    if (cluster === formatId(clusterId)) return undefined;
+    // A forced start and a restore begin a history without the lost members, which may still come back.
+    const searched = histories
+      .filter((each) => each.cluster === cluster)
+      .slice(-MAX_SEARCHED_HISTORIES);
+    for (const history of searched.toReversed()) {
+      // Another cluster's files may have another key.
+      const members = await membersAtEnd(storage, history, scratchFolder, dependencies, true).catch(
+        (error: unknown) => {
+          if (!(error instanceof WrongKeyError)) throw error;
+          return [];
+        },
+      );
+      if (members.some(hasPublishedHere)) return cluster;
+      const isOfToken = mayHaveToken(options.initialClusterToken, BigInt(`0x${cluster}`), members);
+      if (isOfToken && members.some(isHere)) return cluster;
+    }
+  }
+  return undefined;
 }
 
 /**
@@ -53,6 +118,8 @@ export async function readSavedCluster(
   ])) {
     const members = await membersAtEnd(storage, history, scratchFolder, dependencies);
     for (const { name, peerUrls } of members) {
+      // Nobody reaches a single member there, and it may be this one.
+      if (members.length === 1 && peerUrls.join() === DEFAULT_PEER_URL) continue;
       named.set(peerUrls.join(), { name: name || peerUrls.join(), peerUrls });
     }
   }
@@ -65,8 +132,9 @@ async function membersAtEnd(
   history: History,
   scratchFolder: string,
   dependencies: Dependencies,
-): Promise<MemberAddress[]> {
-  let members: MemberAddress[] = [];
+  keepsLost = false,
+): Promise<SavedMember[]> {
+  let members: SavedMember[] = [];
   let baseIndex = 0;
   let damage: unknown;
   const skip = (error: unknown): undefined => {
@@ -82,7 +150,9 @@ async function membersAtEnd(
   for (const segment of history.segments) {
     if (segment.index <= baseIndex) continue;
     const content = await readSegment(storage, segment).catch(skip);
-    members = addressesAfter(members, content?.entries ?? []);
+    const entries =
+      content?.entries.filter((entry) => !(keepsLost && isForcedRemoval(entry))) ?? [];
+    members = membersAfter(members, entries);
   }
   if (damage !== undefined) {
     const fields = { error: errorText(damage) };
@@ -91,18 +161,38 @@ async function membersAtEnd(
   return members;
 }
 
+function membersAfter(before: readonly SavedMember[], entries: readonly Entry[]): SavedMember[] {
+  const published = new Map<bigint, Pick<SavedMember, 'name' | 'clientUrls'>>();
+  for (const { type, data } of entries) {
+    if (type !== EntryType.normal || data.length === 0) continue;
+    try {
+      const { kind, body } = decodeInternalRequest(data);
+      if (kind !== RequestKind.clusterMemberAttrSet) continue;
+      const { memberId, memberAttributes } = ClusterMemberAttrSetRequest.decode(body);
+      if (memberAttributes) published.set(memberId, memberAttributes);
+    } catch {
+      // An entry in the form of etcd 3.4.
+    }
+  }
+  return addressesAfter(before, entries).map((member) => ({
+    clientUrls: before.find(({ id }) => id === member.id)?.clientUrls ?? [],
+    ...member,
+    ...published.get(member.id),
+  }));
+}
+
 async function membersOfBase(
   storage: BackupStorage,
   base: Piece,
   scratchFolder: string,
   { disk }: Dependencies,
-): Promise<MemberAddress[]> {
+): Promise<SavedMember[]> {
   await makeFolder(scratchFolder, disk);
   const file = await disk.open(join(scratchFolder, DATABASE), 'create');
   try {
     await writeBlocks(file, readBaseFile(storage, base));
     const buckets = await (await BoltFile.open(file)).buckets();
-    const members: MemberAddress[] = [];
+    const members: SavedMember[] = [];
     for await (const batch of buckets.find(({ name }) => name === Bucket.members)?.scan() ?? []) {
       for (const [, value] of batch) members.push(decodeMember(value.toString()));
     }

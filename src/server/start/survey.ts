@@ -1,19 +1,26 @@
-import { listPieces, WrongKeyError } from '../../backup/index.js';
+import { listPieces, readCatalog, WrongKeyError } from '../../backup/index.js';
 import { errorText } from '../../base/errors.js';
 import { formatId } from '../../membership/index.js';
-import type { Standing } from '../../peer/index.js';
 import type { InitialMember, SavedCluster } from '../options.js';
 import { decodeRecord, RECORD_NAME } from '../witness/stored-record.js';
 import { TimedRecords } from '../witness/timed-records.js';
 import type { Start } from './context.js';
 import { changedSizeOf, foundingOf } from './directory/founding.js';
-import { EMPTY_ORIGIN, type PeerFacts, type Surroundings } from './facts.js';
+import type { PeerFacts, Surroundings } from './facts.js';
 import { findClusterWithout } from './former-member.js';
+import { hasTakenOver, identify, type OwnData } from './identity.js';
 import type { Inspected } from './inspect.js';
 import { findByUrls } from './join.js';
+import { type KnownCluster, recallCluster, rememberCluster, withCalls } from './known-cluster.js';
 import { askAboutMove, askForOriginal, checkInPlace, finderOf } from './new-addresses.js';
-import { asksFirst, isBeyondSize, isOrderedToForce, mayReplaceItself } from './plan.js';
-import { readSavedCluster } from './saved-cluster.js';
+import {
+  asksFirst,
+  isBeyondSize,
+  isOrderedToForce,
+  looksForCluster,
+  mayReplaceItself,
+} from './plan.js';
+import { findSavedCluster, readSavedCluster } from './saved-cluster.js';
 
 /** A member does not depend on its backup, so one that hangs holds up a founding only so long. */
 const BACKUP_TIMEOUT_MS = 3000;
@@ -37,6 +44,9 @@ export class Survey {
   readonly #start: Start;
   #known = NOTHING;
   #saved: SavedCluster | undefined;
+  /** The id under which `--backup-url` has this member's cluster; '' if it has not. */
+  #savedId = '';
+  #caller: KnownCluster | undefined;
   /** Nobody who could write to the backup has been out of sight since it was read. */
   #isBackupRead = false;
 
@@ -68,11 +78,11 @@ export class Survey {
 
   async #askWithData(folder: Inspected & { kind: 'whole' }): Promise<Surroundings> {
     const start = this.#start;
-    const { address, otherVoters, log } = folder;
+    const { address, otherVoters } = folder;
     const voters = isOrderedToForce(folder, start.flags) ? otherVoters : [];
     const isElsewhere = address?.order === 'none' && address.members.length > 1;
     const [peers, isCopy, isInPlace] = await Promise.all([
-      Promise.all(voters.map((voter) => this.#askVoter(voter, log.clusterId))),
+      this.#askVoters(voters, folder),
       isElsewhere && askForOriginal(folder, start),
       isElsewhere && checkInPlace(address, start),
     ]);
@@ -98,8 +108,11 @@ export class Survey {
   async #askIfLeft(folder: Inspected & { kind: 'whole' }): Promise<Surroundings['clusterWithout']> {
     // It may have acknowledged writes that no other member has.
     if (folder.isVoter && folder.otherVoters.length === 0) return '';
-    const options = { ...this.#start.options, believesFirst: !folder.isRemoved };
-    const revision = await findClusterWithout(folder.log.memberId, options, this.#start);
+    const options = {
+      ...this.#start.options,
+      believesFirst: !folder.isRemoved && !folder.outdatedBy,
+    };
+    const revision = await findClusterWithout(folder, options, this.#start);
     if (revision === undefined) return '';
     return revision < folder.state.store.revision ? 'older' : 'as-new';
   }
@@ -111,11 +124,10 @@ export class Survey {
   async #askWithoutData(): Promise<void> {
     const start = this.#start;
     const { flags, progress } = start;
-    if (!flags.isExisting && this.#known === NOTHING)
-      this.#learn({ backup: await this.#findBackup() });
-    if (asksFirst(flags, this.#known.backup)) {
+    if (looksForCluster(flags)) await this.#lookForCluster();
+    if (asksFirst(flags, this.#known)) {
       announceOrigin(progress.origin, start);
-      if (flags.isExisting) return;
+      if (!looksForCluster(flags)) return;
       let isQuiet = await this.#askAll();
       if (isQuiet && !this.#isBackupRead) {
         await this.#readBackup();
@@ -127,6 +139,40 @@ export class Survey {
     if (!flags.isExisting && flags.founders.length === 1) await this.#askWitness();
   }
 
+  /** Listens and looks into the backup at the first time. After that, it only notes further calls. */
+  async #lookForCluster(): Promise<void> {
+    const start = this.#start;
+    const { options, announcer, scope, logger } = start;
+    const { listenForCallsMs = 0 } = options;
+    const isFirst = this.#known === NOTHING;
+    if (isFirst) {
+      this.#caller = await recallCluster(start);
+      if (listenForCallsMs > 0) announceOrigin('', start);
+      const endMs = scope.nowMs() + listenForCallsMs;
+      this.#learn({ backup: await this.#findBackup() });
+      if (scope.nowMs() < endMs) await scope.sleep(endMs - scope.nowMs());
+    }
+    const { calls = [] } = announcer ?? {};
+    const caller = withCalls(this.#caller, calls, options);
+    if (caller !== undefined && caller !== this.#caller) await rememberCluster(caller, start);
+    this.#caller = caller;
+    const foreign = calls.find(({ clusterId }) => clusterId !== foundingOf(options).clusterId);
+    if (isFirst && caller === undefined && foreign !== undefined) {
+      const fields = {
+        'remote-peer-urls': foreign.peerUrls,
+        'cluster-id': formatId(foreign.clusterId),
+      };
+      logger.warn('another cluster dials this member, which begins a new one', fields);
+    }
+    this.#noteClusterIds();
+  }
+
+  #noteClusterIds(): void {
+    const savedId = this.#savedId === '' ? undefined : BigInt(`0x${this.#savedId}`);
+    const ids = [this.#caller?.clusterId, savedId, this.#saved?.clusterId];
+    this.#learn({ knownClusterIds: ids.filter((id) => id !== undefined) });
+  }
+
   /** Whether all answer, and none has had a leader. One that runs ends the wait for the rest. */
   async #askAll(): Promise<boolean> {
     const { options, queries } = this.#start;
@@ -134,9 +180,12 @@ export class Survey {
     const named = initialMembers
       .filter(({ name }) => name !== options.name)
       .map((member): Named => ({ ...member, namedBy: 'flags' }));
-    for (const member of this.#saved?.members ?? []) {
-      const founder = await findByUrls(initialMembers, member.peerUrls, queries);
-      if (founder === undefined) named.push({ ...member, namedBy: 'backup' });
+    const sources = { backup: this.#saved, calls: this.#caller };
+    for (const namedBy of ['backup', 'calls'] as const) {
+      for (const member of sources[namedBy]?.members ?? []) {
+        const known = await findByUrls([...initialMembers, ...named], member.peerUrls, queries);
+        if (known === undefined) named.push({ ...member, namedBy });
+      }
     }
     const peers = await new Promise<PeerFacts[]>((resolve) => {
       const asked = named.map(async (member) => {
@@ -153,21 +202,24 @@ export class Survey {
   async #ask(member: Named): Promise<PeerFacts> {
     const { options, queries } = this.#start;
     const { clusterId } = foundingOf(options);
-    // One that does not tell, such as an etcd, is asked for a quorum's word instead.
-    const running: Standing = { clusterId, stage: 'running', origin: '' };
     let problem = '';
     for (const url of member.peerUrls) {
       try {
-        const { clusterId: told, stage, origin, size } = (await queries.standing(url)) ?? running;
-        // Their logs would begin with different members.
-        if (told === clusterId && stage !== 'running' && size !== changedSizeOf(options)) {
+        const { relation, standing } = await identify(url, clusterId, queries);
+        const { stage, origin, size } = standing;
+        const answer = { ...member, stage, origin, problem: '' };
+        if (relation !== 'other-cluster') {
+          if (stage === 'running' || size === changedSizeOf(options)) return answer;
+          // Their logs would begin with different members.
           problem = 'it was started with another --cluster-size: restart the one that is outdated';
           continue;
         }
-        // The flags of a member that has joined later do not give it the cluster's id.
-        const isEmptied = member.namedBy === 'backup' && stage === 'blank';
-        if (told === clusterId || isEmptied) return { ...member, stage, origin, problem: '' };
-        problem = `its cluster, ${formatId(told)}, has another --initial-cluster or token`;
+        // The flags of a member that has joined later do not give the cluster's id, here or there.
+        if (stage === 'running' && this.#known.knownClusterIds?.includes(standing.clusterId))
+          return answer;
+        if (stage === 'blank' && member.namedBy !== 'flags')
+          return { ...answer, foundsOther: standing.founds === true };
+        problem = `its cluster, ${formatId(standing.clusterId)}, has another --initial-cluster or token`;
       } catch (error) {
         problem = errorText(error);
       }
@@ -175,23 +227,31 @@ export class Survey {
     return { ...member, stage: 'silent', origin: '', problem };
   }
 
-  async #askVoter(voter: InitialMember, clusterId: bigint): Promise<PeerFacts> {
+  /** Only those of this member's history are running: no other could be a part of its quorum. */
+  async #askVoters(voters: readonly InitialMember[], data: OwnData): Promise<PeerFacts[]> {
     const { queries } = this.#start;
-    const asked = voter.peerUrls.map(async (url) => {
-      const listed = await queries.members(url).catch(() => undefined);
-      if (listed?.clusterId !== clusterId) return false;
-      // A founder that has lost its disk answers, too, but will never vote.
-      const standing = await queries.standing(url).catch(() => undefined);
-      return standing?.origin !== EMPTY_ORIGIN;
+    const answers = await Promise.all(
+      voters.map(({ peerUrls }) =>
+        Promise.any(peerUrls.map((url) => identify(url, data, queries))).catch(() => undefined),
+      ),
+    );
+    // A leader shows more of its history than its followers do.
+    const isLedAway = answers.some(
+      (answer) => answer?.relation === 'other-history' && answer.standing.history?.leads,
+    );
+    return voters.map((voter, at): PeerFacts => {
+      const answer = answers[at];
+      const isAlive =
+        answer?.relation === 'same' && !(isLedAway && answer.standing.history?.leader === 'now');
+      return {
+        ...voter,
+        namedBy: 'log',
+        stage: isAlive ? 'running' : 'silent',
+        origin: '',
+        problem: '',
+        hasTakenOver: answer !== undefined && hasTakenOver(answer, voter.peerUrls, data),
+      };
     });
-    const isAlive = (await Promise.all(asked)).includes(true);
-    return {
-      ...voter,
-      namedBy: 'log',
-      stage: isAlive ? 'running' : 'silent',
-      origin: '',
-      problem: '',
-    };
   }
 
   async #askForQuorum(): Promise<boolean> {
@@ -215,26 +275,40 @@ export class Survey {
   }
 
   async #findBackup(): Promise<Surroundings['backup']> {
-    const { backup, options, scope } = this.#start;
+    const start = this.#start;
+    const { backup, options, layout, scope, logger } = start;
     if (backup === undefined) return 'none';
+    const own = formatId(foundingOf(options).clusterId);
     const find = async (): Promise<Surroundings['backup']> => {
-      const cluster = formatId(foundingOf(options).clusterId);
-      for await (const _ of listPieces(backup, scope, cluster)) return 'saved';
+      for await (const _ of listPieces(backup, scope, own)) return 'saved';
       return 'none';
     };
-    const found = Promise.race([find(), scope.sleep(BACKUP_TIMEOUT_MS)]);
-    return (await found.catch(() => undefined)) ?? 'unreadable';
+    const found = await Promise.race([find(), scope.sleep(BACKUP_TIMEOUT_MS)]).catch(
+      () => undefined,
+    );
+    if (found === undefined) return 'unreadable';
+    this.#savedId = found === 'saved' ? own : '';
+    try {
+      const histories = await readCatalog(backup, scope);
+      const other = await findSavedCluster(backup, histories, options, layout.scratchFolder, start);
+      this.#savedId = other ?? this.#savedId;
+    } catch (error) {
+      logger.warn('cannot look for this member among the clusters of the backup', {
+        error: errorText(error),
+      });
+      if (found === 'none') return 'unreadable';
+    }
+    return this.#savedId === '' ? 'none' : 'saved';
   }
 
   async #readBackup(): Promise<void> {
     const start = this.#start;
-    const { restorer, backup, options, layout, logger } = start;
+    const { restorer, backup, layout, logger } = start;
     const allowsEmpty = (await restorer?.allowsEmpty()) ?? true;
     let saved = allowsEmpty ? undefined : await restorer?.savedCluster?.(layout.scratchFolder);
     if (saved === undefined && backup !== undefined && this.#known.backup === 'saved') {
-      const cluster = formatId(foundingOf(options).clusterId);
       try {
-        saved = await readSavedCluster(backup, cluster, layout.scratchFolder, start);
+        saved = await readSavedCluster(backup, this.#savedId, layout.scratchFolder, start);
       } catch (error) {
         if (!(error instanceof WrongKeyError))
           return this.#learn({ backupProblem: errorText(error) });
@@ -245,6 +319,7 @@ export class Survey {
     // The others have run meanwhile, so what is prepared lacks their writes.
     if (saved?.newestPiece !== this.#saved?.newestPiece) announceOrigin('', start);
     this.#saved = saved;
+    this.#noteClusterIds();
     this.#learn({ allowsEmpty, backupProblem: '', snapshot: await restorer?.snapshotFacts?.() });
   }
 
@@ -268,7 +343,10 @@ export class Survey {
 }
 
 /** Tells those who ask that this member has no data, and what it has prepared. */
-export function announceOrigin(origin: string, { options, progress, announcer }: Start): void {
+export function announceOrigin(
+  origin: string,
+  { options, flags, progress, announcer }: Start,
+): void {
   progress.origin = origin;
   const stage = origin === '' ? 'blank' : 'prepared';
   announcer?.announce({
@@ -276,5 +354,6 @@ export function announceOrigin(origin: string, { options, progress, announcer }:
     stage,
     origin,
     size: changedSizeOf(options),
+    founds: !flags.isExisting,
   });
 }

@@ -5,6 +5,7 @@
  */
 import { formatId } from '../../membership/index.js';
 import { type ClusterQueries, type ListedMember, PeerRequestError } from '../../peer/index.js';
+import type { InitialMember } from '../options.js';
 import { joinAdvice } from './advice.js';
 import { BootstrapError } from './directory/errors.js';
 import type { Identity } from './directory/founding.js';
@@ -33,32 +34,23 @@ export async function checkAcknowledged(
 }
 
 /**
- * The members known to the one at `url`.
- * @throws BootstrapError if the member with this identity has published itself
+ * Returns whether the member at `url` lists this identity.
+ * @throws BootstrapError if it was used; another error if that member cannot tell
  */
-export async function listUnlessPublished(
+export async function refuseIfUsed(
   url: string,
   { memberId, clusterId }: Identity,
   queries: ClusterQueries,
-): Promise<readonly ListedMember[]> {
+): Promise<boolean> {
   const listed = await queries.members(url);
   if (listed.clusterId !== clusterId) {
     throw new PeerRequestError(`it belongs to another cluster, ${formatId(listed.clusterId)}`);
   }
   const own = listed.members.find(({ id }) => id === memberId);
-  if (own !== undefined && hasPublished(own)) throw usedIdError(own);
-  return listed.members;
-}
-
-/** @throws BootstrapError if this identity was used; another error if the member at `url` cannot tell */
-export async function refuseIfUsed(
-  url: string,
-  identity: Identity,
-  queries: ClusterQueries,
-): Promise<void> {
-  const members = await listUnlessPublished(url, identity, queries);
-  const own = members.find(({ id }) => id === identity.memberId);
-  if (own && (await checkAcknowledged(url, members, own.id, queries))) throw usedIdError(own);
+  if (own === undefined) return false;
+  if (hasPublished(own) || (await checkAcknowledged(url, listed.members, own.id, queries)))
+    throw usedIdError(own);
+  return true;
 }
 
 export function usedIdError({ id, peerUrls }: ListedMember): BootstrapError {
@@ -68,4 +60,9 @@ export function usedIdError({ id, peerUrls }: ListedMember): BootstrapError {
       `"etcdctl member remove ${name}", add it again with "etcdctl member add", and start it with ` +
       `--initial-cluster-state=existing; or in one step, ${joinAdvice('replace', { name, advertisePeerUrls: peerUrls })}`,
   );
+}
+
+export function notListedError({ name, peerUrls }: InitialMember): BootstrapError {
+  const advice = joinAdvice('add', { name, advertisePeerUrls: peerUrls });
+  return new BootstrapError(`${name} is not in the cluster: ${advice}`);
 }

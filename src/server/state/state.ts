@@ -23,6 +23,9 @@ const STORAGE_VERSION_KEY = Buffer.from('storageVersion');
 const ENABLED = enabledRecord(true);
 const AUTH_BUCKETS: readonly AuthBucket[] = [Bucket.auth, Bucket.authRoles, Bucket.authUsers];
 
+/** In the bucket `cluster`, where etcd ignores it: `Cluster.restoredRevision` in decimal. */
+export const RESTORE_KEY = Buffer.from('kvorumRestore');
+
 /** The complete replicated state of a member, and the backend that stores it. */
 export interface MemberState {
   readonly backend: Backend;
@@ -216,7 +219,9 @@ async function readSmallBuckets(backend: Backend): Promise<RestoreSmall> {
   const storageVersion = backend.getSync(Bucket.meta, STORAGE_VERSION_KEY)?.toString();
   const size = backend.getSync(Bucket.cluster, SIZE_KEY);
   const downgradeInfo = backend.getSync(Bucket.cluster, DOWNGRADE_KEY);
+  const restoredRevision = Number(backend.getSync(Bucket.cluster, RESTORE_KEY)?.toString() ?? 0);
   return ({ cluster, alarms, auth, downgrade }) => {
+    cluster.restoredRevision = restoredRevision;
     for (const [, value] of members) cluster.restoreMember(value);
     for (const [key] of removed) cluster.restoreRemoved(key);
     cluster.restoreSize(size);

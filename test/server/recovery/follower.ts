@@ -68,7 +68,6 @@ export class Follower {
         installed: nothing,
         becameLeader: nothing,
         spaceExceeded: nothing,
-        removed: nothing,
         failed: (error) => {
           this.#failure = error;
         },

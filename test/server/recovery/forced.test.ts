@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { systemClock } from '../../../src/base/clock.js';
 import { silentLogger } from '../../../src/base/logger.js';
+import { seededRandom } from '../../../src/base/random.js';
 import {
   type ConfChange,
   ConfChangeType,
@@ -15,6 +16,7 @@ import {
   MemoryStorage,
 } from '../../../src/raft/index.js';
 import { forceNewCluster } from '../../../src/server/start/force-new-cluster.js';
+import { LEAST_LEAP } from '../../../src/server/start/identity.js';
 import { membersAfter } from '../../../src/server/state/log-membership.js';
 import { createWal, nodeDisk, openWal } from '../../../src/storage/wal/index.js';
 import { temporaryFolder } from '../../support/folders.js';
@@ -51,7 +53,7 @@ async function forcedStorage(
     ...{ wal, storage, memberId: 1n, clusterId: 5n, bootstrapPeers: [], remotes: [], origin: '' },
     ...{ confState: MEMBERS, snapshotIndex: 0 },
   };
-  await forceNewCluster(log, APPLIED, silentLogger);
+  await forceNewCluster(log, APPLIED, { logger: silentLogger, random: seededRandom(1) });
   await wal.close();
   return storage;
 }
@@ -93,6 +95,7 @@ test('a forced new cluster starts again after a power loss that kept an entry of
     entries.map(({ term }) => term),
     [2, 2, 2, 3, 3, 3],
   );
-  assert.deepEqual(hardState, { term: 3, vote: 0n, commit: 6 });
+  assert.deepEqual([hardState.vote, hardState.commit], [0n, 6]);
+  assert.ok(hardState.term >= 3 + LEAST_LEAP);
   assert.deepEqual(storage.initialState().hardState, hardState);
 });

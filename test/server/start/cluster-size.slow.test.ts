@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
+import { parsePiece } from '../../../src/backup/pieces.js';
 import { layoutOf } from '../../../src/base/layout.js';
 import { writeSmallFile } from '../../../src/storage/write-blocks.js';
 import { DATA_DIR } from '../../sim/member.js';
@@ -32,6 +33,12 @@ async function serving(size: number, options: SimClusterOptions = {}) {
   };
   const loseAll = async () => {
     await cluster.run(5000);
+    // New members share no entry with the backup at first, so the turn to save passes through all of them.
+    const { revision = 0 } = at(0).server?.store ?? {};
+    await cluster.until(
+      () =>
+        cluster.bucket?.names.some((name) => (parsePiece(name)?.revision ?? 0) >= revision) ?? true,
+    );
     for (const machine of resizer.machines) machine.loseDisk();
     cluster.forgetHistory();
     cluster.startAll();

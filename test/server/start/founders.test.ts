@@ -40,7 +40,12 @@ async function mayTakePart(others: Readonly<Record<string, Other>>): Promise<boo
     createRequests: () => ({ exchange, close() {} }),
     addressOf: async (host: string) => host,
   };
-  const gate = new FounderGate(OPTIONS, FOUNDING, { clock, logger: silentLogger, network });
+  const gate = new FounderGate(OPTIONS, FOUNDING, {
+    clock,
+    logger: silentLogger,
+    network,
+    remember: async () => {},
+  });
   let isOpen = false;
   const opened = gate.opened().then(() => {
     isOpen = true;
@@ -60,8 +65,13 @@ function answerOf(
     id: `${id}`,
     ...{ name, peerURLs: peerUrls, clientURLs: knows ? [`http://${name}:2379`] : [] },
   }));
+  const stage = hasHadLeader
+    ? { stage: 'running', origin: '', landmarks: [{ index: 9, term: 2 }] }
+    : { stage: 'founded', origin: 'empty' };
+  const standing = { cluster: clusterId.toString(16), ...stage };
   const body = JSON.stringify(
-    { '/members': members, '/kvorum/member': facts }[path] ?? hasHadLeader,
+    { '/members': members, '/kvorum/member': facts, '/kvorum/standing': standing }[path] ??
+      hasHadLeader,
   );
   return {
     status: 200,
@@ -89,6 +99,12 @@ test('founders over a slow network find each other, also beside one that is sile
 
 test('a member that has served is refused', async () => {
   const others = { b: {}, c: { clusterId, hasHadLeader: true, knows: true } };
+  await assert.rejects(mayTakePart(others), /its data is gone/);
+});
+
+test('a majority without data waits for the answer of a slower survivor', async () => {
+  const survivor = { clusterId, hasHadLeader: true, knows: true, delayMs: 700 };
+  const others = { b: { clusterId, hasHadLeader: false }, c: survivor };
   await assert.rejects(mayTakePart(others), /its data is gone/);
 });
 

@@ -180,7 +180,7 @@ test('a founder restores once those that the backup names say that they have no 
   const cluster = await grown({ backup: 'restores' });
   await assertFounderWaits(
     cluster,
-    /stop this member .* on each run: test .* mv .* && etcdutl backup restore s3:\S+ --cluster=\w+ /,
+    /stop this member .* on this one alone run: test .* mv .* && etcdutl backup restore s3:\S+ --cluster=\w+ /,
   );
   for (const machine of [cluster.b, cluster.c]) machine.loseDisk();
   cluster.forgetHistory();
