@@ -78,6 +78,13 @@ export class SimDisk {
     this.isUnreadable = false;
   }
 
+  /** As a snapshot of the volume would have it now. */
+  copy(): SimDisk {
+    const copy = new SimDisk(this.#dice, this.#loadMs);
+    this.root.copyTo(copy.root);
+    return copy;
+  }
+
   losePower(): void {
     this.root.losePower(this.#dice);
   }

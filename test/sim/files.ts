@@ -92,6 +92,15 @@ export class SimFile {
     this.sync();
   }
 
+  copy(): SimFile {
+    const copy = new SimFile();
+    copy.createdUnixMs = this.createdUnixMs;
+    for (const [page, held] of this.#pages) copy.#pages.set(page, Buffer.from(held));
+    copy.#sizeBytes = this.#sizeBytes;
+    copy.sync();
+    return copy;
+  }
+
   /** Up to the last byte that is not zero. */
   get usedBytes(): number {
     let usedBytes = 0;
@@ -177,6 +186,13 @@ export class SimFolder {
     this.#unsynced = [];
     this.records?.losePower(dice);
     for (const node of this.#entries.values()) node.losePower(dice);
+  }
+
+  copyTo(copy: SimFolder): SimFolder {
+    copy.records = this.records?.copy();
+    for (const [name, node] of this.#entries)
+      copy.#entries.set(name, node.kind === 'file' ? node.copy() : node.copyTo(new SimFolder()));
+    return copy;
   }
 
   /** Of all files below, in order; `path` is its own. */

@@ -11,10 +11,11 @@
  *     npm run sim -- --scenario NAME              plays a stored one
  */
 import { parseArgs } from 'node:util';
-import { type Logger, silentLogger } from '../../src/base/logger.js';
+import { silentLogger } from '../../src/base/logger.js';
 import { PLAN_KINDS } from '../../src/server/start/plan.js';
 import { FAULT_NAMES } from './faults.js';
 import { keep, readKept } from './kept.js';
+import { printer } from './printer.js';
 import { COMMANDS } from './recovery/coverage.js';
 import { type Outcome, reduce, simulate } from './run.js';
 import { Situations } from './situations.js';
@@ -36,20 +37,6 @@ const { values } = parseArgs({
     verbose: { type: 'boolean', default: false },
   },
 });
-
-function printer(name: string, time: { readonly nowMs: number }): Logger {
-  const print =
-    (level: string) =>
-    (message: string, fields = {}): void =>
-      console.log(
-        `    ${time.nowMs.toFixed(0)} ${name} ${level}: ${message} ${JSON.stringify(fields)}`,
-      );
-  const logger: Logger = {
-    ...{ debug() {}, info: print('info'), warn: print('warn'), error: print('error') },
-    child: () => logger,
-  };
-  return logger;
-}
 
 function print(seed: number, { simulation, transcript, error }: Outcome): void {
   const { scheduler, clients } = simulation;

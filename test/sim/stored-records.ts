@@ -52,6 +52,12 @@ export class StoredRecords {
     this.#undo = [];
   }
 
+  copy(): StoredRecords {
+    const copy = new StoredRecords();
+    copy.#set([...this.#values]);
+    return copy;
+  }
+
   /** What there is now, whatever comes later. */
   view(): RecordsView {
     this.#isShared = true;

@@ -36,12 +36,13 @@ export class SimBucket {
   /** Also those that were deleted since, each with the keys of the ledger in it. */
   readonly #written: (Piece & { readonly keys: readonly string[] })[] = [];
 
-  constructor(dice: Dice, scheduler: Scheduler) {
+  constructor(dice: Dice, scheduler: Scheduler, options: Partial<BackupOptions> = {}) {
     this.#dice = dice;
     this.#scheduler = scheduler;
     this.options = {
       baseIntervalMs: dice.pick([5000, DAY_MS]) ?? DAY_MS,
       retentionMs: dice.pick([0, 5000, 7 * DAY_MS]) ?? 0,
+      ...options,
     };
     compressInThisThread(scheduler);
   }

@@ -31,10 +31,10 @@ export class Restore {
     this.#bucket = bucket;
   }
 
-  /** One attempt. */
-  async run(machine: SimMachine): Promise<void> {
+  /** One attempt. `flags` take the place of the machine's own. */
+  async run(machine: SimMachine, flags: Partial<Founder> = {}): Promise<void> {
     try {
-      const { unixMs, revision, revisionBump } = await this.#restore(machine);
+      const { unixMs, revision, revisionBump } = await this.#restore(machine, flags);
       this.#moment = { unixMs, expectedRevision: revision };
       this.#revisionBump = revisionBump;
     } catch (error) {
@@ -47,7 +47,7 @@ export class Restore {
     }
   }
 
-  #restore(machine: SimMachine): ReturnType<typeof restoreBackup> {
+  #restore(machine: SimMachine, flags: Partial<Founder>): ReturnType<typeof restoreBackup> {
     return machine.runCommand('backup restore', async (tools) => {
       const storage = this.#bucket.storageFor(tools.clock);
       const histories = await readCatalog(storage, tools.clock);
@@ -56,6 +56,7 @@ export class Restore {
       const choice = { moment: this.#moment, revisionBump: this.#revisionBump };
       const options = {
         ...asFounded(machine.options),
+        ...flags,
         ...TARGETS,
         ...choice,
         histories,
