@@ -617,17 +617,17 @@ export const MESSAGES: Readonly<Record<string, readonly FieldDescriptor[]>> = {
     { name: 'cluster_id', id: 1, type: 'string' },
     { name: 'member_id', id: 2, type: 'string' },
     { name: 'leader_id', id: 3, type: 'string' },
-    { name: 'members', id: 4, type: 'message', typeName: 'kvorumpb.Position.Member', repeated: true },
-    { name: 'log_end', id: 5, type: 'message', typeName: 'kvorumpb.Position.LogEnd' },
+    { name: 'members', id: 4, type: 'message', typeName: 'kvorumpb.ListedMember', repeated: true },
+    { name: 'log_end', id: 5, type: 'message', typeName: 'kvorumpb.LogEnd' },
   ],
-  'kvorumpb.Position.Member': [
+  'kvorumpb.ListedMember': [
     { name: 'id', id: 1, type: 'string' },
     { name: 'name', id: 2, type: 'string' },
     { name: 'client_urls', id: 3, type: 'string', repeated: true },
     { name: 'is_learner', id: 4, type: 'bool' },
     { name: 'has_other_history', id: 5, type: 'bool' },
   ],
-  'kvorumpb.Position.LogEnd': [
+  'kvorumpb.LogEnd': [
     { name: 'term', id: 1, type: 'uint64' },
     { name: 'index', id: 2, type: 'uint64' },
     { name: 'occasion', id: 3, type: 'string' },

@@ -1394,7 +1394,7 @@ export const SeenMember = {
   },
 };
 
-export interface Position_Member {
+export interface ListedMember {
   id: string;
   name: string;
   clientUrls: string[];
@@ -1402,11 +1402,11 @@ export interface Position_Member {
   hasOtherHistory: boolean;
 }
 
-export function newPosition_Member(): Position_Member {
+export function newListedMember(): ListedMember {
   return { id: '', name: '', clientUrls: [], isLearner: false, hasOtherHistory: false };
 }
 
-export function readPosition_MemberInto(reader: ProtoReader, message: Position_Member): void {
+export function readListedMemberInto(reader: ProtoReader, message: ListedMember): void {
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     switch (tag) {
       case 10: {
@@ -1435,7 +1435,7 @@ export function readPosition_MemberInto(reader: ProtoReader, message: Position_M
   }
 }
 
-export function writePosition_Member(writer: ProtoWriter, message: Init<Position_Member>): void {
+export function writeListedMember(writer: ProtoWriter, message: Init<ListedMember>): void {
   if (message.hasOtherHistory) {
     writer.bool(message.hasOtherHistory);
     writer.uint32(40);
@@ -1461,26 +1461,26 @@ export function writePosition_Member(writer: ProtoWriter, message: Init<Position
   }
 }
 
-export const Position_Member = {
-  encode: (message: Init<Position_Member>): Buffer => encodeWith(writePosition_Member, message),
-  decode(bytes: Uint8Array): Position_Member {
-    const message = newPosition_Member();
-    readPosition_MemberInto(new ProtoReader(bytes), message);
+export const ListedMember = {
+  encode: (message: Init<ListedMember>): Buffer => encodeWith(writeListedMember, message),
+  decode(bytes: Uint8Array): ListedMember {
+    const message = newListedMember();
+    readListedMemberInto(new ProtoReader(bytes), message);
     return message;
   },
 };
 
-export interface Position_LogEnd {
+export interface LogEnd {
   term: number;
   index: number;
   occasion: string;
 }
 
-export function newPosition_LogEnd(): Position_LogEnd {
+export function newLogEnd(): LogEnd {
   return { term: 0, index: 0, occasion: '' };
 }
 
-export function readPosition_LogEndInto(reader: ProtoReader, message: Position_LogEnd): void {
+export function readLogEndInto(reader: ProtoReader, message: LogEnd): void {
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     switch (tag) {
       case 8: {
@@ -1501,7 +1501,7 @@ export function readPosition_LogEndInto(reader: ProtoReader, message: Position_L
   }
 }
 
-export function writePosition_LogEnd(writer: ProtoWriter, message: Init<Position_LogEnd>): void {
+export function writeLogEnd(writer: ProtoWriter, message: Init<LogEnd>): void {
   if (message.occasion !== undefined && message.occasion !== '') {
     writer.string(message.occasion);
     writer.uint32(26);
@@ -1516,11 +1516,11 @@ export function writePosition_LogEnd(writer: ProtoWriter, message: Init<Position
   }
 }
 
-export const Position_LogEnd = {
-  encode: (message: Init<Position_LogEnd>): Buffer => encodeWith(writePosition_LogEnd, message),
-  decode(bytes: Uint8Array): Position_LogEnd {
-    const message = newPosition_LogEnd();
-    readPosition_LogEndInto(new ProtoReader(bytes), message);
+export const LogEnd = {
+  encode: (message: Init<LogEnd>): Buffer => encodeWith(writeLogEnd, message),
+  decode(bytes: Uint8Array): LogEnd {
+    const message = newLogEnd();
+    readLogEndInto(new ProtoReader(bytes), message);
     return message;
   },
 };
@@ -1529,8 +1529,8 @@ export interface Position {
   clusterId: string;
   memberId: string;
   leaderId: string;
-  members: Position_Member[];
-  logEnd: Position_LogEnd | undefined;
+  members: ListedMember[];
+  logEnd: LogEnd | undefined;
 }
 
 export function newPosition(): Position {
@@ -1554,17 +1554,17 @@ export function readPositionInto(reader: ProtoReader, message: Position): void {
       }
       case 34: {
         const outerEnd = reader.enter();
-        const element = newPosition_Member();
-        readPosition_MemberInto(reader, element);
+        const element = newListedMember();
+        readListedMemberInto(reader, element);
         message.members.push(element);
         reader.leave(outerEnd);
         break;
       }
       case 42: {
         const outerEnd = reader.enter();
-        const nested = message.logEnd ?? newPosition_LogEnd();
+        const nested = message.logEnd ?? newLogEnd();
         message.logEnd = nested;
-        readPosition_LogEndInto(reader, nested);
+        readLogEndInto(reader, nested);
         reader.leave(outerEnd);
         break;
       }
@@ -1577,7 +1577,7 @@ export function readPositionInto(reader: ProtoReader, message: Position): void {
 export function writePosition(writer: ProtoWriter, message: Init<Position>): void {
   if (message.logEnd !== undefined) {
     const sizeBefore = writer.sizeBytes;
-    writePosition_LogEnd(writer, message.logEnd);
+    writeLogEnd(writer, message.logEnd);
     writer.length(sizeBefore);
     writer.uint32(42);
   }
@@ -1586,7 +1586,7 @@ export function writePosition(writer: ProtoWriter, message: Init<Position>): voi
     const element = membersList[i];
     if (element === undefined) continue;
     const sizeBefore = writer.sizeBytes;
-    writePosition_Member(writer, element);
+    writeListedMember(writer, element);
     writer.length(sizeBefore);
     writer.uint32(34);
   }
