@@ -34,6 +34,10 @@ export const CATALOG = {
     'The endpoints belong to different clusters, each with its own data',
     'Keep clients away from all but one. Decide which data to keep, and replace the other members: docs/cluster.md, "Replace a machine".',
   ),
+  other_history: critical(
+    'Members with other data answer at the addresses of this cluster, and are ignored',
+    'They were restored separately, or have created a new cluster. Decide which data to keep, and replace the other members: docs/emergencies.md.',
+  ),
   no_quorum: critical(
     'Too few members are reached for a quorum',
     'Start the other members, or mend the network. If they are lost for good or have new addresses, see `kvorum status --cluster` and docs/emergencies.md.',

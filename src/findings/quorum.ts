@@ -6,8 +6,11 @@ import { anyOf, type Found } from './catalog.js';
 export const nameOf = ({ name, id }: Member): string => name || formatId(id);
 
 /** The ids of this member and of those that it reaches. */
-export function reachedBy({ memberId, peerStatistics }: KvorumServer): Set<bigint> {
-  const active = [...peerStatistics].filter(([, peer]) => peer.activeSinceMs !== undefined);
+export function reachedBy(server: KvorumServer): Set<bigint> {
+  const { memberId, peerStatistics, membersOfOtherHistory: ignored } = server;
+  const active = [...peerStatistics].filter(
+    ([id, peer]) => peer.activeSinceMs !== undefined && !ignored.includes(id),
+  );
   return new Set([memberId, ...active.map(([id]) => id)]);
 }
 
@@ -28,7 +31,9 @@ export function judgeQuorum(server: KvorumServer): { verdict: string; found: Fou
       .map(absenceOf),
   );
   const inState = (state: string): string | false => witness?.state === state && witness.reason;
+  const ignored = server.membersOfOtherHistory.flatMap((id) => cluster.member(id) ?? []);
   const found: Found = {
+    other_history: anyOf(ignored.map(absenceOf)),
     no_quorum: lacksQuorum && absent,
     no_leader: !lacksQuorum && !server.hasRecentLeader && '',
     members_down: !lacksQuorum && absent,
@@ -65,7 +70,7 @@ export function positionOf(server: KvorumServer, found: Found): Position {
       name: isSurvivor ? name : '',
       clientUrls: isSurvivor ? [...clientUrls] : [],
       isLearner,
-      hasOtherHistory: false,
+      hasOtherHistory: server.membersOfOtherHistory.includes(id),
     })),
     logEnd: isSurvivor ? server.logEnd : undefined,
   };

@@ -80,6 +80,23 @@ test('members go one by one, and come back', async () => {
   assert.equal(await finds([]), '3 of 3 members; writes survive one loss');
 });
 
+test('members that have created a new cluster at the old addresses do not count', async () => {
+  const { cluster, finds } = await start({ server: { autoReplace: false } });
+  const { a, b, c } = cluster;
+  cluster.isSplit = true;
+  a.kill();
+  cluster.wipe(b, c);
+  await cluster.until(() => b.service !== undefined && c.service !== undefined);
+  a.start();
+  assert.match(
+    await finds(['other_history', 'no_quorum', 'starting']),
+    /^1 of 3 members; no quorum[^|]*\| [bc] at http:\S+; [bc] at http:\S+ \|/,
+  );
+  const { position } = new Findings({ server: serverOf(a), logger: silentLogger }).report();
+  const ignored = position.members.filter(({ hasOtherHistory }) => hasOtherHistory);
+  assert.deepEqual(ignored.map(({ name }) => name).sort(), ['b', 'c']);
+});
+
 test('a follower that reaches only its leader has a quorum', async () => {
   const { cluster, finds, leader, follower } = await start({ names: [...'abcde'] });
   assert.equal(await finds([]), '5 of 5 members; writes survive 2 losses');
