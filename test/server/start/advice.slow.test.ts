@@ -74,6 +74,7 @@ test('a member without its log goes on by the printed command, and not empty aft
   const etcdctl = (words: string) => type(`etcdctl --endpoints=${member.clientUrl} ${words}`);
   await etcdctl('put key value');
   for (const left of ['fixtures', 'initial-restore']) mkdirSync(join(member.dataFolder, left));
+  writeFileSync(join(member.dataFolder, 'audit.log'), '');
   const salvaged = await type(await adviceWithoutLog(member, SALVAGE));
   assert.equal(salvaged.exitCode, 0, salvaged.stderr);
   await member.start();

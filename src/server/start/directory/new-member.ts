@@ -35,6 +35,11 @@ export async function isVacant(targets: Targets, disk: Disk): Promise<boolean> {
   const names = await contentOf(dataDir, disk);
   const remains = [UNFINISHED_MEMBER, INITIAL_RESTORE, CERTIFICATES];
   if (isForEtcd && names.includes(UNFINISHED_MEMBER)) remains.push(UNFINISHED_FOR_ETCD);
+  // With this, the operator has chosen the directory. It may also hold an audit log or a saved snapshot.
+  if (names.includes(UNFINISHED_MEMBER)) {
+    const ofMembers = [MEMBER_FOLDER, STANDBY_FOLDER, UNFINISHED_FOR_ETCD];
+    remains.push(...names.filter((name) => !ofMembers.includes(name)));
+  }
   // The volume of the log may be mounted in this one.
   const logName = walDir === '' ? undefined : relative(dataDir, walDir).split(sep)[0];
   if (logName !== undefined && logName !== MEMBER_FOLDER) remains.push(logName);
