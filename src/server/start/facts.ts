@@ -106,12 +106,13 @@ export interface StartFlags {
 }
 
 export interface PeerFacts extends InitialMember {
-  readonly namedBy: 'flags' | 'backup' | 'calls' | 'log';
+  readonly namedBy: 'flags' | 'backup' | 'data directory' | 'log';
   /** `silent` also if it answers for another cluster. */
   readonly stage: Standing['stage'] | 'silent';
   readonly origin: string;
   /** Why it counts as silent. */
   readonly problem: string;
+  readonly clusterId?: bigint;
   /** It has no data either, and its flags would found another cluster than this member's. */
   readonly foundsOther?: boolean;
   /** It serves in the place of this member's history. */

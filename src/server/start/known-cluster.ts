@@ -4,6 +4,7 @@
  * it has learned, because a supervisor may start it again at a moment when nobody calls.
  */
 import { layoutOf } from '../../base/layout.js';
+import { areSameUrls } from '../../base/new-addresses.js';
 import { formatId } from '../../membership/index.js';
 import { type Call, parseId } from '../../peer/index.js';
 import { type Disk, readWholeFile } from '../../storage/disk.js';
@@ -18,7 +19,7 @@ const MAX_FILE_BYTES = 1 << 20;
 
 export interface KnownCluster {
   readonly clusterId: bigint;
-  /** Those that have called, each named by its id. */
+  /** Those that have called, each named by its id, or that the backup has named. */
   readonly members: readonly InitialMember[];
 }
 
@@ -36,13 +37,26 @@ export function withCalls(
   const evidence = calls.filter((call) => isEvidence(call, options));
   const clusterId = evidence.at(-1)?.clusterId;
   if (clusterId === undefined) return known;
-  const members = known?.clusterId === clusterId ? known.members : [];
-  const added = evidence
+  const callers = evidence
     .filter((call) => call.clusterId === clusterId)
-    .filter(({ peerUrls }) => !members.some((member) => member.peerUrls.join() === peerUrls.join()))
     .map(({ from, peerUrls }) => ({ name: formatId(from), peerUrls }));
-  if (added.length === 0 || members.length >= MAX_MEMBERS) return known;
-  return { clusterId, members: [...members, ...added] };
+  return withMembers(known, clusterId, callers);
+}
+
+/** `known` itself if it has them all. Another cluster takes its place. */
+export function withMembers(
+  known: KnownCluster | undefined,
+  clusterId: bigint,
+  found: readonly InitialMember[],
+): KnownCluster {
+  const same = known?.clusterId === clusterId ? known : { clusterId, members: [] };
+  const added = found
+    .filter(
+      ({ peerUrls }) => !same.members.some((member) => areSameUrls(member.peerUrls, peerUrls)),
+    )
+    .map(({ name, peerUrls }) => ({ name, peerUrls }));
+  if (added.length === 0 || same.members.length >= MAX_MEMBERS) return same;
+  return { clusterId, members: [...same.members, ...added] };
 }
 
 function isEvidence(call: Call, options: ServerOptions): boolean {

@@ -11,7 +11,13 @@ import { findClusterWithout } from './former-member.js';
 import { hasTakenOver, identify, type OwnData } from './identity.js';
 import type { Inspected } from './inspect.js';
 import { findByUrls } from './join.js';
-import { type KnownCluster, recallCluster, rememberCluster, withCalls } from './known-cluster.js';
+import {
+  type KnownCluster,
+  recallCluster,
+  rememberCluster,
+  withCalls,
+  withMembers,
+} from './known-cluster.js';
 import { askAboutMove, askForOriginal, checkInPlace, finderOf } from './new-addresses.js';
 import {
   asksFirst,
@@ -46,7 +52,7 @@ export class Survey {
   #saved: SavedCluster | undefined;
   /** The id under which `--backup-url` has this member's cluster; '' if it has not. */
   #savedId = '';
-  #caller: KnownCluster | undefined;
+  #remembered: KnownCluster | undefined;
   /** Nobody who could write to the backup has been out of sight since it was read. */
   #isBackupRead = false;
 
@@ -146,30 +152,34 @@ export class Survey {
     const { listenForCallsMs = 0 } = options;
     const isFirst = this.#known === NOTHING;
     if (isFirst) {
-      this.#caller = await recallCluster(start);
+      this.#remembered = await recallCluster(start);
       if (listenForCallsMs > 0) announceOrigin('', start);
       const endMs = scope.nowMs() + listenForCallsMs;
       this.#learn({ backup: await this.#findBackup() });
       if (scope.nowMs() < endMs) await scope.sleep(endMs - scope.nowMs());
     }
     const { calls = [] } = announcer ?? {};
-    const caller = withCalls(this.#caller, calls, options);
-    if (caller !== undefined && caller !== this.#caller) await rememberCluster(caller, start);
-    this.#caller = caller;
+    await this.#remember(withCalls(this.#remembered, calls, options));
     const foreign = calls.find(({ clusterId }) => clusterId !== foundingOf(options).clusterId);
-    if (isFirst && caller === undefined && foreign !== undefined) {
+    if (isFirst && this.#remembered === undefined && foreign !== undefined) {
       const fields = {
         'remote-peer-urls': foreign.peerUrls,
         'cluster-id': formatId(foreign.clusterId),
       };
       logger.warn('another cluster dials this member, which begins a new one', fields);
     }
+  }
+
+  async #remember(cluster: KnownCluster | undefined): Promise<void> {
+    if (cluster !== undefined && cluster !== this.#remembered)
+      await rememberCluster(cluster, this.#start);
+    this.#remembered = cluster;
     this.#noteClusterIds();
   }
 
   #noteClusterIds(): void {
     const savedId = this.#savedId === '' ? undefined : BigInt(`0x${this.#savedId}`);
-    const ids = [this.#caller?.clusterId, savedId, this.#saved?.clusterId];
+    const ids = [this.#remembered?.clusterId, savedId, this.#saved?.clusterId];
     this.#learn({ knownClusterIds: ids.filter((id) => id !== undefined) });
   }
 
@@ -180,8 +190,8 @@ export class Survey {
     const named = initialMembers
       .filter(({ name }) => name !== options.name)
       .map((member): Named => ({ ...member, namedBy: 'flags' }));
-    const sources = { backup: this.#saved, calls: this.#caller };
-    for (const namedBy of ['backup', 'calls'] as const) {
+    const sources = { backup: this.#saved, 'data directory': this.#remembered };
+    for (const namedBy of ['backup', 'data directory'] as const) {
       for (const member of sources[namedBy]?.members ?? []) {
         const known = await findByUrls([...initialMembers, ...named], member.peerUrls, queries);
         if (known === undefined) named.push({ ...member, namedBy });
@@ -196,6 +206,11 @@ export class Survey {
       void Promise.all(asked).then(resolve);
     });
     this.#learn({ peers });
+    const { clusterId } = peers.find(({ stage }) => stage === 'running') ?? {};
+    // The backup forgets this member as soon as it is removed.
+    const unlisted = named.filter(({ namedBy }) => namedBy !== 'flags');
+    if (clusterId !== undefined)
+      await this.#remember(withMembers(this.#remembered, clusterId, unlisted));
     return peers.every(({ stage }) => stage !== 'running' && stage !== 'silent');
   }
 
@@ -207,7 +222,7 @@ export class Survey {
       try {
         const { relation, standing } = await identify(url, clusterId, queries);
         const { stage, origin, size } = standing;
-        const answer = { ...member, stage, origin, problem: '' };
+        const answer = { ...member, stage, origin, clusterId: standing.clusterId, problem: '' };
         if (relation !== 'other-cluster') {
           if (stage === 'running' || size === changedSizeOf(options)) return answer;
           // Their logs would begin with different members.
