@@ -10,7 +10,7 @@ import type { Identity } from './directory/founding.js';
 import { FOUNDING_TERM } from './directory/founding-log.js';
 import { EMPTY_ORIGIN } from './facts.js';
 import { identify, mayHaveToken } from './identity.js';
-import type { JoinOptions } from './join.js';
+import { findByUrls, type JoinOptions } from './join.js';
 import { hasPublished, notListedError, refuseIfUsed, usedIdError } from './used-id.js';
 
 /** Timeout of a request to another founder. Over a slow network, a TLS connection alone may take seconds. */
@@ -145,10 +145,18 @@ export class FounderGate {
     if (own !== undefined && hasPublished(own)) throw usedIdError(own);
     // It may have been down for a while. After this request, it knows everything that was decided before.
     await confirmWithQuorum(url, queries);
-    const { name, initialMembers } = this.#options;
-    if (!(await refuseIfUsed(url, this.#identity, queries)))
-      throw notListedError(initialMembers.find((each) => each.name === name) as InitialMember);
+    if (!(await refuseIfUsed(url, this.#identity, queries))) throw await this.#explainRemoval(url);
     note('admits');
+  }
+
+  async #explainRemoval(url: string): Promise<BootstrapError> {
+    const { name, initialMembers } = this.#options;
+    const own = initialMembers.find((each) => each.name === name) as InitialMember;
+    const { members } = await this.#queries.members(url);
+    const added = await findByUrls(members, own.peerUrls, this.#queries);
+    if (added === undefined) return notListedError(own);
+    if (hasPublished(added)) return usedIdError(added);
+    return new BootstrapError(`${name} has been added with a new id: start it again, and it joins`);
   }
 
   #report(url: string, error: string): void {

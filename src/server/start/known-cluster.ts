@@ -63,6 +63,8 @@ function isEvidence(call: Call, options: ServerOptions): boolean {
   const { initialMembers, advertisePeerUrls, initialClusterToken } = options;
   const { clusterId, memberId } = foundingOf(options);
   if (call.clusterId === clusterId) {
+    // It has been replaced.
+    if (call.to !== undefined && call.to !== memberId) return true;
     // The other founders call, too. They are asked in any case (`founders.ts`).
     return !initialMembers.some(({ peerUrls }) =>
       peerUrls.some((url) => call.peerUrls.includes(url)),

@@ -141,6 +141,26 @@ test('a member with data', () => {
   );
 });
 
+test('a member that its cluster has left behind', () => {
+  check(
+    { mark: '- removed outdated', order: 'none current', successor: EITHER },
+    `order=current successor=no → force
+     mark=-                     → restart
+                                → refuse`,
+    ({ mark, order, successor }) => {
+      const [other] = peer('a', 'silent', 'log') as [PeerFacts];
+      const marks = {
+        isRemoved: mark === 'removed',
+        outdatedBy: mark === 'outdated' ? 'why' : undefined,
+      };
+      return plan(
+        { kind: 'whole', order, hasCluster: true, isVoter: true, ...marks },
+        { around: { peers: [{ ...other, hasTakenOver: successor === 'yes' }] } },
+      );
+    },
+  );
+});
+
 test('a numbered member', () => {
   check(
     {
