@@ -110,7 +110,14 @@ export class Simulation {
     const firstMembers = names.slice(0, scenario.firstMembers ?? 0).map(memberAt);
     const learnerReads = seed % 2 === 0;
     const replaces = scenario.features?.includes('auto-replace') && { autoReplace: true };
-    const server = { ...serverOptions(dice), learnerReads, ...replaces, ...scenario.server };
+    const listens = scenario.features && seed % 4 >= 2 && { listenForCallsMs: 1500 };
+    const server = {
+      ...serverOptions(dice),
+      learnerReads,
+      ...replaces,
+      ...listens,
+      ...scenario.server,
+    };
     this.scenario = { ...scenario, server };
     const restoresAtFirst = this.has('initial restore');
     const hasBackup = restoresAtFirst || this.has('backup') || this.has('standby');

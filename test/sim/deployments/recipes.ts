@@ -22,7 +22,7 @@ export class Recipes {
     this.#site = site;
   }
 
-  /** Time passes after each step. A unit that is only stopped starts again if its machine reboots. */
+  /** Time passes after each step. The page disables the unit, but here it starts again if its machine reboots. */
   async #step(what: string, act: () => unknown, stopped?: SimMachine): Promise<void> {
     const site = this.#site;
     site.note(`the operator ${what}`);
@@ -60,19 +60,22 @@ export class Recipes {
     const restored = isWhole ? reached : reached.slice(0, 1);
     for (const machine of reached)
       await this.#step(`stops ${machine.name}`, () => machine.disable());
-    const restore = new Restore(bucket);
+    const guard = join(DATA_DIR, UNFINISHED_MEMBER);
     for (const machine of restored) {
-      const guard = join(DATA_DIR, UNFINISHED_MEMBER);
       const addGuard = () =>
         machine.runCommand('backup restore', ({ disk }) => makeFolder(guard, disk));
       await this.#step(`creates ${guard} on ${machine.name}`, addGuard, machine);
+    }
+    for (const machine of restored)
       await this.#step(
         `moves the data of ${machine.name} aside`,
         () => this.#moveAside(machine),
         machine,
       );
+    const restore = new Restore(bucket);
+    beforeRestore();
+    for (const machine of restored) {
       const founders = isWhole ? {} : { initialMembers: [memberAt(machine)] };
-      if (machine === restored[0]) beforeRestore();
       const run = (): Promise<void> =>
         site.insist(`the restore of ${machine.name}`, () =>
           restore.run(machine, founders).then(() => true),

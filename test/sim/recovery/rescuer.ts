@@ -1,5 +1,6 @@
 import { asFounded } from '../../../src/base/new-addresses.js';
 import { DataDirectoryError } from '../../../src/server/start/directory/errors.js';
+import { REMOVED_TEXT } from '../../../src/server/start/plan.js';
 import { FIRST_REVISION } from '../../cluster/support/revisions.js';
 import type { SimDisk } from '../disk.js';
 import { isDefect } from '../invariants.js';
@@ -224,6 +225,7 @@ export class Rescuer {
         machine.waitsToMove ||
         machine.server !== undefined ||
         refusesData(machine) ||
+        String(machine.failure).includes(REMOVED_TEXT) ||
         machine.hasDamagedStore;
       await this.#until(isOver, 1);
       const { server, logEnd } = machine;
