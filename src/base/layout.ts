@@ -59,7 +59,10 @@ export interface MemberLayout {
   readonly sizeFile: string;
   /** The term and index of its last entry at that time. Earlier versions allow only a number in `sizeFile`. */
   readonly sizeAskedFile: string;
-  /** The member does not start: empty if it was removed, or else why its data is outdated. */
+  /**
+   * The member does not start. Its first line is empty after a removal, or else says why the data is
+   * outdated. The second has the `--force-new-cluster-once` of that time, which must not act later.
+   */
   readonly removedMark: string;
   /** What a member without data has learned of its cluster. */
   readonly knownClusterFile: string;

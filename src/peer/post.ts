@@ -10,7 +10,7 @@ export function checkPostAnswer(answer: Answer): void {
   const body = answer.body.toString('utf8').trimEnd();
   const { status } = answer;
   if (status === 412) throw new PeerRequestError(body, status, body);
-  if (status === 403) {
+  if (status === 403 && tellsRemoval(body)) {
     const removed = 'the member has been permanently removed from the cluster';
     throw new PeerRequestError(removed, status, body);
   }
@@ -19,5 +19,8 @@ export function checkPostAnswer(answer: Answer): void {
 
 /** Whether the response says that this member was removed. */
 export function isRemovedResponse(error: unknown): boolean {
-  return error instanceof PeerRequestError && error.status === 403;
+  return error instanceof PeerRequestError && error.status === 403 && tellsRemoval(error.body);
 }
+
+/** A removal is stored for good, and a proxy in front of a member may answer 403 or 410, too. */
+export const tellsRemoval = (body: string): boolean => body.includes('removed member');

@@ -10,6 +10,7 @@ import { isForwardable, messageFault } from './message-check.js';
 import { MessageStreamDecoder } from './message-stream.js';
 import type { PeerStatus } from './peer-status.js';
 import type { PeerUrl, UrlPicker } from './peer-url.js';
+import { tellsRemoval } from './post.js';
 import { type RequestScope, readBody } from './request-scope.js';
 import { type StreamDecoder, StreamKind } from './stream-codec.js';
 import { STREAM_NAMES } from './stream-writer.js';
@@ -157,6 +158,8 @@ export class StreamReader {
     if (this.#scope.isClosed) return new PeerRequestError('stopped');
     switch (status) {
       case 410:
+        if (!tellsRemoval(body))
+          return new PeerRequestError(`unhandled http status ${status}`, status, body);
         // The member was removed permanently, so stop connecting.
         this.#isRemoved = true;
         handlers.removedFromCluster(this.#peerId);

@@ -205,6 +205,8 @@ export class KvorumServer {
     this.scope.spawn(identified);
     // 2. Data that differs from the others' must not take part, nor a witness that cannot be trusted.
     const { corruption, witness } = this.#services.cluster;
+    // The checks may wait for a silent member. Meanwhile, one without data has to hear that it is dialed.
+    if (this.options.initialCorruptCheck) this.#replica.peers.setPeers(this.cluster.members());
     try {
       if (this.options.initialCorruptCheck && this.cluster.memberCount > 1) await identified;
       if (this.#stopping !== undefined) return;
@@ -545,7 +547,12 @@ export class KvorumServer {
   async #markExclusion(): Promise<void> {
     if (this.#exclusion === undefined) return;
     const { removedMark } = layoutOf(this.options.dataDir);
-    await writeSmallFile(this.#data.disk, removedMark, this.#exclusion);
+    const order = this.options.forceNewClusterOnce;
+    await writeSmallFile(
+      this.#data.disk,
+      removedMark,
+      this.#exclusion + (order ? `\n${order}` : ''),
+    );
   }
 
   #fail(error: Error): void {

@@ -40,6 +40,7 @@ export async function adviceFor(
       `kvorum backup promote URL${keyFlag(options)} ${memberFlags(options)}`,
     replace: `if other members have a quorum, ${replaceAdvice(options, situation)}`,
     return: `to bring it back, ${joinAdvice('add', options, `${setAside(options, situation)} && `)}`,
+    unmark: `if the members that have removed it are lost or stopped for good, run: ${shellLine('rm', layout.removedMark)}`,
     'keep-outdated': outdatedAdvice(options, unixMs, true),
     force:
       'if the quorum is lost for good, run "kvorum status --cluster" beside a member that has data, ' +

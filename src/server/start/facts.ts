@@ -27,6 +27,8 @@ export interface WholeFolder {
   readonly isVoter: boolean;
   /** It knows that it has left the cluster. */
   readonly isRemoved: boolean;
+  /** Its own log does not have that removal. */
+  readonly hasOnlyHeard?: boolean;
   /** How it has learned that its cluster goes on in another history. */
   readonly outdatedBy?: string | undefined;
   /** The `--force-new-cluster-once` that names the end of its log. */

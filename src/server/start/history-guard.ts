@@ -10,6 +10,7 @@ import {
   hasTakenOver,
   type Identified,
   identify,
+  isNear,
   LEAST_LEAP,
   lacksEntries,
   type OwnData,
@@ -20,6 +21,8 @@ import { hasHadLeader } from './raft-log.js';
 
 /** How often the others are asked while there is no leader. */
 const ASK_INTERVAL_MS = 1000;
+/** Usually the member that is ahead has won an election by then. */
+const REPORT_BEHIND_ROUNDS = 5;
 /** For each sender; as many as a stream queues. Raft sends again what is dropped. */
 const MAX_HELD_MESSAGES = 4096;
 const FROM_LEADERS: ReadonlySet<MessageType> = new Set([
@@ -56,8 +59,6 @@ interface Acquaintance {
   readonly held: Message[];
 }
 
-const isNear = (a: number, b: number): boolean => Math.abs(a - b) < LEAST_LEAP / 2;
-
 /**
  * Keeps a running member apart from those of another history (`identity.ts`).
  *
@@ -76,7 +77,8 @@ export class HistoryGuard implements MessageGuard {
   readonly #known = new Map<NodeId, Acquaintance>();
   #isListening = false;
   #hasSeenLeader = false;
-  #isBehind = false;
+  /** How often in a row another member had committed what this one lacks. */
+  #behindRounds = 0;
 
   constructor(options: ServerOptions, data: OwnData, dependencies: HistoryGuardDependencies) {
     this.#options = options;
@@ -317,7 +319,7 @@ export class HistoryGuard implements MessageGuard {
     }
     if (driver.leader === NO_NODE) return;
     this.#hasSeenLeader = true;
-    this.#isBehind = false;
+    this.#behindRounds = 0;
     this.#isListening = false;
     this.#updateBan();
   }
@@ -333,27 +335,38 @@ export class HistoryGuard implements MessageGuard {
 
   /** Draws the conclusions from the last answers, if there is still no leader. */
   #judge(): void {
-    const { driver, scope, exclude } = this.#dependencies;
+    const { driver, scope, logger, exclude } = this.#dependencies;
     if (scope.isClosed) return;
     const answers = this.#members.flatMap((member) => {
       const answer = this.#known.get(member.id)?.answer;
       return answer && driver.leader === NO_NODE ? { member, ...answer } : [];
     });
     const same = answers.filter(({ relation }) => relation === 'same');
-    this.#isBehind = same.some(
+    const ahead = same.find(
       ({ standing }) => standing.history && lacksEntries(this.#data, standing),
     );
+    if (ahead !== undefined && ++this.#behindRounds === REPORT_BEHIND_ROUNDS) {
+      logger.warn(
+        'this member does not campaign, because another has committed entries that it lacks. If no leader ' +
+          'is elected, force that member (see "kvorum status --cluster"), or stop it to give those entries up',
+        { 'remote-peer-id': formatId(ahead.member.id), 'remote-peer-urls': ahead.member.peerUrls },
+      );
+    }
+    if (ahead === undefined) this.#behindRounds = 0;
     this.#updateBan();
+    const { initialClusterToken: token } = this.#options;
     const successors = answers.filter(
       (answer) =>
-        answer.relation !== 'same' && hasTakenOver(answer, answer.member.peerUrls, this.#data),
+        answer.relation !== 'same' &&
+        !answer.member.isLearner &&
+        hasTakenOver(answer, answer.member.peerUrls, token, this.#data),
     );
     const [successor] = successors;
     if (successor === undefined) return;
-    // One member that was restored by mistake must not end a cluster that has worked beside it.
+    // One member that was restored by mistake must not end a cluster that has worked beside it, or
+    // may have: an etcd does not say.
     const hasWorked =
-      this.#hasSeenLeader ||
-      same.some(({ standing }) => (standing.history?.leader ?? 'never') !== 'never');
+      this.#hasSeenLeader || same.some(({ standing }) => standing.history?.leader !== 'never');
     const voters = this.#data.state.cluster.votingMembers();
     const left = voters.filter(({ id }) => !successors.some(({ member }) => member.id === id));
     if (hasWorked && left.length >= quorumOf(voters.length)) return;
@@ -363,6 +376,9 @@ export class HistoryGuard implements MessageGuard {
   }
 
   #updateBan(): void {
-    this.#dependencies.driver.allowCampaigns(!this.#isListening && !this.#isBehind, 'history');
+    this.#dependencies.driver.allowCampaigns(
+      !this.#isListening && this.#behindRounds === 0,
+      'history',
+    );
   }
 }

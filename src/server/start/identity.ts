@@ -35,6 +35,8 @@ export const LEAST_LEAP = 1_000_000;
 const LEAP_SPREAD = 100_000_000;
 /** Restored clusters begin between this term and its double, beyond all others and within 31 bits. */
 const RESTORED_TERMS = 1_000_000_000;
+/** Two restores begin this close to each other twice in a million times. */
+const SAME_RESTORE_TERMS = 1000;
 /** Keeps an answer short. The entry of the last move is always included. */
 const MAX_TOLD_TERMS = 16;
 /** Leaders begin with an entry without data. The search for a request skips only so many entries. */
@@ -127,16 +129,43 @@ interface Beginning {
 }
 
 /**
- * A member that has no restored revision may be new, or have its state from an etcd. But then it has
- * committed nothing under a leader, or has reached the term of the restore.
+ * The stored revision alone does not decide. An etcd or an earlier kvorum stores none when it is
+ * restored, and keeps that of the snapshot. But it reaches the term of the restore with the others.
  */
 function areOfTwoRestores(a: Beginning, b: Beginning): boolean {
-  if (a.revision === b.revision) return false;
+  const [termOfA = 0, termOfB = 0] = [a, b].map(({ revision, landmarks }) => {
+    const term = landmarks.at(-1)?.term ?? 0;
+    return term > FOUNDING_TERM || revision === 0 ? term : restoredTerm(revision);
+  });
+  if (a.revision === b.revision || Math.abs(termOfA - termOfB) < SAME_RESTORE_TERMS) return false;
   if (a.revision > 0 && b.revision > 0) return true;
-  const [restored, other] = a.revision > 0 ? [a, b] : [b, a];
-  const term = other.landmarks.at(-1)?.term ?? 0;
-  return term > FOUNDING_TERM && term < restoredTerm(restored.revision);
+  const [revision, term] = a.revision > 0 ? [a.revision, termOfB] : [b.revision, termOfA];
+  return term > FOUNDING_TERM && term < restoredTerm(revision);
 }
+
+/** What a member whose store is damaged still knows of its history. */
+export interface LogHistory {
+  /** Of its last vote or leader. */
+  readonly term: number;
+  readonly committedIndex: number;
+  readonly mayMove: boolean;
+  termOf(index: number): number | undefined;
+}
+
+/** Whether the state after this entry cannot be of the history of that log. */
+export function isForeignState(entry: Landmark, log: LogHistory): boolean {
+  const index = Math.min(entry.index, log.committedIndex);
+  const term = log.termOf(index);
+  if (term !== undefined && contradict([{ index, term }], [entry])) return true;
+  if (log.termOf(entry.index) === entry.term || log.mayMove || log.term <= FOUNDING_TERM)
+    return false;
+  return isOfRestore(Math.max(entry.term, log.term)) && !isNear(entry.term, log.term);
+}
+
+export const isOfRestore = (term: number): boolean => term >= RESTORED_TERMS;
+
+/** Whether no leap lies between two terms. */
+export const isNear = (a: number, b: number): boolean => Math.abs(a - b) < LEAST_LEAP / 2;
 
 /**
  * Whether a cluster with these members may have been founded with this token. If not, the operator has
@@ -150,12 +179,14 @@ export function mayHaveToken(
 ): boolean {
   return (
     token === DEFAULT_TOKEN ||
-    members.some((member) => {
-      const asFounder = memberId(member.peerUrls, token);
-      return member.id === asFounder || id === clusterId([asFounder]);
-    })
+    members.some(
+      (each) => each.id === memberId(each.peerUrls, token) || id === loneId(each.peerUrls, token),
+    )
   );
 }
+
+const loneId = (peerUrls: readonly string[], token: string): bigint =>
+  clusterId([memberId(peerUrls, token)]);
 
 const lastTermOf = (storage: MemoryStorage): number => storage.term(storage.lastIndex()) ?? 0;
 
@@ -286,20 +317,22 @@ export function lacksEntries({ log: { storage } }: OwnData, { landmarks = [] }: 
 }
 
 /**
- * Whether the member at these URLs serves in the place of this member's history: in a restore that
- * this member has no part in, or after it has removed this member.
+ * Whether the voter at these URLs serves in the place of this member's history: after it has removed
+ * this member, or in a restore with the same token. With another token, that is a copy.
  */
 export function hasTakenOver(
-  { relation, standing: { history } }: Identified,
+  { relation, standing }: Identified,
   peerUrls: readonly string[],
+  token: string,
   { state }: OwnData,
 ): boolean {
+  const { history } = standing;
   if (history?.leader !== 'now' || relation === 'no-data') return false;
   if (relation !== 'other-cluster' && history.hasRemovedAsker) return true;
-  const { restoredRevision } = history;
-  return (
-    relation !== 'same' &&
-    ![0, state.cluster.restoredRevision].includes(restoredRevision) &&
-    history.peerUrls.some((url) => peerUrls.includes(url))
-  );
+  const hasToken =
+    relation === 'other-history' || standing.clusterId === loneId(history.peerUrls, token);
+  // A cached DNS answer may lead to a member of any cluster.
+  const isThatVoter = history.peerUrls.some((url) => peerUrls.includes(url));
+  const isOtherRestore = ![0, state.cluster.restoredRevision].includes(history.restoredRevision);
+  return relation !== 'same' && isOtherRestore && hasToken && isThatVoter;
 }

@@ -185,7 +185,7 @@ async function inspectLog(opened: OpenBackend, start: Start): Promise<Inspected>
     }
     checkConsistency(log, backend, layout);
     state = await restoreState(options, start, backend, log.clusterId);
-    const exclusion = await readExclusion(start);
+    const [exclusion, oldOrder] = (await readExclusion(start))?.split('\n') ?? [];
     const isJustRestored = !['', EMPTY_ORIGIN, UNKNOWN_ORIGIN].includes(log.origin);
     return {
       ...opened,
@@ -195,11 +195,15 @@ async function inspectLog(opened: OpenBackend, start: Start): Promise<Inspected>
       state,
       isRestored: !['', EMPTY_ORIGIN].includes(log.origin) && state.store.revision > EMPTY_REVISION,
       isRemoved: state.cluster.isRemoved(log.memberId) || exclusion === '',
+      hasOnlyHeard: !state.cluster.isRemoved(log.memberId),
       outdatedBy: exclusion || undefined,
       occasion: occasionOf(options.name, log.storage, state.store.revision),
       hasCluster: log.storage.lastIndex() > 0 && !isJustRestored,
       address: await findChangedAddress({ log, state }, start),
-      order: judgeOrder(options, log.storage, state.store.revision),
+      order:
+        oldOrder && oldOrder === options.forceNewClusterOnce
+          ? 'outdated'
+          : judgeOrder(options, log.storage, state.store.revision),
     };
   } catch (error) {
     await state?.store.close().catch(() => {});

@@ -49,6 +49,7 @@ export type Remedy =
   | 'restore-all'
   | 'begin-empty'
   | 'return'
+  | 'unmark'
   | 'keep-outdated';
 
 export interface Plan {
@@ -157,12 +158,10 @@ function planReturn(
 export const REMOVED_TEXT = 'the member has been permanently removed from the cluster';
 
 /** Only a forced start brings back data that its cluster has left behind: it may be the last copy. */
-function unlessExcluded(plan: Plan, { isRemoved, outdatedBy, occasion }: WholeFolder): Plan {
+function unlessExcluded(plan: Plan, { isRemoved, hasOnlyHeard, outdatedBy }: WholeFolder): Plan {
   if (plan.kind === 'force') return plan;
-  if (isRemoved) {
-    const lastCopy = `if that cluster is lost for good, add --force-new-cluster-once=${occasion}`;
-    return refuse(`${REMOVED_TEXT}; ${lastCopy}`, 'return');
-  }
+  if (isRemoved)
+    return hasOnlyHeard ? refuse(REMOVED_TEXT, 'unmark', 'return') : refuse(REMOVED_TEXT, 'return');
   return outdatedBy === undefined ? plan : refuse(outdatedBy, 'keep-outdated');
 }
 

@@ -1,15 +1,18 @@
 import { join } from 'node:path';
 import {
+  BackupError,
   type BackupStorage,
   farthest,
   type History,
   type Piece,
   piecesOf,
   planRestore,
+  REVISION_STEP,
   readBaseFile,
   readCatalog,
   readSegment,
   skipDamage,
+  timeName,
   WrongKeyError,
 } from '../../backup/index.js';
 import type { Clock } from '../../base/clock.js';
@@ -58,6 +61,7 @@ export async function findSavedCluster(
   options: AddressOptions,
   scratchFolder: string,
   dependencies: Dependencies,
+  patienceMs = Number.POSITIVE_INFINITY,
 ): Promise<string | undefined> {
   const { clusterId, memberId, members: founders } = foundingOf(options);
   const ownUrls = founders.find(({ id }) => id === memberId)?.peerUrls ?? [];
@@ -65,6 +69,7 @@ export async function findSavedCluster(
     peerUrls.some((url) => url !== DEFAULT_PEER_URL && ownUrls.includes(url));
   const hasPublishedHere = ({ name, peerUrls, clientUrls }: SavedMember): boolean =>
     peerUrls.join() === DEFAULT_PEER_URL &&
+    !ownUrls.includes(DEFAULT_PEER_URL) &&
     name === options.name &&
     clientUrls.some(
       (url) => url !== DEFAULT_CLIENT_URL && options.advertiseClientUrls?.includes(url),
@@ -73,13 +78,24 @@ export async function findSavedCluster(
     histories.map((each) => [each.cluster, farthest(piecesOf(each))?.unixMs ?? 0]),
   );
   const newestFirst = [...endsMs].sort(([, a], [, b]) => b - a).slice(0, MAX_SEARCHED_CLUSTERS);
+  const ownEndMs = endsMs.get(formatId(clusterId));
+  const endMs = dependencies.clock.nowMs() + patienceMs;
   for (const [cluster] of newestFirst) {
     if (cluster === formatId(clusterId)) return undefined;
+    // Two machines may have the same URLs. Only a restore takes the place of the flags' own cluster.
+    const [first] = histories.filter((each) => each.cluster === cluster);
+    const isRestored = first?.bases.some(({ revision }) => revision > REVISION_STEP) === true;
+    if (ownEndMs !== undefined && !(isRestored && first.name > timeName(ownEndMs))) continue;
     // A forced start and a restore begin a history without the lost members, which may still come back.
     const searched = histories
       .filter((each) => each.cluster === cluster)
       .slice(-MAX_SEARCHED_HISTORIES);
     for (const history of searched.toReversed()) {
+      if (dependencies.clock.nowMs() > endMs) throw new BackupError('the search takes too long');
+      dependencies.logger.info('looking for this member in the backup', {
+        cluster,
+        history: history.name,
+      });
       // Another cluster's files may have another key.
       const members = await membersAtEnd(storage, history, scratchFolder, dependencies, true).catch(
         (error: unknown) => {
@@ -87,7 +103,7 @@ export async function findSavedCluster(
           return [];
         },
       );
-      if (members.some(hasPublishedHere)) return cluster;
+      if (isRestored && members.some(hasPublishedHere)) return cluster;
       const isOfToken = mayHaveToken(options.initialClusterToken, BigInt(`0x${cluster}`), members);
       if (isOfToken && members.some(isHere)) return cluster;
     }

@@ -30,6 +30,8 @@ import { findSavedCluster, readSavedCluster } from './saved-cluster.js';
 
 /** A member does not depend on its backup, so one that hangs holds up a founding only so long. */
 const BACKUP_TIMEOUT_MS = 3000;
+/** After so long, the search among other clusters there begins no further download. */
+const SEARCH_TIMEOUT_MS = 60_000;
 
 const NOTHING: Surroundings = {
   peers: [],
@@ -244,7 +246,7 @@ export class Survey {
 
   /** Only those of this member's history are running: no other could be a part of its quorum. */
   async #askVoters(voters: readonly InitialMember[], data: OwnData): Promise<PeerFacts[]> {
-    const { queries } = this.#start;
+    const { queries, options } = this.#start;
     const answers = await Promise.all(
       voters.map(({ peerUrls }) =>
         Promise.any(peerUrls.map((url) => identify(url, data, queries))).catch(() => undefined),
@@ -264,7 +266,9 @@ export class Survey {
         stage: isAlive ? 'running' : 'silent',
         origin: '',
         problem: '',
-        hasTakenOver: answer !== undefined && hasTakenOver(answer, voter.peerUrls, data),
+        hasTakenOver:
+          answer !== undefined &&
+          hasTakenOver(answer, voter.peerUrls, options.initialClusterToken, data),
       };
     });
   }
@@ -305,7 +309,14 @@ export class Survey {
     this.#savedId = found === 'saved' ? own : '';
     try {
       const histories = await readCatalog(backup, scope);
-      const other = await findSavedCluster(backup, histories, options, layout.scratchFolder, start);
+      const other = await findSavedCluster(
+        backup,
+        histories,
+        options,
+        layout.scratchFolder,
+        start,
+        SEARCH_TIMEOUT_MS,
+      );
       this.#savedId = other ?? this.#savedId;
     } catch (error) {
       logger.warn('cannot look for this member among the clusters of the backup', {

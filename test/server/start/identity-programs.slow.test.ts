@@ -7,6 +7,7 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { BlankPeerHandler } from '../../../src/http/index.js';
+import { createMessage, MessageType } from '../../../src/raft/index.js';
 import { connect } from '../../backup/saved.js';
 import { CLUSTER_ID, TestMember } from '../../peer/support/test-member.js';
 import { runCommand } from '../../support/command.js';
@@ -38,6 +39,26 @@ test('a member without data notes who dials it, and at which address', async (co
     { clusterId: CLUSTER_ID, from: 1n, to: 2n, peerUrls: [caller.url], host },
   ]);
 });
+
+for (const status of [403, 410]) {
+  test(`a proxy's status ${status} is no removal`, async (context) => {
+    const counts = { GET: 0, POST: 0 };
+    const proxy = createServer((request, response) => {
+      if (request.url !== '/raft/probing') counts[request.method as 'GET' | 'POST']++;
+      request.resume();
+      response.writeHead(status).end('access denied');
+    }).listen(0, '127.0.0.1');
+    context.after(() => void proxy.close());
+    await once(proxy, 'listening');
+    const member = await TestMember.start(1n, context);
+    member.transport.addPeer(2n, [`http://127.0.0.1:${(proxy.address() as AddressInfo).port}`]);
+    member.transport.send([
+      createMessage({ type: MessageType.heartbeat, from: 1n, to: 2n, term: 2 }),
+    ]);
+    await waitUntil('further attempts', () => counts.GET > 4 && member.unreachable.length > 0);
+    assert.equal(member.removedFromClusterCount, 0);
+  });
+}
 
 test('an old member beside a restore with its token stops, and both ways on work as printed', async (context) => {
   const root = temporaryFolder(context);

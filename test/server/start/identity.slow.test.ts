@@ -7,6 +7,7 @@ import { SimClient } from '../../sim/client.js';
 import type { SimMachine } from '../../sim/member.js';
 import { Operator } from '../../sim/operator.js';
 import { Restore } from '../../sim/recovery/commands.js';
+import { damageStore } from '../../sim/store-changes.js';
 import { SimCluster, type SimClusterOptions } from './sim-cluster.js';
 
 const SAVE_MS = 10_000;
@@ -304,6 +305,8 @@ test('a member that is restored alone by mistake does not serve beside its clust
 test('removed members remember that while the survivor reboots, and can still be forced', async () => {
   const cluster = await serving();
   const { a, b, c } = cluster;
+  await cluster.run(1000);
+  const { occasion } = b.server?.logEnd ?? {};
   for (const machine of [b, c]) machine.kill();
   await cluster.run(5000);
   cluster.isSplit = true;
@@ -311,8 +314,7 @@ test('removed members remember that while the survivor reboots, and can still be
   await assertStayOut(cluster, b, c);
   a.kill();
   await assertStayOut(cluster, b, c);
-  const [, occasion] =
-    /permanently removed.* --force-new-cluster-once=([^;]+)/.exec(String(b.failure)) ?? [];
+  assert.match(String(b.failure), /permanently removed/);
   b.configure({ forceNewClusterOnce: occasion });
   await start(cluster, a);
   await assertStayOut(cluster, b);
@@ -375,4 +377,109 @@ test('a slow write does not let empty founders campaign beside a restored one', 
   cluster.network.healAll();
   await start(cluster, a, b, c);
   assert.deepEqual(await cluster.keysAt(b), ['kept']);
+});
+
+test('a setting to force that was left behind does not act after the removal', async () => {
+  const cluster = await serving();
+  const { a, b, c } = cluster;
+  await cluster.run(1000);
+  b.configure({ forceNewClusterOnce: b.server?.logEnd.occasion });
+  for (const machine of [b, c]) machine.kill();
+  await cluster.run(5000);
+  cluster.isSplit = true;
+  await force(cluster, a);
+  await assertStayOut(cluster, b);
+  a.kill();
+  await assertStayOut(cluster, b);
+  const [, mark = ''] =
+    /stopped for good, run: rm ([^;]+)/.exec(String(b.failure)) ?? assert.fail();
+  b.disk.lose(mark);
+  await start(cluster, b);
+});
+
+for (const restores of [1, 2]) {
+  test(`a member of restore ${restores} does not repair itself from an old member`, async () => {
+    const cluster = await serving({ backup: 'saves', server: SHORT_LOG });
+    const { a, b, c } = cluster;
+    await cluster.run(SAVE_MS);
+    if (restores === 2) {
+      await restore(cluster, [a, b, c]);
+      await start(cluster, a, b, c);
+      await cluster.run(SAVE_MS);
+    }
+    const bucket = cluster.bucket ?? assert.fail();
+    bucket.isAway = true;
+    await writeMany(cluster, 'accident');
+    for (const machine of cluster.machines) machine.kill();
+    bucket.isAway = false;
+    await restore(cluster, [a, b]);
+    await start(cluster, a, b);
+    await cluster.put('later');
+    await cluster.run(1000);
+    bucket.isAway = true;
+    for (const machine of [a, b]) machine.kill();
+    damageStore(a, 'file', cluster.dice);
+    await assertStayOut(cluster, a, c);
+    await start(cluster, a, b);
+    assert.deepEqual(await cluster.keysAt(a), ['kept', 'later']);
+  });
+}
+
+test('a copy that is restored at the address of a member, with its own token, ends nobody', async () => {
+  const cluster = await serving({ backup: 'saves' });
+  const { a, b, c } = cluster;
+  await cluster.run(SAVE_MS);
+  await restore(cluster, [c], { ...alone(c), initialClusterToken: 'drill' });
+  await start(cluster, c);
+  for (const machine of [a, b]) machine.kill();
+  await start(cluster, a, b);
+});
+
+test('a member does not restore another cluster that has its URLs, and has saved later', async () => {
+  const cluster = await serving({ names: ['a'], backup: 'restores' });
+  const { a } = cluster;
+  cluster.isSplit = true;
+  await cluster.run(SAVE_MS);
+  // The same address on another machine, which begins while the backup is out of reach.
+  const other = await serving({ names: ['a'], server: { initialClusterToken: 'staging' } });
+  await other.put('of staging');
+  other.a.kill();
+  a.kill();
+  a.disk = other.a.disk;
+  await start(cluster, a);
+  await cluster.put('more');
+  await cluster.run(SAVE_MS);
+  a.loseDisk();
+  await start(cluster, a);
+  assert.deepEqual(await cluster.keysAt(a), ['kept']);
+});
+
+test('a member that gives way to a newer log says so', async () => {
+  const cluster = await serving({ names: ['a', 'b'] });
+  const { a, b } = cluster;
+  const older = a.disk.copy();
+  await writeMany(cluster, 'k');
+  for (const machine of [a, b]) machine.kill();
+  a.disk = older;
+  cluster.isSplit = true;
+  cluster.network.loses = () => true;
+  await assertStayOut(cluster, a, b);
+  assert.match(
+    cluster.log.join('\n'),
+    /^a: this member does not campaign, because another has committed/m,
+  );
+});
+
+test('a member that is restored by another program, and keeps the revision of an earlier restore, belongs', async () => {
+  const cluster = await serving({ backup: 'saves' });
+  const { a, b, c } = cluster;
+  await cluster.run(SAVE_MS);
+  await restore(cluster, [a, b, c]);
+  await start(cluster, a, b, c);
+  await cluster.put('later');
+  Object.assign(c.server?.cluster ?? assert.fail(), { restoredRevision: 77 });
+  for (const machine of [a, b]) machine.kill();
+  await start(cluster, a, b);
+  await cluster.put('last', c);
+  assert.deepEqual(a.server?.membersOfOtherHistory, []);
 });

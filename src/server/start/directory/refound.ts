@@ -11,6 +11,7 @@ import { simpleConfState } from '../../../storage/wal/index.js';
 import { writeSmallFile } from '../../../storage/write-blocks.js';
 import { AlarmType } from '../../state/alarms.js';
 import { CONF_STATE_KEY, confStateJson } from '../../state/conf-state.js';
+import { RESTORE_KEY } from '../../state/state.js';
 import type { Founding } from './founding.js';
 import { FOUNDING_TERM, restoredIndex, writeFoundingLog } from './founding-log.js';
 import { writeMarker } from './member-marker.js';
@@ -119,7 +120,7 @@ async function replaceMembers(backend: Backend, cluster: Founding): Promise<void
     );
   }
   // A backup may be restored at any size.
-  backend.delete(Bucket.cluster, SIZE_KEY);
+  for (const key of [SIZE_KEY, RESTORE_KEY]) backend.delete(Bucket.cluster, key);
   const voters = simpleConfState(cluster.members.map(({ id }) => id));
   backend.put(Bucket.meta, CONF_STATE_KEY, confStateJson(voters));
 }

@@ -16,13 +16,18 @@ import { IncomingSnapshots } from '../../snapshots/index.js';
 import { parseConfState } from '../../state/conf-state.js';
 import type { Start } from '../context.js';
 import type { PlanFailure } from '../facts.js';
+import { isForeignState, isOfRestore } from '../identity.js';
 import { walParts } from '../raft-log.js';
 import type { OwnLog, StoreCopy } from './own-log.js';
 
 /** Short, so that a member that hangs does not get the long time limit of an offer. */
 const QUERY_TIMEOUT_MS = 2000;
 /** Answers that the same member would give again. */
-const FINAL_STATUSES: readonly (number | undefined)[] = [404, STATE_REFUSAL.otherCluster];
+const FINAL_STATUSES: readonly (number | undefined)[] = [
+  404,
+  STATE_REFUSAL.otherCluster,
+  STATE_REFUSAL.removed,
+];
 
 /**
  * Fetches the state of another member, which is verified and staged like a leader's snapshot. What
@@ -56,7 +61,8 @@ export async function copyFromPeer(
         if (error instanceof WalError) throw error;
         if (start.clock.nowMs() - askedMs > STATE_TIMEOUT_MS / 2) slowUrls.add(url);
         const status = error instanceof PeerRequestError ? error.status : undefined;
-        if (status === STATE_REFUSAL.removed)
+        // A restore brings back ids that its old members know as removed.
+        if (status === STATE_REFUSAL.removed && !isOfRestore(log.term))
           return { text: 'this member was removed', isFinal: true };
         isFinal &&= FINAL_STATUSES.includes(status);
         problems.push(`${url}: ${errorText(error)}`);
@@ -98,7 +104,7 @@ async function stage(
     dataFormat: DATA_FORMAT,
   };
   const { offer, pieces } = await fetchState(queries, url, request, waitsLong);
-  if (offer.index <= log.committedIndex && (log.termOf(offer.index) ?? offer.term) !== offer.term) {
+  if (isForeignState(offer, log)) {
     throw new PeerRequestError(`its entry ${offer.index} is of another history`);
   }
   const incoming = new IncomingSnapshots(layout, {

@@ -12,24 +12,23 @@ import { addressesAfter } from '../../state/log-membership.js';
 import type { Start } from '../context.js';
 import type { Identity } from '../directory/founding.js';
 import { asEntry, decodeMetadata } from '../directory/log-metadata.js';
+import type { LogHistory } from '../identity.js';
 import { orderedList } from '../new-addresses.js';
 
 /** What the log of a member says without its store. */
-export interface OwnLog extends Identity {
+export interface OwnLog extends Identity, LogHistory {
   /** The store has to reach this entry. */
   readonly snapshot: WalSnapshot;
   /** A start fills an empty store from it. */
   readonly isShort: boolean;
   /** The files have every entry after this one, so a state that has it can be brought up to date. */
   readonly reachIndex: number;
-  readonly committedIndex: number;
   /** Undefined if the log does not tell, as that of etcd 3.4. */
   readonly otherIds: ReadonlySet<NodeId> | undefined;
   /** Where the others may be. Empty if there are none, whatever `--initial-cluster` says. */
   readonly peerUrls: readonly string[];
   /** It has `--new-addresses`, and the log does not show that the move is over. */
   readonly mayMove: boolean;
-  termOf(index: number): number | undefined;
 }
 
 /** Throws the log's typed errors. */
@@ -67,6 +66,7 @@ export async function readOwnLog({ options, layout, disk, snapshotter }: Start):
   return {
     ...ids,
     snapshot,
+    term: hardState.term,
     mayMove: moved !== undefined,
     isShort: (await startingSnapshot(disk, layout.walFolder, 0)).index === 0,
     // A replay does not follow Raft's configuration, so it ends where that is known.
