@@ -154,6 +154,18 @@ export interface Surroundings {
     | undefined;
 }
 
+/** Nobody was asked. */
+export const NOTHING: Surroundings = {
+  peers: [],
+  backup: 'none',
+  backupProblem: '',
+  allowsEmpty: true,
+  witnessed: [],
+  isReplaceable: false,
+  clusterWithout: '',
+  hasSeenFounding: false,
+};
+
 export type RepairKind = 'repair-from-log' | 'repair-from-peer' | 'repair-from-backup';
 
 export interface PlanFailure {

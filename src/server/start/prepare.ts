@@ -11,6 +11,7 @@ import { takeOverEtcdData } from '../migration/take-over.js';
 import { appliedPosition } from '../raft-node.js';
 import { restoreState } from '../state/state.js';
 import { closePrepared } from './closed-founding.js';
+import { announceOrigin } from './cluster-search.js';
 import type { Start } from './context.js';
 import { BootstrapError } from './directory/errors.js';
 import { type Founding, foundingOf } from './directory/founding.js';
@@ -23,7 +24,6 @@ import { listedDestination, loggedDestination } from './new-addresses.js';
 import type { Plan } from './plan.js';
 import { createLog, resumeLog } from './raft-log.js';
 import { rejoin } from './rejoin.js';
-import { announceOrigin } from './survey.js';
 
 /** Founders come to an agreement quickly. Later, each attempt costs a TLS handshake or a read index. */
 const FOUNDING_PAUSES = { firstMs: 25, longestMs: 500 };
