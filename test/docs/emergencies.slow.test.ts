@@ -157,6 +157,15 @@ test('when the quorum is lost, a survivor goes on alone with all data, and the o
   await assertRecovered([first, ...others]);
 });
 
+test('a member that has lost its data joins with the settings that it has', {
+  skip: UNLESS_FULL,
+}, async (context) => {
+  const [first, second, third] = await startCluster(context);
+  await second.run(LOSE_DISK);
+  await UNDER_SYSTEMD.replace(first, second);
+  await assertRecovered([first, second, third]);
+});
+
 test('three machines are restored to the same moment, with or without their old data', {
   skip: UNLESS_FULL,
 }, async (context) => {
