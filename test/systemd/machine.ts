@@ -25,12 +25,14 @@ export function ownCgroup(): string | undefined {
 
 /** It has its own files, processes, network and cgroup (`init.sh`). No packet leaves. */
 export class Machine {
+  readonly name: string;
   readonly #initArguments: readonly string[];
   readonly #cgroup = join(ownCgroup() ?? '', `kvorum-machine-${randomUUID()}`);
   #process: RunningCommand | undefined;
 
   /** It is off until {@link boot}, and is removed when `cleanup` ends. */
   constructor(cleanup: Cleanup, root: string, name: string) {
+    this.name = name;
     this.#initArguments = [root, temporaryFolder(cleanup), name];
     cleanup.after(() => this.cutPower());
   }

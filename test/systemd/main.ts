@@ -12,6 +12,7 @@ import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { parseArgs } from 'node:util';
 import { examplesOf } from '../docs/examples.js';
+import { assertOneCluster, type Host, UNDER_SYSTEMD } from '../docs/recipes.js';
 import { CleanupList } from '../support/cleanup.js';
 import { temporaryFolder } from '../support/folders.js';
 import { findOnPath } from '../support/programs.js';
@@ -199,21 +200,35 @@ describe("a machine on which Debian's etcd runs", () => {
   });
 });
 
+const first = new Machine(cleanup, root, 'master1');
+const second = new Machine(cleanup, root, 'master2');
+const third = new Machine(cleanup, root, 'master3');
+const all = [first, second, third];
+
+/** Boots the three with the settings of the unit's comment. The first has a cable to each other. */
+async function bootThree(): Promise<void> {
+  const example = read('deploy/etcd.service').match(/(?<=^# {3})ETCD_.*/gm) ?? [];
+  for (const [index, machine] of all.entries()) {
+    const own = (line: string): string =>
+      line.includes('CLUSTER') ? line : line.replace(/(?<=master|10\.0\.0\.)1/, `${index + 1}`);
+    await machine.boot();
+    await machine.setAddress(`10.0.0.${index + 1}`);
+    await machine.run(settings(...example.map(own)));
+    if (machine !== first) await first.connect(machine);
+  }
+}
+
+const hostOf = (machine: Machine): Host => ({
+  name: machine.name,
+  peerUrl: `http://10.0.0.${machine.name.at(-1)}:2380`,
+  attempt: (script) => machine.attempt(script),
+  run: (script) => machine.run(script),
+});
+
 describe('three machines', () => {
-  const first = new Machine(cleanup, root, 'master1');
-  const second = new Machine(cleanup, root, 'master2');
-  const third = new Machine(cleanup, root, 'master3');
-  const all = [first, second, third];
+  after(() => Promise.all(all.map((machine) => machine.cutPower())));
   before(async () => {
-    const example = read('deploy/etcd.service').match(/(?<=^# {3})ETCD_.*/gm) ?? [];
-    for (const [index, machine] of all.entries()) {
-      const own = (line: string): string =>
-        line.includes('CLUSTER') ? line : line.replace(/(?<=master|10\.0\.0\.)1/, `${index + 1}`);
-      await machine.boot();
-      await machine.setAddress(`10.0.0.${index + 1}`);
-      await machine.run(settings(...example.map(own)));
-      if (machine !== first) await first.connect(machine);
-    }
+    await bootThree();
     const client = ['[Unit]', 'After=etcd.service', '[Service]', 'ExecStart=sleep infinity'];
     await first.run(write(`${UNITS}/client.service`, client));
   });
@@ -262,11 +277,124 @@ describe('three machines', () => {
   });
 
   test('the survivor of a lost quorum goes on alone, also after a boot', async () => {
-    assert.match(await first.run(guide('emergencies', 'The quorum is lost')), /"last-term"/);
-    assert.match(await first.run(guide('emergencies', 'The quorum is lost', 1)), /^.*master1.*$/);
+    await UNDER_SYSTEMD.force(hostOf(first));
     await first.shutDown();
     await first.boot();
     await first.until('systemctl is-active etcd');
     assert.equal(await first.run(`kvorum put alone yes; ${GET}`), 'OK\nhello');
+  });
+});
+
+describe('the same three lose disks, while systemd keeps starting their members', () => {
+  const keys: string[] = [];
+  before(async () => {
+    await bootThree();
+    // A new cluster. The package is installed already, which has taken minutes.
+    for (const machine of all) await machine.run('systemctl stop etcd; rm -r /var/lib/etcd/*');
+    await Promise.all(all.map((machine) => machine.run('systemctl start etcd')));
+    await putKey('1-founded');
+  });
+
+  async function putKey(key: string): Promise<void> {
+    await first.run(`kvorum put ${key} yes --command-timeout=60s`);
+    keys.push(key);
+  }
+
+  /** All are one cluster with all keys, and start at a boot. Then it gets another key. */
+  async function assertRecovered(key: string): Promise<void> {
+    await assertOneCluster(all.map(hostOf));
+    for (const machine of all) {
+      const stored = await machine.run('kvorum get "" --prefix --keys-only');
+      assert.deepEqual(stored.split(/\n+/), keys);
+      await machine.run('systemctl is-enabled etcd');
+    }
+    await putKey(key);
+  }
+
+  /** Returns when systemd has started the members again, and each has told that it does not serve. */
+  async function loseDisks(...machines: Machine[]): Promise<void> {
+    const signal = (name: string): string => `systemctl kill -s ${name} etcd`;
+    const forget = 'journalctl --sync; journalctl --rotate --vacuum-time=1us';
+    for (const machine of machines) {
+      await machine.run(`${signal('STOP')}; rm -r /var/lib/etcd/default; ${forget}`);
+    }
+    await Promise.all(machines.map((machine) => machine.run(signal('KILL'))));
+    for (const machine of machines) {
+      await machine.until(
+        `journalctl -u etcd | grep -E '"plan":"(wait|refuse)"|Failed with result .exit-code'`,
+      );
+    }
+    await assertNeverServed(...machines);
+  }
+
+  async function assertNeverServed(...machines: Machine[]): Promise<void> {
+    for (const machine of machines) {
+      assert.doesNotMatch(await machine.run('journalctl -u etcd'), /ready to serve client/);
+    }
+  }
+
+  /** The second or third machine, which reboots after each step that the operator does on it. */
+  const rebooting = (machine: Machine): Host => ({
+    ...hostOf(machine),
+    async run(script) {
+      const output = await machine.run(script);
+      await machine.shutDown();
+      await machine.boot();
+      await first.connect(machine);
+      return output;
+    },
+  });
+
+  test('after one lost disk, the member is replaced and joins with the settings that it has', async () => {
+    await loseDisks(second);
+    await UNDER_SYSTEMD.replace(hostOf(first), hostOf(second));
+    await assertRecovered('2-replaced');
+  });
+
+  test('everything is restored, though a machine reboots after each step', async () => {
+    // Each machine has a directory of its own. Only the first member saves, and the others get a copy.
+    const backups = '/mnt/backups/etcd';
+    await first.run(`install -d -o etcd ${backups}
+      ${edit('[Service]', `ReadWritePaths=${backups}`, `Environment=ETCD_BACKUP_URL=file://${backups}`)}
+      systemctl restart etcd`);
+    await putKey('3-saved');
+    const saved = `etcdutl backup restore file://${backups} --revision=${keys.length + 1}`;
+    await first.until(`${saved} --data-dir=$(mktemp -d)`);
+    await first.run('systemctl stop etcd');
+    const copy = await first.run(`tar -C /mnt -cz backups | base64`);
+    for (const machine of [second, third]) {
+      await machine.run(`base64 -d <<< '${copy}' | tar -C /mnt -xz`);
+    }
+    await second.run('kvorum put accident yes --command-timeout=60s');
+
+    await UNDER_SYSTEMD.restoreAll([hostOf(first), hostOf(second), rebooting(third)]);
+    await assertRecovered('4-restored');
+  });
+
+  test('after two lost disks, the two found nothing, and the survivor takes them back', async () => {
+    await loseDisks(second, third);
+    // Without the survivor, they would be a majority of their --initial-cluster.
+    await first.run('systemctl stop etcd');
+    for (const machine of [second, third]) await machine.run('systemctl restart --no-block etcd');
+    for (const machine of [second, third]) {
+      const thisRun = `journalctl _SYSTEMD_INVOCATION_ID=$(${show('InvocationID')})`;
+      await machine.until(`${thisRun} | grep -E '"plan":"wait"|ready to serve client'`);
+    }
+    await UNDER_SYSTEMD.force(hostOf(first));
+    await assertNeverServed(second, third);
+
+    await UNDER_SYSTEMD.add(hostOf(first), hostOf(second));
+    await UNDER_SYSTEMD.add(hostOf(first), rebooting(third));
+    await assertRecovered('5-forced');
+  });
+
+  test('their member lists differ now, so one machine is restored, and the others join it', async () => {
+    const revision = await first.run(`kvorum get any -w fields | sed -n 's/^"Revision" : //p'`);
+    await first.until(
+      `etcdutl backup restore file:///mnt/backups/etcd --revision=${revision} --data-dir=$(mktemp -d)`,
+    );
+    await UNDER_SYSTEMD.restoreOne(hostOf(first), [hostOf(second), hostOf(third)]);
+    for (const machine of [second, third]) await UNDER_SYSTEMD.add(hostOf(first), hostOf(machine));
+    await assertRecovered('6-restored');
   });
 });
