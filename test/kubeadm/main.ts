@@ -1,6 +1,6 @@
 /**
  * The image from the Dockerfile under a real kubeadm, kubelet and containerd, with the commands of
- * docs/kubernetes.md. docs/testing.md lists what it needs.
+ * docs/kubernetes.md and docs/emergencies.md. docs/testing.md lists what it needs.
  *
  *   npm run test:kubeadm
  *   npm run test:kubeadm -- --base <folder>   keeps base images there, not in ~/.cache/kvorum-images
@@ -11,8 +11,10 @@ import { readFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { parse, stringify } from 'yaml';
+import { assertOneCluster, type Host, UNDER_KUBEADM } from '../docs/recipes.js';
 import { CleanupList } from '../support/cleanup.js';
 import { repositoryRoot } from '../support/repository.js';
 import { guideBlock } from './guide.js';
@@ -28,6 +30,7 @@ const IN_POD = `kubectl exec ${POD} -n kube-system --`;
 /** The node has no CoreDNS and no kube-proxy, and its pause image cannot run kubeadm's test job. */
 const WITHOUT_ADDONS =
   '--skip-phases=addon --ignore-preflight-errors=CoreDNSUnsupportedPlugins,CoreDNSMigration,CreateJob,ImagePull';
+const KVORUM = { imageRepository: 'registry.example.com', imageTag: '3.7.1-0' };
 const SWITCH = 'From etcd to kvorum';
 const EXTRAS = 'The page, audit log and backup';
 
@@ -189,5 +192,119 @@ describe('a cluster that began with etcd', () => {
     assert.match(await node.run(guideBlock('Back to etcd', 'sh')), /is ready for etcd 3\.6/);
     await untilEtcdRuns(stockImage('etcd'));
     await leaveMark('4-etcd', ['1-etcd', '2-kvorum', '3-upgraded']);
+  });
+});
+
+/** A node in whose shell the operator has defined `kvorum`. */
+function hostOf(each: KubernetesNode): Host {
+  const defined = (script: string): string => `${UNDER_KUBEADM.definition()}\n${script}`;
+  return {
+    name: each.name,
+    peerUrl: `https://${each.address}:2380`,
+    attempt: (script) => each.attempt(defined(script)),
+    run: (script) => each.run(defined(script)),
+  };
+}
+
+describe('three control planes', () => {
+  let first: KubernetesNode;
+  let second: KubernetesNode;
+  let third: KubernetesNode;
+  const marks: string[] = [];
+  const upgrade = guideBlock(SWITCH, 'sh').trim();
+  const manifest = '/etc/kubernetes/manifests/etcd.yaml';
+  const logs = '/var/log/pods/kube-system_etcd-*';
+  before(async () => {
+    const start = (number: number) =>
+      KubernetesNode.start(cleanup, archives, {
+        name: `master${number}`,
+        address: `10.0.0.${number}`,
+      });
+    [first, second, third] = await Promise.all([start(1), start(2), start(3)]);
+    node = first;
+    await first.initCluster({ controlPlaneEndpoint: first.address, etcd: { local: KVORUM } });
+    for (const other of [second, third]) await other.joinControlPlane(first);
+  });
+  after(() => cleanup.run());
+
+  /** The three are one cluster, and each API server has all marks. Then it leaves another. */
+  async function assertHealthy(mark: string): Promise<void> {
+    const all = [first, second, third];
+    await assertOneCluster(all.map(hostOf));
+    for (const each of all) {
+      const secrets = await each.until(
+        `kubectl --server=https://${each.address}:6443 get secrets -o name`,
+      );
+      assert.equal(secrets, marks.map((name) => `secret/${name}\n`).join(''), each.name);
+    }
+    await leaveMark(mark, marks);
+    marks.push(mark);
+  }
+
+  /** Returns when the kubelet has started the member again, and that has told that it does not serve. */
+  async function loseData(lost: KubernetesNode): Promise<void> {
+    await lost.run(`pid=$(pgrep -x etcd)
+      kill -STOP $pid; rm -r /var/lib/etcd/*; truncate -s 0 ${logs}/etcd/*; kill -KILL $pid`);
+    await lost.until(`grep -rqE '"plan":"wait"|"level":"fatal"|ready to serve client' ${logs}`);
+    await assertNeverServed(lost);
+  }
+
+  async function assertNeverServed(lost: KubernetesNode): Promise<void> {
+    assert.doesNotMatch(await lost.run(`cat ${logs}/etcd/*`), /ready to serve client/);
+    assert.notEqual((await hostOf(lost).attempt('kvorum get / --consistency=s')).exitCode, 0);
+  }
+
+  test('after kubeadm upgrade, a manifest names only its own node', async () => {
+    await second.run(upgrade);
+    assert.equal(
+      await second.run(`grep -o -- '--initial-cluster.*' ${manifest}`),
+      '--initial-cluster=master2=https://10.0.0.2:2380\n',
+    );
+    await assertHealthy('1-upgraded');
+  });
+
+  test('without its data, that control plane serves no empty store, and is replaced', async () => {
+    await loseData(second);
+    const before = await second.run(`cat ${manifest}`);
+    await UNDER_KUBEADM.replace(hostOf(first), hostOf(second));
+    assert.equal(await second.run(`cat ${manifest}`), before);
+    await assertHealthy('2-replaced');
+  });
+
+  test('the survivor of a lost quorum goes on alone, and takes the others back', async () => {
+    await third.run(`mv ${manifest} /etc/kubernetes/; while pgrep -x etcd; do sleep 1; done`);
+    await loseData(second);
+    await UNDER_KUBEADM.force(hostOf(first));
+    // This one comes back late, with its old data.
+    await third.run(`mv /etc/kubernetes/etcd.yaml ${manifest}`);
+    await assertNeverServed(second);
+    for (const other of [second, third]) await UNDER_KUBEADM.add(hostOf(first), hostOf(other));
+    await assertHealthy('3-forced');
+  });
+
+  test('a backup is restored on one control plane, and the others join it', async () => {
+    // Nodes share no directory, so only the first member saves.
+    await configureEtcd({
+      extraEnvs: [{ name: 'ETCD_BACKUP_URL', value: 'file:///mnt/backups/etcd' }],
+    });
+    await first.run(`${guideBlock(EXTRAS, 'sh')}\n${upgrade} --patches /etc/kubernetes/patches`);
+    const untilSaved = async (): Promise<void> => {
+      const fields = await hostOf(first).run('kvorum get any -w fields');
+      const [, revision] = /^"Revision" : (\d+)/m.exec(fields) ?? [];
+      await first.until(`${UNDER_KUBEADM.definition()}
+        kvorum backup restore file:///mnt/backups/etcd --revision=${revision} --data-dir=/tmp/trial`);
+    };
+    await untilSaved();
+    const moment = new Date().toISOString();
+    // Times in a backup are exact to 0.1 s.
+    await sleep(300);
+    await first.until('kubectl create secret generic accident');
+    await untilSaved();
+
+    await UNDER_KUBEADM.restore(hostOf(first), [hostOf(second), hostOf(third)], moment);
+    for (const other of [second, third]) {
+      await UNDER_KUBEADM.add(hostOf(first), hostOf(other), { isStopped: true });
+    }
+    await assertHealthy('4-restored');
   });
 });

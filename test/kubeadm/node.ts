@@ -6,6 +6,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { stringify } from 'yaml';
 import { imageObstacles } from '../image/base-images.js';
 import { IMAGE_PATH } from '../image/build.js';
+import { run } from '../image/host.js';
 import { kubernetesProgram } from '../kubernetes/support/daemon.js';
 import type { Cleanup } from '../support/cleanup.js';
 import { type CommandResult, RunningCommand, runCommand } from '../support/command.js';
@@ -18,6 +19,16 @@ import { KUBERNETES_REPOSITORY, kubernetesVersion, stockImage } from './images.j
 export const NODE_NAME = 'master';
 export const NODE_ADDRESS = '10.0.0.1';
 
+export interface NodeIdentity {
+  readonly name: string;
+  readonly address: string;
+}
+
+const API_VERSION = 'kubeadm.k8s.io/v1beta4';
+const REGISTRATION = {
+  ...{ imagePullPolicy: 'Never', taints: [] },
+  ignorePreflightErrors: ['SystemVerification'],
+};
 const KUBERNETES_PROGRAMS = ['kubeadm', 'kubelet', 'kubectl'];
 const TOOLS = ['containerd', 'ctr', 'runc', 'iptables', 'conntrack', 'ip', 'unshare', 'nsenter'];
 const BUILDERS = ['buildah', 'debootstrap'];
@@ -58,25 +69,33 @@ export function nodeObstacles(): string[] {
  * ```
  */
 export class KubernetesNode {
+  readonly name: string;
+  readonly address: string;
   readonly #folder: string;
   readonly #process: RunningCommand;
 
-  private constructor(folder: string, cgroups: readonly string[]) {
+  private constructor({ name, address }: NodeIdentity, folder: string, cgroups: readonly string[]) {
+    this.name = name;
+    this.address = address;
     this.#folder = folder;
     const enter = cgroups.map((cgroup) => `echo $$ > '${cgroup}/cgroup.procs' &&`).join(' ');
     this.#process = new RunningCommand('sh', [
       ...['-c', `${enter} exec "$@"`, 'sh', ...CLEAN_ENVIRONMENT],
       ...['unshare', ...NAMESPACES, '--mount-proc', '--fork', '--kill-child'],
       join(repositoryRoot, 'test', 'kubeadm', 'node', 'init.sh'),
-      ...[folder, NODE_NAME, NODE_ADDRESS, ...KUBERNETES_PROGRAMS.map(kubernetesProgram)],
+      ...[folder, name, address, ...KUBERNETES_PROGRAMS.map(kubernetesProgram)],
     ]);
   }
 
   /** Starts one that has the images in `archives`. It is removed when `cleanup` ends. */
-  static async start(cleanup: Cleanup, archives: readonly string[]): Promise<KubernetesNode> {
+  static async start(
+    cleanup: Cleanup,
+    archives: readonly string[],
+    identity: NodeIdentity = { name: NODE_NAME, address: NODE_ADDRESS },
+  ): Promise<KubernetesNode> {
     const folder = makeTemporaryFolder();
     const cgroups = makeCgroups(`kvorum-node-${randomUUID()}`);
-    const node = new KubernetesNode(folder, cgroups);
+    const node = new KubernetesNode(identity, folder, cgroups);
     cleanup.after(async () => {
       // With the first process of the namespace, all others end.
       node.#process.signal('SIGKILL');
@@ -94,14 +113,11 @@ export class KubernetesNode {
 
   /** Runs `kubeadm init` with these fields of a ClusterConfiguration. Any pod may run here then. */
   async initCluster(fields: object): Promise<void> {
-    const apiVersion = 'kubeadm.k8s.io/v1beta4';
+    const apiVersion = API_VERSION;
     const init = {
       ...{ apiVersion, kind: 'InitConfiguration', skipPhases: ['addon'] },
-      localAPIEndpoint: { advertiseAddress: NODE_ADDRESS },
-      nodeRegistration: {
-        ...{ imagePullPolicy: 'Never', taints: [] },
-        ignorePreflightErrors: ['SystemVerification'],
-      },
+      localAPIEndpoint: { advertiseAddress: this.address },
+      nodeRegistration: REGISTRATION,
     };
     const cluster = {
       ...{ apiVersion, kind: 'ClusterConfiguration', imageRepository: KUBERNETES_REPOSITORY },
@@ -117,14 +133,43 @@ export class KubernetesNode {
     };
     const documents = [init, cluster, kubelet].map((each) => stringify(each)).join('---\n');
     await this.run('cat > /run/kubeadm.yaml && kubeadm init --config /run/kubeadm.yaml', documents);
-    await this.until(`kubectl wait --for=condition=Ready node/${NODE_NAME}`);
+    await this.until(`kubectl wait --for=condition=Ready node/${this.name}`);
+  }
+
+  /** Lays a cable to `first`, whose cluster has a `controlPlaneEndpoint`, and runs `kubeadm join --control-plane`. */
+  async joinControlPlane(first: KubernetesNode): Promise<void> {
+    const cable = `to-${this.name}`;
+    const end = (node: KubernetesNode) => ['name', cable, 'netns', node.#firstPid()];
+    run('unshare', [
+      '--net',
+      'ip',
+      'link',
+      'add',
+      ...end(this),
+      'type',
+      'veth',
+      'peer',
+      ...end(first),
+    ]);
+    for (const node of [this, first]) await node.run(`ip link set ${cable} master node0 up`);
+
+    const shared = 'admin.conf pki/{,front-proxy-,etcd/}ca.{crt,key} pki/sa.{key,pub}';
+    const files = await first.run(`tar -C /etc/kubernetes -c ${shared} | base64`);
+    await this.run('mkdir -p /etc/kubernetes; base64 -d | tar -C /etc/kubernetes -x', files);
+    const configuration = {
+      ...{ apiVersion: API_VERSION, kind: 'JoinConfiguration', nodeRegistration: REGISTRATION },
+      discovery: { file: { kubeConfigPath: '/etc/kubernetes/admin.conf' } },
+      controlPlane: { localAPIEndpoint: { advertiseAddress: this.address } },
+    };
+    await this.run(
+      'cat > /run/kubeadm.yaml && kubeadm join --config /run/kubeadm.yaml',
+      stringify(configuration),
+    );
   }
 
   /** The arguments of nsenter that come before a command for the node. */
   entrance(): string[] {
-    const { pid } = this.#process;
-    const first = readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').trim();
-    return [`--target=${first}`, ...NAMESPACES, ...CLEAN_ENVIRONMENT];
+    return [`--target=${this.#firstPid()}`, ...NAMESPACES, ...CLEAN_ENVIRONMENT];
   }
 
   /** Runs a script of bash on the node, as its root and the administrator of its cluster. */
@@ -153,6 +198,11 @@ export class KubernetesNode {
       if (performance.now() > deadlineMs) throw this.#failure(script, result);
       await delay(POLL_MS);
     }
+  }
+
+  #firstPid(): string {
+    const { pid } = this.#process;
+    return readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').trim();
   }
 
   #failure(script: string, { stdout, stderr }: CommandResult): Error {
