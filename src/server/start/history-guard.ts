@@ -5,7 +5,10 @@ import type { ClusterQueries, Standing, StandingQuestion } from '../../peer/inde
 import { type Message, MessageType, NO_NODE, type NodeId } from '../../raft/index.js';
 import type { ServerOptions } from '../options.js';
 import type { MessageGuard, PeerLink } from '../peer-link.js';
+import { appliedPosition } from '../raft-node.js';
 import type { RaftDriver } from '../replication/raft-driver.js';
+import type { MemberAddress } from '../state/log-membership.js';
+import { votersOf } from './force-new-cluster.js';
 import {
   hasTakenOver,
   type Identified,
@@ -75,6 +78,8 @@ export class HistoryGuard implements MessageGuard {
   readonly #data: OwnData;
   readonly #dependencies: HistoryGuardDependencies;
   readonly #known = new Map<NodeId, Acquaintance>();
+  /** The end of the log at the start, and the other voters there. */
+  readonly #logged: { readonly index: number; readonly voters: readonly MemberAddress[] };
   #isListening = false;
   #hasSeenLeader = false;
   /** How often in a row another member had committed what this one lacks. */
@@ -84,6 +89,9 @@ export class HistoryGuard implements MessageGuard {
     this.#options = options;
     this.#data = data;
     this.#dependencies = dependencies;
+    const { log, state } = data;
+    const { otherVoters } = votersOf(log, appliedPosition(state.backend), state.cluster.members());
+    this.#logged = { index: log.storage.lastIndex(), voters: otherVoters };
   }
 
   /** The connected members that this one ignores. */
@@ -168,8 +176,16 @@ export class HistoryGuard implements MessageGuard {
     return hasHadLeader(this.#data.log) || this.#data.state.cluster.restoredRevision > 0;
   }
 
+  /** After a power failure, the store may lack the last changes of the membership. */
   get #members(): Member[] {
-    return this.#data.state.cluster.membersExcept(this.#data.log.memberId);
+    const { cluster, backend } = this.#data.state;
+    const stored = cluster.membersExcept(this.#data.log.memberId);
+    if (backend.consistentIndex >= this.#logged.index) return stored;
+    const voters = this.#logged.voters.map((voter): Member => {
+      const member = { clientUrls: [], ...voter, ...cluster.member(voter.id), isLearner: false };
+      return { ...member, peerUrls: cluster.destination?.urlsOf(member) ?? member.peerUrls };
+    });
+    return [...voters, ...stored.filter(({ id }) => !voters.some((voter) => voter.id === id))];
   }
 
   get #patienceMs(): number {
@@ -300,13 +316,13 @@ export class HistoryGuard implements MessageGuard {
     known.claimsRemoval = false;
     const { restoredRevision: own } = this.#data.state.cluster;
     const isOfOldCluster = isOther && own > 0 && history?.restoredRevision !== own;
-    if (saysRemoved && relation !== 'other-cluster' && !isOfOldCluster && this.#isListed(member))
+    if (saysRemoved && relation !== 'other-cluster' && !isOfOldCluster && this.#isListed(member.id))
       exclude();
   }
 
   /** A forced start removes members in its first moments. */
-  #isListed({ id }: Member): boolean {
-    return this.#data.state.cluster.member(id) !== undefined;
+  #isListed(id: NodeId): boolean {
+    return this.#members.some((member) => member.id === id);
   }
 
   #watch(): void {
@@ -315,7 +331,8 @@ export class HistoryGuard implements MessageGuard {
       const isConnected = peers.isConnected(id);
       if (known.wasConnected && !isConnected) known.trustedTerm = undefined;
       known.wasConnected = isConnected;
-      if (this.#data.state.cluster.member(id) === undefined) this.#known.delete(id);
+      if (this.#data.state.cluster.member(id) === undefined && !this.#isListed(id))
+        this.#known.delete(id);
     }
     if (driver.leader === NO_NODE) return;
     this.#hasSeenLeader = true;

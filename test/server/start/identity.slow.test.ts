@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 import { Cluster } from '../../../src/proto/generated/etcdserverpb.js';
 import type { ServerOptions } from '../../../src/server/index.js';
+import { Dice } from '../../durability/support/dice.js';
 import { SimClient } from '../../sim/client.js';
 import type { SimMachine } from '../../sim/member.js';
 import { Operator } from '../../sim/operator.js';
@@ -293,6 +294,20 @@ for (const name of ['a', 'b']) {
     await start(cluster, restored);
   });
 }
+
+test('old members whose stores lag behind their logs ask the restored one, too', async () => {
+  const cluster = await upgraded({ backup: 'saves', server: LONG_LOG });
+  const { a, b, c } = cluster;
+  for (const machine of [a, b]) {
+    machine.kill();
+    machine.disk
+      .databaseOf(machine.backendPath)
+      ?.losePower(Object.assign(new Dice(0), { below: () => 0 }));
+  }
+  await restore(cluster, [c]);
+  await start(cluster, c);
+  await assertStayOut(cluster, a, b);
+});
 
 test('a member that is restored alone by mistake does not serve beside its cluster', async () => {
   const cluster = await upgraded({ backup: 'saves', ...LISTENS });
