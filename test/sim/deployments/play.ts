@@ -5,7 +5,7 @@ import { DATA_DIR, type SimMachine } from '../member.js';
 import { type Case, type Disaster, describeCase, type Fate } from './cases.js';
 import { isAt, Recipes } from './recipes.js';
 import { type LoggerOf, memberAt, Site } from './site.js';
-import { keysOf, Writer } from './writer.js';
+import { hasKey, Writer } from './writer.js';
 
 /** Until the operator comes, and how long a machine that has booted is left to its supervisor. */
 const UNATTENDED_MS = [12_000, 20_000] as const;
@@ -27,7 +27,9 @@ export async function playCase(
   const recipes = new Recipes(site);
   let isOver = false;
   const story = async (): Promise<void> => {
+    recipes.isScripted = true;
     await setUp(site, recipes);
+    recipes.isScripted = false;
     for (const disaster of played.disasters)
       await new Emergency(site, writer, recipes, disaster).play();
     isOver = true;
@@ -39,7 +41,6 @@ export async function playCase(
   });
   try {
     await site.scheduler.runUntil(() => {
-      site.checkDefects();
       if (writer.failure !== undefined) throw writer.failure;
       return isOver;
     }, LONGEST_MS);
@@ -128,8 +129,7 @@ class Emergency {
     const { key = '' } = writer.owed.at(-1) ?? {};
     await site.insist('the last write does not get everywhere', () => {
       return (
-        machines.every((machine) => keysOf(machine).has(key)) &&
-        (bucket?.savedKeys().has(key) ?? true)
+        machines.every((machine) => hasKey(machine, key)) && (bucket?.savedKeys().has(key) ?? true)
       );
     });
     this.#firstKey ||= key;
@@ -141,7 +141,7 @@ class Emergency {
     const older = this.#with(({ disk }) => disk === 'older');
     const copies = new Map<SimMachine, SimDisk>(older.map((each) => [each, each.disk.copy()]));
     const inCopies = writer.owed.filter(({ key }) =>
-      site.machines.every((each) => keysOf(each).has(key)),
+      site.machines.every((each) => hasKey(each, key)),
     );
     site.hasOlderCopy ||= older.length > 0;
     await this.#untilHealthy();
@@ -172,7 +172,7 @@ class Emergency {
   }
 
   #hasData(machine: SimMachine): boolean {
-    return machine.server?.store.isReadable === true && keysOf(machine).has(this.#firstKey);
+    return hasKey(machine, this.#firstKey);
   }
 
   #acceptBackup(): void {

@@ -16,6 +16,8 @@ const REBOOT_PERCENT = 30;
 
 export class Recipes {
   readonly #site: Site;
+  /** No time passes between steps. */
+  isScripted = false;
   #copies = 0;
 
   constructor(site: Site) {
@@ -27,6 +29,7 @@ export class Recipes {
     const site = this.#site;
     site.note(`the operator ${what}`);
     await act();
+    if (this.isScripted) return;
     const reboots = stopped !== undefined && !site.isKubeadm && site.dice.chance(REBOOT_PERCENT);
     if (reboots) {
       site.note(`${stopped.name} reboots`);

@@ -103,6 +103,7 @@ export class Site {
   }
 
   #supervise(): void {
+    this.#checkDefects();
     const { nowMs } = this.scheduler;
     for (const machine of this.machines) {
       if (machine.isAlive || machine.isDisabled) this.#endedMs.delete(machine);
@@ -116,7 +117,7 @@ export class Site {
   }
 
   /** Throws if a member has ended because it contradicts itself. */
-  checkDefects(): void {
+  #checkDefects(): void {
     const violation = takeViolation();
     if (violation !== undefined) throw violation;
     for (const { life, failure } of this.machines) {

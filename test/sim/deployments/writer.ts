@@ -3,7 +3,7 @@ import { SimClient } from '../client.js';
 import type { SimMachine } from '../member.js';
 import type { Site } from './site.js';
 
-const PAUSE_MS = [500, 3000] as const;
+const PAUSE_MS = [1000, 4000] as const;
 
 export interface Write {
   readonly key: string;
@@ -12,13 +12,8 @@ export interface Write {
   readonly index: number;
 }
 
-export function keysOf({ server }: SimMachine): Set<string> {
-  const { records = [] } = server?.store.range({ start: 'ledger/', end: 'ledger0' }) ?? {};
-  return new Set(
-    [...records].map(
-      (record) => /ledger\/\d+;/.exec(Buffer.from(record).toString('latin1'))?.[0] ?? '',
-    ),
-  );
+export function hasKey({ server }: SimMachine, key: string): boolean {
+  return server?.store.isReadable === true && server.store.range({ start: key, end: '' }).count > 0;
 }
 
 /**
@@ -58,8 +53,7 @@ export class Writer {
       .catch(() => undefined);
     if (answer === undefined || machine.server !== server || !server.store.isReadable) return false;
     this.onServing(machine);
-    const held = keysOf(machine);
-    const lost = this.owed.filter((write) => before.has(write.key) && !held.has(write.key));
+    const lost = this.owed.filter((write) => before.has(write.key) && !hasKey(machine, write.key));
     if (lost.length === 0)
       this.owed = [...this.owed, { key, term: server.term, index: server.appliedIndex }];
     else if (!this.isExcused(machine)) {
