@@ -111,7 +111,7 @@ describe('a member that was removed from its cluster', () => {
     await giveLogTo(removedIds[0] ?? 0n, dataDir, index);
     const reason = /this member was removed from its cluster, .* add it again/;
     await assert.rejects(checkMigration({ dataDir, walDir: '' }, TOOLS), reason);
-    await closeMember(await openMember(dataDir));
+    await assert.rejects(openMember(dataDir), /permanently removed from the cluster/);
     const output = join(temporaryFolder(test), 'output');
     await assert.rejects(goBack(dataDir, output), reason);
     assert.ok(!existsSync(output));
