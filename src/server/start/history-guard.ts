@@ -1,6 +1,6 @@
 import type { Logger } from '../../base/logger.js';
 import type { Scope } from '../../base/scope.js';
-import { formatId, type Member, quorumOf } from '../../membership/index.js';
+import { formatId, type Landmark, type Member, quorumOf } from '../../membership/index.js';
 import type { ClusterQueries, Standing, StandingQuestion } from '../../peer/index.js';
 import { type Message, MessageType, NO_NODE, type NodeId } from '../../raft/index.js';
 import type { ServerOptions } from '../options.js';
@@ -69,8 +69,8 @@ interface Acquaintance {
  *    since it may come back with another disk, and when its term leaps. If it cannot be asked, it
  *    counts as in etcd, unless its term is a distant one.
  * 2. After the start, and while there is no leader, all members are asked. This one does not campaign
- *    before their answers, nor while one that runs has committed what it lacks. Under Raft's rules it could not win then, but
- *    two disks that were put back to older copies could elect each other.
+ *    before their answers, nor while one that runs has committed what it lacks, and votes for
+ *    nobody who lacks that. Under Raft's rules neither could win, but two disks that were put back to older copies could elect each other.
  * 3. It stops for good if its cluster has gone on without it.
  */
 export class HistoryGuard implements MessageGuard {
@@ -82,7 +82,8 @@ export class HistoryGuard implements MessageGuard {
   readonly #logged: { readonly index: number; readonly voters: readonly MemberAddress[] };
   #isListening = false;
   #hasSeenLeader = false;
-  /** How often in a row another member had committed what this one lacks. */
+  /** An entry that another member has committed and this one lacks, and how often in a row there was one. */
+  #lacked: Landmark | undefined;
   #behindRounds = 0;
 
   constructor(options: ServerOptions, data: OwnData, dependencies: HistoryGuardDependencies) {
@@ -148,8 +149,12 @@ export class HistoryGuard implements MessageGuard {
   }
 
   admit(messages: readonly Message[]): readonly Message[] {
-    if (messages.every((message) => this.#isTrusted(message))) return messages;
-    return messages.filter((message) => this.#isTrusted(message) || this.#screen(message));
+    if (this.#lacked === undefined && messages.every((message) => this.#isTrusted(message)))
+      return messages;
+    return messages.filter(
+      (message) =>
+        !this.#isHopeless(message) && (this.#isTrusted(message) || this.#screen(message)),
+    );
   }
 
   async admitSnapshot(message: Message): Promise<boolean> {
@@ -207,6 +212,14 @@ export class HistoryGuard implements MessageGuard {
   #isTrusted({ from, term }: Message): boolean {
     const trustedTerm = this.#known.get(from)?.trustedTerm;
     return trustedTerm !== undefined && (term === 0 || isNear(term, trustedTerm));
+  }
+
+  /** A candidate that lacks the same entry may not have heard of it. */
+  #isHopeless({ type, logTerm, index }: Message): boolean {
+    const lacked = this.#lacked;
+    if (lacked === undefined || (type !== MessageType.vote && type !== MessageType.preVote))
+      return false;
+    return logTerm < lacked.term || (logTerm === lacked.term && index < lacked.index);
   }
 
   /** Whether a message of a sender that is not trusted passes now. */
@@ -336,6 +349,7 @@ export class HistoryGuard implements MessageGuard {
     }
     if (driver.leader === NO_NODE) return;
     this.#hasSeenLeader = true;
+    this.#lacked = undefined;
     this.#behindRounds = 0;
     this.#isListening = false;
     this.#updateBan();
@@ -370,6 +384,7 @@ export class HistoryGuard implements MessageGuard {
       );
     }
     if (ahead === undefined) this.#behindRounds = 0;
+    this.#lacked = ahead?.standing.landmarks?.at(-1);
     this.#updateBan();
     const { initialClusterToken: token } = this.#options;
     const successors = answers.filter(
@@ -394,7 +409,7 @@ export class HistoryGuard implements MessageGuard {
 
   #updateBan(): void {
     this.#dependencies.driver.allowCampaigns(
-      !this.#isListening && this.#behindRounds === 0,
+      !this.#isListening && this.#lacked === undefined,
       'history',
     );
   }

@@ -498,3 +498,19 @@ test('a member that is restored by another program, and keeps the revision of an
   await cluster.put('last', c);
   assert.deepEqual(a.server?.membersOfOtherHistory, []);
 });
+
+test('an older copy does not vote for another one that cannot reach the member with more', async () => {
+  const cluster = await serving();
+  const { a, b, c } = cluster;
+  const copies = [b, c].map((machine) => ({ machine, disk: machine.disk.copy() }));
+  await writeMany(cluster, 'k');
+  const keys = await cluster.keysAt(a);
+  cluster.isSplit = true;
+  for (const machine of cluster.machines) machine.kill();
+  for (const { machine, disk } of copies) machine.disk = disk;
+  Object.assign(a.clock, { rate: 0.2 });
+  cluster.network.cut('a', 'b');
+  cluster.startAll();
+  await start(cluster, c);
+  assert.deepEqual(await cluster.keysAt(c), keys);
+});
