@@ -53,6 +53,8 @@ export interface HistoryReport {
   /** If it is the leader itself: its term, and the index of its last entry. */
   readonly leads?: CommittedEntry;
   readonly hasRemovedAsker: boolean;
+  /** The last entry that it has applied, if the asker has not served up to that; otherwise 0. */
+  readonly askerUnusedIndex: number;
 }
 
 /** What a member with data adds to the question. It travels in headers, which others ignore. */
@@ -126,6 +128,7 @@ function decodeHistory(fields: ReadonlyMap<string, unknown>): HistoryReport {
     peerUrls: stringList(fields.get('peerUrls')),
     leader: LEADER_STATES.find((state) => state === fields.get('leader')) ?? 'never',
     ...(fields.has('leads') && { leads: decodeEntry(fields.get('leads')) }),
+    askerUnusedIndex: integerField(fields, 'askerUnusedIndex'),
     hasRemovedAsker: fields.get('hasRemovedAsker') === true,
   };
 }

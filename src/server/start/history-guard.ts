@@ -117,6 +117,9 @@ export class HistoryGuard implements MessageGuard {
     const { standing } = this;
     const { landmarks = [] } = standing;
     const leads = { term: driver.term, index: Math.max(driver.lastIndex, driver.committedIndex) };
+    const { cluster, store, backend } = this.#data.state;
+    const isAskerUnused =
+      store.isReadable && cluster.member(asker?.from ?? NO_NODE)?.clientUrls.length === 0;
     const leaderBefore = this.#hasSeenLeader ? 'earlier' : 'never';
     return {
       ...standing,
@@ -126,7 +129,8 @@ export class HistoryGuard implements MessageGuard {
         peerUrls: this.#options.advertisePeerUrls,
         ...(driver.isLeader && { leads }),
         leader: driver.leader === NO_NODE ? leaderBefore : 'now',
-        hasRemovedAsker: this.#data.state.cluster.isRemoved(asker?.from ?? NO_NODE),
+        askerUnusedIndex: isAskerUnused ? backend.consistentIndex : 0,
+        hasRemovedAsker: cluster.isRemoved(asker?.from ?? NO_NODE),
       },
     };
   }

@@ -71,6 +71,9 @@ export async function identify(
   const before = data && {
     ...data.log.storage.initialState().hardState,
     landmarks: landmarksOf(data),
+    servedIndex: data.state.cluster.member(data.log.memberId)?.clientUrls.length
+      ? data.state.backend.consistentIndex
+      : Number.POSITIVE_INFINITY,
   };
   const index = before?.landmarks.find(({ checksum }) => checksum !== undefined)?.index;
   const told = await queries.standing(url, { asker: data && introduce(data), index });
@@ -88,6 +91,8 @@ export async function identify(
   const entries = await Promise.all(asked.map((each) => readLandmark(data, each.index)));
   const isParted =
     contradict([...before.landmarks, ...entries.flat()], landmarks) ||
+    // A cluster that was founded again without this member. This shows even if both logs are truncated.
+    (history !== undefined && history.askerUnusedIndex >= before.servedIndex) ||
     // A leader has every entry that was committed up to its term (Raft paper §5.4).
     (history?.leads !== undefined &&
       history.leads.term >= before.term &&

@@ -514,3 +514,17 @@ test('an older copy does not vote for another one that cannot reach the member w
   await start(cluster, c);
   assert.deepEqual(await cluster.keysAt(c), keys);
 });
+
+test('an empty cluster that has overtaken the survivor, and truncated its log, does not overwrite it', async () => {
+  const cluster = await serving({ server: SHORT_LOG });
+  const { a, b, c } = cluster;
+  await cluster.run(1000);
+  cluster.isSplit = true;
+  a.kill();
+  for (const machine of [b, c]) machine.loseDisk();
+  await start(cluster, b, c);
+  await writeMany(cluster, 'of the empty one', b);
+  await assertStayOut(cluster, a);
+  await force(cluster, a);
+  assert.deepEqual(await cluster.keysAt(a), ['kept']);
+});
