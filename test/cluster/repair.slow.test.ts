@@ -1,6 +1,6 @@
 /** A member of three whose store is damaged mends itself. */
 import assert from 'node:assert/strict';
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { systemClock } from '../../src/base/clock.js';
@@ -31,7 +31,23 @@ async function startBank(context: TestContext, flags: string[] = []): Promise<Cl
   for (const { dataFolder } of cluster.members) {
     await waitUntil('a table', () => tablesWithBalance(dataFolder).length > 0);
   }
+  await Promise.all(cluster.members.map(untilMerged));
   return cluster;
+}
+
+/** A merge that is under way would replace the table that a test is about to damage. */
+async function untilMerged({ dataFolder }: ClusterMember): Promise<void> {
+  const folder = backendOf(dataFolder);
+  const tables = (): string =>
+    readdirSync(folder)
+      .filter((name) => name.endsWith('.ldb'))
+      .map((name) => `${name} ${statSync(join(folder, name), { throwIfNoEntry: false })?.size}`)
+      .join();
+  await waitUntil('the end of merges', async () => {
+    const before = tables();
+    await new Promise((resolve) => setTimeout(resolve, 1500));
+    return tables() === before;
+  });
 }
 
 /** Until then, the member must not answer anything else. */
