@@ -68,9 +68,9 @@ interface Acquaintance {
  * 1. The messages of a member wait until it is identified. That is repeated after a lost connection,
  *    since it may come back with another disk, and when its term leaps. If it cannot be asked, it
  *    counts as in etcd, unless its term is a distant one.
- * 2. After the start, and while there is no leader, all members are asked. This one does not campaign
- *    before their answers, nor while one that runs has committed what it lacks, and votes for
- *    nobody who lacks that. Under Raft's rules neither could win, but two disks that were put back to older copies could elect each other.
+ * 2. After the start, and while there is no leader, it asks all members, and waits for their answers
+ *    before its first campaign. If one has committed an entry that it lacks, it neither campaigns nor
+ *    votes for a candidate that lacks it, too. Otherwise two older copies of disks could elect each other.
  * 3. It stops for good if its cluster has gone on without it.
  */
 export class HistoryGuard implements MessageGuard {

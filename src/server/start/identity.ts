@@ -1,5 +1,5 @@
 /**
- * Answers one question for every kind of start, and for the running member: is that member of my
+ * Answers one question for a start, and for the running member: is that member of my
  * cluster, and of my history?
  *
  * The ids do not answer it. They are hashes of URLs and token, so a restore, a forced start, a copy
