@@ -20,6 +20,17 @@ export async function deviceWrittenBytes(folder: string): Promise<number> {
   return Number(readFileSync(path, 'utf8').trim().split(/\s+/)[WRITE_SECTORS_FIELD]) * SECTOR_BYTES;
 }
 
+/** The size of a data directory without its write-ahead log. */
+export function storeMegabytes(dataPath: string): Promise<number> {
+  return new Promise((resolve, reject) => {
+    // If a merge removes a file meanwhile, du fails but still prints the sum.
+    execFile('du', ['-sb', '--exclude=wal', dataPath], (error, output) => {
+      if (output === '') reject(error);
+      else resolve(Number.parseInt(output, 10) / 1e6);
+    });
+  });
+}
+
 /** Drops the files of a folder from the page cache. No process may have them mapped. */
 export async function evictFromPageCache(folder: string): Promise<void> {
   // The kernel keeps dirty pages.

@@ -12,6 +12,8 @@ export interface PeakOverIdle {
   readonly anonymousOverIdleMegabytes: number;
   /** That part, with what it held before. */
   readonly anonymousMegabytes: number;
+  /** All of it, with what it held before. */
+  readonly totalMegabytes: number;
 }
 
 /** Runs `work` and looks at the memory that the process takes for it. */
@@ -32,8 +34,10 @@ export async function withMemoryPeak<T>(
   }, SAMPLE_INTERVAL_MS);
   try {
     const result = await work();
+    const totalMegabytes = memoryOf(pid).peakMegabytes;
     const peak = {
-      overIdleMegabytes: memoryOf(pid).peakMegabytes - idle.residentMegabytes,
+      totalMegabytes,
+      overIdleMegabytes: totalMegabytes - idle.residentMegabytes,
       anonymousOverIdleMegabytes: anonymousMegabytes - idle.anonymousMegabytes,
       anonymousMegabytes,
     };

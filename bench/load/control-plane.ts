@@ -1,6 +1,11 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout } from 'node:timers/promises';
-import { Compare_CompareTarget, KV, Lease } from '../../src/proto/generated/etcdserverpb.js';
+import {
+  Compare_CompareTarget,
+  KV,
+  Lease,
+  type TxnResponse,
+} from '../../src/proto/generated/etcdserverpb.js';
 import { waitUntil } from '../../test/support/wait.js';
 import { callMethod } from '../call.js';
 import type { LoadConnection } from './connection.js';
@@ -22,6 +27,10 @@ export interface ControlPlaneOptions extends Endpoint {
   resources: readonly Resource[];
   /** So many objects are created at once. */
   fillStreams: number;
+  /** Runs between the fill and the first update. */
+  afterFill?: () => Promise<void>;
+  /** A write that fails is sent again for so long, as an API server's clients do. By default it fails the load. */
+  retryForMs?: number;
   /** What else the clients do after an update; its time is not in the latency. */
   afterUpdate?: (plane: ControlPlane, update: Update) => Promise<void>;
 }
@@ -44,6 +53,7 @@ interface StoredObject {
 /** Values are slices of so many random bytes, and do not compress. */
 const NOISE_BYTES = 1 << 24;
 const LEASE_SECONDS = 3600;
+const RETRY_PAUSE_MS = 500;
 
 /**
  * What API servers ask of their store: updates guarded by mod_revision, and a watch with prev_kv from each client on
@@ -52,6 +62,7 @@ const LEASE_SECONDS = 3600;
 export class ControlPlane {
   /** Multiplies the rates of all resources. */
   speed = 1;
+  retriedWrites = 0;
   readonly #options: ControlPlaneOptions;
   readonly #connections: Connections;
   readonly #clients: LoadConnection[] = [];
@@ -130,6 +141,7 @@ export class ControlPlane {
     for (const port of ports) this.#clients.push(...(await this.#connections.open(1, port)));
     if (resources.some(({ isLeased }) => isLeased)) await this.grantLease();
     await this.#fill();
+    await this.#options.afterFill?.();
     await this.#watch();
     this.#isUpdating = true;
     for (const [index, objects] of this.#objects.entries()) {
@@ -196,13 +208,36 @@ export class ControlPlane {
     const key = keyOf(object);
     const offset = Math.floor(Math.random() * (NOISE_BYTES - resource.valueBytes));
     const value = this.#noise.subarray(offset, offset + resource.valueBytes);
-    const { succeeded, header } = await callMethod(this.client(turn), KV.methods.txn, {
+    const request = {
       compare: [{ key, target: Compare_CompareTarget.MOD, modRevision }],
       success: [{ requestPut: { key, value, lease: resource.isLeased ? this.#lease : 0n } }],
       failure: [{ requestRange: { key } }],
-    });
-    if (!succeeded) throw new Error(`${key} is not at revision ${modRevision}`);
-    object.modRevision = header?.revision ?? 0;
+    };
+    const { response, wasRetried } = await this.#send(request, turn);
+    if (response.succeeded) object.modRevision = response.header?.revision ?? 0;
+    // A write that timed out may still have been applied. Its guard then refuses the second one.
+    else if (wasRetried)
+      object.modRevision = response.responses[0]?.responseRange?.kvs[0]?.modRevision ?? 0;
+    else throw new Error(`${key} is not at revision ${modRevision}`);
+  }
+
+  async #send(
+    request: Parameters<typeof KV.methods.txn.request.encode>[0],
+    turn: number,
+  ): Promise<{ response: TxnResponse; wasRetried: boolean }> {
+    const deadlineMs = performance.now() + (this.#options.retryForMs ?? 0);
+    for (let wasRetried = false; ; wasRetried = true) {
+      try {
+        return {
+          response: await callMethod(this.client(turn), KV.methods.txn, request),
+          wasRetried,
+        };
+      } catch (error) {
+        if (performance.now() >= deadlineMs) throw error;
+        if (!wasRetried) this.retriedWrites++;
+        await setTimeout(RETRY_PAUSE_MS);
+      }
+    }
   }
 }
 

@@ -8,6 +8,7 @@ import { LARGE_CLUSTER_ROWS } from './large-cluster.js';
 import { LARGE_STORE_ROWS } from './large-store.js';
 import { LEASE_ROWS } from './lease.js';
 import { LIST_ROWS } from './list.js';
+import { LONG_LIFE_ROWS } from './long-life.js';
 import { PODS_ROWS } from './pods.js';
 import { PUT_ROWS } from './put.js';
 import { RANGE_ROWS } from './range.js';
@@ -44,6 +45,7 @@ export const ROWS: readonly Row[] = [
   ...API_SERVER_ROWS,
   ...SMALL_CLUSTER_ROWS,
   ...LARGE_CLUSTER_ROWS,
+  ...LONG_LIFE_ROWS,
   ...EVENT_LOOP_ROWS,
   ...START_ROWS,
   ...IDLE_ROWS,

@@ -1,7 +1,7 @@
 import { setTimeout } from 'node:timers/promises';
 import { Maintenance } from '../../src/proto/generated/etcdserverpb.js';
 import { deviceWrittenBytes, evictFromPageCache } from '../device.js';
-import { ControlPlane, type Resource } from '../load/control-plane.js';
+import { ControlPlane, type ControlPlaneOptions, type Resource } from '../load/control-plane.js';
 import type { KeySet } from '../load/jobs.js';
 import { runListJob } from '../load/list-load.js';
 import type { Measures } from '../measures.js';
@@ -15,19 +15,18 @@ const SMALL_PAGE = 500;
 const LARGE_PAGE = 10_000;
 /** What the fill left behind gets this long to settle. */
 const SETTLE_MS = 30_000;
+/** The same for a store that is filled in seconds. */
+const SHORT_SETTLE_MS = 5000;
 const STEADY_MS = 5000;
 const AFTER_LIST_MS = 50_000;
 
-function podsOf(keys: number): Resource {
+export function podsOf(keys: number): Resource {
   return { prefix: '/registry/pods/', keys, valueBytes: 6000, updatesPerSecond: 200 };
 }
 
-async function underLoad(
-  bench: RowBench,
-  pods: Resource,
-  work: (plane: ControlPlane) => Promise<Measures>,
-): Promise<Measures> {
-  const { clientPort: port } = await bench.startServer();
+/** The objects and updates of 5,000 nodes, for the row's server. */
+export function largeClusterLoad(bench: RowBench, pods: Resource): ControlPlaneOptions {
+  const { clientPort: port } = bench.server;
   const keys = bench.size(NODES, 100);
   const resources: Resource[] = [
     pods,
@@ -35,8 +34,18 @@ async function underLoad(
     { prefix: '/registry/leases/', keys, valueBytes: 500, updatesPerSecond: 500 },
   ];
   const ports = Array.from({ length: CLIENTS }, () => port);
-  return ControlPlane.run({ port, ports, resources, fillStreams: 128 }, async (plane) => {
-    await setTimeout(bench.size(SETTLE_MS, 100));
+  return { port, ports, resources, fillStreams: 128 };
+}
+
+async function underLoad(
+  bench: RowBench,
+  pods: Resource,
+  settleMs: number,
+  work: (plane: ControlPlane) => Promise<Measures>,
+): Promise<Measures> {
+  await bench.startServer();
+  return ControlPlane.run(largeClusterLoad(bench, pods), async (plane) => {
+    await setTimeout(bench.size(settleMs, 100));
     return work(plane);
   });
 }
@@ -82,7 +91,9 @@ async function wholeList(bench: RowBench, pods: KeySet): Promise<Measures> {
   await setTimeout(bench.size(AFTER_LIST_MS, 100));
   return {
     wholeListSeconds: seconds,
+    wholeListPeakMegabytes: peak.totalMegabytes,
     wholeListAnonymousMegabytes: peak.anonymousMegabytes,
+    afterListResidentMegabytes: server.memory.residentMegabytes,
     afterListAnonymousMegabytes: server.memory.anonymousMegabytes,
   };
 }
@@ -114,7 +125,7 @@ export const LARGE_CLUSTER_ROWS: Row[] = [
     maxRounds: 1,
     async run(bench) {
       const pods = podsOf(bench.size(150_000, 1500));
-      const loaded = await underLoad(bench, pods, async (plane) => ({
+      const loaded = await underLoad(bench, pods, SETTLE_MS, async (plane) => ({
         ...(await memoryHeld([bench.server], bench.size(STEADY_MS, 500))),
         ...(await pagedLists(bench, pods, plane)),
         ...(await streamedList(bench, pods)),
@@ -132,7 +143,25 @@ export const LARGE_CLUSTER_ROWS: Row[] = [
     maxRounds: 1,
     run(bench) {
       const pods = podsOf(bench.size(15_000, 600));
-      return underLoad(bench, pods, (plane) => pagedLists(bench, pods, plane));
+      return underLoad(bench, pods, SETTLE_MS, (plane) => pagedLists(bench, pods, plane));
+    },
+  },
+  {
+    name: 'first-list',
+    title: 'first list of 10,000 pods, 717 updates a second',
+    description:
+      'Under the load of large-cluster, a server that has never listed anything lists 10,000 pods in pages of 500.',
+    maxRounds: 3,
+    run(bench) {
+      const pods = podsOf(bench.size(10_000, 600));
+      return underLoad(bench, pods, SHORT_SETTLE_MS, async () => {
+        const list = await bench.phase('pages of 500', {
+          kind: 'list',
+          ...pods,
+          limit: SMALL_PAGE,
+        });
+        return { smallPagesSeconds: list.seconds };
+      });
     },
   },
 ];

@@ -1,12 +1,12 @@
-import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { setTimeout } from 'node:timers/promises';
 import { Cluster, KV, Maintenance } from '../../src/proto/generated/etcdserverpb.js';
 import { EtcdClient } from '../../test/support/etcd-client.js';
 import { callOnce } from '../call.js';
+import { CostMeter, untilIdle } from '../cost.js';
+import { storeMegabytes } from '../device.js';
 import type { Measures } from '../measures.js';
-import { cpuSecondsOf } from '../processes.js';
 import type { BenchServer } from '../server.js';
 import { revisionOf } from './history.js';
 import type { Row, RowBench } from './row.js';
@@ -16,15 +16,6 @@ const MB = 1e6;
 const PATIENT = { timeoutMs: 600_000 };
 const CHANGES = 20;
 const WRITE_INTERVAL_MS = 200;
-
-/** Waits until what runs behind the last answer has ended, for at most a minute. */
-async function settle({ pid }: BenchServer): Promise<void> {
-  for (let waited = 0; waited < 120; waited++) {
-    const before = cpuSecondsOf(pid);
-    await setTimeout(500);
-    if (cpuSecondsOf(pid) - before < 0.03) return;
-  }
-}
 
 async function compact(bench: RowBench): Promise<void> {
   const request = { revision: await revisionOf(bench), physical: true };
@@ -40,13 +31,17 @@ async function deleteAndCompact(bench: RowBench): Promise<void> {
 async function compactFewChanges(bench: RowBench): Promise<Measures> {
   const { server } = bench;
   await bench.fill('/changed/', 1, 256, CHANGES);
-  await settle(server);
-  const [cpuSeconds, startMs] = [cpuSecondsOf(server.pid), performance.now()];
+  await untilIdle(server);
+  const meter = await CostMeter.start(server);
+  const startMs = performance.now();
   await compact(bench);
-  return {
-    compactionSeconds: (performance.now() - startMs) / 1000,
-    compactionCpuSeconds: cpuSecondsOf(server.pid) - cpuSeconds,
-  };
+  const compactionSeconds = (performance.now() - startMs) / 1000;
+  return { compactionSeconds, ...(await compactionCost(meter)) };
+}
+
+async function compactionCost(meter: CostMeter): Promise<Measures> {
+  const { cpuSeconds, writtenMegabytes } = await meter.lapUntilIdle();
+  return { compactionCpuSeconds: cpuSeconds, compactionWrittenMegabytes: writtenMegabytes };
 }
 
 /** From adding a learner until it has the newest revision. */
@@ -87,7 +82,7 @@ async function upkeep(bench: RowBench, keys: number, valueBytes: number): Promis
   await server.kill();
   const restartSeconds = await server.start();
   const restartResidentMegabytes = server.memory.residentMegabytes;
-  await settle(server);
+  await untilIdle(server);
   const joinSeconds = await join(bench);
   return { ...collections, ...compaction, restartSeconds, restartResidentMegabytes, joinSeconds };
 }
@@ -150,13 +145,15 @@ export const UPKEEP_ROWS: Row[] = [
       'Under a quota of 100 MB, 55 MB are written, deleted and compacted three times. A refused write fails the row.',
     maxRounds: 1,
     async run(bench) {
-      await bench.startServer({ flags: [`--quota-backend-bytes=${100 * MB}`] });
+      const server = await bench.startServer({ flags: [`--quota-backend-bytes=${100 * MB}`] });
+      const meter = await CostMeter.start(server);
       const startMs = performance.now();
       for (let round = 0; round < 3; round++) {
         await bench.fill(`${PREFIX}${round}/`, 5500, 10_000);
         await deleteAndCompact(bench);
       }
-      return { wallSeconds: (performance.now() - startMs) / 1000 };
+      const wallSeconds = (performance.now() - startMs) / 1000;
+      return { wallSeconds, ...(await meter.lapUntilIdle()) };
     },
   },
   {
@@ -169,12 +166,12 @@ export const UPKEEP_ROWS: Row[] = [
       const server = await bench.startServer();
       await bench.fill('/kept/', 4200, 4000);
       await bench.fill(PREFIX, bench.size(75_800, 6400), 4000);
+      await untilIdle(server);
+      const meter = await CostMeter.start(server);
       await deleteAndCompact(bench);
       await setTimeout(bench.size(15_000, 500));
-      const du = execFileSync('du', ['-sb', '--exclude=wal', server.dataPath], {
-        encoding: 'utf8',
-      });
-      return { diskMegabytes: Number.parseInt(du, 10) / MB };
+      const diskMegabytes = await storeMegabytes(server.dataPath);
+      return { diskMegabytes, ...(await compactionCost(meter)) };
     },
   },
 ];

@@ -11,10 +11,20 @@ const WANTED: Record<string, MeasureName[]> = {
   'large-cluster': [
     'streamSeconds',
     'snapshotSeconds',
+    'wholeListPeakMegabytes',
     'wholeListAnonymousMegabytes',
     'coldListSeconds',
   ],
   'large-cluster-15000': ['smallPagesSeconds', 'largePagesSeconds'],
+  'first-list': ['smallPagesSeconds'],
+  'long-life': [
+    'fillCpuSeconds',
+    'periodCpuSeconds',
+    'periodP99Us',
+    'largestDiskMegabytes',
+    'residentMegabytes',
+    'anonymousMegabytes',
+  ],
 };
 const options = readCommandLine(['--quick', ...Object.keys(WANTED)]);
 const skip = process.platform !== 'linux' && 'the bench needs Linux';
