@@ -67,11 +67,14 @@ export interface PendingRequest {
    */
   readonly id: number;
   readonly kind: RequestKind;
-  readonly callback: ProposalCallback;
+  callback: ProposalCallback;
   readonly startMs: number;
-  /** The encoded request in the form of the log. */
-  readonly entry: Uint8Array;
+  /** The encoded request in the form of the log. Empty once it is answered. */
+  entry: Uint8Array;
 }
+
+const NO_ENTRY = new Uint8Array(0);
+const ANSWERED: ProposalCallback = () => {};
 
 /**
  * Sends requests through Raft. All requests that arrive in one turn of the event loop form one batch. Each
@@ -260,7 +263,12 @@ export class Proposals {
 
   #answer(pending: PendingRequest, error: Error | null, result: ApplyResult | undefined): void {
     this.#waitingBytes -= pending.entry.length;
-    pending.callback(error, result);
+    const { callback } = pending;
+    // A Map's discarded tables refer to their requests until the next full collection. Without this, each put's bytes
+    // would stay as long, and cause one for every 64 MiB.
+    pending.entry = NO_ENTRY;
+    pending.callback = ANSWERED;
+    callback(error, result);
   }
 
   /**

@@ -66,6 +66,15 @@ describe('Proposals', () => {
     assert.deepEqual(results, ['b: revision 2', 'a: revision 3']);
   });
 
+  it('let go of the bytes of a request when it is answered', () => {
+    const { clock, submit, pendingOf, applied } = createProposals();
+    submit('a', 100);
+    clock.runImmediates();
+    const [pending] = pendingOf(0);
+    applied(pending, 2);
+    assert.equal(pending?.entry.length, 0);
+  });
+
   it('refuse what is too large, and more than may wait', () => {
     const { results, submit } = createProposals();
     submit('large', 1000);
