@@ -32,6 +32,13 @@ test('a young generation whose size the user has chosen is not shrunk', async ()
   assert.match(await traceOfCollection('--max_semi_space_size=64', true), /Mark-Compact \d/);
 });
 
+test('V8 collects only the young generation when it is asked to scavenge', async () => {
+  const code = `import(${JSON.stringify(HEAP)}).then(({ Heap }) => new Heap('').scavenge())`;
+  const { stdout } = await runCommand(process.execPath, ['--trace-gc', '--eval', code]);
+  assert.match(stdout, /Scavenge.* testing/);
+  assert.doesNotMatch(stdout, /Mark-Compact/);
+});
+
 test('malloc is reached wherever there are node:ffi and glibc', () => {
   const hasGlibc = JSON.stringify(process.report?.getReport()).includes('glibcVersionRuntime');
   const expected = isBuiltin('node:ffi') && hasGlibc ? 1 : undefined;

@@ -30,6 +30,8 @@ function governed(availableBytes = 8192 * MIB) {
     allowGrowth(mayYoungGrow: boolean): void {
       heap.mayYoungGrow = mayYoungGrow;
     },
+    scavenges: 0,
+    scavenge: () => void heap.scavenges++,
     collect: (shrinks: boolean) => void actions.push(shrinks ? 'shrink' : 'collect'),
   };
   let idleMs = 0;
@@ -45,7 +47,7 @@ function governed(availableBytes = 8192 * MIB) {
     return actions.splice(0);
   };
   assert.deepEqual(run(10), ['shrink', 'trim']);
-  return { sizes, heap, run };
+  return { sizes, heap, clock, run };
 }
 
 for (const load of [{ allocatedMib: 100 }, { idleShare: 0.01 }]) {
@@ -72,6 +74,26 @@ test('buffers that survive a collection are looked at again, but not for ever', 
   run(25);
   assert.deepEqual(run(60), []);
   assert.deepEqual(run(120), ['collect', 'trim']);
+});
+
+test('under heavy load, every 16 MiB of new buffers are scavenged before V8 would collect all', () => {
+  const { sizes, heap, clock, run } = governed();
+  run(1, { allocatedMib: 100 });
+  sizes.bufferBytes = 20 * MIB;
+  heap.collected();
+  assert.equal(heap.scavenges, 1);
+  for (let step = 0; step < 10; step++) {
+    for (const mib of [4, 12, 20]) {
+      sizes.bufferBytes = mib * MIB;
+      clock.advance(20);
+    }
+  }
+  assert.equal(heap.scavenges, 11);
+  // Buffers that live are not scavenged again, and the watch on them ends.
+  run(10);
+  sizes.bufferBytes = 100 * MIB;
+  run(10);
+  assert.equal(heap.scavenges, 11);
 });
 
 test('a small container limits the young generation and dead buffers under heavy load, too', () => {

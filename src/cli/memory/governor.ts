@@ -1,5 +1,6 @@
 import type { Clock } from '../../base/clock.js';
 import type { Allocator } from './allocator.js';
+import { BufferScavenger } from './buffer-scavenger.js';
 import type { Heap, HeapSizes } from './heap.js';
 
 const CHECK_MS = 1000;
@@ -49,6 +50,7 @@ export interface GovernorDependencies {
 export class MemoryGovernor {
   readonly #availableBytes: number;
   readonly #dependencies: GovernorDependencies;
+  readonly #scavenger: BufferScavenger;
   /** The sizes at the last check. */
   #checked: HeapSizes;
   #idleMs: number;
@@ -63,6 +65,7 @@ export class MemoryGovernor {
   constructor(availableBytes: number, dependencies: GovernorDependencies) {
     this.#availableBytes = availableBytes;
     this.#dependencies = dependencies;
+    this.#scavenger = new BufferScavenger(dependencies.clock, dependencies.heap);
     this.#checked = dependencies.heap.sizes();
     this.#idleMs = dependencies.clock.idleMs();
     // A start is heavy work.
@@ -95,7 +98,7 @@ export class MemoryGovernor {
       // The holes that the last ones have left count against the limit, too.
       allocator?.malloc_trim(0n);
       this.#collect(false);
-    }
+    } else if (isHeavy) this.#scavenger.notice(bufferBytes);
   }
 
   #check(): void {

@@ -1,5 +1,6 @@
 import { constants, type PerformanceEntry, PerformanceObserver } from 'node:perf_hooks';
 import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 
 /** V8 begins a full collection when buffers have grown by more than 64 MiB. */
 const PRESSURE_BYTES = 65 << 20;
@@ -21,8 +22,23 @@ export interface HeapSizes {
   readonly allocatedBytes: number;
 }
 
-const isOfYoung = (entry: PerformanceEntry & { detail?: unknown }): boolean =>
-  (entry.detail as { kind: number }).kind === constants.NODE_PERFORMANCE_GC_MINOR;
+/** Whether V8 has collected the young generation because it was full. */
+function isOfFullYoung(entry: PerformanceEntry & { detail?: unknown }): boolean {
+  const { kind, flags } = entry.detail as { kind: number; flags: number };
+  const isForced = (flags & constants.NODE_PERFORMANCE_GC_FLAGS_FORCED) !== 0;
+  return kind === constants.NODE_PERFORMANCE_GC_MINOR && !isForced;
+}
+
+type Collector = (options: { type: 'minor' }) => void;
+
+/** V8 gives `gc` only to contexts that are made while the flag is set. */
+function exposeCollector(): Collector {
+  if ('gc' in globalThis) return runInNewContext('gc');
+  setFlagsFromString('--expose-gc');
+  const collector = runInNewContext('gc');
+  setFlagsFromString('--no-expose-gc');
+  return collector;
+}
 
 function youngSpace(): { space_size: number; space_used_size: number } {
   const space = getHeapSpaceStatistics().find(({ space_name }) => space_name === 'new_space');
@@ -32,6 +48,8 @@ function youngSpace(): { space_size: number; space_used_size: number } {
 /** V8's heap, steered by flags that V8 reads whenever it decides. The user's own flags win. */
 export class Heap {
   #collectedBytes = 0;
+  /** Made when first needed: a member under light load does not pay for its context. */
+  #collector: Collector | undefined;
   readonly #usualPoolBytes = Buffer.poolSize;
   readonly #userFlags: string;
   readonly #flags = new Map<string, number>();
@@ -44,7 +62,7 @@ export class Heap {
   observe(collected: () => void): void {
     new PerformanceObserver((list) => {
       // V8 collects the young generation when one of its halves is at least 80 % full.
-      const count = list.getEntries().filter(isOfYoung).length;
+      const count = list.getEntries().filter(isOfFullYoung).length;
       this.#collectedBytes += count * youngSpace().space_size * 0.4;
       collected();
     }).observe({ type: 'gc' });
@@ -84,6 +102,13 @@ export class Heap {
       // Addresses are limited. V8 has collected before it gave up.
     }
     if (setsFlag) setFlagsFromString('--no-optimize-for-size');
+  }
+
+  /** Collects the young generation now, which takes a few milliseconds. */
+  scavenge(): void {
+    this.#collectedBytes += youngSpace().space_used_size;
+    this.#collector ??= exposeCollector();
+    this.#collector({ type: 'minor' });
   }
 
   get #ownsYoung(): boolean {
