@@ -1,5 +1,7 @@
 import { execFile } from 'node:child_process';
 import { existsSync, readFileSync, statSync } from 'node:fs';
+import { readdir, stat } from 'node:fs/promises';
+import { join } from 'node:path';
 import { promisify } from 'node:util';
 
 const run = promisify(execFile);
@@ -20,15 +22,21 @@ export async function deviceWrittenBytes(folder: string): Promise<number> {
   return Number(readFileSync(path, 'utf8').trim().split(/\s+/)[WRITE_SECTORS_FIELD]) * SECTOR_BYTES;
 }
 
-/** The size of a data directory without its write-ahead log. */
-export function storeMegabytes(dataPath: string): Promise<number> {
-  return new Promise((resolve, reject) => {
-    // If a merge removes a file meanwhile, du fails but still prints the sum.
-    execFile('du', ['-sb', '--exclude=wal', dataPath], (error, output) => {
-      if (output === '') reject(error);
-      else resolve(Number.parseInt(output, 10) / 1e6);
-    });
-  });
+/** The size of a data directory without its write-ahead log. Starting `du` would stall a load in this process. */
+export async function storeMegabytes(path: string): Promise<number> {
+  try {
+    const stats = await stat(path);
+    if (!stats.isDirectory()) return stats.size / 1e6;
+    let megabytes = 0;
+    for (const name of await readdir(path)) {
+      if (name !== 'wal') megabytes += await storeMegabytes(join(path, name));
+    }
+    return megabytes;
+  } catch (error) {
+    // A merge has removed it meanwhile.
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return 0;
+    throw error;
+  }
 }
 
 /** Drops the files of a folder from the page cache. No process may have them mapped. */

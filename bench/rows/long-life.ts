@@ -30,12 +30,13 @@ async function compact(bench: RowBench, plane: ControlPlane): Promise<void> {
 
 /** Samples the server's disk space and memory until `endMs`. */
 async function sample(
-  { server }: RowBench,
+  bench: RowBench,
   endMs: number,
 ): Promise<Pick<Period, 'diskMegabytes' | 'memory'>> {
+  const { server } = bench;
   const memories: Measures[] = [];
   let diskMegabytes = 0;
-  for (let left = SAMPLES_PER_PERIOD; left > 0; left--) {
+  for (let left = bench.size(SAMPLES_PER_PERIOD, 2); left > 0; left--) {
     diskMegabytes = Math.max(diskMegabytes, await storeMegabytes(server.dataPath));
     const { residentMegabytes, anonymousMegabytes } = server.memory;
     memories.push({ residentMegabytes, anonymousMegabytes });
