@@ -10,7 +10,7 @@ import {
   type sendUnaryData,
 } from '@grpc/grpc-js';
 import { systemClock } from '../base/clock.js';
-import { DETAILS_TRAILER, errorText, GrpcCode, RpcError } from '../base/errors.js';
+import { DETAILS_TRAILER, GrpcCode, RpcError } from '../base/errors.js';
 import type { Carrier, CarrierOptions } from './carrier.js';
 import { startDrainTimer } from './drain-timer.js';
 import { declaredMethods } from './grpc-js-services.js';
@@ -25,7 +25,12 @@ import {
   type StreamReceiver,
   type UnaryMethod,
 } from './handler.js';
-import { SLOW_STREAM_TIMEOUT_MS, slowStreamError, unexpected } from './stream-errors.js';
+import {
+  SLOW_STREAM_TIMEOUT_MS,
+  slowStreamError,
+  unexpected,
+  unreadableResponseError,
+} from './stream-errors.js';
 
 const asBytes = (bytes: Buffer): Buffer => bytes;
 /** grpc-js accepts slightly larger messages than our limit, so that we can refuse them with etcd's text. */
@@ -176,8 +181,7 @@ function unaryHandler(method: UnaryMethod, maxReceiveBytes: number, contextOf: C
           else {
             fetchBytes(response).then(
               (bytes) => answer(null, bytes),
-              (failure: unknown) =>
-                answer(statusOf(new RpcError(GrpcCode.unavailable, errorText(failure)))),
+              (failure: unknown) => answer(statusOf(unreadableResponseError(failure))),
             );
           }
         },

@@ -11,6 +11,11 @@ export function slowStreamError(): RpcError {
   );
 }
 
+/** The error for a response that has failed after its call was processed. */
+export function unreadableResponseError(failure: unknown): RpcError {
+  return new RpcError(GrpcCode.unavailable, `the response is incomplete: ${errorText(failure)}`);
+}
+
 /** Handlers convert their errors themselves, so an exception is a bug in this program. */
 export function unexpected(error: unknown): RpcError {
   return error instanceof RpcError ? error : new RpcError(GrpcCode.internal, errorText(error));

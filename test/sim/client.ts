@@ -69,7 +69,7 @@ export class SimClient {
           process.later(CLOSED_WINDOW_MS, () => {
             fetchBytes(response).then(
               (whole) => respond(null, whole),
-              () => fail(GrpcCode.unavailable, 'stream refused'),
+              () => fail(GrpcCode.unavailable, 'the response is incomplete'),
             );
             supply.release();
           });

@@ -50,6 +50,6 @@ export abstract class OutgoingStream {
   abstract onSent(): void;
   /** The client does not read its waiting output, so the stream must end. */
   abstract giveUp(): void;
-  /** The response to a read cannot be completed here, so the client should ask again. */
-  abstract refuse(): void;
+  /** The rest of the response cannot be read from disk. */
+  abstract breakOff(failure: unknown): void;
 }

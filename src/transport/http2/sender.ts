@@ -359,8 +359,8 @@ export class Sender {
         this.#makeReady(stream);
         this.#flushSoon();
       },
-      () => {
-        if (stream.queuedBytes > 0) stream.refuse();
+      (failure: unknown) => {
+        if (stream.queuedBytes > 0) stream.breakOff(failure);
       },
     );
     return true;
@@ -369,7 +369,8 @@ export class Sender {
   /** Replaces the first message of the queue by its compressed form. Until then the stream is not ready. */
   #compress(stream: OutgoingStream, message: Message): void {
     const done = (compressed: Buffer | undefined): void => {
-      if (compressed === undefined && stream.supply !== undefined) stream.refuse();
+      if (compressed === undefined && stream.supply !== undefined)
+        stream.breakOff('it could not be compressed');
       else if (compressed === undefined || stream.queue === undefined) stream.giveUp();
       else {
         releaseSupply(stream);

@@ -234,8 +234,8 @@ export class StreamTable implements StreamHost {
     else this.#halfOpen.push(stream);
   }
 
-  expire(stream: Stream, code: ErrorCode = ErrorCode.cancel): void {
-    this.reset(stream, code);
+  expire(stream: Stream): void {
+    this.reset(stream, ErrorCode.cancel);
   }
 
   holdInput(deltaBytes: number): boolean {

@@ -1,11 +1,10 @@
 import { GrpcCode, RpcError } from '../../base/errors.js';
 import type { ClientIdentity, Message, Responder, StreamCall, StreamReceiver } from '../handler.js';
-import { slowStreamError, unexpected } from '../stream-errors.js';
+import { slowStreamError, unexpected, unreadableResponseError } from '../stream-errors.js';
 import { formatError, sizeError } from './grpc/compression.js';
 import { PartialMessage, PREFIX_BYTES } from './grpc/partial-message.js';
 import type { RequestHead } from './grpc/request-head.js';
 import { OutgoingStream } from './outgoing-stream.js';
-import { ErrorCode } from './protocol.js';
 import { TIMER_IDLE, type TimerEntry } from './timer-wheel.js';
 import { WaitingInput } from './waiting-input.js';
 
@@ -22,7 +21,7 @@ export interface StreamHost {
   /** The stream's last frame was written. */
   sent(stream: Stream): void;
   /** Resets a finished stream whose output could not be sent, or not in time. */
-  expire(stream: Stream, code?: ErrorCode): void;
+  expire(stream: Stream): void;
   /** Accounts for the memory of incomplete and waiting messages; returns false if the limit is exceeded. */
   holdInput(deltaBytes: number): boolean;
   /** Calls `processWaitingInput` in a later turn of the event loop. */
@@ -31,7 +30,7 @@ export interface StreamHost {
   inputTaken(stream: Stream, bytes: number): void;
   /** Decompresses a gzip message. Throws `RpcError`. */
   unpack(message: Buffer): Buffer;
-  /** Tells the client to try again later or at another server. */
+  /** Tells the client that nothing was processed, so that it may try again later or at another server. */
   refuse(stream: Stream): void;
   /** A handler has responded after its stream had ended without it. */
   answeredAfterEnd(stream: Stream): void;
@@ -44,6 +43,7 @@ export interface StreamOpening {
 }
 
 const EMPTY = Buffer.alloc(0);
+const NO_MEMORY = 'the server has no memory for more requests of this stream';
 const MULTIPLE_REQUESTS =
   'cardinality violation: received multiple request messages for non-client-streaming RPC';
 const NO_REQUEST =
@@ -130,7 +130,14 @@ export class Stream extends OutgoingStream implements Responder, StreamCall, Tim
     this.#input ??= new WaitingInput();
     const heldBytes = this.#input.capacityBytes;
     this.#input.add(bytes, start, end);
-    if (!this.#host.holdInput(this.#input.capacityBytes - heldBytes)) this.#host.refuse(this);
+    if (!this.#host.holdInput(this.#input.capacityBytes - heldBytes)) this.#refuseInput();
+  }
+
+  /** REFUSED_STREAM promises that nothing was processed (RFC 9113 §8.7), and clients then send all messages again. */
+  #refuseInput(): void {
+    if (this.#hasMessage || this.isHeadSent)
+      this.#fail(new RpcError(GrpcCode.unavailable, NO_MEMORY));
+    else this.#host.refuse(this);
   }
 
   /** Processes a part of the waiting input. */
@@ -251,8 +258,8 @@ export class Stream extends OutgoingStream implements Responder, StreamCall, Tim
     else this.#fail(slowStreamError());
   }
 
-  refuse(): void {
-    this.#host.expire(this, ErrorCode.refusedStream);
+  breakOff(failure: unknown): void {
+    this.#host.finishNow(this, unreadableResponseError(failure));
   }
 
   /** The deadline has passed. */
@@ -293,7 +300,7 @@ export class Stream extends OutgoingStream implements Responder, StreamCall, Tim
       return end;
     }
     if (!this.#host.holdInput(partial.capacityBytes - heldBytes)) {
-      this.#host.refuse(this);
+      this.#refuseInput();
       return end;
     }
     if (!partial.isComplete) return at;
@@ -333,6 +340,7 @@ export class Stream extends OutgoingStream implements Responder, StreamCall, Tim
         this.respond(unexpected(error));
       }
     } else if (method?.kind === 'bidi') {
+      this.#hasMessage = true;
       this.#call((receiver) => receiver.message(message));
     } else if (this.#hasMessage) {
       this.#fail(new RpcError(GrpcCode.internal, MULTIPLE_REQUESTS));

@@ -123,7 +123,7 @@ describe('responses within the client’s windows (RFC 9113 §5.2, §6.9)', () =
         onDrained(): void {}
         onSent(): void {}
         giveUp(): void {}
-        refuse(): void {}
+        breakOff(): void {}
       })(id, '', 1_000_000);
       sender.respond(stream, Buffer.alloc(5000));
       sender.drop(stream);

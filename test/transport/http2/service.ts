@@ -149,7 +149,27 @@ export function testMethods(witness: Witness): RpcMethod[] {
         responder.respond(null, Buffer.alloc(numberOf(request), 'x')),
     },
     {
-      // The same, a moment later.
+      // `size good`: a list of so many bytes from a disk that fails after `good` of them.
+      kind: 'unary',
+      precedence: 'last',
+      path: '/test.Echo/List',
+      handle(request, _context, responder) {
+        const [length = 0, goodBytes = length] = request.toString().split(' ').map(Number);
+        let sentBytes = 0;
+        const prepare = (count: number) =>
+          Math.min(length, sentBytes + count) > goodBytes
+            ? Promise.reject(new Error('EIO'))
+            : undefined;
+        const read = (target: Buffer, at: number, count: number): void => {
+          target.fill('z', at, at + count);
+          sentBytes += count;
+        };
+        const supply = { prepare, retain() {}, release() {} };
+        responder.respond(null, { length, read, supply });
+      },
+    },
+    {
+      // The same as `Large`, a moment later.
       kind: 'server',
       isUnaryForClients: true,
       precedence: 'last',
