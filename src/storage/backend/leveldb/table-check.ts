@@ -20,6 +20,10 @@ const MAX_NAME_BYTES = 200;
 /** Verified at every start: it takes some ten milliseconds. */
 const SMALL_BYTES = 32 << 20;
 const MAX_UNCHECKED_STARTS = 3;
+/** The process cannot say this itself: a handler of the signal would return to the same read, without end. */
+const ENDED_BY_SIGNAL =
+  'the last run ended without closing the store, probably because of this file: ' +
+  'reading a damaged table can end the process by SIGBUS or SIGSEGV, without a message';
 
 export interface CheckProgress {
   readonly checkedBytes: number;
@@ -144,9 +148,14 @@ export async function checkBeforeOpening(source: TableSource): Promise<void> {
   const tables = await tablesOf(source);
   const starts = await disk.fileSizeBytes(join(path, START_COUNT)).catch(() => 0);
   const isThorough = starts >= MAX_UNCHECKED_STARTS || sizeOf(tables) <= SMALL_BYTES;
-  if (isThorough) for await (const _ of checkTables(source));
-  else for (const table of tables) await checkTable(source, table);
-  if (tables.length > 0) await countStarts(source, isThorough ? 1 : starts + 1).catch(() => {});
+  try {
+    if (isThorough) for await (const _ of checkTables(source));
+    else for (const table of tables) await checkTable(source, table);
+  } catch (error) {
+    if (starts === 0 || !(error instanceof BackendCorruptError)) throw error;
+    throw new BackendCorruptError(`${error.message}; ${ENDED_BY_SIGNAL}`, { cause: error });
+  }
+  await countStarts(source, isThorough ? 1 : starts + 1).catch(() => {});
 }
 
 async function countStarts({ disk, path }: TableSource, starts: number): Promise<void> {
