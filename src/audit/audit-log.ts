@@ -57,7 +57,8 @@ export class AuditLog {
         method.handle(request, context, {
           respond(error, response = NO_BYTES) {
             const caller = log.#caller(context, user);
-            responder.respond(error, log.#note(method.path, request, caller, error, response));
+            log.#note(method.path, request, caller, error, response);
+            responder.respond(error, response);
           },
         } satisfies Responder);
       },
@@ -73,16 +74,19 @@ export class AuditLog {
         const user = log.#user(call);
         let request: Buffer | undefined;
         let isNoted = false;
-        const note = (error: RpcError | null, response: Message): Message => {
-          if (isNoted) return response;
+        const note = (error: RpcError | null, response: Message): void => {
+          if (isNoted) return;
           isNoted = true;
           const caller = log.#caller(call, user);
-          return log.#note(method.path, request ?? NO_BYTES, caller, error, response);
+          log.#note(method.path, request ?? NO_BYTES, caller, error, response);
         };
         const receiver = method.open({
           metadata: (name) => call.metadata(name),
           client: call.client,
-          write: (message) => call.write(note(null, message)),
+          write(message) {
+            note(null, message);
+            return call.write(message);
+          },
           end(error) {
             if (error !== null) note(error, NO_BYTES);
             call.end(error);
@@ -105,24 +109,23 @@ export class AuditLog {
     };
   }
 
-  /** Writes a line; returns the message to send as the response. */
+  /** Writes a line. */
   #note(
     path: string,
     request: Buffer,
     caller: string,
     error: RpcError | null,
     response: Message,
-  ): Message {
-    const { head, answer } = readHead(response);
+  ): void {
+    const head = readHead(response);
     const details = describe(path, request, error === null ? head.succeeded : undefined);
-    if (details === undefined) return answer;
+    if (details === undefined) return;
     const outcome =
       error === null ? `"revision":${head.revision}` : `"error":${quoted(error.message)}`;
     const method = path.slice(path.lastIndexOf('/') + 1);
     this.#dependencies.write(
       `{"ts":"${this.#now()}",${caller},"method":"${method}",${outcome}${details}}\n`,
     );
-    return answer;
   }
 
   /** The current time as text. Formatting a date is slow, so that is done once per second. */

@@ -37,6 +37,9 @@ export class RecordList implements Iterable<Buffer> {
   fieldBytes = 0;
   /** Number of records that are only on disk. */
   storedCount = 0;
+  /** Their size, and that of the largest that was added. */
+  storedBytes = 0;
+  largestStoredBytes = 0;
   #places: Uint32Array;
   #stored = NONE_STORED;
   #storedEnd = 0;
@@ -79,6 +82,13 @@ export class RecordList implements Iterable<Buffer> {
     this.#places[at] = ON_DISK;
     this.#places[at + 1] = start;
     this.storedCount++;
+    this.storedBytes += sizeBytes;
+    this.largestStoredBytes = Math.max(this.largestStoredBytes, sizeBytes);
+  }
+
+  /** The memory of the positions. */
+  get positionBytes(): number {
+    return this.#places.byteLength + this.#stored.byteLength;
   }
 
   isStored(index: number): boolean {
@@ -99,6 +109,7 @@ export class RecordList implements Iterable<Buffer> {
   fill(index: number, record: Buffer): void {
     this.#keep(index * NUMBERS_PER_RECORD, record);
     this.storedCount--;
+    this.storedBytes -= record.length;
     this.#filled ??= [];
     if (record.length > LARGE_RECORD_BYTES) this.#filled.push(record);
     else freeBuffer(record);

@@ -3,7 +3,7 @@ import { invariant } from '../base/invariant.js';
 import { StoreClosedError } from './errors.js';
 import { KeyEntry } from './key-index/key-entry.js';
 import type { KeySpace } from './key-space.js';
-import type { LongReads } from './long-reads.js';
+import type { ListView, ListViews } from './list-views.js';
 import type { RecordList, StoredRecord } from './record-list.js';
 import type { RevisionPins } from './revision-pins.js';
 import type { Slice, Steps } from './slice.js';
@@ -25,52 +25,49 @@ interface Batch {
   readonly weight: number;
 }
 
-type Choice = (stored: StoredRecord) => boolean;
-
-function batchFrom(list: RecordList, first: number, isWanted?: Choice): Batch {
+function batchFrom(list: RecordList, first: number): Batch {
   const positions: number[] = [];
   const last = Math.min(list.length, first + MAX_BATCH_SPAN);
   let end = first;
   let bytes = 0;
   for (; end < last && bytes < BATCH_BYTES && positions.length < BATCH_RECORDS; end++) {
-    if (!list.isStored(end) || isWanted?.(list.storedAt(end)) === false) continue;
+    if (!list.isStored(end)) continue;
     positions.push(end);
     bytes += list.lengthOf(end);
   }
   return { positions, end, weight: Math.max(1, Math.floor(bytes / BATCH_BYTES)) };
 }
 
-async function fetchBatch(space: KeySpace, list: RecordList, batch: Batch): Promise<Buffer[]> {
-  const { epoch, records, tree } = space;
-  const wanted = batch.positions.map((position) => list.storedAt(position));
-  const found = await records.fetchMany(wanted).finally(() => {
+function fetchMany(
+  space: KeySpace,
+  wanted: readonly StoredRecord[],
+): Promise<(Buffer | undefined)[]> {
+  const { epoch } = space;
+  return space.records.fetchMany(wanted).finally(() => {
     if (space.epoch !== epoch) throw new StoreClosedError();
   });
-  return wanted.map((stored, at) =>
-    records.takeFetched(stored, found[at], new KeyEntry(tree.rows, stored.row)),
-  );
 }
 
-/** Brings the stored records of a list into memory, or those from `first` on that are wanted. */
-export function* loadRecords(
-  space: KeySpace,
-  list: RecordList,
-  slice: Slice,
-  first = 0,
-  isWanted?: Choice,
-): Steps<void> {
-  const load = async (batch: Batch): Promise<void> => {
-    const records = await fetchBatch(space, list, batch);
-    for (const [at, position] of batch.positions.entries()) {
-      list.fill(position, records[at] as Buffer);
+/** Only while the record's revision is pinned: a compaction may give its row to another key. */
+const entryOf = (space: KeySpace, { row }: StoredRecord): KeyEntry =>
+  new KeyEntry(space.tree.rows, row);
+
+/** Brings the stored records of a list into memory. */
+export function* loadRecords(space: KeySpace, list: RecordList, slice: Slice): Steps<void> {
+  const load = async ({ positions }: Batch): Promise<void> => {
+    const wanted = positions.map((position) => list.storedAt(position));
+    const found = await fetchMany(space, wanted);
+    for (const [at, stored] of wanted.entries()) {
+      const record = space.records.takeFetched(stored, found[at], entryOf(space, stored));
+      list.fill(positions[at] as number, record);
     }
   };
   // The first step of a long read is not counted against the limit of those under way.
   if (list.storedCount > 0 && slice.turn === 0) yield;
-  for (let next = first; next < list.length && list.storedCount > 0; ) {
+  for (let next = 0; next < list.length && list.storedCount > 0; ) {
     const loads: Promise<void>[] = [];
     do {
-      const batch = batchFrom(list, next, isWanted);
+      const batch = batchFrom(list, next);
       if (batch.positions.length > 0) loads.push(load(batch));
       slice.read(batch.end - next);
       next = batch.end;
@@ -83,55 +80,69 @@ export function* loadRecords(
 export interface RecordStreamDependencies {
   readonly space: KeySpace;
   readonly pins: RevisionPins;
-  readonly longReads: LongReads;
+  readonly views: ListViews;
   /** The number of the store's streams that are not released. */
   readonly streams: { open: number };
 }
 
 interface Fetch extends Batch {
+  readonly list: RecordList;
   /** Never rejects. */
   readonly done: Promise<void>;
   records: Buffer[] | undefined;
+  /** The next position to take, and the number of fetched records before it. */
+  next: number;
   taken: number;
+  /** The size of the records from that position on. */
+  leftBytes: number;
 }
 
 /**
- * The records of a list, to be taken once and in order. Those on disk are fetched shortly before their turn, so
- * that few are in memory.
+ * The records of the lists in one response, to be taken once and in order. Those on disk are fetched shortly before
+ * their turn, so that few are in memory.
  *
- * A client may read slowly, and neither it nor a compaction should wait for the other. So before a compaction
- * passes the list's revision, the records that it will remove are brought into memory.
+ * A client may read slowly, and neither it nor a compaction should wait for the other. So when a compaction waits
+ * for the stream's pin, the stream exchanges that for a view of the store, from which it reads what is removed.
  */
 export class RecordStream {
-  readonly #list: RecordList;
+  /** As in {@link RecordList}. */
+  readonly fieldBytes: number;
+  /** The part of it that takes no memory: the records on disk, less their positions and what is fetched ahead. */
+  readonly diskBytes: number;
+  readonly #lists: readonly RecordList[];
   readonly #dependencies: RecordStreamDependencies;
   readonly #epoch: number;
-  /** The records that are still on disk are those of this revision, which is pinned. */
-  #revision: number;
-  #unpin: () => void;
+  readonly #unpin: () => void;
+  #view: ListView | undefined;
   #holders = 1;
   #failure: unknown;
-  /** The next record to take. */
-  #next = 0;
-  /** They cover the records from the next one up to `#fetchedEnd`. */
+  /** They cover the records from the next one up to position `#fetchedEnd` of list number `#fetchedLists`. */
   readonly #fetches: Fetch[] = [];
+  #fetchedLists = 0;
   #fetchedEnd = 0;
+  /** The sums over the fetches. */
   #weight = 0;
+  #leftBytes = 0;
   #lastFetched: Buffer | undefined;
 
-  /** `revision` must be readable. The caller holds the stream, and must {@link release} it. */
-  constructor(list: RecordList, revision: number, dependencies: RecordStreamDependencies) {
-    this.#list = list;
+  /**
+   * No list is empty, and one may occur several times. `oldest` is the oldest of their revisions, and must be
+   * readable. The caller holds the stream, and must {@link release} it.
+   */
+  constructor(
+    lists: readonly RecordList[],
+    oldest: number,
+    dependencies: RecordStreamDependencies,
+  ) {
+    const { space, pins, streams } = dependencies;
+    const { revision } = space;
+    this.fieldBytes = lists.reduce((sum, list) => sum + list.fieldBytes, 0);
+    this.diskBytes = diskBytesOf(lists);
+    this.#lists = lists;
     this.#dependencies = dependencies;
-    this.#epoch = dependencies.space.epoch;
-    this.#revision = revision;
-    this.#unpin = this.#pin();
-    dependencies.streams.open++;
-  }
-
-  /** As in {@link RecordList}. */
-  get fieldBytes(): number {
-    return this.#list.fieldBytes;
+    this.#epoch = space.epoch;
+    this.#unpin = pins.pin(oldest, () => this.#giveWay(revision));
+    streams.open++;
   }
 
   /**
@@ -142,14 +153,17 @@ export class RecordStream {
     const { space, streams } = this.#dependencies;
     if (space.epoch !== this.#epoch) this.#failure ??= new StoreClosedError();
     if (this.#failure !== undefined) return Promise.reject(this.#failure);
-    const list = this.#list;
-    let end = this.#next;
-    for (let left = sizeBytes; left > 0 && end < list.length; end++) left -= list.lengthOf(end);
     const ahead = Math.min(MAX_BATCHES, MAX_BATCHES_AHEAD / streams.open);
-    while (this.#fetchedEnd < (this.#weight < ahead ? list.length : end)) this.#fetchNext();
+    while (this.#leftBytes < sizeBytes || this.#weight < ahead) {
+      const list = this.#lists[this.#fetchedLists];
+      if (list === undefined) break;
+      this.#fetchNext(list);
+    }
+    let missingBytes = sizeBytes;
     for (const fetch of this.#fetches) {
       if (fetch.records === undefined) return fetch.done;
-      if (fetch.end >= end) break;
+      missingBytes -= fetch.leftBytes;
+      if (missingBytes <= 0) break;
     }
     return undefined;
   }
@@ -157,17 +171,20 @@ export class RecordStream {
   /** The next record, which must be prepared; undefined at the end. It is valid until the next call. */
   take(): Buffer | undefined {
     if (this.#lastFetched !== undefined) freeBuffer(this.#lastFetched);
-    if (this.#next === this.#list.length) return undefined;
-    const position = this.#next++;
     const fetch = this.#fetches[0];
+    if (fetch === undefined && this.#fetchedLists === this.#lists.length) return undefined;
     invariant(fetch?.records !== undefined, 'a record is prepared before it is taken');
-    if (this.#next === fetch.end) {
+    const position = fetch.next++;
+    const sizeBytes = fetch.list.lengthOf(position);
+    fetch.leftBytes -= sizeBytes;
+    this.#leftBytes -= sizeBytes;
+    if (fetch.next === fetch.end) {
       this.#fetches.shift();
       this.#weight -= fetch.weight;
     }
     const isFetched = fetch.positions[fetch.taken] === position;
     this.#lastFetched = isFetched ? fetch.records[fetch.taken++] : undefined;
-    return this.#lastFetched ?? this.#list.at(position);
+    return this.#lastFetched ?? fetch.list.at(position);
   }
 
   retain(): void {
@@ -179,53 +196,81 @@ export class RecordStream {
     this.#failure ??= new Error('mvcc: a list was read after its release');
     this.#dependencies.streams.open--;
     this.#unpin();
+    this.#view?.leave();
   }
 
-  #fetchNext(): void {
-    const { space, pins } = this.#dependencies;
-    const batch = batchFrom(this.#list, this.#fetchedEnd);
-    // The stream's own pin may move on or end meanwhile, and a missing record would look like damage.
-    const unpin = pins.pin(this.#revision);
-    const done = fetchBatch(space, this.#list, batch).then(
+  #fetchNext(list: RecordList): void {
+    const next = this.#fetchedEnd;
+    const { positions, end, weight } = batchFrom(list, next);
+    let leftBytes = 0;
+    for (let position = next; position < end; position++) leftBytes += list.lengthOf(position);
+    const done = this.#read(positions.map((position) => list.storedAt(position))).then(
       (records) => {
         fetch.records = records;
-        unpin();
       },
       (error: unknown) => {
         this.#failure ??= error;
-        unpin();
       },
     );
-    const { positions, end, weight } = batch;
-    const fetch: Fetch = { positions, end, weight, done, records: undefined, taken: 0 };
-    this.#fetches.push(fetch);
-    this.#fetchedEnd = end;
-    this.#weight += weight;
-  }
-
-  #pin(): () => void {
-    return this.#dependencies.pins.pin(this.#revision, (revision) => void this.#moveTo(revision));
-  }
-
-  /** Lets a compaction at `revision` go on. */
-  async #moveTo(revision: number): Promise<void> {
-    const { space, longReads } = this.#dependencies;
-    const isDoomed = ({ row, main }: StoredRecord): boolean => {
-      if (this.#failure !== undefined) return false;
-      const entry = new KeyEntry(space.tree.rows, row);
-      return entry.mainAt(entry.countUpTo(revision) - 1) !== main;
+    const fetch: Fetch = {
+      list,
+      positions,
+      end,
+      weight,
+      done,
+      records: undefined,
+      next,
+      taken: 0,
+      leftBytes,
     };
-    try {
-      if (space.epoch !== this.#epoch) throw new StoreClosedError();
-      await longReads.run(
-        (slice) => loadRecords(space, this.#list, slice, this.#fetchedEnd, isDoomed),
-        this.#revision,
-      );
-    } catch (error) {
-      this.#failure ??= error;
-    }
-    this.#revision = revision;
-    this.#unpin();
-    if (this.#failure === undefined) this.#unpin = this.#pin();
+    this.#fetches.push(fetch);
+    this.#weight += weight;
+    this.#leftBytes += leftBytes;
+    this.#fetchedEnd = end < list.length ? end : 0;
+    if (end === list.length) this.#fetchedLists++;
   }
+
+  async #read(wanted: readonly StoredRecord[]): Promise<Buffer[]> {
+    const { space } = this.#dependencies;
+    const found = await fetchMany(space, wanted);
+    const view = this.#view;
+    if (view !== undefined) {
+      for (const [at, stored] of wanted.entries()) found[at] ??= await view.get(stored);
+    }
+    // A stream that has ended has no pin, so a missing record is no damage.
+    if (this.#failure !== undefined) throw this.#failure;
+    return wanted.map((stored, at) =>
+      space.records.takeFetched(
+        stored,
+        found[at],
+        view === undefined ? entryOf(space, stored) : undefined,
+      ),
+    );
+  }
+
+  /** Lets a compaction go on. `revision` is the store's revision when the lists were made. */
+  #giveWay(revision: number): void {
+    const { space, views } = this.#dependencies;
+    const fail = (error: unknown): void => {
+      this.#failure ??= error;
+      this.#unpin();
+    };
+    if (space.epoch !== this.#epoch) fail(new StoreClosedError());
+    else {
+      this.#view = views.join(revision);
+      this.#view?.opened.then(this.#unpin, fail);
+    }
+  }
+}
+
+function diskBytesOf(lists: readonly RecordList[]): number {
+  let bytes = -MAX_BATCHES * BATCH_BYTES;
+  let largestBytes = 0;
+  for (const list of lists) bytes += list.storedBytes;
+  for (const list of new Set(lists)) {
+    bytes -= list.positionBytes;
+    largestBytes = Math.max(largestBytes, list.largestStoredBytes);
+  }
+  // One record is being sent, and the last batch may end with another.
+  return Math.max(0, bytes - 2 * largestBytes);
 }

@@ -1,6 +1,6 @@
 interface Pin {
   readonly revision: number;
-  onAwaited: ((revision: number) => void) | undefined;
+  onAwaited: (() => void) | undefined;
 }
 
 /**
@@ -17,9 +17,9 @@ export class RevisionPins {
 
   /**
    * Pins `revision`; the returned function releases it (idempotent). A pin that may last for long needs
-   * `onAwaited`, which hears once of the revision of a compaction that waits for it.
+   * `onAwaited`, which is called once when a compaction waits for it.
    */
-  pin(revision: number, onAwaited?: (revision: number) => void): () => void {
+  pin(revision: number, onAwaited?: () => void): () => void {
     const pin = { revision, onAwaited };
     this.pinned.add(pin);
     return () => {
@@ -33,7 +33,7 @@ export class RevisionPins {
     for (const pin of below) {
       const { onAwaited } = pin;
       pin.onAwaited = undefined;
-      onAwaited?.(revision);
+      onAwaited?.();
     }
     return below.some((pin) => this.pinned.has(pin));
   }

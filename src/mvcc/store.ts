@@ -15,6 +15,7 @@ import { Inspector } from './inspect/inspector.js';
 import { TreeCursor } from './key-index/key-cursor.js';
 import { keyRange } from './key-range.js';
 import { KeySpace } from './key-space.js';
+import { ListViews } from './list-views.js';
 import { LongReads } from './long-reads.js';
 import { countLive, readIfSmall, readRange, recordOf, resolveRead } from './range-read.js';
 import { SlicedReader } from './range-reader.js';
@@ -72,6 +73,7 @@ export class MvccStore {
   private readonly sliceWork: number;
   private readonly longReads: LongReads;
   private readonly streams = { open: 0 };
+  private readonly listViews: ListViews;
   /** Answers questions of users about the store's content. */
   readonly inspector: Inspector;
   /** Durations of hash computations. */
@@ -99,6 +101,7 @@ export class MvccStore {
     const onUrgentEnd = (): void => this.checkpointer?.resume();
     const longReads = new LongReads(this.sliceWork, { space, pins, clock, onUrgentEnd });
     this.longReads = longReads;
+    this.listViews = new ListViews({ space, store: recordStore, clock });
     this.inspector = new Inspector({ space, store: this, clock });
     this.hashes = new Hashes({
       ...{ space, store: recordStore, pins, clock },
@@ -338,10 +341,10 @@ export class MvccStore {
     return loadRecords(this.space, list, slice);
   }
 
-  /** Within {@link inTurns}: leaves them there until their turn instead. The list is of `revision`. */
-  streamRecords(list: RecordList, revision: number): RecordStream {
-    const { space, pins, longReads, streams } = this;
-    return new RecordStream(list, revision, { space, pins, longReads, streams });
+  /** Within {@link inTurns}: leaves them there until their turn instead. No list is older than `oldest`. */
+  streamRecords(lists: readonly RecordList[], oldest: number): RecordStream {
+    const { space, pins, listViews: views, streams } = this;
+    return new RecordStream(lists, oldest, { space, pins, views, streams });
   }
 
   /** The properties of a key at the newest revision; undefined if it does not exist. */
@@ -516,6 +519,7 @@ export class MvccStore {
     this.space.epoch++;
     this.hub.close();
     this.longReads.close();
+    this.listViews.close();
     this.space.records.budget.close();
     await this.stopUpkeep();
   }

@@ -42,6 +42,8 @@ export interface RecordStore {
   getSync(bucket: Bucket, key: Buffer): Buffer | undefined;
   /** The same for many keys, outside the main thread. The values are copies, which the caller may free. */
   getMany(bucket: typeof Bucket.key, keys: readonly Buffer[]): Promise<(Buffer | undefined)[]>;
+  /** The state at the call or a later one. Without this method, a compaction waits for the lists that are being sent. */
+  view?(): Promise<RecordView>;
   /**
    * Pairs in byte order, in batches that take a few milliseconds. They show one consistent state, not older
    * than the call.
@@ -64,6 +66,13 @@ export interface RecordStore {
   /** A store without these two gets no checkpoints, and its space is not reclaimed. */
   readonly checkpoint?: CheckpointStore;
   readonly space?: StoreSpace;
+}
+
+/** A state of the record store, with the records that are removed later. It must be closed. */
+export interface RecordView {
+  /** One call at a time. */
+  get(bucket: typeof Bucket.key, key: Buffer): Promise<Buffer | undefined>;
+  close(): Promise<void>;
 }
 
 /** One file of blocks that is bound to the store. */

@@ -38,14 +38,18 @@ export interface MessageSource {
    * once, in order. If the call ends early, the rest is never requested.
    */
   read(target: Buffer, at: number, count: number): void;
-  /** Only the response to a unary read can have one. */
+  /** The first fields, if they are known without reading: those before the records of a write's response. */
+  readonly head?: Buffer;
+  /** Only the response to a unary call can have one. */
   readonly supply?: Supply | undefined;
 }
 
 /** Fetches the bytes of a message from disk. */
 export interface Supply {
+  /** So much of the message's length takes no memory, and counts against no limit of it. */
+  readonly diskBytes: number;
   /**
-   * Call it before each read. Returns undefined if the next `count` bytes, and the rest of their last field, are
+   * Call it before each read. Returns undefined if the next `count` bytes, and the rest of their last record, are
    * there; otherwise wait, and ask again. Rejects if the message cannot be completed.
    */
   prepare(count: number): Promise<void> | undefined;

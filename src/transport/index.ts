@@ -41,7 +41,12 @@ export {
   listen,
   sortConnection,
 } from './listener.js';
-export { SLOW_STREAM_TIMEOUT_MS, slowStreamError, unexpected } from './stream-errors.js';
+export {
+  SLOW_STREAM_TIMEOUT_MS,
+  slowStreamError,
+  unexpected,
+  unreadableResponseError,
+} from './stream-errors.js';
 export {
   type CertificateEnd,
   CertificateEnds,

@@ -12,6 +12,7 @@ import {
   Maintenance,
   RangeRequest,
   RangeResponse,
+  RangeRequest_SortTarget as SortTarget,
 } from '../../src/proto/generated/etcdserverpb.js';
 import { Backend } from '../../src/storage/backend/index.js';
 import { EtcdClient } from '../support/etcd-client.js';
@@ -76,6 +77,43 @@ for (const transport of ['native', 'grpc-js']) {
     await released();
   });
 
+  test(`${transport}: sorts, transactions and deletions give all records`, async (t) => {
+    const { url, client, released } = await setUp(t, transport);
+    const byValue = { ...ALL, sortTarget: SortTarget.VALUE };
+    const sorted = VALUES.toSorted(Buffer.compare);
+    assert.deepEqual(valuesOf(await client.call(range, byValue)), sorted);
+    const chunks = await client.grpc.collect(rangeStream.path, RangeRequest.encode(byValue));
+    const parts = chunks.map((chunk) => rangeStream.response.decode(chunk).rangeResponse);
+    assert.deepEqual(parts.flatMap(valuesOf), sorted);
+    const all = { key: btoa('k'), range_end: btoa('l') };
+    const success = [all, { ...all, limit: 2 }, all].map((request_range) => ({ request_range }));
+    const body = JSON.stringify({ success });
+    const text = await (await fetch(`${url}/v3/kv/txn`, { method: 'POST', body })).text();
+    const values = text
+      .split('"value":"')
+      .slice(1)
+      .map((rest) => Buffer.from(rest.slice(0, rest.indexOf('"')), 'base64'));
+    assert.deepEqual(values, [...VALUES, ...VALUES.slice(0, 2), ...VALUES]);
+    const firstHalf = { key: ALL.key, rangeEnd: Buffer.from('k1300'), prevKv: true };
+    const deletion = { requestTxn: { success: [{ requestDeleteRange: firstHalf }] } };
+    const { responses } = await client.call(txn, {
+      success: [{ requestRange: ALL }, deletion, { requestRange: ALL }],
+    });
+    const deleted = responses[1]?.responseTxn?.responses[0]?.responseDeleteRange?.prevKvs;
+    assert.deepEqual(valuesOf(responses[0]?.responseRange), VALUES);
+    assert.deepEqual(
+      deleted?.map(({ value }) => value),
+      VALUES.slice(0, 300),
+    );
+    assert.deepEqual(valuesOf(responses[2]?.responseRange), VALUES.slice(300));
+    const { prevKvs } = await client.call(KV.methods.deleteRange, { ...ALL, prevKv: true });
+    assert.deepEqual(
+      prevKvs.map(({ value }) => value),
+      VALUES.slice(300),
+    );
+    await released();
+  });
+
   test(`${transport}: a read that fails in the middle of a list asks for another try`, async (t) => {
     const { lists, released } = await setUp(t, transport);
     const { mock } = t.mock.method(Backend.prototype, 'getMany');
@@ -130,6 +168,7 @@ test('a client that pauses holds up no compaction, and gets its whole list', asy
   await once(call, 'response');
   const { header } = await client.call(KV.methods.deleteRange, ALL);
   await client.call(KV.methods.compact, { revision: header?.revision ?? 0, physical: true });
+  await client.call(Maintenance.methods.defragment, {});
   const body = Buffer.concat(await call.toArray());
   session.close();
   assert.deepEqual(valuesOf(RangeResponse.decode(body.subarray(5))), VALUES);

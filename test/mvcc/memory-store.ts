@@ -1,4 +1,4 @@
-import type { RecordScanRange, RecordStore } from '../../src/mvcc/index.js';
+import type { RecordScanRange, RecordStore, RecordView } from '../../src/mvcc/index.js';
 import type { Bucket, RecordVisitor } from '../../src/storage/backend/index.js';
 
 interface Operation {
@@ -52,6 +52,18 @@ export class MemoryStore implements RecordStore {
     return keys
       .map((key) => this.bucket(bucket).get(key.toString('latin1')))
       .map((value) => value && Buffer.alloc(value.length, value));
+  }
+
+  openViewCount = 0;
+
+  async view(): Promise<RecordView> {
+    await new Promise((resolve) => setImmediate(resolve));
+    const records = new Map(this.bucket('key'));
+    this.openViewCount++;
+    return {
+      get: async (_bucket, key) => records.get(key.toString('latin1')),
+      close: async () => void this.openViewCount--,
+    };
   }
 
   async *scan(bucket: Bucket, range: RecordScanRange): AsyncGenerator<[Buffer, Buffer][]> {

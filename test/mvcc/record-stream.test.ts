@@ -1,15 +1,24 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { systemClock } from '../../src/base/clock.js';
+import { nextTurn, systemClock } from '../../src/base/clock.js';
 import { LEAST_CACHE_BYTES } from '../../src/mvcc/cache-budget.js';
-import { CorruptStoreError, RecordStream, StoreClosedError } from '../../src/mvcc/index.js';
+import {
+  CorruptStoreError,
+  RecordList,
+  RecordStream,
+  StoreClosedError,
+} from '../../src/mvcc/index.js';
+import { MAX_LIST_VIEWS, VIEW_LIFETIME_MS } from '../../src/mvcc/list-views.js';
 import { encodeRevisionKey } from '../../src/mvcc/revision-key.js';
 import {
   RangeRequest,
   RangeRequest_SortTarget as SortTarget,
+  TxnRequest,
 } from '../../src/proto/generated/etcdserverpb.js';
 import type { Init } from '../../src/proto/wire.js';
-import { readRange, streamRange } from '../../src/server/index.js';
+import { readRange, readTxn, streamRange } from '../../src/server/index.js';
+import { answerDeleteRange } from '../../src/server/kv/answer.js';
+import { ValueSort } from '../../src/server/kv/value-sort.js';
 import { ManualClock } from '../support/manual-clock.js';
 import { MemoryStore } from './memory-store.js';
 import { describeRecord, openStore, put, remove } from './support.js';
@@ -91,7 +100,7 @@ test('no kind of list reads more than two records in the main thread', async (t)
   }
 });
 
-test('compactions pass a list that is not read, which keeps only what they remove', async (t) => {
+test('compactions pass a list that is not read, which loads nothing for that', async (t) => {
   const { disk, store, open } = await setUp(t);
   const stream = await open();
   await expectRecords(stream, 0, 10);
@@ -103,7 +112,7 @@ test('compactions pass a list that is not read, which keeps only what they remov
     assert.equal(await store.compact(store.revision), 'finished');
     for (let number = 0; number < 50; number++) put(store, `in a free row ${first + number}`, 'v');
   }
-  assert.equal(disk.fetched - fetched, 102);
+  assert.equal(disk.fetched - fetched, 0);
   await expectRecords(stream, 10, KEYS);
 });
 
@@ -118,6 +127,100 @@ test('a list is whole if all its keys are deleted and compacted while it is read
   assert.equal(await compaction, 'finished');
   stream.release();
   assert.equal(store.readCounts.openStreams, 0);
+});
+
+test('lists share a view of the store, which ends with the last of them', async (t) => {
+  const { disk, store, open } = await setUp(t);
+  const streams = [await open(), await open()];
+  await store.compact(put(store, 'later', 'v'));
+  for (const stream of streams) {
+    assert.equal(disk.openViewCount, 1);
+    stream.release();
+    await nextTurn(systemClock);
+  }
+  assert.equal(disk.openViewCount, 0);
+});
+
+test('a view ends after some minutes, and with it only the lists that need a removed record', async (t) => {
+  const { disk, store, clock, open } = await setUp(t);
+  const reportDamage = t.mock.fn();
+  Object.assign(disk, { reportDamage });
+  const long = await open();
+  const short = (await streamRange(store, firstKeys(2000))).records as RecordStream;
+  remove(store, keyOf(2500), 'l');
+  await store.compact(put(store, 'later', 'v'));
+  clock.advance(VIEW_LIFETIME_MS);
+  await expectRecords(short, 0, 2000);
+  await assert.rejects(expectRecords(long, 0, KEYS), /compacted while the response was sent/);
+  assert.deepEqual([disk.openViewCount, reportDamage.mock.callCount()], [0, 0]);
+});
+
+test('a compaction waits if its lists would need one view too many', async (t) => {
+  const { disk, store, open } = await setUp(t);
+  const streams: RecordStream[] = [];
+  for (let count = 0; count < MAX_LIST_VIEWS; count++) {
+    streams.push(await open());
+    await store.compact(put(store, 'later', 'v'));
+    put(store, 'later', 'v');
+  }
+  const last = await open();
+  remove(store, 'k', 'l');
+  const compaction = store.compact(put(store, 'later', 'v'));
+  await expectRecords(last, 0, 1000);
+  assert.equal(disk.openViewCount, MAX_LIST_VIEWS);
+  streams[0]?.release();
+  assert.equal(await compaction, 'finished');
+  await expectRecords(last, 1000, KEYS);
+});
+
+test('a list tells how much of it takes no memory', async (t) => {
+  const stream = await (await setUp(t)).open();
+  const heldBytes = stream.fieldBytes - stream.diskBytes;
+  assert.ok(heldBytes > 1 << 20 && heldBytes < 2 << 20, `${heldBytes} bytes`);
+});
+
+test('transactions and deletions fetch their records only while they are sent', async (t) => {
+  const { disk, store } = await setUp(t);
+  const ranges = [KEYS, 2000, KEYS].map((count) => ({ requestRange: firstKeys(count) }));
+  const read = await readTxn(store, TxnRequest.decode(TxnRequest.encode({ success: ranges })));
+  const before = store.revision;
+  remove(store, 'k', 'l');
+  const request = { key: Buffer.from('k'), rangeEnd: Buffer.from('l'), prevKv: true };
+  const deletion = await answerDeleteRange(store, request, KEYS, before);
+  await store.compact(put(store, 'later', 'v'));
+  assert.equal(disk.fetched, 0);
+  for (const count of [KEYS, 2000, KEYS])
+    await expectRecords(read.stream ?? assert.fail(), 0, count);
+  await expectRecords(deletion.stream ?? assert.fail(), 0, KEYS);
+});
+
+test('a sort by value holds a part of the values at a time', async (t) => {
+  const { store } = await setUp(t);
+  // Equal values keep the order of their keys, and the others differ only at their ends.
+  const textAt = (number: number) => String((number * 7919) % 101).padStart(4000, '0');
+  const numbers = Array.from({ length: 600 }, (_, at) => at);
+  for (const number of numbers) put(store, keyOf(number), textAt(number));
+  const loads = t.mock.method(store, 'loadRecords');
+  for (const [limit, sign] of [
+    [600, 1],
+    [600, -1],
+    [70, 1],
+    [1, -1],
+  ] as const) {
+    const order = await store.inTurns(function* (slice) {
+      const list = new RecordList();
+      const cursor = store.openCursor('k', keyOf(600), store, slice);
+      for (; !cursor.isAtEnd; yield) while (cursor.next()) cursor.addTo(list, false);
+      const options = { limit, isDescending: sign < 0, runBytes: 400_000 };
+      return yield* new ValueSort(store, list, options, slice).order();
+    }, store.revision);
+    const expected = numbers.toSorted((a, b) => sign * textAt(a).localeCompare(textAt(b)));
+    assert.deepEqual([...order], expected.slice(0, limit));
+  }
+  const largest = Math.max(...loads.mock.calls.map((call) => call.arguments[0].fieldBytes));
+  assert.ok(largest < 410_000, `${largest} bytes`);
+  const { records } = await streamRange(store, firstKeys(KEYS, { sortTarget: SortTarget.VALUE }));
+  assert.ok(records instanceof RecordStream);
 });
 
 test('a list fails if a record is missing, or the store is replaced', async (t) => {

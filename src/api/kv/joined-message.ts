@@ -1,4 +1,4 @@
-import { RecordList } from '../../mvcc/index.js';
+import { RecordList, type RecordStream } from '../../mvcc/index.js';
 import type { AnswerRecords } from '../../server/index.js';
 import type { MessageSource } from '../../transport/index.js';
 import { RecordsMessage } from './records-message.js';
@@ -13,14 +13,18 @@ export interface MessagePart {
 /** A long message made of several lists. Each list is assembled only when it is sent. */
 export class JoinedMessage implements MessageSource {
   readonly length: number;
+  readonly head: Buffer;
+  readonly supply: RecordStream | undefined;
   readonly #parts: readonly MessagePart[];
   #next = 0;
   #current: MessageSource | undefined;
   /** Bytes of the current part that are not sent yet. */
   #left = 0;
 
-  /** `length` is the total length of all parts. */
-  constructor(parts: readonly MessagePart[], length: number) {
+  /** `length` is the total length of all parts. `stream` has the records of the lists that have some on disk. */
+  constructor(parts: readonly MessagePart[], length: number, stream?: RecordStream) {
+    this.head = parts[0]?.head ?? NOTHING;
+    this.supply = stream;
     this.#parts = parts;
     this.length = length;
   }
@@ -44,7 +48,7 @@ export class JoinedMessage implements MessageSource {
     const { head, tag, records } = part;
     // Sending empties the array. Another part may contain the same array, so use a copy.
     const unsent = records instanceof RecordList ? records : records.slice();
-    this.#current = new RecordsMessage(head, unsent, NOTHING, tag);
+    this.#current = new RecordsMessage(head, unsent, NOTHING, tag, this.supply);
     this.#left = this.#current.length;
     return this.#current;
   }

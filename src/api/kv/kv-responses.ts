@@ -83,7 +83,7 @@ export function deleteRangeResponse(headers: ResponseHeaders, result: DeleteRang
   }
   const parts: MessagePart[] = [];
   const sizeBytes = addDeleteRange(parts, result, writeHeader);
-  return sendable(new JoinedMessage(parts, sizeBytes));
+  return sendable(new JoinedMessage(parts, sizeBytes, result.stream));
 }
 
 /** The response to a Txn. Throws RpcError if it is too large. */
@@ -94,7 +94,7 @@ export function txnResponse(headers: ResponseHeaders, result: TxnResult): Messag
   }
   const parts: MessagePart[] = [];
   const sizeBytes = addTxn(parts, result, writeHeader);
-  return sendable(new JoinedMessage(parts, sizeBytes));
+  return sendable(new JoinedMessage(parts, sizeBytes, result.stream));
 }
 
 /** Total size of the records in a response. */

@@ -16,11 +16,11 @@ import {
   isReadOnlyTxn,
   isSerializableTxn,
   type KvorumServer,
-  type OpResult,
   putCost,
   readTxn,
   type StreamedRange,
   streamRange,
+  type TxnResult,
   txnCost,
 } from '../../server/index.js';
 import type { CallContext, Message, Responder, RpcMethod } from '../../transport/index.js';
@@ -95,7 +95,7 @@ class KvHandlers {
       checkRangeRead(server, request, context);
       const read = streamRange(server.store, request);
       const reader = read instanceof Promise ? refuseIfRightsChange(server, responder) : responder;
-      answer(reader, this.#headers, read, rangeResponse);
+      answerRead(reader, this.#headers, read, rangeResponse);
     } catch (error) {
       refuse(responder, error);
     }
@@ -208,7 +208,7 @@ class KvHandlers {
         const result = readTxn(server.store, request);
         const reader =
           result instanceof Promise ? refuseIfRightsChange(server, responder) : responder;
-        answer(reader, this.#headers, result, txnResponse);
+        answerRead(reader, this.#headers, result, txnResponse);
       } catch (failure) {
         refuse(responder, failure);
       }
@@ -281,8 +281,8 @@ function failureOf(error: Error | null): Error {
   return error ?? new Error('the request was applied with an unexpected result');
 }
 
-/** Responds with the encoded result, now or when it is available. */
-function answer<T extends OpResult | StreamedRange>(
+/** Responds with the result of a read, now or when it is available. */
+function answerRead<T extends TxnResult | StreamedRange>(
   responder: Responder,
   headers: ResponseHeaders,
   result: T | Promise<T>,
@@ -290,11 +290,23 @@ function answer<T extends OpResult | StreamedRange>(
 ): void {
   if (result instanceof Promise) {
     result.then(
-      (late) => answer(responder, headers, late, encode),
+      (late) => answerRead(responder, headers, late, encode),
       (error: unknown) => refuse(responder, error),
     );
     return;
   }
+  answer(responder, headers, result, encode);
+  // A transport that sends the records has retained them by now.
+  const records = result.kind === 'range' ? result.records : result.stream;
+  if (records instanceof RecordStream) records.release();
+}
+
+function answer<T>(
+  responder: Responder,
+  headers: ResponseHeaders,
+  result: T,
+  encode: (headers: ResponseHeaders, result: T) => Message,
+): void {
   let response: Message | undefined;
   try {
     response = encode(headers, result);
@@ -302,6 +314,4 @@ function answer<T extends OpResult | StreamedRange>(
     refuse(responder, error);
   }
   if (response !== undefined) responder.respond(null, response);
-  // A transport that sends the records has retained them by now.
-  if (result.kind === 'range' && result.records instanceof RecordStream) result.records.release();
 }

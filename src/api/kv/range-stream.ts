@@ -1,6 +1,7 @@
 import type { Clock } from '../../base/clock.js';
 import { EtcdError } from '../../base/errors.js';
-import { type RangeChunk, type RangeReader, RecordList } from '../../mvcc/index.js';
+import { ownCopy } from '../../base/free-buffer.js';
+import { type RangeChunk, type RangeReader, RecordList, RecordStream } from '../../mvcc/index.js';
 import {
   KV,
   RangeRequest,
@@ -8,16 +9,22 @@ import {
 } from '../../proto/generated/etcdserverpb.js';
 import {
   type KvorumServer,
-  type RangeResult,
   rangeOptionsOf,
-  readRange,
+  type StreamedRange,
+  streamRange,
 } from '../../server/index.js';
-import type { RpcMethod, StreamCall, StreamReceiver } from '../../transport/index.js';
+import {
+  type RpcMethod,
+  type StreamCall,
+  type StreamReceiver,
+  unreadableResponseError,
+} from '../../transport/index.js';
 import type { ResponseHeaders } from '../response-header.js';
 import { toStreamError } from '../rpc.js';
 import { rangeChunk } from './kv-responses.js';
 import { checkRangeStreamRequest } from './kv-validation.js';
 import { rightsRevision } from './permitted-read.js';
+import { recordFieldsSize } from './records-message.js';
 
 /**
  * Bytes of records in one chunk; etcd uses the maximum request size, 1.5 MB. A stream holds one or two chunks
@@ -47,6 +54,8 @@ class RangeStreamCall implements StreamReceiver {
   readonly #clock: Clock;
   readonly #call: StreamCall;
   #reader: RangeReader | undefined;
+  /** The records of a sorted range, until the call is over. */
+  #stream: RecordStream | undefined;
   /**
    * The revision of users and roles when the read was permitted; undefined if authentication was disabled.
    */
@@ -90,6 +99,8 @@ class RangeStreamCall implements StreamReceiver {
 
   closed(): void {
     this.#isClosed = true;
+    this.#stream?.release();
+    this.#stream = undefined;
   }
 
   #start(request: RangeRequest): void {
@@ -111,14 +122,17 @@ class RangeStreamCall implements StreamReceiver {
   }
 
   /**
-   * With a sort target but no sort order, etcd accepts the request and sorts. Here the whole result is read
+   * With a sort target but no sort order, etcd accepts the request and sorts. Here the whole result is sorted
    * before the first chunk is sent, so that the chunks together equal the response of Range. (etcd sorts each
    * chunk separately and continues after its last key; with more than ten keys that skips some and repeats
    * others.)
    */
   async #startWhole(request: RangeRequest): Promise<void> {
     try {
-      this.#reader = new ResultReader(await readRange(this.#server.store, request));
+      const result = await streamRange(this.#server.store, request);
+      if (result.records instanceof RecordStream) this.#stream = result.records;
+      if (this.#isClosed) this.closed();
+      this.#reader = new ResultReader(result);
     } catch (error) {
       this.#fail(error);
       return;
@@ -172,22 +186,34 @@ class RangeStreamCall implements StreamReceiver {
   }
 }
 
-/** Returns a range that is already in memory in chunks. */
+/** Returns a range whose records are already chosen in chunks. */
 class ResultReader implements RangeReader {
-  readonly #result: RangeResult;
+  readonly #result: StreamedRange;
   #position = 0;
+  #leftBytes: number;
 
-  constructor(result: RangeResult) {
+  constructor(result: StreamedRange) {
     this.#result = result;
+    this.#leftBytes = recordFieldsSize(result.records);
   }
 
-  next(maxBytes: number): RangeChunk {
+  next(maxBytes: number): RangeChunk | Promise<RangeChunk> {
     const { records, count, more, revision } = this.#result;
-    const chunk: RangeChunk = { records: new RecordList(), end: undefined };
-    while (this.#position < records.length && chunk.records.fieldBytes < maxBytes) {
-      chunk.records.add(records.at(this.#position++) as Buffer);
+    const isStream = records instanceof RecordStream;
+    const waiting = isStream ? records.prepare(maxBytes) : undefined;
+    if (waiting !== undefined) {
+      return waiting.then(
+        () => this.next(maxBytes),
+        (failure: unknown) => Promise.reject(unreadableResponseError(failure)),
+      );
     }
-    if (this.#position === records.length) chunk.end = { count, more, revision };
-    return chunk;
+    const chunk = new RecordList();
+    while (chunk.fieldBytes < Math.min(maxBytes, this.#leftBytes)) {
+      chunk.add(
+        isStream ? ownCopy(records.take() as Buffer) : (records.at(this.#position++) as Buffer),
+      );
+    }
+    this.#leftBytes -= chunk.fieldBytes;
+    return { records: chunk, end: this.#leftBytes === 0 ? { count, more, revision } : undefined };
   }
 }

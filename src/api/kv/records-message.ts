@@ -1,7 +1,7 @@
 import { varintSize, writeVarint } from '../../base/varint.js';
 import { RecordList, RecordStream } from '../../mvcc/index.js';
 import type { AnswerRecords } from '../../server/index.js';
-import type { MessageSource, Supply } from '../../transport/index.js';
+import type { MessageSource } from '../../transport/index.js';
 
 /** Field 2 of a RangeResponse: kvs. */
 const TAG_KVS = 0x12;
@@ -21,7 +21,7 @@ export function recordFieldsSize(records: AnswerRecords | RecordStream): number 
  */
 export class RecordsMessage implements MessageSource {
   readonly length: number;
-  readonly supply: Supply | undefined;
+  readonly supply: RecordStream | undefined;
   readonly #records: (Buffer | undefined)[] | RecordList | RecordStream;
   #next = 0;
   /**
@@ -37,16 +37,19 @@ export class RecordsMessage implements MessageSource {
   /**
    * `head` and `tail` are the bytes before and after the records; `tag` precedes each record. An array of
    * records belongs to the message from now on, which removes each record after sending it. Otherwise a
-   * message in V8's old generation would keep all of its records alive.
+   * message in V8's old generation would keep all of its records alive. If a list has records on disk,
+   * `shared` is a stream whose next records are those of the list.
    */
   constructor(
     head: Buffer,
     records: Buffer[] | RecordList | RecordStream,
     tail: Buffer,
     tag = TAG_KVS,
+    shared?: RecordStream,
   ) {
     this.length = head.length + recordFieldsSize(records) + tail.length;
-    this.supply = records instanceof RecordStream ? records : undefined;
+    if (records instanceof RecordStream) this.supply = records;
+    else if (records instanceof RecordList && records.storedCount > 0) this.supply = shared;
     this.#tag = tag;
     this.#records = records;
     this.#part = head;
@@ -79,7 +82,11 @@ export class RecordsMessage implements MessageSource {
 
   #take(): Buffer | undefined {
     const records = this.#records;
-    if (records instanceof RecordList) return records.at(this.#next++);
+    if (records instanceof RecordList) {
+      if (this.#next === records.length) return undefined;
+      const position = this.#next++;
+      return this.supply?.take() ?? records.at(position);
+    }
     if (records instanceof RecordStream) return records.take();
     const record = records[this.#next];
     if (record !== undefined) records[this.#next++] = undefined;

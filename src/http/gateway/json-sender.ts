@@ -23,6 +23,9 @@ const TURN_LENGTH = 512 * 1024;
 const SMALL_BYTES = 64 * 1024;
 const NOTHING = Buffer.alloc(0);
 
+const heldBytesOf = (message: Message): number =>
+  message.length - (supplyOf(message)?.diskBytes ?? 0);
+
 export interface JsonSenderDependencies {
   readonly clock: Clock;
   /** The memory limit for unread data of all connections. */
@@ -32,7 +35,7 @@ export interface JsonSenderDependencies {
 
 /** A message that is being sent, with the text before and after it. */
 class OutgoingMessage {
-  readonly sizeBytes: number;
+  readonly heldBytes: number;
   readonly supply: Supply | undefined;
   /** What the text after the last part waits for. */
   awaited: Promise<void> | undefined;
@@ -42,10 +45,10 @@ class OutgoingMessage {
   #hasBegun = false;
 
   constructor(type: MessageType, message: Message, isLine: boolean) {
-    this.sizeBytes = message.length;
+    this.heldBytes = heldBytesOf(message);
     this.supply = supplyOf(message);
     this.supply?.retain();
-    this.#fields = new MessageFields(message);
+    this.#fields = new MessageFields(message, type);
     this.#isLine = isLine;
     this.#printer = new JsonPrinter(type, NOTHING, isLine);
   }
@@ -98,9 +101,9 @@ export class JsonSender {
   /** Whether clients have left so much data unread that this client should get no large message. */
   exceedsMemory(message: Message): boolean {
     if (message.length <= SMALL_BYTES) return false;
-    this.#hold(message.length);
+    this.#hold(heldBytesOf(message));
     const isExceeded = this.#share?.isExceeded() === true;
-    this.#hold(-message.length);
+    this.#hold(-heldBytesOf(message));
     return isExceeded;
   }
 
@@ -110,7 +113,7 @@ export class JsonSender {
   send(type: MessageType, message: Message, isLine: boolean): boolean {
     if (this.#isClosed) return true;
     this.#waiting.push(new OutgoingMessage(type, message, isLine));
-    this.#hold(message.length);
+    this.#hold(heldBytesOf(message));
     if (!this.#isWaiting) this.#pump();
     return this.isIdle;
   }
@@ -161,7 +164,7 @@ export class JsonSender {
       left -= text.length;
       if (next.isSent) {
         this.#waiting.shift();
-        this.#hold(-next.sizeBytes);
+        this.#hold(-next.heldBytes);
         next.supply?.release();
       }
       if (next.awaited !== undefined) this.#awaitSupply(next.awaited);

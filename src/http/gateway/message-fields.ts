@@ -1,19 +1,28 @@
+import type { MessageType } from '../../proto/json/message-type.js';
 import { type Message, type MessageSource, supplyOf } from '../../transport/index.js';
 
 /** Fields are read in batches of up to this size, so that a long list is never in memory as a whole. */
 const BATCH_BYTES = 64 * 1024;
+/** A field's tag and its length or number. */
+const MAX_HEAD_BYTES = 15;
 const MORE = 0x80;
 const WIRE_TYPE = 0x7;
 const WIRE_BYTES = 2;
 
-/** Reads a message in pieces that contain complete fields. The message is created while it is read. */
+/**
+ * Reads a message in pieces that contain complete fields. A piece may end between the fields of a long inner message,
+ * such as a range in a transaction. The message is created while it is read.
+ */
 export class MessageFields {
   readonly #message: Message;
+  /** The messages that are being read, each with the bytes that follow it; the outermost comes first. */
+  readonly #open: { readonly type: MessageType; readonly followingBytes: number }[];
   #leftBytes: number;
   #batch: Buffer = Buffer.alloc(0);
   #end = 0;
 
-  constructor(message: Message) {
+  constructor(message: Message, type: MessageType) {
+    this.#open = [{ type, followingBytes: 0 }];
     this.#message = message;
     this.#leftBytes = message.length;
   }
@@ -24,7 +33,7 @@ export class MessageFields {
 
   /** What {@link next} has to wait for, as in `Supply.prepare`. */
   prepare(): Promise<void> | undefined {
-    return supplyOf(this.#message)?.prepare(BATCH_BYTES);
+    return supplyOf(this.#message)?.prepare(2 * BATCH_BYTES + MAX_HEAD_BYTES);
   }
 
   next(): Buffer {
@@ -42,7 +51,12 @@ export class MessageFields {
   #field(source: MessageSource): void {
     const tag = this.#varint(source);
     const value = this.#varint(source);
-    if ((tag & WIRE_TYPE) === WIRE_BYTES) this.#read(source, value);
+    if ((tag & WIRE_TYPE) === WIRE_BYTES) {
+      const type = this.#open.at(-1)?.type.byId[tag >>> 3]?.message;
+      if (type === undefined || value <= BATCH_BYTES) this.#read(source, value);
+      else this.#open.push({ type, followingBytes: this.#leftBytes - value });
+    }
+    while (this.#open.at(-1)?.followingBytes === this.#leftBytes) this.#open.pop();
   }
 
   /** Lengths are decoded exactly. Larger numbers may be wrong, because they are only skipped. */

@@ -6,6 +6,8 @@ interface OpenMessage {
   readonly type: MessageType;
   /** The end of the enclosing message. */
   readonly outerEnd: number;
+  /** If it goes on in later pieces: its end, counted from the start of the first piece. */
+  readonly distantEnd: number | undefined;
   /** The repeated field whose elements are currently being written. */
   list: Field | undefined;
   isEmpty: boolean;
@@ -25,22 +27,33 @@ export class JsonPrinter {
   readonly #open: OpenMessage[] = [];
   /** Whether {@link add} will provide more fields. */
   #isGrowing = false;
+  /** The size of the pieces before the current one. */
+  #passedBytes = 0;
   #text = '{';
 
   /** With `escapesHtml`, strings are escaped as in Go's encoding/json, which protobuf's JSON does not do. */
   constructor(type: MessageType, bytes: Buffer, escapesHtml = false) {
     this.#reader = new ProtoReader(bytes);
     this.#escapesHtml = escapesHtml;
-    this.#open.push({ type, outerEnd: 0, list: undefined, isEmpty: true });
+    this.#open.push({
+      type,
+      outerEnd: 0,
+      distantEnd: Number.POSITIVE_INFINITY,
+      list: undefined,
+      isEmpty: true,
+    });
   }
 
   /** Whether all available fields are written, and {@link add} can provide more. */
   get needsMore(): boolean {
-    return this.#open.length === 1 && this.#reader.position === this.#reader.end;
+    const { position, end } = this.#reader;
+    const distantEnd = this.#open.at(-1)?.distantEnd;
+    return distantEnd !== undefined && position === end && distantEnd > this.#passedBytes + end;
   }
 
-  /** Provides more fields of the outermost message. */
+  /** Provides more fields. They may end within an inner message, between two of its fields. */
   add(fields: Buffer, isGrowing: boolean): void {
+    this.#passedBytes += this.#reader.end;
     this.#reader = new ProtoReader(fields);
     this.#isGrowing = isGrowing;
   }
@@ -56,9 +69,9 @@ export class JsonPrinter {
   next(minLength = Number.POSITIVE_INFINITY): string {
     const reader = this.#reader;
     for (let open = this.#open.at(-1); open !== undefined; open = this.#open.at(-1)) {
-      const tag = reader.tag();
+      const tag = open.distantEnd === this.#passedBytes + reader.position ? 0 : reader.tag();
       if (tag === 0) {
-        if (this.#isGrowing && this.#open.length === 1) break;
+        if (this.#isGrowing && this.needsMore) break;
         this.#close(open);
         continue;
       }
@@ -76,13 +89,25 @@ export class JsonPrinter {
   #enter(open: OpenMessage, field: Field, type: MessageType): void {
     this.#begin(open, field);
     this.#text += '{';
-    this.#open.push({ type, outerEnd: this.#reader.enter(), list: undefined, isEmpty: true });
+    const distantEnd = this.#isGrowing ? this.#enterIfIncomplete() : undefined;
+    const outerEnd = distantEnd === undefined ? this.#reader.enter() : 0;
+    this.#open.push({ type, outerEnd, distantEnd, list: undefined, isEmpty: true });
+  }
+
+  /** If the next message goes on in later pieces, reads its length and returns its end. */
+  #enterIfIncomplete(): number | undefined {
+    const reader = this.#reader;
+    const { position } = reader;
+    const end = reader.uint32() + reader.position;
+    if (end > reader.end) return this.#passedBytes + end;
+    reader.position = position;
+    return undefined;
   }
 
   #close(open: OpenMessage): void {
     this.#text += open.list === undefined ? '}' : ']}';
     this.#open.pop();
-    if (this.#open.length > 0) this.#reader.leave(open.outerEnd);
+    if (open.distantEnd === undefined) this.#reader.leave(open.outerEnd);
   }
 
   /** Writes what comes before a value. */

@@ -273,6 +273,8 @@ export class ApplyLoop implements EntryApplier {
     } catch (error) {
       this.#notificationFailed(error);
     }
+    // A transport that sends the records has retained them by now.
+    if (result?.kind === 'txn' || result?.kind === 'deleteRange') result.stream?.release();
   }
 
   /** The entry is already applied, so log exceptions here instead of stopping. */

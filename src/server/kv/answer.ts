@@ -5,7 +5,14 @@
  *
  * Call these functions in the step of the commit: later, the state may be compacted.
  */
-import type { MvccStore, Slice, StateOptions, Steps } from '../../mvcc/index.js';
+import type {
+  MvccStore,
+  RecordList,
+  RecordStream,
+  Slice,
+  StateOptions,
+  Steps,
+} from '../../mvcc/index.js';
 import {
   type DeleteRangeRequest,
   type PutRequest,
@@ -14,12 +21,15 @@ import {
   type TxnRequest,
 } from '../../proto/generated/etcdserverpb.js';
 import { HeldRecords } from './held-records.js';
-import { rangeAtOnce, rangeInSteps } from './range.js';
+import { chooseRecords, rangeAtOnce } from './range.js';
 import type { DeleteRangeResult, OpResult, PutResult, RangeResult, TxnResult } from './results.js';
 import type { OpTrace, TxnTrace } from './trace.js';
 
 /** Up to this many small reads are done at once; nearly all transactions have fewer. */
 const MAX_READS_AT_ONCE = 4;
+
+/** A stream would fetch this much ahead anyway. */
+const MAX_LOADED_BYTES = 1 << 20;
 
 /** A range request without options. */
 const PLAIN_RANGE = RangeRequest.decode(Buffer.alloc(0));
@@ -44,9 +54,30 @@ export function answerDeleteRange(
   if (!request.prevKv || deleted === 0) return result;
   const before = { revision: baseRevision };
   return store.inTurns(function* (slice): Steps<DeleteRangeResult> {
-    const { records } = yield* rangeInSteps(store, previousOf(request), before, slice);
-    return { ...result, previous: records };
+    const { records } = yield* chooseRecords(store, previousOf(request), before, slice);
+    const streamed = yield* loadOrStream(store, [records], baseRevision, slice);
+    return { ...result, previous: records, ...streamed };
   }, baseRevision);
+}
+
+/**
+ * Loads the records that are on disk if they are few or small, and otherwise returns their stream. So the results of
+ * the member's own transactions, such as those of elections, are always in memory.
+ */
+function* loadOrStream(
+  store: MvccStore,
+  lists: readonly RecordList[],
+  oldest: number,
+  slice: Slice,
+): Steps<{ readonly stream?: RecordStream }> {
+  const stored = lists.filter((list) => list.storedCount > 0);
+  const count = stored.reduce((sum, list) => sum + list.storedCount, 0);
+  const sizeBytes = stored.reduce((sum, list) => sum + list.storedBytes, 0);
+  if (count > MAX_READS_AT_ONCE && sizeBytes > MAX_LOADED_BYTES) {
+    return { stream: store.streamRecords(stored, oldest) };
+  }
+  for (const list of stored) yield* store.loadRecords(list, slice);
+  return {};
 }
 
 /**
@@ -113,26 +144,31 @@ export class TxnAnswer {
   *readInSteps(slice: Slice): Steps<TxnResult> {
     const held = new HeldRecords(true, this.#changes > 0);
     try {
-      yield* this.#readAll(slice, held);
-      return this.#result;
+      const lists = yield* this.#readAll(slice, held);
+      const streamed = yield* loadOrStream(this.#store, lists, this.oldestRevision, slice);
+      return { ...this.#result, ...streamed };
     } finally {
       held.release();
     }
   }
 
-  /** Identical ranges of the same state are read once and share their records. */
-  *#readAll(slice: Slice, held: HeldRecords): Steps<void> {
-    const known = new Map<string, RangeResult>();
+  /** Identical ranges of the same state are read once and share their records. Returns the list of each read. */
+  *#readAll(slice: Slice, held: HeldRecords): Steps<RecordList[]> {
+    const known = new Map<string, RangeResult & { readonly records: RecordList }>();
+    const lists: RecordList[] = [];
     for (const { request, state, result } of this.#reads) {
       const isShared = request.rangeEnd.length > 0;
       const name = isShared ? nameOf(request, state) : '';
       let read = known.get(name);
       if (read === undefined) {
-        read = yield* rangeInSteps(this.#store, request, state, slice, held);
+        read = yield* chooseRecords(this.#store, request, state, slice, held);
         if (isShared) known.set(name, read);
       }
+      if (result.kind === 'put') yield* this.#store.loadRecords(read.records, slice);
       complete(result, read);
+      lists.push(read.records);
     }
+    return lists;
   }
 
   /** Only the response to the outermost transaction contains the revision. */

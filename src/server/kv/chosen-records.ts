@@ -1,9 +1,7 @@
 import {
-  emptyMeta,
   type KeyCursor,
   type MvccStore,
   RecordList,
-  readMetaInto,
   type Slice,
   type Steps,
   stripRecordValue,
@@ -14,15 +12,10 @@ import {
   RangeRequest_SortTarget as SortTarget,
 } from '../../proto/generated/etcdserverpb.js';
 import { sortInSteps } from './merge-sort.js';
+import { pickRecords, ValueSort } from './value-sort.js';
 
 /** With a limit, at least this many records are collected before excess ones are dropped. */
 const MIN_GATHERED = 1024;
-/** The cost of comparing two values, in key look-ups. */
-const LOOKUPS_PER_VALUES = 6;
-/** The cost of moving a record from one list to another, in key look-ups. */
-const LOOKUPS_PER_COPY = 3;
-
-const meta = emptyMeta();
 
 /**
  * The first records of a range in the requested sort order; equal ones remain in key order. With a limit, at
@@ -40,11 +33,10 @@ export class ChosenRecords {
   readonly #slice: Slice;
   #records = new RecordList();
   #seen = 0;
-  /** The sort key of each record: a number, or the first bytes of its value. */
+  /** The sort key of each record, unless records are sorted by value. */
   #numbers: number[] = [];
-  /** The position of the value in each record, if records are sorted by value. */
-  #starts: number[] = [];
-  #ends: number[] = [];
+  /** If they are: the value of the last one that was kept, once the limit is reached. */
+  #lastValue: Buffer | undefined;
   #isPruned = false;
 
   constructor(store: MvccStore, request: RangeRequest, slice: Slice) {
@@ -104,115 +96,55 @@ export class ChosenRecords {
   }
 
   #addByValue(cursor: KeyCursor): void {
-    const records = this.#records;
-    if (this.#isPruned && cursor.isInMemory) {
-      const last = this.#limit - 1;
-      const value = records.at(last)?.subarray(this.#starts[last], this.#ends[last]);
-      const order = cursor.compareValue(value as Buffer);
+    if (this.#lastValue !== undefined && cursor.isInMemory) {
+      const order = cursor.compareValue(this.#lastValue);
       if (this.#isDescending ? order <= 0 : order >= 0) return;
     }
-    cursor.addTo(records, false);
-  }
-
-  /** Fetches the records that were added since the last sort, and finds their values. */
-  *#findValues(): Steps<void> {
-    yield* this.#store.loadRecords(this.#records, this.#slice);
-    while (this.#numbers.length < this.#records.length) {
-      this.#findValue(this.#numbers.length);
-      this.#slice.countLookups(LOOKUPS_PER_COPY);
-      if (this.#slice.isUsedUp) yield;
-    }
-  }
-
-  #findValue(index: number): void {
-    const records = this.#records;
-    const source = records.sourceOf(index);
-    const start = records.startOf(index);
-    readMetaInto(meta, source, start, start + records.lengthOf(index));
-    const { valueOffset, valueLength } = meta;
-    this.#numbers.push(firstBytes(source, valueOffset, valueLength));
-    this.#starts.push(valueOffset - start);
-    this.#ends.push(valueOffset - start + valueLength);
+    cursor.addTo(this.#records, false);
   }
 
   /** Drops the records beyond the limit and sorts the others. */
   *prune(): Steps<void> {
     const order = yield* this.#order();
-    this.#records = yield* this.#pick(order);
-    this.#numbers = pick(this.#numbers, order);
-    if (this.#target === SortTarget.VALUE) {
-      this.#starts = pick(this.#starts, order);
-      this.#ends = pick(this.#ends, order);
-    }
+    this.#records = yield* pickRecords(this.#records, order, this.#slice);
     this.#isPruned = this.#records.length === this.#limit;
+    if (this.#target !== SortTarget.VALUE) this.#numbers = pick(this.#numbers, order);
+    else if (this.#isPruned) this.#lastValue = yield* this.#valueSort().valueAt(this.#limit - 1);
   }
 
   /** The sorted records, up to the limit. */
   *finish(): Steps<RecordList> {
-    if (this.#isSorted) this.#records = yield* this.#pick(yield* this.#order());
+    if (!this.#isSorted) return this.#records;
+    const order = yield* this.#order();
     // The values were only needed for sorting.
-    const stripsValues = this.#keysOnly && this.#target === SortTarget.VALUE;
-    return stripsValues ? yield* this.#withoutValues() : this.#records;
+    if (this.#keysOnly && this.#target === SortTarget.VALUE)
+      return yield* this.#withoutValues(order);
+    return yield* pickRecords(this.#records, order, this.#slice);
   }
 
   /** The positions of the first records in sort order, up to the limit. */
   *#order(): Steps<Uint32Array> {
+    if (this.#target === SortTarget.VALUE) return yield* this.#valueSort().order();
     const { length } = this.#records;
-    const kept = Math.min(length, this.#limit);
-    const isByValue = this.#target === SortTarget.VALUE;
-    if (isByValue) yield* this.#findValues();
-    const compare = isByValue ? this.#compareValues : this.#compareNumbers;
-    const looks = isByValue ? LOOKUPS_PER_VALUES : 1;
-    const order = yield* sortInSteps(length, compare, looks, this.#slice);
-    return order.subarray(0, kept);
+    const order = yield* sortInSteps(length, this.#compareNumbers, 1, this.#slice);
+    return order.subarray(0, Math.min(length, this.#limit));
   }
 
-  *#pick(order: Uint32Array): Steps<RecordList> {
-    const picked = new RecordList();
-    for (const index of order) {
-      this.#records.giveTo(picked, index);
-      this.#slice.countLookups(LOOKUPS_PER_COPY);
-      if (this.#slice.isUsedUp) yield;
-    }
-    return picked;
+  #valueSort(): ValueSort {
+    const options = { limit: this.#limit, isDescending: this.#isDescending };
+    return new ValueSort(this.#store, this.#records, options, this.#slice);
   }
 
-  *#withoutValues(): Steps<RecordList> {
+  *#withoutValues(order: Uint32Array): Steps<RecordList> {
     const stripped = new RecordList();
-    for (const record of this.#records) {
-      stripped.add(stripRecordValue(record));
-      this.#slice.read(1);
-      if (this.#slice.isUsedUp) yield;
-    }
+    yield* this.#valueSort().visit(order, (record) =>
+      stripped.add(Buffer.from(stripRecordValue(record))),
+    );
     return stripped;
   }
 
   readonly #compareNumbers = (a: number, b: number): number =>
     (this.#numbers[a] as number) - (this.#numbers[b] as number);
-
-  readonly #compareValues = (a: number, b: number): number => {
-    const order = this.#compareNumbers(a, b);
-    if (order !== 0) return this.#isDescending ? -order : order;
-    const records = this.#records;
-    const startA = records.startOf(a);
-    const startB = records.startOf(b);
-    const rest = records
-      .sourceOf(a)
-      .compare(
-        records.sourceOf(b),
-        startB + (this.#starts[b] as number),
-        startB + (this.#ends[b] as number),
-        startA + (this.#starts[a] as number),
-        startA + (this.#ends[a] as number),
-      );
-    return this.#isDescending ? -rest : rest;
-  };
-}
-
-/** The first six bytes of a value as a number; missing bytes count as zero. Most values differ in them. */
-function firstBytes(source: Buffer, start: number, length: number): number {
-  if (length >= 6) return source.readUIntBE(start, 6);
-  return length === 0 ? 0 : source.readUIntBE(start, length) * 256 ** (6 - length);
 }
 
 function pick<T>(from: readonly T[], order: Uint32Array): T[] {

@@ -123,35 +123,33 @@ function* streamInSteps(
   state: StateOptions,
   slice: Slice,
 ): Steps<StreamedRange> {
-  const read = yield* chooseRecords(store, request, state, slice, new HeldRecords(false));
+  const read = yield* chooseRecords(store, request, state, slice);
   if (read.records.storedCount === 0) return read;
-  return { ...read, records: store.streamRecords(read.records, state.revision) };
+  return { ...read, records: store.streamRecords([read.records], state.revision) };
+}
+
+function* rangeInSteps(
+  store: MvccStore,
+  request: RangeRequest,
+  state: StateOptions,
+  slice: Slice,
+): Steps<RangeResult> {
+  const read = yield* chooseRecords(store, request, state, slice);
+  yield* store.loadRecords(read.records, slice);
+  return read;
 }
 
 /**
  * Reads a range in several steps, in a state that stays readable. Tests compare the order of its steps with
- * {@link finishRange}. The result contains the revision of that state. Throws RpcError if `held` exceeds its
- * limit.
+ * {@link finishRange}. The result contains the revision of that state, and its records may still be on disk. Throws
+ * RpcError if `held` exceeds its limit.
  */
-export function* rangeInSteps(
+export function* chooseRecords(
   store: MvccStore,
   request: RangeRequest,
   state: StateOptions,
   slice: Slice,
   held = new HeldRecords(false),
-): Steps<RangeResult> {
-  const read = yield* chooseRecords(store, request, state, slice, held);
-  yield* store.loadRecords(read.records, slice);
-  return read;
-}
-
-/** The result, whose records may still be on disk. */
-function* chooseRecords(
-  store: MvccStore,
-  request: RangeRequest,
-  state: StateOptions,
-  slice: Slice,
-  held: HeldRecords,
 ): Steps<RangeResult & { readonly records: RecordList }> {
   const cursor = store.openCursor(latin1Of(request.key), latin1Of(request.rangeEnd), state, slice);
   store.counts.ranges++;

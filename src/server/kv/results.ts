@@ -12,7 +12,15 @@ export interface PutResult {
   readonly previous: Buffer | undefined;
 }
 
-export interface DeleteRangeResult {
+/**
+ * The records of all lists in a result that have some on disk, in the order of the response. Only the outermost result
+ * has one, and whoever has asked for the result releases it.
+ */
+interface Streamed {
+  readonly stream?: RecordStream;
+}
+
+export interface DeleteRangeResult extends Streamed {
   readonly kind: 'deleteRange';
   readonly revision: number;
   readonly deleted: number;
@@ -35,7 +43,7 @@ export interface StreamedRange extends Omit<RangeResult, 'records'> {
   readonly records: AnswerRecords | RecordStream;
 }
 
-export interface TxnResult {
+export interface TxnResult extends Streamed {
   readonly kind: 'txn';
   readonly revision: number;
   readonly succeeded: boolean;

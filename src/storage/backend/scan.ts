@@ -108,6 +108,18 @@ export class BackendView implements SnapshotPosition {
     }
   }
 
+  /** The value of a key, which should exist (see {@link Part}). Nothing else may read the bucket meanwhile. */
+  async get(bucket: BucketName, key: Buffer): Promise<Buffer | undefined> {
+    this.assertOpen();
+    const part = this.#parts.get(bucket);
+    if (part === undefined) throw new Error(`backend: this view does not contain ${bucket}`);
+    const { gte } = prefixedRange(bucket, { gte: key });
+    part.records.seek(gte);
+    part.hasMoved = true;
+    const [pair] = await this.#read(part, 1);
+    return pair?.[0].equals(gte) === true ? pair[1] : undefined;
+  }
+
   async #next(part: Part): Promise<[Buffer, Buffer][]> {
     const records = await this.#read(part);
     const { lastKey } = part;
@@ -117,9 +129,9 @@ export class BackendView implements SnapshotPosition {
     return records.length > 1 ? records.slice(1) : this.#read(part);
   }
 
-  async #read({ records }: Part): Promise<[Buffer, Buffer][]> {
+  async #read({ records }: Part, pairs = BATCH_PAIRS): Promise<[Buffer, Buffer][]> {
     try {
-      if (this.#ended === undefined) return await records.nextv(BATCH_PAIRS);
+      if (this.#ended === undefined) return await records.nextv(pairs);
     } catch (error) {
       if (this.#ended === undefined) throw error;
     }

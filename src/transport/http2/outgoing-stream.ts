@@ -20,6 +20,8 @@ export abstract class OutgoingStream {
   /** That of the queued response, while it is retained. */
   supply: Supply | undefined = undefined;
   awaitsSupply = false;
+  /** The part of `queuedBytes` that takes no memory. */
+  diskBytes = 0;
   /** Size of the queue, including prefixes. */
   queuedBytes = 0;
   /** The trailers that end the stream when the queue is empty. */

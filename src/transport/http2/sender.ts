@@ -57,7 +57,7 @@ function responseStart(): Buffer {
 
 export type SenderLimits = Pick<
   Http2Limits,
-  'streamQueueBytes' | 'maxQueuedResponseBytes' | 'minReadBytes'
+  'streamQueueBytes' | 'maxQueuedResponseBytes' | 'maxMemoryBytes' | 'minReadBytes'
 >;
 
 export interface SenderDependencies {
@@ -94,6 +94,8 @@ export class Sender {
   readonly longQueues = new Set<OutgoingStream>();
   /** Total size of the queued responses of all streams. */
   queuedBytes = 0;
+  /** The part of it that takes no memory. */
+  #diskBytes = 0;
   /** Total size of the queued responses that were sent or discarded since the connection was opened. */
   unqueuedBytes = 0;
   /** The initial window for sending on new streams. */
@@ -107,6 +109,11 @@ export class Sender {
     this.#output = output;
     this.#memory = memory;
     this.#limits = limits;
+  }
+
+  /** The memory that the queued responses take. */
+  get heldBytes(): number {
+    return this.queuedBytes - this.#diskBytes;
   }
 
   /** Responds to a unary call with headers, the message and the trailers for OK. */
@@ -126,6 +133,8 @@ export class Sender {
       if (stream.isSendClosed) return;
       stream.supply = supplyOf(message);
       stream.supply?.retain();
+      if (!this.#needsCompression(stream, message))
+        this.#addDiskBytes(stream, stream.supply?.diskBytes ?? 0);
       this.write(stream, message);
       this.finish(stream, null);
       return;
@@ -166,7 +175,7 @@ export class Sender {
     if (
       stream.queuedBytes === 0 &&
       stream.supply === undefined &&
-      !needsCompression(stream, message) &&
+      !this.#needsCompression(stream, message) &&
       length <= COPY_LIMIT_BYTES &&
       length <= this.#window &&
       length <= stream.sendWindow &&
@@ -199,7 +208,7 @@ export class Sender {
 
   /** All streams together have too much queued, so each may add only one message at a time. */
   get #isCrowded(): boolean {
-    return this.queuedBytes > this.#limits.maxQueuedResponseBytes || this.#memory.isExceeded();
+    return this.heldBytes > this.#limits.maxQueuedResponseBytes || this.#memory.isExceeded();
   }
 
   /** Ends a stream with a status after all queued messages. */
@@ -220,6 +229,7 @@ export class Sender {
     this.queuedBytes -= stream.queuedBytes;
     this.unqueuedBytes += stream.queuedBytes;
     stream.queuedBytes = 0;
+    this.#addDiskBytes(stream, -stream.diskBytes);
     stream.queue = undefined;
     stream.queueAt = 0;
     stream.messageOffset = 0;
@@ -317,7 +327,7 @@ export class Sender {
     const room = Math.min(this.#window, stream.sendWindow, this.#maxFrameBytes);
     // Without a window, the stream becomes ready again with its next WINDOW_UPDATE.
     if (room <= 0) return;
-    if (needsCompression(stream, message) && stream.compression !== 'done') {
+    if (this.#needsCompression(stream, message) && stream.compression !== 'done') {
       if (stream.compression === undefined) this.#compress(stream, message);
       return;
     }
@@ -328,6 +338,7 @@ export class Sender {
     stream.queuedBytes -= length;
     this.queuedBytes -= length;
     this.unqueuedBytes += length;
+    this.#addDiskBytes(stream, -Math.min(length, stream.diskBytes));
     if (stream.awaitsDrain) stream.readBytes += length;
     this.framesSent += 1;
     this.#sendPart(stream, message, offset, offset + length);
@@ -344,6 +355,17 @@ export class Sender {
       this.#endWait(stream);
       stream.onDrained();
     }
+  }
+
+  #addDiskBytes(stream: OutgoingStream, deltaBytes: number): void {
+    stream.diskBytes += deltaBytes;
+    this.#diskBytes += deltaBytes;
+  }
+
+  /** A compressed message is in memory as a whole, because its length comes first. So a very long list is sent as it is. */
+  #needsCompression(stream: OutgoingStream, message: Message): boolean {
+    if (!stream.usesGzip || message.length < MIN_COMPRESSED_BYTES) return false;
+    return stream.supply === undefined || message.length <= this.#limits.maxMemoryBytes / 4;
   }
 
   /** Whether the next bytes are still on disk. The stream becomes ready again when they have come. */
@@ -490,9 +512,6 @@ function releaseSupply(stream: OutgoingStream): void {
   stream.supply?.release();
   stream.supply = undefined;
 }
-
-const needsCompression = (stream: OutgoingStream, message: Message): boolean =>
-  stream.usesGzip && message.length >= MIN_COMPRESSED_BYTES;
 
 /** Writes the stream id into a prepared frame at `at`. */
 function putStreamId(target: Buffer, at: number, id: number): void {

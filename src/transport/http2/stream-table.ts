@@ -93,7 +93,7 @@ export class StreamTable implements StreamHost {
   /** Reports the memory that the connection uses for its client. */
   countMemory(): void {
     const { memory, sender, output } = this.#dependencies;
-    memory.set(this.#openBytes + this.#inputBytes + sender.queuedBytes + output.heldBytes);
+    memory.set(this.#openBytes + this.#inputBytes + sender.heldBytes + output.heldBytes);
   }
 
   get(id: number): Stream | undefined {

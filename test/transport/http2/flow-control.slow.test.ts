@@ -108,7 +108,12 @@ describe('responses within the client’s windows (RFC 9113 §5.2, §6.9)', () =
 
   it('calls that end while the connection window is closed leave nothing behind', async () => {
     const output = new Output(new Socket(), () => {});
-    const limits = { streamQueueBytes: 1000, maxQueuedResponseBytes: 1000, minReadBytes: 1000 };
+    const limits = {
+      streamQueueBytes: 1000,
+      maxQueuedResponseBytes: 1000,
+      maxMemoryBytes: 1e9,
+      minReadBytes: 1000,
+    };
     const memory = new MemoryShare(new MemoryBudget(1e9));
     const sender = new Sender(limits, {
       output,

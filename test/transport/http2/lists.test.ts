@@ -47,3 +47,27 @@ test('input beyond the memory limit refuses only a stream that no handler has he
   ends.push(await endOf(client, 7));
   assert.deepEqual(ends, ['14', '14', '14', `reset ${ErrorCode.refusedStream}`]);
 });
+
+test('a list counts against the memory limits only with what is not on disk', async (t) => {
+  const client = await open(t, { maxMemoryBytes: 1_000_000, maxQueuedResponseBytes: 1_000_000 });
+  for (const id of [1, 3]) client.call(id, '100000000', call('List'));
+  await client.sync();
+  client.call(5, '40000', call('Large'));
+  assert.equal(await endOf(client, 5), '0');
+  // Lists that end early take their share back, and no more.
+  for (const id of [1, 3]) client.send(FrameType.rstStream, 0, id, uint32(ErrorCode.cancel));
+  client.call(7, '3000000', call('Large'));
+  await client.sync();
+  client.call(9, '1', call('Large'));
+  assert.equal(await endOf(client, 9), `reset ${ErrorCode.refusedStream}`);
+});
+
+test('a list whose compressed form might not fit into memory is sent as it is', async (t) => {
+  const client = await open(t, { maxMemoryBytes: 100_000 });
+  const formats: (number | undefined)[] = [];
+  for (const [index, size] of ['20000', '40000'].entries()) {
+    client.call(2 * index + 1, size, call('List', { 'grpc-encoding': 'gzip' }));
+    formats.push((await client.reply(2 * index + 1)).body[0]);
+  }
+  assert.deepEqual(formats, [1, 0]);
+});

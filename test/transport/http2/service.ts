@@ -164,7 +164,12 @@ export function testMethods(witness: Witness): RpcMethod[] {
           target.fill('z', at, at + count);
           sentBytes += count;
         };
-        const supply = { prepare, retain() {}, release() {} };
+        const supply = {
+          diskBytes: Math.max(0, length - 10_000),
+          prepare,
+          retain() {},
+          release() {},
+        };
         responder.respond(null, { length, read, supply });
       },
     },
