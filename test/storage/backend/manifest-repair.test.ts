@@ -161,7 +161,7 @@ describe('a new store', () => {
       },
     };
     await (await open(path, disk)).close();
-    assert.deepEqual(synced, [['000003.log', 'CURRENT', 'LOCK', 'MANIFEST-000002']]);
+    assert.deepEqual(synced, [['000003.log', 'CURRENT', 'LOCK', 'MANIFEST-000002', 'STARTS']]);
     await (await open(path, disk)).close();
     // A start syncs the folder only to end the hold of the logs that it has read.
     assert.equal(synced.length, 2);

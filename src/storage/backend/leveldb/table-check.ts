@@ -22,8 +22,8 @@ const SMALL_BYTES = 32 << 20;
 const MAX_UNCHECKED_STARTS = 3;
 /** The process cannot say this itself: a handler of the signal would return to the same read, without end. */
 const ENDED_BY_SIGNAL =
-  'the last run ended without closing the store, probably because of this file: ' +
-  'reading a damaged table can end the process by SIGBUS or SIGSEGV, without a message';
+  'the last run ended without closing the store: if it got SIGBUS or SIGSEGV, ' +
+  'which leave no message, then reading this file was the cause';
 
 export interface CheckProgress {
   readonly checkedBytes: number;
