@@ -28,6 +28,8 @@ export const CERTIFICATES = 'fixtures';
 
 /** In the log's folder: how far the log has been durable. */
 export const SYNC_MARK = 'synced';
+/** In the backend: the LevelDB with everything but the revisions. */
+export const METADATA_FOLDER = 'metadata';
 /** In the backend: names damage that was found. With it, the store does not open. */
 export const DAMAGE_NOTE = 'DAMAGED';
 /** In the backend: its length counts the starts since the last orderly end. */

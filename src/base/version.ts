@@ -8,4 +8,4 @@ export const API_VERSION = '3.7';
 export const GIT_SHA: string = 'unknown';
 
 /** This project's own version, as in package.json. */
-export const KVORUM_VERSION = '0.2.0';
+export const KVORUM_VERSION = '0.3.0';

@@ -129,7 +129,8 @@ export class MvccStore {
       },
     );
     const { checkpoint: file, space: store } = recordStore;
-    this.reclaimer = store && new SpaceReclaimer({ space, store, clock, logger });
+    this.reclaimer =
+      store && new SpaceReclaimer(options.toleratedDeadBytes, { space, store, clock, logger });
     this.checkpointer =
       file &&
       store &&
@@ -269,6 +270,7 @@ export class MvccStore {
     if (checks.areCostlyOn) transaction.checkAgainstIndex();
     this.space.revision = revision;
     this.unannounced = transaction;
+    this.reclaimer?.written(revision);
     this.checkpointer?.written(transaction.putBytes + transaction.changes * RECORD_COST_BYTES);
   };
 

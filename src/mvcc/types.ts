@@ -6,7 +6,13 @@
 import type { Clock } from '../base/clock.js';
 import type { Logger } from '../base/logger.js';
 import type { Histogram } from '../base/metrics.js';
-import type { Bucket, RecordRun, RecordVisitor } from '../storage/backend/index.js';
+import type {
+  Bucket,
+  RecordRun,
+  RecordVisitor,
+  SpaceRegion,
+  TableFolder,
+} from '../storage/backend/index.js';
 
 import type { RecordList } from './record-list.js';
 import type { Steps } from './slice.js';
@@ -58,7 +64,7 @@ export interface RecordStore {
    * Writes everything to table files, so that `visitFolder` of the storage module can read it in another
    * thread. Resolves to the folder, if the store has such files.
    */
-  writeTables?(): Promise<string | undefined>;
+  writeTables?(): Promise<TableFolder | undefined>;
   /** Hears that a record is missing or wrong, after which nothing must be read from the store. */
   reportDamage?(damage: Error): void;
   /** Counts the records, and rejects if any has vanished. Only the first call that passes reads them. */
@@ -92,7 +98,10 @@ export interface CheckpointStore {
 export interface StoreSpace {
   /** The size of all its records that are not removed. */
   readonly liveBytes: number;
-  diskBytes(first: number, end: number): Promise<number>;
+  /** Neighbouring ranges that can be rewritten one by one. They cover the tables up to `end`. */
+  regions(end: number): Promise<SpaceRegion[]>;
+  /** Rewrites what an earlier format has left to be rewritten, if anything. */
+  finishMigration(): Promise<void>;
   /** Frees the space of the removed records in a range. */
   rewrite(first: number, end: number): Promise<void>;
 }
@@ -119,6 +128,8 @@ export interface MvccOptions {
    * smaller store is read whole.
    */
   checkpointDueBytes?: number;
+  /** Removed records may take this much disk space, besides three tenths of the others; default 16 MiB. */
+  toleratedDeadBytes?: number;
   /** From this many records on, a compaction uses a separate thread; default 20,000. */
   compactionThreadFromRecords?: number;
   /**

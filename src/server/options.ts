@@ -85,6 +85,7 @@ export interface ServerOptions {
   readonly quotaMemoryBytes?: number;
   /** Sizes without a flag. The simulation lowers them, so that its small stores meet what large ones do. */
   readonly checkpointDueBytes?: number;
+  readonly toleratedDeadBytes?: number;
   readonly logMemoryBytes?: number;
   readonly smallStoreBytes?: number;
   readonly backendCacheBytes: number;

@@ -85,7 +85,8 @@ test('a compaction that cannot read a table does not bring deleted keys back', a
   for (const key of ['key', 'behind']) put(store, key, value);
   backend.closeEntry(1, 1);
   await backend.writeTables();
-  const [table = ''] = readdirSync(path).filter((name) => name.endsWith('.ldb'));
+  // The first table has the number of the format.
+  const [, table = ''] = readdirSync(path).filter((name) => name.endsWith('.ldb'));
   remove(store, 'key');
   for (let count = 0; count < 1500; count++) put(store, 'other', 'value');
   backend.closeEntry(2, 1);

@@ -11,6 +11,7 @@ import { repositoryRoot } from '../support/repository.js';
 const FORMATS: Readonly<Record<string, number>> = {
   '0.1.0': 1,
   '0.2.0': 2,
+  '0.3.0': 3,
 };
 
 const read = (path: string): string => readFileSync(join(repositoryRoot, path), 'utf8');

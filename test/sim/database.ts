@@ -1,5 +1,12 @@
 import { BUCKET_PREFIXES, type BucketName } from '../../src/storage/backend/buckets.js';
-import type { Database, OpenDatabase } from '../../src/storage/backend/database.js';
+import {
+  type Database,
+  MAX_TABLE_BYTES,
+  type Merge,
+  type OpenDatabase,
+  type Table,
+} from '../../src/storage/backend/database.js';
+import { DeletedKeys } from '../../src/storage/backend/deleted-keys.js';
 import { BackendCorruptError } from '../../src/storage/backend/errors.js';
 import type { FrozenFiles } from '../../src/storage/backend/frozen-state.js';
 import { BackendLockedError } from '../../src/storage/backend/index.js';
@@ -18,6 +25,9 @@ import { type Change, lowerBound, type RecordsView, StoredRecords } from './stor
 
 /** Stands for LevelDB's tables in a snapshot of files. */
 const RECORDS_FILE = 'records.json';
+/** So many revisions stand for a full table, so that a small store has many regions. */
+const TABLE_RECORDS = 16;
+const RECORD_OVERHEAD_BYTES = 23;
 
 function recordsOfFile(node: Node | undefined): StoredRecords {
   const records = new StoredRecords();
@@ -37,9 +47,15 @@ class SimFrozenFiles implements FrozenFiles {
   readonly term: number;
   readonly #view: RecordsView;
   readonly #isDamaged: boolean;
+  readonly #deleted: DeletedKeys;
   onClosed = (): void => {};
 
-  constructor({ consistentIndex, term }: SnapshotPosition, records: StoredRecords) {
+  constructor(
+    { consistentIndex, term }: SnapshotPosition,
+    records: StoredRecords,
+    deleted: DeletedKeys,
+  ) {
+    this.#deleted = deleted;
     this.consistentIndex = consistentIndex;
     this.term = term;
     this.#view = records.view();
@@ -53,7 +69,7 @@ class SimFrozenFiles implements FrozenFiles {
   }
 
   async *visit(bucket: BucketName, visit: RecordVisitor): AsyncGenerator<void> {
-    visitRange(this.#view, prefixedRange(bucket), visit);
+    visitRange(this.#view, prefixedRange(bucket), this.#deleted.skipping(visit));
     yield;
   }
 
@@ -97,6 +113,7 @@ class SimDatabase implements Database {
   readonly #records: StoredRecords;
   readonly #disk: SimDisk;
   readonly #life: Life;
+  #keyVisits = 0;
 
   constructor(folder: SimFolder, records: StoredRecords, disk: SimDisk, life: Life) {
     this.#folder = folder;
@@ -160,12 +177,41 @@ class SimDatabase implements Database {
     return this.#records.sizeBytes;
   }
 
-  /** Removed records take no space here. */
-  async tableBytes(): Promise<number> {
-    return 0;
+  #keysIn({ gte, lt }: StoreRange): readonly string[] {
+    const { keys } = this.#records.view();
+    return keys.slice(
+      lowerBound(keys, gte.toString('latin1')),
+      lowerBound(keys, lt.toString('latin1')),
+    );
   }
 
-  /** There are no tables. */
+  async lastKey(range: StoreRange): Promise<Buffer | undefined> {
+    const key = this.#keysIn(range).at(-1);
+    return key === undefined ? undefined : Buffer.from(key, 'latin1');
+  }
+
+  /** What was deleted here takes no space, as if its table had been merged at once. */
+  async tableBytes(range: StoreRange): Promise<number> {
+    const sizeOf = (key: string) => (this.#records.get(key)?.length ?? 0) + RECORD_OVERHEAD_BYTES;
+    return this.#keysIn(range).reduce((sum, key) => sum + sizeOf(key), 0);
+  }
+
+  /** Every record outside the key bucket has a table of its own. */
+  async tables(): Promise<Table[]> {
+    const isRevision = (key: string) => key.charCodeAt(0) === BUCKET_PREFIXES.key;
+    const { keys } = this.#records.view();
+    const revisions = keys.filter(isRevision);
+    const groups = keys.filter((key) => !isRevision(key)).map((key) => [key]);
+    for (let at = 0; at < revisions.length; at += TABLE_RECORDS) {
+      groups.push(revisions.slice(at, at + TABLE_RECORDS));
+    }
+    return groups.map((group) => ({
+      firstKey: Buffer.from(group[0] as string, 'latin1'),
+      lastKey: Buffer.from(group.at(-1) as string, 'latin1'),
+      sizeBytes: MAX_TABLE_BYTES,
+    }));
+  }
+
   /** Vanished records have left tables whose checksums hold. */
   async *checkTables(): AsyncGenerator<CheckProgress> {
     const records = this.#records;
@@ -176,18 +222,22 @@ class SimDatabase implements Database {
     yield { checkedBytes: 1, totalBytes: 1 };
   }
 
-  async rewrite(): Promise<void> {}
+  async beginMerge(): Promise<Merge> {
+    const ended = new Promise<void>((resolve) => this.#life.later(this.#disk.slownessMs, resolve));
+    return { ended };
+  }
 
-  async rewriteRange(): Promise<void> {}
-
+  /** LevelDB syncs its tables, but nothing may rely on that. */
   async writeTables(): Promise<undefined> {}
 
   async visitAll({ gte, lt }: StoreRange, visit: RecordVisitor): Promise<void> {
-    if (gte[0] === BUCKET_PREFIXES.key) await this.#disk.whenLoaded(this.#life);
+    // The first visit only looks for the last key.
+    const isLoading = gte[0] === BUCKET_PREFIXES.key && this.#keyVisits++ > 0;
+    if (isLoading) await this.#disk.whenLoaded(this.#life);
     visitRange(this.#records.view(), { gte, lt }, visit);
   }
 
-  async hasRoomToRewrite(): Promise<boolean> {
+  async hasRoom(): Promise<boolean> {
     return true;
   }
 
@@ -196,8 +246,8 @@ class SimDatabase implements Database {
     return !this.#disk.isUnreadable && this.#disk.canLink();
   }
 
-  async freeze(position: SnapshotPosition): Promise<FrozenFiles> {
-    return new SimFrozenFiles(position, this.#records);
+  async freeze(position: SnapshotPosition, deleted = DeletedKeys.NONE): Promise<FrozenFiles> {
+    return new SimFrozenFiles(position, this.#records, deleted);
   }
 
   async close(): Promise<void> {

@@ -1,7 +1,7 @@
 import { dirname } from 'node:path';
 import { createRpcService, type RpcService } from '../../src/api/index.js';
 import { Backup } from '../../src/backup/index.js';
-import { backendFolder } from '../../src/base/layout.js';
+import { backendFolder, METADATA_FOLDER } from '../../src/base/layout.js';
 import type { Logger } from '../../src/base/logger.js';
 import { silentLogger } from '../../src/base/logger.js';
 import { movedLists } from '../../src/base/new-addresses.js';
@@ -181,7 +181,8 @@ export class SimMachine {
     if (!this.mayRepair) return false;
     const hasNote = this.disk.find(`${this.backendPath}/DAMAGED`) !== undefined;
     const isLost = this.isRepairing || hasNote;
-    return isLost || this.disk.databaseOf(this.backendPath)?.isDamaged === true;
+    const parts = [this.backendPath, `${this.backendPath}/${METADATA_FOLDER}`];
+    return isLost || parts.some((path) => this.disk.databaseOf(path)?.isDamaged === true);
   }
 
   /** Snapshots of leaders that its disk has beside its store. */

@@ -1,9 +1,12 @@
 /** What happens to a member's store behind its back. */
+import { METADATA_FOLDER } from '../../src/base/layout.js';
 import {
   BUCKET_PREFIXES,
+  DELETED_PREFIX,
   LOCAL_PREFIX,
   OLD_LOCAL_PREFIX,
 } from '../../src/storage/backend/buckets.js';
+import { DeletedKeys } from '../../src/storage/backend/deleted-keys.js';
 import { encodeNumber } from '../../src/storage/backend/numbers.js';
 import { HEADER_BYTES, hasChecksum } from '../../src/storage/backend/record-checksum.js';
 import type { Dice } from '../durability/support/dice.js';
@@ -25,13 +28,15 @@ export function damageStore(
 ): void {
   const records = machine.disk.databaseOf(path);
   if (records === undefined) return;
+  const metadata = machine.disk.databaseOf(`${path}/${METADATA_FOLDER}`);
+  const either = (dice.chance(25) ? metadata : undefined) ?? records;
   machine.mayRepair = true;
   if (kind === 'folder') {
     machine.disk.lose(path);
     machine.lacksStore = true;
-  } else if (kind === 'file') records.hasLostFile = true;
+  } else if (kind === 'file') either.hasLostFile = true;
   else if (kind === 'records') loseRevision(records, dice);
-  else changeRecords(records, kind, dice);
+  else changeRecords(either, kind, dice);
 }
 
 /** Of those that have a checksum; new ones more often, since clients ask for them. */
@@ -49,17 +54,24 @@ function changeRecords(records: StoredRecords, kind: 'bit' | 'page', dice: Dice)
   }
 }
 
-/** As when LevelDB merges a table with a zeroed block. The newest revision lies beside the store's totals. */
+/** As when LevelDB merges a table with a zeroed block. */
 function loseRevision(records: StoredRecords, dice: Dice): void {
   const keys = records.view().keys.filter(isRevision);
-  const lost = dice.pick([...new Set(keys.map(revisionOf))].slice(-30, -1));
+  const lost = dice.pick([...new Set(keys.map(revisionOf))].slice(-30));
   for (const key of keys) if (revisionOf(key) === lost) records.damage(key, undefined);
 }
 
-/** The member has ended; makes of its store what a version with format 0 or 1 would have written. */
+/** The member has ended; makes of its store what a version with format 0, 1 or 2 would have written. */
 export function toEarlierFormat(machine: SimMachine, dice: Dice): void {
-  const records = machine.disk.databaseOf(machine.backendPath);
-  if (records === undefined || machine.hasDamagedStore) return;
+  const { disk, backendPath } = machine;
+  const records = disk.databaseOf(backendPath);
+  const metadata = disk.databaseOf(`${backendPath}/${METADATA_FOLDER}`);
+  const format = records?.get(local('format'))?.readUInt32BE(4);
+  if (!records || !metadata || format !== 3 || machine.hasDamagedStore) return;
+  records.apply(joined(records, metadata));
+  records.sync();
+  disk.lose(`${backendPath}/${METADATA_FOLDER}`);
+  if (dice.chance(40)) return;
   const { values } = records.view();
   const bare = (value: Buffer): Buffer =>
     hasChecksum(value) ? value.subarray(HEADER_BYTES) : value;
@@ -73,4 +85,22 @@ export function toEarlierFormat(machine: SimMachine, dice: Dice): void {
   }
   records.apply(changes);
   records.sync();
+}
+
+/** The changes that make the revisions a whole store of format 2. */
+function joined(records: StoredRecords, metadata: StoredRecords): Change[] {
+  const isChunk = (key: string): boolean => key.charCodeAt(0) === DELETED_PREFIX;
+  const { keys, values } = metadata.view();
+  const contentOf = (key: string): Buffer => (values.get(key) as Buffer).subarray(HEADER_BYTES);
+  const deleted = new DeletedKeys(keys.filter(isChunk).map(contentOf));
+  const lastKey = contentOf(local('last')).toString('latin1');
+  const isKept = (key: string): boolean =>
+    isRevision(key) && key <= lastKey && !deleted.has(Buffer.from(key.slice(1), 'latin1'));
+  const isOfFormat3 = (key: string): boolean =>
+    isChunk(key) || key === local('last') || key === local('deleted');
+  return [
+    ...records.view().keys.flatMap((key): Change[] => (isKept(key) ? [] : [[key, undefined]])),
+    ...[...values].filter(([key]) => !isOfFormat3(key)),
+    [local('format'), encodeNumber(2)],
+  ];
 }

@@ -2,22 +2,26 @@ import { type Clock, nextTurn } from '../../base/clock.js';
 import { errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
 import { Scope } from '../../base/scope.js';
+import type { SpaceRegion } from '../../storage/backend/index.js';
 import { KeyEntry } from '../key-index/key-entry.js';
 import type { KeySpace } from '../key-space.js';
 import { sizeOf } from '../sized-code.js';
 import type { StoreSpace } from '../types.js';
 
-/** Rewriting a region takes about half a second, in which LevelDB merges nothing else. */
-const MAX_REGION_BYTES = 32 << 20;
-/** What a record takes in a table beside its value: its key, a sequence number and three lengths. */
+/** What a record takes in a table beside its value: its key, its checksum, a sequence number and three lengths. */
 const RECORD_OVERHEAD_BYTES = 28;
+/** Each snapshot ends a table, however small. Counting this much for each limits their number. */
+const TABLE_OVERHEAD_BYTES = 64 << 10;
 /** Nothing happens until the tables take this much more than is in use. */
 const TOLERATED_SHARE = 0.3;
-const TOLERATED_BYTES = 16 << 20;
-/** A region is rewritten if this frees at least a fifth of it. So one run gets below the limit. */
+/** A region is rewritten only if this frees at least a fifth of it. That is enough to get below the limit. */
 const MIN_DEAD_SHARE = 0.2;
-const MIN_DEAD_BYTES = 256 << 10;
+/** Such a region frees more than its rewrite costs, so it is rewritten also below the limit. */
+const CHEAP_DEAD_SHARE = 0.5;
 const VERSIONS_PER_TURN = 16_384;
+/** Without compactions, the tables are looked at this often while clients write. */
+const CHECK_INTERVAL_MS = 60_000;
+const REVISIONS_PER_CLOCK_READ = 64;
 
 export interface SpaceReclaimerDependencies {
   readonly space: KeySpace;
@@ -26,32 +30,34 @@ export interface SpaceReclaimerDependencies {
   readonly logger: Logger;
 }
 
-/** The records of the revisions `[first, end)`. */
-interface Region {
-  readonly first: number;
-  readonly end: number;
-  readonly diskBytes: number;
-  liveBytes: number;
+interface Region extends SpaceRegion {
+  /** On disk, with the overhead of its tables. */
+  readonly usedBytes: number;
+  deadBytes: number;
 }
 
 /**
- * Gives back the disk space of removed records. LevelDB does that only where it merges tables, and
- * it never merges those of old revisions. The work is bounded by what it frees:
+ * Gives back the disk space of compacted records, which stay in their tables until those are rewritten. The
+ * later that happens, the more of a table is dead, and the less has to be written:
  *
- * 1. Do nothing while little of the disk is dead.
- * 2. Divide the revisions into regions by their size on disk, and count from the index what lives
- *    in each. Nothing is stored for this, so a restart loses nothing.
- * 3. Rewrite the regions with much dead data, and rest as long as each one took.
+ * 1. Do nothing while the disk is below its limit.
+ * 2. Count from the index what lives in each region. Nothing is stored for this, so a restart loses nothing.
+ * 3. Rewrite the regions with the greatest dead share until the disk is below the limit, and rest as long as
+ *    each one took.
  */
 export class SpaceReclaimer {
+  readonly #toleratedBytes: number;
   readonly #dependencies: SpaceReclaimerDependencies;
+  #checkedMs = 0;
   #running: Promise<void> | undefined;
   #isWanted = false;
   #scope: Scope;
   /** For metrics. */
   reclaimedBytes = 0;
 
-  constructor(dependencies: SpaceReclaimerDependencies) {
+  /** The limit is 1.3 times the live data, plus `toleratedBytes`. */
+  constructor(toleratedBytes: number, dependencies: SpaceReclaimerDependencies) {
+    this.#toleratedBytes = toleratedBytes;
     this.#dependencies = dependencies;
     this.#scope = new Scope(dependencies.clock);
   }
@@ -59,7 +65,14 @@ export class SpaceReclaimer {
   /** Call it when records have been removed. */
   check(): void {
     this.#isWanted = true;
+    this.#checkedMs = this.#dependencies.clock.nowMs();
     if (!this.#scope.isClosed) this.#running ??= this.#run();
+  }
+
+  /** Call it for each new revision. */
+  written(revision: number): void {
+    if (revision % REVISIONS_PER_CLOCK_READ > 0) return;
+    if (this.#dependencies.clock.nowMs() - this.#checkedMs >= CHECK_INTERVAL_MS) this.check();
   }
 
   /** Resolves when nothing is being rewritten. A later {@link check} starts again. */
@@ -84,41 +97,37 @@ export class SpaceReclaimer {
 
   async #reclaim(): Promise<void> {
     const { space, store, clock, logger } = this.#dependencies;
+    await store.finishMigration();
     const end = space.revision + 1;
-    const diskBytes = await store.diskBytes(0, end);
-    if (diskBytes <= store.liveBytes * (1 + TOLERATED_SHARE) + TOLERATED_BYTES) return;
-    const regions = await this.#divide({ first: 0, end, diskBytes, liveBytes: 0 });
-    await this.#countLive(regions, end);
-    for (const region of regions) {
-      const deadBytes = region.diskBytes - region.liveBytes;
-      if (deadBytes < Math.max(MIN_DEAD_BYTES, region.diskBytes * MIN_DEAD_SHARE)) continue;
+    const regions = (await store.regions(end)).map((region): Region => {
+      const usedBytes =
+        region.diskBytes + Math.max(0, region.tableCount - 1) * TABLE_OVERHEAD_BYTES;
+      return { ...region, usedBytes, deadBytes: usedBytes };
+    });
+    const limitBytes = store.liveBytes * (1 + TOLERATED_SHARE) + this.#toleratedBytes;
+    let excessBytes = regions.reduce((sum, { usedBytes }) => sum + usedBytes, -limitBytes);
+    if (excessBytes <= 0) return;
+    await this.#subtractLive(regions, end);
+    const shareOf = ({ deadBytes, usedBytes }: Region): number =>
+      deadBytes / Math.max(1, usedBytes);
+    let hasRewritten = false;
+    for (const region of regions.toSorted((a, b) => shareOf(b) - shareOf(a))) {
       if (this.#scope.isClosed) return;
+      if (shareOf(region) < (excessBytes > 0 ? MIN_DEAD_SHARE : CHEAP_DEAD_SHARE)) break;
       const startMs = clock.nowMs();
       await store.rewrite(region.first, region.end);
+      excessBytes -= region.deadBytes;
+      hasRewritten = true;
       await this.#scope.sleep(clock.nowMs() - startMs);
     }
-    const freedBytes = Math.max(0, diskBytes - (await store.diskBytes(0, end)));
+    if (!hasRewritten) return;
+    const freedBytes = Math.max(0, diskBytesOf(regions) - diskBytesOf(await store.regions(end)));
     this.reclaimedBytes += freedBytes;
     logger.info('freed the disk space of removed revisions', { 'freed-bytes': freedBytes });
   }
 
-  /** Halves a region until its parts are small enough; returns them in order. */
-  async #divide(region: Region): Promise<Region[]> {
-    const { first, end, diskBytes } = region;
-    if (diskBytes <= MAX_REGION_BYTES || end - first === 1 || this.#scope.isClosed) return [region];
-    const middle = first + Math.floor((end - first) / 2);
-    const lowerBytes = await this.#dependencies.store.diskBytes(first, middle);
-    const lower = await this.#divide({ ...region, end: middle, diskBytes: lowerBytes });
-    const upper = await this.#divide({
-      ...region,
-      first: middle,
-      diskBytes: diskBytes - lowerBytes,
-    });
-    return [...lower, ...upper];
-  }
-
   /** Writes and compactions go on meanwhile, so the result is approximate. */
-  async #countLive(regions: readonly Region[], end: number): Promise<void> {
+  async #subtractLive(regions: readonly Region[], end: number): Promise<void> {
     const { space, clock } = this.#dependencies;
     const { rows } = space.tree;
     let work = 0;
@@ -127,7 +136,7 @@ export class SpaceReclaimer {
       for (let at = 0; at <= entry.olderCount; at++) {
         const main = entry.mainAt(at);
         if (main > 0 && main < end) {
-          regionOf(regions, main).liveBytes += sizeOf(entry.sizedAt(at)) + RECORD_OVERHEAD_BYTES;
+          regionOf(regions, main).deadBytes -= sizeOf(entry.sizedAt(at)) + RECORD_OVERHEAD_BYTES;
         }
         if (++work % VERSIONS_PER_TURN > 0) continue;
         await nextTurn(clock);
@@ -136,6 +145,9 @@ export class SpaceReclaimer {
     }
   }
 }
+
+const diskBytesOf = (regions: readonly SpaceRegion[]): number =>
+  regions.reduce((sum, { diskBytes }) => sum + diskBytes, 0);
 
 function regionOf(regions: readonly Region[], main: number): Region {
   let low = 0;

@@ -47,7 +47,6 @@ async function run(): Promise<void> {
   let lookedAt = 0;
   await visitFolder(
     folder,
-    'key',
     { lt: encodeMainRevision(revision + 1) },
     (key, source, start, end) => {
       lookedAt++;

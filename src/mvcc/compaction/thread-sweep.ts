@@ -1,4 +1,5 @@
 import { Worker } from 'node:worker_threads';
+import type { TableFolder } from '../../storage/backend/index.js';
 import type { KeyValueHash } from '../types.js';
 import type { RevisionLists } from './kept-revisions.js';
 import type { SweepBounds, SweepOwner, SweepPace } from './sweep.js';
@@ -25,7 +26,7 @@ export function sweepInThread(
   bounds: SweepBounds,
   kept: RevisionLists,
   pace: SweepPace,
-  folder: string,
+  folder: TableFolder,
   owner: SweepOwner,
 ): Promise<KeyValueHash> {
   const { previous, revision } = bounds;

@@ -2,7 +2,7 @@ import { backendFolder } from '../../base/layout.js';
 import {
   assertNoDamageNoted,
   type CheckProgress,
-  checkFolder,
+  checkStore,
 } from '../../storage/backend/index.js';
 import { nodeDisk } from '../../storage/disk.js';
 import { RestoreError } from '../start/directory/errors.js';
@@ -16,6 +16,6 @@ export async function* verifyStore(dataDir: string): AsyncGenerator<CheckProgres
   if (!(await nodeDisk.exists(path))) {
     throw new RestoreError(`${dataDir} is not the data directory of a kvorum: ${path} is missing`);
   }
-  yield* checkFolder(nodeDisk, path);
+  yield* checkStore(nodeDisk, path);
   await assertNoDamageNoted(nodeDisk, path);
 }

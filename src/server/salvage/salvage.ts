@@ -48,6 +48,8 @@ type Filler = (path: string) => Promise<boolean>;
  * 1. The log is applied to each whole state there is: the store up to its first damage, all its files, the
  *    database of an etcd, the empty store. The first that reaches the newest readable record is the result.
  * 2. If none does, all readable records are taken, and those of the best state fill their holes.
+ * 3. The store has the keys of the last seconds, but not yet their leases and users. They are taken only if
+ *    the log does not reach them.
  */
 export class Salvage {
   readonly #options: SalvageOptions;
@@ -96,7 +98,10 @@ export class Salvage {
       if (made.index >= survey.index && made.revision >= survey.revision)
         return this.#finish(made, survey);
     }
-    return this.#finish(await this.#patch(join(workFolder, 'patched'), best), survey);
+    const patched = await this.#patch(join(workFolder, 'patched'), best, false);
+    if (patched.revision >= survey.revision) return this.#finish(patched, survey);
+    await disk.removeTree(patched.backendPath);
+    return this.#finish(await this.#patch(patched.backendPath, best, true), survey);
   }
 
   #remains(isStrict: boolean): StoreRemains {
@@ -151,10 +156,14 @@ export class Salvage {
     }
   }
 
-  async #patch(path: string, earlier: Salvaged | undefined): Promise<Salvaged> {
+  async #patch(
+    path: string,
+    earlier: Salvaged | undefined,
+    keepsUncommitted: boolean,
+  ): Promise<Salvaged> {
     const remains = this.#remains(false);
     const filled = await changeStore(path, this.#dependencies, async (target) => {
-      await remains.read(target);
+      await remains.read(target, keepsUncommitted);
       if (earlier === undefined) return 0;
       return changeStore(earlier.backendPath, this.#dependencies, async (from) => {
         const mark = target.getSync(Bucket.meta, SCHEDULED_COMPACTION_KEY);
@@ -171,10 +180,16 @@ export class Salvage {
     const isPlaced = remains.index > 0 && !remains.isAheadOfIndex;
     const missing = remains.missingRecords - filled;
     const notes: string[] = [];
-    if (!isPlaced || missing !== 0 || !remains.hasRightSize) {
-      const count = isPlaced && missing > 0 ? `up to ${missing}` : 'an unknown number of';
+    const isCounted = isPlaced || remains.hasUncommitted;
+    if (!isCounted || missing !== 0 || !remains.hasRightSize) {
+      const count = isCounted && missing > 0 ? `up to ${missing}` : 'an unknown number of';
       notes.push(
         `${count} version(s) of keys are lost: keys may be missing, outdated, or back after their deletion`,
+      );
+    }
+    if (remains.hasUncommitted) {
+      notes.push(
+        'the last seconds are incomplete: some of their keys, leases and users may be missing',
       );
     }
     if (!remains.areSmallBucketsWhole) {

@@ -45,11 +45,8 @@ export interface ConvertDependencies {
 
 /** A small cache is enough: the new store is written once and closed without being read. */
 const CACHE_BYTES = 1 << 20;
-/**
- * Records waiting for LevelDB are limited to this number: each is two objects, and many surviving objects
- * slow down minor garbage collections.
- */
-const BATCH_LIMIT = 1000;
+/** Nothing is of use before the end, so commits are rare. */
+const BATCH_LIMIT = 100_000;
 const MAX_UNFLUSHED_BYTES = 1 << 20;
 
 /** About a millisecond of work. */
@@ -84,7 +81,6 @@ export async function convertDatabase(
       { clock, logger, disk },
     );
     try {
-      await backend.beginFilling();
       const meta = new MetaPosition();
       const target = { backend, meta, fileBytes: bolt.sizeBytes, copiedBytes: 0 };
       for (const bucket of await bolt.buckets()) {

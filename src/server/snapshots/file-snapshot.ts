@@ -114,7 +114,6 @@ export async function stageFiles(
 ): Promise<void> {
   await disk.makeDirectory(folder);
   await unpackFiles(stream, folder, { disk, clock });
-  await disk.syncDirectory(folder);
   const backend = await Backend.open({ path: folder }, { clock, logger, disk });
   try {
     if (backend.consistentIndex !== index) {

@@ -78,6 +78,7 @@ export type StateOptions = Pick<
   | 'quotaBackendBytes'
   | 'quotaMemoryBytes'
   | 'checkpointDueBytes'
+  | 'toleratedDeadBytes'
   | 'tokens'
   | 'backendCacheBytes'
   | 'compactionBatchLimit'
@@ -133,6 +134,7 @@ export async function restoreState(
     {
       cacheSizeBytes: options.backendCacheBytes,
       ...(options.checkpointDueBytes && { checkpointDueBytes: options.checkpointDueBytes }),
+      ...(options.toleratedDeadBytes && { toleratedDeadBytes: options.toleratedDeadBytes }),
       compactionBatchLimit: options.compactionBatchLimit,
       compactionSleepIntervalMs: options.compactionSleepIntervalMs,
       watchProgressNotifyIntervalMs: options.watchProgressNotifyIntervalMs,

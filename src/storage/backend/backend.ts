@@ -1,6 +1,6 @@
 /**
- * The store on LevelDB. It has a single writer and writes batches without fsync. Reads see complete groups of
- * writes at once. If a crash loses the latest writes, they are replayed from the write-ahead log.
+ * The store on LevelDB. It has a single writer. Reads see complete groups of writes at once. A crash loses the
+ * writes of the last seconds, which are replayed from the write-ahead log.
  */
 
 import type { Clock } from '../../base/clock.js';
@@ -16,7 +16,7 @@ import { BUCKET_PREFIXES, CONSISTENT_INDEX_KEY, LOCAL_PREFIX, TERM_KEY } from '.
 import type { CheckedDatabase } from './checked-database.js';
 import { CheckpointFile, type LocalRecords } from './checkpoint-file.js';
 import { noteWithItsTable } from './damage-note.js';
-import { TornLogError } from './defragment.js';
+import { defragment } from './defragment.js';
 import {
   BackendClosedError,
   BackendCorruptError,
@@ -33,6 +33,8 @@ import { moveIntoPlace, type ReplaceStep, removeReplaced } from './replace.js';
 import type { ScanRange } from './scan.js';
 import { type BackendView, PrefixedKeys, prefixedRange } from './scan.js';
 import { KeyBucketSpace } from './size.js';
+import type { SplitDatabase } from './split-database.js';
+import type { TableFolder } from './table-reader.js';
 import type { RecordRun } from './write-buffer.js';
 
 export type { BackendOptions };
@@ -97,15 +99,19 @@ export class Backend {
     this.checkpoint = new CheckpointFile(options.path, { disk, store: this, local });
     this.space = new KeyBucketSpace(this, () => {
       this.#assertOpen();
-      return this.#store.database;
+      return this.#store.database.inner;
     });
   }
 
   #storeOn(database: CheckedDatabase): OpenStore {
+    // What a snapshot is replacing does not matter.
+    const matters = (): boolean =>
+      database === this.#store.database && this.#replacing === undefined;
     database.onDamage = (damage) => {
-      // What a snapshot is replacing does not matter.
-      if (database === this.#store.database && this.#replacing === undefined)
-        this.reportDamage(damage);
+      if (matters()) this.reportDamage(damage);
+    };
+    database.onFailure = (cause) => {
+      if (matters()) this.#fail(cause);
     };
     return new OpenStore(this.#options, {
       database,
@@ -351,39 +357,46 @@ export class Backend {
    * Resolves when everything written before the call is in LevelDB, so that it survives a crash of the
    * process. Also resolves if a snapshot has replaced the content.
    */
-  async flush(): Promise<void> {
-    await this.#replacing;
-    try {
-      await promised((done) => this.#store.queue.whenFlushed(done));
-    } catch (error) {
-      if (!(error instanceof BackendReplacedError)) throw error;
-      await this.#replacing;
-    }
+  flush(): Promise<void> {
+    return this.#flushAnd((database) => database.commit());
   }
 
   /**
    * Like {@link flush}, but durable: the data also survives a crash of the machine. Called before the
    * write-ahead log is truncated.
    */
-  async sync(): Promise<void> {
-    await this.flush();
+  sync(): Promise<void> {
+    return this.#flushAnd((database) => database.sync());
+  }
+
+  async #flushAnd(finish: (database: SplitDatabase) => Promise<void>): Promise<void> {
+    await this.#replacing;
+    const store = this.#store;
     try {
-      await this.#store.database.sync();
+      await promised((done) => store.queue.whenFlushed(done));
+      await finish(store.database.inner);
     } catch (error) {
-      throw this.#fail(error);
+      if (store === this.#store && this.#replacing === undefined) throw this.#failure ?? error;
+      await this.#replacing;
     }
   }
 
   /**
-   * Writes everything to table files, where other threads can read it with `visitFolder`. Resolves to their
-   * folder, which is valid until the store is replaced or closed.
+   * Writes the key bucket to table files, where other threads can read it with `visitFolder`. The result is
+   * valid until the store is replaced or closed.
    */
-  async writeTables(): Promise<string | undefined> {
+  async writeTables(): Promise<TableFolder | undefined> {
     await this.#replacing;
-    const mark = await new Promise<Buffer>((resolve, reject) => {
-      this.#store.queue.mark((error, value) => (error === null ? resolve(value) : reject(error)));
+    await promised((done) => this.#store.queue.whenFlushed(done));
+    return await this.#store.database.writeTables();
+  }
+
+  /** Like {@link flush}, and has LevelDB delete all deleted records, however scattered they are. */
+  purge(): Promise<void> {
+    return this.#flushAnd(async (database) => {
+      await database.purge(prefixedRange('key'));
+      await database.commit();
     });
-    return await this.#store.database.writeTables(mark);
   }
 
   /** Size on disk in pages of 4 KiB; estimated between updates (etcd's dbSize). */
@@ -463,19 +476,6 @@ export class Backend {
     this.#dependencies.onDefragmented?.((this.#clock.nowMs() - startMs) / 1000);
   }
 
-  /**
-   * Prepares a new store for records in ascending order. It is of no use until {@link closeEntry} has ended them.
-   *
-   * The store's own records sort behind all others. A table that contains one overlaps all later tables, which LevelDB
-   * then merges instead of moving them. So the format gets its own table, and the statistics come last. Measured with 600 MB:
-   * each byte is written twice instead of 3.5 times, in half the CPU time.
-   */
-  async beginFilling(): Promise<void> {
-    // It is only slower without, and a disk that reports no free space may still take writes, for example from root.
-    if (await this.#store.database.hasRoomToRewrite()) await this.#defragment();
-    this.#store.queue.deferStatistics();
-  }
-
   /** Call it when a full export starts, and call the returned function when it ends. */
   timeExport(): () => void {
     const startMs = this.#clock.nowMs();
@@ -498,12 +498,11 @@ export class Backend {
     try {
       // A merge would hide the damage of records that have no checksum of their own yet.
       for await (const _ of this.checkTables());
-      await database.rewrite();
+      await defragment(database.inner);
     } catch (error) {
       if (this.#replacing !== undefined || database !== this.#store.database)
         throw new BackendReplacedError('backend: the store was replaced by a snapshot');
-      if (this.#closing !== undefined || !(error instanceof TornLogError)) throw error;
-      throw this.#fail(error.cause);
+      throw this.#failure ?? error;
     }
     await this.#store.size.refresh(this.#store.queue.unflushedBytes);
   }

@@ -1,7 +1,6 @@
 /**
- * The buckets of the store, with etcd's names. They share one key space in LevelDB: a record's key consists
- * of one byte for the bucket, followed by the key. These bytes have the same order as the names, so a walk
- * through LevelDB visits the buckets in bbolt's order.
+ * The buckets of the store, with etcd's names. A record's key in LevelDB consists of one byte for the
+ * bucket, followed by the key. These bytes have the same order as the names.
  */
 export const BUCKET_PREFIXES = {
   alarm: 1,
@@ -38,11 +37,7 @@ export type Bucket = BucketName;
 /** All buckets, in bbolt's order. */
 export const BUCKET_NAMES: readonly BucketName[] = Object.values(Bucket);
 
-/**
- * Records of the store itself, which are not part of snapshots. Like the meta bucket, they change with every
- * batch. So they are placed next to it, after the key bucket. If they came before the key bucket, each new
- * table of LevelDB would span all older revisions, and every compaction would rewrite the whole store.
- */
+/** Records of the store itself, which are not part of snapshots in etcd's format. */
 export const LOCAL_PREFIX = 11;
 
 /** The key of such a record in LevelDB. */
@@ -55,8 +50,16 @@ export const LIVE_KEY = Buffer.from('live');
 /** The prefix of these records in stores of earlier versions. */
 export const OLD_LOCAL_PREFIX = 0;
 
-/** The local record that marks the end of a frozen state, see frozen-tables.ts. */
-export const MARK_KEY = Buffer.from('mark');
+/** The chunks of the list of deleted revisions, see deleted-keys.ts. */
+export const DELETED_PREFIX = 12;
+
+/**
+ * The local record with the number of the format, followed by the version that has written it. It has no checksum,
+ * and lies with the revisions, where earlier versions look for it.
+ */
+export const FORMAT_KEY = localKey('format');
+/** From this format on, the metadata has a database of its own. */
+export const FIRST_SPLIT_FORMAT = 3;
 
 /** The local record that binds the checkpoint of the index to the store, see checkpoint-file.ts. */
 export const CHECKPOINT_KEY = Buffer.from('checkpoint');

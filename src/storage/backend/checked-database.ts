@@ -11,16 +11,16 @@ import {
   LIVE_KEY,
   LOCAL_PREFIX,
   localKey,
-  MARK_KEY,
 } from './buckets.js';
-import type { Database } from './database.js';
 import { BackendCorruptError, RecordDamagedError, RecordsMissingError } from './errors.js';
 import type { FrozenFiles } from './frozen-state.js';
-import type { StoreBatch, StoreRange, StoreView } from './key-value-store.js';
+import type { KeyValueStore, StoreBatch, StoreRange, StoreView } from './key-value-store.js';
 import type { CheckProgress, RecordVisitor } from './leveldb/index.js';
 import { decodeNumber } from './numbers.js';
 import { HEADER_BYTES, isBare, RecordChecksums, storedChecksum } from './record-checksum.js';
 import { prefixedRange, type SnapshotPosition } from './scan.js';
+import type { SplitDatabase } from './split-database.js';
+import type { TableFolder } from './table-reader.js';
 
 const KEY_PREFIX = BUCKET_PREFIXES.key;
 export const SMALL_BUCKETS = BUCKET_NAMES.filter((bucket) => bucket !== 'key');
@@ -32,22 +32,25 @@ export const SUM_KEY = localKey('sum');
  * key bucket may lack their checksum; it is empty when none does.
  */
 export const BARE_FROM_KEY = localKey('bare-from');
-/** It has no checksum, because `LevelDatabase.writeTables` looks for it in the files. */
-const MARK = localKey(MARK_KEY);
 
 /** Larger values get a buffer of their own. */
 const SCRATCH_BYTES = 256 << 10;
+/** LevelDB merges up to 25 tables of 8 MiB each at once. */
+const REWRITE_ROOM_BYTES = 256 << 20;
 /** How LevelDB words what it finds wrong with its files, unlike a lack of handles or space. */
 const DAMAGE_TEXT =
   /^(Corruption|Invalid argument|NotFound):|\.(ldb|sst): (No such file|Input\/output error)/;
 
-const isSmall = (prefix: number): boolean =>
+export const isSmall = (prefix: number): boolean =>
   prefix > 0 && prefix < LOCAL_PREFIX && prefix !== KEY_PREFIX;
 
-export class CheckedDatabase implements Database {
+export class CheckedDatabase implements KeyValueStore {
   /** Hears of all damage that a method finds, before that throws. */
   onDamage: (damage: BackendCorruptError) => void = () => {};
-  readonly #inner: Database;
+  /** Hears that a write or sync has failed, also one in the background. */
+  onFailure: (cause: unknown) => void = () => {};
+  /** For work on whole tables. Records are read and written only through this class. */
+  readonly inner: SplitDatabase;
   readonly #checksums = new RecordChecksums();
   readonly #scratch = Buffer.allocUnsafeSlow(SCRATCH_BYTES);
   #sum = 0;
@@ -57,8 +60,9 @@ export class CheckedDatabase implements Database {
   /** The number of records in the key bucket was kept by this format from the beginning. */
   isCountExact = true;
 
-  constructor(inner: Database) {
-    this.#inner = inner;
+  constructor(inner: SplitDatabase) {
+    this.inner = inner;
+    inner.onFailure = (cause) => this.onFailure(this.#examined(cause));
   }
 
   /**
@@ -89,7 +93,7 @@ export class CheckedDatabase implements Database {
   }
 
   async getMany(keys: Buffer[]): Promise<(Buffer | undefined)[]> {
-    const found = await this.#examining(this.#inner.getMany(keys));
+    const found = await this.#examining(this.inner.getMany(keys));
     return found.map((stored, at) => stored && this.#valueOf(keys[at] as Buffer, stored));
   }
 
@@ -101,7 +105,7 @@ export class CheckedDatabase implements Database {
 
   #stored(key: Buffer): Buffer | undefined {
     try {
-      return this.#inner.getSync(key);
+      return this.inner.getSync(key);
     } catch (error) {
       throw this.#examined(error);
     }
@@ -109,7 +113,6 @@ export class CheckedDatabase implements Database {
 
   #valueOf(key: Buffer, stored: Buffer): Buffer {
     const prefix = key[0] as number;
-    if (prefix === LOCAL_PREFIX && key.equals(MARK)) return stored;
     return stored.subarray(this.#valueStart(prefix, key, 1, stored, 0, stored.length));
   }
 
@@ -140,26 +143,17 @@ export class CheckedDatabase implements Database {
 
   /** One at a time. */
   batch(): StoreBatch {
-    return this.#batchOver(this.#inner.batch(), false);
-  }
-
-  /** Adds to a batch of the database below, in which no record has a checksum yet. */
-  firstBatch(batch: StoreBatch): StoreBatch {
-    return this.#batchOver(batch, true);
-  }
-
-  #batchOver(batch: StoreBatch, isFirst: boolean): StoreBatch {
+    const batch = this.inner.batch();
     const written = new Map<string, number>();
     let sum = this.#sum;
     const replace = (key: Buffer, checksum: number): void => {
       const name = key.toString('latin1');
-      sum ^= checksum ^ (written.get(name) ?? (isFirst ? 0 : this.#checksumOf(key)));
+      sum ^= checksum ^ (written.get(name) ?? this.#checksumOf(key));
       written.set(name, checksum);
     };
     const put = (key: Buffer, value: Buffer): void => {
       const prefix = key[0] as number;
-      const stored =
-        prefix === LOCAL_PREFIX && key.equals(MARK) ? value : this.#withChecksum(key, value);
+      const stored = this.#withChecksum(key, value);
       batch.put(key, stored);
       if (isSmall(prefix)) replace(key, storedChecksum(stored));
     };
@@ -202,7 +196,7 @@ export class CheckedDatabase implements Database {
   }
 
   view(range: StoreRange): StoreView {
-    const view = this.#inner.view(range);
+    const view = this.inner.view(range);
     return {
       seek: (key) => view.seek(key),
       close: () => view.close(),
@@ -220,7 +214,7 @@ export class CheckedDatabase implements Database {
     const isWhole = range.gte.length === 1 && range.lt.length === 1;
     const checked = this.#checked(range.gte[0] as number, isWhole ? this.#countAtOpen : 0, visit);
     try {
-      await this.#inner.visitAll(range, checked.visit);
+      await this.inner.visitAll(range, checked.visit);
       checked.end();
     } catch (error) {
       throw this.#examined(error);
@@ -252,9 +246,9 @@ export class CheckedDatabase implements Database {
     };
   }
 
-  async freeze(position: SnapshotPosition, mark: Buffer): Promise<FrozenFiles | undefined> {
+  async freeze(position: SnapshotPosition): Promise<FrozenFiles | undefined> {
     const count = this.#liveCount();
-    const frozen = await this.#examining(this.#inner.freeze(position, mark));
+    const frozen = await this.#examining(this.inner.freeze(position));
     if (frozen === undefined) return undefined;
     const visit = frozen.visit.bind(frozen);
     frozen.visit = (bucket, visitor, needsOnlySizes = false) =>
@@ -282,7 +276,7 @@ export class CheckedDatabase implements Database {
 
   async *checkTables(range?: StoreRange): AsyncGenerator<CheckProgress> {
     try {
-      yield* this.#inner.checkTables(range);
+      yield* this.inner.checkTables(range);
     } catch (error) {
       throw this.#examined(error);
     }
@@ -292,39 +286,16 @@ export class CheckedDatabase implements Database {
     return work.catch((error: unknown) => Promise.reject(this.#examined(error)));
   }
 
-  writeTables(mark: Buffer): Promise<string | undefined> {
-    return this.#examining(this.#inner.writeTables(mark));
+  writeTables(): Promise<TableFolder | undefined> {
+    return this.#examining(this.inner.writeTables());
   }
 
-  sync(): Promise<void> {
-    return this.#inner.sync();
-  }
-
-  sizeBytes(): Promise<number> {
-    return this.#inner.sizeBytes();
-  }
-
-  tableBytes(range: StoreRange): Promise<number> {
-    return this.#inner.tableBytes(range);
-  }
-
-  rewrite(): Promise<void> {
-    return this.#examining(this.#inner.rewrite());
-  }
-
-  rewriteRange(range: StoreRange): Promise<void> {
-    return this.#inner.rewriteRange(range);
-  }
-
-  hasRoomToRewrite(): Promise<boolean> {
-    return this.#inner.hasRoomToRewrite();
-  }
-
-  prepareFreeze(): Promise<boolean> {
-    return this.#inner.prepareFreeze();
+  /** Whether the store can be rewritten even if all old tables must be kept for a while. */
+  async hasRoomToRewrite(): Promise<boolean> {
+    return this.inner.revisions.hasRoom(REWRITE_ROOM_BYTES + (await this.inner.sizeBytes()));
   }
 
   close(): Promise<void> {
-    return this.#inner.close();
+    return this.inner.close();
   }
 }

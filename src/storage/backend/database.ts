@@ -4,19 +4,45 @@
 import type { Clock } from '../../base/clock.js';
 import type { Logger } from '../../base/logger.js';
 import type { Disk } from '../disk.js';
+import type { DeletedKeys } from './deleted-keys.js';
 import type { FrozenFiles } from './frozen-state.js';
 import type { KeyValueStore, StoreRange } from './key-value-store.js';
 import type { CheckProgress, RecordVisitor } from './leveldb/index.js';
 import type { SnapshotPosition } from './scan.js';
 
-/** An open database: its records, and operations on its files. */
+/** A merge ends a table at this size. */
+export const MAX_TABLE_BYTES = 8 << 20;
+/** Free disk space that is needed to write a memtable, and for a merge that the new table may trigger. */
+export const TABLE_ROOM_BYTES = 8 * MAX_TABLE_BYTES;
+
+/** A table file; both keys are inclusive. */
+export interface Table {
+  readonly firstKey: Buffer;
+  readonly lastKey: Buffer;
+  readonly sizeBytes: number;
+}
+
+/** A merge that is under way. */
+export interface Merge {
+  readonly ended: Promise<void>;
+}
+
+/**
+ * An open database: its records, and operations on its files. A written batch survives a crash of the process.
+ * Nothing may be written during {@link writeTables}, {@link beginMerge} and {@link freeze}.
+ */
 export interface Database extends KeyValueStore {
   /** Copies of the values of some dozen keys, read outside the main thread. */
   getMany(keys: Buffer[]): Promise<(Buffer | undefined)[]>;
+  /** The greatest key of a range. */
+  lastKey(range: StoreRange): Promise<Buffer | undefined>;
   /** Makes everything written so far durable, so that it survives a crash of the machine. */
   sync(): Promise<void>;
   /** Size on disk. */
   sizeBytes(): Promise<number>;
+  /** Whether the disk has this much free space. */
+  hasRoom(neededBytes: number): Promise<boolean>;
+  tables(): Promise<Table[]>;
   /** Size of a range in the table files. */
   tableBytes(range: StoreRange): Promise<number>;
   /**
@@ -24,37 +50,30 @@ export interface Database extends KeyValueStore {
    * @throws BackendCorruptError
    */
   checkTables(range?: StoreRange): AsyncIterable<CheckProgress>;
-  /** Frees the space of deleted records; reads and writes continue. */
-  rewrite(): Promise<void>;
-  /** Does the same for a range of some ten megabytes. */
-  rewriteRange(range: StoreRange): Promise<void>;
+  /** Writes everything to table files; returns their folder. Undefined for a database without files. */
+  writeTables(): Promise<string | undefined>;
+  /** Does the same, and then merges the tables that reach into a range, while reads and writes continue. */
+  beginMerge(range: StoreRange): Promise<Merge>;
   /**
-   * Writes everything to table files, so that `visitFolder` can read it; returns their folder. The last write must have
-   * set `MARK_KEY` to `mark`. Undefined for a database without files.
-   */
-  writeTables(mark: Buffer): Promise<string | undefined>;
-  /**
-   * Visits the records of a range in ascending order. Allowed only while nothing has been written since the
-   * store was opened.
+   * Visits the records of a range in ascending order. It sees only what is in tables: everything, when the
+   * database has been opened and after {@link writeTables}.
    */
   visitAll(range: StoreRange, visit: RecordVisitor): Promise<void>;
-  /** Whether {@link rewrite} has enough disk space even if all old tables must be kept for a while. */
-  hasRoomToRewrite(): Promise<boolean>;
   /**
    * Whether {@link freeze} is possible now. Does the part of its work during which writes can go on.
    */
   prepareFreeze(): Promise<boolean>;
   /**
-   * The current state in a form that is fast to read completely, and is not changed by later writes. The last write must
-   * have set `MARK_KEY` to `mark`, and nothing may be written until the promise is settled. Undefined if the file system
-   * does not support this.
+   * The current state in a form that is fast to read completely, and is not changed by later writes. Its
+   * visits skip the `deleted` keys. Undefined if the file system does not support this.
    */
-  freeze(position: SnapshotPosition, mark: Buffer): Promise<FrozenFiles | undefined>;
+  freeze(position: SnapshotPosition, deleted?: DeletedKeys): Promise<FrozenFiles | undefined>;
 }
 
 export interface DatabaseOptions {
   readonly path: string;
   readonly cacheSizeBytes: number;
+  readonly memtableBytes?: number;
 }
 
 export interface DatabaseDependencies {

@@ -1,88 +1,115 @@
-/** Frees the space of deleted records. */
-import { BUCKET_PREFIXES } from './buckets.js';
+/** Frees the space of deleted records, one region of the revisions at a time. Reads and writes continue. */
+import { BUCKET_PREFIXES, FORMAT_KEY } from './buckets.js';
+import { type Database, MAX_TABLE_BYTES, type Table } from './database.js';
 import { BackendError } from './errors.js';
 import type { StoreRange } from './key-value-store.js';
-import type { LevelStore } from './level-store.js';
-import { BEYOND_LAST_KEY, FIRST_KEY, openView } from './level-store.js';
+import { BEYOND_LAST_KEY, FIRST_KEY } from './level-store.js';
+import { prefixedRange } from './scan.js';
+import type { SplitDatabase } from './split-database.js';
 
-/**
- * Rewriting this much takes about a second. LevelDB runs only one compaction at a time, and writes have to
- * wait when twelve memtables are queued.
- */
-export const SLICE_BYTES = 64 << 20;
-/** A write has failed. LevelDB would go on, but could not read its log beyond that point. */
-export class TornLogError extends BackendError {}
+const KEY_BUCKET = prefixedRange('key');
+/** The prefix of the bucket and a main revision. */
+const BORDER_BYTES = 9;
+const KEYS_PER_READ = 1000;
 
-/**
- * Rewrites all tables without deleted data, slice by slice. Reads and writes continue meanwhile. `checkRoom` can end it
- * before each slice with an error.
- *
- * LevelDB's manual compaction moves tables down level by level, but does not rewrite those on the lowest
- * level. So this function first deletes non-existing keys at both ends of each slice. This creates a new
- * table that covers the slice and has to be merged through all levels.
- */
-export async function rewriteTables(
-  store: LevelStore,
-  checkRoom: () => Promise<void>,
-): Promise<void> {
-  await writeMemtable(store);
-  const boundaries = await sliceBoundaries(store);
-  for (const [position, end] of boundaries.entries()) {
-    const start = boundaries[position - 1];
-    if (start === undefined) continue;
-    await checkRoom();
-    // They hide no record, so they need not take turns with `BatchReads`.
-    const markers = store.batch();
-    for (const boundary of [start, end]) markers.del(boundary);
-    await markers.write().catch((error: unknown) => {
-      throw new TornLogError('backend: a write to LevelDB failed', { cause: error });
-    });
-    await store.compactRange(start, end);
-  }
+/** Neighbouring tables of revisions. */
+export interface Region extends StoreRange {
+  readonly tableCount: number;
 }
 
-/** Writes the memtable to a table, so that all data is in tables. */
-export function writeMemtable(store: Pick<LevelStore, 'compactRange'>): Promise<void> {
-  // Every manual compaction in LevelDB starts by writing the memtable. This one has nothing else to do.
-  return store.compactRange(FIRST_KEY, FIRST_KEY);
-}
+const isRevision = (key: Buffer): boolean => key[0] === BUCKET_PREFIXES.key;
 
-/**
- * Keys that divide the store into slices. The key bucket, which has most of the data, is divided by revision. No record
- * has such a key: they are shorter than those of records.
- */
-async function sliceBoundaries(store: LevelStore): Promise<Buffer[]> {
-  const bucketStart = Buffer.from([BUCKET_PREFIXES.key]);
-  const bucketEnd = Buffer.from([BUCKET_PREFIXES.key + 1]);
-  const sizeBytes = await store.approximateSize(bucketStart, bucketEnd);
-  const slices = Math.ceil(sizeBytes / SLICE_BYTES);
-  const range = { gte: bucketStart, lt: bucketEnd };
-  const first = await firstKey(store, range);
-  const last = await firstKey(store, range, true);
-  const boundaries = [FIRST_KEY, bucketStart];
-  if (first !== undefined && last !== undefined && first.length >= 9 && last.length >= 9) {
-    const firstRevision = first.readBigUInt64BE(1);
-    const span = last.readBigUInt64BE(1) - firstRevision;
-    for (let slice = 1; slice < slices; slice++) {
-      const boundary = Buffer.alloc(9, BUCKET_PREFIXES.key);
-      boundary.writeBigUInt64BE(firstRevision + (span * BigInt(slice)) / BigInt(slices), 1);
-      boundaries.push(boundary);
+/** Divides the tables into regions of 8 to 16 MiB. Each begins with a table, so its rewrite touches no other. */
+export async function regionsOf({ revisions }: SplitDatabase): Promise<Region[]> {
+  const tables = (await revisions.tables()).filter(
+    ({ firstKey }) => firstKey.compare(KEY_BUCKET.lt) < 0,
+  );
+  const regions: Region[] = [];
+  let gte = KEY_BUCKET.gte;
+  let lastKey = gte;
+  let [sizeBytes, tableCount] = [0, 0];
+  for (const table of tables.sort((a, b) => a.firstKey.compare(b.firstKey))) {
+    const border = table.firstKey.subarray(0, BORDER_BYTES);
+    if (sizeBytes >= MAX_TABLE_BYTES && border.compare(gte) > 0) {
+      regions.push({ gte, lt: border, tableCount });
+      [gte, sizeBytes, tableCount] = [border, 0, 0];
     }
+    sizeBytes += table.sizeBytes;
+    tableCount++;
+    if (table.lastKey.compare(lastKey) > 0) lastKey = table.lastKey;
   }
-  boundaries.push(bucketEnd, BEYOND_LAST_KEY);
-  return boundaries;
+  const lt = isRevision(lastKey) ? Buffer.concat([lastKey, Buffer.alloc(1)]) : KEY_BUCKET.lt;
+  return [...regions, { gte, lt, tableCount }];
 }
 
-/** The first key of a range, or the last one. */
-async function firstKey(
-  store: LevelStore,
-  range: StoreRange,
-  isReverse = false,
-): Promise<Buffer | undefined> {
-  const view = openView(store, range, isReverse);
+/** @throws BackendError if the disk is too full; nothing has changed then */
+export async function rewriteRegion(database: SplitDatabase, range: StoreRange): Promise<void> {
+  const { revisions } = database;
+  await assertRoom(revisions, await revisions.tableBytes(range));
+  await database.rewrite(revisions, range);
+}
+
+/** Rewrites all tables without deleted data. */
+export async function defragment(database: SplitDatabase): Promise<void> {
+  const { revisions, metadata } = database;
+  await assertRoom(revisions, 0);
+  await separateRevisions(database);
+  await database.writeTables();
+  for (const region of await regionsOf(database)) await rewriteRegion(database, region);
+  await database.commit();
+  await assertRoom(metadata, await metadata.sizeBytes());
+  await database.rewrite(metadata, { gte: FIRST_KEY, lt: BEYOND_LAST_KEY });
+}
+
+/** On a full disk, LevelDB would fail in the middle of a merge, and then take no more writes. */
+async function assertRoom(part: Database, rewrittenBytes: number): Promise<void> {
+  const besideBytes = Math.min(await part.sizeBytes(), 2 * MAX_TABLE_BYTES);
+  if (await part.hasRoom(2 * (rewrittenBytes + besideBytes))) return;
+  throw new BackendError('backend: not enough free disk space to defragment');
+}
+
+/**
+ * Completes the migration from format 2, in which each table reached from its revisions to the metadata
+ * behind them. LevelDB would merge all new tables with such a one, and the result would be such a one again.
+ * The tables show whether this is needed, so it can be interrupted at any point:
+ *
+ * 1. The old metadata is deleted on both sides of the revisions, and their tables are merged.
+ * 2. The record of the format must stay. A filler before it, as large as a table may be, makes that merge end
+ *    the last table of revisions there.
+ * 3. The filler is deleted.
+ */
+export async function separateRevisions(database: SplitDatabase): Promise<void> {
+  const { revisions } = database;
+  const isMixed = ({ firstKey, lastKey }: Table): boolean =>
+    !firstKey.equals(FORMAT_KEY) && !(isRevision(firstKey) && isRevision(lastKey));
+  if (!(await revisions.tables()).some(isMixed)) return;
+  // LevelDB merges up to 25 tables at once.
+  await assertRoom(revisions, Math.min(await revisions.sizeBytes(), 25 * MAX_TABLE_BYTES));
+  // A merge would hide the damage of records that have no checksum of their own yet.
+  for await (const _ of revisions.checkTables());
+  const filler = KEY_BUCKET.lt;
+  for (const range of [
+    { gte: FIRST_KEY, lt: KEY_BUCKET.gte },
+    { gte: filler, lt: BEYOND_LAST_KEY },
+  ]) {
+    const keys = await keysIn(revisions, range);
+    await database.rewrite(revisions, range, (batch) => {
+      for (const key of keys) if (!key.equals(FORMAT_KEY)) batch.del(key);
+      if (range.gte === filler) batch.put(filler, Buffer.alloc(MAX_TABLE_BYTES));
+    });
+  }
+  await database.rewrite(revisions, { gte: filler, lt: filler }, (batch) => batch.del(filler));
+}
+
+async function keysIn(part: Database, range: StoreRange): Promise<Buffer[]> {
+  const keys: Buffer[] = [];
+  const view = part.view(range);
   try {
-    const [pair] = await view.nextv(1);
-    return pair?.[0];
+    for (;;) {
+      const pairs = await view.nextv(KEYS_PER_READ);
+      if (pairs.length === 0) return keys;
+      for (const [key] of pairs) keys.push(key);
+    }
   } finally {
     await view.close();
   }

@@ -1,10 +1,29 @@
+import { join } from 'node:path';
+import { METADATA_FOLDER } from '../../base/layout.js';
 import { KVORUM_VERSION } from '../../base/version.js';
-import { BUCKET_PREFIXES, LOCAL_PREFIX, localKey, OLD_LOCAL_PREFIX } from './buckets.js';
-import { BARE_FROM_KEY, CheckedDatabase, SMALL_BUCKETS } from './checked-database.js';
+import type { Disk } from '../disk.js';
+import { makeFolder } from '../make-folder.js';
+import {
+  BUCKET_PREFIXES,
+  FORMAT_KEY,
+  LOCAL_PREFIX,
+  localKey,
+  OLD_LOCAL_PREFIX,
+} from './buckets.js';
+import {
+  BARE_FROM_KEY,
+  CheckedDatabase,
+  isSmall,
+  SMALL_BUCKETS,
+  SUM_KEY,
+} from './checked-database.js';
+import { LAST_KEY, NO_REVISION } from './commit-records.js';
 import type { Database } from './database.js';
 import { BackendCorruptError, BackendFormatError } from './errors.js';
 import { decodeNumber, encodeNumber } from './numbers.js';
-import { RecordChecksums } from './record-checksum.js';
+import { RecordChecksums, storedChecksum } from './record-checksum.js';
+import { prefixedRange } from './scan.js';
+import { SplitDatabase, type SplitDependencies } from './split-database.js';
 
 /**
  * The format of a member's data that this version writes. Raise it by one if earlier versions would misread the data,
@@ -16,70 +35,131 @@ import { RecordChecksums } from './record-checksum.js';
  * - 0: not stored; the data of versions before this number.
  * - 1: the number itself.
  * - 2: each record has a checksum (`record-checksum.ts`).
+ * - 3: all but the revisions is in a second LevelDB, which also lists deleted revisions (`split-database.ts`).
  */
-export const DATA_FORMAT = 2;
+export const DATA_FORMAT = 3;
+const FIRST_WITH_CHECKSUMS = 2;
 
-/** The local record with the number, followed by the version that has written it. It has no checksum. */
-export const FORMAT_KEY = localKey('format');
+/** A local record of earlier formats that has no use and no checksum. */
+const MARK_KEY = localKey('mark');
+const METADATA_PREFIXES = [
+  OLD_LOCAL_PREFIX,
+  LOCAL_PREFIX,
+  ...SMALL_BUCKETS.map((bucket) => BUCKET_PREFIXES[bucket]),
+];
+
+type Pair = [key: Buffer, value: Buffer];
+
+export interface FormatDependencies extends SplitDependencies {
+  readonly disk: Disk;
+  /** Opens or creates the database in a folder. */
+  open(path: string): Promise<Database>;
+}
 
 /**
- * Opens a database in this version's format. One of an earlier format is converted in one batch, except
- * for its key bucket, whose records get their checksums later (`Backend.addChecksums`).
+ * Opens a store in this version's format, or creates it. One of an earlier format is migrated.
  * @throws BackendFormatError for a later format; no record has changed then. BackendCorruptError
  */
 export async function openInFormat(
   path: string,
-  open: () => Promise<Database>,
+  { disk, open, ...dependencies }: FormatDependencies,
 ): Promise<CheckedDatabase> {
-  let database = await open();
+  const revisions = await open(path);
+  let metadata: Database | undefined;
   try {
-    if (await claimFormat(path, database)) {
-      // A start reads from the tables, to which opening moves all records.
-      await database.close();
-      database = await open();
+    const format = await formatOf(path, revisions);
+    const metadataPath = join(path, METADATA_FOLDER);
+    if (format < DATA_FORMAT) await makeFolder(metadataPath, disk);
+    else if (!(await disk.exists(metadataPath))) {
+      throw new BackendCorruptError(`backend: ${metadataPath} is missing`);
     }
-    const checked = new CheckedDatabase(database);
+    metadata = await open(metadataPath);
+    if (format < DATA_FORMAT) await migrate(path, format, revisions, metadata);
+    const checked = new CheckedDatabase(
+      await SplitDatabase.open(revisions, metadata, dependencies),
+    );
     await checked.load();
     return checked;
   } catch (error) {
-    await database.close();
+    await Promise.allSettled([metadata?.close()]);
+    await revisions.close();
     throw error;
   }
 }
 
-/** Returns whether records were converted. */
-async function claimFormat(path: string, database: Database): Promise<boolean> {
-  const stored = await recordsOf(database, [LOCAL_PREFIX]);
+async function formatOf(path: string, revisions: Database): Promise<number> {
+  const stored = await recordsOf(revisions, [LOCAL_PREFIX]);
   const record = stored.find(([key]) => key.equals(FORMAT_KEY))?.[1];
   const format = decodeNumber(record?.subarray(0, 8));
-  if (format > DATA_FORMAT) {
-    throw new BackendFormatError(
-      `${path} needs kvorum ${record?.toString('utf8', 8)} or later; this is kvorum ${KVORUM_VERSION}, which cannot read data of format ${format}`,
-    );
-  }
-  if (format === DATA_FORMAT) return false;
-  const prefixes = [OLD_LOCAL_PREFIX, ...SMALL_BUCKETS.map((bucket) => BUCKET_PREFIXES[bucket])];
-  const records = [...stored, ...(await recordsOf(database, prefixes))].filter(
-    ([key]) => !key.equals(FORMAT_KEY),
+  if (format <= DATA_FORMAT) return format;
+  throw new BackendFormatError(
+    `${path} needs kvorum ${record?.toString('utf8', 8)} or later; this is kvorum ${KVORUM_VERSION}, which cannot read data of format ${format}`,
   );
+}
+
+/**
+ * Migrates a store, or creates an empty one. No revision is copied.
+ *
+ * 1. All other records are copied to the metadata, which is synced. After a crash this is repeated, and
+ *    an earlier version can still open the store.
+ * 2. The new format is stored, in a table of its own.
+ *
+ * The rest is done while the store is in use: `separateRevisions` deletes the originals, and
+ * `addChecksums` rewrites the revisions that have no checksum.
+ */
+async function migrate(
+  path: string,
+  format: number,
+  revisions: Database,
+  metadata: Database,
+): Promise<void> {
+  const originals = (await recordsOf(revisions, METADATA_PREFIXES)).filter(
+    ([key]) => !key.equals(FORMAT_KEY) && !key.equals(MARK_KEY),
+  );
+  const earlier = await recordsOf(metadata, METADATA_PREFIXES);
   const checksums = new RecordChecksums();
+  const lacksChecksums = format < FIRST_WITH_CHECKSUMS;
   if (
-    records.some(([key, value]) => checksums.holds(key[0] ?? 0, key, 1, value, 0, value.length))
+    (lacksChecksums && originals.some(([key, value]) => checksums.holdsFor(key, value))) ||
+    (originals.length === 0 && earlier.some(([key]) => !key.equals(LAST_KEY)))
   ) {
     throw new BackendCorruptError(`backend: the number of the format in ${path} is damaged`);
   }
-  // The same batch takes the number as it is, and all other records with their checksums.
-  const plain = database.batch();
-  plain.put(FORMAT_KEY, Buffer.concat([encodeNumber(DATA_FORMAT), Buffer.from(KVORUM_VERSION)]));
-  const batch = new CheckedDatabase(database).firstBatch(plain);
-  for (const [key, value] of records) batch.put(key, value);
-  if (records.length > 0) batch.put(BARE_FROM_KEY, Buffer.alloc(1));
+  const batch = metadata.batch();
+  for (const [key] of earlier) batch.del(key);
+  batch.put(
+    LAST_KEY,
+    checksums.stored(LAST_KEY, (await revisions.lastKey(prefixedRange('key'))) ?? NO_REVISION),
+  );
+  for (const [key, value] of lacksChecksums ? withChecksums(originals) : originals) {
+    batch.put(key, value);
+  }
   await batch.write();
-  return records.length > 0;
+  // A start reads the small buckets from the tables.
+  if (originals.length + earlier.length > 0) await metadata.writeTables();
+  await metadata.sync();
+  const claim = revisions.batch();
+  claim.put(FORMAT_KEY, Buffer.concat([encodeNumber(DATA_FORMAT), Buffer.from(KVORUM_VERSION)]));
+  await claim.write();
+  await revisions.writeTables();
+  await revisions.sync();
 }
 
-async function recordsOf(database: Database, prefixes: number[]): Promise<[Buffer, Buffer][]> {
-  const records: [Buffer, Buffer][] = [];
+/** The records of format 0 or 1 as format 2 has them. */
+function withChecksums(records: readonly Pair[]): Pair[] {
+  if (records.length === 0) return [];
+  const checksums = new RecordChecksums();
+  const checked = ([key, value]: Pair): Pair => [key, checksums.stored(key, value)];
+  const converted = records.map(checked);
+  let sum = 0;
+  for (const [key, value] of converted) if (isSmall(key[0] as number)) sum ^= storedChecksum(value);
+  const sumBytes = Buffer.alloc(4);
+  sumBytes.writeInt32LE(sum);
+  return [...converted, checked([SUM_KEY, sumBytes]), checked([BARE_FROM_KEY, Buffer.alloc(1)])];
+}
+
+async function recordsOf(database: Database, prefixes: number[]): Promise<Pair[]> {
+  const records: Pair[] = [];
   for (const prefix of prefixes) {
     const gte = Buffer.from([prefix]);
     await database.visitAll({ gte, lt: Buffer.from([prefix + 1]) }, (key, source, start, end) => {

@@ -22,6 +22,7 @@ export interface FrozenState extends SnapshotPosition {
 
 /** A state that the database has set aside as files. */
 export interface FrozenFiles extends FrozenState {
+  readonly files: readonly StoreFile[];
   /** Called once when the state is closed. */
   onClosed: () => void;
   /** Ends all reading with `reason`. */

@@ -11,6 +11,7 @@
 import { join } from 'node:path';
 import { type Disk, hasCode } from '../disk.js';
 import type { BucketName } from './buckets.js';
+import { DeletedKeys } from './deleted-keys.js';
 import type { FrozenFiles } from './frozen-state.js';
 import {
   DeadRangeFinder,
@@ -39,6 +40,7 @@ export class FrozenTables implements FrozenFiles {
   readonly term: number;
   readonly #tables: TableSource;
   readonly #manifest: Manifest;
+  readonly #deleted: DeletedKeys;
   /** Known after the first reading of a bucket. */
   readonly #deadRanges = new Map<BucketName, DeadRangeFinder['ranges']>();
   #ended: Error | undefined;
@@ -51,7 +53,9 @@ export class FrozenTables implements FrozenFiles {
     disk: Disk,
     path: string,
     manifest: Manifest,
+    deleted: DeletedKeys,
   ) {
+    this.#deleted = deleted;
     this.consistentIndex = consistentIndex;
     this.term = term;
     this.#tables = { disk, path, read: async () => manifest };
@@ -88,13 +92,14 @@ export class FrozenTables implements FrozenFiles {
     position: SnapshotPosition,
     manifest: ManifestReader,
     number: number,
+    deleted = DeletedKeys.NONE,
   ): Promise<FrozenTables | undefined> {
     const { disk } = manifest;
     const path = join(manifest.path, `${FOLDER_PREFIX}${number}`);
     await disk.makeDirectory(path);
     try {
       const files = await linkTables(manifest, path);
-      if (files !== undefined) return new FrozenTables(position, disk, path, files);
+      if (files !== undefined) return new FrozenTables(position, disk, path, files, deleted);
     } catch (error) {
       await removeLinks(disk, path);
       throw error;
@@ -128,7 +133,7 @@ export class FrozenTables implements FrozenFiles {
     this.#assertOpen();
     try {
       for (const part of livingParts({ from: gte, below: lt }, known ?? [])) {
-        const records = new NewestRecords(visitLiving);
+        const records = new NewestRecords(this.#deleted.skipping(visitLiving));
         for await (const _ of walkTables(tables, part, records)) {
           finder.step(records.position);
           yield;

@@ -2,7 +2,7 @@
 export interface StoreBatch {
   put(key: Buffer, value: Buffer): unknown;
   del(key: Buffer): unknown;
-  /** Resolves when the changes survive a crash of the process. */
+  /** Resolves when readers see the changes. */
   write(): Promise<void>;
 }
 

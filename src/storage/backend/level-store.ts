@@ -3,7 +3,7 @@
 import { Level } from 'level';
 import { errorText } from '../../base/errors.js';
 import { reserveFolder } from '../file-locks.js';
-import type { DatabaseOptions } from './database.js';
+import { type DatabaseOptions, MAX_TABLE_BYTES } from './database.js';
 import { BackendCorruptError, BackendError, BackendLockedError } from './errors.js';
 import type { StoreRange, StoreView } from './key-value-store.js';
 import { BATCH_BYTES } from './scan.js';
@@ -22,13 +22,10 @@ interface RangeMethods {
 export type LevelStore = Level<Buffer, Buffer> & RangeMethods;
 
 /**
- * With a larger memtable than the default 4 MiB, the key bucket, which grows like a log, gets fewer and
- * larger level-0 files. At most two memtables are in memory, and in the logs that the next start reads. With
- * 16 MiB, puts were no faster, and memory use was 25 MB higher.
+ * LevelDB maps up to 1,000 tables and closes their files. That is enough for 4 GiB in tables of one memtable each. It
+ * keeps further ones open within a fifth of the process's limit.
  */
-const WRITE_BUFFER_BYTES = 8 << 20;
-/** LevelDB keeps 1,000 files open, which is enough for 8 GiB. */
-const MAX_FILE_BYTES = 8 << 20;
+const MAX_OPEN_TABLES = 2500;
 /** Keys before and after all records. */
 export const FIRST_KEY = Buffer.from([0]);
 export const BEYOND_LAST_KEY = Buffer.from([0xff]);
@@ -48,8 +45,9 @@ export async function openLevel(
     valueEncoding: 'buffer',
     createIfMissing: !mustExist,
     cacheSize: options.cacheSizeBytes,
-    writeBufferSize: WRITE_BUFFER_BYTES,
-    maxFileSize: MAX_FILE_BYTES,
+    writeBufferSize: options.memtableBytes,
+    maxFileSize: MAX_TABLE_BYTES,
+    maxOpenFiles: MAX_OPEN_TABLES,
     // The quota limits the stored size, which should reflect the size of the data.
     compression: false,
   });

@@ -4,10 +4,11 @@ import { memoryLimitBytes } from '../../base/process-limits.js';
 import type { Disk } from '../disk.js';
 import type { CheckedDatabase } from './checked-database.js';
 import { assertNoDamageNoted } from './damage-note.js';
-import { hasDatabases } from './database.js';
+import { type DatabaseOptions, hasDatabases } from './database.js';
 import { openInFormat } from './format.js';
 import { openLevelDatabase } from './level-database.js';
 import { SizeEstimate } from './size.js';
+import type { CommitLimits } from './split-database.js';
 import { Views } from './views.js';
 import { WriteQueue, type WriteQueueDependencies } from './write-queue.js';
 
@@ -16,7 +17,7 @@ export interface BackendOptions {
   readonly path: string;
   /** Maximum time that a record waits in the buffer (default 100). */
   readonly batchIntervalMs?: number;
-  /** Records that trigger a flush; values above 2,000 (`DUE_RECORDS`) have no effect. */
+  /** Records that trigger a flush; at most 2,000 (`DUE_RECORDS`). Twice as many trigger a commit. */
   readonly batchLimit?: number;
   /** The size of LevelDB's block cache (default 32 MiB, less in a small container). */
   readonly cacheSizeBytes?: number;
@@ -31,16 +32,47 @@ const DEFAULT_BATCH_INTERVAL_MS = 100;
 const DEFAULT_BATCH_LIMIT = 10_000;
 const DEFAULT_CACHE_BYTES = memoryLimitBytes(32 << 20, 1 / 32);
 const DEFAULT_MAX_UNFLUSHED_BYTES = memoryLimitBytes(64 << 20, 1 / 16);
+/**
+ * Each memtable becomes a table that is never merged, so a larger one saves no work, only files. At most two are in
+ * memory, and in the logs that the next start reads.
+ */
+const MEMTABLE_BYTES = 4 << 20;
+const METADATA_MEMORY_BYTES = 1 << 20;
+
+/** By default 5 s, 20,000 records or 64 MiB. */
+export function commitLimitsOf({
+  batchIntervalMs = DEFAULT_BATCH_INTERVAL_MS,
+  batchLimit = DEFAULT_BATCH_LIMIT,
+}: BackendOptions): CommitLimits {
+  return {
+    intervalMs: 50 * Math.min(batchIntervalMs, DEFAULT_BATCH_INTERVAL_MS),
+    records: 2 * batchLimit,
+    sizeBytes: 64 << 20,
+  };
+}
 
 /** @throws BackendLockedError, BackendFormatError, BackendCorruptError */
 export async function openDatabase(
-  { path, cacheSizeBytes = DEFAULT_CACHE_BYTES }: BackendOptions,
+  options: BackendOptions,
   dependencies: { readonly disk: Disk; readonly logger: Logger; readonly clock: Clock },
 ): Promise<CheckedDatabase> {
+  const { path, cacheSizeBytes = DEFAULT_CACHE_BYTES } = options;
   const { disk } = dependencies;
   await assertNoDamageNoted(disk, path);
   const open = hasDatabases(disk) ? disk.openDatabase : openLevelDatabase;
-  return await openInFormat(path, () => open({ path, cacheSizeBytes }, dependencies));
+  const optionsOf = (folder: string): DatabaseOptions =>
+    folder === path
+      ? { path, cacheSizeBytes, memtableBytes: MEMTABLE_BYTES }
+      : {
+          path: folder,
+          cacheSizeBytes: METADATA_MEMORY_BYTES,
+          memtableBytes: METADATA_MEMORY_BYTES,
+        };
+  return await openInFormat(path, {
+    ...dependencies,
+    limits: commitLimitsOf(options),
+    open: (folder) => open(optionsOf(folder), dependencies),
+  });
 }
 
 export interface OpenStoreDependencies extends Omit<WriteQueueDependencies, 'onFlushed'> {
@@ -60,7 +92,7 @@ export class OpenStore {
   constructor(options: BackendOptions, dependencies: OpenStoreDependencies) {
     const { database, clock } = dependencies;
     this.database = database;
-    this.size = new SizeEstimate(database, clock);
+    this.size = new SizeEstimate(database.inner, clock);
     this.queue = new WriteQueue(
       {
         batchIntervalMs: options.batchIntervalMs ?? DEFAULT_BATCH_INTERVAL_MS,

@@ -21,6 +21,19 @@ export class RecordChecksums {
     target.writeUInt32LE(this.#of(crc32c(key, prefix, keyStart), target, HEADER_BYTES, end), 1);
   }
 
+  /** The stored value for a key with its prefix. */
+  stored(key: Buffer, value: Uint8Array): Buffer {
+    const target = Buffer.allocUnsafe(HEADER_BYTES + value.length);
+    target.set(value, HEADER_BYTES);
+    this.write(key[0] as number, key, 1, target, target.length);
+    return target;
+  }
+
+  /** Like {@link holds}, for a key with its prefix and a whole stored value. */
+  holdsFor(key: Buffer, stored: Buffer): boolean {
+    return this.holds(key[0] as number, key, 1, stored, 0, stored.length);
+  }
+
   /** Whether the stored value `source[start, end)` is what was written under the key. */
   holds(
     prefix: number,

@@ -1,4 +1,5 @@
 import { join } from 'node:path';
+import { METADATA_FOLDER } from '../../base/layout.js';
 import type { Backend } from './backend.js';
 import {
   BUCKET_NAMES,
@@ -6,15 +7,19 @@ import {
   Bucket,
   type BucketName,
   CONSISTENT_INDEX_KEY,
+  DELETED_PREFIX,
+  FIRST_SPLIT_FORMAT,
+  FORMAT_KEY,
   LIVE_KEY,
-  LOCAL_PREFIX,
   localKey,
   TERM_KEY,
 } from './buckets.js';
 import { BARE_FROM_KEY, SUM_KEY } from './checked-database.js';
+import { LAST_KEY, NO_REVISION } from './commit-records.js';
 import { type DatabaseDependencies, hasDatabases } from './database.js';
+import { DeletedKeys } from './deleted-keys.js';
 import { BackendFormatError } from './errors.js';
-import { DATA_FORMAT, FORMAT_KEY } from './format.js';
+import { DATA_FORMAT } from './format.js';
 import { DatabaseRemains, type FoundWrite } from './leveldb/remains.js';
 import { decodeNumber } from './numbers.js';
 import {
@@ -39,8 +44,11 @@ interface Verified extends FoundWrite {
  */
 export class StoreRemains {
   readonly #path: string;
+  readonly #isStrict: boolean;
   readonly #dependencies: DatabaseDependencies;
+  /** The revisions; in earlier formats, everything. */
   readonly #files: DatabaseRemains;
+  readonly #metadataFiles: DatabaseRemains;
   readonly #checksums = new RecordChecksums();
   /** The newest write of each key outside the key bucket. A member has these in memory too. */
   readonly #small = new Map<string, Verified>();
@@ -48,17 +56,34 @@ export class StoreRemains {
   #lastSequence = 0;
   #count = 0;
   #hasDroppedRecord = false;
+  #isSplit = false;
+  /** Whether the copy has revisions that were written after the last commit of the metadata. */
+  hasUncommitted = false;
   #target: Backend | undefined;
+  #uncommittedBytes = 0;
 
   /** For `isStrict`, see {@link DatabaseRemains}. */
   constructor(path: string, isStrict: boolean, dependencies: DatabaseDependencies) {
     this.#path = path;
+    this.#isStrict = isStrict;
     this.#dependencies = dependencies;
     this.#files = new DatabaseRemains(dependencies.disk, path, isStrict);
+    this.#metadataFiles = new DatabaseRemains(dependencies.disk, this.#metadataPath, isStrict);
+  }
+
+  get #metadataPath(): string {
+    return join(this.#path, METADATA_FOLDER);
+  }
+
+  get #hasGap(): boolean {
+    return this.#files.hasGap || this.#metadataFiles.hasGap;
   }
 
   get damagedFiles(): string[] {
-    return [...this.#files.damagedFiles].map((name) => join(this.#path, name));
+    return [
+      ...[...this.#files.damagedFiles].map((name) => join(this.#path, name)),
+      ...[...this.#metadataFiles.damagedFiles].map((name) => join(this.#metadataPath, name)),
+    ];
   }
 
   /** The last entry that is known to be applied. */
@@ -73,8 +98,10 @@ export class StoreRemains {
 
   /** Whether records are newer than {@link index}, so that the log would apply them twice. */
   get isAheadOfIndex(): boolean {
+    const position = this.#get(metaKey(CONSISTENT_INDEX_KEY))?.sequence ?? -1;
+    if (!this.#isSplit) return (this.#newest?.sequence ?? -1) > position;
     return (
-      (this.#newest?.sequence ?? -1) > (this.#get(metaKey(CONSISTENT_INDEX_KEY))?.sequence ?? -1)
+      this.hasUncommitted || (this.#get(LAST_KEY)?.sequence ?? Number.POSITIVE_INFINITY) > position
     );
   }
 
@@ -86,10 +113,11 @@ export class StoreRemains {
   /** A lost deletion can make up for a lost record in their number, but hardly in their size. */
   get hasRightSize(): boolean {
     const hasLostNothing =
-      !this.#files.hasGap && this.damagedFiles.every((path) => path.endsWith('.log'));
+      !this.#hasGap && this.damagedFiles.every((path) => path.endsWith('.log'));
     return (
       hasLostNothing ||
-      this.#target?.liveBytes === decodeNumber(this.#get(localKey(LIVE_KEY))?.value?.subarray(8))
+      (this.#target?.liveBytes ?? 0) - this.#uncommittedBytes ===
+        decodeNumber(this.#get(localKey(LIVE_KEY))?.value?.subarray(8))
     );
   }
 
@@ -105,16 +133,17 @@ export class StoreRemains {
     const isCounted = this.#get(SUM_KEY) !== undefined && this.#get(BARE_FROM_KEY) === undefined;
     const isUndamaged = this.damagedFiles.length === 0 && !this.#hasDroppedRecord;
     const hasAllKeys = this.missingRecords === 0 || (!isCounted && isUndamaged);
-    return hasAllKeys && this.hasRightSize && this.areSmallBucketsWhole && !this.#files.hasGap;
+    return hasAllKeys && this.hasRightSize && this.areSmallBucketsWhole && !this.#hasGap;
   }
 
   /**
-   * Reads all files, and copies the records to `target`, if there is one. It must be empty.
+   * Reads all files, and copies the records to `target`, if there is one. It must be empty. Revisions that were
+   * written after the last commit of the metadata are copied only with `keepsUncommitted`.
    * @throws BackendFormatError
    */
-  async read(target?: Backend): Promise<void> {
+  async read(target?: Backend, keepsUncommitted = false): Promise<void> {
     this.#target = target;
-    for await (const writes of this.#writes()) {
+    for await (const writes of this.#writes(this.#files, this.#path)) {
       for (const write of writes.flatMap((found) => this.#verified(found) ?? [])) {
         this.#lastSequence = Math.max(this.#lastSequence, write.sequence);
         if (write.key[0] !== KEY_PREFIX) this.#takeSmall(write);
@@ -123,13 +152,17 @@ export class StoreRemains {
       target?.closeGroup();
       await target?.whenNotFull();
     }
-    if (this.#number(FORMAT_KEY) > DATA_FORMAT) {
+    const format = this.#number(FORMAT_KEY);
+    if (format > DATA_FORMAT) {
       throw new BackendFormatError(
         `${this.#path} is of a later kvorum: run the command with that one`,
       );
     }
+    const mayBeSplit = format === 0 && (await this.#dependencies.disk.exists(this.#metadataPath));
+    if (format >= FIRST_SPLIT_FORMAT || mayBeSplit) await this.#readMetadata(mayBeSplit);
     if (target === undefined) return;
-    await this.#removeCompacted(target);
+    await this.#removePurged(target);
+    if (this.#isSplit) await this.#removeUnlisted(target, keepsUncommitted);
     for (const { key, value } of this.#small.values()) {
       const bucket = bucketOf(key);
       if (bucket !== undefined && value !== undefined) target.put(bucket, key.subarray(1), value);
@@ -137,14 +170,40 @@ export class StoreRemains {
     target.closeEntry(this.index, this.#number(metaKey(TERM_KEY)));
   }
 
-  async *#writes(): AsyncGenerator<readonly FoundWrite[]> {
+  /** Replaces the small records that a migration has left with the revisions. */
+  async #readMetadata(isOptional: boolean): Promise<void> {
+    const originals = new Map(this.#small);
+    this.#small.clear();
+    let end = Number.POSITIVE_INFINITY;
+    for await (const write of this.#isStrict ? this.#metadataWrites() : []) {
+      if (this.#isBeyondRevisions(write)) end = Math.min(end, write.sequence);
+    }
+    for await (const write of this.#metadataWrites())
+      if (write.sequence < end) this.#takeSmall(write);
+    // The first migration of a store of format 0 may have been interrupted.
+    this.#isSplit = !isOptional || this.#small.size > 0;
+    if (!this.#isSplit) for (const [name, write] of originals) this.#small.set(name, write);
+  }
+
+  async *#metadataWrites(): AsyncGenerator<Verified> {
+    for await (const writes of this.#writes(this.#metadataFiles, this.#metadataPath)) {
+      yield* writes.flatMap((found) => this.#verified(found) ?? []);
+    }
+  }
+
+  /** Whether this begins a commit whose revisions cannot be read. The commit before it may still be whole. */
+  #isBeyondRevisions({ key, value }: Verified): boolean {
+    return key.equals(LAST_KEY) && value?.compare(this.#newest?.key ?? NO_REVISION) === 1;
+  }
+
+  async *#writes(files: DatabaseRemains, path: string): AsyncGenerator<readonly FoundWrite[]> {
     const { disk } = this.#dependencies;
-    if (!(await disk.exists(this.#path))) return;
-    if (!hasDatabases(disk)) return yield* this.#files.writes();
+    if (!(await disk.exists(path))) return;
+    if (!hasDatabases(disk)) return yield* files.writes();
     // Such a database has no files.
-    const options = { path: this.#path, cacheSizeBytes: 0 };
+    const options = { path, cacheSizeBytes: 0 };
     const database = await disk.openDatabase(options, this.#dependencies).catch(() => undefined);
-    const view = database?.view({ gte: Buffer.alloc(1), lt: Buffer.from([LOCAL_PREFIX + 1]) });
+    const view = database?.view({ gte: Buffer.alloc(1), lt: Buffer.from([DELETED_PREFIX + 1]) });
     const pairs = await view?.nextv(Number.MAX_SAFE_INTEGER).finally(() => database?.close());
     // It has no blocks either. Only records of keys show by their form that they never had a checksum.
     yield pairs?.map(([key, value]) => ({
@@ -157,7 +216,7 @@ export class StoreRemains {
 
   #verified(write: FoundWrite): Verified | undefined {
     const { key, value, isSound } = write;
-    if (value !== undefined && this.#checksums.holds(key[0] ?? 0, key, 1, value, 0, value.length)) {
+    if (value !== undefined && this.#checksums.holdsFor(key, value)) {
       return { ...write, value: value.subarray(HEADER_BYTES), checksum: storedChecksum(value) };
     }
     const isPlain =
@@ -184,21 +243,49 @@ export class StoreRemains {
     this.#count++;
   }
 
-  /** A revision is never written after its deletion, so the order of the files does not matter. */
-  async #removeCompacted(target: Backend): Promise<void> {
-    for await (const writes of this.#writes()) {
+  /** A revision is never written after its purge, so the order of the files does not matter. */
+  async #removePurged(target: Backend): Promise<void> {
+    for await (const writes of this.#writes(this.#files, this.#path)) {
       for (const [at, { key, value, sequence, isSound }] of writes.entries()) {
         if (key[0] !== KEY_PREFIX || value !== undefined || sequence > this.#lastSequence) continue;
         // In a damaged block, the record that follows its deletion confirms the key.
         if (!isSound && !writes[at + 1]?.key.equals(key)) continue;
-        const stored = target.getSync(Bucket.key, key.subarray(1));
-        if (stored === undefined) continue;
-        target.delete(Bucket.key, key.subarray(1), stored.length);
-        this.#count--;
+        this.#remove(target, key.subarray(1));
       }
       target.closeGroup();
       await target.whenNotFull();
     }
+  }
+
+  /** Removes what the metadata lists as deleted, and what lies after its last key. */
+  async #removeUnlisted(target: Backend, keepsUncommitted: boolean): Promise<void> {
+    for (const { key, value } of this.#small.values()) {
+      if (key[0] !== DELETED_PREFIX || value === undefined) continue;
+      for (const deleted of new DeletedKeys([value]).from(Buffer.alloc(0)))
+        this.#remove(target, deleted);
+      target.closeGroup();
+      await target.whenNotFull();
+    }
+    const lastKey = this.#get(LAST_KEY)?.value;
+    if (lastKey === undefined) return;
+    const gte = Buffer.concat([lastKey.subarray(1), Buffer.alloc(1)]);
+    for await (const batch of target.scan(Bucket.key, { gte })) {
+      for (const [key, value] of batch) {
+        this.#count--;
+        if (keepsUncommitted) this.#uncommittedBytes += key.length + value.length;
+        else target.delete(Bucket.key, key, value.length);
+      }
+      this.hasUncommitted = keepsUncommitted;
+      target.closeGroup();
+      await target.whenNotFull();
+    }
+  }
+
+  #remove(target: Backend, key: Buffer): void {
+    const stored = target.getSync(Bucket.key, key);
+    if (stored === undefined) return;
+    target.delete(Bucket.key, key, stored.length);
+    this.#count--;
   }
 
   #get(key: Buffer): Verified | undefined {

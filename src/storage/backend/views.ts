@@ -93,7 +93,8 @@ export class Views {
   async #freezeTables(): Promise<FrozenFiles | undefined> {
     let view: FrozenFiles | undefined;
     try {
-      if (await this.#dependencies.database.prepareFreeze()) view = await this.#freezeNow();
+      if (await this.#dependencies.database.inner.revisions.prepareFreeze())
+        view = await this.#freezeNow();
     } catch (error) {
       throw this.#ended ?? error;
     }
@@ -108,19 +109,19 @@ export class Views {
 
   async #freezeNow(): Promise<FrozenFiles | undefined> {
     const { database, queue } = this.#dependencies;
-    const { mark, resume } = await this.#markAndPause();
+    const resume = await this.#flushAndPause();
     try {
-      return await database.freeze(positionOf(queue), mark);
+      return await database.freeze(positionOf(queue));
     } finally {
       resume();
     }
   }
 
-  #markAndPause(): Promise<{ mark: Buffer; resume: () => void }> {
+  #flushAndPause(): Promise<() => void> {
     const { queue } = this.#dependencies;
     return new Promise((resolve, reject) => {
-      queue.mark((error, mark) => {
-        if (error === null) resolve({ mark, resume: queue.pause() });
+      queue.whenFlushed((error) => {
+        if (error === null) resolve(queue.pause());
         else reject(error);
       });
     });

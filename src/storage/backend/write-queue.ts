@@ -10,7 +10,6 @@ import {
   CONSISTENT_INDEX_KEY,
   LIVE_KEY,
   LOCAL_PREFIX,
-  MARK_KEY,
   OLD_LOCAL_PREFIX,
   TERM_KEY,
 } from './buckets.js';
@@ -75,14 +74,10 @@ export class WriteQueue {
   #flushed: StorePosition;
   /** The statistics are still stored under the key of an earlier version. */
   #hasOldLive = false;
-  /** See {@link deferStatistics}. */
-  #areStatisticsDeferred = false;
   /** An entry is being applied. Its records may only be written together with its position. */
   #isEntryOpen = false;
   /** Callbacks that wait until an entry is applied that takes several turns. */
   #afterEntry: (() => void)[] = [];
-  /** The number of the newest mark. */
-  #marks: number;
   #gathering = new WriteBuffer();
   #inFlight: WriteBuffer | undefined;
   /** Number of slices created and written so far. */
@@ -101,9 +96,6 @@ export class WriteQueue {
     this.#options = options;
     this.#dependencies = dependencies;
     this.#flushed = this.#load(dependencies.database);
-    this.#marks = decodeNumber(
-      dependencies.database.getSync(this.#prefixed.of(LOCAL_PREFIX, MARK_KEY)),
-    );
     this.#index = this.#flushed.index;
     this.#term = this.#flushed.term;
     this.#liveRecords = this.#flushed.liveRecords;
@@ -167,11 +159,6 @@ export class WriteQueue {
     this.#liveBytes = this.#liveRecords === 0 ? 0 : Math.max(0, this.#liveBytes + sizeBytes);
   }
 
-  /** Batches do not contain the statistics until the next {@link closeEntry}. */
-  deferStatistics(): void {
-    this.#areStatisticsDeferred = true;
-  }
-
   /** Average size of a live record in the key bucket. */
   get meanLiveBytes(): number {
     return this.#liveRecords === 0 ? 0 : Math.round(this.#liveBytes / this.#liveRecords);
@@ -190,7 +177,6 @@ export class WriteQueue {
   /** Ends the group of an entry with the position after it. Such a group can only be ended this way. */
   closeEntry(index: number, term: number): void {
     this.#isEntryOpen = false;
-    this.#areStatisticsDeferred = false;
     this.#index = index;
     this.#term = term;
     this.#endGroup();
@@ -231,8 +217,8 @@ export class WriteQueue {
     this.#sealedSlices += this.#gathering.closeGroup(
       this.#index,
       this.#term,
-      this.#areStatisticsDeferred ? this.#flushed.liveRecords : this.#liveRecords,
-      this.#areStatisticsDeferred ? this.#flushed.liveBytes : this.#liveBytes,
+      this.#liveRecords,
+      this.#liveBytes,
     );
   }
 
@@ -269,25 +255,8 @@ export class WriteQueue {
   }
 
   /**
-   * Like {@link whenFlushed}, but adds a mark as the last record. Everything that LevelDB wrote up to the
-   * mark, and nothing later, is the data added so far. `run` receives the value stored under `MARK_KEY`,
-   * which is different each time.
-   */
-  mark(run: (error: Error | null, mark: Buffer) => void): void {
-    if (this.#isEntryOpen && this.#failure === undefined) {
-      this.#afterEntry.push(() => this.mark(run));
-      return;
-    }
-    const value = encodeNumber(++this.#marks);
-    // The mark gets its own slice, because the store's position is written at the end of the previous one.
-    this.#seal();
-    this.#gathering.add(LOCAL_PREFIX, MARK_KEY, value);
-    this.whenFlushed((error) => run(error, value));
-  }
-
-  /**
    * Stops writing to LevelDB until the returned function is called; records are still accepted. Call it in a callback of
-   * {@link whenFlushed} or {@link mark}, when no write is in progress.
+   * {@link whenFlushed}, when no write is in progress.
    */
   pause(): () => void {
     let resume = (): void => {};

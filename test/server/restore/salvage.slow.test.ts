@@ -195,6 +195,20 @@ test('a salvage saves what is readable', async (t) => {
     },
   );
 
+  await t.test('after a kill, also the keys that only the revisions have', async () => {
+    // The metadata's log has all commits since the restart.
+    const loseCommits: Damage = (dataDir) => {
+      for (const path of filesIn(join(dataDir, 'member/backend/metadata'), '.log'))
+        truncateSync(path);
+    };
+    const withLog = await salvage(t, copyOf(t, whole, [loseCommits]));
+    assert.match(withLog.text, /holds all of revision 64/);
+    const alone = await salvage(t, copyOf(t, whole, [loseCommits, lose('.wal')]));
+    assert.match(alone.text, /holds a part of revision 64.*the last seconds are incomplete/s);
+    assert.doesNotMatch(alone.text, /back after their deletion/);
+    assert.deepEqual([withLog.keys, alone.keys], [KEYS, KEYS]);
+  });
+
   await t.test('for a restore of member/snap/db, unless keys would be missing', async () => {
     const dataFolder = temporaryFolder(t);
     const restoreAfter = (...damages: Damage[]) =>

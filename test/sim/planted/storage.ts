@@ -10,6 +10,7 @@ import { BUCKET_PREFIXES } from '../../../src/storage/backend/buckets.js';
 import { CheckpointFile } from '../../../src/storage/backend/checkpoint-file.js';
 import type { Backend } from '../../../src/storage/backend/index.js';
 import { RecordChecksums } from '../../../src/storage/backend/record-checksum.js';
+import { SplitDatabase } from '../../../src/storage/backend/split-database.js';
 import { WriteQueue } from '../../../src/storage/backend/write-queue.js';
 import { Wal } from '../../../src/storage/wal/index.js';
 import { SyncMark } from '../../../src/storage/wal/sync-mark.js';
@@ -18,9 +19,11 @@ import { StoredRecords } from '../stored-records.js';
 import { CUT_OFF, DAMAGE, DAMAGED_FILES, POWER_CUTS, SNAPSHOTS } from '../themes.js';
 import { all, instead, methodOf, type PlantedBug } from './plant.js';
 
+const KEY_PREFIX = '\x06';
 const META_PREFIX = '\x0a';
 
-const { apply } = StoredRecords.prototype;
+const { apply, sync } = StoredRecords.prototype;
+const openSplit = methodOf(SplitDatabase, 'open');
 const { beginEntry, closeEntry } = WriteQueue.prototype;
 const { install } = SnapshotInstaller.prototype;
 const { readPiece } = Wal.prototype;
@@ -85,6 +88,45 @@ export const STORAGE_BUGS: Readonly<Record<string, PlantedBug>> = {
     bias: {
       ...POWER_CUTS,
       server: { snapshotCount: 10, snapshotCatchupEntries: 1, walSegmentBytes: 4096, maxWals: 1 },
+    },
+  },
+  'a commit does not wait until the revisions are durable': {
+    plant: instead(StoredRecords.prototype, 'sync', {
+      value(this: StoredRecords) {
+        const hasRevisions = this.view().keys.some((key) => key.startsWith(KEY_PREFIX));
+        if (!hasRevisions) sync.call(this);
+      },
+    }),
+    bias: POWER_CUTS,
+  },
+  'a start takes the revisions after the last commit for part of the store': {
+    plant: instead(SplitDatabase, 'open', {
+      async value(...[revisions, ...others]: Parameters<typeof SplitDatabase.open>) {
+        const visitAll = revisions.visitAll.bind(revisions);
+        revisions.visitAll = ({ gte }, visit) => {
+          revisions.visitAll = visitAll;
+          return visitAll({ gte, lt: Buffer.concat([gte, Buffer.alloc(1)]) }, visit);
+        };
+        return openSplit(revisions, ...others);
+      },
+    }),
+    bias: POWER_CUTS,
+  },
+  'a purge shortens the list of deleted revisions, and leaves their records': {
+    plant: instead(StoredRecords.prototype, 'apply', {
+      value(this: StoredRecords, changes: Parameters<typeof apply>[0]) {
+        apply.call(
+          this,
+          changes.filter(([key, value]) => value || !key.startsWith(KEY_PREFIX)),
+        );
+      },
+    }),
+    bias: {
+      ...POWER_CUTS,
+      steps: 12,
+      deleteWeight: 60,
+      faults: { 'the past is compacted': 2, 'the machine loses power': 1 },
+      server: { toleratedDeadBytes: 1, compactionBatchLimit: 1000 },
     },
   },
   'the position is written apart from its records': {

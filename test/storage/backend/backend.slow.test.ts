@@ -6,8 +6,13 @@ import { describe, it, type TestContext } from 'node:test';
 import { Level } from 'level';
 import { systemClock } from '../../../src/base/clock.js';
 import { silentLogger } from '../../../src/base/logger.js';
-import { BUCKET_PREFIXES, LOCAL_PREFIX, localKey } from '../../../src/storage/backend/buckets.js';
-import { DATA_FORMAT, FORMAT_KEY } from '../../../src/storage/backend/format.js';
+import {
+  BUCKET_PREFIXES,
+  FORMAT_KEY,
+  LOCAL_PREFIX,
+  localKey,
+} from '../../../src/storage/backend/buckets.js';
+import { DATA_FORMAT } from '../../../src/storage/backend/format.js';
 import type { BackendOptions, BucketName } from '../../../src/storage/backend/index.js';
 import {
   Backend,
@@ -24,6 +29,7 @@ import { nodeDisk } from '../../../src/storage/disk.js';
 import fc from '../../support/fast-check.js';
 import { temporaryFolder } from '../../support/folders.js';
 import { sized } from '../../support/size.js';
+import { toFormat2 } from './earlier-format.js';
 import { applyEntry, findInconsistency, revisionKey } from './entries.js';
 
 const dependencies = { clock: systemClock, logger: silentLogger };
@@ -286,18 +292,17 @@ describe('sizes', () => {
     await again.close();
   });
 
-  it('are written last into a store that is filled in order, so that no table is merged', async (test) => {
+  it('are kept apart from the revisions, so that no table is merged', async (test) => {
     const { path, backend } = await openStore(test, { maxUnflushedBytes: 1 << 20 });
     const merges = (): number => readFileSync(join(path, 'LOG'), 'utf8').split('Compacting').length;
-    await backend.beginFilling();
     const mergesBefore = merges();
     for (let main = 1; main <= 800; main++) {
       backend.put('key', revisionKey(main, 0), Buffer.alloc(100_000, main));
-      backend.closeGroup();
+      backend.put('cluster', bytes('below'), bytes(`${main}`));
+      backend.put('lease', bytes('above'), bytes(`${main}`));
+      backend.closeEntry(main, 1);
       if (backend.isFull) await backend.whenNotFull();
     }
-    await backend.flush();
-    backend.closeEntry(800, 1);
     await backend.close();
     assert.equal(merges(), mergesBefore);
 
@@ -311,7 +316,6 @@ describe('sizes', () => {
     const disk = { ...nodeDisk, freeBytes: async () => 0 };
     const backend = await Backend.open({ path }, { ...dependencies, disk });
     test.after(() => backend.close());
-    await backend.beginFilling();
     backend.put('key', revisionKey(1, 0), bytes('1'));
     backend.closeEntry(1, 1);
     await backend.sync();
@@ -324,6 +328,7 @@ describe('sizes', () => {
     const inUse = backend.sizeInUseBytes();
     await backend.close();
     const place = (prefix: number): Buffer => Buffer.concat([Buffer.from([prefix]), bytes('live')]);
+    await toFormat2(path);
     const old = await openLevel({ path, cacheSizeBytes: 1 << 20 });
     for (const [key, value] of await old.iterator().all()) {
       const isLater = ['format', 'sum'].some((name) => key.equals(localKey(name)));
@@ -340,8 +345,8 @@ describe('sizes', () => {
     const grown = again.sizeInUseBytes();
     assert.notEqual(grown, inUse);
     await again.close();
-    const now = await openLevel({ path, cacheSizeBytes: 1 << 20 });
-    assert.equal(await now.get(place(0)), undefined, 'nothing that changes stands below the keys');
+    const now = await openLevel({ path: join(path, 'metadata'), cacheSizeBytes: 1 << 20 });
+    assert.equal(await now.get(place(0)), undefined);
     await now.close();
     const last = await openAt(path);
     assert.equal(last.sizeInUseBytes(), grown);
@@ -532,8 +537,8 @@ it('does not pass over a table that cannot be read, if a scan is checked', async
   const again = await openAt(path);
   test.after(() => assert.rejects(again.close(), /reports damage/));
   const tables = readdirSync(path).filter((name) => name.endsWith('.ldb'));
-  assert.equal(tables.length, 3);
-  const file = openSync(join(path, tables[1] ?? ''), 'r+');
+  assert.equal(tables.length, 4, 'the format, and three of revisions');
+  const file = openSync(join(path, tables[2] ?? ''), 'r+');
   writeSync(file, Buffer.alloc(1 << 20, 0xff), 0, 1 << 20, 0);
   closeSync(file);
   const found: string[] = [];

@@ -5,8 +5,8 @@ import { type TestContext, test } from 'node:test';
 import { systemClock } from '../../../src/base/clock.js';
 import { silentLogger } from '../../../src/base/logger.js';
 import { DatabaseSnapshot } from '../../../src/server/snapshots/index.js';
-import { BUCKET_PREFIXES } from '../../../src/storage/backend/buckets.js';
-import { FORMAT_KEY } from '../../../src/storage/backend/format.js';
+import { BUCKET_PREFIXES, FORMAT_KEY } from '../../../src/storage/backend/buckets.js';
+import { LAST_KEY } from '../../../src/storage/backend/commit-records.js';
 import {
   Backend,
   BackendCorruptError,
@@ -37,6 +37,7 @@ async function behindItsBack<T>(
 async function changedStore(
   context: TestContext,
   change: (store: LevelStore) => Promise<void>,
+  part = '',
 ): Promise<string> {
   const path = join(temporaryFolder(context), 'store');
   const backend = await open(path);
@@ -45,7 +46,7 @@ async function changedStore(
   backend.put('lease', encodeNumber(7), Buffer.from('ttl'));
   backend.closeEntry(1, 1);
   await backend.close();
-  await behindItsBack(path, change);
+  await behindItsBack(join(path, part), change);
   return path;
 }
 
@@ -113,10 +114,16 @@ test('a store does not open with a changed or vanished user, lease or format', a
     flip(stored('authUsers', USER), -1),
     (store: LevelStore) => store.del(stored('authUsers', USER)),
     (store: LevelStore) => store.del(stored('lease', encodeNumber(7))),
-    (store: LevelStore) => store.del(FORMAT_KEY),
+    flip(LAST_KEY, -1),
+    (store: LevelStore) => store.del(LAST_KEY),
   ]) {
-    await assert.rejects(open(await changedStore(context, change)), BackendCorruptError);
+    await assert.rejects(
+      open(await changedStore(context, change, 'metadata')),
+      BackendCorruptError,
+    );
   }
+  const withoutFormat = await changedStore(context, (store) => store.del(FORMAT_KEY));
+  await assert.rejects(open(withoutFormat), BackendCorruptError);
 });
 
 test('records of format 1 are read, and get their checksums across restarts and beside removals', async (context) => {
@@ -142,6 +149,7 @@ test('records of format 1 are read, and get their checksums across restarts and 
   await step;
   await drain(second.addChecksums());
   const values = (await recordsOf(await second.freeze(), 'key')).map(([, value]) => value);
+  await second.purge();
   await second.close();
   assert.deepEqual(
     values,

@@ -86,7 +86,16 @@ describe('a machine that lost power', () => {
       cpSync(original, copy, { recursive: true });
       const [log] = logsOf(copy);
       assert.ok(log !== undefined);
-      writeFileSync(log, damage(readFileSync(log), synced.logBytes, seed));
+      const [metadataLog = ''] = logsOf(join(copy, 'metadata'));
+      // A commit syncs the revisions, so they can lose only what came after it.
+      if (seed % 8 < 4) {
+        truncateSync(metadataLog, synced.metadataLogBytes);
+        writeFileSync(log, damage(readFileSync(log), synced.logBytes, seed));
+      } else
+        writeFileSync(
+          metadataLog,
+          damage(readFileSync(metadataLog), synced.metadataLogBytes, seed),
+        );
       const backend = await open(copy);
       assert.ok(backend.consistentIndex >= synced.index);
       assert.equal(await findInconsistency(backend), undefined, `seed ${seed}`);
@@ -103,11 +112,11 @@ describe('a machine that lost power', () => {
     const folder = temporaryFolder(test);
     const original = join(folder, 'original');
     await writeInTwoParts(original);
-    const [log] = logsOf(original);
+    const [log] = logsOf(join(original, 'metadata'));
     assert.ok(log !== undefined);
     const batches = readBatches(readFileSync(log));
     const cut = Math.floor(batches.length / 2);
-    const next = join(original, '999999.log');
+    const next = join(original, 'metadata', '999999.log');
 
     writeFileSync(log, writeBatches(batches.slice(0, cut)));
     writeFileSync(next, writeBatches(batches.slice(cut)));
@@ -121,7 +130,7 @@ describe('a machine that lost power', () => {
     writeFileSync(log, writeBatches(batches.slice(0, cut - 1)));
     const raw = join(folder, 'raw');
     cpSync(original, raw, { recursive: true });
-    const database = await openLevel({ path: raw, cacheSizeBytes: 1 << 20 });
+    const database = await openLevel({ path: join(raw, 'metadata'), cacheSizeBytes: 1 << 20 });
     const index = database
       .getSync(Buffer.from('\x0aconsistent_index'))
       ?.readUInt32BE(HEADER_BYTES + 4);
@@ -132,7 +141,7 @@ describe('a machine that lost power', () => {
     assert.ok(backend.consistentIndex < 3000);
     assert.equal(await findInconsistency(backend), undefined);
     await backend.close();
-    assert.ok(readdirSync(original).includes('999999.log.broken'));
+    assert.ok(readdirSync(join(original, 'metadata')).includes('999999.log.broken'));
   });
 
   for (const isInterrupted of [false, true]) {
@@ -204,19 +213,31 @@ describe('a machine that lost power', () => {
     ['all of a log', (log: string) => truncateSync(log)],
     ['a log with its name', (log: string) => rmSync(log)],
   ] as const) {
-    it(`may have lost ${what} and kept the next: that one is put aside`, async (test) => {
+    const loseIn = async (test: TestContext, part: string): Promise<string> => {
       const path = join(temporaryFolder(test), 'backend');
       await writeInTwoParts(path);
-      const [log] = logsOf(path);
+      const [log] = logsOf(join(path, part));
       assert.ok(log !== undefined);
       const batches = readBatches(readFileSync(log));
-      writeFileSync(join(path, '999999.log'), writeBatches(batches.slice(batches.length / 2)));
+      writeFileSync(
+        join(path, part, '999999.log'),
+        writeBatches(batches.slice(batches.length / 2)),
+      );
       lose(log);
+      return path;
+    };
+
+    it(`may have lost ${what} and kept the next: that one is put aside`, async (test) => {
+      const path = await loseIn(test, 'metadata');
       const backend = await open(path);
       assert.equal(await findInconsistency(backend), undefined);
       assert.equal(backend.consistentIndex, 0, 'the tables hold nothing yet');
       await backend.close();
-      assert.ok(readdirSync(path).includes('999999.log.broken'));
+      assert.ok(readdirSync(join(path, 'metadata')).includes('999999.log.broken'));
+    });
+
+    it(`cannot have lost ${what} with committed revisions: that is damage`, async (test) => {
+      await assert.rejects(open(await loseIn(test, '')), /the newest revisions are missing/);
     });
   }
 
@@ -281,20 +302,23 @@ function batchOf(sequence: number, sizeBytes: number): Buffer {
 }
 
 /** 1,000 entries synced, 2,000 more only flushed. Small enough for one log file. */
-async function writeInTwoParts(path: string): Promise<{ index: number; logBytes: number }> {
+async function writeInTwoParts(
+  path: string,
+): Promise<{ index: number; logBytes: number; metadataLogBytes: number }> {
   const backend = await open(path);
   for (let index = 1; index <= 1000; index++) applyEntry(backend, index);
   await backend.sync();
   const [log] = logsOf(path);
   assert.ok(log !== undefined);
   const logBytes = readFileSync(log).length;
+  const metadataLogBytes = statSync(logsOf(join(path, 'metadata'))[0] ?? '').size;
   for (let index = 1001; index <= 3000; index++) {
     applyEntry(backend, index);
     if (index % 20 === 0) await backend.flush();
   }
   await backend.close();
   assert.equal(logsOf(path).length, 1);
-  return { index: 1000, logBytes };
+  return { index: 1000, logBytes, metadataLogBytes };
 }
 
 /** Pages behind `from` are lost, changed or cut off. */

@@ -4,13 +4,12 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { type Clock, systemClock } from '../../../src/base/clock.js';
 import { BUCKET_PREFIXES } from '../../../src/storage/backend/buckets.js';
-import { writeMemtable } from '../../../src/storage/backend/defragment.js';
 import {
   BUFFERS,
   IncomingFiles,
   MAX_BUFFERED_BYTES,
 } from '../../../src/storage/backend/incoming-files.js';
-import { openLevel } from '../../../src/storage/backend/level-store.js';
+import { FIRST_KEY, openLevel } from '../../../src/storage/backend/level-store.js';
 import { RecordChecksums } from '../../../src/storage/backend/record-checksum.js';
 import { type Disk, type DiskFile, nodeDisk } from '../../../src/storage/disk.js';
 import { streamOf } from '../../server/snapshots/support.js';
@@ -33,7 +32,7 @@ async function tableOf(
     batch.put(key, record);
   }
   await batch.write();
-  await writeMemtable(store).finally(() => store.close());
+  await store.compactRange(FIRST_KEY, FIRST_KEY).finally(() => store.close());
   const name = readdirSync(path).find((name) => name.endsWith('.ldb'));
   return readFileSync(join(path, name ?? assert.fail()));
 }

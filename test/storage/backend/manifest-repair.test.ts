@@ -161,10 +161,11 @@ describe('a new store', () => {
       },
     };
     await (await open(path, disk)).close();
-    assert.deepEqual(synced, [['000003.log', 'CURRENT', 'LOCK', 'MANIFEST-000002', 'STARTS']]);
+    assert.deepEqual(synced[0], ['000003.log', 'CURRENT', 'LOCK', 'MANIFEST-000002', 'STARTS']);
+    synced.length = 0;
     await (await open(path, disk)).close();
     // A start syncs the folder only to end the hold of the logs that it has read.
-    assert.equal(synced.length, 2);
+    assert.equal(synced.length, 1);
   });
 });
 

@@ -20,7 +20,7 @@ async function openNew(test: TestContext): Promise<{ backend: Backend; path: str
 /** Makes so many tables, and LevelDB merges them as it likes; a long key makes a long edit. */
 async function makeTables(backend: Backend, count: number, keyBytes = 60): Promise<void> {
   for (let table = 0; table < count; table++) {
-    backend.put('lease', Buffer.alloc(keyBytes, `${table} `), Buffer.from('value'));
+    backend.put('key', Buffer.alloc(keyBytes, `${table} `), Buffer.from('value'));
     await backend.writeTables();
   }
 }

@@ -7,6 +7,8 @@ import { systemClock } from '../../../src/base/clock.js';
 import { silentLogger } from '../../../src/base/logger.js';
 import type { BucketName } from '../../../src/storage/backend/index.js';
 import { Backend, BackendCorruptError, BUCKET_NAMES } from '../../../src/storage/backend/index.js';
+import { openLevel } from '../../../src/storage/backend/level-store.js';
+import { prefixedRange } from '../../../src/storage/backend/scan.js';
 import { visitFolder } from '../../../src/storage/backend/table-reader.js';
 import { type Disk, nodeDisk } from '../../../src/storage/disk.js';
 import fc from '../../support/fast-check.js';
@@ -55,6 +57,12 @@ async function storeOf(
   return path;
 }
 
+async function toOneLevel(path: string): Promise<void> {
+  const store = await openLevel({ path, cacheSizeBytes: 0 });
+  const { gte, lt } = prefixedRange('key');
+  await store.compactRange(gte, lt).finally(() => store.close());
+}
+
 /** A store that, once it is open, cannot open some of its tables, as if LevelDB had just removed them. */
 async function openForgetful(
   path: string,
@@ -93,7 +101,6 @@ describe('visiting the folder of a store that is open', () => {
     let pieces = 0;
     await visitFolder(
       (await backend.writeTables()) ?? assert.fail(),
-      'key',
       { lt: revisionKey(3500, 0) },
       (key) => void records.push(key.toString('hex')),
       async () => void pieces++,
@@ -110,7 +117,7 @@ describe('visiting the folder of a store that is open', () => {
     let seen = 0;
     const refuse = (): Promise<void> => Promise.reject(new Error('enough'));
     await assert.rejects(
-      visitFolder(path, 'key', {}, () => void seen++, refuse),
+      visitFolder({ path, deleted: [] }, {}, () => void seen++, refuse),
       /enough/,
     );
     assert.ok(seen > 0 && seen < 2000, `${seen}`);
@@ -199,10 +206,8 @@ describe('visiting all records of a bucket', () => {
 
   it('goes on however often that happens, as long as it gets further', async (test) => {
     const path = await storeOf(test, 1, 100_000, 1000);
-    const whole = await openAt(path);
-    // All tables on one level: one of them is read at a time.
-    await whole.defragment();
-    await whole.close();
+    // One table is read at a time then.
+    await toOneLevel(path);
     let reads = 0;
     let failures = 0;
     const disk: Disk = {
@@ -239,10 +244,8 @@ describe('visiting all records of a bucket', () => {
 
   it('is refused when one table of many is missing for good', { timeout: 30_000 }, async (test) => {
     const path = await storeOf(test, 1, 30_000, 1000);
-    const whole = await openAt(path);
-    // All tables on one level: those before the missing one can be read.
-    await whole.defragment();
-    await whole.close();
+    // The tables before the missing one can be read then.
+    await toOneLevel(path);
     const tables = readdirSync(path).filter((file) => file.endsWith('.ldb'));
     const missing = join(path, tables[tables.length >> 1] ?? '');
     const backend = await openForgetful(path, (_, name) => name === missing);
@@ -253,11 +256,11 @@ describe('visiting all records of a bucket', () => {
   it('is refused when a bit of a record was flipped, whichever', async (test) => {
     const path = await storeOf(test, 1, 300);
     const backend = await openAt(path);
-    const [name = ''] = readdirSync(path).filter((file) => file.endsWith('.ldb'));
+    // The first table has the number of the format.
+    const [, name = ''] = readdirSync(path).filter((file) => file.endsWith('.ldb'));
     const table = join(path, name);
     const whole = readFileSync(table);
     const records = await visited(backend, 'key');
-    // The last blocks are of other buckets, which are not looked at.
     for (let at = 0; at < whole.length - 8192; at += sized({ quick: 4999, full: 997 })) {
       const damaged = Buffer.from(whole);
       damaged.writeUInt8(damaged.readUInt8(at) ^ (1 << (at % 8)), at);
@@ -272,7 +275,8 @@ describe('visiting all records of a bucket', () => {
   it('is refused when a table is cut or is none', async (test) => {
     const path = await storeOf(test, 1, 2000);
     const backend = await openAt(path);
-    const [name = ''] = readdirSync(path).filter((file) => file.endsWith('.ldb'));
+    // The first table has the number of the format.
+    const [, name = ''] = readdirSync(path).filter((file) => file.endsWith('.ldb'));
     const table = join(path, name);
     const whole = readFileSync(table);
     for (const damage of [

@@ -115,17 +115,17 @@ export function decideRange({ store }: ApplyContext, request: RangeRequest): Cha
 /** @throws CompactedError, FutureRevisionError */
 export function decideCompaction(
   { store, backend }: ApplyContext,
-  { revision }: CompactionRequest,
+  { revision, physical }: CompactionRequest,
 ): Change {
   store.checkCompaction(revision);
   let physicallyDone = Promise.resolve();
   return {
     exceedsQuota: false,
     commit() {
-      // The record that the compaction has finished is on disk before the client gets the response, so a
-      // restart cannot undo it.
+      // The client of a physical compaction gets its response when the records have left LevelDB, and
+      // a restart cannot undo that.
       physicallyDone = store.compact(revision).then((outcome) => {
-        if (outcome === 'finished') return backend.flush();
+        if (outcome === 'finished') return physical ? backend.purge() : undefined;
         if (outcome === 'interrupted') throw new EtcdError('Stopped');
         throw new Error('the compaction failed and will be retried');
       });

@@ -16,6 +16,7 @@
  */
 export { DeadRangeFinder, livingParts } from './dead-ranges.js';
 export { HeldLogs } from './held-logs.js';
+export { compareKeys, userKeyLength } from './internal-key.js';
 export { listLogs, logSizeBytes, repairLogs, syncLogs } from './logs.js';
 export { type Manifest, ManifestReader, manifestFiles, type TableSource } from './manifest.js';
 export { repairManifest } from './manifest-repair.js';

@@ -1,0 +1,246 @@
+/** The revisions and the metadata: what LevelDB merges, what a kill leaves, and the migration. */
+import assert from 'node:assert/strict';
+import { cpSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { systemClock } from '../../../src/base/clock.js';
+import { silentLogger } from '../../../src/base/logger.js';
+import { DELETED_PREFIX } from '../../../src/storage/backend/buckets.js';
+import { separateRevisions } from '../../../src/storage/backend/defragment.js';
+import { openInFormat } from '../../../src/storage/backend/format.js';
+import { Backend, checkStore } from '../../../src/storage/backend/index.js';
+import { openLevelDatabase } from '../../../src/storage/backend/level-database.js';
+import { openLevel } from '../../../src/storage/backend/level-store.js';
+import { ManifestReader } from '../../../src/storage/backend/leveldb/index.js';
+import { commitLimitsOf } from '../../../src/storage/backend/open-store.js';
+import { prefixedRange } from '../../../src/storage/backend/scan.js';
+import { nodeDisk } from '../../../src/storage/disk.js';
+import { temporaryFolder } from '../../support/folders.js';
+import { until } from '../../support/wait.js';
+import { toFormat2 } from './earlier-format.js';
+import { applyEntry, findInconsistency, revisionKey } from './entries.js';
+
+const dependencies = { clock: systemClock, logger: silentLogger, disk: nodeDisk };
+const open = (path: string) => Backend.open({ path }, dependencies);
+const newPath = (context: TestContext) => join(temporaryFolder(context), 'backend');
+const VALUE_BYTES = 50_000;
+
+/** Each entry also changes records on both sides of the revisions. */
+async function fill(backend: Backend, count: number): Promise<void> {
+  for (let done = 0; done < count; done++) {
+    const index = backend.consistentIndex + 1;
+    backend.put('key', revisionKey(index, 0), Buffer.alloc(VALUE_BYTES, `value ${index};`));
+    for (const bucket of ['cluster', 'lease'] as const) {
+      backend.put(bucket, Buffer.from('key'), Buffer.from(`${index}`));
+    }
+    backend.closeEntry(index, 1);
+    if (index % 20 === 0) await (await backend.view()).close();
+  }
+  await backend.writeTables();
+}
+
+/** What LevelDB has written in merges since it was opened. */
+function mergedBytes(path: string): number {
+  const merges = readFileSync(join(path, 'LOG'), 'utf8').matchAll(/Compacted .* => (\d+) bytes/g);
+  return [...merges].reduce((sum, match) => sum + Number(match[1]), 0);
+}
+
+/** The tables that have records of several buckets, or of another than the revisions and the format. */
+async function mixedTables(path: string): Promise<number> {
+  const tables = (await new ManifestReader(nodeDisk, path).read())?.levels.flat() ?? [];
+  return tables.filter(({ firstKey, lastKey }) => firstKey[0] !== 6 || lastKey[0] !== 6).length - 1;
+}
+
+async function storedRevisions(path: string): Promise<number> {
+  const store = await openLevel({ path, cacheSizeBytes: 0 });
+  return (
+    await store
+      .keys(prefixedRange('key'))
+      .all()
+      .finally(() => store.close())
+  ).length;
+}
+
+/** The files as a kill would leave them now. */
+function killedCopy(context: TestContext, path: string): string {
+  const copy = newPath(context);
+  cpSync(path, copy, { recursive: true });
+  return copy;
+}
+
+test('scattered deletions merge nothing, and a rewrite only its region', async (context) => {
+  const path = newPath(context);
+  const backend = await open(path);
+  context.after(() => backend.close());
+  await fill(backend, 800);
+  for (let main = 2; main < 800; main += 2)
+    backend.delete('key', revisionKey(main, 0), VALUE_BYTES);
+  await fill(backend, 400);
+  assert.equal(mergedBytes(path), 0);
+
+  const region = (await backend.space.regions(1201))[1] ?? assert.fail();
+  await Promise.all([backend.space.rewrite(region.first, region.end), fill(backend, 200)]);
+  await fill(backend, 400);
+  assert.ok(Math.abs(mergedBytes(path) / region.diskBytes - 0.5) < 0.02, `${mergedBytes(path)}`);
+});
+
+test('a defragmentation beside writes leaves no deleted value, and the tables apart', async (context) => {
+  const path = newPath(context);
+  const backend = await open(path);
+  context.after(() => backend.close());
+  await backend.defragment();
+  await fill(backend, 400);
+  for (const main of [1, 200, 399]) backend.delete('key', revisionKey(main, 0), VALUE_BYTES);
+  await Promise.all([backend.defragment(), fill(backend, 100)]);
+  const names = readdirSync(path).filter((name) => /\.(ldb|log)$/.test(name));
+  const isStored = (main: number) =>
+    names.some((name) => readFileSync(join(path, name)).includes(`value ${main};`));
+  assert.deepEqual([1, 2, 200, 399, 400].filter(isStored), [2, 400]);
+  assert.equal(await mixedTables(path), 0);
+});
+
+test('deleted records stay in LevelDB until a purge, also across a restart', async (context) => {
+  const path = newPath(context);
+  const first = await open(path);
+  await fill(first, 10);
+  for (const main of [3, 4, 10]) first.delete('key', revisionKey(main, 0), VALUE_BYTES);
+  await first.close();
+  assert.equal(await storedRevisions(path), 10);
+  const second = await open(path);
+  assert.equal(second.getSync('key', revisionKey(3, 0)), undefined);
+  await second.purge();
+  await second.close();
+  assert.equal(await storedRevisions(path), 8, 'the last one stays');
+  const third = await open(path);
+  context.after(() => third.close());
+  assert.deepEqual(
+    (
+      await third.getMany(
+        'key',
+        [3, 9, 10].map((main) => revisionKey(main, 0)),
+      )
+    ).map(Boolean),
+    [false, true, false],
+  );
+});
+
+test('a kill loses what is not committed, and other entries can take its revisions', async (context) => {
+  const path = newPath(context);
+  // No timer begins a commit.
+  const clock = { ...systemClock, setTimeout: () => () => {} };
+  await (await open(path)).close();
+  const backend = await Backend.open({ path }, { ...dependencies, clock });
+  context.after(() => backend.close());
+  for (let index = 1; index <= 10; index++) applyEntry(backend, index);
+  await backend.flush();
+  for (let sub = 0; sub < 9; sub++) backend.put('key', revisionKey(11, sub), Buffer.from('lost'));
+  backend.put('key', revisionKey(50, 0), Buffer.from('lost'));
+  backend.delete('key', revisionKey(1, 0));
+  backend.closeEntry(11, 1);
+  await (await backend.view()).close();
+  const copy = killedCopy(context, path);
+  assert.ok((await storedRevisions(killedCopy(context, path))) > 30);
+
+  for (const last of [10, 30, 60]) {
+    const again = await open(copy);
+    for (let index = again.consistentIndex + 1; index <= last; index++) applyEntry(again, index);
+    assert.equal(await findInconsistency(again), undefined);
+    await again.close();
+  }
+});
+
+test('a commit follows by itself', async (context) => {
+  const path = newPath(context);
+  const backend = await Backend.open({ path, batchIntervalMs: 1 }, dependencies);
+  context.after(() => backend.close());
+  applyEntry(backend, 1);
+  const folder = join(path, 'metadata');
+  const isCommitted = (name: string) =>
+    name.endsWith('.log') && readFileSync(join(folder, name)).includes('consistent_index');
+  await until(() => readdirSync(folder).some(isCommitted));
+  const again = await open(killedCopy(context, path));
+  context.after(() => again.close());
+  assert.equal(again.consistentIndex, 1);
+});
+
+test('a store does not open without its metadata, or a part of its deleted keys', async (context) => {
+  const path = newPath(context);
+  const backend = await open(path);
+  await fill(backend, 3);
+  backend.delete('key', revisionKey(1, 0));
+  await backend.close();
+  const copy = killedCopy(context, path);
+  rmSync(join(copy, 'metadata'), { recursive: true });
+  await assert.rejects(open(copy), { name: 'BackendCorruptError', message: /metadata is missing/ });
+  await assert.rejects(async () => {
+    for await (const _ of checkStore(nodeDisk, copy));
+  }, /metadata.CURRENT is missing/);
+
+  const metadata = await openLevel({ path: join(path, 'metadata'), cacheSizeBytes: 0 });
+  await metadata.clear({ gte: Buffer.from([DELETED_PREFIX]) }).finally(() => metadata.close());
+  await assert.rejects(open(path), { name: 'BackendCorruptError', message: /compacted revisions/ });
+});
+
+/** A store of format 2, whose tables reach from the revisions to the records on both sides. */
+async function earlierStore(context: TestContext): Promise<string> {
+  const path = newPath(context);
+  const backend = await open(path);
+  for (let index = 1; index <= 300; index++) applyEntry(backend, index);
+  await backend.close();
+  await toFormat2(path);
+  const store = await openLevel({ path, cacheSizeBytes: 0 });
+  await store.compactRange(Buffer.from([0]), Buffer.from([0xff])).finally(() => store.close());
+  return path;
+}
+
+test('after a migration, LevelDB merges no new table', async (context) => {
+  const path = await earlierStore(context);
+  const backend = await open(path);
+  context.after(() => backend.close());
+  await Promise.all([backend.space.finishMigration(), fill(backend, 100)]);
+  assert.equal(await mixedTables(path), 0);
+  // Tables that were written meanwhile may lie above those that they overlapped.
+  await fill(backend, 400);
+  const before = mergedBytes(path);
+  await backend.space.finishMigration();
+  await fill(backend, 800);
+  assert.equal(mergedBytes(path), before);
+});
+
+test('a migration can end before each of its writes', async (context) => {
+  const original = await earlierStore(context);
+  let writes = 0;
+  for (let isDone = false; !isDone; writes++) {
+    const path = killedCopy(context, original);
+    let left = writes;
+    const step = <T>(run: () => Promise<T>): Promise<T> =>
+      left-- > 0 ? run() : Promise.reject(new Error('killed'));
+    const openPart = async (folder: string) => {
+      const part = await openLevelDatabase({ path: folder, cacheSizeBytes: 0 }, dependencies);
+      const [batch, beginMerge] = [part.batch.bind(part), part.beginMerge.bind(part)];
+      part.beginMerge = (range) => step(() => beginMerge(range));
+      part.batch = () => {
+        const inner = batch();
+        return { ...inner, write: () => step(inner.write) };
+      };
+      return part;
+    };
+    isDone = await openInFormat(path, {
+      ...dependencies,
+      limits: commitLimitsOf({ path }),
+      open: openPart,
+    })
+      .then((database) => separateRevisions(database.inner).finally(() => database.close()))
+      .then(
+        () => true,
+        (error) => (error.message === 'killed' ? false : Promise.reject(error)),
+      );
+    const backend = await open(path);
+    await backend.space.finishMigration();
+    assert.equal(backend.consistentIndex, 300);
+    assert.equal(await findInconsistency(backend), undefined);
+    await backend.close();
+    assert.equal(await mixedTables(path), 0, `after ${writes} writes`);
+  }
+  assert.ok(writes > 10, `${writes}`);
+});
