@@ -393,6 +393,11 @@ export class RawNode {
     return this.#core.log.committed;
   }
 
+  /** The last entry of the log, also if it is not in the storage yet. */
+  get lastIndex(): number {
+    return this.#core.log.lastIndex();
+  }
+
   /** The highest index that the application has applied. */
   get appliedIndex(): number {
     return this.#core.log.applied;

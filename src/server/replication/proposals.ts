@@ -27,6 +27,10 @@ export const MAX_UNAPPLIED_ENTRIES = 5000;
 const MAX_UNAPPLIED_BEFORE_LEASE_ENDS = 10_000;
 /** Bytes per batch of proposals. */
 const MAX_BATCH_BYTES = 16 * 1024 * 1024;
+/** With fewer waiting requests, none is held: it would wait for a round trip, and save little. */
+export const MIN_WAITING_TO_HOLD = 64;
+/** With more waiting bytes, none is held: appends are large anyway, and have to overlap to fill the link. */
+export const MAX_WAITING_BYTES_TO_HOLD = 2 * 1024 * 1024;
 /** How often to look for requests that have timed out. */
 const TIMEOUT_SWEEP_MS = 250;
 
@@ -49,7 +53,7 @@ export interface ProposalOptions {
 export interface ProposalDependencies {
   readonly ids: RequestIds;
   readonly scope: Scope;
-  readonly driver: Pick<RaftDriver, 'propose' | 'committedIndex' | 'isLeader'>;
+  readonly driver: Pick<RaftDriver, 'propose' | 'committedIndex' | 'isLeader' | 'isAppendInFlight'>;
   /** Provides the index of the last applied entry. */
   readonly backend: Pick<Backend, 'consistentIndex'>;
   readonly timeouts: Pick<RequestTimeouts, 'error'>;
@@ -191,6 +195,7 @@ export class Proposals {
   flush(): void {
     this.#isFlushScheduled = false;
     while (this.#gathered.length > 0 && !this.#dependencies.scope.isClosed) {
+      if (this.#shouldHold) return;
       const gathered = this.#gathered;
       const batch = nextBatch(gathered);
       // Remove the batch first, because Raft may call this method again.
@@ -208,6 +213,18 @@ export class Proposals {
         for (const pending of dropped) this.#fail(pending, dropReason(error));
       }
     }
+  }
+
+  /**
+   * Each batch costs every member a message, an answer and a write to its log. So under load, the next batch
+   * grows until the last one is committed. Applying that one calls {@link flush}.
+   */
+  get #shouldHold(): boolean {
+    return (
+      this.#waiting.size >= MIN_WAITING_TO_HOLD &&
+      this.#waitingBytes <= MAX_WAITING_BYTES_TO_HOLD &&
+      this.#dependencies.driver.isAppendInFlight
+    );
   }
 
   /**

@@ -77,6 +77,8 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
   #isProcessing = false;
   #cancelTicks: (() => void) | undefined;
   #leaderHeardMs = Number.NEGATIVE_INFINITY;
+  /** The end of the log after the last proposal in the current role. */
+  #proposedIndex = 0;
   #isStopped = false;
 
   constructor(options: RaftDriverOptions, dependencies: RaftDriverDependencies) {
@@ -181,7 +183,13 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
   /** Proposes entries as one batch. Throws ProposalDroppedError if they are certainly not accepted. */
   propose(batch: readonly Uint8Array[]): void {
     this.#node.propose(batch);
+    this.#proposedIndex = this.#node.lastIndex;
     this.process();
+  }
+
+  /** Whether this member leads others, and the last batch that it has proposed is not committed yet. */
+  get isAppendInFlight(): boolean {
+    return this.isLeader && this.committedIndex < this.#proposedIndex && !this.isAlone;
   }
 
   /** Proposes a change of the membership. Throws ProposalDroppedError if it is certainly not accepted. */
@@ -364,6 +372,7 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
     const ready = this.#node.ready();
     const { owner, reads, peers } = this.outlets;
     if (ready.softState !== undefined) {
+      this.#proposedIndex = 0;
       owner.roleChanged(ready.softState);
       // Do it later, because Raft is still processing its current step.
       this.#clock.setImmediate(() => this.#retryHeldProposals());

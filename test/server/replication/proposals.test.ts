@@ -4,18 +4,31 @@ import { EtcdError } from '../../../src/base/errors.js';
 import { LeaseRevokeRequest, PutRequest } from '../../../src/proto/generated/etcdserverpb.js';
 import { decodeInternalRequest, NOBODY, RequestKind } from '../../../src/proto/internal-request.js';
 import { ProposalDroppedError } from '../../../src/raft/index.js';
-import { type PendingRequest, Proposals } from '../../../src/server/replication/proposals.js';
+import {
+  MAX_WAITING_BYTES_TO_HOLD,
+  MIN_WAITING_TO_HOLD,
+  type PendingRequest,
+  type ProposalOptions,
+  Proposals,
+} from '../../../src/server/replication/proposals.js';
 import { RequestIds } from '../../../src/server/replication/request-id.js';
 import { ManualClock } from '../../support/manual-clock.js';
 
 function createProposals(
-  options: { propose?: () => void; unapplied?: number; prefersLeaseEnds?: boolean } = {},
+  options: {
+    propose?: () => void;
+    unapplied?: number;
+    prefersLeaseEnds?: boolean;
+    limits?: Partial<ProposalOptions>;
+    isAppendInFlight?: () => boolean;
+  } = {},
 ) {
   const clock = new ManualClock();
   const batches: Uint8Array[][] = [];
   const proposals = new Proposals(
     {
       ...{ maxRequestBytes: 1000, timeoutMs: 7000, maxWaiting: 3, maxWaitingBytes: 500 },
+      ...options.limits,
       prefersLeaseEnds: options.prefersLeaseEnds ?? false,
     },
     {
@@ -28,6 +41,9 @@ function createProposals(
         },
         committedIndex: options.unapplied ?? 0,
         isLeader: true,
+        get isAppendInFlight() {
+          return options.isAppendInFlight?.() ?? false;
+        },
       },
       backend: { consistentIndex: 0 },
       timeouts: { error: () => new EtcdError('Timeout') },
@@ -215,5 +231,50 @@ describe('Proposals', () => {
       'b: etcdserver: server stopped',
       'c: etcdserver: server stopped',
     ]);
+  });
+});
+
+describe('Proposals, while an append is in flight,', () => {
+  /** Each of `count` requests arrives in a turn of its own. */
+  function createLoaded(count: number, valueBytes = 1) {
+    const append = { isInFlight: true };
+    const created = createProposals({
+      limits: { maxWaiting: 1000, maxRequestBytes: 1 << 20, maxWaitingBytes: 1 << 30 },
+      isAppendInFlight: () => append.isInFlight,
+    });
+    for (let number = 0; number < count; number++) {
+      created.submit(`${number}`, valueBytes);
+      created.clock.runImmediates();
+    }
+    return { ...created, append };
+  }
+  const FEW = MIN_WAITING_TO_HOLD - 1;
+
+  it('are not held if they are few', () => {
+    assert.equal(createLoaded(FEW).batches.length, FEW);
+  });
+
+  it('are held if they are many, and form one batch after its commit', () => {
+    const { proposals, batches, append } = createLoaded(FEW + 10);
+    assert.equal(batches.length, FEW);
+    append.isInFlight = false;
+    proposals.flush();
+    assert.deepEqual(
+      batches.slice(FEW).map(({ length }) => length),
+      [10],
+    );
+  });
+
+  it('are not held if they are large', () => {
+    const { batches } = createLoaded(FEW + 10, MAX_WAITING_BYTES_TO_HOLD / MIN_WAITING_TO_HOLD);
+    assert.equal(batches.length, FEW + 10);
+  });
+
+  it('time out if it is never committed, and are not proposed afterwards', () => {
+    const { clock, proposals, batches, results, append } = createLoaded(FEW + 10);
+    clock.advance(7500);
+    append.isInFlight = false;
+    proposals.flush();
+    assert.deepEqual([results.length, batches.length], [FEW + 10, FEW]);
   });
 });

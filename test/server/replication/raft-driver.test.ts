@@ -136,6 +136,32 @@ test('entries that come one by one wait, too, while the backend is full', async 
   assert.deepEqual(applied, ['a', 'b', 'c']);
 });
 
+test('an append is in flight until its commit, or the end of the leadership', async (context) => {
+  const storage = new MemoryStorage();
+  storage.applySnapshot(snapshotAt(1));
+  const { driver } = await createDriver(context, storage);
+  const answer = (type: MessageType, index = 0): void =>
+    driver.receive([createMessage({ type, index, from: 2n, to: 1n, term: driver.term })]);
+  driver.campaign();
+  answer(MessageType.voteResponse);
+  await until(() => driver.isLeader);
+  assert.equal(driver.isAppendInFlight, false);
+  driver.propose([Buffer.from('a')]);
+  await until(() => driver.durableIndex === 3);
+  assert.equal(driver.isAppendInFlight, true);
+  answer(MessageType.appendResponse, 3);
+  assert.equal(driver.isAppendInFlight, false);
+  driver.propose([Buffer.from('b')]);
+  driver.stepDown();
+  assert.equal(driver.isAppendInFlight, false);
+});
+
+test('a member alone has no append in flight', async (context) => {
+  const { driver } = await startLeader(context);
+  driver.propose([Buffer.from('a')]);
+  assert.equal(driver.isAppendInFlight, false);
+});
+
 test('a leader that is removed while it writes does not fail', async (context) => {
   const storage = new MemoryStorage();
   storage.applySnapshot(snapshotAt(1));
