@@ -14,6 +14,14 @@ export function freeBuffer(bytes: Buffer): void {
   if (memory.byteLength - bytes.length <= MAX_HEADER_BYTES) memory.transfer?.(0);
 }
 
+/**
+ * The first freed buffer of a process makes V8 discard all optimized code that reads buffers: 200 functions in the
+ * first list from disk. At the start there is none to lose.
+ */
+export function prepareToFreeBuffers(): void {
+  freeBuffer(Buffer.allocUnsafeSlow(MIN_FREED_BYTES));
+}
+
 /** A copy that may be freed. One by `Buffer.from` may lie in Node's pool. */
 export function ownCopy(bytes: Buffer): Buffer {
   const copy = Buffer.allocUnsafeSlow(bytes.length);
