@@ -4,7 +4,7 @@ import type { MvccOptions } from './types.js';
 const DEFAULTS: Required<MvccOptions> = {
   cacheSizeBytes: 96 << 20,
   checkpointDueBytes: 64 << 20,
-  toleratedDeadBytes: 16 << 20,
+  toleratedDeadBytes: 4 << 20,
   compactionBatchLimit: 1000,
   compactionSleepIntervalMs: 10,
   // Fewer records take the main thread less than a tenth of a second in total (5 µs each), in slices.

@@ -128,7 +128,7 @@ export interface MvccOptions {
    * smaller store is read whole.
    */
   checkpointDueBytes?: number;
-  /** Removed records may take this much disk space, besides three tenths of the others; default 16 MiB. */
+  /** Removed records may take this much disk space, besides three tenths of the others; default 4 MiB. */
   toleratedDeadBytes?: number;
   /** From this many records on, a compaction uses a separate thread; default 20,000. */
   compactionThreadFromRecords?: number;
