@@ -87,6 +87,7 @@ export interface ServerOptions {
   readonly checkpointDueBytes?: number;
   readonly toleratedDeadBytes?: number;
   readonly logMemoryBytes?: number;
+  readonly minWaitingToHold?: number;
   readonly smallStoreBytes?: number;
   readonly backendCacheBytes: number;
   readonly backendBatchIntervalMs: number;

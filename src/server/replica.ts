@@ -184,7 +184,13 @@ export class Replica implements DriverOwner, ApplyObserver {
     const { maxRequestBytes, prefersLeaseEnds } = this.#options;
     const limits = { maxWaiting: MAX_WAITING_REQUESTS, maxWaitingBytes: MAX_WAITING_BYTES };
     return new Proposals(
-      { maxRequestBytes, timeoutMs: requestTimeoutMs(this.#options), ...limits, prefersLeaseEnds },
+      {
+        maxRequestBytes,
+        timeoutMs: requestTimeoutMs(this.#options),
+        ...limits,
+        prefersLeaseEnds,
+        minWaitingToHold: this.#options.minWaitingToHold,
+      },
       { ids, scope: this.#dependencies.scope, driver, backend: state.backend, timeouts, metrics },
     );
   }

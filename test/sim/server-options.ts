@@ -48,6 +48,7 @@ export function serverOptions(
     leaseCheckpoints: dice.chance(50),
     tokens: { kind: 'simple', ttlMs: 300_000 },
     bcryptCost: 4,
+    minWaitingToHold: dice.pick([1, 2, 64]) ?? 1,
     toleratedDeadBytes: dice.pick([1, 1, 2 ** 24]) ?? 1,
     checkpointDueBytes: dice.pick([1000, 5000, 2 ** 26]) ?? 1000,
     logMemoryBytes: dice.pick([1, 2000, 2 ** 22]) ?? 1,

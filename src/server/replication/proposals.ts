@@ -48,6 +48,8 @@ export interface ProposalOptions {
   readonly maxWaitingBytes: number;
   /** Accept revocations of leases even when other requests are refused because there are too many. */
   readonly prefersLeaseEnds?: boolean;
+  /** Default {@link MIN_WAITING_TO_HOLD}. */
+  readonly minWaitingToHold?: number | undefined;
 }
 
 export interface ProposalDependencies {
@@ -217,11 +219,12 @@ export class Proposals {
 
   /**
    * Each batch costs every member a message, an answer and a write to its log. So under load, the next batch
-   * grows until the last one is committed. Applying that one calls {@link flush}.
+   * grows until the last one is committed. Applying that one calls {@link flush}. Three members
+   * take 14 % more puts from 64 × 16 streams that way.
    */
   get #shouldHold(): boolean {
     return (
-      this.#waiting.size >= MIN_WAITING_TO_HOLD &&
+      this.#waiting.size >= (this.#options.minWaitingToHold ?? MIN_WAITING_TO_HOLD) &&
       this.#waitingBytes <= MAX_WAITING_BYTES_TO_HOLD &&
       this.#dependencies.driver.isAppendInFlight
     );
