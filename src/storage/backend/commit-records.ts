@@ -64,8 +64,12 @@ export class CommitRecords {
   }
 
   #updateChunks(batch: StoreBatch, deleted: DeletedKeys): void {
-    const dropped = new Set(this.stored.deleted.chunks);
-    const added = deleted.chunks.filter((chunk) => !dropped.delete(chunk));
+    const [before, after] = [this.stored.deleted.chunks, deleted.chunks];
+    // A large compaction commits after every few chunks, and appends to thousands.
+    let same = 0;
+    while (same < before.length && before[same] === after[same]) same++;
+    const dropped = new Set(before.slice(same));
+    const added = after.slice(same).filter((chunk) => !dropped.delete(chunk));
     for (const chunk of dropped) {
       const key = keyOf(chunk);
       this.#sum ^= storedChecksum(this.#checksums.stored(key, chunk));

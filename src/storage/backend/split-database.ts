@@ -261,12 +261,13 @@ export class SplitDatabase implements KeyValueStore {
     }
   }
 
-  /** The last record is never purged, because a start must find it. */
+  /** The last record is never purged, because a start must find it. Later ones may be put again. */
   *#deletedIn({ gte, lt }: StoreRange): Generator<Buffer> {
     const lastKey = this.#lastKey.subarray(1);
     for (const key of this.#deleted.from(gte.subarray(1))) {
       if (lt[0] === KEY_PREFIX && lt.compare(key, 0, key.length, 1) <= 0) return;
-      if (!key.equals(lastKey)) yield key;
+      if (key.compare(lastKey) >= 0) return;
+      yield key;
     }
   }
 

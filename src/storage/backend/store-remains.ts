@@ -52,6 +52,8 @@ export class StoreRemains {
   readonly #checksums = new RecordChecksums();
   /** The newest write of each key outside the key bucket. A member has these in memory too. */
   readonly #small = new Map<string, Verified>();
+  /** Revisions that a kill has left uncommitted, and another entry has taken: the sequence of the copied record. */
+  readonly #conflicts = new Map<string, number>();
   #newest: Verified | undefined;
   #lastSequence = 0;
   #count = 0;
@@ -161,6 +163,7 @@ export class StoreRemains {
     const mayBeSplit = format === 0 && (await this.#dependencies.disk.exists(this.#metadataPath));
     if (format >= FIRST_SPLIT_FORMAT || mayBeSplit) await this.#readMetadata(mayBeSplit);
     if (target === undefined) return;
+    await this.#takeNewestOfConflicts(target);
     await this.#removePurged(target);
     if (this.#isSplit) await this.#removeUnlisted(target, keepsUncommitted);
     for (const { key, value } of this.#small.values()) {
@@ -238,9 +241,30 @@ export class StoreRemains {
   #takeRecord(write: Verified, value: Buffer, target: Backend | undefined): void {
     if (this.#newest === undefined || write.key.compare(this.#newest.key) > 0) this.#newest = write;
     const key = write.key.subarray(1);
-    if (target === undefined || target.getSync(Bucket.key, key) !== undefined) return;
+    if (target === undefined) return;
+    const copied = target.getSync(Bucket.key, key);
+    if (copied?.equals(value) === false) this.#conflicts.set(write.key.toString('latin1'), -1);
+    if (copied !== undefined) return;
     target.put(Bucket.key, key, value);
     this.#count++;
+  }
+
+  async #takeNewestOfConflicts(target: Backend): Promise<void> {
+    if (this.#conflicts.size === 0) return;
+    for await (const writes of this.#writes(this.#files, this.#path)) {
+      for (const { key, value, sequence } of writes.flatMap(
+        (found) => this.#verified(found) ?? [],
+      )) {
+        const name = key.toString('latin1');
+        if (value === undefined || sequence <= (this.#conflicts.get(name) ?? sequence)) continue;
+        this.#conflicts.set(name, sequence);
+        this.#remove(target, key.subarray(1));
+        target.put(Bucket.key, key.subarray(1), value);
+        this.#count++;
+      }
+      target.closeGroup();
+      await target.whenNotFull();
+    }
   }
 
   /** A revision is never written after its purge, so the order of the files does not matter. */

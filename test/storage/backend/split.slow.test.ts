@@ -14,6 +14,7 @@ import { openLevel } from '../../../src/storage/backend/level-store.js';
 import { ManifestReader } from '../../../src/storage/backend/leveldb/index.js';
 import { commitLimitsOf } from '../../../src/storage/backend/open-store.js';
 import { prefixedRange } from '../../../src/storage/backend/scan.js';
+import { StoreRemains } from '../../../src/storage/backend/store-remains.js';
 import { nodeDisk } from '../../../src/storage/disk.js';
 import { temporaryFolder } from '../../support/folders.js';
 import { until } from '../../support/wait.js';
@@ -143,9 +144,14 @@ test('a kill loses what is not committed, and other entries can take its revisio
 
   for (const last of [10, 30, 60]) {
     const again = await open(copy);
+    await again.purge();
     for (let index = again.consistentIndex + 1; index <= last; index++) applyEntry(again, index);
     assert.equal(await findInconsistency(again), undefined);
     await again.close();
+    const salvaged = await open(newPath(context));
+    await new StoreRemains(copy, true, dependencies).read(salvaged);
+    assert.equal(await findInconsistency(salvaged), undefined, `salvaged at ${last}`);
+    await salvaged.close();
   }
 });
 
