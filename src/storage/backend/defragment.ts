@@ -19,7 +19,7 @@ export interface Region extends StoreRange {
 
 const isRevision = (key: Buffer): boolean => key[0] === BUCKET_PREFIXES.key;
 
-/** Divides the tables into regions of 8 to 16 MiB. Each begins with a table, so its rewrite touches no other. */
+/** Divides the tables into regions of about 10 MiB. Each begins with a table, so its rewrite touches no other. */
 export async function regionsOf({ revisions }: SplitDatabase): Promise<Region[]> {
   const tables = (await revisions.tables()).filter(
     ({ firstKey }) => firstKey.compare(KEY_BUCKET.lt) < 0,
@@ -45,7 +45,7 @@ export async function regionsOf({ revisions }: SplitDatabase): Promise<Region[]>
 /** @throws BackendError if the disk is too full; nothing has changed then */
 export async function rewriteRegion(database: SplitDatabase, range: StoreRange): Promise<void> {
   const { revisions } = database;
-  await assertRoom(revisions, await revisions.tableBytes(range));
+  await assertRoom(revisions, 2 * (await revisions.tableBytes(range)));
   await database.rewrite(revisions, range);
 }
 
@@ -57,15 +57,16 @@ export async function defragment(database: SplitDatabase): Promise<void> {
   await database.writeTables();
   for (const region of await regionsOf(database)) await rewriteRegion(database, region);
   await database.commit();
-  await assertRoom(metadata, await metadata.sizeBytes());
+  await assertRoom(metadata, 2 * (await metadata.sizeBytes()));
   await database.rewrite(metadata, { gte: FIRST_KEY, lt: BEYOND_LAST_KEY });
 }
 
 /** On a full disk, LevelDB would fail in the middle of a merge, and then take no more writes. */
-async function assertRoom(part: Database, rewrittenBytes: number): Promise<void> {
-  const besideBytes = Math.min(await part.sizeBytes(), 2 * MAX_TABLE_BYTES);
-  if (await part.hasRoom(2 * (rewrittenBytes + besideBytes))) return;
-  throw new BackendError('backend: not enough free disk space to defragment');
+async function assertRoom(part: Database, mergedBytes: number): Promise<void> {
+  const neededBytes = mergedBytes + 2 * Math.min(await part.sizeBytes(), 2 * MAX_TABLE_BYTES);
+  if (await part.hasRoom(neededBytes)) return;
+  const needed = `${Math.ceil(neededBytes / 2 ** 20)} MiB`;
+  throw new BackendError(`backend: not enough free disk space to defragment: ${needed} are needed`);
 }
 
 /**
@@ -84,7 +85,10 @@ export async function separateRevisions(database: SplitDatabase): Promise<void> 
     !firstKey.equals(FORMAT_KEY) && !(isRevision(firstKey) && isRevision(lastKey));
   if (!(await revisions.tables()).some(isMixed)) return;
   // LevelDB merges up to 25 tables at once.
-  await assertRoom(revisions, Math.min(await revisions.sizeBytes(), 25 * MAX_TABLE_BYTES));
+  await assertRoom(
+    revisions,
+    Math.min((await revisions.sizeBytes()) + 2 * MAX_TABLE_BYTES, 25 * MAX_TABLE_BYTES),
+  );
   // A merge would hide the damage of records that have no checksum of their own yet.
   for await (const _ of revisions.checkTables());
   const filler = KEY_BUCKET.lt;

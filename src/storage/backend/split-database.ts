@@ -2,7 +2,13 @@ import { type Clock, nextTurn } from '../../base/clock.js';
 import { Semaphore } from '../../base/semaphore.js';
 import { BUCKET_PREFIXES } from './buckets.js';
 import { CommitRecords, NO_REVISION } from './commit-records.js';
-import { type Database, type Merge, TABLE_ROOM_BYTES, type Table } from './database.js';
+import {
+  type Database,
+  MAX_TABLE_BYTES,
+  type Merge,
+  TABLE_ROOM_BYTES,
+  type Table,
+} from './database.js';
 import type { DeletedKeys, KeyChange } from './deleted-keys.js';
 import { BackendClosedError, BackendCorruptError } from './errors.js';
 import type { FrozenFiles } from './frozen-state.js';
@@ -76,6 +82,8 @@ export class SplitDatabase implements KeyValueStore {
   #lastKey: Buffer;
   #deleted: DeletedKeys;
   #hasUnsyncedRevisions = false;
+  /** The number of rewrites that have ended. */
+  #merges = 0;
   #cancelCommit: (() => void) | undefined;
   #failure: { readonly cause: unknown } | undefined;
 
@@ -137,11 +145,28 @@ export class SplitDatabase implements KeyValueStore {
 
   /** For a range within one bucket. */
   view(range: StoreRange): StoreView {
-    if (range.gte[0] === KEY_PREFIX)
-      return withoutDeleted(this.revisions.view(range), this.#deleted);
+    if (range.gte[0] === KEY_PREFIX) return this.#viewOfRevisions(range);
     const [gte, lt] = [range.gte.toString('latin1'), range.lt.toString('latin1')];
     const changes = [...this.#uncommitted].filter(([name]) => name >= gte && name < lt);
     return withChanges(this.metadata.view(range), changes);
+  }
+
+  /** A view keeps the tables that are rewritten meanwhile. LevelDB removes them only when it writes its next table. */
+  #viewOfRevisions(range: StoreRange): StoreView {
+    const view = withoutDeleted(this.revisions.view(range), this.#deleted);
+    const merges = this.#merges;
+    return {
+      seek: (key) => view.seek(key),
+      nextv: (size) => view.nextv(size),
+      close: async () => {
+        await view.close();
+        if (this.#merges > merges) this.#removeOldTables().catch(() => {});
+      },
+    };
+  }
+
+  async #removeOldTables(): Promise<void> {
+    if (await this.revisions.hasRoom(MAX_TABLE_BYTES)) await this.writeTables();
   }
 
   /** See {@link Database.visitAll}. For a range within one bucket. */
@@ -330,6 +355,7 @@ export class SplitDatabase implements KeyValueStore {
       });
     }
     await merge.ended;
+    this.#merges++;
   }
 
   /** Writes the revisions to table files, for `visitFolder`. Undefined for a database without files. */

@@ -6,6 +6,7 @@ import { systemClock } from '../../../src/base/clock.js';
 import { silentLogger } from '../../../src/base/logger.js';
 import { DatabaseSnapshot } from '../../../src/server/snapshots/index.js';
 import { BUCKET_PREFIXES, FORMAT_KEY } from '../../../src/storage/backend/buckets.js';
+import { BARE_FROM_KEY } from '../../../src/storage/backend/checked-database.js';
 import { LAST_KEY } from '../../../src/storage/backend/commit-records.js';
 import {
   Backend,
@@ -15,7 +16,7 @@ import {
 } from '../../../src/storage/backend/index.js';
 import { type LevelStore, openLevel } from '../../../src/storage/backend/level-store.js';
 import { encodeNumber } from '../../../src/storage/backend/numbers.js';
-import { hasChecksum } from '../../../src/storage/backend/record-checksum.js';
+import { hasChecksum, RecordChecksums } from '../../../src/storage/backend/record-checksum.js';
 import { temporaryFolder } from '../../support/folders.js';
 
 const open = (path: string) => Backend.open({ path }, { clock: systemClock, logger: silentLogger });
@@ -143,6 +144,10 @@ test('records of format 1 are read, and get their checksums across restarts and 
   first.put('key', encodeNumber(2501), recordOf(2501));
   await first.addChecksums().next();
   await first.close();
+  // A kill keeps the rewritten records, and loses the note of how far they reach.
+  await behindItsBack(join(path, 'metadata'), (store) =>
+    store.put(BARE_FROM_KEY, new RecordChecksums().stored(BARE_FROM_KEY, Buffer.alloc(1))),
+  );
   const second = await open(path);
   const step = second.addChecksums().next();
   second.delete('key', encodeNumber(1500));

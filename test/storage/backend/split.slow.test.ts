@@ -1,5 +1,6 @@
 /** The revisions and the metadata: what LevelDB merges, what a kill leaves, and the migration. */
 import assert from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
 import { cpSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
@@ -98,6 +99,20 @@ test('a defragmentation beside writes leaves no deleted value, and the tables ap
     names.some((name) => readFileSync(join(path, name)).includes(`value ${main};`));
   assert.deepEqual([1, 2, 200, 399, 400].filter(isStored), [2, 400]);
   assert.equal(await mixedTables(path), 0);
+});
+
+test('the tables that a view has kept through a defragmentation go when it closes', async (context) => {
+  const path = newPath(context);
+  const backend = await open(path);
+  context.after(() => backend.close());
+  await fill(backend, 10);
+  const view = await backend.view();
+  backend.delete('key', revisionKey(1, 0), VALUE_BYTES);
+  await backend.defragment();
+  const isStored = () => spawnSync('grep', ['-rq', 'value 1;', path]).status === 0;
+  assert.ok(isStored());
+  await view.close();
+  await until(() => !isStored());
 });
 
 test('deleted records stay in LevelDB until a purge, also across a restart', async (context) => {
