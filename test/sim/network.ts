@@ -287,8 +287,10 @@ class SimTransport implements RaftTransport {
     }
     const message = decodeMessage(bytes);
     if (message.to !== this.#options.memberId) return;
-    if (sender.#peers.get(message.to)?.isMember) this.#callers.set(from, sender.#host);
-    if (!this.#peers.has(from)) this.addRemote(from, sender.#options.peerUrls);
+    // A forwarded request names the member that it began at, not the one whose connection this is.
+    const { memberId, peerUrls } = sender.#options;
+    if (sender.#peers.get(message.to)?.isMember) this.#callers.set(memberId, sender.#host);
+    if (!this.#peers.has(memberId)) this.addRemote(memberId, peerUrls);
     this.#handlers.receive([message]);
   }
 
