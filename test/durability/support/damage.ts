@@ -76,6 +76,8 @@ export const DAMAGES = {
   'a missing table': inTables((path) => rmSync(path)),
   'a damaged manifest': inFile(/^MANIFEST/, (path) => overwrite(path, Buffer.alloc(20, 7), 10)),
   'a missing CURRENT': inFile(/^CURRENT$/, (path) => rmSync(path)),
+  'missing metadata': (dataDir: string) =>
+    rmSync(join(backendOf(dataDir), 'metadata'), { recursive: true }),
   'a missing store': (dataDir: string) => rmSync(backendOf(dataDir), { recursive: true }),
 };
 
