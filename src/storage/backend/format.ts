@@ -135,8 +135,7 @@ async function migrate(
     batch.put(key, value);
   }
   await batch.write();
-  // A start reads the small buckets from the tables.
-  if (originals.length + earlier.length > 0) await metadata.writeTables();
+  await metadata.writeTables();
   await metadata.sync();
   const claim = revisions.batch();
   claim.put(FORMAT_KEY, Buffer.concat([encodeNumber(DATA_FORMAT), Buffer.from(KVORUM_VERSION)]));
