@@ -70,6 +70,7 @@ export class ControlPlane {
   readonly #noise = randomBytes(NOISE_BYTES);
   /** Of each update, in the order in which they were due. */
   readonly #timings: { dueMs: number; latencyMs: Promise<number> }[] = [];
+  readonly #watchers: { readonly resource: Resource; updates: number; events: number }[] = [];
   #lease = 0n;
   #finished = 0;
   #events = 0;
@@ -126,6 +127,14 @@ export class ControlPlane {
     return latencies;
   }
 
+  /** Waits until the watchers have all present revisions. A compaction would cancel one that lags. */
+  async untilWatched(): Promise<void> {
+    const begun = this.#watchers.map(({ updates }) => updates);
+    await waitUntil('the events so far', () =>
+      this.#watchers.every(({ events }, at) => events >= (begun[at] ?? 0)),
+    );
+  }
+
   /** Waits for the last answers and events; the watches stay open. */
   async stopUpdates(): Promise<void> {
     this.#isUpdating = false;
@@ -169,13 +178,21 @@ export class ControlPlane {
     for (const client of clients)
       await callMethod(client, KV.methods.range, { key: Buffer.from('/') });
     let created = 0;
-    for (const { prefix } of resources) {
-      createWatchers(
-        clients,
-        { connections: clients.length, streamsPerConnection: 1, watchersPerStream: 1 },
-        { key: prefix, rangeEnd: endOfPrefix(prefix), prevKv: true },
-        { onCreated: () => created++, onEvent: () => this.#events++, fail: this.#connections.fail },
-      );
+    for (const resource of resources) {
+      for (const client of clients) {
+        const watcher = { resource, updates: 0, events: 0 };
+        this.#watchers.push(watcher);
+        const onEvent = (): void => {
+          watcher.events++;
+          this.#events++;
+        };
+        createWatchers(
+          [client],
+          { connections: 1, streamsPerConnection: 1, watchersPerStream: 1 },
+          { key: resource.prefix, rangeEnd: endOfPrefix(resource.prefix), prevKv: true },
+          { onCreated: () => created++, onEvent, fail: this.#connections.fail },
+        );
+      }
     }
     await waitUntil('the watchers', () => created === clients.length * resources.length);
   }
@@ -194,6 +211,8 @@ export class ControlPlane {
 
   async #update(object: StoredObject, dueMs: number): Promise<void> {
     const number = this.#timings.length + 1;
+    for (const watcher of this.#watchers)
+      if (watcher.resource === object.resource) watcher.updates++;
     object.lastUpdate = Promise.resolve(object.lastUpdate).then(() => this.#write(object, number));
     const latencyMs = object.lastUpdate.then(() => performance.now() - dueMs);
     this.#timings.push({ dueMs, latencyMs });

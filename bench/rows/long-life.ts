@@ -25,7 +25,9 @@ interface Period extends Cost {
 }
 
 async function compact(bench: RowBench, plane: ControlPlane): Promise<void> {
-  await callMethod(plane.client(0), KV.methods.compact, { revision: await revisionOf(bench) });
+  const revision = await revisionOf(bench);
+  await plane.untilWatched();
+  await callMethod(plane.client(0), KV.methods.compact, { revision });
 }
 
 /** Samples the server's disk space and memory until `endMs`. */
