@@ -155,6 +155,68 @@ test('a parent chart', async (t) => {
   });
 });
 
+test("a parent's global values may have any shape", async (t) => {
+  const shapes: [global: object, secrets: string[], warnings: number][] = [
+    [{ imagePullSecrets: 'a', imageRegistry: { host: 'mirror.example.com' } }, ['a'], 1],
+    [{ imagePullSecrets: { name: 'a', password: 'sesame' }, imageRegistry: true }, ['a'], 1],
+    [{ imagePullSecrets: { enabled: true }, imageRegistry: 'https://mirror.example.com' }, [], 2],
+    [
+      { imagePullSecrets: [null, 1, '{{ .Release.Name }}-a', '{{ .Values.parent.secret }}'] },
+      ['db-a'],
+      1,
+    ],
+  ];
+  for (const [global, secrets, warnings] of shapes) {
+    const { spec } = (await render(t, { global })).find('StatefulSet').spec.template;
+    assert.deepEqual(
+      spec.imagePullSecrets ?? [],
+      secrets.map((name) => ({ name })),
+    );
+    assert.ok(spec.containers[0].image.startsWith(`${IMAGE.image.repository}:`));
+    const notes = await helm(t, ['install', 'db', CHART, '--dry-run=client'], { ...IMAGE, global });
+    assert.equal(notes.stdout.match(/WARNING: .*global\.image/g)?.length, warnings);
+  }
+});
+
+test('templates in values give the same objects as their results', async (t) => {
+  const values = (release: string, name: string, namespace: string) => ({
+    global: { team: 'shop' },
+    commonLabels: { [`${release}/team`]: release },
+    commonAnnotations: { owner: `"${namespace}": it's\nours` },
+    service: { annotations: { host: `${name}.example.com` } },
+    tls: { secretName: `${name}-tls` },
+    auth: { rootPasswordSecretName: release },
+    image: { ...IMAGE.image, pullSecrets: [release] },
+    extraArgs: [`--log-outputs=/extra/${release}.log`],
+    extraEnv: [{ name: 'OWNER', value: namespace }],
+    extraVolumes: [{ name: release, secret: { secretName: name, defaultMode: 288 } }],
+    extraVolumeMounts: [{ name: release, mountPath: '/extra', readOnly: true }],
+    tolerations: [{ key: release, tolerationSeconds: 31_536_000 }],
+  });
+  const plain = await render(t, values('db', 'db-kvorum', 'default'));
+  for (const given of [
+    values('{{ .Release.Name }}', '{{ include "kvorum.name" . }}', '{{$.Release.Namespace}}'),
+    values(
+      '{{- if eq .Values.global.team "shop" }}db{{ end }}',
+      '{{ template "common.names.fullname" . }}',
+      '{{ include "common.names.namespace" . }}',
+    ),
+  ])
+    assert.deepEqual((await render(t, given)).objects, plain.objects);
+});
+
+test('templates of other programs stay as they are', async (t) => {
+  const foreign = {
+    vault: '{{- with secret "db/creds" -}}\n{{ .Data.data.password }}\n{{- end }}',
+    prometheus: '{{ $labels.pod }} has {{ .Value | humanize }}',
+    alertmanager: '{{ template "slack.title" . }} {{ .CommonLabels.Values.Len }}',
+    json: '{"a":{"b":"{{"}} .Release.Name',
+  };
+  const podAnnotations = { ...foreign, quoted: '{{`{{ .Release.Name }}`}}' };
+  const { metadata } = (await render(t, { podAnnotations })).find('StatefulSet').spec.template;
+  assert.deepEqual(metadata.annotations, { ...foreign, quoted: '{{ .Release.Name }}' });
+});
+
 test('values without an effect that chart 0.1 has accepted get a warning', async (t) => {
   const notes = async (values: object) =>
     (await helm(t, ['install', 'db', CHART, '--dry-run=client'], { ...IMAGE, ...values })).stdout;
@@ -172,6 +234,7 @@ const REFUSED: readonly (readonly [values: object, error: RegExp])[] = [
   [{ image: { repository: 'registry.example.com/kvorum:1.0' } }, /set image.tag/],
   [{ image: { repository: 'registry.example.com/kvorum@sha256:12ab' } }, /set image.tag/],
   [{ image: { repository: 'https://registry.example.com/kvorum' } }, /without a scheme/],
+  [{ tls: { secretName: '{{ .Values.global.none }}' } }, /tls.secretName: its template gives ""/],
   [{ members: 2 }, /members.* 1, 3/],
   [
     { initialMembers: 1, image: { ...IMAGE.image, tag: '0.1.0' } },

@@ -16,6 +16,7 @@ resizeJob: {}
 prometheusRule: {}
 global: {}
 `) .Values) -}}
+{{- include "kvorum.fillValues" . -}}
 {{- end -}}
 
 {{- define "kvorum.name" -}}
@@ -105,8 +106,8 @@ size. Empty if there is nothing, or no access.
 
 {{- define "kvorum.image" -}}
 {{- $repository := required "set image.repository to where you have pushed kvorum's image" .Values.image.repository -}}
-{{- with .Values.global.imageRegistry -}}
-{{- $repository = printf "%s/%s" (trimSuffix "/" .) (regexReplaceAll "^(localhost|[^/]*[.:][^/]*)/" (trimPrefix (printf "%s/" (trimSuffix "/" .)) ($repository | default "")) "") -}}
+{{- with (include "kvorum.globals" . | fromJson).registry -}}
+{{- $repository = printf "%s/%s" . (regexReplaceAll "^(localhost|[^/]*[.:][^/]*)/" (trimPrefix (printf "%s/" .) ($repository | default "")) "") -}}
 {{- end -}}
 image: {{ printf "%s:%s" $repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
 imagePullPolicy: {{ .Values.image.pullPolicy }}
@@ -118,8 +119,8 @@ automountServiceAccountToken: false
 # A Service named etcd would set ETCD_* variables, which the server reads as flags.
 enableServiceLinks: false
 {{- $secrets := list }}
-{{- range concat .Values.image.pullSecrets (.Values.global.imagePullSecrets | default list) }}
-{{- $secrets = append $secrets (ternary . (dict "name" .) (kindIs "map" .)) }}
+{{- range concat .Values.image.pullSecrets (include "kvorum.globals" . | fromJson).pullSecrets }}
+{{- $secrets = append $secrets (dict "name" .) }}
 {{- end }}
 {{- with $secrets }}
 imagePullSecrets:
