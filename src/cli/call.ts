@@ -4,10 +4,8 @@ import { encodeJson } from '../proto/json/json-to-proto.js';
 import { MessageType } from '../proto/json/message-type.js';
 import { JsonPrinter } from '../proto/json/proto-to-json.js';
 import { bytesOfText } from './etcdctl/byte-text.js';
-import type { Command, Program } from './etcdctl/command.js';
+import type { Command } from './etcdctl/command.js';
 import type { Method } from './etcdctl/connection.js';
-import { KVORUM } from './etcdctl/registry.js';
-import { entryOf } from './framework/command.js';
 import { CommandError, EXIT } from './framework/exit.js';
 
 interface CallableMethod extends MethodTypes {
@@ -43,7 +41,7 @@ function parseRequest(type: MessageType, text: string): Buffer {
   }
 }
 
-const call: Command = {
+export const call: Command = {
   usage: 'call <service/method> [request]',
   summary: 'Calls any method of the gRPC API; requests and answers are JSON, their bytes base64',
   options: [],
@@ -69,15 +67,4 @@ const call: Command = {
       session.terminal.write(`${answer}\n`);
     }
   },
-};
-
-/** The command `kvorum call`, with the options that all commands have. */
-export const CALL: Program = {
-  ...KVORUM,
-  groups: [
-    {
-      title: 'Calls',
-      commands: { call: entryOf(call) },
-    },
-  ],
 };

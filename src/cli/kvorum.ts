@@ -1,8 +1,17 @@
 import { writeSync } from 'node:fs';
 import type { Environment } from '../config/index.js';
 import type { Program } from './etcdctl/command.js';
+import { GLOBAL_OPTIONS } from './etcdctl/global-options.js';
+import { findCommandWord } from './framework/flag-words.js';
 import type { Terminal } from './framework/terminal.js';
-import { mistakenClientFlag, mistakenCommand } from './mistakes.js';
+import {
+  COMMANDS,
+  commandName,
+  KVORUM,
+  localProgram,
+  type Runner,
+  SNAPSHOT_COMMANDS,
+} from './kvorum-commands.js';
 import { writeOutput } from './standard-output.js';
 
 /** The exports of the `etcdctl` bundle, which is loaded only when a command needs it. */
@@ -12,92 +21,64 @@ export interface ClientProgram {
   processTerminal(): Terminal;
 }
 
-/** The program that a `kvorum` command line selects, with its arguments. */
+/** The program that a `kvorum` command line selects, with its arguments. Those of `unknown` end with the wrong word. */
 export interface Route {
-  readonly program: 'overview' | 'version' | 'call' | 'resize' | 'etcd' | 'etcdctl' | 'etcdutl';
+  readonly program: Runner | 'overview' | 'version' | 'unknown';
   readonly argv: readonly string[];
 }
 
-/** Commands of the server program. */
-const SERVER_COMMANDS: ReadonlySet<string> = new Set(['gateway', 'grpc-proxy']);
-/** Commands that never need a server. */
-const OFFLINE_COMMANDS: ReadonlySet<string> = new Set([
-  'backup',
-  'hashkv',
-  'migrate',
-  'reset-root-password',
-  'verify',
-]);
-/** Commands with their own help, which the client's `help` command does not know. */
-const OWN_HELP: ReadonlySet<string> = new Set([
-  ...SERVER_COMMANDS,
-  ...OFFLINE_COMMANDS,
-  'call',
-  'resize',
-]);
-/** Commands of the client that its own small bundle lacks. */
-const TRANSFER_COMMANDS = ['undo', 'export', 'import'];
-/** A line with one of these words gets the client with all commands, which starts more slowly. */
-const NEEDS_ALL_COMMANDS: ReadonlySet<string> = new Set([
-  ...TRANSFER_COMMANDS,
-  'help',
-  'completion',
-]);
-/** The subcommands of `snapshot`, and whether each works without a server. */
-const SNAPSHOT_COMMANDS = new Map([
-  ['save', false],
-  ['status', true],
-  ['restore', true],
-  ['salvage', true],
-]);
+/** The server has these flags, too. */
+const SHARED_FLAGS = ['max-request-bytes', 'discovery-srv', 'discovery-srv-name'];
 /** Flags that only clients have. A command follows them, as in `kvorum --user=root get a`. */
-const CLIENT_FLAGS = [
-  ...['endpoints', 'debug', 'write-out', 'hex', 'dial-timeout', 'command-timeout'],
-  ...['keepalive-time', 'keepalive-timeout', 'max-recv-bytes', 'insecure-transport'],
-  ...['insecure-discovery', 'insecure-skip-tls-verify', 'cert', 'key', 'cacert'],
-  ...['auth-jwt-token', 'user', 'password'],
-];
+const CLIENT_FLAGS = GLOBAL_OPTIONS.map(({ name }) => name).filter(
+  (name) => !SHARED_FLAGS.includes(name),
+);
 const CLIENT_FLAG = new RegExp(`^(?:-w.*|--(?:${CLIENT_FLAGS.join('|')})(?:=.*)?)$`, 's');
 
 /** Selects the program for a `kvorum` command line: flags alone start the server, a word is a command. */
 export function routeOf(argv: readonly string[]): Route {
-  const [word, ...rest] = argv;
-  if (word === 'help') {
-    const [topic] = rest;
-    if (topic === undefined) return { program: 'overview', argv: [] };
-    if (OWN_HELP.has(topic)) return routeOf([...rest, '--help']);
-  }
-  if (word !== undefined && CLIENT_FLAG.test(word)) {
-    const { program } = routeOf(withoutFormat(argv));
-    return { program: program === 'etcdutl' ? program : 'etcdctl', argv };
-  }
-  if (word === 'version' || word === '--version') return { program: 'version', argv: [] };
+  const [first] = argv;
   // Among other flags, etcd's `-v` is accepted and has no effect.
-  if (argv.length === 1 && (word === '-v' || word === '-V'))
+  const isShortVersion = argv.length === 1 && (first === '-v' || first === '-V');
+  if (first === 'version' || first === '--version' || isShortVersion) {
     return { program: 'version', argv: [] };
-  if (word === 'call') return { program: 'call', argv };
-  if (word === 'resize') return { program: 'resize', argv: rest };
-  if (word === undefined || word.startsWith('-') || SERVER_COMMANDS.has(word)) {
+  }
+  if (first === undefined || (first.startsWith('-') && !CLIENT_FLAG.test(first))) {
     return { program: 'etcd', argv };
   }
-  const isOffline =
-    OFFLINE_COMMANDS.has(word) ||
-    (word === 'snapshot' && isOfflineSnapshot(rest)) ||
-    (word === 'defrag' && rest.some((argument) => /^--?data-dir\b/.test(argument)));
-  return { program: isOffline ? 'etcdutl' : 'etcdctl', argv };
+  const index = findCommandWord(argv, GLOBAL_OPTIONS);
+  const word = argv[index];
+  if (word === undefined) return { program: 'client', argv };
+  const name = commandName(word);
+  const runner = COMMANDS[name ?? '']?.runner;
+  if (name === undefined || runner === undefined) return { program: 'unknown', argv: [word] };
+  const rest = argv.toSpliced(index, 1);
+  if (name === 'help') return routeOfHelp(rest);
+  if (name === 'snapshot') return routeOfSnapshot(argv, index);
+  if (name === 'defrag' && rest.some((argument) => /^--?data-dir\b/.test(argument))) {
+    return { program: 'etcdutl', argv: argv.with(index, name) };
+  }
+  if (runner === 'resize') return { program: runner, argv: rest };
+  return { program: runner, argv: runner === 'etcd' ? [name, ...rest] : argv };
 }
 
-/** The command line without `-w json`, the only client flag that offline commands accept too. */
-function withoutFormat(argv: readonly string[]): readonly string[] {
-  const [word = '', ...rest] = argv;
-  if (/^(?:-w|--write-out)$/.test(word)) return rest.slice(1);
-  return /^(?:-w|--write-out=)./.test(word) ? rest : [];
+function routeOfHelp(topic: readonly string[]): Route {
+  const index = findCommandWord(topic, GLOBAL_OPTIONS);
+  if (index < 0) return { program: 'overview', argv: [] };
+  const route = routeOf([...topic.slice(index), '--help']);
+  const isOfClient = route.program === 'etcdctl' || route.program === 'version';
+  return isOfClient ? { program: 'client', argv: ['help', ...topic] } : route;
 }
 
-/** Flags may come before the command: `snapshot -w json status a.db`. */
-function isOfflineSnapshot(argv: readonly string[]): boolean {
-  const command = argv.find((argument) => SNAPSHOT_COMMANDS.has(argument));
-  return command !== undefined && SNAPSHOT_COMMANDS.get(command) === true;
+/** Flags may come before the second word: `snapshot -w json status a.db`. */
+function routeOfSnapshot(argv: readonly string[], groupIndex: number): Route {
+  const rest = argv.toSpliced(groupIndex, 1);
+  const index = findCommandWord(rest, GLOBAL_OPTIONS);
+  const word = rest[index];
+  if (word === undefined) return { program: 'client', argv };
+  const runner = SNAPSHOT_COMMANDS['save'.startsWith(word) ? 'save' : word]?.runner;
+  if (runner === undefined) return { program: 'unknown', argv: ['snapshot', word] };
+  return { program: runner, argv: runner === 'etcdutl' ? argv.with(groupIndex, 'snapshot') : argv };
 }
 
 /**
@@ -109,24 +90,16 @@ export async function runKvorum(
   environment: Environment,
   loadClient: () => ClientProgram,
 ): Promise<void> {
-  const { program, argv } = routeOf(commandLine);
-  if (program === 'etcdctl') {
-    const needsAll = argv.some((word) => NEEDS_ALL_COMMANDS.has(word));
-    const { KVORUM, processTerminal, runEtcdctl } = needsAll
-      ? await loadWholeClient()
-      : loadClient();
-    const others = {
-      words: [...OWN_HELP, ...TRANSFER_COMMANDS],
-      ofSnapshot: [...SNAPSHOT_COMMANDS.keys()],
-    };
-    refuse(await mistakenCommand(argv, KVORUM, others), 1);
-    process.exit(await runEtcdctl(argv, processTerminal(), KVORUM));
+  const route = routeOf(commandLine);
+  // The commands of etcd's old API, such as `ls`, are in no list.
+  const mayBeOld = route.program === 'unknown' && environment.ETCDCTL_API === '2';
+  const { program, argv }: Route = mayBeOld ? { program: 'etcdctl', argv: commandLine } : route;
+  if (program === 'etcdctl' || program === 'client') {
+    const client =
+      program === 'etcdctl' ? loadClient() : { ...(await import('./etcdctl.js')), KVORUM };
+    process.exit(await client.runEtcdctl(argv, client.processTerminal(), client.KVORUM));
   }
-  if (program === 'call') {
-    const { processTerminal, runEtcdctl } = await import('./etcdctl.js');
-    const { CALL } = await import('./call.js');
-    process.exit(await runEtcdctl(argv, processTerminal(), CALL));
-  }
+  if (program === 'local') process.exit(await runLocal(argv));
   if (program === 'resize')
     process.exit(await (await import('./resize.js')).runResize(argv, environment));
   if (program === 'etcdutl') {
@@ -135,25 +108,35 @@ export async function runKvorum(
     const { processTerminal } = await import('./etcdctl.js');
     process.exit(await runEtcdutl(argv, processTerminal(), 'kvorum'));
   }
-  const { describeKvorum, OVERVIEW } = await import('./overview.js');
-  if (program === 'overview') writeOutput(`${describeKvorum()}\n\n${OVERVIEW}`);
-  else if (program === 'version') writeOutput(`${describeKvorum()}\n`);
-  else {
-    refuse(await mistakenClientFlag(argv, CLIENT_FLAGS), 2);
-    const isHelp =
-      !SERVER_COMMANDS.has(argv[0] ?? '') &&
-      argv.some((argument) => /^--?h(?:elp)?$/.test(argument));
-    if (isHelp) writeOutput(`${describeKvorum()}\n\n${OVERVIEW}\n`);
-    const { runEtcd } = await import('./etcd.js');
-    const { isInteractiveStart, terminalReporter } = await import('./terminal-reporter.js');
-    const isWatched = isInteractiveStart(argv, environment, process.stderr.isTTY === true);
-    await runEtcd(argv, environment, isWatched ? terminalReporter(environment) : undefined);
-  }
+  if (program === 'etcd') return runServer(argv, environment);
+  const { describeKvorum, overview } = await import('./overview.js');
+  if (program === 'version') return writeOutput(`${describeKvorum()}\n`);
+  const command = (await import('./own-command.js')).ownCommand(environment);
+  if (program === 'overview') return writeOutput(overview(command));
+  refuse(await (await import('./mistakes.js')).unknownCommand(argv, command), 1);
 }
 
-async function loadWholeClient(): Promise<ClientProgram> {
-  const { KVORUM_WITH_TRANSFER } = await import('./transfer/program.js');
-  return { ...(await import('./etcdctl.js')), KVORUM: KVORUM_WITH_TRANSFER };
+async function runLocal(argv: readonly string[]): Promise<number> {
+  const { ProgramRun } = await import('./framework/program.js');
+  const terminal = (await import('./etcdctl.js')).processTerminal();
+  const run = new ProgramRun(localProgram(), { terminal, createContext: () => ({ terminal }) });
+  return run.run(argv).then(
+    () => 0,
+    (error: unknown) => run.explain(error),
+  );
+}
+
+async function runServer(argv: readonly string[], environment: Environment): Promise<void> {
+  refuse(await (await import('./mistakes.js')).mistakenClientFlag(argv, CLIENT_FLAGS), 2);
+  const isProxy = argv[0]?.startsWith('-') === false;
+  if (!isProxy && argv.some((argument) => /^--?h(?:elp)?$/.test(argument))) {
+    const command = (await import('./own-command.js')).ownCommand(environment);
+    writeOutput(`${(await import('./overview.js')).overview(command)}\n`);
+  }
+  const { runEtcd } = await import('./etcd.js');
+  const { isInteractiveStart, terminalReporter } = await import('./terminal-reporter.js');
+  const isWatched = isInteractiveStart(argv, environment, process.stderr.isTTY === true);
+  await runEtcd(argv, environment, isWatched ? terminalReporter(environment) : undefined);
 }
 
 /** Ends the process if there is a mistake to report. */

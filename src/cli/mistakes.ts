@@ -1,45 +1,52 @@
 import { goQuote } from '../base/go/text.js';
 import { misspelledName } from '../base/spelling.js';
-import { commandsOf, isGroup, type Program, resolveName } from './framework/command.js';
+import { COMMANDS, commandsOfGroups, SNAPSHOT_COMMANDS } from './kvorum-commands.js';
 
 /** Words with which other programs start their servers. */
 const START_WORDS = ['serve', 'server', 'start', 'run', 'daemon', 'up', 'etcd'];
 const PROGRAM_WORDS = ['etcdctl', 'etcdutl', 'ctl'];
 
-/** The commands of `kvorum` that the client does not have, and so cannot suggest. */
-export interface OtherCommands {
-  readonly words: readonly string[];
-  /** The words after `snapshot`. */
-  readonly ofSnapshot: readonly string[];
+/** The error for `words`, of which the last names no command. `command` starts this program. */
+export async function unknownCommand(words: readonly string[], command: string): Promise<string> {
+  const group = words.slice(0, -1);
+  const word = words.at(-1) ?? '';
+  const owner = ['kvorum', ...group].join(' ');
+  const advice = await adviceFor(group, word, command);
+  return `Error: unknown command ${goQuote(word)} for "${owner}"\n${advice}\n`;
 }
 
-/** The error for a `kvorum` command line that the client would refuse without useful advice. */
-export async function mistakenCommand<Context>(
-  [word = '', ...rest]: readonly string[],
-  client: Program<Context>,
-  others: OtherCommands,
-): Promise<string | undefined> {
-  const commands = commandsOf(client);
-  const refuse = (unknown: string, owner: string, advice: string): string =>
-    `Error: unknown command ${goQuote(unknown)} for "${owner}"\n${advice}\n`;
-  if (word === 'snapshot') {
-    const [inner = ''] = rest;
-    const group = await commands.snapshot?.load();
-    const own = group !== undefined && isGroup(group) ? Object.keys(group.commands) : [];
-    const meant = misspelledName(inner, others.ofSnapshot);
-    if (meant === undefined || meant === inner || own.includes(meant)) return undefined;
-    return refuse(inner, 'kvorum snapshot', `Did you mean kvorum snapshot ${meant}?`);
+async function adviceFor(group: readonly string[], word: string, command: string): Promise<string> {
+  const isFirst = group.length === 0;
+  if (isFirst && START_WORDS.includes(word)) {
+    return `The server starts without a command: ${command} [flags]`;
   }
-  if (word.startsWith('-') || resolveName(commands, word) !== undefined) return undefined;
-  if (START_WORDS.includes(word)) {
-    return refuse(word, 'kvorum', 'The server starts without a command: kvorum [flags]');
+  if (isFirst && PROGRAM_WORDS.includes(word)) {
+    return `Leave that word out, as in: ${command} get greeting`;
   }
-  if (PROGRAM_WORDS.includes(word)) {
-    return refuse(word, 'kvorum', 'Leave that word out, as in: kvorum get greeting');
+  const known = isFirst
+    ? [...Object.keys(COMMANDS).map((name) => [name]), ...(await commandsOfGroups())]
+    : Object.keys(SNAPSHOT_COMMANDS).map((name) => [...group, name]);
+  const meant = nearest(word, known).map((words) => [command, ...words].join(' '));
+  if (meant.length === 0) return `Run "${[command, 'help', ...group].join(' ')}" for the commands.`;
+  if (meant.length === 1) return `Did you mean ${meant[0]}?`;
+  return `Did you mean one of these?\n${meant.map((line) => `  ${line}`).join('\n')}`;
+}
+
+/** The commands whose last word is `word`, starts with it, or is nearly spelled so. Those of one word come first. */
+function nearest(word: string, known: readonly (readonly string[])[]): (readonly string[])[] {
+  const lastOf = (words: readonly string[]): string => words.at(-1) ?? '';
+  const misspelled = misspelledName(word, known.map(lastOf));
+  const tests = [
+    (name: string) => name === word,
+    (name: string) => word !== '' && name.startsWith(word),
+    (name: string) => name === misspelled,
+  ];
+  for (const matches of tests) {
+    const found = known.filter((words) => matches(lastOf(words)));
+    const short = found.filter((words) => words.length === 1);
+    if (found.length > 0) return short.length > 0 ? short : found;
   }
-  const meant = misspelledName(word, [...Object.keys(commands), ...others.words]);
-  if (meant === undefined || !others.words.includes(meant)) return undefined;
-  return refuse(word, 'kvorum', `Did you mean kvorum ${meant}?`);
+  return [];
 }
 
 /** The error for `kvorum --endpoint=… get`, which the server would explain with its own flags. */

@@ -1,8 +1,10 @@
 import { writeSync } from 'node:fs';
 import { errorText } from '../base/errors.js';
 import { MAX_CLUSTER_SIZE } from '../base/numbered-members.js';
-import { type Environment, loadConfig } from '../config/index.js';
+import { type Environment, FLAG_NAMES, loadConfig } from '../config/index.js';
 import { resize } from '../embed/resize.js';
+import type { Command } from './framework/command.js';
+import { textOption } from './framework/options.js';
 import { writeOutput } from './standard-output.js';
 
 const USAGE = `Usage: kvorum resize SIZE [flags of a member]
@@ -14,6 +16,14 @@ Afterwards, change --cluster-size for all members; running ones need no restart.
 Of a member's flags, variables or configuration file, it uses --initial-cluster,
 --initial-cluster-token, the present --cluster-size and the peer certificates.
 `;
+
+/** For completion. It takes the flags of a member, which `runResize` reads. */
+export const RESIZE: Command<never> = {
+  usage: 'resize SIZE',
+  summary: 'Prepares a cluster for another --cluster-size',
+  options: FLAG_NAMES.map((name) => textOption(name, '', '')),
+  run: async () => {},
+};
 
 /** `kvorum resize`; returns the exit code. */
 export async function runResize(

@@ -1,10 +1,10 @@
-import { delimiter, dirname, relative } from 'node:path';
 import { type Clock, systemClock } from '../base/clock.js';
 import type { LogFields } from '../base/logger.js';
 import { type Config, type Environment, reachable } from '../config/index.js';
 import type { RunningServer } from '../embed/index.js';
 import type { DaemonLogger } from './log.js';
 import { describeKvorum } from './overview.js';
+import { ownCommand } from './own-command.js';
 import { writeMessage } from './standard-output.js';
 import type { UserReporter } from './user-reporter.js';
 
@@ -38,15 +38,6 @@ export function isInteractiveStart(
     argv.some((argument) => LOG_FLAG.test(argument)) ||
     LOG_VARIABLES.some((name) => environment[name] !== undefined);
   return isTerminal && !isChosen;
-}
-
-/** The command with which `kvorum` was started, in a form that works again in the same directory. */
-export function ownCommand(script: string, environment: Environment, folder: string): string {
-  if (environment.npm_command === 'exec') return 'npx kvorum';
-  const isOnPath = (environment.PATH ?? '').split(delimiter).includes(dirname(script));
-  if (isOnPath) return 'kvorum';
-  const path = relative(folder, script);
-  return path.startsWith('..') ? script : path;
 }
 
 interface TerminalReporterOptions {
@@ -134,6 +125,6 @@ function describe(title: string, message: string, fields: LogFields): string {
 
 /** The terminal output of this process. */
 export function terminalReporter(environment: Environment): TerminalReporter {
-  const command = ownCommand(process.argv[1] ?? 'kvorum', environment, process.cwd());
+  const command = ownCommand(environment);
   return new TerminalReporter({ command }, { write: writeMessage, clock: systemClock });
 }

@@ -4,10 +4,10 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, type TestContext, test } from 'node:test';
 import { setTimeout as pause } from 'node:timers/promises';
-import { CALL } from '../../src/cli/call.js';
 import { frameMessage, MessageReader } from '../../src/cli/etcdctl/grpc/frames.js';
 import { ETCDCTL } from '../../src/cli/etcdctl/registry.js';
 import { describeOptions } from '../../src/cli/framework/help.js';
+import { KVORUM } from '../../src/cli/kvorum-commands.js';
 import { CleanupList } from '../support/cleanup.js';
 import { RunningCommand } from '../support/command.js';
 import fc from '../support/fast-check.js';
@@ -205,7 +205,7 @@ describe('against a member', () => {
   test('a call takes what the JSON gateway takes, and refuses what its message does not have', async () => {
     const call = async (...args: string[]) => {
       const argv = ['call', ...args, `--endpoints=${member.clientUrl}`];
-      const { code, stdout, stderr } = await etcdctl(argv, { program: CALL });
+      const { code, stdout, stderr } = await etcdctl(argv, { program: KVORUM });
       return { code, stderr, answer: code === 0 ? JSON.parse(stdout.toString()) : undefined };
     };
     for (const key of ['call1', 'call2']) await run('put', key, 'v');
@@ -226,7 +226,7 @@ describe('against a member', () => {
     const environment = { ETCDCTL_ENDPOINTS: member.clientUrl };
     const output = async (line: string, program = ETCDCTL) =>
       (await etcdctl(line.split(' '), { environment, program })).stdout.toString();
-    await output('call Lease/LeaseGrant {"ID":"-5","TTL":"100"}', CALL);
+    await output('call Lease/LeaseGrant {"ID":"-5","TTL":"100"}', KVORUM);
     const id = '-000000000000005';
     assert.match(await output('lease list'), new RegExp(`^${id}$`, 'm'));
     assert.match(await output('lease list --hex -w fields'), new RegExp(`"ID" : ${id}\n`));

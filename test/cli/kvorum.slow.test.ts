@@ -9,11 +9,7 @@ import { KVORUM_VERSION } from '../../src/base/version.js';
 import { adviceFor } from '../../src/cli/advice.js';
 import { hintFor } from '../../src/cli/etcdctl/hints.js';
 import { routeOf } from '../../src/cli/kvorum.js';
-import {
-  isInteractiveStart,
-  ownCommand,
-  TerminalReporter,
-} from '../../src/cli/terminal-reporter.js';
+import { isInteractiveStart, TerminalReporter } from '../../src/cli/terminal-reporter.js';
 import { type Config, defaultConfig, loadConfig } from '../../src/config/index.js';
 import { runCommand } from '../support/command.js';
 import { ManualClock } from '../support/manual-clock.js';
@@ -49,7 +45,14 @@ test('flags alone serve, a word is a command of the program that has it', () => 
     ['defrag', 'etcdctl'],
     ['defrag --data-dir b', 'etcdutl'],
     ['help', 'overview'],
-    ['help get', 'etcdctl'],
+    ['help get', 'client'],
+    ['help snapshot restore', 'etcdutl'],
+    ['snapshot', 'client'],
+    ['snapshot s a.db', 'etcdctl'],
+    ['put help undo', 'etcdctl'],
+    ['--user root undo', 'client'],
+    ['--endpoints=a:1 call KV/Range', 'client'],
+    ['restore a.db', 'unknown'],
     ['help grpc-proxy', 'etcd'],
     ['help backup', 'etcdutl'],
     ['--endpoints=a:1 get a', 'etcdctl'],
@@ -93,14 +96,6 @@ test('a person gets words, whoever reads the output or has chosen the log gets l
   assert.equal(isInteractiveStart([], {}, false), false);
   assert.equal(isInteractiveStart(['--log-format=json'], {}, true), false);
   assert.equal(isInteractiveStart([], { ETCD_LOG_LEVEL: 'debug' }, true), false);
-});
-
-test('the command to try works where the server was started', () => {
-  const script = '/src/kvorum/bin/kvorum';
-  assert.equal(ownCommand(script, { PATH: '/usr/bin' }, '/src/kvorum'), 'bin/kvorum');
-  assert.equal(ownCommand(script, { PATH: '/usr/bin' }, '/home'), script);
-  assert.equal(ownCommand(script, { PATH: '/usr/bin:/src/kvorum/bin' }, '/home'), 'kvorum');
-  assert.equal(ownCommand(script, { npm_command: 'exec' }, '/home'), 'npx kvorum');
 });
 
 function listen() {

@@ -31,13 +31,14 @@ test('-v shows the version', async () => {
 
 test('a wrong word or flag fails, and names the right one', async () => {
   const cases: [string, number, RegExp][] = [
-    ['serve', 1, /The server starts without a command: kvorum \[flags\]/],
+    ['serve', 1, /The server starts without a command: \S*kvorum \[flags\]/],
     ['start --name=m1', 1, /The server starts without a command/],
     ['etcdctl get a', 1, /Leave that word out/],
-    ['bakup list', 1, /Did you mean kvorum backup\?/],
-    ['gatway start', 1, /Did you mean kvorum gateway\?/],
-    ['snapshot restor a.db', 1, /Did you mean kvorum snapshot restore\?/],
-    ['wacth a', 1, /Did you mean this\?\n\twatch\n/],
+    ['bakup list', 1, /Did you mean \S*kvorum backup\?/],
+    ['gatway start', 1, /Did you mean \S*kvorum gateway\?/],
+    ['snapshot restor a.db', 1, /Did you mean \S*kvorum snapshot restore\?/],
+    ['wacth a', 1, /Did you mean \S*kvorum watch\?/],
+    ['restore a.db', 1, /these\?\n {2}\S*kvorum snapshot restore\n {2}\S*kvorum backup restore\n$/],
     ['--endpoint=127.0.0.1:1 get a', 2, /Did you mean --endpoints\?/],
     ['--datadir=x', 2, /Did you mean --data-dir\?\n$/],
   ];

@@ -3,7 +3,8 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import type { Command, CommandEntry } from '../../src/cli/framework/command.js';
+import { type Command, type CommandEntry, commandsOf } from '../../src/cli/framework/command.js';
+import { localProgram } from '../../src/cli/kvorum-commands.js';
 import type { Cleanup } from '../support/cleanup.js';
 import { runCommand } from '../support/command.js';
 import { temporaryFolder } from '../support/folders.js';
@@ -99,7 +100,10 @@ export function helpPages(): Promise<HelpPage[]> {
 async function readHelpPages(): Promise<HelpPage[]> {
   const pages: HelpPage[] = [];
   // `kvorum` hands all other commands to these programs.
-  const own = ['call', 'status', 'undo', 'export', 'import'].map((word) => `kvorum ${word}`);
+  const local = Object.keys(commandsOf(localProgram()));
+  const own = ['call', 'status', 'undo', 'export', 'import', ...local].map(
+    (word) => `kvorum ${word}`,
+  );
   for (const command of ['etcdctl', 'etcdutl', 'etcd gateway', 'etcd grpc-proxy', ...own]) {
     pages.push(...(await helpPagesOf(command)));
   }

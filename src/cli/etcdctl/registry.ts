@@ -161,11 +161,8 @@ function clientProgram(name: string, ...additions: Program['groups']): Program {
 /** The program `etcdctl`. */
 export const ETCDCTL = clientProgram('etcdctl');
 
-/** The commands for a running server in the program `kvorum`. */
-export const kvorumProgram = (more: Entries = {}): Program =>
-  clientProgram('kvorum', {
-    title: 'Additional commands of kvorum',
-    commands: { ...OF_KVORUM, ...more },
-  });
-
-export const KVORUM = kvorumProgram();
+/** The commands of `kvorum` that the small bundle runs. ../kvorum-commands.ts lists all. */
+export const KVORUM = clientProgram('kvorum', {
+  title: 'Additional commands of kvorum',
+  commands: OF_KVORUM,
+});

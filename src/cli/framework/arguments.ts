@@ -7,6 +7,7 @@ import { parseSizeWithUnit, SIZE_EXAMPLES } from '../../base/sizes.js';
 import { didYouMean } from '../../base/spelling.js';
 import type { Invocation } from './command.js';
 import { CommandError, EXIT } from './exit.js';
+import { isFlag, readFlag } from './flag-words.js';
 import type { OptionSpec } from './options.js';
 
 /** The command line does not parse: the message, then usage, on stderr. */
@@ -65,30 +66,6 @@ export class Flag extends Option {
   override attributeName(): string {
     return this.name();
   }
-}
-
-const isFlag = (word: string): boolean => word.startsWith('-') && word !== '-';
-
-/** Reads `--name`, `-name` and `-n`, each also with `=value`, and `-nvalue`. */
-function readFlag(word: string, specs: readonly OptionSpec[]) {
-  const [, dashes, name = '', value] = /^(--?)([^=]*)(?:=(.*))?$/s.exec(word) ?? [];
-  const long = specs.find((spec) => spec.name === name);
-  const isShort = long === undefined && dashes === '-';
-  const spec = isShort ? specs.find(({ short }) => short === word[1]) : long;
-  const attached = isShort && name.length > 1 ? word.slice(2) : value;
-  // An unknown long flag may belong to a subcommand: as in etcd, it is taken to have a value.
-  const isBoolean = spec === undefined ? isShort : spec.kind === 'boolean';
-  return { spec, value: attached ?? (isBoolean ? 'true' : undefined) };
-}
-
-/** The index of the first word before `--` that is neither a flag nor its value, or else -1. */
-export function findPositional(argv: readonly string[], specs: readonly OptionSpec[]): number {
-  for (let index = 0; index < argv.length && argv[index] !== '--'; index++) {
-    const word = argv[index] as string;
-    if (!isFlag(word)) return index;
-    if (readFlag(word, specs).value === undefined) index++;
-  }
-  return -1;
 }
 
 /** A command of commander with pflag's spellings and error texts. It throws instead of exiting. */

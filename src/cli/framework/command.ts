@@ -18,6 +18,8 @@ export interface Command<Context> {
   readonly examples?: string;
   /** Whether etcd does not have it. */
   readonly isAddition?: boolean;
+  /** In place of the program's, if another program runs it. */
+  readonly globalOptions?: readonly OptionSpec[];
   run(context: Context, invocation: Invocation): Promise<void>;
 }
 
@@ -43,6 +45,8 @@ export interface CommandEntry<Context> {
   readonly summary: string;
   /** Whether etcd does not have it. */
   readonly isAddition?: boolean;
+  /** In place of the program's, if another program runs it. */
+  readonly globalOptions?: readonly OptionSpec[];
   load(): Promise<Command<Context> | CommandGroup<Context>>;
 }
 

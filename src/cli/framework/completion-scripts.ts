@@ -14,14 +14,18 @@ interface Choice {
 const flagsOf = (options: readonly OptionSpec[]): string[] =>
   options.map(({ name }) => `--${name}`);
 
-async function choicesOf<Context>(program: Program<Context>): Promise<Choice[]> {
-  const common = [...flagsOf(program.globalOptions), '--help'];
+async function choicesOf<Context>(
+  program: Program<Context>,
+  rootFlags: readonly string[],
+): Promise<Choice[]> {
+  const common = (options = program.globalOptions): string[] => [...flagsOf(options), '--help'];
   const entries = Object.entries(commandsOf(program));
   const words = entries.map(([word, { summary }]) => ({ word, help: summary }));
-  const choices: Choice[] = [{ path: '', words, flags: common }];
+  const first = new Set([...common(), ...rootFlags.map((name) => `--${name}`)]);
+  const choices: Choice[] = [{ path: '', words, flags: [...first] }];
   for (const [path, entry] of entries) {
     const loaded = await entry.load();
-    const flags = [...flagsOf(loaded.options), ...common];
+    const flags = [...flagsOf(loaded.options), ...common(entry.globalOptions)];
     if (!isGroup(loaded)) {
       choices.push({ path, words: [], flags });
       continue;
@@ -30,7 +34,10 @@ async function choicesOf<Context>(program: Program<Context>): Promise<Choice[]> 
     const innerWords = inner.map(([word, { summary }]) => ({ word, help: summary }));
     choices.push({ path, words: innerWords, flags });
     for (const [word, command] of inner) {
-      const all = [...flagsOf(command.options), ...flags];
+      const all = [
+        ...flagsOf([...command.options, ...loaded.options]),
+        ...common(command.globalOptions ?? entry.globalOptions),
+      ];
       choices.push({ path: `${path} ${word}`, words: [], flags: all });
     }
   }
@@ -121,9 +128,10 @@ const SCRIPTS = {
 
 const isShell = (word: string): word is keyof typeof SCRIPTS => Object.hasOwn(SCRIPTS, word);
 
-/** `completion`: a script that completes the program's words in a shell. */
+/** `completion`: a script that completes the program's words in a shell. `rootFlags` need no command. */
 export function completionCommand<Context extends { readonly terminal: Pick<Terminal, 'write'> }>(
   program: Program<Context>,
+  rootFlags: readonly string[] = [],
 ): Command<Context> {
   return {
     usage: 'completion [bash|zsh|fish|powershell]',
@@ -139,7 +147,7 @@ export function completionCommand<Context extends { readonly terminal: Pick<Term
       if (!isShell(shell)) {
         throw new UsageError(`invalid argument ${goQuote(shell)} for "${program.name} completion"`);
       }
-      terminal.write(SCRIPTS[shell](program.name, await choicesOf(program)));
+      terminal.write(SCRIPTS[shell](program.name, await choicesOf(program, rootFlags)));
     },
   };
 }

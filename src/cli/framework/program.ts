@@ -2,7 +2,7 @@
 import type { ErrorOptions, ParseOptionsResult } from 'commander';
 import { asError } from '../../base/errors.js';
 import { goQuote } from '../../base/go/text.js';
-import { findPositional, PflagCommand, UsageError } from './arguments.js';
+import { PflagCommand, UsageError } from './arguments.js';
 import {
   type Command,
   type CommandEntry,
@@ -14,6 +14,7 @@ import {
   resolveName,
 } from './command.js';
 import { CommandError, EXIT } from './exit.js';
+import { findCommandWord, helpOption } from './flag-words.js';
 import { cobraLayout } from './help.js';
 import { booleanOption, type OptionSpec, type OptionValues } from './options.js';
 import type { Terminal } from './terminal.js';
@@ -27,11 +28,7 @@ export interface Host<Context> {
   createContext(options: OptionValues, inherited: readonly OptionSpec[]): Context;
 }
 
-const helpOption = (of: string): OptionSpec => booleanOption('help', `help for ${of}`, 'h');
 const VERSION_OPTION = booleanOption('version', 'show the version');
-
-const findCommandWord = (argv: readonly string[], inherited: readonly OptionSpec[]): number =>
-  findPositional(argv, [helpOption(''), ...inherited]);
 
 /** The program, a group or a command. It has only a name and a summary until it is selected. */
 class CommandNode<Context> extends PflagCommand {

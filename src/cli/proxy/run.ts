@@ -1,33 +1,9 @@
 import { writeSync } from 'node:fs';
 import { UsageError } from '../framework/arguments.js';
-import type { Program } from '../framework/command.js';
 import { EXIT } from '../framework/exit.js';
 import { ProgramRun } from '../framework/program.js';
 import { writeOutput } from '../standard-output.js';
-import type { ProxyContext } from './process.js';
-
-const PROXIES: Program<ProxyContext> = {
-  name: 'etcd',
-  summary: 'Proxies in front of a cluster',
-  groups: [
-    {
-      title: 'Available Commands:',
-      commands: {
-        gateway: {
-          summary: 'forwards TCP connections',
-          load: async () => (await import('./gateway.js')).gatewayCommands,
-        },
-        'grpc-proxy': {
-          summary: 'answers gRPC calls',
-          load: async () => (await import('./grpc-proxy.js')).grpcProxyCommands,
-        },
-      },
-    },
-  ],
-  globalOptions: [],
-  optionsHint: '',
-  describes: true,
-};
+import { PROXIES } from './registry.js';
 
 const terminal = {
   write: (bytes: Uint8Array | string): void => {

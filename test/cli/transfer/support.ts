@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { Readable } from 'node:stream';
 import { runEtcdctl } from '../../../src/cli/etcdctl.js';
-import { KVORUM_WITH_TRANSFER } from '../../../src/cli/transfer/program.js';
+import { KVORUM } from '../../../src/cli/kvorum-commands.js';
 import { connect } from '../../backup/saved.js';
 import type { Cleanup } from '../../support/cleanup.js';
 import { type MemberOptions, startMember } from '../../support/member.js';
@@ -28,7 +28,7 @@ export async function startStore(cleanup: Cleanup, options: MemberOptions = {}) 
       showsProgress: false,
       onInterrupt: () => () => {},
     };
-    const exitCode = await runEtcdctl(line.split(' '), terminal, KVORUM_WITH_TRANSFER);
+    const exitCode = await runEtcdctl(line.split(' '), terminal, KVORUM);
     return { ...result, exitCode };
   }
   return {

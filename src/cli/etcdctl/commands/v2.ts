@@ -8,9 +8,9 @@ import {
   Compare_CompareResult,
   Compare_CompareTarget,
 } from '../../../proto/generated/etcdserverpb.js';
-import { findPositional } from '../../framework/arguments.js';
 import { entryOf } from '../../framework/command.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
+import { findPositional } from '../../framework/flag-words.js';
 import { booleanOption, integerOption } from '../../framework/options.js';
 import { ProgramRun } from '../../framework/program.js';
 import type { Terminal } from '../../framework/terminal.js';

@@ -1,0 +1,54 @@
+/** The name of the program in a hint is the one that works in the user's shell. */
+import assert from 'node:assert/strict';
+import { mkdirSync, realpathSync, symlinkSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { ownCommand } from '../../src/cli/own-command.js';
+import { temporaryFolder } from '../support/folders.js';
+
+/** A machine with these programs, and Node.js in /usr/bin. */
+function machine(t: TestContext, ...programs: string[]) {
+  const root = realpathSync(temporaryFolder(t));
+  for (const path of ['usr/bin/node', ...programs]) {
+    mkdirSync(dirname(join(root, path)), { recursive: true });
+    writeFileSync(join(root, path), '', { mode: 0o755 });
+  }
+  const command = (script: string, directory: string, path = ['usr/bin'], more = {}) =>
+    ownCommand({ PATH: path.map((entry) => join(root, entry)).join(':'), ...more }, 'kvorum', {
+      script: join(root, script),
+      directory: join(root, directory),
+    }).replace(root, '');
+  return { root, command };
+}
+
+test('a clone is named by its path, unless it comes first in the PATH', (t) => {
+  const { command } = machine(t, 'my src/bin/kvorum', 'my src/bin/etcdctl', 'old/kvorum');
+  const script = 'my src/bin/kvorum';
+  assert.equal(command(script, 'my src'), 'bin/kvorum');
+  assert.equal(command('my src/bin/etcdctl', 'my src/bin'), './kvorum');
+  assert.equal(command(script, 'home'), "'/my src/bin/kvorum'");
+  assert.equal(command(script, 'home', ['usr/bin', 'my src/bin']), 'kvorum');
+  assert.equal(command(script, 'my src', ['usr/bin', 'old', 'my src/bin']), 'bin/kvorum');
+  assert.equal(command(script, 'my src', []), `${process.execPath} bin/kvorum`);
+});
+
+test('an archive is named by its launcher, or by a link to that', (t) => {
+  const script = 'opt/lib/kvorum/bin/kvorum';
+  const { root, command } = machine(t, script, 'opt/kvorum', 'opt/lib/node/bin/node');
+  assert.equal(command(script, 'opt', []), './kvorum');
+  assert.equal(command(script, 'home', []), '/opt/kvorum');
+  symlinkSync(join(root, 'opt/kvorum'), join(root, 'usr/bin/kvorum'));
+  assert.equal(command(script, 'home'), 'kvorum');
+});
+
+test("npm's PATH and directory are not the user's", (t) => {
+  const script = 'app/node_modules/kvorum/bin/kvorum';
+  const cached = '_npx/1/node_modules/kvorum/bin/kvorum';
+  const { root, command } = machine(t, script, cached, 'app/node_modules/.bin/other');
+  symlinkSync(join(root, script), join(root, 'app/node_modules/.bin/kvorum'));
+  const path = ['app/node_modules/.bin', 'usr/bin'];
+  assert.equal(command(script, 'app', path, { npm_command: 'exec' }), 'npx kvorum');
+  assert.equal(command(cached, 'app', path, { npm_command: 'exec' }), `/${cached}`);
+  const fromScript = { npm_command: 'start', INIT_CWD: join(root, 'app/src') };
+  assert.equal(command(script, 'app', path, fromScript), `/${script}`);
+});
