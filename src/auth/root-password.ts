@@ -1,6 +1,7 @@
 /** Root's password where no client sets it: at the founding of a cluster, and when it is lost. */
 import { compareSync, encodeBase64, hashSync } from 'bcryptjs';
 import type { Random } from '../base/random.js';
+import { decodeSecret } from '../base/secrets.js';
 import { User } from '../proto/generated/authpb.js';
 import type { Backend } from '../storage/backend/index.js';
 import {
@@ -72,7 +73,8 @@ export const isRootPassword = (auth: Pick<AuthView, 'user'>, password: string): 
  * @throws Error that says what is wrong, and nothing of the content
  */
 export function parsePasswordFile(bytes: Uint8Array): string {
-  const password = decodeText(bytes).replace(/[\r\n]\s*$/, '');
+  const password = decodeSecret(bytes)?.replace(/[\r\n]\s*$/, '');
+  if (password === undefined) throw new Error('the password is not text in UTF-8');
   if (password.trim() === '') throw new Error('the password is empty');
   if (/[\r\n]/.test(password)) throw new Error('the password must be the only line');
   if (/\p{Cc}/u.test(password)) throw new Error('the password has a control character');
@@ -81,14 +83,4 @@ export function parsePasswordFile(bytes: Uint8Array): string {
   if (Buffer.byteLength(password) > MAX_PASSWORD_BYTES)
     throw new Error(`the password is longer than ${MAX_PASSWORD_BYTES} bytes`);
   return password;
-}
-
-function decodeText(bytes: Uint8Array): string {
-  const mark = Buffer.from(bytes).toString('hex', 0, 2);
-  const encoding = { fffe: 'utf-16le', feff: 'utf-16be' }[mark] ?? 'utf-8';
-  try {
-    return new TextDecoder(encoding, { fatal: true }).decode(bytes);
-  } catch {
-    throw new Error('the password is not text in UTF-8');
-  }
 }

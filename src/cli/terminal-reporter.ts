@@ -1,5 +1,6 @@
 import { type Clock, systemClock } from '../base/clock.js';
 import type { LogFields } from '../base/logger.js';
+import { shellLine } from '../base/shell-line.js';
 import { type Config, type Environment, reachable } from '../config/index.js';
 import type { RunningServer } from '../embed/index.js';
 import type { DaemonLogger } from './log.js';
@@ -43,6 +44,8 @@ export function isInteractiveStart(
 interface TerminalReporterOptions {
   /** The command that the user types for this program. */
   readonly command: string;
+  /** Whether the user's shell has ETCDCTL_ENDPOINTS, which the client does not take together with its flag. */
+  readonly hasEndpointsVariable?: boolean;
 }
 
 interface TerminalReporterDependencies {
@@ -55,14 +58,14 @@ interface TerminalReporterDependencies {
  * problem, and nothing else.
  */
 export class TerminalReporter implements UserReporter {
-  readonly #command: string;
+  readonly #options: TerminalReporterOptions;
   readonly #write: (text: string) => void;
   readonly #clock: Clock;
   #stopWaiting: (() => void) | undefined;
   #lastStep = 'the start';
 
-  constructor({ command }: TerminalReporterOptions, dependencies: TerminalReporterDependencies) {
-    this.#command = command;
+  constructor(options: TerminalReporterOptions, dependencies: TerminalReporterDependencies) {
+    this.#options = options;
     this.#write = dependencies.write;
     this.#clock = dependencies.clock;
   }
@@ -94,21 +97,40 @@ export class TerminalReporter implements UserReporter {
   }
 
   serving(
-    { dataDir }: Config,
+    config: Config,
     { clientUrls, pageUrls }: Pick<RunningServer, 'clientUrls' | 'pageUrls'>,
   ): void {
     this.#stopWaiting?.();
-    const [url = ''] = clientUrls.map(reachable);
-    const example = `${this.#command} put greeting hello${endpointFlag(url)}`;
+    const example = firstCommand(config, clientUrls, this.#options);
     const where = clientUrls.join(' and ');
-    this.#write(`${describeKvorum()}, serves ${where} from ${dataDir}. Try: ${example}\n`);
+    this.#write(`${describeKvorum()}, serves ${where} from ${config.dataDir}. ${example}\n`);
     if (pageUrls.length > 0) this.#write(`Web page: ${pageUrls.map(reachable).join(' or ')}\n`);
   }
 }
 
-/** The flag that a client needs if the server is not at the default address. */
-function endpointFlag(url: string): string {
-  return url === 'http://127.0.0.1:2379' ? '' : ` --endpoints=${url}`;
+/** A command to try, with the flags that a client of this server needs. */
+function firstCommand(
+  { clientTls, advertiseClientUrls, initialRootPasswordFile }: Config,
+  clientUrls: readonly string[],
+  { command, hasEndpointsVariable }: TerminalReporterOptions,
+): string {
+  const isSecure = (url: string): boolean => /^(?:https|unixs):/.test(url);
+  const served = reachable(clientUrls.find((url) => !isSecure(url)) ?? clientUrls[0] ?? '');
+  // A certificate has the advertised name, and often not 127.0.0.1.
+  const url = isSecure(served) ? (advertiseClientUrls.find(isSecure) ?? served) : served;
+  const words = ['put', 'greeting', 'hello'];
+  if (!hasEndpointsVariable && url !== 'http://127.0.0.1:2379') words.push(`--endpoints=${url}`);
+  const { trustedCaFile, clientCertAuth, certFile } = clientTls;
+  const needsCertificate = isSecure(url) && (clientCertAuth || trustedCaFile !== '');
+  if (needsCertificate)
+    words.push(`--cacert=${trustedCaFile || 'FILE'}`, '--cert=FILE', '--key=FILE');
+  // The server does not know who has signed its certificate.
+  else if (isSecure(url))
+    words.push(certFile === '' ? '--insecure-skip-tls-verify' : '--cacert=FILE');
+  if (initialRootPasswordFile) words.push('--user=root');
+  const variable = hasEndpointsVariable ? `ETCDCTL_ENDPOINTS=${shellLine(url)} ` : '';
+  const title = words.some((word) => word.endsWith('=FILE')) ? 'Try, with your files' : 'Try';
+  return `${title}: ${variable}${command} ${shellLine(...words)}`;
 }
 
 /** A message with those fields that explain its cause. */
@@ -126,5 +148,9 @@ function describe(title: string, message: string, fields: LogFields): string {
 /** The terminal output of this process. */
 export function terminalReporter(environment: Environment): TerminalReporter {
   const command = ownCommand(environment);
-  return new TerminalReporter({ command }, { write: writeMessage, clock: systemClock });
+  const hasEndpointsVariable = environment.ETCDCTL_ENDPOINTS !== undefined;
+  return new TerminalReporter(
+    { command, hasEndpointsVariable },
+    { write: writeMessage, clock: systemClock },
+  );
 }

@@ -1,5 +1,6 @@
 import { FlagValueError, goQuote } from '../base/go/text.js';
-import { misspelledName } from '../base/spelling.js';
+import { mayBeSecret } from '../base/secrets.js';
+import { misspelledName, sameName } from '../base/spelling.js';
 import { unquoted } from '../base/unquoted.js';
 import { adviceOf, invalidConfig, type Notice, StartError } from './errors.js';
 import type { FlagSet } from './flag-set.js';
@@ -22,9 +23,10 @@ export function variableName(flagName: string): string {
   return `ETCD_${flagName.toUpperCase().replaceAll('-', '_')}`;
 }
 
-/** Hides passwords and tokens in the log. */
+/** Hides passwords and tokens in the log, and a key that was given in place of its path. */
 function loggable(flagName: string, value: string): string {
-  return /password|user$|token$/.test(flagName) ? '***' : value;
+  const isKey = flagName.endsWith('key-file') && /PRIVATE KEY|^\s*[0-9a-f]{64}\s*$/i.test(value);
+  return isKey || /password|user$|token$/.test(flagName) ? '***' : value;
 }
 
 /**
@@ -96,7 +98,7 @@ function checkLeftovers(
       throw new StartError(CONFLICT, 1, { line });
     }
     if (variable.startsWith('ETCD_')) {
-      const shown = /PASSWORD|TOKEN|SECRET/.test(variable) ? '***' : value;
+      const shown = mayBeSecret(variable) ? '***' : value;
       const fields = { 'environment-variable': `${variable}=${shown}`, ...adviceFor(variable) };
       notices.push({ level: 'warn', message: 'unrecognized environment variable', fields });
     }
@@ -105,7 +107,10 @@ function checkLeftovers(
 }
 
 function adviceFor(variable: string): { advice?: string } {
-  const flag = misspelledName(variable.slice('ETCD_'.length), FLAG_NAMES);
+  const word = variable.slice('ETCD_'.length);
+  // Images of other databases take a secret both in X and in X_FILE.
+  const twin = word.endsWith('_FILE') ? word.slice(0, -'_FILE'.length) : `${word}_FILE`;
+  const flag = misspelledName(word, FLAG_NAMES) ?? sameName(twin, FLAG_NAMES);
   // A known variable is left over if it is empty.
   if (flag === undefined || variableName(flag) === variable) return {};
   return { advice: `Did you mean ${variableName(flag)}?` };

@@ -13,7 +13,7 @@ import { gatesNotNeeded } from './feature-gates.js';
 import { applyFile } from './file.js';
 import { FlagSet } from './flag-set.js';
 import { FLAG_NAMES, FLAG_TABLE, type FlagValues } from './flags.js';
-import { foreignPasswordNotices } from './root-password.js';
+import { foreignPasswordNotices, replacedPasswordNotices } from './root-password.js';
 import { parseUrls } from './urls.js';
 import { DEFAULT_NAME, validate } from './validate.js';
 import { decodeFile } from './yaml-text.js';
@@ -75,7 +75,13 @@ export async function loadConfig(
   const ignored = await applyFile(await readConfigFile(file, dependencies), fromFile);
   // Zero is allowed in a file, but not as a flag.
   fromFile.values['self-signed-cert-validity'] ||= 1;
-  return start(fromFile, [fileNotice(file), ...ignored, ...foreign], 'file', dependencies);
+  const replaced = replacedPasswordNotices(environment, flags.values, fromFile.values);
+  return start(
+    fromFile,
+    [fileNotice(file), ...ignored, ...foreign, ...replaced],
+    'file',
+    dependencies,
+  );
 }
 
 function fileNotice(path: string): Notice {

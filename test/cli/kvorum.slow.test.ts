@@ -150,6 +150,32 @@ async function configOf(...flags: string[]): Promise<Config> {
   return request.config;
 }
 
+test('the command to try has the flags that this server asks for', async () => {
+  const hint = async (url: string, flags: string[], hasEndpointsVariable = false) => {
+    let text = '';
+    const write = (line: string): void => {
+      text += line;
+    };
+    const reporter = new TerminalReporter(
+      { command: 'kvorum', hasEndpointsVariable },
+      { write, clock: new ManualClock() },
+    );
+    reporter.serving(await configOf(...flags), { clientUrls: [url], pageUrls: [] });
+    return text.slice(text.indexOf('Try')).replace(' put greeting hello', '').trim();
+  };
+  const plain = 'http://127.0.0.1:2379';
+  assert.equal(await hint('http://[::1]:1', []), "Try: kvorum '--endpoints=http://[::1]:1'");
+  assert.equal(await hint(plain, [], true), `Try: ETCDCTL_ENDPOINTS=${plain} kvorum`);
+  assert.equal(await hint(plain, ['--initial-root-password-file=p']), 'Try: kvorum --user=root');
+  assert.equal(
+    await hint('https://0.0.0.0:1', [
+      '--advertise-client-urls=https://db:1',
+      '--trusted-ca-file=ca.crt',
+    ]),
+    'Try, with your files: kvorum --endpoints=https://db:1 --cacert=ca.crt --cert=FILE --key=FILE',
+  );
+});
+
 const systemError = (fields: object): Error => Object.assign(new Error('failed'), fields);
 
 test('advice names the flag that a failure is about', async () => {

@@ -1,7 +1,14 @@
 import assert from 'node:assert/strict';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import test from 'node:test';
 import { parsePasswordFile } from '../../src/auth/index.js';
+import { readKey } from '../../src/backup/index.js';
+import { checkEnvironment } from '../../src/cli/etcdctl/environment.js';
 import { loadConfig } from '../../src/config/index.js';
+import { temporaryFolder } from '../support/folders.js';
+
+const KEY = 'c0ffee00'.repeat(8);
 
 test('a password file may be saved by any editor', () => {
   const wide = () => Buffer.from('\ufeffsé same\r\n', 'utf16le');
@@ -15,10 +22,13 @@ test('a password file that leaves a doubt is refused without its content', () =>
     assert.throws(() => parsePasswordFile(Buffer.from(text, 'latin1')), /the password (?!.*xyz)/);
 });
 
-test("the variables of Bitnami's image get a warning that names the flag, and no value", async () => {
+test('the variables of other images get a warning that names the flag, and no value', async () => {
   for (const environment of [
     { ETCD_ROOT_PASSWORD: 'sesame' },
     { ETCD_ROOT_PASSWORD_FILE: 'sesame' },
+    { ETCD_INITIAL_ROOT_PASSWORD: 'sesame' },
+    { ETCD_ROOT_PASS: 'sesame' },
+    { KVORUM_ROOT_PASSWORD: 'sesame' },
     { ALLOW_NONE_AUTHENTICATION: 'no' },
   ]) {
     const request = await loadConfig([], environment);
@@ -33,4 +43,52 @@ test('a closed founding cannot have its log elsewhere', async () => {
     loadConfig(['--initial-root-password-file=/a', '--wal-dir=/b'], {}),
     /cannot be combined/,
   );
+});
+
+test('a configuration file does not drop the password in silence', async () => {
+  const warnings = async (text: string, argv: string[], environment: Record<string, string>) => {
+    const system = { readTextFile: async () => text, detectDefaultHost: () => undefined };
+    const request = await loadConfig(['--config-file=a.yml', ...argv], environment, system);
+    assert.ok(request.action === 'start');
+    return JSON.stringify(request.notices.filter(({ level }) => level === 'warn'));
+  };
+  const variable = { ETCD_INITIAL_ROOT_PASSWORD_FILE: '/p' };
+  assert.match(await warnings('name: a', [], variable), /PASSWORD_FILE is ignored.*in that file/);
+  assert.match(
+    await warnings('name: a', ['--initial-root-password-file=/p'], {}),
+    /file is ignored/,
+  );
+  assert.doesNotMatch(await warnings('initial-root-password-file: /p', [], variable), /is ignored/);
+  const inFile = await warnings('initial-root-password: sesame', [], {});
+  assert.match(inFile, /Did you mean initial-root-password-file/);
+  assert.doesNotMatch(inFile, /sesame/);
+});
+
+test('a secret in the wrong variable is not logged, and the right one is named', async () => {
+  const request = await loadConfig([], {
+    ETCD_BACKUP_ENCRYPTION_KEY: KEY,
+    ETCD_DISCOVERY_PASSWORD_FILE: '/p',
+    ETCD_PEER_KEY_FILE: `-----BEGIN PRIVATE KEY-----${KEY}`,
+  });
+  const notices = JSON.stringify(request.action === 'start' && request.notices);
+  assert.match(notices, /Did you mean ETCD_BACKUP_ENCRYPTION_KEY_FILE\?/);
+  assert.match(notices, /Did you mean ETCD_DISCOVERY_PASSWORD\?/);
+  assert.doesNotMatch(notices, /c0ffee/);
+  const shown: string[] = [];
+  checkEnvironment(
+    { ETCDCTL_PASS: 'sesame' },
+    [],
+    () => false,
+    (_level, _message, fields) => shown.push(fields['environment-variable']),
+  );
+  assert.deepEqual(shown, ['ETCDCTL_PASS=***']);
+});
+
+test("a backup's key may be saved by any editor, and is not shown if given in place of its file", async (t) => {
+  const path = join(temporaryFolder(t), 'key');
+  for (const encoding of ['utf8', 'utf16le'] as const) {
+    writeFileSync(path, `\ufeff${KEY}\r\n`, encoding);
+    assert.equal((await readKey(path)).toString('hex'), KEY);
+  }
+  await assert.rejects(readKey(KEY), { message: /^the key of the backup must be in a file[\D]*$/ });
 });

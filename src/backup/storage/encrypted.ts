@@ -1,5 +1,6 @@
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from 'node:crypto';
 import { errorText } from '../../base/errors.js';
+import { decodeSecret } from '../../base/secrets.js';
 import { nodeDisk, readWholeFile } from '../../storage/disk.js';
 import { BackupError, DamageError, WrongKeyError } from '../errors.js';
 import type { BackupStorage, FileContent } from './storage.js';
@@ -17,16 +18,21 @@ const TAG_BYTES = 16;
 /** The size of the blocks that are encrypted and authenticated separately. */
 const FRAME_BYTES = 1 << 20;
 
+const KEY_TEXT = /^[0-9a-f]{64}$/i;
+
 /**
  * Reads the key from a file.
  * @throws BackupError if it contains none
  */
 export async function readKey(path: string): Promise<Buffer> {
   const bytes = await readWholeFile(nodeDisk, path, MAX_KEY_FILE_BYTES).catch((error: unknown) => {
+    // The error would show the path.
+    if (KEY_TEXT.test(path.trim()))
+      throw new BackupError('the key of the backup must be in a file: give the path of that');
     throw new BackupError(`the key of the backup cannot be read: ${errorText(error)}`);
   });
-  const text = Buffer.from(bytes).toString('latin1').trim();
-  if (/^[0-9a-f]{64}$/i.test(text)) return Buffer.from(text, 'hex');
+  const text = decodeSecret(bytes)?.trim() ?? '';
+  if (KEY_TEXT.test(text)) return Buffer.from(text, 'hex');
   const made = '64 hexadecimal digits, as "openssl rand -hex 32" makes them';
   throw new BackupError(`${path} holds no key: that is ${made}`);
 }

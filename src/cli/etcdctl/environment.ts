@@ -1,3 +1,4 @@
+import { mayBeSecret } from '../../base/secrets.js';
 import { CommandError, EXIT } from '../framework/exit.js';
 import type { OptionSpec } from '../framework/options.js';
 import { variableName } from './global-options.js';
@@ -34,7 +35,9 @@ export function checkEnvironment(
       throw new CommandError(EXIT.error, '');
     }
     if (option === undefined && !WATCH_VARIABLES.includes(variable)) {
-      const shown = { 'environment-variable': `${variable}=${value}` };
+      const shown = {
+        'environment-variable': `${variable}=${mayBeSecret(variable) ? '***' : value}`,
+      };
       writeLine('warn', 'unrecognized environment variable', shown);
     }
   }
