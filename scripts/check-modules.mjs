@@ -46,11 +46,12 @@ const MODULES = {
     ...['peer', 'backup', 'server', 'transport', 'tracing', 'audit', 'api', 'http', 'ui', 'config'],
   ],
   proxy: ['base', 'proto', 'transport', 'api', 'http', 'config', 'discovery', 'embed'],
+  logging: ['base', 'config'],
+  library: ['base', 'config', 'embed', 'logging'],
   cli: [
     ...['base', 'proto', 'kubernetes', 'storage', 'backup', 'server', 'transport', 'audit'],
-    ...['auth', 'findings', 'config', 'discovery', 'embed', 'proxy'],
+    ...['auth', 'findings', 'config', 'discovery', 'embed', 'proxy', 'logging', 'library'],
   ],
-  library: ['base', 'config', 'embed', 'cli'],
 };
 
 /** The folders and files of src/server, from the bottom up: each imports only those before it. */

@@ -17,16 +17,16 @@ import {
 } from '../config/index.js';
 import { hasLog } from '../config/load.js';
 import { verifyFounder } from '../discovery/own-urls.js';
-import { adviceFor } from './advice.js';
-import { openAuditLog } from './audit-file.js';
-import { traceHeaders } from './header-trace.js';
+import { openAuditLog } from '../logging/audit-file.js';
 import {
   createLogger,
   type DaemonLogger,
   type Destination,
   INITIAL_LOGGING,
   reasonOfOpenFailure,
-} from './log.js';
+} from '../logging/log.js';
+import { adviceFor } from './advice.js';
+import { traceHeaders } from './header-trace.js';
 import { governMemory } from './memory/index.js';
 import { Sandbox } from './sandbox.js';
 import { notifyReady, notifyStatus } from './service-notify.js';

@@ -3,7 +3,7 @@ import type { LogFields } from '../base/logger.js';
 import { shellLine } from '../base/shell-line.js';
 import { type Config, type Environment, reachable } from '../config/index.js';
 import type { RunningServer } from '../embed/index.js';
-import type { DaemonLogger } from './log.js';
+import type { DaemonLogger } from '../logging/log.js';
 import { describeKvorum } from './overview.js';
 import { ownCommand } from './own-command.js';
 import { writeMessage } from './standard-output.js';

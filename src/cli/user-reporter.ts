@@ -1,6 +1,6 @@
 import type { Config, LoggingConfig } from '../config/index.js';
 import type { RunningServer } from '../embed/index.js';
-import type { DaemonLogger } from './log.js';
+import type { DaemonLogger } from '../logging/log.js';
 
 /** How a member reports to the user who started it. */
 export interface UserReporter {

@@ -14,8 +14,8 @@ export async function openLog({ config, notices }: Settings): Promise<OpenLog> {
     return { logger: silentLogger, writeAudit: undefined, close: async () => {} };
   }
   // Loaded only if logging is enabled.
-  const { createLogger } = await import('../cli/log.js');
-  const { openAuditLog } = await import('../cli/audit-file.js');
+  const { createLogger } = await import('../logging/log.js');
+  const { openAuditLog } = await import('../logging/audit-file.js');
   if (notices === undefined) {
     const audit = openAuditLog(config, silentLogger);
     return {

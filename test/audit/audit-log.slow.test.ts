@@ -3,7 +3,7 @@ import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { AuditLog } from '../../src/audit/index.js';
-import { inBatches } from '../../src/cli/audit-file.js';
+import { inBatches } from '../../src/logging/audit-file.js';
 import { Auth, KV, Lease, Maintenance } from '../../src/proto/generated/etcdserverpb.js';
 import { Lock } from '../../src/proto/generated/v3lockpb.js';
 import { EtcdClient } from '../support/etcd-client.js';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { parseTime, wantedTime } from '../../src/base/parse-time.js';
-import { formatTimestamp } from '../../src/cli/log.js';
+import { formatTimestamp } from '../../src/logging/log.js';
 
 const UNIX_MS = Date.UTC(2026, 11, 7, 9, 30);
 

@@ -13,9 +13,9 @@ import { basename, join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { gunzipSync } from 'node:zlib';
-import { createLogger } from '../../src/cli/log.js';
-import { RotatingFile } from '../../src/cli/rotating-file.js';
 import { type Config, type LogRotation, loadConfig, StartError } from '../../src/config/index.js';
+import { createLogger } from '../../src/logging/log.js';
+import { RotatingFile } from '../../src/logging/rotating-file.js';
 import { temporaryFolder } from '../support/folders.js';
 import { until } from '../support/wait.js';
 

@@ -3,8 +3,8 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
-import { createLogger, formatTimestamp } from '../../src/cli/log.js';
 import type { LoggingConfig } from '../../src/config/index.js';
+import { createLogger, formatTimestamp } from '../../src/logging/log.js';
 
 /** Logs to a file, and reads it after the logger was closed. */
 async function logged(

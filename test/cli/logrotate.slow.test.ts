@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import { searchAuditLogs } from '../../src/cli/etcdctl/commands/audit-logs.js';
-import { openOutput } from '../../src/cli/log.js';
-import { RotatingFile } from '../../src/cli/rotating-file.js';
+import { openOutput } from '../../src/logging/log.js';
+import { RotatingFile } from '../../src/logging/rotating-file.js';
 import { temporaryFolder } from '../support/folders.js';
 import { waitUntil } from '../support/wait.js';
 

@@ -5,8 +5,8 @@ import { basename, dirname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { createGunzip } from 'node:zlib';
 import { type Author, AuthorSearch, type SoughtVersion } from '../../../audit/index.js';
+import { backupsOf, PACKED } from '../../../logging/rotating-file.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
-import { backupsOf, PACKED } from '../../rotating-file.js';
 import { openErrorText } from '../file-errors.js';
 
 /** More than the line of the largest transaction. A file without line breaks must not fill the memory. */
