@@ -87,6 +87,14 @@ async function loadCompletion(): Promise<Command<Session>> {
 
 /** The commands that kvorum adds to those of etcdctl, or changes, in the order of `kvorum help`. */
 const OWN: Commands = {
+  demo: {
+    runner: 'local',
+    summary: 'Runs three members with the web UI on this machine, until Ctrl-C',
+    isAddition: true,
+    globalOptions: [],
+    load: async () => (await import('./demo/command.js')).demo,
+    firstUses: { '': 'runs three members with the web UI, to try a fail-over' },
+  },
   get: {
     ...ofClient('get'),
     firstUses: { KEY: 'reads a key; put, del and watch are as in etcdctl' },

@@ -68,6 +68,11 @@ export function startCluster(options: WithSizes<ClusterOptions>): Promise<Cluste
  */
 export function startCluster(options?: ClusterOptions): Promise<Cluster>;
 export function startCluster(options: WithSizes<ClusterOptions> = {}): Promise<Cluster> {
+  return startThreadedCluster(options);
+}
+
+/** {@link startCluster} with what is not promised to other programs, for `kvorum demo`. */
+export function startThreadedCluster(options: WithSizes<ClusterOptions>): Promise<ThreadedCluster> {
   return stayAwake(async () => {
     warnOfDataDir(options);
     checkOptions('startCluster', options, OPTION_NAMES);
@@ -112,42 +117,52 @@ const LEADER_POLL_MS = 10;
 const leadershipOf = (member: ThreadedMember): Promise<RunningServer['leadership']> =>
   member.leadership().catch(() => ({ isLeader: false, term: 0 }));
 
-class ThreadedCluster implements Cluster {
+export class ThreadedCluster implements Cluster {
   readonly members: readonly ThreadedMember[];
-  readonly #folder: string;
+  /** Holds the data of all members. */
+  readonly directory: string;
   #stopping: Promise<void> | undefined;
 
-  constructor(members: readonly ThreadedMember[], folder: string) {
+  constructor(members: readonly ThreadedMember[], directory: string) {
     this.members = members;
-    this.#folder = folder;
+    this.directory = directory;
   }
 
   get urls(): string[] {
     return this.members.map(({ url }) => url);
   }
 
-  leader(): Promise<ClusterMember> {
+  leader(): Promise<ThreadedMember> {
     return stayAwake(async () => {
       const deadlineMs = backgroundClock.nowMs() + LEADER_TIMEOUT_MS;
       for (;;) {
         if (this.#stopping !== undefined) throw new Error('the cluster is stopped');
-        const running = this.members.filter(({ isServing, isPaused }) => isServing && !isPaused);
-        const views = await Promise.all(running.map(leadershipOf));
-        // A leader that was paused may still consider itself the leader, but of an old term.
-        const term = Math.max(...views.map((view) => view.term));
-        const leader = running.find((_, index) => {
-          const view = views[index];
-          return view?.isLeader === true && view.term === term;
-        });
+        const leader = await this.currentLeader();
         if (leader !== undefined) return leader;
         if (backgroundClock.nowMs() > deadlineMs) {
           throw new Error(
-            `no leader: only ${running.length} of ${this.members.length} members are running`,
+            `no leader: only ${this.#running.length} of ${this.members.length} members are running`,
           );
         }
         await sleep(backgroundClock, LEADER_POLL_MS);
       }
     });
+  }
+
+  /** Does not wait for an election. */
+  async currentLeader(): Promise<ThreadedMember | undefined> {
+    const running = this.#running;
+    const views = await Promise.all(running.map(leadershipOf));
+    // A leader that was paused may still consider itself the leader, but of an old term.
+    const term = Math.max(...views.map((view) => view.term));
+    return running.find((_, index) => {
+      const view = views[index];
+      return view?.isLeader === true && view.term === term;
+    });
+  }
+
+  get #running(): ThreadedMember[] {
+    return this.members.filter(({ isServing, isPaused }) => isServing && !isPaused);
   }
 
   reset(): Promise<void> {
@@ -163,7 +178,7 @@ class ThreadedCluster implements Cluster {
   stop(): Promise<void> {
     this.#stopping ??= stayAwake(async () => {
       await Promise.all(this.members.map((member) => member.end()));
-      await removeTemporaryFolder(this.#folder);
+      await removeTemporaryFolder(this.directory);
     });
     return this.#stopping;
   }

@@ -3,6 +3,8 @@ import assert from 'node:assert/strict';
 import { existsSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
+import { startDemo } from '../cli/demo-run.js';
+import { requireProgram } from '../support/programs.js';
 import { Workshop } from './clone.js';
 import { tryAlone, tryOffline } from './installed.js';
 
@@ -46,6 +48,14 @@ test('a clone that was never built becomes a package', async (t) => {
   await t.test('npm installs it offline and without a warning', (t) =>
     tryOffline(t, shop, archive),
   );
+
+  await t.test('the advice of the demo works under npx', async (t) => {
+    if (requireProgram(t, 'script') === undefined) return;
+    const demo = await startDemo(t, join(shop.folder, 'local'), 'npx --offline kvorum');
+    assert.match(demo.terminal.screen, /^ {2}npx kvorum put/m);
+    await demo.followAdvice();
+    await demo.end();
+  });
 
   await t.test('npm installs it globally', (t) => shop.tryGlobally(t, archive));
 

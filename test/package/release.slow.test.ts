@@ -4,6 +4,7 @@ import { cpSync, mkdirSync, readFileSync, readlinkSync, statSync, symlinkSync } 
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { GIT_SHA, KVORUM_VERSION } from '../../src/base/version.js';
+import { startDemo } from '../cli/demo-run.js';
 import { startApiServer } from '../kubernetes/support/api-server.js';
 import { CertificateAuthority } from '../support/certificates.js';
 import { runCommand } from '../support/command.js';
@@ -93,6 +94,13 @@ test('the files of a release', async (t) => {
       const { stdout, stderr } = await runCommand('/bin/sh', args, WITHOUT_NODE);
       assert.ok(stdout.includes(`Git SHA: ${GIT_SHA}\n`), `${start}: ${stderr}`);
     }
+  });
+
+  await t.test('the advice of its demo works without Node.js on the PATH', async (t) => {
+    if (requireProgram(t, 'script') === undefined) return;
+    const demo = await startDemo(t, shop.folder, `'my programs/${ARCHIVE}/kvorum'`, '/nowhere');
+    await demo.followAdvice();
+    await demo.end();
   });
 
   await t.test('a program that was copied out of it says what it lacks', async () => {

@@ -24,6 +24,7 @@ const PACKAGES: Readonly<Record<string, string>> = {
   openssl: 'openssl',
   promtool: 'prometheus',
   prlimit: 'util-linux',
+  script: 'bsdutils',
   'systemd-analyze': 'systemd',
 };
 

@@ -41,6 +41,7 @@ export class ThreadedMember implements ClusterMember {
   readonly #options: ThreadedMemberOptions;
   #thread: MemberThread | undefined;
   #bound: BoundUrls | undefined;
+  #uiUrls: readonly string[] = [];
   #initialCluster = '';
   /** Number of stop and start calls so far. Only the latest one counts. */
   #orders = 0;
@@ -53,6 +54,11 @@ export class ThreadedMember implements ClusterMember {
 
   get url(): string {
     return reachable(this.#bound?.clientUrls[0] ?? '');
+  }
+
+  /** Of the web UI, if the flags ask for one. */
+  get uiUrl(): string | undefined {
+    return this.#uiUrls[0];
   }
 
   get isServing(): boolean {
@@ -69,6 +75,9 @@ export class ThreadedMember implements ClusterMember {
     const urls = {
       'listen-client-urls': this.#bound?.clientUrls.join(),
       'listen-peer-urls': this.#bound?.peerUrls.join(),
+      ...(this.#uiUrls.length > 0 && {
+        'listen-ui-urls': this.#uiUrls.map((url) => url.replace(/\/ui$/, '')).join(),
+      }),
     };
     const flags = this.#bound === undefined ? {} : urls;
     const { flags: own, log } = this.#options;
@@ -80,7 +89,7 @@ export class ThreadedMember implements ClusterMember {
   /** Continues the start; resolves when the member serves clients. */
   async join(initialCluster: string): Promise<void> {
     this.#initialCluster = initialCluster;
-    await this.#thread?.join(initialCluster);
+    this.#uiUrls = (await this.#thread?.join(initialCluster))?.pageUrls ?? [];
   }
 
   stop(): Promise<void> {

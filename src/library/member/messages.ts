@@ -13,7 +13,9 @@ export interface MemberTask {
 export const PAUSED = 1;
 
 /** Messages that the thread sends unasked, in this order. */
-export type MemberReport = BoundUrls | 'serving';
+export type MemberReport = BoundUrls | ServingReport;
+
+export type ServingReport = Pick<RunningServer, 'pageUrls'>;
 
 /** Messages to the thread. The first one names the members of the cluster. */
 export type MemberOrder =

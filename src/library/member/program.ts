@@ -30,7 +30,7 @@ const server = await startServer(settings.config, {
   },
 });
 parent.on('message', (order: MemberOrder) => void execute(order, server));
-send('serving');
+send({ pageUrls: server.pageUrls });
 await server.stopped;
 await close();
 // Exit explicitly, because sockets of clients may still be open.

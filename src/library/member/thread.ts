@@ -8,6 +8,7 @@ import {
   type MemberReport,
   type MemberTask,
   PAUSED,
+  type ServingReport,
 } from './messages.js';
 
 const PROGRAM = new URL('./program.js', import.meta.url);
@@ -46,11 +47,12 @@ export class MemberThread {
    * Tells the member who belongs to its cluster, and waits until it serves clients. Rejects if it ends before
    * that.
    */
-  async join(initialCluster: string): Promise<void> {
+  async join(initialCluster: string): Promise<ServingReport> {
     const serving = this.#nextReport();
     this.#send({ initialCluster });
-    await serving;
+    const report = (await serving) as ServingReport;
     this.#isServing = true;
+    return report;
   }
 
   /** Stops the member like SIGTERM; if it does not serve clients yet, ends it at once. */
