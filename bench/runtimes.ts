@@ -21,7 +21,9 @@ function kvorumOn(node: string): Contender {
     cpSync(join(repositoryRoot, name), join(folder, name), { recursive: true });
   }
   symlinkSync(join(repositoryRoot, 'node_modules'), join(folder, 'node_modules'));
-  execFileSync(node, [join(folder, 'scripts', 'bundle-programs.mjs')], { stdio: 'inherit' });
+  for (const step of ['bundle-programs.mjs', 'warm-client.mjs', 'warm-server.mjs']) {
+    execFileSync(node, [join(folder, 'scripts', step)], { stdio: 'inherit' });
+  }
   const title = `Node ${execFileSync(node, ['--version'], { encoding: 'utf8' }).trim()}`;
   const program = { command: node, leadingArguments: [join(folder, 'bin', 'etcd')], label: title };
   return { name: 'kvorum', title, program };

@@ -14,6 +14,8 @@ const SOURCES = ['src', 'ui', 'test', 'bench', 'bin', 'scripts'];
 const SETTINGS = ['package.json', 'package-lock.json', 'tsconfig.json'];
 /** `--package` leaves out the tests, which take longer to compile than the product. */
 const PROJECT = process.argv[2] === '--package' ? 'scripts/tsconfig.package.json' : 'tsconfig.json';
+/** Such a step takes seconds, also on a busy machine. */
+const MAX_OPTIONAL_STEP_MS = 120_000;
 const STAMP = join('dist', '.built');
 const COMPILER_STATE = join('dist', '.tsbuildinfo');
 const GIT_SHA = commitOf(root)?.slice(0, 7) ?? 'unknown';
@@ -55,6 +57,19 @@ function run(script, ...args) {
   process.exit(status ?? 1);
 }
 
+/** A step that only makes the programs faster. Its failure costs that speed, and never the build. */
+function tryStep(script, loss) {
+  const limit = { timeout: MAX_OPTIONAL_STEP_MS, killSignal: 'SIGKILL' };
+  const { status, error, stderr } = spawnSync(process.execPath, [script], {
+    ...limit,
+    encoding: 'utf8',
+  });
+  if (status === 0) return;
+  // An exception, or a line of the server's log.
+  const reason = error?.message ?? /^(?:\w*Error\b|\{").*/m.exec(stderr)?.[0];
+  console.error(`${script} failed, so ${loss}. The build goes on.${reason ? `\n  ${reason}` : ''}`);
+}
+
 function writeCommit() {
   const path = join('dist', 'src', 'base', 'version.js');
   writeFileSync(path, readFileSync(path, 'utf8').replace(/(?<=GIT_SHA = ')\w+/, GIT_SHA));
@@ -67,8 +82,10 @@ function build(sources) {
   run(join(dirname(compiler), 'bin', 'tsc'), '-p', PROJECT);
   writeCommit();
   run('scripts/remove-stale-output.mjs');
-  run('scripts/copy-crc-library.mjs');
+  tryStep('scripts/copy-crc-library.mjs', 'checksums are computed more slowly');
   run('scripts/bundle-programs.mjs');
+  tryStep('scripts/warm-client.mjs', 'commands start more slowly');
+  tryStep('scripts/warm-server.mjs', 'the server starts more slowly');
   run('scripts/bundle-page.mjs');
   writeFileSync(STAMP, `${sources} ${digestOfOutput()}`);
 }

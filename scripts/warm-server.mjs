@@ -39,7 +39,11 @@ const terminal = {
   onInterrupt: () => () => {},
 };
 const run = async (...command) => (await runEtcdctl(command, terminal)) === 0;
-while (!existsSync(socketPath)) await setTimeout(10);
+while (!existsSync(socketPath)) {
+  // The server has said why it cannot start. scripts/build.mjs limits the wait for one that says nothing.
+  if (process.exitCode) process.exit();
+  await setTimeout(10);
+}
 for (let call = 0; call < CALLS; call++) {
   const isDone =
     (await run('put', `/key/${call % 10}`, 'value')) && (await run('get', '/', '--prefix'));
