@@ -6,6 +6,7 @@ import { JsonPrinter } from '../proto/json/proto-to-json.js';
 import { bytesOfText } from './etcdctl/byte-text.js';
 import type { Command } from './etcdctl/command.js';
 import type { Method } from './etcdctl/connection.js';
+import { BLOCK_BYTES } from './etcdctl/output/pieces.js';
 import { CommandError, EXIT } from './framework/exit.js';
 
 interface CallableMethod extends MethodTypes {
@@ -55,16 +56,20 @@ export const call: Command = {
     if (others.length > 0) throw badArguments('the request must be one argument, in quotes');
     const request = parseRequest(MessageType.named(found.request), text);
     const response = MessageType.named(found.response);
-    const method: Method<object, string> = {
+    const method: Method<object, Buffer> = {
       path: found.path,
       encode: () => request,
-      decode: (bytes) => new JsonPrinter(response, Buffer.concat([bytes])).next(),
-      encodeResponse: bytesOfText,
+      decode: (bytes) => Buffer.concat([bytes]),
+      encodeResponse: (bytes) => bytes,
       repeatable: false,
     };
     const connection = await session.connect();
     for await (const answer of connection.serverStream(method, {}, session.commandTimeoutMs)) {
-      session.terminal.write(`${answer}\n`);
+      const printer = new JsonPrinter(response, answer);
+      while (!printer.isAtEnd) {
+        const part = printer.next(BLOCK_BYTES);
+        session.terminal.write(printer.isAtEnd ? `${part}\n` : part);
+      }
     }
   },
 };

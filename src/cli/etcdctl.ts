@@ -33,9 +33,9 @@ export async function runEtcdctl(
     terminal,
     variableOf: (name) => environment[variableName(name)],
     createContext(options, inherited) {
-      session = new Session(options, terminal, () =>
-        checkEnvironment(environment, inherited, (name) => options.isGiven(name), logTo(terminal)),
-      );
+      const check = (): void =>
+        checkEnvironment(environment, inherited, (name) => options.isGiven(name), logTo(terminal));
+      session = new Session(options, terminal, check, program === ETCDCTL);
       return session;
     },
   });

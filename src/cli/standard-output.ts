@@ -30,6 +30,8 @@ function ignore(): void {}
 const STDOUT = 1;
 /** How a shell shows that a program was ended by SIGPIPE, which Node ignores. */
 const ENDED_BY_CLOSED_PIPE = 128 + 13;
+/** Node refuses a write of 2 GiB. */
+const MAX_WRITE_BYTES = 2 ** 30;
 const FULL_PIPE_PAUSE_MS = 1;
 const pause = new Int32Array(new SharedArrayBuffer(4));
 
@@ -42,7 +44,7 @@ export function writeFully(text: Uint8Array | string): void {
   const bytes = typeof text === 'string' ? bytesOfText(text) : text;
   for (let at = 0; at < bytes.length; ) {
     try {
-      at += writeSync(STDOUT, bytes, at);
+      at += writeSync(STDOUT, bytes, at, Math.min(bytes.length - at, MAX_WRITE_BYTES));
     } catch (error) {
       endUnlessFull(error);
       // The pipe is full and non-blocking.

@@ -5,10 +5,10 @@ import { parse } from 'yaml';
 import { keyText, quoted } from '../../src/audit/changes.js';
 import { showKey } from '../../src/cli/etcdctl/output/columns.js';
 import type { Result } from '../../src/cli/etcdctl/output/result.js';
-import { toYaml } from '../../src/cli/etcdctl/output/yaml.js';
 import { differenceOf, showValue } from '../../src/cli/etcdctl/value-text.js';
 import type { KeyVersion } from '../../src/proto/generated/kvorumpb.js';
 import fc from '../support/fast-check.js';
+import { toYaml } from './yaml-text.js';
 
 /** Controls, direction marks, joiners, other spaces, fillers, selectors, tags and private use. */
 const HIDDEN = [

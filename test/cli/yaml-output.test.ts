@@ -1,9 +1,9 @@
 /** `--write-out=yaml`, without a server. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { toYaml } from '../../src/cli/etcdctl/output/yaml.js';
 import { RangeResponse, WatchResponse } from '../../src/proto/generated/etcdserverpb.js';
 import { Event_EventType } from '../../src/proto/generated/mvccpb.js';
+import { toYaml } from './yaml-text.js';
 
 const pair = (key: string, value: string) => ({
   key: Buffer.from(key),

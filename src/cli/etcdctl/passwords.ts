@@ -4,22 +4,20 @@ import { CommandError, EXIT } from '../framework/exit.js';
 import type { Terminal } from '../framework/terminal.js';
 import { trimSpaces } from './go-spaces.js';
 import { inputLines } from './lines.js';
+import { type Asker, showPrompt } from './prompts.js';
 
 /**
  * Asks for a password. On a terminal, the typed text is not shown; otherwise a line of the input is read. As with
  * etcdctl, spaces around the password do not belong to it.
  * @throws CommandError at the end of the input, unless `atEnd` is what that means
  */
-export async function askPassword(
-  terminal: Terminal,
-  prompt: string,
-  atEnd?: string,
-): Promise<string> {
-  terminal.write(prompt);
+export async function askPassword(asker: Asker, prompt: string, atEnd?: string): Promise<string> {
+  const { terminal } = asker;
   const tty = terminal.stdin instanceof ReadStream ? terminal.stdin : undefined;
-  if (tty !== undefined) return trimSpaces(await readHidden(tty, terminal));
+  if (tty !== undefined) return trimSpaces(await readHidden(tty, asker, prompt));
+  showPrompt(asker, prompt);
   const line = (await inputLines(terminal).nextOrRest()) ?? atEnd;
-  terminal.write('\n');
+  showPrompt(asker, '\n');
   if (line === undefined) throw new CommandError(EXIT.badArguments, 'failed to ask password: EOF');
   return trimSpaces(line);
 }
@@ -38,8 +36,10 @@ export async function readPasswordLine(terminal: Terminal): Promise<string> {
 const BACKSPACES = ['\x7f', '\b'];
 
 /** @throws CommandError for Ctrl-C */
-async function readHidden(tty: ReadStream, terminal: Terminal): Promise<string> {
+async function readHidden(tty: ReadStream, asker: Asker, prompt: string): Promise<string> {
+  // First, so that what is typed right after the question is not shown.
   tty.setRawMode(true);
+  showPrompt(asker, prompt);
   const decoder = new StringDecoder();
   let password = '';
   try {
@@ -57,6 +57,6 @@ async function readHidden(tty: ReadStream, terminal: Terminal): Promise<string> 
   } finally {
     tty.setRawMode(false);
     tty.pause();
-    terminal.write('\n');
+    showPrompt(asker, '\n');
   }
 }

@@ -7,6 +7,7 @@ import type { Connection } from './connection.js';
 import { GLOBAL_OPTIONS, variableName } from './global-options.js';
 import type { TlsSettings } from './grpc/tls-socket.js';
 import { kubeadmTls } from './kubeadm.js';
+import { writeInBlocks } from './output/pieces.js';
 import { createPrinter, type Printer } from './output/printer.js';
 import type { Result } from './output/result.js';
 
@@ -27,6 +28,8 @@ const SECRETS = ['password', 'auth-jwt-token', 'user'];
 export class Session {
   readonly options: OptionValues;
   readonly terminal: Terminal;
+  /** Whether prompts go to standard output, as those of etcd's etcdctl do. */
+  readonly promptsLikeEtcd: boolean;
   readonly #checkEnvironment: () => void;
   readonly #open = new Set<Connection>();
   #printer: Printer | undefined;
@@ -35,7 +38,13 @@ export class Session {
   #password: Promise<string> | undefined;
 
   /** `checkEnvironment` reports wrong variables. Like etcdctl, this happens only when connecting. */
-  constructor(options: OptionValues, terminal: Terminal, checkEnvironment: () => void) {
+  constructor(
+    options: OptionValues,
+    terminal: Terminal,
+    checkEnvironment: () => void,
+    promptsLikeEtcd = true,
+  ) {
+    this.promptsLikeEtcd = promptsLikeEtcd;
     this.options = options;
     this.terminal = terminal;
     this.#checkEnvironment = checkEnvironment;
@@ -127,14 +136,19 @@ export class Session {
 
   /** Prints a result. Call it only after connecting or after {@link prepare}. */
   print(result: Result): void {
-    const output = this.#printer?.(result);
-    if (output !== undefined && output.length > 0) this.terminal.write(output);
+    writeInBlocks(
+      (block) => this.terminal.write(block),
+      (write) => this.#printer?.(result, write),
+    );
   }
 
   /** Like {@link print}, for commands whose work must not wait until somebody reads about it. */
   printOrDrop(result: Result): void {
-    const output = this.#printer?.(result);
-    if (output !== undefined && output.length > 0) this.terminal.writeOrDrop(output);
+    // Such a result is shorter than a block, so it is dropped whole.
+    writeInBlocks(
+      (block) => this.terminal.writeOrDrop(block),
+      (write) => this.#printer?.(result, write),
+    );
   }
 
   /** Why servers could not be reached; empty if there were no failures. */
@@ -201,7 +215,7 @@ export class Session {
   async #ask(prompt: string): Promise<string> {
     const { askPassword } = await import('./passwords.js');
     // Without a password, etcdctl does not log in, which is enough for a server without authentication.
-    return askPassword(this.terminal, prompt, '');
+    return askPassword(this, prompt, '');
   }
 
   async #authenticate(connection: Connection, given: User): Promise<void> {

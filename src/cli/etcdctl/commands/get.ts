@@ -136,7 +136,7 @@ async function rangeByStream(
   for await (const { rangeResponse: part } of parts) {
     if (part === undefined) continue;
     whole.header = part.header ?? whole.header;
-    whole.kvs.push(...part.kvs);
+    for (const pair of part.kvs) whole.kvs.push(pair);
     whole.more = whole.more || part.more;
     whole.count = part.count || whole.count;
   }

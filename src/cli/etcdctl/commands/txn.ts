@@ -15,6 +15,7 @@ import { findWords, scanWord, trimSpaces } from '../go-spaces.js';
 import { scanQuoted, splitWords } from '../go-syntax.js';
 import { inputLines, type LineReader } from '../lines.js';
 import { TXN } from '../methods.js';
+import { showPrompt } from '../prompts.js';
 import type { Session } from '../session.js';
 import { del, deleteRequest } from './del.js';
 import { get, rangeRequest } from './get.js';
@@ -189,7 +190,7 @@ async function runTxn(session: Session, invocation: Invocation): Promise<void> {
   // Connecting may read a password from the same input.
   const connection = await session.connect();
   const prompt = (text: string): void => {
-    if (invocation.options.boolean('interactive')) session.terminal.write(`${text}\n`);
+    if (invocation.options.boolean('interactive')) showPrompt(session, `${text}\n`);
   };
   const reader = inputLines(session.terminal);
   const warnOf = (text: string): void => {

@@ -45,10 +45,10 @@ function userAndRole(invocation: Invocation, complaint: string): { user: string;
 async function newPassword(session: Session, invocation: Invocation, name: string) {
   const { terminal } = session;
   if (!invocation.options.boolean('interactive')) return readPasswordLine(terminal);
-  const password = await askPassword(terminal, `Password of ${name}: `);
+  const password = await askPassword(session, `Password of ${name}: `);
   if (password === '') throw badArguments('empty password');
   const prompt = `Type password of ${name} again for confirmation: `;
-  const again = await askPassword(terminal, prompt);
+  const again = await askPassword(session, prompt);
   if (again !== password) throw badArguments('given passwords are different');
   return password;
 }

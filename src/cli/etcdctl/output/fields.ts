@@ -8,31 +8,31 @@ import type {
 import { AlarmType } from '../../../proto/generated/etcdserverpb.js';
 import { Event_EventType, type KeyValue } from '../../../proto/generated/mvccpb.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
+import type { Write } from './pieces.js';
 import type { Result } from './result.js';
 import { formatLeaseId } from './rows.js';
 
 type LeaseResult = Extract<Result, { kind: `lease${string}` }>;
 
 /** `--write-out=fields`: one `"Name" : value` per line. */
-export function toFields(result: Result, hex: boolean): string {
-  const writer = new FieldWriter(hex);
-  writer.result(result);
-  return writer.text;
+export function writeFields(result: Result, hex: boolean, write: Write): void {
+  new FieldWriter(hex, write).result(result);
 }
 
 const unsupported = (): CommandError =>
   new CommandError(EXIT.badFeature, 'fields not supported as output format');
 
 class FieldWriter {
-  text = '';
+  readonly #write: Write;
   readonly #hex: boolean;
 
-  constructor(hex: boolean) {
+  constructor(hex: boolean, write: Write) {
+    this.#write = write;
     this.#hex = hex;
   }
 
   #line(name: string, value: string | number | bigint | boolean): void {
-    this.text += `"${name}" : ${value}\n`;
+    this.#write(`"${name}" : ${value}\n`);
   }
 
   /** Member and cluster ids: 64 bits, unpadded hex with --hex. */
@@ -70,7 +70,7 @@ class FieldWriter {
           this.#line('Health', healthy);
           this.#line('Took', took);
           this.#line('Error', error);
-          this.text += '\n';
+          this.#write('\n');
         }
         return;
       case 'endpointStatus':
@@ -82,13 +82,13 @@ class FieldWriter {
           this.#line('Endpoint', goQuote(endpoint));
           this.#line('Hash', hash.hash);
           this.#line('HashRevision', hash.hashRevision);
-          this.text += '\n';
+          this.#write('\n');
         }
         return;
       case 'plain':
         if (result.fields === undefined) throw unsupported();
         this.#header(result.header);
-        for (const line of result.fields) this.text += `${line}\n`;
+        for (const line of result.fields) this.#write(`${line}\n`);
         return;
       case 'memberAdd':
       case 'memberChange':
@@ -133,7 +133,7 @@ class FieldWriter {
           this.#id('MemberID', memberId);
           const name = Object.entries(AlarmType).find(([, value]) => value === alarm)?.[0];
           this.#line('AlarmType', name ?? alarm);
-          this.text += '\n';
+          this.#write('\n');
         }
         return;
       default:
@@ -159,7 +159,7 @@ class FieldWriter {
       for (const url of member.peerUrls) this.#line('PeerURL', goQuote(url));
       for (const url of member.clientUrls) this.#line('ClientURL', goQuote(url));
       this.#line('IsLearner', member.isLearner);
-      this.text += '\n';
+      this.#write('\n');
     }
   }
 
@@ -179,7 +179,7 @@ class FieldWriter {
     this.#line('Endpoint', goQuote(endpoint));
     this.#line('DowngradeTargetVersion', goQuote(status.downgradeInfo?.targetVersion ?? ''));
     this.#line('DowngradeEnabled', status.downgradeInfo?.enabled ?? false);
-    this.text += '\n';
+    this.#write('\n');
   }
 
   #lease(result: LeaseResult): void {

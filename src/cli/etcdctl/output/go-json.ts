@@ -25,18 +25,33 @@ const HTML_ESCAPES: Readonly<Record<string, string>> = {
  * Writes JSON like Go's encoding/json: without spaces, with `<`, `>` and `&` escaped, and with exact 64-bit
  * numbers, which JSON.stringify cannot write.
  */
-export function encodeGoJson(value: GoJson): string {
-  if (value === null || value === undefined) return 'null';
-  if (typeof value === 'string') {
-    return JSON.stringify(value).replace(/[<>&\u2028\u2029]/g, (c) => HTML_ESCAPES[c] ?? c);
+export function writeGoJson(value: GoJson, write: (text: string) => void): void {
+  if (value === null || value === undefined) write('null');
+  else if (typeof value === 'string') {
+    write(JSON.stringify(value).replace(/[<>&\u2028\u2029]/g, (c) => HTML_ESCAPES[c] ?? c));
+  } else if (typeof value !== 'object') write(String(value));
+  else if (value instanceof Uint8Array) write(`"${Buffer.concat([value]).toString('base64')}"`);
+  else {
+    const isList = Array.isArray(value);
+    let separator = '';
+    write(isList ? '[' : '{');
+    for (const [key, member] of isList ? value.entries() : Object.entries(value)) {
+      if (!isList && member === undefined) continue;
+      write(isList ? separator : `${separator}${JSON.stringify(key)}:`);
+      writeGoJson(member, write);
+      separator = ',';
+    }
+    write(isList ? ']' : '}');
   }
-  if (typeof value !== 'object') return String(value);
-  if (value instanceof Uint8Array) return `"${Buffer.concat([value]).toString('base64')}"`;
-  if (Array.isArray(value)) return `[${value.map(encodeGoJson).join(',')}]`;
-  const members = Object.entries(value)
-    .filter(([, member]) => member !== undefined)
-    .map(([key, member]) => `${JSON.stringify(key)}:${encodeGoJson(member)}`);
-  return `{${members.join(',')}}`;
+}
+
+/** {@link writeGoJson} for a value that is known to be small. */
+export function encodeGoJson(value: GoJson): string {
+  let json = '';
+  writeGoJson(value, (text) => {
+    json += text;
+  });
+  return json;
 }
 
 /** Go's `omitempty`: returns undefined for zero, false, and empty texts, bytes and lists. */

@@ -12,14 +12,16 @@ import type {
   WatchResponse,
 } from '../../../proto/generated/etcdserverpb.js';
 import type { Event, KeyValue } from '../../../proto/generated/mvccpb.js';
-import { encodeGoJson, type GoJson, omitEmpty } from './go-json.js';
+import { type GoJson, omitEmpty, writeGoJson } from './go-json.js';
+import type { Write } from './pieces.js';
 import type { Result } from './result.js';
 
 type Fields = { readonly [key: string]: GoJson };
 
 /** `--write-out=json`: one line, with the same names and order as in etcdctl. */
-export function toJson(result: Result, hex: boolean): string {
-  return `${encodeGoJson(convert(result, hex))}\n`;
+export function writeJson(result: Result, hex: boolean, write: Write): void {
+  writeGoJson(convert(result, hex), write);
+  write('\n');
 }
 
 function headerFields(message: ResponseHeader | undefined): Fields {

@@ -1,8 +1,9 @@
 import { CommandError, EXIT } from '../../framework/exit.js';
+import type { Write } from './pieces.js';
 import type { Result } from './result.js';
 
-/** Converts a result to the output on stdout. */
-export type Printer = (result: Result) => Uint8Array | string;
+/** Writes a result in one format. */
+export type Printer = (result: Result, write: Write) => void;
 
 /**
  * The printer for the format of `--write-out`. Only that one is loaded.
@@ -11,23 +12,25 @@ export type Printer = (result: Result) => Uint8Array | string;
 export async function createPrinter(format: string, hex: boolean): Promise<Printer> {
   switch (format) {
     case 'simple': {
-      const { toSimple } = await import('./simple.js');
-      return (result) => toSimple(result, hex);
+      const { writeSimple } = await import('./simple.js');
+      return (result, write) => writeSimple(result, hex, write);
     }
     case 'json': {
-      const { toJson } = await import('./json.js');
-      return (result) => toJson(result, hex);
+      const { writeJson } = await import('./json.js');
+      return (result, write) => writeJson(result, hex, write);
     }
     case 'fields': {
-      const { toFields } = await import('./fields.js');
-      return (result) => toFields(result, hex);
+      const { writeFields } = await import('./fields.js');
+      return (result, write) => writeFields(result, hex, write);
     }
     case 'protobuf':
-      return (await import('./protobuf.js')).toProtobuf;
+      return (await import('./protobuf.js')).writeProtobuf;
     case 'yaml':
-      return (await import('./yaml.js')).toYaml;
-    case 'table':
-      return (await import('./table.js')).toTable;
+      return (await import('./yaml.js')).writeYaml;
+    case 'table': {
+      const { toTable } = await import('./table.js');
+      return (result, write) => write(toTable(result));
+    }
     default:
       throw new CommandError(EXIT.badFeature, 'unsupported output format');
   }

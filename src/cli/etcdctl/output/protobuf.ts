@@ -10,15 +10,26 @@ import {
   WatchResponse,
 } from '../../../proto/generated/etcdserverpb.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
+import type { Write } from './pieces.js';
 import type { Result } from './result.js';
 
 /** `--write-out=protobuf`: the encoded response. Responses about leases show only their header. */
-export function toProtobuf(result: Result): Uint8Array {
+export function writeProtobuf(result: Result, write: Write): void {
+  if (result.kind !== 'get') {
+    write(encode(result));
+    return;
+  }
+  // `get --stream` may have more than one message can hold. The fields, one after the other, are the same bytes.
+  const { header, kvs, more, count } = result.response;
+  write(RangeResponse.encode({ header }));
+  for (const pair of kvs) write(RangeResponse.encode({ kvs: [pair] }));
+  write(RangeResponse.encode({ more, count }));
+}
+
+function encode(result: Exclude<Result, { kind: 'get' }>): Uint8Array {
   switch (result.kind) {
     case 'plain':
       return result.encoded;
-    case 'get':
-      return RangeResponse.encode(result.response);
     case 'put':
       return PutResponse.encode(result.response);
     case 'del':

@@ -1,51 +1,43 @@
 import type { TxnResponse } from '../../../proto/generated/etcdserverpb.js';
 import { AlarmType } from '../../../proto/generated/etcdserverpb.js';
 import { Event_EventType, type KeyValue } from '../../../proto/generated/mvccpb.js';
-import { bytesOfText, textOfBytes } from '../byte-text.js';
+import { textOfBytes } from '../byte-text.js';
+import type { Write } from './pieces.js';
 import type { Result } from './result.js';
 import { formatLeaseId, hashRows, memberRows, statusRows } from './rows.js';
 
 const NEWLINE = Buffer.from('\n');
 
-/** Collects lines; keys and values are bytes and need not be text. */
+/** Writes lines; keys and values are bytes and need not be text. */
 class Lines {
-  readonly #chunks: Buffer[] = [];
+  readonly verbatim: Write;
   readonly #hex: boolean;
 
-  constructor(hex: boolean) {
+  constructor(hex: boolean, write: Write) {
     this.#hex = hex;
+    this.verbatim = write;
   }
 
   text(line: string): void {
-    this.#chunks.push(bytesOfText(`${line}\n`));
-  }
-
-  verbatim(text: string): void {
-    this.#chunks.push(bytesOfText(text));
+    this.verbatim(`${line}\n`);
   }
 
   bytes(bytes: Buffer): void {
-    if (this.#hex) this.text(bytes.toString('hex').replace(/../g, '\\x$&'));
-    else this.#chunks.push(bytes, NEWLINE);
+    this.verbatim(this.#hex ? bytes.toString('hex').replace(/../g, '\\x$&') : bytes);
+    this.verbatim(NEWLINE);
   }
 
   keyValue(pair: KeyValue): void {
     this.bytes(pair.key);
     this.bytes(pair.value);
   }
-
-  toBuffer(): Buffer {
-    return Buffer.concat(this.#chunks);
-  }
 }
 
 const paddedId = (id = 0n): string => id.toString(16).padStart(16, ' ');
 
 /** `--write-out=simple`: output for people. */
-export function toSimple(result: Result, hex: boolean): Buffer {
-  const lines = new Lines(hex);
-  write(result, lines);
-  return lines.toBuffer();
+export function writeSimple(result: Result, hex: boolean, output: Write): void {
+  write(result, new Lines(hex, output));
 }
 
 function write(result: Result, lines: Lines): void {
@@ -156,10 +148,14 @@ function writeLease(result: LeaseResult, lines: Lines): void {
         lines.text(`lease ${formatLeaseId(id)} already expired`);
         return;
       }
-      const attached = keys.map(textOfBytes).join(' ');
-      const tail = result.withKeys ? `, attached keys([${attached}])` : '';
       const times = `granted with TTL(${grantedTtl}s), remaining(${ttl}s)`;
-      lines.text(`lease ${formatLeaseId(id)} ${times}${tail}`);
+      lines.verbatim(`lease ${formatLeaseId(id)} ${times}`);
+      if (result.withKeys) {
+        lines.verbatim(', attached keys([');
+        for (const [at, key] of keys.entries())
+          lines.verbatim(`${at > 0 ? ' ' : ''}${textOfBytes(key)}`);
+      }
+      lines.text(result.withKeys ? '])' : '');
       return;
     }
     case 'leaseList':

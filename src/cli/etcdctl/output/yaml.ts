@@ -3,25 +3,26 @@ import { Event_EventType, type KeyValue } from '../../../proto/generated/mvccpb.
 import { CommandError, EXIT } from '../../framework/exit.js';
 import type { ObjectChoices } from '../object-options.js';
 import { quoteVisibly } from './columns.js';
+import type { Write } from './pieces.js';
 import type { Result } from './result.js';
 
 /** `--write-out=yaml`: a document for each key, with Kubernetes objects as in `kubectl get -o yaml`. */
-export function toYaml(result: Result): string {
+export function writeYaml(result: Result, write: Write): void {
   switch (result.kind) {
     case 'get': {
       const { response, objects } = result;
-      return response.kvs.map((pair) => document('', pair, objects)).join('---\n');
+      for (const [at, pair] of response.kvs.entries())
+        write(`${at > 0 ? '---\n' : ''}${document('', pair, objects)}`);
+      return;
     }
     case 'watch': {
       const { response, objects } = result;
       // A watch prints one document after the other, so each starts with its separator line.
-      return response.events
-        .flatMap(({ type, kv, prevKv }) => [
-          ...(prevKv === undefined ? [] : [document('BEFORE ', prevKv, objects)]),
-          ...(kv === undefined ? [] : [event(type, kv, objects)]),
-        ])
-        .map((text) => `---\n${text}`)
-        .join('');
+      for (const { type, kv, prevKv } of response.events) {
+        if (prevKv !== undefined) write(`---\n${document('BEFORE ', prevKv, objects)}`);
+        if (kv !== undefined) write(`---\n${event(type, kv, objects)}`);
+      }
+      return;
     }
     default:
       throw new CommandError(EXIT.badFeature, 'yaml not supported as output format');

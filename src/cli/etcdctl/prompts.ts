@@ -1,0 +1,18 @@
+import { isatty, ReadStream } from 'node:tty';
+import type { Terminal } from '../framework/terminal.js';
+
+/** What asking the user needs of a session. */
+export interface Asker {
+  readonly terminal: Terminal;
+  readonly promptsLikeEtcd: boolean;
+}
+
+/**
+ * Shows a question on standard error, since standard output is for data. Only `etcdctl` uses standard output, because
+ * scripts expect etcd's bytes there, and not even then if a person must answer and would not see it.
+ */
+export function showPrompt({ terminal, promptsLikeEtcd }: Asker, text: string): void {
+  const isUnseen = terminal.stdin instanceof ReadStream && !isatty(1);
+  if (promptsLikeEtcd && !isUnseen) terminal.write(text);
+  else terminal.writeError(text);
+}
