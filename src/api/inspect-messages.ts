@@ -4,6 +4,7 @@ import type {
   FolderUsage,
   KeySummary,
   KeyVersion,
+  RevisionSummary,
   UsageOrder,
 } from '../mvcc/index.js';
 import {
@@ -12,9 +13,12 @@ import {
   type KeySummary as KeySummaryMessage,
   type KeyVersion as KeyVersionMessage,
   UsageRequest_Order as Order,
+  type RevisionSummary as RevisionSummaryMessage,
 } from '../proto/generated/kvorumpb.js';
 import type { Init } from '../proto/wire.js';
 import type { KvorumServer } from '../server/index.js';
+
+type RevisionTime = ReturnType<KvorumServer['revisionTimes']['of']>;
 
 /** The sort orders of the store by their numbers in requests. A client can send any other number, too. */
 export const ORDERS: Readonly<Record<number, UsageOrder>> = {
@@ -41,11 +45,23 @@ export function folderEntry(entry: FolderEntry): Init<BrowseEntry> {
 /** A version of a key with the time at which it was written. */
 export function keyVersion(
   { isDeletion, ...version }: KeyVersion,
-  { afterUnixMs, byUnixMs }: ReturnType<KvorumServer['revisionTimes']['of']>,
+  { afterUnixMs, byUnixMs }: RevisionTime,
 ): KeyVersionMessage {
   return {
     ...version,
     deleted: isDeletion,
+    writtenAfterUnixMs: afterUnixMs,
+    writtenByUnixMs: byUnixMs,
+  };
+}
+
+export function revisionSummary(
+  summary: RevisionSummary,
+  { afterUnixMs, byUnixMs }: RevisionTime,
+): RevisionSummaryMessage {
+  return {
+    ...summary,
+    firstKey: Buffer.from(summary.firstKey, 'latin1'),
     writtenAfterUnixMs: afterUnixMs,
     writtenByUnixMs: byUnixMs,
   };

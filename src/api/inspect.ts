@@ -8,6 +8,8 @@ import {
   Inspect,
   RevisionAtRequest,
   RevisionAtResponse,
+  RevisionsRequest,
+  RevisionsResponse,
   SearchRequest,
   SearchResponse,
   UsageRequest,
@@ -17,7 +19,14 @@ import type { Requester } from '../proto/internal-request.js';
 import type { KvorumServer } from '../server/index.js';
 import type { RpcMethod } from '../transport/index.js';
 import { type Caller, cancellableUnary } from './concurrency/cancellable-call.js';
-import { folderEntry, folderUsage, keySummary, keyVersion, ORDERS } from './inspect-messages.js';
+import {
+  folderEntry,
+  folderUsage,
+  keySummary,
+  keyVersion,
+  ORDERS,
+  revisionSummary,
+} from './inspect-messages.js';
 import type { ResponseHeaders } from './response-header.js';
 
 const DEFAULT_DELIMITER = '/';
@@ -48,13 +57,16 @@ export function inspectMethods(
   auditLogPath: string,
 ): RpcMethod[] {
   const inspection = new Inspection(server, headers, auditLogPath);
-  const { usage, history, revisionAt, browse, search } = Inspect.methods;
+  const { usage, history, revisions, revisionAt, browse, search } = Inspect.methods;
   return [
     cancellableUnary(usage.path, (bytes, caller) =>
       inspection.usage(UsageRequest.decode(bytes), caller),
     ),
     cancellableUnary(history.path, (bytes, caller) =>
       inspection.history(HistoryRequest.decode(bytes), caller),
+    ),
+    cancellableUnary(revisions.path, (bytes, caller) =>
+      inspection.revisions(RevisionsRequest.decode(bytes), caller),
     ),
     cancellableUnary(revisionAt.path, (bytes, caller) =>
       inspection.revisionAt(RevisionAtRequest.decode(bytes), caller),
@@ -140,6 +152,29 @@ class Inspection {
       complete: result.isComplete,
       missingVersions: result.missingVersions,
       auditLog: isAdmin ? this.#auditLogPath : '',
+    });
+  }
+
+  async revisions(request: RevisionsRequest, caller: Caller): Promise<Buffer> {
+    const { store, revisionTimes } = this.#server;
+    if (request.key.length === 0) throw new EtcdError('EmptyKey');
+    const result = await this.#answer(request, caller, (requester) => {
+      const options = {
+        ...{ start: latin1(request.key), end: latin1(request.rangeEnd) },
+        ...{ after: request.afterRevision, before: request.beforeRevision },
+        allowed: this.#readableKeys(requester),
+        limit: limitOf(request.limit),
+      };
+      return store.inspector.revisions(options, caller);
+    });
+    return RevisionsResponse.encode({
+      header: this.#headers.message(result.revision),
+      revisions: result.revisions.map((one) =>
+        revisionSummary(one, revisionTimes.of(one.revision)),
+      ),
+      more: result.more,
+      compactRevision: Math.max(result.compactedRevision, 0),
+      repeatsKey: result.repeatsKey,
     });
   }
 

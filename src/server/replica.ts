@@ -49,7 +49,9 @@ export type ReplicaDependencies = ServerDependencies & {
 
 /** Events that a replica reports to its owner. */
 export interface ReplicaOwner {
-  /** An entry was applied. */
+  /** Called for each entry, before its client gets the response. */
+  entryApplied(): void;
+  /** Entries or a snapshot were applied. */
   applied(): void;
   /** A change of the membership in the entry at `index` was applied or refused. */
   confChangeDecided(index: number, outcome: ConfChangeOutcome): void;
@@ -310,6 +312,7 @@ export class Replica implements DriverOwner, ApplyObserver {
 
   entryApplied(index: number, sizeBytes: number): void {
     this.#snapshots.entryApplied(index, sizeBytes);
+    this.#owner.entryApplied();
   }
 
   confChangeDecided(index: number, outcome: ConfChangeOutcome): void {

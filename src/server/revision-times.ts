@@ -10,6 +10,9 @@ const PERIOD_MS = 1000;
  */
 const MAX_MARKS = 4096;
 
+/** Keeps a mark apart from the write that ends it, so that a time between the two can stand for "not known". */
+const GAP_MS = 2;
+
 export interface RevisionTimesDependencies {
   readonly clock: Clock;
   readonly store: Pick<MvccStore, 'revision' | 'isReadable'>;
@@ -45,13 +48,17 @@ interface Mark {
 
 /**
  * Remembers when revisions were created, since the start of this member. It records the newest revision once
- * a second, so it adds no cost to writes.
+ * a second. Of the writes between two such marks it knows when the first and the last one were applied, so
+ * times are exact while there is at most one write in a second.
  */
 export class RevisionTimes {
   readonly #dependencies: RevisionTimesDependencies;
   /** Ordered by revision. */
   #marks: Mark[] = [];
   #isAsking = false;
+  /** The newest revision that an entry has made, and when. */
+  #appliedRevision = 0;
+  #appliedUnixMs = 0;
 
   constructor(dependencies: RevisionTimesDependencies) {
     this.#dependencies = dependencies;
@@ -61,10 +68,24 @@ export class RevisionTimes {
     this.#dependencies.clock.setInterval(() => this.#sample(), PERIOD_MS);
   }
 
+  /** Call it after each entry. */
+  entryApplied(): void {
+    const { clock, store } = this.#dependencies;
+    const { revision } = store;
+    const last = this.#marks.at(-1);
+    if (revision === this.#appliedRevision || last === undefined || revision === last.revision)
+      return;
+    this.#appliedRevision = revision;
+    this.#appliedUnixMs = clock.unixMs();
+    // A member that has missed a mark may be catching up, and then the write is older.
+    if (revision === last.revision + 1 && clock.nowMs() - last.untilMs < 2 * PERIOD_MS)
+      last.untilUnixMs = Math.max(last.untilUnixMs, this.#appliedUnixMs - GAP_MS);
+  }
+
   /** When an existing revision was created. */
   of(revision: number): RevisionTime {
     const index = this.#indexOf(revision);
-    const byUnixMs = this.#marks[index]?.fromUnixMs ?? this.#dependencies.clock.unixMs();
+    const byUnixMs = this.#marks[index]?.fromUnixMs ?? this.#newestByUnixMs();
     // The clock may have been set back in between.
     const afterUnixMs = Math.min(this.#marks[index - 1]?.untilUnixMs ?? 0, byUnixMs);
     return { afterUnixMs, byUnixMs };
@@ -78,6 +99,8 @@ export class RevisionTimes {
       { revision, unixMs: fromUnixMs },
       { revision, unixMs: untilUnixMs },
     ]);
+    if (looks.length > 0 && looks.at(-1)?.revision !== now.revision)
+      looks.push({ ...now, unixMs: this.#newestByUnixMs() });
     looks.push(now);
     const index = looks.findLastIndex((look) => look.unixMs <= unixMs);
     const [last, next = now] = [looks[index], looks[index + 1]];
@@ -100,6 +123,16 @@ export class RevisionTimes {
     if (mark === undefined) return { revision: oldest, durationMs: 0 };
     const atMs = Math.min(Math.max(wantedMs, mark.fromMs), mark.untilMs);
     return { revision: mark.revision, durationMs: Math.round(nowMs - atMs) };
+  }
+
+  /** The earliest time at which the newest revision is known to have existed. */
+  #newestByUnixMs(): number {
+    const { clock, store } = this.#dependencies;
+    const unixMs = clock.unixMs();
+    // A snapshot changes the revision without an entry.
+    return store.revision === this.#appliedRevision
+      ? Math.min(this.#appliedUnixMs, unixMs)
+      : unixMs;
   }
 
   /** The first mark at or after a revision. */
@@ -137,7 +170,7 @@ export class RevisionTimes {
       last.untilUnixMs = unixMs;
       return;
     }
-    const wall = { fromUnixMs: unixMs, untilUnixMs: unixMs };
+    const wall = { fromUnixMs: this.#newestByUnixMs(), untilUnixMs: unixMs };
     this.#marks.push({ revision, fromMs: nowMs, untilMs: nowMs, ...wall });
     if (this.#marks.length <= MAX_MARKS) return;
     this.#marks = this.#marks.filter((_, index) => index >= MAX_MARKS / 2 || index % 2 === 0);

@@ -177,6 +177,7 @@ export class KvorumServer {
 
   #ownerOfReplica(): ReplicaOwner {
     return {
+      entryApplied: () => this.revisionTimes.entryApplied(),
       applied: () => {
         this.#services.leases.applied();
         if (this.#state.alarms.areRaised) this.#services.space.update();

@@ -10,7 +10,7 @@ import type { GrpcCallOptions } from '../support/grpc.js';
 import { type Member, startMember } from '../support/member.js';
 
 const bytes = (text: string): Buffer => Buffer.from(text);
-const { usage, history, browse, search } = Inspect.methods;
+const { usage, history, revisions, browse, search } = Inspect.methods;
 
 const cleanup = new CleanupList();
 let member: Member;
@@ -119,6 +119,12 @@ describe('with users', () => {
       ['/tenants/one/a/1', '/tenants/one/b'],
     );
     assert.equal(found.examined, 2);
+    const everything = { key: bytes('\0'), rangeEnd: bytes('\0') };
+    const changed = await client.call(revisions, everything, tenant);
+    assert.deepEqual(
+      changed.revisions.map(({ firstKey }) => `${firstKey}`),
+      ['/tenants/one/b', '/tenants/one/a/1'],
+    );
   });
 
   it('he does not learn of the others’ history, nor somebody without rights of anything', async () => {
@@ -127,7 +133,7 @@ describe('with users', () => {
     assert.equal((await client.call(history, { key }, root)).versions.length, 1);
     const nobody = await login('nobody');
     assert.equal((await client.call(usage, {}, nobody)).total?.keys, 0);
-    for (const method of [usage, browse, search, history] as const) {
+    for (const method of [usage, browse, search, history, revisions] as const) {
       await assert.rejects(
         client.grpc.unary(method.path, bytes('\x0a\x01a')),
         /user name is empty/,

@@ -296,7 +296,11 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
     ['values in a page of history', size(inspect.MAX_HISTORY_BYTES), 'next page'],
     ['keys that one search examines', count(inspect.MAX_EXAMINED_KEYS), 'next page'],
     ['text to search for', size(inspect.MAX_SEARCH_BYTES), 'refused'],
-    ['counts of `usage` that wait', count(inspector.MAX_WAITING_COUNTS), 'refused'],
+    [
+      'calls of `usage` and `history --prefix` that wait',
+      count(inspector.MAX_WAITING_COUNTS),
+      'refused',
+    ],
     ['key in the audit log', size(auditChanges.MAX_KEY_BYTES), 'cut'],
     ['changes in one line of it', count(auditChanges.MAX_CHANGES), 'left out'],
     ['log lines that the output has not taken', size(log.MAXIMUM_BUFFER_BYTES), 'dropped'],

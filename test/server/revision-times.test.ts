@@ -68,6 +68,32 @@ describe('the times of revisions', () => {
     assert.deepEqual([3, 6.5].map(around), [[1, 1], undefined]);
   });
 
+  it('are exact for the first and the last write of a second', () => {
+    const { clock, store, times, timeOf } = createMember();
+    const startMs = clock.unixMs();
+    const around = (seconds: number) => {
+      const found = times.at(startMs + seconds * 1000);
+      return found && [found.revision, found.nextRevision];
+    };
+    clock.advance(2100);
+    for (const _ of [2, 3, 4]) {
+      clock.advance(200);
+      store.revision++;
+      times.entryApplied();
+    }
+    // The same before the next mark and after it.
+    for (const waitMs of [100, 5000]) {
+      clock.advance(waitMs);
+      times.entryApplied();
+      assert.deepEqual(timeOf(3), [2.298, 2.7]);
+      assert.deepEqual([2.29, 2.5, 2.7].map(around), [
+        [1, 1],
+        [1, 4],
+        [4, 4],
+      ]);
+    }
+  });
+
   it('are not taken from a member that is behind', (t) => {
     const { clock, store, reads, times } = createMember();
     const startMs = clock.unixMs();
@@ -107,6 +133,8 @@ describe('the times of revisions', () => {
     member.driver.leader = 0n;
     member.clock.advance(30_000);
     member.driver.leader = 1n;
+    member.store.revision++;
+    member.times.entryApplied();
     member.write(1, 100);
     // It may have been written while there was no word from the leader.
     assert.deepEqual(member.timeOf(50), [2, 33]);

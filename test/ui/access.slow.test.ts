@@ -54,6 +54,7 @@ const READING = [
   'kvorum/findings',
   'kvorum/history',
   'kvorum/revision-at',
+  'kvorum/revisions',
   'kvorum/search',
   'kvorum/usage',
   'lease/leases',

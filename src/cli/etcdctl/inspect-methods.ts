@@ -6,6 +6,8 @@ import {
   HistoryResponse,
   RevisionAtRequest,
   RevisionAtResponse,
+  RevisionsRequest,
+  RevisionsResponse,
   UsageRequest,
   type UsageRequest_Order,
   UsageResponse,
@@ -29,6 +31,14 @@ export const REVISION_AT: Method<RevisionAtRequest, RevisionAtResponse> = {
   encode: RevisionAtRequest.encode,
   decode: RevisionAtResponse.decode,
   encodeResponse: RevisionAtResponse.encode,
+  repeatable: true,
+};
+
+export const REVISIONS: Method<RevisionsRequest, RevisionsResponse> = {
+  path: `${INSPECT}/Revisions`,
+  encode: RevisionsRequest.encode,
+  decode: RevisionsResponse.decode,
+  encodeResponse: RevisionsResponse.encode,
   repeatable: true,
 };
 

@@ -73,6 +73,7 @@ export const GATEWAY_ROUTES = {
   'election/resign': election.resign,
   'kvorum/usage': inspect.usage,
   'kvorum/history': inspect.history,
+  'kvorum/revisions': inspect.revisions,
   'kvorum/revision-at': inspect.revisionAt,
   'kvorum/browse': inspect.browse,
   'kvorum/search': inspect.search,

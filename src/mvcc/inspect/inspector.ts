@@ -6,6 +6,7 @@ import type { KeySpace } from '../key-space.js';
 import type { Slice, Steps } from '../slice.js';
 import { type BrowseOptions, browse, type FolderPage } from './browse.js';
 import { type HistoryOptions, type KeyHistory, readHistory } from './history.js';
+import { findRevisions, type RecentRevisions, type RevisionsOptions } from './revisions.js';
 import { type FoundKeys, type SearchOptions, searchKeys } from './search.js';
 import { SpareTime } from './spare-time.js';
 import { countUsage, type Usage, type UsageOptions } from './usage.js';
@@ -62,16 +63,13 @@ export class Inspector {
   }
 
   /** Space used by folder. Also rejects with EtcdError RequestTooManyRequests. */
-  async usage(options: UsageOptions, caller: ReadCaller): Promise<Usage> {
-    if (!(await this.#counts.take())) throw new EtcdError('RequestTooManyRequests');
-    try {
-      return await this.#read(
-        (slice) => this.#atLowPriority(countUsage(this.#space, options, slice), slice),
-        caller,
-      );
-    } finally {
-      this.#counts.release();
-    }
+  usage(options: UsageOptions, caller: ReadCaller): Promise<Usage> {
+    return this.#count((slice) => countUsage(this.#space, options, slice), caller);
+  }
+
+  /** The newest revisions of a range of keys. Also rejects with EtcdError RequestTooManyRequests. */
+  revisions(options: RevisionsOptions, caller: ReadCaller): Promise<RecentRevisions> {
+    return this.#count((slice) => findRevisions(this.#space, options, slice), caller);
   }
 
   /** The existing versions of a key. */
@@ -87,6 +85,15 @@ export class Inspector {
   /** One page of the keys that contain a text. */
   search(options: SearchOptions, caller: ReadCaller): Promise<FoundKeys> {
     return this.#read((slice) => searchKeys(this.#space, options, slice), caller);
+  }
+
+  async #count<T>(work: (slice: Slice) => Steps<T>, caller: ReadCaller): Promise<T> {
+    if (!(await this.#counts.take())) throw new EtcdError('RequestTooManyRequests');
+    try {
+      return await this.#read((slice) => this.#atLowPriority(work(slice), slice), caller);
+    } finally {
+      this.#counts.release();
+    }
   }
 
   /** Runs the same steps, but pauses while clients that write need much of the event loop. */

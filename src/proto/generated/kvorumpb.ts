@@ -625,6 +625,258 @@ export const KeyVersion = {
   },
 };
 
+export interface RevisionsRequest {
+  key: Buffer;
+  rangeEnd: Buffer;
+  limit: number;
+  afterRevision: number;
+  beforeRevision: number;
+  serializable: boolean;
+}
+
+export function newRevisionsRequest(): RevisionsRequest {
+  return { key: EMPTY_BYTES, rangeEnd: EMPTY_BYTES, limit: 0, afterRevision: 0, beforeRevision: 0, serializable: false };
+}
+
+export function readRevisionsRequestInto(reader: ProtoReader, message: RevisionsRequest): void {
+  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
+    switch (tag) {
+      case 10: {
+        message.key = reader.bytes();
+        break;
+      }
+      case 18: {
+        message.rangeEnd = reader.bytes();
+        break;
+      }
+      case 24: {
+        message.limit = reader.int64Number();
+        break;
+      }
+      case 32: {
+        message.afterRevision = reader.int64Number();
+        break;
+      }
+      case 40: {
+        message.beforeRevision = reader.int64Number();
+        break;
+      }
+      case 48: {
+        message.serializable = reader.bool();
+        break;
+      }
+      default:
+        reader.skip(tag);
+    }
+  }
+}
+
+export function writeRevisionsRequest(writer: ProtoWriter, message: Init<RevisionsRequest>): void {
+  if (message.serializable) {
+    writer.bool(message.serializable);
+    writer.uint32(48);
+  }
+  if (message.beforeRevision !== undefined && message.beforeRevision !== 0) {
+    writer.int64Number(message.beforeRevision);
+    writer.uint32(40);
+  }
+  if (message.afterRevision !== undefined && message.afterRevision !== 0) {
+    writer.int64Number(message.afterRevision);
+    writer.uint32(32);
+  }
+  if (message.limit !== undefined && message.limit !== 0) {
+    writer.int64Number(message.limit);
+    writer.uint32(24);
+  }
+  if (message.rangeEnd !== undefined && message.rangeEnd.length > 0) {
+    writer.bytes(message.rangeEnd);
+    writer.uint32(18);
+  }
+  if (message.key !== undefined && message.key.length > 0) {
+    writer.bytes(message.key);
+    writer.uint32(10);
+  }
+}
+
+export const RevisionsRequest = {
+  encode: (message: Init<RevisionsRequest>): Buffer => encodeWith(writeRevisionsRequest, message),
+  decode(bytes: Uint8Array): RevisionsRequest {
+    const message = newRevisionsRequest();
+    readRevisionsRequestInto(new ProtoReader(bytes), message);
+    return message;
+  },
+};
+
+export interface RevisionsResponse {
+  header: ResponseHeader | undefined;
+  revisions: RevisionSummary[];
+  more: boolean;
+  compactRevision: number;
+  repeatsKey: boolean;
+}
+
+export function newRevisionsResponse(): RevisionsResponse {
+  return { header: undefined, revisions: [], more: false, compactRevision: 0, repeatsKey: false };
+}
+
+export function readRevisionsResponseInto(reader: ProtoReader, message: RevisionsResponse): void {
+  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
+    switch (tag) {
+      case 10: {
+        const outerEnd = reader.enter();
+        const nested = message.header ?? newResponseHeader();
+        message.header = nested;
+        readResponseHeaderInto(reader, nested);
+        reader.leave(outerEnd);
+        break;
+      }
+      case 18: {
+        const outerEnd = reader.enter();
+        const element = newRevisionSummary();
+        readRevisionSummaryInto(reader, element);
+        message.revisions.push(element);
+        reader.leave(outerEnd);
+        break;
+      }
+      case 24: {
+        message.more = reader.bool();
+        break;
+      }
+      case 32: {
+        message.compactRevision = reader.int64Number();
+        break;
+      }
+      case 40: {
+        message.repeatsKey = reader.bool();
+        break;
+      }
+      default:
+        reader.skip(tag);
+    }
+  }
+}
+
+export function writeRevisionsResponse(writer: ProtoWriter, message: Init<RevisionsResponse>): void {
+  if (message.repeatsKey) {
+    writer.bool(message.repeatsKey);
+    writer.uint32(40);
+  }
+  if (message.compactRevision !== undefined && message.compactRevision !== 0) {
+    writer.int64Number(message.compactRevision);
+    writer.uint32(32);
+  }
+  if (message.more) {
+    writer.bool(message.more);
+    writer.uint32(24);
+  }
+  const revisionsList = message.revisions ?? [];
+  for (let i = revisionsList.length - 1; i >= 0; i--) {
+    const element = revisionsList[i];
+    if (element === undefined) continue;
+    const sizeBefore = writer.sizeBytes;
+    writeRevisionSummary(writer, element);
+    writer.length(sizeBefore);
+    writer.uint32(18);
+  }
+  if (message.header !== undefined) {
+    const sizeBefore = writer.sizeBytes;
+    writeResponseHeader(writer, message.header);
+    writer.length(sizeBefore);
+    writer.uint32(10);
+  }
+}
+
+export const RevisionsResponse = {
+  encode: (message: Init<RevisionsResponse>): Buffer => encodeWith(writeRevisionsResponse, message),
+  decode(bytes: Uint8Array): RevisionsResponse {
+    const message = newRevisionsResponse();
+    readRevisionsResponseInto(new ProtoReader(bytes), message);
+    return message;
+  },
+};
+
+export interface RevisionSummary {
+  revision: number;
+  puts: number;
+  deletions: number;
+  firstKey: Buffer;
+  writtenAfterUnixMs: number;
+  writtenByUnixMs: number;
+}
+
+export function newRevisionSummary(): RevisionSummary {
+  return { revision: 0, puts: 0, deletions: 0, firstKey: EMPTY_BYTES, writtenAfterUnixMs: 0, writtenByUnixMs: 0 };
+}
+
+export function readRevisionSummaryInto(reader: ProtoReader, message: RevisionSummary): void {
+  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
+    switch (tag) {
+      case 8: {
+        message.revision = reader.int64Number();
+        break;
+      }
+      case 16: {
+        message.puts = reader.int64Number();
+        break;
+      }
+      case 24: {
+        message.deletions = reader.int64Number();
+        break;
+      }
+      case 34: {
+        message.firstKey = reader.bytes();
+        break;
+      }
+      case 40: {
+        message.writtenAfterUnixMs = reader.int64Number();
+        break;
+      }
+      case 48: {
+        message.writtenByUnixMs = reader.int64Number();
+        break;
+      }
+      default:
+        reader.skip(tag);
+    }
+  }
+}
+
+export function writeRevisionSummary(writer: ProtoWriter, message: Init<RevisionSummary>): void {
+  if (message.writtenByUnixMs !== undefined && message.writtenByUnixMs !== 0) {
+    writer.int64Number(message.writtenByUnixMs);
+    writer.uint32(48);
+  }
+  if (message.writtenAfterUnixMs !== undefined && message.writtenAfterUnixMs !== 0) {
+    writer.int64Number(message.writtenAfterUnixMs);
+    writer.uint32(40);
+  }
+  if (message.firstKey !== undefined && message.firstKey.length > 0) {
+    writer.bytes(message.firstKey);
+    writer.uint32(34);
+  }
+  if (message.deletions !== undefined && message.deletions !== 0) {
+    writer.int64Number(message.deletions);
+    writer.uint32(24);
+  }
+  if (message.puts !== undefined && message.puts !== 0) {
+    writer.int64Number(message.puts);
+    writer.uint32(16);
+  }
+  if (message.revision !== undefined && message.revision !== 0) {
+    writer.int64Number(message.revision);
+    writer.uint32(8);
+  }
+}
+
+export const RevisionSummary = {
+  encode: (message: Init<RevisionSummary>): Buffer => encodeWith(writeRevisionSummary, message),
+  decode(bytes: Uint8Array): RevisionSummary {
+    const message = newRevisionSummary();
+    readRevisionSummaryInto(new ProtoReader(bytes), message);
+    return message;
+  },
+};
+
 export interface RevisionAtRequest {
   unixMs: number;
 }
@@ -1744,6 +1996,14 @@ export const Inspect = {
       path: '/kvorumpb.Inspect/History',
       request: HistoryRequest,
       response: HistoryResponse,
+      clientStream: false,
+      serverStream: false,
+    },
+    revisions: {
+      name: 'Revisions',
+      path: '/kvorumpb.Inspect/Revisions',
+      request: RevisionsRequest,
+      response: RevisionsResponse,
       clientStream: false,
       serverStream: false,
     },

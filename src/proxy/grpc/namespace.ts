@@ -20,6 +20,8 @@ import {
   FindingsResponse,
   HistoryRequest,
   Inspect,
+  RevisionsRequest,
+  RevisionsResponse,
   SearchRequest,
   SearchResponse,
   UsageRequest,
@@ -237,7 +239,7 @@ export class Namespace {
   }
 
   #ofInspect(): [string, Rewriting][] {
-    const { usage, history, browse, search, findings } = Inspect.methods;
+    const { usage, history, revisions, browse, search, findings } = Inspect.methods;
     const below = (request: { prefix: Buffer; from?: Buffer }): void => {
       request.prefix = this.add(request.prefix);
       // Empty for the first page.
@@ -272,6 +274,15 @@ export class Namespace {
           request: rewrite(HistoryRequest, (request) => {
             // A member refuses a request without a key.
             if (request.key.length > 0) request.key = this.add(request.key);
+          }),
+        },
+      ],
+      [
+        revisions.path,
+        {
+          request: rewrite(RevisionsRequest, (request) => this.addToRange(request)),
+          response: rewrite(RevisionsResponse, (answer) => {
+            for (const one of answer.revisions) one.firstKey = this.remove(one.firstKey);
           }),
         },
       ],

@@ -21,7 +21,7 @@ const REQUEST_BYTES = 1024;
 
 /** Methods that only read: see `Upstream.unary`. */
 const REPEATABLE =
-  /\/(?:Range|LeaseTimeToLive|LeaseLeases|MemberList|Status|HashKV|AuthStatus|(?:User|Role)(?:Get|List)|Usage|History|Browse|Search)$/;
+  /\/(?:Range|LeaseTimeToLive|LeaseLeases|MemberList|Status|HashKV|AuthStatus|(?:User|Role)(?:Get|List)|Usage|History|Revisions|Browse|Search)$/;
 
 /** Passes the calls of a method on to the members of the cluster. */
 export function relay(

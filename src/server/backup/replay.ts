@@ -114,7 +114,7 @@ export class Replay {
     return this.#state.store.compactedRevision;
   }
 
-  get keys(): Pick<MemberState['store'], 'range' | 'openRangeReader'> {
+  get keys(): Pick<MemberState['store'], 'range' | 'openRangeReader' | 'inspector'> {
     return this.#state.store;
   }
 

@@ -8,7 +8,7 @@ import { transact } from '../history.js';
 import { MemoryStore } from '../memory-store.js';
 import { Model, type ModelOperation } from '../model.js';
 import { finish, openStore, put, remove } from '../support.js';
-import { historyOf, isVisible, listOf, usageOf } from './twin.js';
+import { historyOf, isVisible, listOf, revisionsOf, usageOf } from './twin.js';
 
 const HERE = { isGone: false };
 const PARTS = ['a', 'ab', 'b', '', 'ÿ', '0'];
@@ -67,6 +67,21 @@ async function compareUsage(store: MvccStore, model: Model, random: Random): Pro
   };
   const answer = store.inspector.usage(options, HERE);
   // The count begins with the call, and goes on in later turns.
+  await Promise.resolve();
+  change(store, model, random);
+  assert.deepEqual(await answer, expected);
+}
+
+async function compareRevisions(store: MvccStore, model: Model, random: Random): Promise<void> {
+  const prefix = pick(random, ['', '/', 'a', 'a/']);
+  const bound = () => random.below(2) * random.below(model.revision + 2);
+  const question = {
+    ...{ prefix, allowed: randomRights(random), limit: 1 + random.below(6) },
+    ...{ after: bound(), before: bound() },
+  };
+  const expected = revisionsOf(model, question);
+  const range = { start: prefix, end: `${prefix}\u0100` };
+  const answer = store.inspector.revisions({ ...question, ...range }, HERE);
   await Promise.resolve();
   change(store, model, random);
   assert.deepEqual(await answer, expected);
@@ -146,6 +161,7 @@ it('random histories are told as their slow twin tells them, while others write 
         if (model.changes.length === 0) continue;
         await compareUsage(store, model, random);
         await compareHistory(store, model, random);
+        await compareRevisions(store, model, random);
         await compareLists(store, model, random);
       }
       await store.close();

@@ -106,3 +106,24 @@ export function listOf(model: Model, where: Pick<UsageQuery, 'prefix' | 'allowed
     keys.map((key) => ({ key })),
   ).map(({ name, isKey, items }) => (isKey ? name : `${name} (${items.length})`));
 }
+
+export function revisionsOf(
+  model: Model,
+  question: Pick<UsageQuery, 'prefix' | 'allowed' | 'limit'> & { after: number; before: number },
+) {
+  const { limit, after, before } = question;
+  const changes = model.changes
+    .filter(({ main }) => main > Math.max(after, model.compacted) && (!before || main < before))
+    .filter(({ key }) => isVisible(key, question));
+  const all = [...new Set(changes.map(({ main }) => main))].reverse().map((revision) => {
+    const own = changes.filter(({ main }) => main === revision);
+    const deletions = own.filter(({ value }) => value === undefined).length;
+    const [firstKey] = own.map(({ key }) => key).sort();
+    return { revision, puts: own.length - deletions, deletions, firstKey };
+  });
+  return {
+    ...{ revision: model.revision, compactedRevision: model.compacted },
+    ...{ revisions: all.slice(0, limit), more: all.length > limit },
+    repeatsKey: new Set(changes.map(({ key }) => key)).size < changes.length,
+  };
+}
