@@ -13,7 +13,7 @@ import type { BackupSource } from './source.js';
 import type { BackupStorage } from './storage/storage.js';
 
 /** Interval at which the store's position is recorded. Restores tell moments apart as precisely. */
-const MARK_INTERVAL_MS = 100;
+export const MARK_INTERVAL_MS = 100;
 /** Interval of checks whether there is something to write. */
 const POLL_INTERVAL_MS = 250;
 /** A segment is written when its first entry has this age … */

@@ -8,8 +8,9 @@
  * const { base, segments } = await planRestore(storage, await readCatalog(storage, clock), { unixMs });
  * ```
  */
-export { Backup, type BackupOptions } from './backup.js';
+export { Backup, type BackupOptions, MARK_INTERVAL_MS } from './backup.js';
 export { readBaseFile } from './base-file.js';
+export { isSingleObject } from './bucket-object.js';
 export {
   type Chain,
   chainsOf,
@@ -52,5 +53,14 @@ export { readKey } from './storage/encrypted.js';
 export { type OpenRecords, openRecords, openStorage } from './storage/open.js';
 export type { ConditionalRecords, Replacement, VersionedRecord } from './storage/records.js';
 export { ThrottledError } from './storage/records.js';
+export {
+  copyPlain,
+  isUrl,
+  plainPathOf,
+  type SourceFile,
+  sourceFileAt,
+  sourceUrl,
+  unpacked,
+} from './storage/source-file.js';
 export type { BackupStorage } from './storage/storage.js';
 export { type Findings, findDamage } from './verify.js';

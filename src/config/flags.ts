@@ -286,7 +286,7 @@ const BACKUP = {
   ),
   'initial-restore-url': text(
     '',
-    'backup or snapshot file that a new cluster begins with (not in etcd)',
+    'path or URL of the backup or snapshot that a new cluster begins with (not in etcd)',
   ),
   'initial-restore-optional': toggle(false, 'begin empty if there is no backup (not in etcd)'),
   'initial-restore-at': text('', 'time to restore, by default the newest (not in etcd)'),

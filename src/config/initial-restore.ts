@@ -1,3 +1,4 @@
+import { isAbsolute } from 'node:path';
 import { goQuote } from '../base/go/text.js';
 import { parseTime, wantedTime } from '../base/parse-time.js';
 import { invalidConfig } from './errors.js';
@@ -5,6 +6,7 @@ import type { FlagValues } from './flags.js';
 
 /** Settings of a restore at the first start. */
 export interface InitialRestoreConfig {
+  /** Or a path. */
   readonly url: string;
   /** The id of the saved cluster; empty: this cluster, or else the only one there. */
   readonly cluster: string;
@@ -30,6 +32,12 @@ export function initialRestoreConfig(values: FlagValues): InitialRestoreConfig |
   // Restored data is put in place by renaming one folder.
   if (values['wal-dir'] !== '') {
     throw invalidConfig('--initial-restore-url cannot be combined with --wal-dir');
+  }
+  // `bucket/prefix` without its scheme would be a missing directory, and the cluster would begin empty.
+  if (isOptional && !URL.canParse(url) && !isAbsolute(url)) {
+    throw invalidConfig(
+      `with --initial-restore-optional, --initial-restore-url is a URL or an absolute path, not ${goQuote(url)}`,
+    );
   }
   if (!/^[0-9a-f]{0,16}$/.test(cluster)) {
     throw invalidConfig(

@@ -1,7 +1,11 @@
-import { posix } from 'node:path';
-import querystring from 'node:querystring';
-import { fileURLToPath } from 'node:url';
-import { BackupError, type BackupStorage, openStorage, readKey } from '../backup/index.js';
+import {
+  BackupError,
+  type BackupStorage,
+  openStorage,
+  readKey,
+  sourceFileAt,
+  sourceUrl,
+} from '../backup/index.js';
 import { KEY_BYTES } from '../backup/storage/encrypted.js';
 import type { Clock } from '../base/clock.js';
 import { errorText } from '../base/errors.js';
@@ -11,10 +15,7 @@ import { type Config, startFailed } from '../config/index.js';
 import { BlankPeerHandler } from '../http/index.js';
 import type { ServerDependencies, ServerOptions } from '../server/index.js';
 import { InitialRestore } from '../server/start/initial-restore.js';
-import {
-  InitialSnapshot,
-  type InitialSnapshotDependencies,
-} from '../server/start/initial-snapshot.js';
+import { InitialSnapshot } from '../server/start/initial-snapshot.js';
 import { nodeDisk } from '../storage/disk.js';
 import type { Listeners } from './listeners.js';
 
@@ -36,7 +37,7 @@ export async function firstStartDependencies(
   const { initialRestore, backup } = config;
   if (initialRestore === undefined) return { announcer };
   try {
-    const { url } = initialRestore;
+    const url = sourceUrl(initialRestore.url);
     const { encryptionKeyFile } = backup;
     const withoutKey = (error: unknown): Buffer => {
       if (backup.url !== '') throw error;
@@ -49,7 +50,7 @@ export async function firstStartDependencies(
     const [storage, hiddenStorage] = await openBothWays(url, key);
     const settings = { ...options, ...initialRestore };
     const tools = { storage, hiddenStorage, disk: nodeDisk, clock, logger };
-    const file = await asFile(url);
+    const file = await sourceFileAt(url);
     if (file === undefined) return { announcer, restorer: new InitialRestore(settings, tools) };
     const ownBackups = backup.url === '' ? [] : await openBothWays(backup.url, key);
     const restorer = new InitialSnapshot(settings, { ...tools, file, ownBackups });
@@ -67,17 +68,4 @@ async function openBothWays(
 ): Promise<[BackupStorage, BackupStorage]> {
   const otherKey = key ? undefined : Buffer.alloc(0);
   return [await openStorage(url, process.env, key), await openStorage(url, process.env, otherKey)];
-}
-
-/** Undefined if the URL can only be that of a backup. */
-async function asFile(url: string): Promise<InitialSnapshotDependencies['file'] | undefined> {
-  const parsed = new URL(url);
-  const { protocol, pathname } = parsed;
-  if (protocol === 'file:') return fileURLToPath(url);
-  if (posix.basename(pathname) === '') return undefined;
-  parsed.pathname = posix.dirname(pathname);
-  return {
-    folder: await openStorage(parsed.href),
-    name: querystring.unescape(posix.basename(pathname)),
-  };
 }

@@ -39,13 +39,13 @@ export async function openRecords(
   variables: NodeJS.ProcessEnv = process.env,
 ): Promise<OpenRecords> {
   if (protocolOf(url) === 's3:') return openS3(url, variables);
-  const root = folderOf(url, 'a witness');
+  const root = directoryOf(url, 'a witness');
   return { records: new FolderRecords(root, { disk: nodeDisk, random: systemRandom }) };
 }
 
 async function openPlain(url: string, variables: NodeJS.ProcessEnv): Promise<BackupStorage> {
   if (protocolOf(url) === 's3:') return openS3(url, variables);
-  return new FolderStorage(url, folderOf(url, 'a backup'), nodeDisk);
+  return new FolderStorage(url, directoryOf(url, 'a backup'), nodeDisk);
 }
 
 const protocolOf = (url: string): string => (URL.canParse(url) ? new URL(url).protocol : '');
@@ -59,7 +59,8 @@ async function openS3(
   return S3Storage.open(url, variables);
 }
 
-function folderOf(url: string, purpose: string): string {
+/** The path of a `file:` URL. @throws BackupError for any other text */
+export function directoryOf(url: string, purpose: string): string {
   if (protocolOf(url) !== 'file:') {
     const kinds = 'file:///path or s3://bucket/prefix';
     throw new BackupError(`${JSON.stringify(url)} is no place for ${purpose}: name ${kinds}`);

@@ -5,6 +5,7 @@ import {
   hasPiece,
   historiesOf,
   isSameLine,
+  isUrl,
   lineAt,
   type Moment,
   newestRevisionOf,
@@ -12,6 +13,7 @@ import {
   type Piece,
   readCatalog,
   readKey,
+  sourceUrl,
 } from '../../backup/index.js';
 import { systemClock } from '../../base/clock.js';
 import { shellLine } from '../../base/shell-line.js';
@@ -19,6 +21,7 @@ import { UsageError } from '../framework/arguments.js';
 import type { Invocation } from '../framework/command.js';
 import { CommandError, EXIT } from '../framework/exit.js';
 import { type OptionSpec, textOption } from '../framework/options.js';
+import { fileNamedBy } from './source.js';
 
 export const KEY_OPTION = textOption(
   'backup-encryption-key-file',
@@ -61,9 +64,10 @@ export async function explained(work: () => Promise<void>): Promise<void> {
 
 /** The storage as the key shows it, and the other part of it. */
 export async function openParts(
-  url: string,
+  location: string,
   keyPath: string,
 ): Promise<{ readonly storage: BackupStorage; readonly hiddenStorage: BackupStorage }> {
+  const url = sourceUrl(location);
   const key = keyPath === '' ? undefined : await readKey(keyPath);
   return {
     storage: await openStorage(url, process.env, key),
@@ -92,7 +96,11 @@ export async function openBackup(url: string, keyPath: string): Promise<OpenBack
   const [histories, hidden] = await Promise.all([
     readCatalog(storage, systemClock),
     readCatalog(hiddenStorage, systemClock),
-  ]);
+  ]).catch(async (error: unknown) => {
+    if (!/^s3:/i.test(url)) await refuseOtherSource(url);
+    throw error;
+  });
+  if (histories.length + hidden.length === 0) await refuseOtherSource(url);
   const whyHidden = keyPath
     ? `is not encrypted: omit --${KEY_OPTION.name}`
     : `is encrypted: set its key with --${KEY_OPTION.name}`;
@@ -100,6 +108,19 @@ export async function openBackup(url: string, keyPath: string): Promise<OpenBack
     throw new BackupError(`the backup ${whyHidden}`);
   }
   return { storage, histories, hidden, whyHidden };
+}
+
+/** @throws BackupError if a location without a backup is a file, or a path that does not exist */
+async function refuseOtherSource(location: string): Promise<void> {
+  const file = await fileNamedBy(location).catch((error: unknown) => {
+    // The URL of a backup that is not written yet is no mistake.
+    if (!isUrl(location)) throw error;
+  });
+  if (file === undefined) return;
+  const status = shellLine('etcdutl', 'snapshot', 'status', location);
+  throw new BackupError(
+    `${location} is a file, not a backup. For a snapshot, begin with: ${status}`,
+  );
 }
 
 /** Whether the newest state of a cluster is in the hidden part. */

@@ -13,6 +13,7 @@ import type { UtlContext } from './context.js';
 import { initialMembers, MEMBER_OPTIONS } from './new-member.js';
 import { rowPrinter, statusRow } from './output.js';
 import { forOwnersOf } from './owner.js';
+import { withSnapshotArgument } from './source.js';
 
 const badArguments = (message: string): CommandError =>
   new CommandError(EXIT.badArguments, message);
@@ -36,16 +37,20 @@ const status: Command<UtlContext> = {
   summary: 'Shows hash, newest revision, number of keys and size of a snapshot file',
   options: [],
   async run({ terminal, options }, invocation) {
-    const path = onlyFile(invocation, 'status');
-    mustExist(path);
-    const print = rowPrinter(options.text('write-out'));
-    terminal.write(print(statusRow(await snapshotStatus(path))));
+    await withSnapshotArgument(onlyFile(invocation, 'status'), terminal, async (path) => {
+      mustExist(path);
+      const print = rowPrinter(options.text('write-out'));
+      terminal.write(print(statusRow(await snapshotStatus(path))));
+    });
   },
 };
 
-async function runRestore({ logger, terminal }: UtlContext, invocation: Invocation): Promise<void> {
+async function runRestore(
+  snapshotPath: string,
+  { logger, terminal }: UtlContext,
+  invocation: Invocation,
+): Promise<void> {
   const { options } = invocation;
-  const snapshotPath = onlyFile(invocation, 'restore');
   const revisionBump = options.integer('bump-revision');
   if (revisionBump > 0 !== options.boolean('mark-compacted')) {
     throw badArguments('--mark-compacted required if --revision-bump > 0');
@@ -104,7 +109,10 @@ const restore: Command<UtlContext> = {
   usage: 'snapshot restore <filename> --data-dir {output dir} [options]',
   summary: 'Creates the data directory of a member from a snapshot file',
   options: RESTORE_OPTIONS,
-  run: runRestore,
+  run: (context, invocation) =>
+    withSnapshotArgument(onlyFile(invocation, 'restore'), context.terminal, (path) =>
+      runRestore(path, context, invocation),
+    ),
 };
 
 const salvage: Command<UtlContext> = {

@@ -106,7 +106,7 @@ export class InitialRestore implements Restorer {
     const { unknown } = await this.#findForeignFiles();
     if (unknown === undefined) return;
     throw new BackupError(
-      `${url} has no backup, but other files, such as ${unknown}. Name one uncompressed snapshot ` +
+      `${url} has no backup, but other files, such as ${unknown}. Name one snapshot ` +
         `file, or the --backup-url of a cluster. To begin without data, move those files away, or ${BEGIN_EMPTY}`,
     );
   }

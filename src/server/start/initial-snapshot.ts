@@ -1,13 +1,15 @@
 import { createHash } from 'node:crypto';
 import { join } from 'node:path';
-import { isDenied, MissingFileError } from '../../backup/errors.js';
 import {
   type BackupStorage,
+  copyPlain,
   EMPTY_REVISION,
-  listPieces,
+  isSingleObject,
   newestRevisionOf,
+  plainPathOf,
   REVISION_STEP,
   readCatalog,
+  type SourceFile,
 } from '../../backup/index.js';
 import { errorText } from '../../base/errors.js';
 import { DATABASE, layoutOf } from '../../base/layout.js';
@@ -17,7 +19,6 @@ import { Bucket } from '../../storage/backend/index.js';
 import { BoltCorruptError } from '../../storage/bolt/index.js';
 import { type Disk, hasCode } from '../../storage/disk.js';
 import { makeFolder } from '../../storage/make-folder.js';
-import { writeBlocks } from '../../storage/write-blocks.js';
 import type { Restorer, SavedCluster, ServerOptions, SnapshotFacts } from '../options.js';
 import { restoreSnapshot } from '../restore/restore-snapshot.js';
 import { SECTOR_BYTES, SnapshotFile } from '../restore/snapshot-file.js';
@@ -31,26 +32,21 @@ import {
 import { readSavedCluster } from './saved-cluster.js';
 
 /** Marks a snapshot where nothing else tells it from a backup: if the file is gone or cannot be read. */
-const SNAPSHOT_SUFFIX = '.db';
+const SNAPSHOT_SUFFIX = /\.db(?:\.gz)?$/;
 const READ_BYTES = 1 << 20;
 
 type Options = InitialRestoreOptions & Pick<ServerOptions, 'dataDir'>;
 
-interface BucketObject {
-  readonly folder: Pick<BackupStorage, 'read' | 'listAll'>;
-  readonly name: string;
-}
-
 export interface InitialSnapshotDependencies extends InitialRestoreDependencies {
   /** The URL as a file: its path, or an object. */
-  readonly file: string | BucketObject;
+  readonly file: SourceFile;
   /** `--backup-url`, and the same with the other setting of encryption; empty without one. */
   readonly ownBackups: readonly BackupStorage[];
 }
 
 /**
  * An `--initial-restore-url` that may name a snapshot file; if not, it is a backup. Only a founder
- * looks there, so the file may be gone later. The origin is the SHA-256 of the file.
+ * looks there, so the file may be gone later. The origin is the SHA-256 of the unpacked file.
  */
 export class InitialSnapshot extends InitialRestore implements Restorer {
   readonly #options: Options;
@@ -110,12 +106,12 @@ export class InitialSnapshot extends InitialRestore implements Restorer {
   get #isNamedAsFile(): boolean {
     const { file, storage, ownBackups } = this.#dependencies;
     const name = typeof file === 'string' ? file : file.name;
-    return name.endsWith(SNAPSHOT_SUFFIX) && storage.url !== ownBackups[0]?.url;
+    return SNAPSHOT_SUFFIX.test(name) && storage.url !== ownBackups[0]?.url;
   }
 
   #explain(cause: unknown): BootstrapError {
     const { url } = this.#dependencies.storage;
-    const kind = cause instanceof BoltCorruptError ? ' is not a whole, uncompressed snapshot' : '';
+    const kind = cause instanceof BoltCorruptError ? ' is not a whole snapshot, plain or gzip' : '';
     const text = `--initial-restore-url: ${url}${kind}: ${errorText(cause)}`;
     return new BootstrapError(text, { cause });
   }
@@ -126,9 +122,13 @@ export class InitialSnapshot extends InitialRestore implements Restorer {
   }
 
   async #look(): Promise<boolean> {
-    const { file, disk } = this.#dependencies;
+    const { file, disk, storage, hiddenStorage, clock } = this.#dependencies;
     if (typeof file !== 'string') {
-      return await this.#lookInBucket(file).catch((error: unknown) => {
+      const question = {
+        ...{ parts: [storage, hiddenStorage], clock },
+        ...{ isNamed: this.#isNamedAsFile, isOptional: this.#options.isOptional },
+      };
+      return await isSingleObject(file, question).catch((error: unknown) => {
         throw this.#explain(error);
       });
     }
@@ -136,26 +136,6 @@ export class InitialSnapshot extends InitialRestore implements Restorer {
       () => false,
       (error) => hasCode(error, 'ENOTDIR') || this.#isNamedAsFile,
     );
-  }
-
-  /** The credentials may allow only the object, or only what is below the prefix. */
-  async #lookInBucket({ folder, name }: BucketObject): Promise<boolean> {
-    const { storage, hiddenStorage, clock } = this.#dependencies;
-    const isNamed = this.#isNamedAsFile;
-    const skipDenial = (error: unknown): undefined => {
-      if (!isNamed && !isDenied(error)) throw error;
-    };
-    for (const part of [storage, hiddenStorage]) {
-      if (await firstOf(listPieces(part, clock)).catch(skipDenial)) return false;
-    }
-    try {
-      // Some services and tools keep an empty object for a directory.
-      return Boolean((await firstOf(folder.read(name)))?.length) || isNamed;
-    } catch (error) {
-      if (error instanceof MissingFileError) return isNamed && !this.#options.isOptional;
-      // A listing also shows an object that may not be read.
-      return isNamed || (await firstOf(folder.listAll?.(name) ?? []).catch(skipDenial)) === name;
-    }
   }
 
   async #findObstacle(): Promise<string> {
@@ -179,11 +159,11 @@ export class InitialSnapshot extends InitialRestore implements Restorer {
   /** Returns the path at which the file can be read. */
   async #fetch(scratchFolder: string): Promise<string> {
     const { file, disk } = this.#dependencies;
-    if (typeof file === 'string') return file;
+    const plain = await plainPathOf(file, disk);
+    if (plain !== undefined) return plain;
     await makeFolder(scratchFolder, disk);
     const path = join(scratchFolder, DATABASE);
-    const copy = await disk.open(path, 'create');
-    await writeBlocks(copy, file.folder.read(file.name)).finally(() => copy.close());
+    await copyPlain(file, path, disk);
     return path;
   }
 
@@ -213,11 +193,6 @@ export class InitialSnapshot extends InitialRestore implements Restorer {
     }
     return own;
   }
-}
-
-async function firstOf<Item>(items: AsyncIterable<Item> | Item[]): Promise<Item | undefined> {
-  for await (const item of items) return item;
-  return undefined;
 }
 
 function refuseUnchecked(cause: unknown): never {

@@ -150,7 +150,7 @@ test('an object of any name is restored, and none is taken for nothing', async (
     return startMember(t, { environment: relay.variables, flags });
   };
   await assertKeysOf('3.7.1', await start('k3s/on-demand-1'));
-  await assert.rejects(start('etcd.db.gz'), /not a whole, uncompressed snapshot/);
+  await assertKeysOf('3.7.1', await start('etcd.db.gz'));
   await assert.rejects(start('k3s'), /other files, such as on-demand-1/);
 
   const denied = s3Error(403, 'AccessDenied');

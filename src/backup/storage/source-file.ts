@@ -1,0 +1,107 @@
+/** How users name what is read: a path or a URL, of a backup or a file, plain or gzip. The content tells which. */
+import { posix, resolve } from 'node:path';
+import querystring from 'node:querystring';
+import { pipeline, Readable } from 'node:stream';
+import { pathToFileURL } from 'node:url';
+import { createGunzip } from 'node:zlib';
+import type { Disk } from '../../storage/disk.js';
+import { writeBlocks } from '../../storage/write-blocks.js';
+import { BackupError } from '../errors.js';
+import { directoryOf, openStorage } from './open.js';
+import type { BackupStorage } from './storage.js';
+
+const GZIP_MAGIC = Buffer.from([0x1f, 0x8b]);
+const READ_BYTES = 1 << 20;
+
+export interface BucketObject {
+  readonly folder: Pick<BackupStorage, 'read' | 'listAll'>;
+  readonly name: string;
+}
+
+/** A path on this machine, or an object in a bucket. */
+export type SourceFile = string | BucketObject;
+
+export const isUrl = (text: string): boolean => /^(?:[a-z\d]+:\/\/|file:|s3:)/i.test(text);
+
+/** A path becomes a URL. An empty text does not become the working directory. */
+export const sourceUrl = (text: string): string =>
+  text === '' || isUrl(text) ? text : pathToFileURL(resolve(text)).href;
+
+/**
+ * The file that a URL would name. Undefined if it can only be a backup.
+ * @throws BackupError for a URL other than `file:///path` or `s3://bucket/name`
+ */
+export async function sourceFileAt(url: string): Promise<SourceFile | undefined> {
+  if (!/^s3:/i.test(url) || !URL.canParse(url)) return directoryOf(url, 'a backup');
+  const parsed = new URL(url);
+  const { pathname } = parsed;
+  if (posix.basename(pathname) === '') return undefined;
+  parsed.pathname = posix.dirname(pathname);
+  return {
+    folder: await openStorage(parsed.href),
+    name: querystring.unescape(posix.basename(pathname)),
+  };
+}
+
+/** The path of a file that can be read where it is: it is on this machine, and not compressed. */
+export async function plainPathOf(file: SourceFile, disk: Disk): Promise<string | undefined> {
+  if (typeof file !== 'string') return undefined;
+  const first = await firstOf(blocksOf(file, disk, GZIP_MAGIC.length));
+  return first?.equals(GZIP_MAGIC) ? undefined : file;
+}
+
+/** Downloads and unpacks a file. */
+export async function copyPlain(file: SourceFile, path: string, disk: Disk): Promise<void> {
+  const blocks = typeof file === 'string' ? blocksOf(file, disk) : file.folder.read(file.name);
+  const copy = await disk.open(path, 'create');
+  await writeBlocks(copy, unpacked(blocks)).finally(() => copy.close());
+}
+
+/**
+ * Unpacks gzip, and passes anything else on.
+ * @throws BackupError if the gzip data is damaged or cut off
+ */
+export async function* unpacked(blocks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+  const iterator = blocks[Symbol.asyncIterator]();
+  let head: Buffer = Buffer.alloc(0);
+  while (head.length < GZIP_MAGIC.length) {
+    const next = await iterator.next();
+    if (next.done) break;
+    head = Buffer.concat([head, next.value]);
+  }
+  async function* all(): AsyncGenerator<Buffer> {
+    yield head;
+    yield* { [Symbol.asyncIterator]: () => iterator };
+  }
+  if (!head.subarray(0, GZIP_MAGIC.length).equals(GZIP_MAGIC)) return yield* all();
+  try {
+    // An error of either stream ends the iteration.
+    yield* pipeline(Readable.from(all(), { objectMode: false }), createGunzip(), () => {});
+  } catch (error) {
+    const { code, message } = error as NodeJS.ErrnoException;
+    if (!code?.startsWith('Z_')) throw error;
+    throw new BackupError(`the gzip data is damaged or cut off (${message})`);
+  }
+}
+
+async function* blocksOf(path: string, disk: Disk, sizeBytes = READ_BYTES): AsyncGenerator<Buffer> {
+  const file = await disk.open(path, 'read');
+  try {
+    for (let position = 0; ; ) {
+      const block = Buffer.allocUnsafe(sizeBytes);
+      const count = await file.read(block, 0, sizeBytes, position);
+      if (count === 0) return;
+      position += count;
+      yield block.subarray(0, count);
+    }
+  } finally {
+    await file.close();
+  }
+}
+
+export async function firstOf<Item>(
+  items: AsyncIterable<Item> | Item[],
+): Promise<Item | undefined> {
+  for await (const item of items) return item;
+  return undefined;
+}
