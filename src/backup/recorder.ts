@@ -11,7 +11,10 @@ const CONFIRM_INTERVAL_MS = 3000;
 const UNCONFIRMED_MS = 10_000;
 
 export interface RecorderDependencies {
-  readonly source: Pick<BackupSource, 'position' | 'earlier' | 'isAlone' | 'isCurrent'>;
+  readonly source: Pick<
+    BackupSource,
+    'position' | 'appliedUnixMs' | 'earlier' | 'isAlone' | 'isCurrent'
+  >;
   readonly clock: Pick<Clock, 'nowMs' | 'unixMs'>;
 }
 
@@ -66,7 +69,9 @@ export class Recorder {
   /** Records the current position. */
   mark(): void {
     const { source, clock } = this.#dependencies;
-    this.timeline.add({ ...source.position, unixMs: clock.unixMs() }, clock.nowMs());
+    // The time of the entry itself, so that a time from `history` means the same here.
+    const unixMs = source.appliedUnixMs ?? clock.unixMs();
+    this.timeline.add({ ...source.position, unixMs }, clock.nowMs());
     this.#confirmIfDue();
   }
 

@@ -44,6 +44,8 @@ export interface BackupSource {
   readonly isAlone: boolean;
   /** The last applied entry, and the newest revision. */
   readonly position: Omit<Position, 'unixMs'>;
+  /** When it has applied that entry; undefined if it has got the state in another way. */
+  readonly appliedUnixMs?: number | undefined;
   /** The last entry in its log when it started, and when that was written. */
   readonly earlier?: Pick<Position, 'index' | 'unixMs'> | undefined;
   /** The last entry by which a forced start has removed a member; 0 if the log began after it. */

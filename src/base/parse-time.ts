@@ -44,19 +44,49 @@ export function parseTime(given: string): number | undefined {
 
 const twoDigits = (number: number | string): string => String(number).padStart(2, '0');
 
+const UNIT_MS: Readonly<Record<string, number>> = { s: 1e3, m: 60e3, h: 3600e3, d: 86_400e3 };
+const AMOUNT = /(\d{1,6}(?:\.\d+)?) ?(sec(?:ond)?s?|min(?:ute)?s?|hours?|days?|[smhd]) ?/gy;
+
+/** How many milliseconds ago `10m ago`, `1h30m ago` or `2 days ago` is; undefined for other texts. */
+export function parseAge(given: string): number | undefined {
+  const text = unquoted(given);
+  let [ageMs, end] = [0, 0];
+  for (const [part, count, unit = ''] of text.matchAll(AMOUNT)) {
+    ageMs += Number(count) * (UNIT_MS[unit.charAt(0)] as number);
+    end += part.length;
+  }
+  return end > 0 && text.slice(end) === 'ago' ? Math.ceil(ageMs) : undefined;
+}
+
 /** For a text that {@link parseTime} refuses: the end of a sentence like "--at takes …". */
-export function wantedTime(text: string): string {
-  const asUtc = parseTime(`${unquoted(text).replace(/ [A-Z]{3,5}$/, '')} UTC`);
-  const advice =
-    asUtc === undefined
-      ? ''
-      : `: end it with ${localOffset(asUtc)} for this machine's time, as "history" shows it, or with another offset or UTC`;
-  return `a time like 2026-12-17T09:30:00Z, not ${JSON.stringify(text)}${advice}`;
+export function wantedTime(text: string, examples = '2026-12-17T09:30:00Z'): string {
+  return `a time like ${examples}, not ${JSON.stringify(text)}${zoneAdvice(unquoted(text))}`;
+}
+
+function zoneAdvice(text: string): string {
+  const asUtc = parseTime(`${text} UTC`);
+  if (asUtc !== undefined)
+    return `: end it with ${localOffset(asUtc)} for this machine's time, or with another offset or UTC`;
+  // The time was copied from elsewhere, so this machine's offset says nothing about it.
+  const name = text.match(/[a-z]{2,5}/gi)?.findLast((word) => parseTime(text.replace(word, 'UTC')));
+  return name === undefined
+    ? ''
+    : `: zones share their names, so replace ${name} with its offset from UTC (+HH:MM or -HH:MM)`;
+}
+
+/** `2026-12-17 10:30:00.123+01:00`, in this machine's zone. {@link parseTime} reads it. */
+export function formatLocalTime(unixMs: number): string {
+  const minutes = -Math.round(new Date(unixMs).getTimezoneOffset());
+  const local = new Date(unixMs + minutes * 60_000).toISOString().replace('T', ' ');
+  return minutes === 0 ? local : local.replace('Z', offsetText(minutes));
 }
 
 /** The offset that this machine had when its clock showed what is `asUtc` in UTC. */
 function localOffset(asUtc: number): string {
-  const minutes = -new Date(new Date(asUtc).toISOString().slice(0, -1)).getTimezoneOffset();
+  return offsetText(-new Date(new Date(asUtc).toISOString().slice(0, -1)).getTimezoneOffset());
+}
+
+function offsetText(minutes: number): string {
   const size = Math.abs(minutes);
   return `${minutes < 0 ? '-' : '+'}${twoDigits(Math.floor(size / 60))}:${twoDigits(size % 60)}`;
 }

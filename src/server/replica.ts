@@ -50,7 +50,7 @@ export type ReplicaDependencies = ServerDependencies & {
 /** Events that a replica reports to its owner. */
 export interface ReplicaOwner {
   /** Called for each entry, before its client gets the response. */
-  entryApplied(): void;
+  entryApplied(index: number): void;
   /** Entries or a snapshot were applied. */
   applied(): void;
   /** A change of the membership in the entry at `index` was applied or refused. */
@@ -312,7 +312,7 @@ export class Replica implements DriverOwner, ApplyObserver {
 
   entryApplied(index: number, sizeBytes: number): void {
     this.#snapshots.entryApplied(index, sizeBytes);
-    this.#owner.entryApplied();
+    this.#owner.entryApplied(index);
   }
 
   confChangeDecided(index: number, outcome: ConfChangeOutcome): void {

@@ -56,6 +56,8 @@ export class RevisionTimes {
   /** Ordered by revision. */
   #marks: Mark[] = [];
   #isAsking = false;
+  #entryIndex = 0;
+  #entryUnixMs = 0;
   /** The newest revision that an entry has made, and when. */
   #appliedRevision = 0;
   #appliedUnixMs = 0;
@@ -69,17 +71,24 @@ export class RevisionTimes {
   }
 
   /** Call it after each entry. */
-  entryApplied(): void {
+  entryApplied(index: number): void {
     const { clock, store } = this.#dependencies;
+    this.#entryIndex = index;
+    this.#entryUnixMs = clock.unixMs();
     const { revision } = store;
     const last = this.#marks.at(-1);
     if (revision === this.#appliedRevision || last === undefined || revision === last.revision)
       return;
     this.#appliedRevision = revision;
-    this.#appliedUnixMs = clock.unixMs();
+    this.#appliedUnixMs = this.#entryUnixMs;
     // A member that has missed a mark may be catching up, and then the write is older.
     if (revision === last.revision + 1 && clock.nowMs() - last.untilMs < 2 * PERIOD_MS)
       last.untilUnixMs = Math.max(last.untilUnixMs, this.#appliedUnixMs - GAP_MS);
+  }
+
+  /** When the newest entry was applied; undefined for any other. */
+  timeOfEntry(index: number): number | undefined {
+    return index > 0 && index === this.#entryIndex ? this.#entryUnixMs : undefined;
   }
 
   /** When an existing revision was created. */

@@ -166,7 +166,14 @@ export class KvorumServer {
     this.tenantQuotas = this.#services.tenantQuotas;
     this.ready = this.#services.ready;
     const { logHolds: holds, diskLog } = this.#replica;
-    this.backupSource = new MemberBackupSource(data, { holds, diskLog, driver, reads, clock });
+    this.backupSource = new MemberBackupSource(data, {
+      holds,
+      diskLog,
+      driver,
+      reads,
+      clock,
+      revisionTimes: this.revisionTimes,
+    });
     this.history = new HistoryGuard(
       options,
       { log, state, diskLog },
@@ -177,7 +184,7 @@ export class KvorumServer {
 
   #ownerOfReplica(): ReplicaOwner {
     return {
-      entryApplied: () => this.revisionTimes.entryApplied(),
+      entryApplied: (index) => this.revisionTimes.entryApplied(index),
       applied: () => {
         this.#services.leases.applied();
         if (this.#state.alarms.areRaised) this.#services.space.update();

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { parseTime, wantedTime } from '../../src/base/parse-time.js';
+import { formatLocalTime, parseAge, parseTime, wantedTime } from '../../src/base/parse-time.js';
+import { writtenText } from '../../src/base/written-time.js';
 import { formatTimestamp } from '../../src/logging/log.js';
 
 const UNIX_MS = Date.UTC(2026, 11, 7, 9, 30);
@@ -39,6 +40,61 @@ test('a time that does not exist, or has several meanings, is refused', () => {
 
 test('the refusal says when only the zone is wrong', () => {
   assert.match(wantedTime('2026-12-07 09:30'), /end it with [+-]\d\d:\d\d for this machine's time/);
-  assert.match(wantedTime('Mon 2026-12-07 09:30:00 CET'), /end it with .*UTC/);
   assert.doesNotMatch(wantedTime('2026-02-30 09:30 UTC'), /end it with/);
+});
+
+test("for a zone's name, the refusal does not advise this machine's offset", () => {
+  for (const text of [
+    'Mon 2026-12-07 09:30:00 CET',
+    '2026-12-07 9:30 cet',
+    'Mon Dec  7 09:30:00 CET 2026',
+  ]) {
+    assert.match(wantedTime(text), /replace CET with its offset from UTC \(\+HH:MM or -HH:MM\)$/i);
+  }
+});
+
+test('an age is read only with its unit and the word "ago"', () => {
+  const ages = {
+    '10m ago': 600,
+    '"1h30m ago"': 5400,
+    '2 days ago': 172_800,
+    '1.5 hours ago': 5400,
+    '1 min 5s ago': 65,
+  };
+  for (const [text, seconds] of Object.entries(ages))
+    assert.equal(parseAge(text), seconds * 1000, text);
+  for (const text of [
+    '',
+    'ago',
+    '10m',
+    '10 ago',
+    '-10m ago',
+    '1M ago',
+    '1 month ago',
+    '10ms ago',
+    'x 1m ago',
+  ]) {
+    assert.equal(parseAge(text), undefined, text);
+  }
+});
+
+test('a local time is printed with its zone, and read again', (t) => {
+  for (const minutes of [0, -60, 210, -345]) {
+    t.mock.method(Date.prototype, 'getTimezoneOffset', () => minutes);
+    assert.equal(parseTime(formatLocalTime(UNIX_MS + 7)), UNIX_MS + 7);
+  }
+  assert.equal(formatLocalTime(UNIX_MS), '2026-12-07 15:15:00.000+05:45');
+});
+
+test('the time of a version lies within its life, or where no version is certain', () => {
+  const written = (after: number, by: number) => ({
+    writtenAfterUnixMs: UNIX_MS + after,
+    writtenByUnixMs: UNIX_MS + by,
+  });
+  const shown = (next: ReturnType<typeof written> | undefined, nowMs = 9000) =>
+    (parseTime(writtenText(written(0, 500), next, UNIX_MS + nowMs)) ?? 0) - UNIX_MS;
+  assert.equal(shown(undefined), 700);
+  assert.equal(shown(undefined, 550), 550);
+  assert.equal(shown(written(600, 602)), 600);
+  assert.equal(shown(written(0, 500)), 499);
 });

@@ -79,12 +79,12 @@ describe('the times of revisions', () => {
     for (const _ of [2, 3, 4]) {
       clock.advance(200);
       store.revision++;
-      times.entryApplied();
+      times.entryApplied(7);
     }
     // The same before the next mark and after it.
     for (const waitMs of [100, 5000]) {
       clock.advance(waitMs);
-      times.entryApplied();
+      times.entryApplied(7);
       assert.deepEqual(timeOf(3), [2.298, 2.7]);
       assert.deepEqual([2.29, 2.5, 2.7].map(around), [
         [1, 1],
@@ -134,7 +134,7 @@ describe('the times of revisions', () => {
     member.clock.advance(30_000);
     member.driver.leader = 1n;
     member.store.revision++;
-    member.times.entryApplied();
+    member.times.entryApplied(7);
     member.write(1, 100);
     // It may have been written while there was no word from the leader.
     assert.deepEqual(member.timeOf(50), [2, 33]);

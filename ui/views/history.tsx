@@ -1,5 +1,6 @@
 import { useState } from 'preact/hooks';
 import { visibleJson } from '../../src/base/invisible.js';
+import { type Written, writtenText } from '../../src/base/written-time.js';
 import { Answered, useAnswer } from '../answers.js';
 import { Changes } from '../changes.js';
 import { countText, sizeText } from '../figures.js';
@@ -20,14 +21,29 @@ export function HistoryView({ route: { key, choices } }: { readonly route: Route
         </a>
       </p>
       <Answered asked={asked}>
-        {(answer) => <Versions key={`${key} ${before}`} name={key} answer={answer} />}
+        {(answer) => (
+          <Versions
+            key={`${key} ${before}`}
+            name={key}
+            answer={answer}
+            isFirstPage={before === '0'}
+          />
+        )}
       </Answered>
     </>
   );
 }
 
 /** The versions, two of which are compared. */
-function Versions({ name, answer }: { readonly name: Key; readonly answer: HistoryAnswer }) {
+function Versions({
+  name,
+  answer,
+  isFirstPage,
+}: {
+  readonly name: Key;
+  readonly answer: HistoryAnswer;
+  readonly isFirstPage: boolean;
+}) {
   const { versions = [], more } = answer;
   const [newer, setNewer] = useState(0);
   const [older, setOlder] = useState(Math.min(1, versions.length - 1));
@@ -66,7 +82,9 @@ function Versions({ name, answer }: { readonly name: Key; readonly answer: Histo
                 </td>
                 <td>{version.revision}</td>
                 <td>{eventText(version)}</td>
-                <td>{timeText(version)}</td>
+                <td>
+                  {timeText(version, versions[at - 1] ?? (isFirstPage ? undefined : version))}
+                </td>
                 <td class="number">{sizeText(Number(version.value_bytes ?? 0))}</td>
               </tr>
             ))}
@@ -114,13 +132,15 @@ function eventText({ deleted, version }: KeyVersion): string {
   return version === '1' ? 'created' : `changed, version ${version}`;
 }
 
-/** As exactly as the server knows it. */
-function timeText({ written_after_unix_ms: after, written_by_unix_ms: by }: KeyVersion): string {
-  if (by === undefined) return 'not known';
-  const text = new Date(Number(by)).toLocaleString();
-  const vagueMs = Number(by) - Number(after ?? 0);
-  if (after === undefined) return `before ${text}`;
-  return vagueMs > 2000 ? `within ${Math.round(vagueMs / 1000)} s before ${text}` : text;
+const writtenOf = (version: KeyVersion): Written => ({
+  writtenAfterUnixMs: Number(version.written_after_unix_ms ?? 0),
+  writtenByUnixMs: Number(version.written_by_unix_ms ?? 0),
+});
+
+/** As `history` shows it, so that `undo --at` takes it. */
+function timeText(version: KeyVersion, next: KeyVersion | undefined): string {
+  if (version.written_by_unix_ms === undefined) return 'not known';
+  return writtenText(writtenOf(version), next && writtenOf(next), Date.now());
 }
 
 function missingText({ versions = [], complete, ...answer }: HistoryAnswer): string {

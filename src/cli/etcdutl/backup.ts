@@ -15,7 +15,7 @@ import {
   writeLine,
 } from '../../backup/index.js';
 import { systemClock } from '../../base/clock.js';
-import { parseTime, wantedTime } from '../../base/parse-time.js';
+import { parseAge, parseTime, wantedTime } from '../../base/parse-time.js';
 import { shellLine } from '../../base/shell-line.js';
 import { type Restored, restoreBackup } from '../../server/backup/index.js';
 import { foundingOf } from '../../server/start/directory/founding.js';
@@ -210,14 +210,18 @@ const verify: Command<UtlContext> = {
   }),
 };
 
+export const TIME_EXAMPLES = '2026-12-17T09:30:00Z or "10m ago"';
+
 /** @throws UsageError if the time or revision is invalid */
 export function wantedMoment(options: OptionValues, revisionFlag: string): Moment {
   const at = options.text('at');
-  const unixMs = parseTime(at);
-  if (at !== '' && unixMs === undefined) {
-    throw new UsageError(`--at takes ${wantedTime(at)}`);
-  }
+  const ageMs = parseAge(at);
+  const unixMs = ageMs === undefined ? parseTime(at) : Math.max(0, systemClock.unixMs() - ageMs);
   const revision = options.isGiven(revisionFlag) ? options.integer(revisionFlag) : undefined;
+  // A script's variable may be empty, and the newest state is the one with the damage.
+  const isMeant = at !== '' || (options.isGiven('at') && revision === undefined);
+  if (isMeant && unixMs === undefined)
+    throw new UsageError(`--at takes ${wantedTime(at, TIME_EXAMPLES)}`);
   return at === '' ? { revision } : { unixMs, expectedRevision: revision };
 }
 
@@ -239,7 +243,7 @@ function sameState({ revision: wanted }: Moment, restored: Restored): string {
 
 const RESTORE_OPTIONS: readonly OptionSpec[] = [
   KEY_OPTION,
-  textOption('at', '', 'a time like 2026-12-17T09:30:00Z; by default the newest state'),
+  textOption('at', '', `a time like ${TIME_EXAMPLES}; by default the newest state`),
   {
     name: 'revision',
     kind: 'unsigned',

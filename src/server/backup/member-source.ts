@@ -11,6 +11,7 @@ import type { MemberData } from '../member-data.js';
 import type { DiskLog } from '../replication/disk-log.js';
 import type { LinearizableReads } from '../replication/linearizable-reads.js';
 import type { RaftDriver } from '../replication/raft-driver.js';
+import type { RevisionTimes } from '../revision-times.js';
 import { DatabaseSnapshot } from '../snapshots/database-snapshot.js';
 import type { LogHolds } from '../snapshots/index.js';
 import { asEntry } from '../start/directory/log-metadata.js';
@@ -25,6 +26,7 @@ export interface MemberBackupSourceDependencies {
   readonly diskLog: Pick<DiskLog, 'read'>;
   readonly driver: Pick<RaftDriver, 'leader'>;
   readonly reads: Pick<LinearizableReads, 'ready'>;
+  readonly revisionTimes: Pick<RevisionTimes, 'timeOfEntry'>;
   readonly clock: Clock;
 }
 
@@ -79,6 +81,10 @@ export class MemberBackupSource implements BackupSource {
       this.#position = { index: backend.consistentIndex, revision: store.revision };
     }
     return this.#position;
+  }
+
+  get appliedUnixMs(): number | undefined {
+    return this.#dependencies.revisionTimes.timeOfEntry(this.position.index);
   }
 
   async entries(

@@ -63,6 +63,7 @@ export class Follower {
       { ...dependencies, network, queries, scope: this.#scope },
       data,
       {
+        entryApplied: nothing,
         applied: nothing,
         confChangeDecided: nothing,
         installed: nothing,
