@@ -70,7 +70,7 @@ test('history shows versions, deletions, and what has changed', async (t) => {
   assert.equal(old.text, '# /registry/config\ncpu: 1\nmemory: 3\n');
   assert.match(
     (await run('history', '/registry/config')).text,
-    /^REVISION +VERSION .*\n +8 +deleted .* \d\d:\d\d:\d\d\n +7 +2 +20 B .*\n +6 +1 /,
+    /^REVISION +VERSION .*\n +8 +deleted .* \d\d:\d\d:\d\d\.\d{3}(?:Z|[+-]\d\d:\d\d)\n +7 +2 +20 B .*\n +6 +1 /,
   );
   const { text } = await run('history', '/registry/config', '--diff', '--limit=2');
   assert.match(
@@ -111,6 +111,7 @@ test('of an etcd they tell what can be read', async (t) => {
     '5 (all below /registry/)',
   ]);
   assert.match(usage.stderr, /old versions and writes are unknown/);
+  assert.match((await run('history', '--prefix', '/')).stderr, /cannot list the revisions/);
   const history = await run('history', '/registry/config', '--diff');
   assert.match(history.text, /\n +7 +2 +20 B +- +-\n[\s\S]*\n +6 +1 /);
   assert.match(history.stderr, /^This server is not kvorum: times, deletions .*\n$/);
@@ -149,5 +150,5 @@ test("history tells who wrote, from the member's audit log or from copies", asyn
   renameSync(log, copy);
   assert.match(await run('history /a --user=root:word'), /audit.log cannot be read here/);
   assert.match(await run(`history /a --user=ann:word --audit-log=${copy}`), authors);
-  assert.match(await run(`history /a --user=root:word --audit-log=${log}`), /no such file/);
+  assert.match(await run(`history /a --user=root:word --audit-log=${log}.none`), /no such file/);
 });

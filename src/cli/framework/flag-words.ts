@@ -14,7 +14,7 @@ export function readFlag(word: string, specs: readonly OptionSpec[]) {
   const attached = isShort && name.length > 1 ? word.slice(2) : value;
   // An unknown long flag may belong to a subcommand: as in etcd, it is taken to have a value.
   const isBoolean = spec === undefined ? isShort : spec.kind === 'boolean';
-  return { spec, value: attached ?? (isBoolean ? 'true' : undefined) };
+  return { spec, value: attached ?? (isBoolean ? 'true' : spec?.impliedText) };
 }
 
 /** The index of the first word before `--` that is neither a flag nor its value, or else -1. */

@@ -6,6 +6,8 @@ export interface OptionSpec {
   /** In the form of the command line: `false`, `0`, `5s`. */
   readonly defaultText: string;
   readonly help: string;
+  /** The value of the flag without `=`. It then leaves the next word alone, as a boolean does. */
+  readonly impliedText?: string;
 }
 
 export const booleanOption = (name: string, help: string, short?: string): OptionSpec => ({

@@ -1,7 +1,14 @@
 import type { Author } from '../../../audit/index.js';
+import { systemClock } from '../../../base/clock.js';
+import { writtenText } from '../../../base/written-time.js';
 import type { HistoryResponse, KeyVersion } from '../../../proto/generated/kvorumpb.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
-import { booleanOption, type OptionSpec, textOption } from '../../framework/options.js';
+import {
+  booleanOption,
+  type OptionSpec,
+  type OptionValues,
+  textOption,
+} from '../../framework/options.js';
 import { bytesOfText } from '../byte-text.js';
 import type { Command, Invocation } from '../command.js';
 import type { Connection } from '../connection.js';
@@ -18,7 +25,12 @@ const LIMIT: OptionSpec = {
   name: 'limit',
   kind: 'unsigned',
   defaultText: '20',
-  help: 'number of versions to show, newest first; 0 for all',
+  help: 'number of versions or revisions to show, newest first; 0 for all',
+};
+/** Written as for `get` or as for `undo`: `KEY --prefix`, `--prefix KEY` or `--prefix=KEY`. */
+const PREFIX: OptionSpec = {
+  ...textOption('prefix', 'false', 'list the revisions that have changed keys with this prefix'),
+  impliedText: 'true',
 };
 /** Limit of versions per call. */
 const PAGE_VERSIONS = 1000;
@@ -45,35 +57,16 @@ async function ask(
   }
 }
 
-const twoDigits = (value: number): string => String(value).padStart(2, '0');
-
-/** `2026-03-01 09:30:00`, in local time. */
-function localTime(unixMs: number): string {
-  const time = new Date(unixMs);
-  const day = [time.getFullYear(), time.getMonth() + 1, time.getDate()].map(twoDigits).join('-');
-  const clock = [time.getHours(), time.getMinutes(), time.getSeconds()].map(twoDigits).join(':');
-  return `${day} ${clock}`;
-}
-
-/** A time is shown without "before" if its error is at most this. */
-const EXACT_MS = 10_000;
-
-function timeOf({ writtenAfterUnixMs, writtenByUnixMs }: KeyVersion): string {
-  if (writtenByUnixMs === 0) return '-';
-  const isExact = writtenByUnixMs - writtenAfterUnixMs <= EXACT_MS;
-  return `${isExact ? '' : 'before '}${localTime(writtenByUnixMs)}`;
-}
-
 const HEADER = ['revision', 'version', 'size', 'lease', 'written'];
 
-function versionRow(version: KeyVersion): string[] {
+function versionRow(version: KeyVersion, at: number, all: readonly KeyVersion[]): string[] {
   const lease = version.lease === 0n ? '-' : version.lease.toString(16);
   return [
     String(version.revision),
     version.deleted ? 'deleted' : String(version.version),
     version.deleted ? '-' : formatBytes(version.valueBytes),
     version.deleted ? '-' : lease,
-    timeOf(version),
+    writtenText(version, all[at - 1], systemClock.unixMs()),
   ];
 }
 
@@ -91,7 +84,10 @@ function rowsOf(versions: readonly KeyVersion[], authors: Authors): Rows {
   if (authors === undefined) return { header: HEADER, rows: versions.map(versionRow) };
   return {
     header: [...HEADER, 'by'],
-    rows: versions.map((one) => [...versionRow(one), authorText(authors.get(one.revision))]),
+    rows: versions.map((one, at) => [
+      ...versionRow(one, at, versions),
+      authorText(authors.get(one.revision)),
+    ]),
   };
 }
 
@@ -121,8 +117,9 @@ function remarkFor(response: HistoryResponse, isFromKvorum: boolean): string {
   if (response.more) return 'There are older versions: --limit=0 shows all.\n';
   if (versions.length === 0) {
     if (!isFromKvorum) return 'The key does not exist.\n';
-    const doubt = compactRevision === 0 ? '' : ', or its history is compacted';
-    return `The key does not exist and never existed${doubt}.\n`;
+    const doubt =
+      compactRevision === 0 ? '' : ` after the compaction at revision ${compactRevision}`;
+    return `The key does not exist, and has no history${doubt}. For the keys that begin with it, add --prefix.\n`;
   }
   if (response.complete) return '';
   const missing =
@@ -156,6 +153,11 @@ const toJson = (response: HistoryResponse, authors: Authors): Readonly<Record<st
   missing_versions: response.missingVersions,
 });
 
+const pagingOf = (options: OptionValues): Pick<HistoryQuery, 'limit' | 'serializable'> => ({
+  limit: options.integer('limit') || Number.POSITIVE_INFINITY,
+  serializable: isSerializable(options.text('consistency')),
+});
+
 function queryOf({ arguments: words, options }: Invocation): HistoryQuery {
   const [key] = words;
   if (key === undefined || words.length > 1) {
@@ -163,9 +165,8 @@ function queryOf({ arguments: words, options }: Invocation): HistoryQuery {
   }
   return {
     key: bytesOfText(key),
-    limit: options.integer('limit') || Number.POSITIVE_INFINITY,
+    ...pagingOf(options),
     keysOnly: !options.boolean('values') && !options.boolean('diff'),
-    serializable: isSerializable(options.text('consistency')),
   };
 }
 
@@ -203,7 +204,27 @@ function withDetails(lines: string, describe: (index: number) => string): string
   return `${[header, ...blocks].join('\n')}\n`;
 }
 
+async function runForPrefix(
+  session: Session,
+  { arguments: words, options }: Invocation,
+): Promise<void> {
+  const attached = options.text('prefix');
+  const [prefix, ...others] = attached === PREFIX.impliedText ? words : [attached, ...words];
+  if (prefix === undefined || others.length > 0)
+    throw new CommandError(
+      EXIT.badArguments,
+      'history --prefix needs one prefix; "" means all keys',
+    );
+  const ofKey = ['values', 'diff', 'audit-log'].find((name) => options.isGiven(name));
+  if (ofKey !== undefined)
+    throw new CommandError(EXIT.badArguments, `--${ofKey} is for one key, not for --prefix`);
+  const { showRevisions } = await import('./history-of-prefix.js');
+  await showRevisions(session, { prefix, ...pagingOf(options) });
+}
+
 async function runHistory(session: Session, invocation: Invocation): Promise<void> {
+  if (invocation.options.text('prefix') !== PREFIX.defaultText)
+    return runForPrefix(session, invocation);
   const query = queryOf(invocation);
   const connection = await session.connect();
   let isFromKvorum = true;
@@ -243,6 +264,7 @@ export const history: Command = {
   summary: 'Shows the versions of a key that are not compacted, newest first',
   options: [
     LIMIT,
+    PREFIX,
     booleanOption('values', 'show the value of each version'),
     booleanOption('diff', 'show how each version differs from the previous one'),
     textOption(
@@ -258,6 +280,9 @@ export const history: Command = {
     '',
     '# The last change',
     'etcdctl history /config/limits --diff --limit=1',
+    '',
+    '# What has happened below a prefix, with the command that undoes each change',
+    'etcdctl history --prefix /config/',
   ].join('\n'),
   run: runHistory,
 };
