@@ -1,25 +1,67 @@
 import { readStoredValue } from './stored-value.js';
-import { isFields, type Value } from './yaml.js';
+import { type Fields, isFields, type Value } from './yaml.js';
 
-/** What decides whether Kubernetes' controllers let a stored object live. */
-export interface Lifecycle {
+export interface Owner {
+  readonly id: string;
   readonly kind: string;
-  /** The garbage collector deletes an object whose owners are missing. */
-  readonly ownerKinds: readonly string[];
-  readonly isBeingDeleted: boolean;
 }
 
-/** Undefined if the value is no object, or is encrypted. */
-export function lifecycleOf(value: Uint8Array): Lifecycle | undefined {
+/** What decides how Kubernetes' controllers treat a stored object. */
+export interface Lifecycle {
+  /** Its UID. */
+  readonly id: string;
+  /** With its API group, unless that is the core group: `Pod`, `apps/Deployment`. */
+  readonly kind: string;
+  /** A controller deletes an object whose owners are missing. */
+  readonly owners: readonly Owner[];
+  readonly finalizers: readonly string[];
+  readonly isBeingDeleted: boolean;
+  /** The node ports and cluster IPs of a Service, which the API server reserves in other keys. */
+  readonly addresses: readonly string[];
+}
+
+/** Names the ServiceAccount of a token. */
+const ACCOUNT_UID = 'kubernetes.io/service-account.uid';
+
+const fieldsOf = (value: Value | undefined): Fields =>
+  value !== undefined && isFields(value) ? value : {};
+const listOf = (value: Value | undefined): readonly Value[] => (Array.isArray(value) ? value : []);
+const textsOf = (value: Value | undefined): string[] =>
+  listOf(value).filter((each) => typeof each === 'string');
+
+/** An API server gives every object a UID. One that was written by hand may have only a name. */
+const idOf = (kind: Value | undefined, { uid, name }: Fields): string =>
+  typeof uid === 'string' && uid !== '' ? uid : JSON.stringify([kind, name]);
+
+/** `opaque`: an object that is encrypted, or of an unknown kind. Undefined: the value is no object. */
+export function lifecycleOf(value: Uint8Array): Lifecycle | 'opaque' | undefined {
   const stored = readStoredValue(value);
+  if (stored.is === 'encrypted' || stored.is === 'unreadable') return 'opaque';
   if (stored.is !== 'object') return undefined;
-  const { kind, metadata = {} } = stored.object;
-  const { ownerReferences, deletionTimestamp } = isFields(metadata) ? metadata : {};
-  const owners: readonly Value[] = Array.isArray(ownerReferences) ? ownerReferences : [];
-  const kinds = owners.filter(isFields).map((owner) => owner.kind);
+  const { object } = stored;
+  const metadata = fieldsOf(object.metadata);
+  const kind = String(object.apiVersion).replace(/[^/]*$/, '') + String(object.kind);
+  const owners = listOf(metadata.ownerReferences)
+    .filter(isFields)
+    .map((owner) => ({
+      id: idOf(owner.kind, owner),
+      kind: typeof owner.kind === 'string' ? owner.kind : '',
+    }));
+  const account = fieldsOf(metadata.annotations)[ACCOUNT_UID];
+  if (kind === 'Secret' && typeof account === 'string')
+    owners.push({ id: account, kind: 'ServiceAccount' });
   return {
-    kind: String(kind),
-    ownerKinds: [...new Set(kinds.filter((each) => typeof each === 'string'))].sort(),
-    isBeingDeleted: typeof deletionTimestamp === 'string',
+    ...{ id: idOf(object.kind, metadata), kind, owners },
+    finalizers: textsOf(metadata.finalizers),
+    isBeingDeleted: typeof metadata.deletionTimestamp === 'string',
+    addresses: kind === 'Service' ? addressesOf(fieldsOf(object.spec)) : [],
   };
+}
+
+function addressesOf({ ports, healthCheckNodePort, clusterIP = '', clusterIPs }: Fields): string[] {
+  const nodePorts = [...listOf(ports).map((port) => fieldsOf(port).nodePort), healthCheckNodePort];
+  return [
+    ...nodePorts.flatMap((port) => (port ? JSON.stringify(port) : [])),
+    ...textsOf([clusterIP, ...listOf(clusterIPs)]).filter((ip) => ip !== '' && ip !== 'None'),
+  ];
 }

@@ -1,6 +1,6 @@
 /**
  * A real kube-apiserver and kube-controller-manager on three members over mutual TLS, with the
- * events in a second cluster. The tests share this control plane and run in order.
+ * events in a second cluster, and OpenShift's prefix. The tests share this control plane and run in order.
  */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
@@ -34,6 +34,7 @@ async function startControlPlane(): Promise<void> {
   server = await startApiServer(cleanup, {
     etcdServers: store.clientUrls,
     flags: [
+      '--etcd-prefix=/kubernetes.io',
       `--etcd-cafile=${authority.caFile}`,
       ...[`--etcd-certfile=${certFile}`, `--etcd-keyfile=${keyFile}`],
       `--etcd-servers-overrides=/events#${eventStore.clientUrls.join(';')}`,
@@ -109,20 +110,20 @@ describe('a control plane', () => {
     await untilPods('web', 3);
     await client.call('PATCH', `${DEPLOYMENTS}/web`, { spec: { replicas: 5 } });
     await untilPods('web', 5);
-    assert.equal((await store.keys('/registry/pods/default/web-')).length, 5);
+    assert.equal((await store.keys('/kubernetes.io/pods/default/web-')).length, 5);
     await client.call('DELETE', `${DEPLOYMENTS}/web`);
     await untilPods('web', 0);
-    assert.deepEqual(await store.keys('/registry/pods/'), []);
+    assert.deepEqual(await store.keys('/kubernetes.io/pods/'), []);
   });
 
   test('its events are in the second cluster, with a lease, and nothing else is', async () => {
     const events = `${NAMESPACES}/default/events?fieldSelector=reason=ScalingReplicaSet`;
     await eventually('an event', async () => (await namesAt(events)).length > 0);
-    const key = `/registry/events/default/${(await namesAt(events))[0]}`;
+    const key = `/kubernetes.io/events/default/${(await namesAt(events))[0]}`;
     assert.match(succeeded(await eventStore.etcdctl(['get', key, '-w', 'json'])), /"lease":[1-9]/);
-    const kinds = (await eventStore.keys('/registry/')).map((each) => each.split('/')[2]);
+    const kinds = (await eventStore.keys('/kubernetes.io/')).map((each) => each.split('/')[2]);
     assert.deepEqual([...new Set(kinds)], ['events']);
-    assert.deepEqual(await store.keys('/registry/events/'), []);
+    assert.deepEqual(await store.keys('/kubernetes.io/events/'), []);
   });
 
   test('a custom resource is stored, and an update from a stale version is refused', async () => {
@@ -132,25 +133,46 @@ describe('a control plane', () => {
     const first = await client.create(widgets, { ...widget, size: 1 });
     await client.call('PUT', `${widgets}/a`, { ...first, size: 2 });
     assert.equal((await client.send('PUT', `${widgets}/a`, { ...first, size: 3 })).status, 409);
-    const key = '/registry/example.com/widgets/a';
+    const key = '/kubernetes.io/example.com/widgets/a';
     const stored = succeeded(await store.etcdctl(['get', key, '--print-value-only']));
     assert.equal(JSON.parse(stored).size, 2);
   });
 
   test('one command brings a deleted namespace back from the backup, and it stays', async () => {
     await defineResource('Cart', 'Namespaced');
+    await defineResource('Service', 'Namespaced');
     const shop = await newNamespace('shop');
     const apps = '/apis/apps/v1/namespaces/shop';
     const carts = '/apis/example.com/v1/namespaces/shop/carts';
     const type = { apiVersion: 'example.com/v1', kind: 'Cart' };
-    const cart = await client.create(carts, { ...type, metadata: { name: 'a' }, size: 7 });
-    const ownerReferences = [{ ...type, name: 'a', uid: cart.metadata.uid }];
+    const ownedBy = ({ apiVersion, kind, metadata: { name, uid } }: KubernetesObject) => ({
+      ownerReferences: [{ apiVersion, kind, name, uid }],
+    });
+    // As in Knative, the chain of owners has a Service of each API group.
+    const services = '/apis/example.com/v1/namespaces/shop/services';
+    const top = await client.create(services, {
+      ...type,
+      kind: 'Service',
+      metadata: { name: 'a' },
+    });
+    const cart = await client.create(carts, {
+      ...type,
+      metadata: { name: 'a', ...ownedBy(top) },
+      size: 7,
+    });
+    const service = await client.create(`${shop}/services`, {
+      metadata: { name: 'a', ...ownedBy(cart) },
+      spec: { type: 'NodePort', ports: [{ port: 80 }] },
+    });
     const data = { password: 'c2VjcmV0' };
-    await client.create(`${shop}/secrets`, { metadata: { name: 'db', ownerReferences }, data });
-    await client.create(`${apps}/deployments`, deployment('till', 2));
+    await client.create(`${shop}/secrets`, { metadata: { name: 'db', ...ownedBy(cart) }, data });
+    await client.create(`${apps}/deployments`, {
+      ...deployment('till', 2),
+      metadata: { name: 'till', ...ownedBy(service) },
+    });
     await eventually('two pods', async () => (await namesAt(`${shop}/pods`)).length === 2);
     const kinds = [
-      carts,
+      ...[services, carts, `${shop}/services`],
       `${apps}/deployments`,
       `${apps}/replicasets`,
       `${shop}/pods`,
@@ -170,11 +192,17 @@ describe('a control plane', () => {
     const later = await client.call('PATCH', `${maps}/a`, { data: { changed: 'later' } });
     succeeded(await store.etcdctl(['compaction', later.metadata.resourceVersion]));
     await untilSaved(backupUrl, Number(then));
-    const undo = ['undo', '--kubernetes-namespace=shop', `--rev=${then}`, '--yes'];
+    const undo = [
+      'undo',
+      '--kubernetes-namespace=shop',
+      '--prefix=/kubernetes.io',
+      `--rev=${then}`,
+      '--yes',
+    ];
     assert.match((await store.kvorum(undo)).stderr, /has been compacted/);
     assert.match(
       succeeded(await store.kvorum([...undo, `--from=${backupUrl}`])),
-      /Done: (\d+) of \1 keys/,
+      /warning: 1 key with a node port.*Done: (\d+) of \1 keys/s,
     );
 
     // The garbage collector and the controller of namespaces have each done later work.

@@ -4,7 +4,6 @@ import { CallError } from '../../src/cli/etcdctl/connection.js';
 import { applyPlan } from '../../src/cli/transfer/apply.js';
 import { Cluster, HistoryState, PresentState } from '../../src/cli/transfer/cluster.js';
 import { Plan } from '../../src/cli/transfer/plan.js';
-import { DEFAULT_REGISTRY } from '../../src/cli/transfer/selection.js';
 import { FileSpool } from '../../src/cli/transfer/spool.js';
 import { keysIn, rangeOfPrefix } from '../../src/cli/transfer/state.js';
 import { KV } from '../../src/proto/generated/etcdserverpb.js';
@@ -141,7 +140,7 @@ export class Undoer {
     };
     this.#runs.push(run);
     // So small a plan never reaches the disk.
-    const options = { since: present, endedLeases: 'skip', registry: DEFAULT_REGISTRY } as const;
+    const options = { since: present, endedLeases: 'skip' } as const;
     const plan = new Plan(new PresentState(cluster, present), options, new FileSpool(''));
     await plan.addWanted(keysIn(new HistoryState(cluster, run.past), [range]), () => {});
     await this.#pause();

@@ -7,19 +7,24 @@ import { bytesOfText } from './byte-text.js';
 import { needsQuotes, quoteVisibly } from './output/columns.js';
 import { formatBytes } from './output/rows.js';
 
-/** Number of unchanged lines that are shown before and after a change. */
-const CONTEXT_LINES = 3;
-/**
- * Time limit: comparing two long texts without common lines takes time proportional to the square of their
- * length.
- */
-const MAX_COMPARE_MS = 2000;
+interface Detail {
+  /** Number of unchanged lines that are shown before and after a change. */
+  readonly contextLines: number;
+  /** Comparing two long texts without common lines takes time proportional to the square of their length. */
+  readonly timeoutMs: number;
+}
+const FULL: Detail = { contextLines: 3, timeoutMs: 2000 };
+const SHORT: Detail = { contextLines: 1, timeoutMs: 500 };
+/** A preview shows up to sixty keys. */
+const MAX_SHORT_LINES = 12;
+const MAX_SHORT_VALUE_LINES = 4;
+const MAX_SHORT_COLUMNS = 100;
 const CONTROL_CHARACTERS = /[^\P{Cc}\t\r\n]/u;
 
 /** The first bytes of a Kubernetes object in protobuf. */
 const KUBERNETES_OBJECT = Buffer.from('k8s\0');
-/** Identifies a Secret that an API server has stored as JSON. */
-const SECRET = '"Secret"';
+/** Any object that an API server has stored as JSON has this field. */
+const KIND = '"kind"';
 const NAMES_OF_SECRETS = { showsSecrets: false, showsManagedFields: false };
 
 /**
@@ -28,10 +33,10 @@ const NAMES_OF_SECRETS = { showsSecrets: false, showsManagedFields: false };
  */
 function textOf(value: Buffer): string | undefined {
   const isProtobuf = value.indexOf(KUBERNETES_OBJECT) === 0;
-  if (isProtobuf || value.includes(SECRET)) {
+  if (isProtobuf || value.includes(KIND) || value.includes('"Secret"')) {
     const { is, text, isMasked } = toDocument(value, NAMES_OF_SECRETS);
-    if (isMasked) return text;
-    if (isProtobuf) return is === 'object' ? text : undefined;
+    if (isMasked || is === 'object') return text;
+    if (isProtobuf) return undefined;
   }
   if (!isUtf8(value)) return undefined;
   const text = value.toString();
@@ -61,40 +66,68 @@ export function differenceOf(before: KeyVersion | undefined, version: KeyVersion
   // The previous version is no longer available, so there is nothing to show.
   const isFirst = before === undefined || before.deleted;
   if (isFirst && version.version !== 1) return '(the previous version is compacted)';
-  const newer = textOf(version.value);
-  const older = isFirst ? '' : textOf(before.value);
+  const sizes = [before?.valueBytes ?? 0, version.valueBytes] as const;
+  return differenceLines(isFirst ? undefined : before.value, version.value, FULL, sizes).join('\n');
+}
+
+/** The first lines of the difference, cut to the width of a terminal. A missing value is a key that does not exist. */
+export function shortDifference(older: Buffer | undefined, newer: Buffer | undefined): string[] {
+  const lines = differenceLines(older, newer, SHORT, [older?.length ?? 0, newer?.length ?? 0]);
+  const count =
+    older === undefined || newer === undefined ? MAX_SHORT_VALUE_LINES : MAX_SHORT_LINES;
+  const shown = lines.slice(0, count).map((line, at) => {
+    const partner = lines[line.startsWith('-') ? at + 1 : at - 1] ?? '';
+    return cutLine(line, /^(?:-\+|\+-)$/.test(line.charAt(0) + partner.charAt(0)) ? partner : '');
+  });
+  return lines.length > count ? [...shown, `(${lines.length - count} more lines)`] : shown;
+}
+
+/** Keeps the part of a long line where it begins to differ from `other`. Both begin with a sign and a space. */
+function cutLine(line: string, other: string): string {
+  let common = 2;
+  while (common < line.length && line[common] === other[common]) common++;
+  const start = common < MAX_SHORT_COLUMNS * 0.8 ? 2 : common - MAX_SHORT_COLUMNS / 5;
+  const end = start + MAX_SHORT_COLUMNS;
+  // A cut may split a surrogate pair.
+  const part = line.slice(start, end).replace(/\p{Surrogate}/gu, '');
+  return `${line.slice(0, 2)}${start > 2 ? '…' : ''}${part}${end < line.length ? '…' : ''}`;
+}
+
+function differenceLines(
+  before: Buffer | undefined,
+  after: Buffer | undefined,
+  { contextLines, timeoutMs }: Detail,
+  sizesBytes: readonly [number, number],
+): string[] {
+  const older = before === undefined ? '' : textOf(before);
+  const newer = after === undefined ? '' : textOf(after);
+  const hasBoth = before !== undefined && after !== undefined;
   if (newer === undefined || older === undefined) {
-    const sizes = [before?.valueBytes ?? 0, version.valueBytes].map(formatBytes);
-    return isFirst ? `(not text, ${sizes[1]})` : `(not text, ${sizes.join(' before, ')} now)`;
+    const sizes = sizesBytes.map(formatBytes);
+    return [
+      hasBoth ? `(not text, ${sizes.join(', then ')})` : `(not text, ${sizes[after ? 1 : 0]})`,
+    ];
   }
   if (newer === older) {
-    const isSame = before?.value.equals(version.value) ?? true;
-    return isSame ? '(unchanged)' : '(only hidden parts differ)';
+    if (!hasBoth) return ['(empty)'];
+    return [before.equals(after) ? '(unchanged)' : '(only hidden parts differ)'];
   }
-  const parts = diffLines(withEnd(older), withEnd(newer), { timeout: MAX_COMPARE_MS });
-  if (parts === undefined) return '(too many differences to show all)';
-  return parts
-    .flatMap(({ value, added, removed }, index) => {
-      const lines = value.slice(0, -1).split('\n');
-      if (added || removed) return lines.map((line) => `${added ? '+' : '-'} ${line}`);
-      return contextLines(lines, index === 0, index === parts.length - 1).map(
-        (line) => `  ${line}`,
-      );
-    })
-    .join('\n');
+  const parts = diffLines(withEnd(older), withEnd(newer), { timeout: timeoutMs });
+  if (parts === undefined) return ['(too many differences to show all)'];
+  return parts.flatMap(({ value, added, removed }, index) => {
+    const lines = value.slice(0, -1).split('\n');
+    if (added || removed) return lines.map((line) => `${added ? '+' : '-'} ${line}`);
+    const first = index === 0 ? 0 : contextLines;
+    const last = index === parts.length - 1 ? 0 : contextLines;
+    return endsOf(lines, first, last).map((line) => `  ${line}`);
+  });
 }
 
 const withEnd = (text: string): string => (text === '' || text.endsWith('\n') ? text : `${text}\n`);
 
-/** Of a group of unchanged lines, those next to a change: after the previous one, and before the next one. */
-function contextLines(
-  lines: readonly string[],
-  isFirst: boolean,
-  isLast: boolean,
-): readonly string[] {
-  const before = isFirst ? 0 : CONTEXT_LINES;
-  const after = isLast ? 0 : CONTEXT_LINES;
-  if (lines.length <= before + after) return lines;
-  const gap = isFirst || isLast ? [] : ['…'];
-  return [...lines.slice(0, before), ...gap, ...lines.slice(lines.length - after)];
+/** So many of the first and the last lines. */
+function endsOf(lines: readonly string[], first: number, last: number): readonly string[] {
+  if (lines.length <= first + last) return lines;
+  const gap = first > 0 && last > 0 ? ['…'] : [];
+  return [...lines.slice(0, first), ...gap, ...lines.slice(lines.length - last)];
 }

@@ -26,8 +26,8 @@ export async function applyPlan(
     tooLarge: new Tally(),
   };
   let done = 0;
-  for (const groups of plan.order.stages()) {
-    for await (const batch of inBatches(plan.writesOf(groups))) {
+  for await (const stage of plan.stages()) {
+    for await (const batch of inBatches(stage)) {
       const results = await Promise.allSettled(
         batch.map(async (change) => {
           keys[await write(plan.present.cluster, change, plan.options.endedLeases)].add(change.key);
@@ -51,7 +51,7 @@ export async function missingObjects(plan: Plan): Promise<Tally> {
   const missing = new Tally();
   for await (const batch of inBatches(plan.changes())) {
     const objects = batch.filter(
-      ({ action, key, lease }) => action === 'create' && lease === 0n && plan.order.isObject(key),
+      ({ action, place, lease }) => action === 'create' && lease === 0n && place.id !== undefined,
     );
     await Promise.all(
       objects.map(async ({ key }) => {

@@ -1,5 +1,7 @@
 /** `export` reads a state, `import` writes keys through a plan, and `undo` does both. */
+import { existsSync } from 'node:fs';
 import { open } from 'node:fs/promises';
+import { isUrl, sourceFileAt, unpacked } from '../../backup/index.js';
 import { systemClock } from '../../base/clock.js';
 import { asError } from '../../base/errors.js';
 import type { Command } from '../etcdctl/command.js';
@@ -11,7 +13,7 @@ import { Cluster } from './cluster.js';
 import { EntryReader, firstLine, lastLine, lineOf } from './file-format.js';
 import type { Plan } from './plan.js';
 import { PLAN_OPTIONS, PlanRun, withProgress } from './plan-run.js';
-import { DEFAULT_REGISTRY, SELECTION_OPTIONS, Selection } from './selection.js';
+import { SELECTION_OPTIONS, Selection } from './selection.js';
 import { SOURCE_OPTIONS, Source, TEMP_OPTION } from './source.js';
 import { countIn, type Entry, inBatches, keysIn, newerKeys, type State } from './state.js';
 import { keysText, shortKey } from './tally.js';
@@ -23,16 +25,17 @@ const confirmation = ({ options }: Plan): string =>
   `Nothing was changed. To do this, add: --yes --unchanged-since=${options.since}`;
 
 export const exportKeys: Command = {
-  usage: 'export --prefix {prefix}',
+  usage: 'export (<key> | --prefix {prefix})',
   summary: 'Writes the keys of one revision as JSON Lines',
   options: [...SELECTION_OPTIONS, ...SOURCE_OPTIONS],
   async run(session, invocation) {
     const { terminal } = session;
     const selection = new Selection(invocation);
-    const source = new Source(invocation.options, terminal);
+    const source = new Source(invocation.options, terminal, selection);
     const write = async (state: State): Promise<void> => {
       await selection.checkNamespace(state, terminal);
       const ranges = await selection.rangesIn(state);
+      terminal.writeError(await selection.neighbourWarning(state));
       let count = 0;
       await withProgress(
         terminal,
@@ -48,6 +51,7 @@ export const exportKeys: Command = {
           terminal.write(lastLine(count));
         },
       );
+      if (count === 0) terminal.writeError(selection.nothingText(state.revision));
       terminal.writeError(`Exported ${keysText(count)}.\n`);
     };
     if (!source.isHistory) return source.withSaved('', write);
@@ -57,7 +61,7 @@ export const exportKeys: Command = {
 };
 
 export const importKeys: Command = {
-  usage: 'import <file, or - for standard input>',
+  usage: 'import <file, URL, or - for standard input>',
   summary: 'Writes the keys of a file of "export" or "get -w json"',
   options: [
     booleanOption('yes', 'also if that replaces values', 'y'),
@@ -74,7 +78,7 @@ export const importKeys: Command = {
     const run = new PlanRun(options, terminal);
     const cluster = await connect(session);
     const reader = new EntryReader(options.boolean('allow-empty-values'));
-    const rest = reader.read(path === '-' ? terminal.stdin : chunksOf(path));
+    const rest = reader.read(unpacked(path === '-' ? terminal.stdin : chunksOf(path)));
     const unchanged = (error: unknown): never => {
       throw new Error(`nothing was imported: ${asError(error).message}`);
     };
@@ -86,31 +90,33 @@ export const importKeys: Command = {
       yield* rest;
     }
     const { revision: newest } = await cluster.head(first.value.key);
-    await run.withPlan({ cluster, newest, registry: DEFAULT_REGISTRY }, async (plan) => {
+    await run.withPlan(cluster, newest, async (plan) => {
       await withProgress(terminal, 'Checking', 0, (onProgress) =>
         plan.addWanted(entries(), onProgress),
       ).catch(unchanged);
       for (const note of reader.notes) terminal.writeError(`note: ${note}\n`);
-      await run.show(plan);
+      const mustAsk = plan.keys.replace.count > 0 && !options.boolean('yes');
+      await run.show(plan, mustAsk || options.boolean('dry-run'));
       if (plan.writes === 0 || options.boolean('dry-run')) return;
-      if (plan.keys.replace.count > 0 && !options.boolean('yes')) {
-        throw new Error(`the file would replace values.\n${confirmation(plan)}`);
-      }
+      if (mustAsk) throw new Error(`the file would replace values.\n${confirmation(plan)}`);
       await run.apply(plan);
     });
   },
 };
 
-async function* chunksOf(path: string): AsyncGenerator<Buffer> {
+async function* chunksOf(name: string): AsyncGenerator<Buffer> {
+  const file = isUrl(name) && !existsSync(name) ? await sourceFileAt(name) : name;
+  if (file === undefined) throw new Error(`${name} names no file`);
+  if (typeof file !== 'string') return yield* file.folder.read(file.name);
   try {
-    yield* (await open(path)).createReadStream();
+    yield* (await open(file)).createReadStream();
   } catch (error) {
-    throw new Error(openErrorText(path, error));
+    throw new Error(openErrorText(file, error));
   }
 }
 
 export const undo: Command = {
-  usage: 'undo --prefix {prefix} --rev {revision}',
+  usage: 'undo (<key> | --prefix {prefix}) --rev {revision}',
   summary: 'Puts keys back as they were, while the cluster runs',
   options: [
     ...SELECTION_OPTIONS,
@@ -123,19 +129,22 @@ export const undo: Command = {
     const { terminal } = session;
     const { options } = invocation;
     const selection = new Selection(invocation);
-    const source = new Source(options, terminal);
+    const source = new Source(options, terminal, selection);
     const run = new PlanRun(options, terminal);
-    if (!source.hasMoment && !(await source.isSnapshot())) {
-      throw new UsageError('--rev or --at is required; "kvorum history KEY" shows both');
+    if (!source.hasMoment && (await source.snapshot()) === undefined) {
+      throw new UsageError(
+        '--rev or --at is required; "kvorum history KEY" and "kvorum history --prefix P" show both',
+      );
     }
     const cluster = await connect(session);
     const { id, revision: newest } = await cluster.head(selection.firstKey);
-    await run.withPlan({ cluster, newest, registry: selection.registry }, async (plan) => {
+    await run.withPlan(cluster, newest, async (plan) => {
       const compare = async (past: State): Promise<void> => {
         await selection.checkNamespace(past, terminal);
         const ranges = await selection.rangesIn(past);
         const total = await countIn(past, ranges);
-        if (total === 0) terminal.write(`At revision ${past.revision}, no key had this prefix.\n`);
+        if (total === 0) terminal.write(selection.nothingText(past.revision));
+        terminal.write(await selection.neighbourWarning(past, plan.present));
         await withProgress(terminal, 'Comparing', total, (onProgress) =>
           plan.addWanted(keysIn(past, ranges), onProgress),
         );
@@ -145,6 +154,7 @@ export const undo: Command = {
           past,
           plan.present,
           await selection.rangesIn(plan.present),
+          !deletes,
         )) {
           if (current.createRevision <= past.revision) {
             doubt ??= `the source is not this cluster's past: it lacks ${shortKey(current.key)}, which existed at its revision`;
@@ -157,7 +167,7 @@ export const undo: Command = {
       await (source.isHistory
         ? source.withHistory(cluster, newest, compare)
         : source.withSaved(id, compare));
-      await run.show(plan);
+      await run.show(plan, options.boolean('dry-run') || !options.boolean('yes'));
       if (plan.writes === 0 || options.boolean('dry-run')) return;
       if (selection.namespace !== '') {
         terminal.write(

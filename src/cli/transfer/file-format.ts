@@ -23,9 +23,16 @@ export function lineOf({ key, value, lease }: Entry): string {
 function fieldOf(name: string, bytes: Buffer): string {
   const text = isUtf8(bytes) ? bytes.toString() : '\0';
   return PLAIN_ASCII.test(text) || !INVISIBLE.test(text.replace(/[\t\r\n]/g, ''))
-    ? `"${name}_text":${JSON.stringify(text)}`
+    ? `"${name}_text":${asciiJson(text)}`
     : `"${name}_base64":"${bytes.toString('base64')}"`;
 }
+
+/** PowerShell converts what a program writes to its code page, and back. Only ASCII survives that. */
+const asciiJson = (text: string): string =>
+  JSON.stringify(text).replace(
+    /[^ -~]/g,
+    (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`,
+  );
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -43,8 +50,9 @@ export class EntryReader {
   readonly notes = new Set<string>();
   readonly #allowsEmptyValues: boolean;
   #count = 0;
-  /** Since the last response of etcd; undefined without a key. */
-  #hasValues: boolean | undefined;
+  #hasValues = false;
+  /** Since the last response of etcd. */
+  #part = { keys: 0, values: 0 };
   /** The count at the first line of an export whose last line has not come yet. */
   #exportStart: number | undefined;
 
@@ -68,11 +76,8 @@ export class EntryReader {
     }
     if (line === 0) throw new InputError(1, 'the file is empty');
     if (this.#exportStart !== undefined) throw new InputError(line, CUT_OFF);
-    if (this.#lacksValues) throw new InputError(line, NO_VALUES);
-  }
-
-  get #lacksValues(): boolean {
-    return this.#hasValues === false && !this.#allowsEmptyValues;
+    if (this.#count > 0 && !this.#hasValues && !this.#allowsEmptyValues)
+      throw new InputError(line, NO_VALUES);
   }
 
   #take({ text, isNested }: JsonObject): Entry | undefined {
@@ -90,8 +95,10 @@ export class EntryReader {
       this.#exportStart = undefined;
     } else if ('header' in fields || 'kvs' in fields) {
       refuseOthers(fields, OF_RESPONSE);
-      if (this.#lacksValues) throw new Error(NO_VALUES);
-      this.#hasValues = undefined;
+      // One key may well be empty. Several would wipe out their values, if they are from --keys-only.
+      if (this.#part.keys > 1 && this.#part.values === 0 && !this.#allowsEmptyValues)
+        throw new Error(NO_VALUES);
+      this.#part = { keys: 0, values: 0 };
       if (!Array.isArray(fields.kvs ?? [])) throw new Error('"kvs" must be a list');
       if (fields.more === true || Number(fields.count) > this.#count) {
         this.notes.add(
@@ -118,6 +125,8 @@ export class EntryReader {
         );
       }
       this.#hasValues ||= value !== undefined;
+      this.#part.keys++;
+      if (value !== undefined) this.#part.values++;
       this.#count++;
       return { key, value: value ?? EMPTY, lease };
     }

@@ -4,6 +4,8 @@ import { TextDecoder } from 'node:util';
 /** Far above the largest request of a server, in base64. */
 const MAX_OBJECT_LENGTH = 128 * 1024 * 1024;
 const MAX_DEPTH = 8;
+/** etcd's etcdctl, and kvorum 0.2, ask for the password on standard output. */
+const PROMPT = /^Password: /;
 
 export interface JsonObject {
   /** Its lists are empty: the objects in them have come before. */
@@ -33,15 +35,18 @@ export async function* jsonObjects(chunks: AsyncIterable<Buffer>): AsyncGenerato
     } catch {
       throw new InputError(
         splitter.line,
-        'from here on, some bytes are not UTF-8. Save the file as UTF-8; unpack a compressed one; give a snapshot to undo --from',
+        'from here on, some bytes are not UTF-8. Save the file as UTF-8; unpack an archive other than gzip; give a snapshot to undo --from',
       );
     }
   };
+  let isAtStart = true;
   for await (const chunk of chunks) {
     if (chunk.length === 0) continue;
     const encoding = { 255: 'utf-16le', 254: 'utf-16be' }[chunk[0] as 254 | 255] ?? 'utf-8';
     decoder ??= new TextDecoder(encoding, { fatal: true });
-    yield* splitter.take(decode(chunk));
+    const text = decode(chunk);
+    yield* splitter.take(isAtStart ? text.replace(PROMPT, '') : text);
+    isAtStart = false;
   }
   splitter.end();
   decode();

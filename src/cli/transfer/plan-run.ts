@@ -3,6 +3,7 @@ import { sleep, systemClock } from '../../base/clock.js';
 import { asError } from '../../base/errors.js';
 import { formatDuration, parseDurationNanoseconds } from '../../base/go/duration.js';
 import { groupDigits, showKey } from '../etcdctl/output/columns.js';
+import { shortDifference } from '../etcdctl/value-text.js';
 import { UsageError } from '../framework/arguments.js';
 import { CommandError, EXIT } from '../framework/exit.js';
 import {
@@ -16,9 +17,9 @@ import type { Terminal } from '../framework/terminal.js';
 import { applyPlan, missingObjects } from './apply.js';
 import { type Cluster, PresentState } from './cluster.js';
 import { type EndedLeases, Plan } from './plan.js';
-import { tempFolderOf } from './source.js';
+import { tempDirectoryOf } from './source.js';
 import { FileSpool } from './spool.js';
-import { keysText, Tally } from './tally.js';
+import { keysText, Tally, type Values } from './tally.js';
 
 export const PLAN_OPTIONS = [
   booleanOption('dry-run', 'only show what would change'),
@@ -80,20 +81,23 @@ export class PlanRun {
 
   /** Gives `work` an empty plan for a cluster whose newest revision is `newest`. */
   async withPlan(
-    { cluster, newest, registry }: { cluster: Cluster; newest: number; registry: Buffer },
+    cluster: Cluster,
+    newest: number,
     work: (plan: Plan) => Promise<void>,
   ): Promise<void> {
     const since = this.#options.integer('unchanged-since') || newest;
     if (since > newest) throw new Error(`the cluster is only at revision ${newest}`);
-    const spool = new FileSpool(tempFolderOf(this.#options));
-    const options = { since, endedLeases: this.#endedLeases, registry };
+    const spool = new FileSpool(tempDirectoryOf(this.#options));
+    const options = { since, endedLeases: this.#endedLeases };
     await work(new Plan(new PresentState(cluster, newest), options, spool)).finally(() =>
       spool.close(),
     );
   }
 
-  async show(plan: Plan): Promise<void> {
+  /** Only a preview shows values: the output of a run that writes often ends up in a log. */
+  async show(plan: Plan, isPreview: boolean): Promise<void> {
     const { keys, leased } = plan;
+    const explain = isPreview ? (values: Values) => shortDifference(...values) : undefined;
     if (this.#options.boolean('list')) {
       for await (const { action, key } of plan.changes()) {
         this.#terminal.write(`${action.padEnd(8)}${showKey(key)}\n`);
@@ -106,15 +110,16 @@ export class PlanRun {
         ? `with an ended lease, which is granted again for ${formatDuration(this.#endedLeases * 1000)}`
         : 'to become permanent, because the lease has ended';
     const parts = [
-      keys.create.describe('to create'),
-      keys.replace.describe('to replace'),
-      keys.delete.describe('to delete'),
+      keys.create.describe('to create', explain),
+      keys.replace.describe('to replace', explain),
+      keys.delete.describe('to delete', explain),
       line(leased.alive, 'to return to a lease that still lives, and to end with it'),
       line(leased.ended, instead),
       keys.ended.describe('left out, because the lease has ended (see --ended-leases)'),
       keys.changed.describe('changed meanwhile, and left alone (see --unchanged-since)'),
       keys.newer.describe('created later, and kept (see --delete-newer)'),
       line(keys.same.count, 'already right'),
+      plan.sideEffects.describe(),
       plan.writes === 0 ? 'Nothing to change.\n' : '',
     ];
     this.#terminal.write(parts.join(''));

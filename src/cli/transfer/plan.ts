@@ -2,10 +2,12 @@ import { crc32c } from '../../base/crc32c.js';
 import type { KeyValue } from '../../proto/generated/mvccpb.js';
 import { LEASE_TIME_TO_LIVE } from '../etcdctl/methods.js';
 import { PresentState } from './cluster.js';
+import { objectOf } from './objects.js';
+import { SideEffects } from './side-effects.js';
 import type { Spool } from './spool.js';
 import { EMPTY, type Entry, inBatches } from './state.js';
 import { shortKey, Tally } from './tally.js';
-import { WriteOrder } from './write-order.js';
+import { NO_OBJECT, type Place, WriteOrder } from './write-order.js';
 
 /** The first three write. */
 const ACTIONS = ['create', 'replace', 'delete', 'same', 'changed', 'ended', 'newer'] as const;
@@ -19,9 +21,10 @@ export interface Change extends Entry {
   readonly action: Action;
   /** The `modRevision` that the key must still have; 0: it must not exist. */
   readonly guard: number;
-  /** See {@link WriteOrder}. */
-  readonly group: number;
+  readonly place: Place;
 }
+
+type Decision = Omit<Change, 'place'>;
 
 /** A key in the cluster. */
 interface Found {
@@ -33,8 +36,6 @@ export interface PlanOptions {
   /** Keys that have changed after this revision are left alone. At most that of the present. */
   readonly since: number;
   readonly endedLeases: EndedLeases;
-  /** The prefix below which a Kubernetes API server keeps its objects. */
-  readonly registry: Buffer;
 }
 
 /** Keys that are not in order are searched for duplicates in rounds, each with about this much memory. */
@@ -51,7 +52,8 @@ export const isSame = (current: Entry | undefined, wanted: Entry): boolean =>
 export class Plan {
   readonly present: PresentState;
   readonly options: PlanOptions;
-  readonly order: WriteOrder;
+  readonly order = new WriteOrder();
+  readonly sideEffects = new SideEffects();
   readonly keys = Object.fromEntries(ACTIONS.map((action) => [action, new Tally()])) as Record<
     Action,
     Tally
@@ -65,7 +67,6 @@ export class Plan {
   constructor(present: PresentState, options: PlanOptions, spool: Spool) {
     this.present = present;
     this.options = options;
-    this.order = new WriteOrder(options.registry);
     this.#spool = spool;
     if (options.since < present.revision)
       this.#earlier = new PresentState(present.cluster, options.since);
@@ -87,7 +88,8 @@ export class Plan {
         Promise.all(batch.map(({ key }) => this.#find(key))),
       ]);
       for (const [at, entry] of batch.entries()) {
-        await this.#add(this.#decide(entry, answers[at] as Found, ended.has(entry.lease)));
+        const found = answers[at] as Found;
+        await this.#add(this.#decide(entry, found, ended.has(entry.lease)), found.current);
         isAscending &&= previous.compare(entry.key) < 0;
         previous = entry.key;
         keyBytes += entry.key.length + SET_ENTRY_BYTES;
@@ -98,16 +100,11 @@ export class Plan {
     if (!isAscending) await this.#refuseDuplicates(Math.ceil(keyBytes / ROUND_BYTES));
   }
 
-  /** Adds a key that the cluster has, but that is not wanted. */
+  /** Adds a key that the cluster has, but that is not wanted. To delete it, `current` must have its value. */
   addNewer(current: KeyValue, deletes: boolean): Promise<void> {
-    const found = { ...current, guard: current.modRevision, group: 0 };
-    if (!deletes) return this.#add({ ...found, action: 'newer' });
-    if (current.modRevision > this.options.since) return this.#add({ ...found, action: 'changed' });
-    return this.#add({
-      ...found,
-      action: 'delete',
-      group: this.order.groupOfDeletion(current.key),
-    });
+    const deletion = current.modRevision > this.options.since ? 'changed' : 'delete';
+    const found = { ...current, value: EMPTY, guard: current.modRevision };
+    return this.#add({ ...found, action: deletes ? deletion : 'newer' }, current);
   }
 
   /** Every key that was added. */
@@ -115,10 +112,18 @@ export class Plan {
     for await (const record of this.#spool.records()) yield decode(record);
   }
 
-  /** The writes of some groups. */
-  async *writesOf(groups: ReadonlySet<number>): AsyncGenerator<Change> {
+  /** The writes in stages. A stage may begin when the one before it is complete. */
+  async *stages(): AsyncGenerator<AsyncIterable<Change>> {
+    for (const stage of await this.order.stages(() => this.#places())) yield this.#writesOf(stage);
+  }
+
+  async *#places(): AsyncGenerator<Place> {
+    for await (const { action, place } of this.changes()) if (isWrite(action)) yield place;
+  }
+
+  async *#writesOf(stage: number): AsyncGenerator<Change> {
     for await (const change of this.changes()) {
-      if (isWrite(change.action) && groups.has(change.group)) yield change;
+      if (isWrite(change.action) && this.order.stageOf(change.place) === stage) yield change;
     }
   }
 
@@ -130,21 +135,29 @@ export class Plan {
     return { current, hasChanged: before?.count === 1 };
   }
 
-  #decide(entry: Entry, { current, hasChanged }: Found, hasEnded: boolean): Change {
+  #decide(entry: Entry, { current, hasChanged }: Found, hasEnded: boolean): Decision {
     const { endedLeases } = this.options;
     const lease = hasEnded && endedLeases === 'permanent' ? 0n : entry.lease;
     const wanted = { key: entry.key, value: entry.value, lease, guard: current?.modRevision ?? 0 };
-    if (hasEnded && endedLeases === 'skip') return { ...wanted, action: 'ended', group: 0 };
-    if (isSame(current, wanted)) return { ...wanted, action: 'same', group: 0 };
-    if (hasChanged) return { ...wanted, action: 'changed', group: 0 };
+    if (hasEnded && endedLeases === 'skip') return { ...wanted, action: 'ended' };
+    if (isSame(current, wanted)) return { ...wanted, action: 'same' };
+    if (hasChanged) return { ...wanted, action: 'changed' };
     if (entry.lease !== 0n) this.leased[hasEnded ? 'ended' : 'alive']++;
-    const action = current === undefined ? 'create' : 'replace';
-    return { ...wanted, action, group: this.order.groupOf(entry, current) };
+    return { ...wanted, action: current === undefined ? 'create' : 'replace' };
   }
 
-  #add(change: Change): Promise<void> {
-    this.keys[change.action].add(change.key);
-    return this.#spool.add(encode(change));
+  #add(decision: Decision, current: Entry | undefined): Promise<void> {
+    const { key, action } = decision;
+    if (!isWrite(action)) {
+      this.keys[action].add(key);
+      return this.#spool.add(encode({ ...decision, place: NO_OBJECT }));
+    }
+    const deletes = action === 'delete';
+    const wanted = deletes ? undefined : decision;
+    const write = { key, deletes, current: objectOf(current), wanted: objectOf(wanted) };
+    this.keys[action].add(key, [current?.value, wanted?.value]);
+    this.sideEffects.add(write);
+    return this.#spool.add(encode({ ...decision, place: this.order.placeOf(write) }));
   }
 
   async #endedLeases(batch: readonly Entry[]): Promise<ReadonlySet<bigint>> {
@@ -169,26 +182,28 @@ export class Plan {
 }
 
 /** Where the fields of a spooled change begin. */
-const AT = { action: 0, group: 1, guard: 3, lease: 11, keyBytes: 19, key: 23 } as const;
+const AT = { action: 0, guard: 1, lease: 9, keyBytes: 17, placeBytes: 21, key: 25 } as const;
 
-function encode({ action, group, guard, lease, key, value }: Change): Buffer {
+function encode({ action, place, guard, lease, key, value }: Change): Buffer {
   const head = Buffer.allocUnsafe(AT.key);
+  const json = place === NO_OBJECT ? EMPTY : Buffer.from(JSON.stringify(place));
   head.writeUInt8(ACTIONS.indexOf(action), AT.action);
-  head.writeUInt16LE(group, AT.group);
   head.writeDoubleLE(guard, AT.guard);
   head.writeBigInt64LE(lease, AT.lease);
   head.writeUInt32LE(key.length, AT.keyBytes);
-  return Buffer.concat([head, key, isWrite(action) ? value : EMPTY]);
+  head.writeUInt32LE(json.length, AT.placeBytes);
+  return Buffer.concat([head, key, json, isWrite(action) ? value : EMPTY]);
 }
 
 function decode(record: Buffer): Change {
   const keyEnd = AT.key + record.readUInt32LE(AT.keyBytes);
+  const placeEnd = keyEnd + record.readUInt32LE(AT.placeBytes);
   return {
     action: ACTIONS[record.readUInt8(AT.action)] as Action,
-    group: record.readUInt16LE(AT.group),
     guard: record.readDoubleLE(AT.guard),
     lease: record.readBigInt64LE(AT.lease),
     key: record.subarray(AT.key, keyEnd),
-    value: record.subarray(keyEnd),
+    place: placeEnd === keyEnd ? NO_OBJECT : JSON.parse(record.toString('utf8', keyEnd, placeEnd)),
+    value: record.subarray(placeEnd),
   };
 }

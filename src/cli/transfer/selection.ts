@@ -1,17 +1,17 @@
 import { prefixEnd } from '../../base/prefix-end.js';
-import { lifecycleOf } from '../../kubernetes/index.js';
 import { bytesOfText } from '../etcdctl/byte-text.js';
 import type { KeyRange } from '../etcdctl/ranges.js';
 import { UsageError } from '../framework/arguments.js';
 import type { Invocation } from '../framework/command.js';
 import { textOption } from '../framework/options.js';
 import type { Terminal } from '../framework/terminal.js';
-import { keyAfter, keysIn, rangeOfKey, rangeOfPrefix, type State } from './state.js';
-import { shortKey } from './tally.js';
+import { objectOf, readable } from './objects.js';
+import { countIn, keyAfter, keysIn, rangeOfKey, rangeOfPrefix, type State } from './state.js';
+import { keysText, shortKey } from './tally.js';
 
-export const DEFAULT_REGISTRY: Buffer = Buffer.from('/registry/');
+const DEFAULT_REGISTRY: Buffer = Buffer.from('/registry/');
 /** Far more than the kinds of a cluster. */
-const MAX_FOLDERS = 20_000;
+const MAX_RESOURCES = 20_000;
 
 export const SELECTION_OPTIONS = [
   textOption('prefix', '', 'the keys that begin with this; --prefix="" means all'),
@@ -28,19 +28,27 @@ export class Selection {
   readonly prefix: Buffer;
   /** Empty: all keys with the prefix. */
   readonly namespace: string;
+  /** The prefix is the whole key. */
+  readonly isOneKey: boolean;
 
   /** @throws UsageError */
   constructor({ options, arguments: given }: Invocation) {
     const prefix = options.text('prefix');
-    // For etcdctl, `--prefix` takes no value.
-    if (given.length > 0 || /^--[a-z]/.test(prefix)) {
-      throw new UsageError('name the keys with a flag and its value, as in --prefix=/shop/');
-    }
+    const [key] = given;
+    this.isOneKey = key !== undefined;
     this.namespace = options.text('kubernetes-namespace');
-    if (!options.isGiven('kubernetes-namespace')) {
-      if (!options.isGiven('prefix')) {
-        throw new UsageError('--prefix or --kubernetes-namespace is required');
-      }
+    const hasFlag = options.isGiven('prefix') || options.isGiven('kubernetes-namespace');
+    // For etcdctl, `--prefix` takes no value.
+    if (given.length > 1 || (this.isOneKey && hasFlag) || /^--[a-z]/.test(prefix)) {
+      throw new UsageError(
+        'name one key, or several with a flag and its value, as in --prefix=/shop/',
+      );
+    }
+    if (key !== undefined) {
+      if (key === '') throw new UsageError('the key is empty');
+      this.prefix = bytesOfText(key);
+    } else if (!options.isGiven('kubernetes-namespace')) {
+      if (!hasFlag) throw new UsageError('a key, --prefix or --kubernetes-namespace is required');
       this.prefix = bytesOfText(prefix);
     } else if (/^[a-z\d][a-z\d-]*$/.test(this.namespace)) {
       this.prefix =
@@ -50,10 +58,6 @@ export class Selection {
     }
   }
 
-  get registry(): Buffer {
-    return this.namespace === '' ? DEFAULT_REGISTRY : this.prefix;
-  }
-
   /** A key that whoever runs the command may read. */
   get firstKey(): Buffer {
     return rangeOfPrefix(this.prefix).key;
@@ -61,20 +65,51 @@ export class Selection {
 
   /** The ranges that hold the keys in a state, in order. */
   async rangesIn(state: State): Promise<KeyRange[]> {
+    if (this.isOneKey) return [rangeOfKey(this.prefix)];
     if (this.namespace === '') return [rangeOfPrefix(this.prefix)];
     const ranges = [rangeOfKey(this.#namespaceKey)];
-    for await (const folder of resourceFolders(state, this.prefix)) {
-      ranges.push(rangeOfPrefix(Buffer.concat([folder, bytesOfText(`${this.namespace}/`)])));
+    for await (const resource of resourcePrefixes(state, this.prefix)) {
+      ranges.push(rangeOfPrefix(Buffer.concat([resource, bytesOfText(`${this.namespace}/`)])));
     }
     return ranges.sort((a, b) => a.key.compare(b.key));
+  }
+
+  /** Why nothing was found at a revision. */
+  nothingText(revision: number): string {
+    return this.isOneKey
+      ? `At revision ${revision}, this key did not exist. For the keys that begin with it, use --prefix.\n`
+      : `At revision ${revision}, no key had this prefix.\n`;
+  }
+
+  /** A warning if the prefix ends within a name, as `pv-1` does within `pv-10`, in one of the states. */
+  async neighbourWarning(...states: readonly State[]): Promise<string> {
+    const { prefix } = this;
+    if (this.isOneKey || !/[\da-z\x80-\xff]$/i.test(prefix.toString('latin1'))) return '';
+    const below = rangeOfPrefix(Buffer.concat([prefix, Buffer.from('/')]));
+    const others = [
+      { key: keyAfter(prefix), rangeEnd: below.key },
+      { key: below.rangeEnd, rangeEnd: prefixEnd(prefix) },
+    ];
+    for (const state of states) {
+      for (const range of others) {
+        const { first } = await state.probe(range);
+        if (first === undefined) continue;
+        const count = keysText(await countIn(state, others));
+        return (
+          `warning: the prefix ends within a name, and so matches ${count} such as ${shortKey(first)}. ` +
+          'Name a single key without --prefix, or end the prefix with /\n'
+        );
+      }
+    }
+    return '';
   }
 
   /** @throws Error if the namespace is missing in a state, or its objects were already going */
   async checkNamespace(state: State, terminal: Pick<Terminal, 'writeError'>): Promise<void> {
     if (this.namespace === '') return;
     const then = `at revision ${state.revision}, the namespace ${this.namespace}`;
-    for await (const { value } of keysIn(state, [rangeOfKey(this.#namespaceKey)])) {
-      const object = lifecycleOf(value);
+    for await (const entry of keysIn(state, [rangeOfKey(this.#namespaceKey)])) {
+      const object = readable(objectOf(entry));
       if (object === undefined) {
         terminal.writeError(
           `note: ${then} cannot be read. Make sure that its deletion had not begun\n`,
@@ -83,7 +118,9 @@ export class Selection {
       if (object?.isBeingDeleted !== true) return;
       throw new Error(`${then} was already being deleted. Choose an earlier moment`);
     }
-    throw new Error(`${then} did not exist: there was no key ${shortKey(this.#namespaceKey)}`);
+    throw new Error(
+      `${then} did not exist: there was no key ${shortKey(this.#namespaceKey)}. If the API server has another --etcd-prefix, give it as --prefix`,
+    );
   }
 
   get #namespaceKey(): Buffer {
@@ -92,19 +129,19 @@ export class Selection {
 }
 
 /**
- * The folder of each resource: `pods/`, but `services/specs/` and `example.com/widgets/`. Names have no slash, so
- * only a resource with namespaces has folders in it. Keys alone decide, because values may be encrypted.
+ * The prefix of each resource: `pods/`, but `services/specs/` and `example.com/widgets/`. Names have no slash, so
+ * only the keys of a resource with namespaces have another one. Keys alone decide, because values may be encrypted.
  */
-async function* resourceFolders(state: State, registry: Buffer): AsyncGenerator<Buffer> {
+async function* resourcePrefixes(state: State, registry: Buffer): AsyncGenerator<Buffer> {
   let range = rangeOfPrefix(registry);
-  for (let visited = 0; visited < MAX_FOLDERS; visited++) {
+  for (let visited = 0; visited < MAX_RESOURCES; visited++) {
     const { first } = await state.probe(range);
     if (first === undefined) return;
     const path = first.toString('latin1', registry.length);
     const [name] = /^(?:(?:services|[^/.]*\.[^/]*)\/[^/]+|(?!services\/)[^/.]+)\//.exec(path) ?? [];
-    const folder = name && first.subarray(0, registry.length + name.length);
-    if (folder) yield folder;
-    range = { ...range, key: folder ? prefixEnd(folder) : keyAfter(first) };
+    const resource = name && first.subarray(0, registry.length + name.length);
+    if (resource) yield resource;
+    range = { ...range, key: resource ? prefixEnd(resource) : keyAfter(first) };
   }
   throw new Error(`the keys below ${shortKey(registry)} are not those of a Kubernetes API server`);
 }

@@ -14,14 +14,14 @@ export interface Spool {
 
 /** Beyond its first block it uses a file without a name, so not even a kill leaves secrets behind. */
 export class FileSpool implements Spool {
-  readonly #folder: string;
+  readonly #directory: string;
   readonly #blockSizes: number[] = [];
   #file: FileHandle | undefined;
   #pending: Buffer[] = [];
   #pendingBytes = 0;
 
-  constructor(folder: string) {
-    this.#folder = folder;
+  constructor(directory: string) {
+    this.#directory = directory;
   }
 
   async add(record: Buffer): Promise<void> {
@@ -36,7 +36,7 @@ export class FileSpool implements Spool {
     } catch (error) {
       const reason = asError(error).message;
       throw new Error(
-        `cannot write in ${this.#folder} (${reason}). Choose a folder with --temp-dir`,
+        `cannot write in ${this.#directory} (${reason}). Choose a directory with --temp-dir`,
       );
     }
     this.#blockSizes.push(this.#pendingBytes);
@@ -61,7 +61,7 @@ export class FileSpool implements Spool {
   }
 
   async #create(): Promise<FileHandle> {
-    const path = join(this.#folder, `kvorum-plan-${randomUUID()}`);
+    const path = join(this.#directory, `kvorum-plan-${randomUUID()}`);
     const file = await open(path, 'ax+', 0o600);
     await unlink(path);
     return file;

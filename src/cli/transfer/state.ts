@@ -42,15 +42,16 @@ export async function countIn(state: State, ranges: readonly KeyRange[]): Promis
   return count;
 }
 
-/** The keys of `present` that `past` lacks, without values. The ranges must be in order. */
+/** The keys of `present` that `past` lacks. The ranges must be in order. */
 export async function* newerKeys(
   past: State,
   present: State,
   ranges: readonly KeyRange[],
+  keysOnly: boolean,
 ): AsyncGenerator<KeyValue> {
   const oldKeys = keysIn(past, ranges, true);
   let old = (await oldKeys.next()).value;
-  for await (const current of keysIn(present, ranges, true)) {
+  for await (const current of keysIn(present, ranges, keysOnly)) {
     while (old !== undefined && old.key.compare(current.key) < 0)
       old = (await oldKeys.next()).value;
     if (old?.key.equals(current.key) !== true) yield current;

@@ -11,20 +11,27 @@ export function shortKey(key: Buffer): string {
   return key.length > MAX_SHOWN_KEY_BYTES ? `${shown}…` : shown;
 }
 
+/** The value that a key has, and the one that it will get; undefined if it does not exist. */
+export type Values = readonly [current: Buffer | undefined, wanted: Buffer | undefined];
+
 /** Counts keys, and remembers the first ones for a report. */
 export class Tally {
   count = 0;
-  readonly #named: string[] = [];
+  readonly #named: { readonly name: string; readonly values: Values | undefined }[] = [];
 
-  add(key: Buffer): void {
-    if (++this.count <= MAX_NAMED_KEYS) this.#named.push(shortKey(key));
+  add(key: Buffer, values?: Values): void {
+    if (++this.count <= MAX_NAMED_KEYS) this.#named.push({ name: shortKey(key), values });
   }
 
-  /** Such as `2 keys to create:` and their names; empty without keys. */
-  describe(what: string): string {
+  /** Such as `2 keys to create:` and their names, each with the lines of `explain`; empty without keys. */
+  describe(what: string, explain?: (values: Values) => readonly string[]): string {
     if (this.count === 0) return '';
     const rest = this.count - this.#named.length;
-    const lines = [...this.#named, ...(rest > 0 ? [`and ${groupDigits(rest)} more`] : [])];
+    const lines = this.#named.flatMap(({ name, values }) => [
+      name,
+      ...((values && explain?.(values)) ?? []).map((line) => `  ${line}`),
+    ]);
+    if (rest > 0) lines.push(`and ${groupDigits(rest)} more`);
     return `${keysText(this.count)} ${what}:\n${lines.map((line) => `  ${line}\n`).join('')}`;
   }
 }

@@ -76,7 +76,11 @@ it('import writes nothing of a faulty file, and replaces values only when asked'
     `${file}{"key`,
   );
   await store.refuses('import - --yes', /the key \/3 is given twice/, file + linesOf({ '/3': '' }));
-  await store.refuses('import - --yes --temp-dir=missing', /Choose a folder with --temp-dir/, file);
+  await store.refuses(
+    'import - --yes --temp-dir=missing',
+    /Choose a directory with --temp-dir/,
+    file,
+  );
   await store.refuses('import missing.jsonl', /no such file/);
   await store.refuses('import -', /would replace values/, file);
   await store.kvorum('import - --yes --dry-run', file);

@@ -29,14 +29,14 @@ describe('a file of keys', () => {
   it('has readable lines', () => {
     assert.deepEqual(EXPORT.split('\n'), [
       '{"kvorum_export":1,"revision":5}',
-      '{"key_text":"/a","value_text":"grün","lease":"7587891234567890123"}',
+      '{"key_text":"/a","value_text":"gr\\u00fcn","lease":"7587891234567890123"}',
       '{"key_text":"/b","value_text":""}',
       '{"exported_keys":2}',
       '',
     ]);
   });
 
-  it('keeps any bytes, however it is cut into chunks, and sends no control to a terminal', async () => {
+  it('keeps any bytes, however it is cut into chunks, in ASCII without controls', async () => {
     const tricky = fc.constantFrom(...'"\\{}[],\n\r\ufeff\u009b\u2028é😀', '"lease":1,');
     const bytes = fc.oneof(
       fc.uint8Array().map((array) => Buffer.from(array)),
@@ -54,13 +54,15 @@ describe('a file of keys', () => {
       fc.asyncProperty(fc.array(entry), fc.integer({ min: 1, max: 99 }), async (entries, size) => {
         const file = firstLine(1) + entries.map(lineOf).join('') + lastLine(entries.length);
         assert.deepEqual(await read(file, size), entries);
-        assert.doesNotMatch(file.replaceAll('\n', ''), /\p{C}/u);
+        assert.match(file, /^[ -~\n]*$/);
       }),
     );
   });
 
   for (const [name, file] of Object.entries({
     'with CRLF and empty lines': EXPORT.replaceAll('\n', '\r\n\r\n'),
+    'as kvorum 0.2 wrote it': EXPORT.replace('\\u00fc', 'ü'),
+    'of one get for each key': responseOf(KVS[0]) + responseOf(KVS[1]),
     'with a byte order mark': `\ufeff${EXPORT}`,
     'in UTF-16': Buffer.from(`\ufeff${EXPORT}`, 'utf16le'),
     'in UTF-16, big-endian': Buffer.from(`\ufeff${EXPORT}`, 'utf16le').swap16(),
@@ -78,6 +80,10 @@ describe('a file of keys', () => {
   })) {
     it(`is read ${name}`, async () => assert.deepEqual(await read(file), ENTRIES));
   }
+
+  it('is read after a prompt for the password', async () => {
+    assert.deepEqual(await read(`Password: \n${EXPORT}`, 1000), ENTRIES);
+  });
 
   it('is refused wherever it is cut off', async () => {
     for (const file of [EXPORT.trim(), responseOf(...KVS).trim()].map((text) =>
@@ -101,12 +107,12 @@ describe('a file of keys', () => {
     ['{"key_text":"a\n"}', /ends inside quotes/],
     [responseOf(KVS[0], '{"key":"/shop/a"}'), /key 2: "key" is not base64/],
     [KVS[1] ?? '', /--keys-only/],
-    [responseOf(KVS[0]) + responseOf(KVS[1]), /line 2: no key has a value/],
+    [responseOf(KVS[0]) + responseOf(KVS[1], KVS[1]), /line 2: no key has a value/],
     ['/shop/a\n3\n', /in place of a JSON object/],
     [firstLine(1) + EXPORT, /line 2: the export is cut off/],
     ['{"kvorum_export":2}', /newer kvorum/],
     ['['.repeat(100), /nested too deeply/],
-    [Buffer.from(EXPORT, 'latin1'), /not UTF-8/],
+    [Buffer.from(EXPORT.replace('\\u00fc', 'ü'), 'latin1'), /not UTF-8/],
   ] as const) {
     it(`is refused with ${message}`, () => assert.rejects(read(file), message));
   }

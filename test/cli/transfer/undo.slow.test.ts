@@ -35,7 +35,8 @@ describe('undo', () => {
     const now = await store.put({ '/a/wrong': 'x', '/a/new\x1b': '4', '/a0': 'later' });
     const undo = `undo --prefix /a/ --rev ${then}`;
     assert.deepEqual((await store.kvorum(undo)).split('\n'), [
-      ...['1 key to create:', '  /a/gone', '1 key to replace:', '  /a/wrong'],
+      ...['1 key to create:', '  /a/gone', '    + 1'],
+      ...['1 key to replace:', '  /a/wrong', '    - x', '    + 2'],
       ...['1 key created later, and kept (see --delete-newer):', '  "/a/new\\x1b"'],
       '1 key already right',
       `Nothing was changed. To do this, add: --yes --unchanged-since=${now}`,
@@ -195,7 +196,6 @@ describe('undo', () => {
         metadata: { ownerReferences: owners.map((kind) => ({ kind })) },
       });
     const own = {
-      '/k/serviceaccounts/specs/a': object('ServiceAccount'),
       '/k/z.example.com/secretapps/specs/a': 'k8s:enc:aescbc:v1:key1:…',
       '/k/z.example.com/apps/specs/a': object('App'),
       '/k/deployments/specs/a': object('Deployment', 'App'),
@@ -241,7 +241,10 @@ describe('undo', () => {
   });
 
   it('names the objects that controllers delete again', async () => {
-    const then = await store.put({ '/registry/pods/a/b': '', '/registry/pods/a/c': '' });
+    const then = await store.put({
+      '/registry/pods/a/b': 'k8s:enc:',
+      '/registry/pods/a/c': 'k8s:enc:',
+    });
     await store.kvorum('del /registry/ --prefix');
     const del = [
       `--endpoints=${store.member.clientUrl}`,
@@ -259,6 +262,8 @@ describe('undo', () => {
     const revision = await store.revision();
     for (const [flags, message] of Object.entries({
       '--rev=2': /--prefix or --kubernetes-namespace is required/,
+      '--prefix=/a/ --at=': /--at takes/,
+      '/a /b --rev=2': /name one key/,
       '/a/ --prefix --rev=2': /as in --prefix=\/shop\//,
       '--prefix=/a/': /--rev or --at is required/,
       '--prefix=/a/ --rev=0': /1 or more/,

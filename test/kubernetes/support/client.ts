@@ -7,6 +7,9 @@ import type { Cleanup } from '../../support/cleanup.js';
 
 /** What all objects of Kubernetes have. */
 export interface KubernetesObject {
+  /** Items of a list may lack these two. */
+  readonly apiVersion?: string;
+  readonly kind?: string;
   readonly metadata: {
     readonly name: string;
     readonly uid: string;

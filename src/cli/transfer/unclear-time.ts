@@ -1,0 +1,68 @@
+/** A member knows the order of its writes, but not the time of each. So a time may fit several revisions. */
+import type { RevisionsRequest } from '../../proto/generated/kvorumpb.js';
+import { isUnknownMethod } from '../etcdctl/inspect-methods.js';
+import { changesText, type RevisionChanges } from '../etcdctl/output/revision-text.js';
+import type { Selection } from './selection.js';
+import type { State } from './state.js';
+
+/** A state may be older than the requested time by this much, as in a backup. */
+export const MAX_UNTIMED_MS = 10_000;
+const MAX_SHOWN_REVISIONS = 20;
+
+export type RevisionFinder = (request: Omit<RevisionsRequest, 'serializable'>) => Promise<{
+  readonly revisions: readonly RevisionChanges[];
+  readonly more: boolean;
+  readonly repeatsKey: boolean;
+}>;
+
+export interface UnclearTime {
+  /** The last state that is known to be from before the time. */
+  readonly state: State;
+  /** The last revision that may be from before the time. */
+  readonly lastRevision: number;
+  /** The state is older than {@link MAX_UNTIMED_MS}. */
+  readonly isVague: boolean;
+}
+
+/**
+ * Checks whether the revisions that fit a time differ in the selected keys. If each key of a prefix has changed only
+ * once, the state from just before is a sound choice, and the result is a warning; otherwise it is empty.
+ * @throws Error if the user has to choose a revision
+ */
+export async function checkDecided(
+  { state, lastRevision, isVague }: UnclearTime,
+  selection: Selection,
+  find: RevisionFinder,
+): Promise<string> {
+  const bounds = { afterRevision: state.revision, beforeRevision: lastRevision + 1 };
+  const found: RevisionChanges[] = [];
+  let [mustChoose, hasMore] = [isVague || selection.isOneKey, false];
+  try {
+    for (const range of await selection.rangesIn(state)) {
+      const { revisions, more, repeatsKey } = await find({
+        ...range,
+        ...bounds,
+        limit: MAX_SHOWN_REVISIONS,
+      });
+      found.push(...revisions);
+      mustChoose ||= repeatsKey;
+      hasMore ||= more;
+    }
+    if (found.length === 0) return '';
+  } catch (error) {
+    // An earlier kvorum does not say which keys have changed.
+    if (!isUnknownMethod(error)) throw error;
+    hasMore = true;
+  }
+  const newest = found.sort((a, b) => b.revision - a.revision).slice(0, MAX_SHOWN_REVISIONS);
+  const lines = [
+    ...newest.map((one) => `--rev=${one.revision}  after ${changesText(one)}`),
+    ...(hasMore || found.length > newest.length ? [`…  any revision up to ${lastRevision}`] : []),
+    `--rev=${state.revision}  before these`,
+  ];
+  const list = lines.map((line) => `  ${line}\n`).join('');
+  const problem = 'the keys were changed too close to that time to know which revision is meant';
+  if (mustChoose)
+    throw new Error(`${problem}. Give one of these in place of --at:\n${list.trimEnd()}`);
+  return `warning: ${problem}. The earliest is used; for another, give it in place of --at:\n${list}`;
+}

@@ -1,0 +1,202 @@
+/** Finding the moment and the keys for an undo, with what `history` prints. */
+import assert from 'node:assert/strict';
+import { join } from 'node:path';
+import { after, before, describe, it } from 'node:test';
+import { Inspect } from '../../../src/proto/generated/kvorumpb.js';
+import { untilSaved } from '../../backup/saved.js';
+import { CleanupList } from '../../support/cleanup.js';
+import { runCommand } from '../../support/command.js';
+import { temporaryFolder } from '../../support/folders.js';
+import { repositoryRoot } from '../../support/repository.js';
+import { waitUntil } from '../../support/wait.js';
+import { numbered, type Store, startStore } from './support.js';
+
+describe('an undo', () => {
+  const cleanup = new CleanupList();
+  const backup = temporaryFolder(cleanup);
+  let store: Store;
+  before(async () => {
+    store = await startStore(cleanup, { flags: [`--backup-url=file://${backup}`] });
+    await untilMarked();
+  });
+  after(() => cleanup.run());
+
+  /** Waits until the member knows that its newest revision has lasted for a while. */
+  async function untilMarked(): Promise<void> {
+    const [startMs, revision] = [Date.now(), await store.revision()];
+    await waitUntil('a mark', async () => {
+      const askedMs = Date.now();
+      const unixMs = Math.max(startMs + 300, askedMs - 200);
+      const found = await store.client.call(Inspect.methods.revisionAt, { unixMs });
+      // Without a later mark, the answer ends with the time of the question.
+      return found.revision === revision && unixMs < found.nextUnixMs && found.nextUnixMs < askedMs;
+    });
+  }
+
+  /** The position of a revision, newest first, that the member cannot tell from the ones around it by its time. */
+  async function unclearOne(prefix: string) {
+    const { revisions } = JSON.parse(await store.kvorum(`history --prefix ${prefix} -w json`));
+    const times: number[] = revisions.map(
+      (one: { written_by_unix_ms: number }) => one.written_by_unix_ms,
+    );
+    const at = times.findIndex((time, at) => time === times[at - 1] && time === times[at + 1]);
+    return { at, revision: revisions[at].revision as number, byUnixMs: times[at] as number };
+  }
+
+  /** Runs a line in a shell, in a zone that is half an hour off. */
+  const shell = (line: string) =>
+    runCommand('/bin/bash', ['--norc', '-c', line], {
+      environment: {
+        PATH: `${join(repositoryRoot, 'bin')}:${process.env.PATH}`,
+        TZ: 'Asia/Kolkata',
+      },
+    });
+  const flags = () =>
+    `--endpoints=${store.member.clientUrl} --command-timeout=60s --dial-timeout=60s`;
+
+  async function timesOf(key: string): Promise<string[]> {
+    const { stdout, stderr } = await shell(`kvorum history ${key} ${flags()}`);
+    assert.notEqual(stdout, '', stderr);
+    return stdout.match(/\d{4}-.*\+05:30$/gm)?.toReversed() ?? [];
+  }
+
+  it('takes the time that history shows for a version, from the history and from the backup', async (t) => {
+    const values = ['outdated', 'good', 'wrong'];
+    for (const value of values) {
+      await untilSaved(`file://${backup}`, await store.put({ '/config': value }));
+      await untilMarked();
+    }
+    const times = await timesOf('/config');
+    assert.equal(times.length, 3);
+    for (const from of ['', ` --from=${backup}`]) {
+      for (const [at, time] of times.entries()) {
+        const lines = await store.kvorum(`export /config --at=${time.replace(' ', 'T')}${from}`);
+        assert.match(lines, new RegExp(`"${values[at]}"`));
+      }
+    }
+    const restore = `kvorum backup restore ${backup} --data-dir=${temporaryFolder(t)}/data`;
+    const restored = await shell(`${restore} --at '${times[1]}'`);
+    assert.match(restored.stdout, new RegExp(`holds revision ${(await store.revision()) - 1},`));
+    assert.match((await shell(`${restore} --at ''`)).stderr, /--at takes a time/);
+    assert.match((await shell(`kvorum export /config --at '0s ago' ${flags()}`)).stdout, /"wrong"/);
+    assert.match(
+      (await shell(`kvorum export /config --at '1h ago' ${flags()}`)).stderr,
+      /started later/,
+    );
+  });
+
+  it('asks for a revision if a time fits several versions', async () => {
+    // Of so many writes at once, the member cannot tell the times of the middle ones.
+    await Promise.all(Array.from({ length: 9 }, (_, at) => store.client.put('/quick/a', `${at}`)));
+    const last = await store.revision();
+    await untilSaved(`file://${backup}`, last);
+    await untilMarked();
+    const { at, revision } = await unclearOne('/quick/');
+    const time = (await timesOf('/quick/a')).at(-1 - at)?.replace(' ', 'T');
+    const choice = new RegExp(
+      `in place of --at:\\n.*--rev=${revision}  after 1 key written: /quick/a\\n`,
+      's',
+    );
+    for (const keys of ['/quick/a', '--prefix=/quick/'])
+      await store.refuses(`undo ${keys} --at=${time} --yes`, choice);
+    // The backup has marks of its own.
+    const saved = (await store.run(`export /quick/a --rev=${revision} --from=${backup}`)).stderr;
+    const before = new Date(Date.parse(/, of (.*)/.exec(saved)?.[1] ?? '') - 1).toISOString();
+    await store.refuses(`undo /quick/a --from=${backup} --at=${before} --yes`, choice);
+    assert.equal(await store.revision(), last);
+    // Changes of other keys leave no doubt.
+    assert.doesNotMatch((await store.run(`export /config --at=${time}`)).stderr, /warning|Error/);
+  });
+
+  it('takes the earlier state, with a warning, if each key of a prefix has changed once', async () => {
+    await store.put(numbered('/once/', 9, 'good'));
+    await untilMarked();
+    await Promise.all(
+      Object.keys(numbered('/once/', 9, '')).map((key) => store.client.delete(key)),
+    );
+    await untilMarked();
+    const at = `--at=${new Date((await unclearOne('/once/')).byUnixMs - 1).toISOString()}`;
+    const { stderr, exitCode } = await store.run(`undo --prefix=/once/ ${at} --yes`);
+    assert.match(
+      stderr,
+      /^warning: .*The earliest is used.*\n(?: {2}--rev=\d+ {2}after 1 key deleted.*\n)+/,
+    );
+    assert.equal(exitCode, 0);
+    assert.ok(Object.keys(await store.content('/once/')).length >= 3);
+  });
+
+  it('is the line that history --prefix prints for a deletion', async () => {
+    for (const [prefix, typed] of [
+      ["/it's a shop/", `"/it's a shop/"`],
+      ['/\x1b/', "$'/\\e/'"],
+    ] as const) {
+      const keys = numbered(prefix, 214, 'x');
+      await store.put(keys);
+      await shell(`kvorum del --prefix ${typed} ${flags()}`);
+      const { stdout, stderr } = await shell(
+        `etcdctl history --prefix ${typed} --limit=2 ${flags()}`,
+      );
+      const [deletion = '', line, earlier = ''] = stdout.split('\n');
+      assert.match(deletion, /^revision \d+, [\d-]+ [\d:.]+\+05:30, 214 keys deleted: .*\/0"?, …$/);
+      assert.match(earlier, /1 key written/);
+      assert.ok(!stdout.includes('\x1b'));
+      assert.match(stderr, /older revisions/);
+      const [, more] = /add: (.*)/.exec((await shell(`${line}`)).stdout) ?? [];
+      assert.match((await shell(`${line} ${more}`)).stdout, /Done: 214 of 214/);
+      assert.deepEqual(await store.content(prefix), keys);
+    }
+  });
+
+  it('gets its prefix as get does, or as undo does, and no password into its line', async () => {
+    await store.put({ '/p/a': '' });
+    for (const words of ['--prefix /p/', '/p/ --prefix', '--prefix=/p/']) {
+      const text = await store.kvorum(`history ${words} --user=ann:secret`);
+      assert.match(text, /1 key written: \/p\/a\n.* undo --prefix=\/p\/ --rev=\d+ --user=ann\n$/);
+    }
+    assert.match((await store.run('history /p/')).stderr, /add --prefix/);
+    await store.refuses('history --prefix', /needs one prefix/);
+    await store.refuses('history --prefix /p/ --diff', /--diff is for one key/);
+  });
+
+  it('of a key leaves its neighbours alone, and one of a prefix names them', async () => {
+    const then = await store.put({ '/v/pv-1': 'old', '/v/pv-1/a': 'old', '/v/pv-10': 'old' });
+    await store.put({ '/v/pv-1': 'new', '/v/pv-1/a': 'new', '/v/pv-10': 'new', '/v/pv-11': 'new' });
+    await store.kvorum(`undo /v/pv-1 --rev=${then} --yes --delete-newer`);
+    const wanted = { '/v/pv-1': 'old', '/v/pv-1/a': 'new', '/v/pv-10': 'new', '/v/pv-11': 'new' };
+    assert.deepEqual(await store.content('/v/'), wanted);
+    assert.match(await store.kvorum('export /v/pv-1'), /"exported_keys":1\}/);
+    assert.match(
+      await store.kvorum(`undo --prefix=/v/pv-1 --rev=${then}`),
+      /ends within a name.*\/v\/pv-10\./,
+    );
+    assert.match((await store.run('export --prefix=/v/pv-1')).stderr, /matches 2 keys such as/);
+    assert.doesNotMatch(await store.kvorum(`undo --prefix=/v --rev=${then}`), /warning/);
+    assert.match(await store.kvorum(`undo /v/ --rev=${then}`), /did not exist.*use --prefix/);
+  });
+
+  it('shows short differences in its preview, objects as YAML, and no data of a Secret', async () => {
+    const values = (version: string) => ({
+      '/w/cart': JSON.stringify({
+        apiVersion: 'example.com/v1',
+        kind: 'Cart',
+        spec: { a: 1, b: version, c: 3 },
+      }),
+      '/w/lines': Array.from({ length: 50 }, (_, at) => `${version} ${at}`).join('\n'),
+      '/w/long': `${'x'.repeat(5000)}${version} ${'y'.repeat(5000)}`,
+      '/w/secret': JSON.stringify({
+        apiVersion: 'v1',
+        kind: 'Secret',
+        data: { code: btoa(`${version} code`) },
+      }),
+    });
+    const undo = `undo --prefix=/w/ --rev=${await store.put(values('good'))}`;
+    await store.put(values('bad'));
+    const preview = await store.kvorum(undo);
+    assert.match(preview, /\/w\/cart\n +a: 1\n +- +b: bad\n +\+ +b: good\n +c: 3\n/);
+    assert.match(preview, /- bad 11\n +\(88 more lines\)/);
+    assert.match(preview, /- …x{20}bad y+…\n +\+ …x{20}good y+…\n/);
+    assert.match(preview, /\+ +code: \(masked, 9 bytes\)/);
+    assert.ok(!preview.includes(btoa('good code')) && preview.length < 1500);
+    assert.doesNotMatch(await store.kvorum(`${undo} --yes`), /good|bad/);
+  });
+});
