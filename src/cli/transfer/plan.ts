@@ -186,7 +186,7 @@ const AT = { action: 0, guard: 1, lease: 9, keyBytes: 17, placeBytes: 21, key: 2
 
 function encode({ action, place, guard, lease, key, value }: Change): Buffer {
   const head = Buffer.allocUnsafe(AT.key);
-  const json = place === NO_OBJECT ? EMPTY : Buffer.from(JSON.stringify(place));
+  const json = place === NO_OBJECT ? EMPTY : Buffer.from(JSON.stringify(place), 'utf8');
   head.writeUInt8(ACTIONS.indexOf(action), AT.action);
   head.writeDoubleLE(guard, AT.guard);
   head.writeBigInt64LE(lease, AT.lease);

@@ -1,5 +1,4 @@
 /** Reads the temporary store that was made of a backup or a snapshot. */
-import { ALL_KEYS } from '../../mvcc/index.js';
 import { KeyValue } from '../../proto/generated/mvccpb.js';
 import type { Replay } from '../../server/backup/index.js';
 import type { KeyRange } from '../etcdctl/ranges.js';
@@ -44,8 +43,8 @@ export const savedRevisions =
   (replay: Replay): RevisionFinder =>
   async ({ key, rangeEnd, limit, afterRevision: after, beforeRevision: before }) => {
     const range = { start: key.toString('latin1'), end: rangeEnd.toString('latin1') };
-    const options = { ...range, allowed: ALL_KEYS, limit, after, before };
-    const found = await replay.keys.inspector.revisions(options, { isGone: false });
+    const options = { ...range, limit, after, before };
+    const found = await replay.revisions(options);
     const revisions = found.revisions.map((one) => ({
       ...one,
       firstKey: Buffer.from(one.firstKey, 'latin1'),

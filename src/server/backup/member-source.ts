@@ -11,7 +11,6 @@ import type { MemberData } from '../member-data.js';
 import type { DiskLog } from '../replication/disk-log.js';
 import type { LinearizableReads } from '../replication/linearizable-reads.js';
 import type { RaftDriver } from '../replication/raft-driver.js';
-import type { RevisionTimes } from '../revision-times.js';
 import { DatabaseSnapshot } from '../snapshots/database-snapshot.js';
 import type { LogHolds } from '../snapshots/index.js';
 import { asEntry } from '../start/directory/log-metadata.js';
@@ -26,7 +25,7 @@ export interface MemberBackupSourceDependencies {
   readonly diskLog: Pick<DiskLog, 'read'>;
   readonly driver: Pick<RaftDriver, 'leader'>;
   readonly reads: Pick<LinearizableReads, 'ready'>;
-  readonly revisionTimes: Pick<RevisionTimes, 'timeOfEntry'>;
+  readonly revisionTimes: { timeOfEntry(index: number): number | undefined };
   readonly clock: Clock;
 }
 
