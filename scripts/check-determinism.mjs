@@ -38,9 +38,8 @@ const ALLOWED = {
   'mvcc/key-index/key-table.ts': ['randomness'],
   // Threads of their own, beside the member: sweeps of large compactions, and hashes of passwords.
   'mvcc/compaction/sweep-thread.ts': ['timers', 'disk', 'threads'],
-  'mvcc/compaction/thread-sweep.ts': ['threads'],
   'auth/password-thread.ts': ['randomness', 'threads'],
-  'auth/password-work.ts': ['threads'],
+  'base/threads.ts': ['threads'],
   // Salts, and a service on the network: a simulated backup is a folder without a key.
   'backup/storage/encrypted.ts': ['randomness'],
   'backup/storage/s3/http.ts': ['network'],

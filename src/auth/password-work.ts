@@ -1,8 +1,8 @@
 import { availableParallelism } from 'node:os';
-import { Worker } from 'node:worker_threads';
 import { EtcdError, GrpcCode, RpcError } from '../base/errors.js';
 import type { Scope } from '../base/scope.js';
 import { Semaphore } from '../base/semaphore.js';
+import { startThread } from '../base/threads.js';
 
 /** A task for a worker thread. */
 export type PasswordTask =
@@ -33,7 +33,7 @@ class Thread {
   isOver = false;
   /** Cancels the timer that ends the idle thread. */
   cancelEnd = (): void => {};
-  readonly #worker = new Worker(THREAD, {
+  readonly #worker = startThread(THREAD, {
     // Do not pass on the process's own arguments: those of a process started with `--eval` do not work for a
     // file.
     execArgv: [],

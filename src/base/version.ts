@@ -9,3 +9,9 @@ export const GIT_SHA: string = 'unknown';
 
 /** This project's own version, as in package.json. */
 export const KVORUM_VERSION = '0.3.0';
+
+/** Whether a compiled file with these constants is of the running version and commit. */
+export const isOfThisBuild = (code: string): boolean =>
+  Object.entries({ GIT_SHA, KVORUM_VERSION }).every(([name, value]) =>
+    ['"', "'"].some((quote) => code.includes(`${name} = ${quote}${value}${quote}`)),
+  );

@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
+import { isOfThisBuild } from '../base/version.js';
 
 /** Matches programs that the build has bundled into one file (`scripts/bundle-programs.mjs`). */
 const BUNDLE = /^(.*)\/dist\/programs\/[^/]*\.cjs$/;
@@ -27,8 +28,18 @@ export class BundledFiles {
   }
 }
 
+/** Empty if an upgrade has removed or replaced the bundle. The profile then names the bundle itself. */
+function readBundle(path: string): string {
+  try {
+    const code = readFileSync(path, 'latin1');
+    return isOfThisBuild(code) ? code : '';
+  } catch {
+    return '';
+  }
+}
+
 function readParts(path: string, root: string): Part[] {
-  return readFileSync(path, 'latin1')
+  return readBundle(path)
     .split('\n')
     .flatMap((text, firstLine) => {
       const file = HEADING.exec(text)?.[1];

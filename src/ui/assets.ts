@@ -52,6 +52,8 @@ interface Asset {
 
 /** The files of the page, kept in memory. */
 export class Assets {
+  /** A member opens the web UI again after a repair. By then, an upgrade may have replaced the files. */
+  static #loaded: Assets | undefined;
   readonly #files: ReadonlyMap<string, Asset>;
 
   private constructor(files: ReadonlyMap<string, Asset>) {
@@ -60,6 +62,11 @@ export class Assets {
 
   /** Rejects with the system's error if the page was not built. */
   static async load(): Promise<Assets> {
+    Assets.#loaded ??= await Assets.#read();
+    return Assets.#loaded;
+  }
+
+  static async #read(): Promise<Assets> {
     const names = await readdir(FOLDER);
     const files = await Promise.all(
       names.map(async (name): Promise<[string, Asset]> => {

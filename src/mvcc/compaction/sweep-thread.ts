@@ -76,10 +76,9 @@ function lowerPriority(): void {
 }
 
 lowerPriority();
-try {
-  await run();
-} catch (error) {
-  if (!(error instanceof Ended)) throw error;
-} finally {
-  owner.close();
-}
+// Not awaited: the bundle has this file as CommonJS. The owner gets a rejection as the thread's error.
+void run()
+  .catch((error: unknown) => {
+    if (!(error instanceof Ended)) throw error;
+  })
+  .finally(() => owner.close());

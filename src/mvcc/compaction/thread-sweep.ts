@@ -1,4 +1,4 @@
-import { Worker } from 'node:worker_threads';
+import { startThread } from '../../base/threads.js';
 import type { TableFolder } from '../../storage/backend/index.js';
 import type { KeyValueHash } from '../types.js';
 import type { RevisionLists } from './kept-revisions.js';
@@ -32,7 +32,7 @@ export function sweepInThread(
   const { previous, revision } = bounds;
   const { batchLimit, sleepIntervalMs } = pace;
   const task: SweepTask = { previous, revision, kept, folder, batchLimit, sleepIntervalMs };
-  const worker = new Worker(THREAD, {
+  const worker = startThread(THREAD, {
     workerData: task,
     transferList: [kept.firstPuts.buffer, kept.others.buffer],
     resourceLimits: { maxOldGenerationSizeMb: THREAD_HEAP_MEGABYTES },
