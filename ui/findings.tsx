@@ -7,6 +7,7 @@ import { call, GatewayError } from './gateway.js';
 export interface Report {
   readonly verdict: string;
   readonly findings?: readonly Partial<Finding>[];
+  readonly notices?: readonly Partial<Finding>[];
   readonly members?: readonly SeenMember[];
   readonly restricted?: boolean;
 }
@@ -64,23 +65,39 @@ export function Verdict({
       <summary class="headline">
         {headline} {!isOpen && <small>{findings.map(({ name }) => name).join(', ')}</small>}
       </summary>
-      <ul class="plain">
-        {findings.map(({ name, severity, summary, detail, advice = '' }) => (
-          <li key={name} class={severity}>
-            <strong>{summary}.</strong>{' '}
-            <small>
-              {severity}, <span class="code">{name}</span>
-            </small>
-            {detail && <div class="code">{escapeInvisible(detail)}</div>}
-            <div>
-              {advice
-                .split('`')
-                .map((part, at) => (at % 2 === 0 ? part : <code key={part}>{part}</code>))}
-            </div>
-          </li>
-        ))}
-      </ul>
+      <List findings={findings} />
       {restricted === true && <p class="note">Users with the role root see the details.</p>}
     </details>
+  );
+}
+
+/** Advice for a healthy cluster. */
+export function Notices({ report }: { readonly report: Report | undefined }) {
+  if (!report?.notices?.length) return null;
+  return (
+    <div class="verdict notice">
+      <List findings={report.notices} />
+    </div>
+  );
+}
+
+function List({ findings }: { readonly findings: readonly Partial<Finding>[] }) {
+  return (
+    <ul class="plain">
+      {findings.map(({ name, severity, summary, detail, advice = '' }) => (
+        <li key={name} class={severity}>
+          <strong>{summary}.</strong>{' '}
+          <small>
+            {severity}, <span class="code">{name}</span>
+          </small>
+          {detail && <div class="code">{escapeInvisible(detail)}</div>}
+          <div>
+            {advice
+              .split('`')
+              .map((part, at) => (at % 2 === 0 ? part : <code key={part}>{part}</code>))}
+          </div>
+        </li>
+      ))}
+    </ul>
   );
 }

@@ -3,7 +3,7 @@ import { useEffect, useState } from 'preact/hooks';
 import 'uplot/dist/uPlot.min.css';
 import './page.css';
 import { usePolled } from './answers.js';
-import { askFindings, type Report, Verdict } from './findings.js';
+import { askFindings, Notices, type Report, Verdict } from './findings.js';
 import { session } from './gateway.js';
 import { Login } from './login.js';
 import { linkTo, type Route, useRoute } from './route.js';
@@ -59,6 +59,7 @@ function Page() {
       </header>
       <main id="main" tabIndex={-1}>
         <Verdict polled={findings} isOpen={isAt(route, 'health')} />
+        {isAt(route, 'health') && <Notices report={findings.answer} />}
         {needsLogin ? (
           <Login
             done={() => {

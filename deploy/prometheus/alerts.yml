@@ -360,7 +360,7 @@ groups:
           kvorum_finding{
             name!~"no_leader|no_quorum|store_(full|damaged|repaired)|data_corrupt|disk_hangs",
             name!~"memory_quota_low|backup_(behind|damaged)|witness_(alone|behind|unusable|unused)",
-            name!="members_down"
+            name!~"members_down|waiting_for_members"
           } == 1
         for: 5m
         annotations:

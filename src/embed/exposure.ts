@@ -30,6 +30,18 @@ export function dangerOfPeerPort(
     : undefined;
 }
 
+/** For a port that asks for no user: what anybody can reach. `flag` has its URLs. */
+export function openAddresses(
+  flag: string,
+  served: readonly ServedAddress[],
+  checksCertificates: boolean,
+): string | false {
+  const open = new Set(
+    served.filter((one) => isOpen(one, checksCertificates)).map(({ address }) => address),
+  );
+  return open.size > 0 && `${[...open].join(', ')} (--${flag}) asks for no certificate`;
+}
+
 /** Warns, now and whenever authentication is switched on, if the peer port is a way around it. */
 export function warnOfOpenPeerPort(
   served: readonly ServedAddress[],

@@ -5,7 +5,7 @@ import type { Clock } from '../base/clock.js';
 import type { Logger } from '../base/logger.js';
 import { type ListenUrl, startFailed } from '../config/index.js';
 import { PEER_SERVER_OPTIONS } from '../peer/index.js';
-import type { KvorumServer } from '../server/index.js';
+import type { KvorumServer, StartActivity } from '../server/index.js';
 import {
   type Carrier,
   type ConnectionHandlers,
@@ -76,6 +76,8 @@ export interface BindDependencies {
   /** Whether health probes are answered here, even while the member is starting. */
   readonly answersProbes?: boolean;
   readonly isRepairing?: () => boolean;
+  /** Given for client ports, which report it. */
+  readonly activity?: StartActivity | undefined;
   /** Creates the function that performs TLS handshakes; `take` receives the accepted connections. */
   readonly acceptTls?:
     | ((take: (socket: Socket, speaksHttp1: boolean) => void) => { accept(socket: Socket): void })
@@ -93,8 +95,11 @@ export class Listeners {
   readonly #limit: ConnectionLimit | undefined;
   #answerers: Answerers | undefined;
 
-  private constructor({ answersProbes = false, isRepairing, clock, limit }: BindDependencies) {
-    this.#probes = answersProbes ? new ProbesWhileStarting(clock, isRepairing) : undefined;
+  private constructor(dependencies: BindDependencies) {
+    const { answersProbes = false, isRepairing, activity, clock, limit } = dependencies;
+    this.#probes = answersProbes
+      ? new ProbesWhileStarting(clock, isRepairing, activity)
+      : undefined;
     this.#limit = limit;
   }
 

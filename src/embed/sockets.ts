@@ -1,6 +1,7 @@
 import type { Clock } from '../base/clock.js';
 import type { Logger } from '../base/logger.js';
 import type { Config, ListenUrl } from '../config/index.js';
+import type { StartActivity } from '../server/index.js';
 import type { TlsOptions } from '../transport/index.js';
 import type { ConnectionBudget } from './connection-budget.js';
 import { Listeners, type ServedAddress } from './listeners.js';
@@ -26,6 +27,7 @@ export interface SocketDependencies {
   /** Open sockets do not keep the process alive. */
   readonly isBackground: boolean;
   readonly isRepairing: () => boolean;
+  readonly activity: StartActivity;
 }
 
 /**
@@ -38,10 +40,11 @@ export async function bindAll(config: Config, dependencies: SocketDependencies):
   const bind = async (
     side: TlsSide | 'metrics',
     urls: readonly ListenUrl[],
+    activity?: StartActivity,
   ): Promise<Listeners> => {
     const tls = side === 'peer' ? peerTls : clientTls;
     const listeners = await Listeners.bind(urls, {
-      ...{ clock, logger, isBackground, isRepairing, limit: limits[side] },
+      ...{ clock, logger, isBackground, isRepairing, activity, limit: limits[side] },
       acceptTls: acceptTls(side, urls, tls, config, { clock, logger }),
       sharesPorts: config.socketReusePort,
       answersProbes: side !== 'peer',
@@ -52,8 +55,8 @@ export async function bindAll(config: Config, dependencies: SocketDependencies):
   try {
     checkMetricsUrls(config.listenMetricsUrls, clientTls);
     const peers = await bind('peer', config.listenPeerUrls);
-    const clients = await bind('client', config.listenClientUrls);
-    const httpClients = await bind('client', config.listenClientHttpUrls);
+    const clients = await bind('client', config.listenClientUrls, dependencies.activity);
+    const httpClients = await bind('client', config.listenClientHttpUrls, dependencies.activity);
     const metrics = await bind('metrics', config.listenMetricsUrls);
     checkPageUrls(config.listenUiUrls, clientTls);
     const page = await bind('client', config.listenUiUrls);

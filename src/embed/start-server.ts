@@ -99,8 +99,9 @@ export async function startMember(
   const network = new HttpPeerNetwork(connector);
   // 2. Open the sockets. A taken address ends the start before the data is touched.
   const { repairs, witness } = run;
+  const activity = { text: 'it looks for the other members', waitsForMembers: false };
   const sockets = await bindAll(run.listening ?? config, {
-    ...{ ...tools, limits, peerTls, clientTls, isBackground },
+    ...{ ...tools, limits, peerTls, clientTls, isBackground, activity },
     isRepairing: () => repairs.isUnderWay,
   });
   run.listening ??= withBoundPorts(config, sockets);
@@ -126,6 +127,7 @@ export async function startMember(
       random,
       network,
       repairs,
+      activity,
       ...first,
       backup: storage,
       witness,

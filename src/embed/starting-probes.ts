@@ -3,6 +3,7 @@ import type { Http2Server } from 'node:http2';
 import type { Socket } from 'node:net';
 import type { Clock } from '../base/clock.js';
 import { answerWhileStarting, isProbe } from '../http/index.js';
+import type { StartActivity } from '../server/index.js';
 import type { ConnectionHandlers } from '../transport/index.js';
 import { createHttp1Server, createPlainHttp2Server } from './http-servers.js';
 
@@ -13,13 +14,15 @@ const PATIENCE_MS = 500;
 export class ProbesWhileStarting {
   readonly #clock: Clock;
   readonly #isRepairing: () => boolean;
+  readonly #activity: StartActivity | undefined;
   readonly #handler: RequestListener = (request, response) =>
-    answerWhileStarting(request, response, this.#isRepairing(), this.#member);
+    answerWhileStarting(request, response, this.#isRepairing(), this.#member, this.#activity);
   #member: RequestListener | undefined;
   #http1: Server | undefined;
   #http2: Http2Server | undefined;
 
-  constructor(clock: Clock, isRepairing: () => boolean = () => false) {
+  constructor(clock: Clock, isRepairing: () => boolean = () => false, activity?: StartActivity) {
+    this.#activity = activity;
     this.#clock = clock;
     this.#isRepairing = isRepairing;
   }

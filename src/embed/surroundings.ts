@@ -1,13 +1,14 @@
 import type { Clock } from '../base/clock.js';
 import type { Config } from '../config/index.js';
-import type { FindingsDependencies } from '../findings/index.js';
+import { anyOf, type FindingsDependencies } from '../findings/index.js';
 import { requiresClientCertificates, type TlsOptions } from '../transport/index.js';
-import { dangerOfPeerPort } from './exposure.js';
+import { dangerOfPeerPort, openAddresses } from './exposure.js';
+import { Installation } from './installation.js';
 import { dangerOfPage } from './page.js';
 import type { Sockets } from './sockets.js';
 import { certificatesOf } from './tls.js';
 
-export type Surroundings = Pick<FindingsDependencies, 'certificates' | 'openWays'>;
+export type Surroundings = Pick<FindingsDependencies, 'certificates' | 'exposure' | 'installation'>;
 
 /**
  * What the findings need to know of a member's ports.
@@ -19,14 +20,27 @@ export function surroundingsOf(
   { peerTls, clientTls, clock }: { peerTls: TlsOptions; clientTls: TlsOptions; clock: Clock },
 ): Surroundings {
   const [peerAddresses, pageAddresses] = [peers.served, others.page.served];
+  const checksPeers = requiresClientCertificates(peerTls);
+  const checksClients = requiresClientCertificates(clientTls);
+  const open = anyOf([
+    openAddresses('listen-client-urls', others.clients.served, checksClients),
+    config.enableGrpcGateway &&
+      openAddresses('listen-client-http-urls', others.httpClients.served, checksClients),
+    openAddresses('listen-peer-urls', peerAddresses, checksPeers),
+  ]);
   return {
+    installation: new Installation(config),
     certificates: [
       ...certificatesOf('client', clientTls, Object.values(others), clock),
       ...certificatesOf('peer', peerTls, [peers], clock),
     ],
-    openWays: (hasUsers) => [
-      dangerOfPeerPort(peerAddresses, requiresClientCertificates(peerTls), hasUsers),
-      ...new Set(pageAddresses.map((served) => dangerOfPage(served, config, hasUsers))),
-    ],
+    exposure: (hasUsers) => ({
+      open_access: anyOf([
+        dangerOfPeerPort(peerAddresses, checksPeers, hasUsers),
+        ...new Set(pageAddresses.map((served) => dangerOfPage(served, config, hasUsers))),
+      ]),
+      // Users close the client port, and make an open peer port a warning.
+      open_to_network: !hasUsers && open,
+    }),
   };
 }

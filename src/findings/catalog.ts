@@ -40,7 +40,11 @@ export const CATALOG = {
   ),
   no_quorum: critical(
     'Too few members are reached for a quorum',
-    'Start the other members, or mend the network. If they are lost for good or have new addresses, see `kvorum status --cluster` and docs/emergencies.md.',
+    'Start the other members, or fix the network. If they are lost for good or have new addresses, see `kvorum status --cluster` and docs/emergencies.md.',
+  ),
+  waiting_for_members: critical(
+    'This member cannot begin without other members',
+    'Start them with the same --initial-cluster and token. If they run, check their peer URLs, firewalls and peer certificates.',
   ),
   no_leader: critical(
     'This member knows no leader',
@@ -89,16 +93,17 @@ export const CATALOG = {
     'Check the speed of its location. Meanwhile, run `kvorum snapshot save`.',
   ),
   no_answer: warning(
-    'The endpoint does not tell its state',
+    'The endpoint does not report its state',
     'Check that the member runs, and the address, certificates and user of this command.',
   ),
-  starting: warning(
-    'This member does not serve clients yet',
-    'If this lasts, its log tells what it waits for.',
+  not_asked: warning(
+    'Not all members could be asked',
+    'Start each with --advertise-client-urls of its own. Until then, list them all in --endpoints, without --cluster.',
   ),
+  starting: warning('This member does not serve clients yet', 'If this lasts, read its log.'),
   members_down: warning(
     'Not all members are reached',
-    'Start them, or mend the network. If one is lost for good: docs/cluster.md, "Replace a machine".',
+    'Start them, or fix the network. If one is lost for good: docs/cluster.md, "Replace a machine".',
   ),
   member_behind: warning(
     'A member lacks writes that are older than 30 seconds',
@@ -118,7 +123,7 @@ export const CATALOG = {
   ),
   quota_low: warning(
     'The store has used over 80% of its quota',
-    'Delete keys and compact (`kvorum usage` shows what is large), or raise --quota-backend-bytes.',
+    'Delete keys and compact (`kvorum usage` shows what is large), set --auto-compaction-retention, or raise --quota-backend-bytes.',
   ),
   memory_quota_low: warning(
     'The key index has used over 80% of its quota of memory',
@@ -153,6 +158,10 @@ export const CATALOG = {
     'The members run different versions',
     'Finish the upgrade, one member at a time.',
   ),
+  installation_changed: warning(
+    "This member's installation has been moved, deleted or replaced",
+    'Restart the member.',
+  ),
   dangerous_flag: warning(
     'A flag puts the data at risk',
     'Remove the flag, and restart the member.',
@@ -160,6 +169,14 @@ export const CATALOG = {
   open_access: warning(
     'A port is not protected',
     'Use TLS and authentication on it: docs/security.md.',
+  ),
+  open_to_network: notice(
+    'Anybody who reaches this member over the network can read and change all data',
+    'Use https with --client-cert-auth and --peer-client-cert-auth: docs/security.md. Or listen only on 127.0.0.1.',
+  ),
+  no_compaction: notice(
+    'Nothing compacts the history, so the store grows until it is full',
+    'Start all members with --auto-compaction-retention=24h, or with as much history as you want to keep.',
   ),
   would_create_cluster: notice(
     'If this member loses its data directory while no other member calls it, it creates a new, empty cluster',

@@ -2,12 +2,21 @@ import type { Logger } from '../base/logger.js';
 import type { Position } from '../proto/generated/kvorumpb.js';
 import type { KvorumServer } from '../server/index.js';
 import type { CertificateEnd } from '../transport/index.js';
-import { anyOf, type Finding, type FindingName, isNotice, listOf } from './catalog.js';
+import { type Finding, type FindingName, type Found, isNotice, listOf } from './catalog.js';
 import { FreeSpace } from './free-space.js';
+import { History } from './history.js';
 import { OwnAddress } from './own-address.js';
-import { judgeQuorum, positionOf, reachedBy } from './quorum.js';
+import { CATCHING_UP, judgeQuorum, positionOf, reachedBy } from './quorum.js';
 import { Releases } from './releases.js';
-import { type BackupState, ofBackup, ofCertificates, ofFlags, ofQuotas, ofStore } from './rules.js';
+import {
+  type BackupState,
+  backupText,
+  ofBackup,
+  ofCertificates,
+  ofFlags,
+  ofQuotas,
+  ofStore,
+} from './rules.js';
 import { SAMPLE_INTERVAL_MS, Trends } from './trends.js';
 
 /** These do their harm later, and no other part of a member would log them before. */
@@ -17,14 +26,32 @@ const LOGGED: ReadonlySet<string> = new Set<FindingName>([
   'certificate_expired',
   'disk_low',
   'disk_full',
+  'installation_changed',
 ]);
+
+/** Their details are names, peer URLs and network errors. */
+const OF_THE_START: ReadonlySet<string> = new Set<FindingName>([
+  'starting',
+  'waiting_for_members',
+  'no_quorum',
+  'members_down',
+  'other_history',
+]);
+
+/** Looks at something every few seconds. */
+export interface Sampler {
+  sample(): void | Promise<void>;
+  readonly found: Found;
+}
 
 export interface Report {
   /** Such as "2 of 3 members; one more loss stops writes". */
   readonly verdict: string;
   readonly findings: Finding[];
   readonly notices: Finding[];
-  readonly members: { id: bigint; reached: boolean; release: string }[];
+  readonly members: { id: bigint; name: string; reached: boolean; release: string }[];
+  /** Such as "up to date". */
+  readonly backup: string;
   readonly position: Position;
 }
 
@@ -33,8 +60,9 @@ export interface FindingsDependencies {
   readonly logger: Logger;
   readonly backup?: BackupState | undefined;
   readonly certificates?: readonly { ends(): CertificateEnd[] }[];
-  /** The ways to the store that are not protected, with or without authentication. */
-  readonly openWays?: (hasUsers: boolean) => readonly (string | undefined)[];
+  /** The findings about ports that are not protected, with or without authentication. */
+  readonly exposure?: (hasUsers: boolean) => Found;
+  readonly installation?: Sampler;
 }
 
 /**
@@ -45,12 +73,12 @@ export class Findings {
   readonly #dependencies: FindingsDependencies;
   readonly #openedMs: number;
   readonly #releases: Releases;
-  readonly #samplers: readonly (Trends | FreeSpace | OwnAddress | Releases)[];
+  readonly #samplers: readonly Sampler[];
   #isReady = false;
   #logged: readonly string[] = [];
 
   constructor(dependencies: FindingsDependencies) {
-    const { server } = dependencies;
+    const { server, installation } = dependencies;
     this.#dependencies = dependencies;
     this.#openedMs = server.scope.nowMs();
     this.#releases = new Releases(server);
@@ -58,7 +86,9 @@ export class Findings {
       new Trends(server),
       new FreeSpace(server),
       new OwnAddress(server),
+      new History(server),
       this.#releases,
+      ...(installation ? [installation] : []),
     ];
     void server.ready.then(() => {
       this.#isReady = true;
@@ -81,7 +111,7 @@ export class Findings {
 
   /** For the role root. */
   report(): Report {
-    const { server, backup, openWays } = this.#dependencies;
+    const { server, backup, exposure } = this.#dependencies;
     const { verdict, found } = judgeQuorum(server);
     const all = {
       ...found,
@@ -90,34 +120,42 @@ export class Findings {
       ...ofFlags(server),
       ...ofCertificates(this.certificateEnds(), server.scope.unixMs()),
       ...(backup && ofBackup(backup)),
-      starting: !this.#isReady && '',
-      open_access: anyOf(openWays?.(server.auth.isEnabled) ?? []),
+      ...exposure?.(server.auth.isEnabled),
+      starting: !this.#isReady && (found.starting ?? (server.hasRecentLeader ? CATCHING_UP : '')),
     };
     for (const sampler of this.#samplers) Object.assign(all, sampler.found);
     const reached = reachedBy(server);
-    const members = server.cluster
-      .members()
-      .map(({ id }) => ({ id, reached: reached.has(id), release: this.#releases.of(id) }));
+    const members = server.cluster.members().map(({ id, name }) => ({
+      id,
+      name,
+      reached: reached.has(id),
+      release: this.#releases.of(id),
+    }));
     const listed = listOf(all);
     return {
       verdict,
       findings: listed.filter((finding) => !isNotice(finding)),
       notices: listed.filter(isNotice),
       members,
+      backup: backupText(backup),
       position: positionOf(server, found),
     };
   }
 
-  /** For anybody: what the metrics tell too, in sentences. */
-  publicReport(): Report {
-    const { verdict, findings, notices, members, position } = this.report();
-    const withoutDetail = (finding: Finding): Finding => ({ ...finding, detail: '' });
+  /**
+   * For anybody: what the metrics tell too, in sentences. Nobody can log in to a member that does not serve yet,
+   * so on the client port it also says what it waits for.
+   */
+  publicReport(isClientPort = false): Report {
+    const { findings, notices, members, ...rest } = this.report();
+    const isStarting = isClientPort && !this.#isReady;
+    const withoutDetail = (finding: Finding): Finding =>
+      isStarting && OF_THE_START.has(finding.name) ? finding : { ...finding, detail: '' };
     return {
-      verdict,
-      position,
+      ...rest,
       findings: findings.map(withoutDetail),
       notices: notices.map(withoutDetail),
-      members: members.map((member) => ({ ...member, release: '' })),
+      members: members.map((member) => ({ ...member, name: '', release: '' })),
     };
   }
 

@@ -1,2 +1,10 @@
-export { CATALOG, type Finding, type FindingName, isNotice, listOf } from './catalog.js';
+export {
+  anyOf,
+  CATALOG,
+  type Finding,
+  type FindingName,
+  type Found,
+  isNotice,
+  listOf,
+} from './catalog.js';
 export { Findings, type FindingsDependencies, type Report } from './findings.js';

@@ -3,6 +3,8 @@ import type { Position } from '../proto/generated/kvorumpb.js';
 import type { KvorumServer } from '../server/index.js';
 import { anyOf, type Found } from './catalog.js';
 
+export const CATCHING_UP = 'it catches up with the leader';
+
 export const nameOf = ({ name, id }: Member): string => name || formatId(id);
 
 /** The ids of this member and of those that it reaches. */
@@ -19,11 +21,17 @@ export function judgeQuorum(server: KvorumServer): { verdict: string; found: Fou
   const { cluster, witnessStatus: witness } = server;
   const reached = reachedBy(server);
   const voters = cluster.votingMembers();
+  if (voters.length === 0) return judgeNewMember(server);
+  const absenceOf = (member: Member): string =>
+    withCause(
+      placeOf(member, server.hasHadLeader),
+      server.peerStatistics.get(member.id)?.lastFailure,
+    );
   const present = voters.filter(({ id }) => reached.has(id)).length;
   const spare = present - (Math.floor(voters.length / 2) + 1);
   // Another leader may reach members that this one does not, and steps down if it has no quorum.
   const isLed = server.isLeader ? witness?.state === 'alone' : reached.has(server.leaderId);
-  const lacksQuorum = voters.length > 0 && spare < 0 && !isLed;
+  const lacksQuorum = spare < 0 && !isLed;
   const absent = anyOf(
     cluster
       .members()
@@ -33,8 +41,8 @@ export function judgeQuorum(server: KvorumServer): { verdict: string; found: Fou
   const inState = (state: string): string | false => witness?.state === state && witness.reason;
   const ignored = server.membersOfOtherHistory.flatMap((id) => cluster.member(id) ?? []);
   const found: Found = {
-    other_history: anyOf(ignored.map(absenceOf)),
-    no_quorum: lacksQuorum && absent,
+    other_history: anyOf(ignored.map((member) => placeOf(member, true))),
+    [server.hasHadLeader ? 'no_quorum' : 'waiting_for_members']: lacksQuorum && absent,
     no_leader: !lacksQuorum && !server.hasRecentLeader && '',
     members_down: !lacksQuorum && absent,
     witness_alone: witness?.state === 'alone' && '',
@@ -42,13 +50,40 @@ export function judgeQuorum(server: KvorumServer): { verdict: string; found: Fou
     witness_unusable: inState('unusable'),
     witness_unused: voters.length === 2 && inState('unused'),
   };
-  if (voters.length === 0) return { verdict: 'the members are not known yet', found };
   const count = `${present} of ${voters.length} ${voters.length === 1 ? 'member' : 'members'}`;
   const outlook = lacksQuorum
     ? 'no quorum, so nothing can be written here'
     : outlookOf(server, spare, voters.length - present);
   return { verdict: `${count}; ${outlook}`, found };
 }
+
+/** A member whose log names no members yet knows them only from its flags. */
+function judgeNewMember(server: KvorumServer): { verdict: string; found: Found } {
+  const { founderGate: gate, options } = server;
+  if (gate === undefined) {
+    const verdict = 'this member is new, and has not got the list of members yet';
+    const others = options.initialMembers.flatMap(({ name }) =>
+      name === options.name ? [] : name,
+    );
+    const waiting = `no leader has contacted it; ${others.join(', ') || 'the others'} need a quorum, and must reach ${options.advertisePeerUrls.join(' ')}`;
+    return { verdict, found: { starting: server.hasRecentLeader ? CATCHING_UP : waiting } };
+  }
+  const absent = options.initialMembers.flatMap(({ name, peerUrls }) => {
+    const failure = name === options.name ? undefined : gate.failureOf(name);
+    return failure === undefined ? [] : withCause(`${name} at ${peerUrls.join(' ')}`, failure);
+  });
+  const { length } = options.initialMembers;
+  const count = `${length - absent.length} of ${length} members`;
+  if (gate.hasFoundData) {
+    const verdict = `${count}; this one has no data, and needs a quorum of the others to join`;
+    return { verdict, found: { no_quorum: absent.join('; ') } };
+  }
+  const verdict = `${count}; the cluster begins when most of them run`;
+  return { verdict, found: { waiting_for_members: anyOf(absent) } };
+}
+
+const withCause = (text: string, cause: string | undefined): string =>
+  cause === undefined ? text : `${text} (${cause})`;
 
 /**
  * What `status` needs to choose among survivors. Nobody can log in without a quorum, so anybody
@@ -76,9 +111,9 @@ export function positionOf(server: KvorumServer, found: Found): Position {
   };
 }
 
-function absenceOf(member: Member): string {
+function placeOf(member: Member, hasHadLeader: boolean): string {
   const role = member.isLearner ? 'the learner ' : '';
-  const remark = member.name === '' ? ', which has never started' : '';
+  const remark = hasHadLeader && member.name === '' ? ', which has never started' : '';
   return `${role}${nameOf(member)} at ${member.peerUrls.join(' ')}${remark}`;
 }
 

@@ -6,12 +6,17 @@ import type { CertificateEnd } from '../transport/index.js';
 import { anyOf, type Found, LOW_QUOTA_SHARE, lowQuota } from './catalog.js';
 
 const BACKUP_BEHIND_MS = 60_000;
+/** Writes take a few seconds to reach a backup that works. */
+const BACKUP_CURRENT_MS = 10_000;
 const REPAIRED_MS = 3_600_000;
 const EXPIRING_MS = 30 * 86_400_000;
 /** Any restart of a member can leave one comparison incomplete. */
 const INCOMPLETE_COMPARISONS = 2;
 
-export type BackupState = Pick<Backup, 'behindMs' | 'failure' | 'damage' | 'conflict'>;
+export type BackupState = Pick<
+  Backup,
+  'behindMs' | 'failure' | 'damage' | 'conflict' | 'hasBase' | 'baseUnixMs'
+>;
 
 const seconds = (durationMs: number): string => `${Math.round(durationMs / 1000)} s`;
 
@@ -22,6 +27,22 @@ export function ofBackup({ behindMs, failure, damage, conflict }: BackupState): 
     backup_conflict: conflict,
     backup_behind: behindMs > BACKUP_BEHIND_MS && `it is ${seconds(behindMs)} behind`,
   };
+}
+
+/** The state of the backup in a few words. It is coarse, so that all members say the same. */
+export function backupText(backup: BackupState | undefined): string {
+  if (backup === undefined) return 'none (no --backup-url)';
+  const { behindMs, failure, damage, conflict, hasBase, baseUnixMs } = backup;
+  const states = [
+    failure !== undefined && 'failing',
+    damage !== undefined && 'damaged',
+    conflict !== undefined && 'in conflict',
+    !hasBase && 'no full backup yet',
+    hasBase && behindMs > BACKUP_CURRENT_MS && `${seconds(behindMs)} behind`,
+  ];
+  const base =
+    baseUnixMs === undefined ? '' : `; last full backup ${new Date(baseUnixMs).toISOString()}`;
+  return `${states.filter(Boolean).join(', ') || 'up to date'}${base}`;
 }
 
 export function ofQuotas(server: KvorumServer): Found {

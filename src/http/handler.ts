@@ -193,7 +193,7 @@ export class MemberHttp {
   /** The position is for `status`. The port for metrics often lacks the TLS of the client port. */
   #answerFindings(request: IncomingMessage, response: ServerResponse, isClient: boolean): void {
     if (refuseOtherMethods(request, response)) return;
-    const { position, ...rest } = this.#findings.publicReport();
+    const { position, ...rest } = this.#findings.publicReport(isClient);
     sendFindings(response, { ...rest, ...(isClient && { position }) });
   }
 

@@ -1,5 +1,6 @@
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
 import { CATALOG, listOf } from '../findings/index.js';
+import type { StartActivity } from '../server/index.js';
 import { refuseOtherMethods, sendFindings, sendText } from './answers.js';
 import { FINDING_METRIC } from './metrics/finding-families.js';
 
@@ -30,6 +31,7 @@ export function answerWhileStarting(
   response: ServerResponse,
   isRepairing = false,
   member?: RequestListener,
+  activity?: StartActivity,
 ): void {
   request.resume();
   if (request.httpVersionMajor === 1) response.setHeader('Connection', 'close');
@@ -43,7 +45,12 @@ export function answerWhileStarting(
     const reason = isRepairing ? 'REPAIRING' : 'STARTING';
     sendText(response, isAlive ? 200 : 503, `${JSON.stringify({ health, reason })}\n`);
   } else if (path === '/findings') {
-    const findings = listOf(isRepairing ? { store_damaged: '' } : { starting: '' });
+    const { text = '', waitsForMembers = false } = activity ?? {};
+    const findings = listOf(
+      isRepairing
+        ? { store_damaged: text }
+        : { waiting_for_members: waitsForMembers && text, starting: waitsForMembers ? '' : text },
+    );
     if (member !== undefined) member(request, response);
     else sendFindings(response, { verdict: 'this member has not opened its data yet', findings });
   } else if (isRepairing && path === '/metrics') {

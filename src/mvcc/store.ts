@@ -193,6 +193,11 @@ export class MvccStore {
     return this.space.tree.live;
   }
 
+  /** Number of versions that a later one has replaced or deleted, and that a compaction would remove. */
+  get oldVersionCount(): number {
+    return this.space.tree.rows.totals.olderVersions;
+  }
+
   /** Number of keys in `[start, end)` that exist now; O(log n). */
   countKeys(start: string, end: string): number {
     return countLive(this.space, keyRange(start, end));

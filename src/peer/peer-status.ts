@@ -29,6 +29,7 @@ export class PeerStatus {
   #activeSinceMs: number | undefined;
   #failedMs = Number.NEGATIVE_INFINITY;
   #answeredMs = Number.NEGATIVE_INFINITY;
+  #lastFailure: string | undefined;
 
   constructor(id: NodeId, dependencies: { readonly clock: Clock; readonly logger: Logger }) {
     this.#id = id;
@@ -42,6 +43,11 @@ export class PeerStatus {
    */
   get activeSinceMs(): number | undefined {
     return this.#activeSinceMs;
+  }
+
+  /** Why the last transfer has failed. */
+  get lastFailure(): string | undefined {
+    return this.#lastFailure;
   }
 
   /** The member has answered, even if it refuses: a joining member does not know the others yet. */
@@ -76,6 +82,7 @@ export class PeerStatus {
     const id = formatNodeId(this.#id);
     const error = `failed to ${action} ${id} on ${source} (${reason})`;
     this.#failedMs = this.#clock.nowMs();
+    this.#lastFailure = reason;
     if (this.#activeSinceMs === undefined) {
       this.#logger.debug('peer deactivated again', { 'peer-id': id, error });
       return;

@@ -53,6 +53,10 @@ export class Peer {
     return this.#status.activeSinceMs;
   }
 
+  get lastFailure(): string | undefined {
+    return this.#status.lastFailure;
+  }
+
   /** Whether the member has connected to this one. */
   get isAttached(): boolean {
     return this.#writers[StreamKind.message].isAttached;

@@ -27,6 +27,8 @@ const MAX_REMOTES = 128;
 export interface PeerStatistics extends Readonly<PeerCounters> {
   /** Since when it has been reachable, on the monotonic clock; undefined if it is not. */
   readonly activeSinceMs: number | undefined;
+  /** Why the last transfer has failed. */
+  readonly lastFailure?: string | undefined;
   /** Whether it has connected to this member. */
   readonly isAttached: boolean;
   readonly roundTripMs: number | undefined;
@@ -190,8 +192,8 @@ export class PeerTransport {
   statistics(id: NodeId): PeerStatistics | undefined {
     const peer = this.#peers.get(id);
     if (peer === undefined) return undefined;
-    const { activeSinceMs, isAttached, roundTripMs } = peer;
-    return { ...peer.counters, activeSinceMs, isAttached, roundTripMs };
+    const { activeSinceMs, lastFailure, isAttached, roundTripMs } = peer;
+    return { ...peer.counters, activeSinceMs, lastFailure, isAttached, roundTripMs };
   }
 
   /**

@@ -17,6 +17,7 @@ export type {
   Repairs,
   ServerDependencies,
   ServerOptions,
+  StartActivity,
   WitnessPlace,
 } from './options.js';
 export { KvorumServer } from './server.js';

@@ -145,7 +145,15 @@ export interface ServerDependencies {
   /** The location of `--backup-url`. */
   readonly backup?: BackupStorage | undefined;
   readonly repairs?: Repairs;
+  readonly activity?: StartActivity;
   readonly witness?: WitnessPlace | undefined;
+}
+
+/** What a start does or waits for, until the data is open. `kvorum status` shows it. */
+export interface StartActivity {
+  text: string;
+  /** It has no data, and other members are silent; `text` names them. */
+  waitsForMembers: boolean;
 }
 
 /** Where the witness of a cluster of two is (`--witness-url`). */

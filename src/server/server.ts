@@ -108,6 +108,7 @@ export class KvorumServer {
   /** The content of the mark that keeps this member from starting again; see `base/layout.ts`. */
   #exclusion: string | undefined;
   #stopping: Promise<void> | undefined;
+  #gate: FounderGate | undefined;
 
   /**
    * Opens the data directory. The member answers requests of other members, but does not participate in the
@@ -251,7 +252,9 @@ export class KvorumServer {
       rememberCluster({ clusterId, members: [] }, { options, disk: this.#data.disk });
     const tools = { ...this.#dependencies, clock: this.scope, remember };
     try {
-      const hasRestored = await new FounderGate(this.options, this.#data.log, tools).opened();
+      this.#gate = new FounderGate(this.options, this.#data.log, tools);
+      const hasRestored = await this.#gate.opened();
+      this.#gate = undefined;
       if (this.#stopping !== undefined) return;
       if (hasRestored) {
         this.#logger.warn('this member has no data, and waits for a restored founder to lead');
@@ -262,6 +265,11 @@ export class KvorumServer {
     } catch (error) {
       if (!this.scope.isClosed) this.#fail(asError(error));
     }
+  }
+
+  /** Set while this member has no data, and waits for the answers of the other initial members. */
+  get founderGate(): Pick<FounderGate, 'failureOf' | 'hasFoundData'> | undefined {
+    return this.#gate;
   }
 
   get store(): MvccStore {

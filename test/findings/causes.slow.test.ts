@@ -3,7 +3,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { silentLogger } from '../../src/base/logger.js';
 import { PREFIX_RULES } from '../../src/base/quota-rule.js';
-import { type FindingName, Findings } from '../../src/findings/index.js';
+import { loadConfig } from '../../src/config/index.js';
+import { CATALOG, type FindingName, Findings } from '../../src/findings/index.js';
 import {
   AlarmRequest_AlarmAction as Action,
   AlarmType,
@@ -60,7 +61,16 @@ async function start(options: SimClusterOptions = {}) {
   for (const machine of cluster.machines) await finds([], machine);
   const leader = cluster.machines.find(({ server }) => server?.isLeader) ?? assert.fail();
   const follower = cluster.machines.find((machine) => machine !== leader) ?? leader;
-  return { cluster, finds, restart, call, put, logged, leader, follower };
+  const notices = () => reportOf(cluster.a)?.notices.map(({ name }) => name);
+  /** Leaves over a thousand old versions, and gives the revision. */
+  const overwrite = async (prefix = ''): Promise<number> => {
+    const success = Array.from({ length: 128 }, (_, at) => ({
+      requestPut: { key: Buffer.from(`${prefix}${at}`) },
+    }));
+    for (let round = 0; round < 10; round++) await call(KV.methods.txn, { success });
+    return serverOf(cluster.a).store.revision;
+  };
+  return { notices, overwrite, cluster, finds, restart, call, put, logged, leader, follower };
 }
 
 test('members go one by one, and come back', async () => {
@@ -347,4 +357,33 @@ test('members run other versions, and are asked once for each connection', async
   await reconnect();
   await cluster.run(6000);
   await finds([]);
+});
+
+test('a history that nobody compacts is a notice, but not after a compaction by a client', async () => {
+  const { cluster, notices, overwrite, call, put } = await start(ONE);
+  await put('a', 'b');
+  await put('a', 'c');
+  assert.deepEqual(notices(), []);
+  const revision = await overwrite();
+  assert.deepEqual(notices(), ['no_compaction']);
+  await call(KV.methods.compact, { revision });
+  await overwrite();
+  await cluster.run(10_000);
+  assert.deepEqual(notices(), []);
+});
+
+test('the flag that the notice names ends it at once', async () => {
+  const { cluster, notices, overwrite, restart } = await start(ONE);
+  await overwrite();
+  const [flag = ''] = /--\S+=\w+/.exec(CATALOG.no_compaction.advice) ?? [];
+  const request = await loadConfig([flag], {});
+  assert.ok(request.action === 'start');
+  await restart(cluster.a, { autoCompaction: request.config.autoCompaction });
+  assert.deepEqual(notices(), []);
+});
+
+test("kube-apiserver's store gets no notice before its first compaction", async () => {
+  const { notices, overwrite } = await start(ONE);
+  await overwrite('/registry/leases/');
+  assert.deepEqual(notices(), []);
 });

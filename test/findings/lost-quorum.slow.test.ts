@@ -119,5 +119,5 @@ test('a first start that waits for the others is no reason to force', async (t) 
   const [first] = await machines(t, 3);
   assert.ok(first);
   launch(first.member);
-  assert.doesNotMatch(await first.statusWith(/no_quorum|not known yet/), FLAG);
+  assert.doesNotMatch(await first.statusWith(/waiting_for_members/), FLAG);
 });

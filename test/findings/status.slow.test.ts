@@ -16,6 +16,7 @@ import { Inspect } from '../../src/proto/generated/kvorumpb.js';
 import { Cluster } from '../cluster/support/cluster.js';
 import { runCommand } from '../support/command.js';
 import { EtcdClient } from '../support/etcd-client.js';
+import { temporaryFolder } from '../support/folders.js';
 import { startMember } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
 import { programAt, requireProgram } from '../support/programs.js';
@@ -63,6 +64,9 @@ test('status on a day that gets worse', async (t) => {
   await t.test('all is well', async () => {
     for (const member of cluster.members) await untilTold(member, '3 of 3');
     const { stdout, exitCode } = await status(first, '--cluster', '--check');
+    assert.match(stdout, /│ +m2 │ \S+ │ kvorum \d\S+ │/);
+    assert.match(stdout.replace(' (leader)', ''), /\nMembers: m1, m2, m3\nBackup: none \(no --/);
+    assert.match(stdout, /\nMembers: .* \(leader\)/);
     assert.match(stdout, /\nVerdict: 3 of 3 members; writes survive one loss\nNo findings.\n$/);
     assert.equal(exitCode, 0);
   });
@@ -71,7 +75,7 @@ test('status on a day that gets worse', async (t) => {
     await third.kill();
     await untilTold(first, 'members_down');
     const { stdout, exitCode } = await status(first);
-    assert.match(stdout, /WARNING members_down\n.*: m3 at http.*\n {2}Start them/);
+    assert.match(stdout, /WARNING members_down\n.*: m3 at http\S+ \(.+\)\n {2}Start them/);
     assert.equal(exitCode, 0);
     const checked = await status(first, '--check', '-w', 'json');
     const [{ Status, Verdict, Findings }] = JSON.parse(checked.stdout);
@@ -98,7 +102,9 @@ test('status on a day that gets worse', async (t) => {
       status(third, BRIEF, '--check'),
     ]);
     assert.equal(JSON.parse(plain.stdout).length, 1);
-    assert.match(checked.stdout, /CRITICAL no_quorum at .*WARNING no_answer at \S+, \S+\n/s);
+    assert.match(checked.stdout, /CRITICAL no_quorum at m1\n/);
+    for (const name of ['m2', 'm3'])
+      assert.match(checked.stdout, RegExp(`WARNING no_answer at ${name}\n.*ECONNREFUSED`));
     assert.deepEqual([plain.exitCode, checked.exitCode, dead.exitCode], [1, 2, 2]);
     await second.start();
   });
@@ -138,7 +144,7 @@ test('status on a day that gets worse', async (t) => {
     await second.kill();
     await untilTold(first, 'no_quorum');
     const { stdout, exitCode } = await status(first, '--user=root:sesame');
-    assert.match(stdout, /^Verdict: 1 of 3 members; no quorum.*CRITICAL no_quorum/s);
+    assert.match(stdout, /^Verdict: 1 of 3 members; no quorum.*CRITICAL no_quorum/ms);
     assert.equal(exitCode, 2);
   });
 
@@ -204,6 +210,14 @@ test('a notice is shown, but fails no check and is in no metric', async (t) => {
   assert.doesNotMatch(await httpText(first, '/findings'), /m1/);
 });
 
+test("the backup's state is shown", async (t) => {
+  const member = await startMember(t, { flags: [`--backup-url=file://${temporaryFolder(t)}`] });
+  const state = /^Backup: up to date; last full backup \S+Z$/m;
+  await waitUntil('a full backup', async () => state.test((await status(member)).stdout));
+  const [{ Name, Release, Backup }] = JSON.parse((await status(member, '-w', 'json')).stdout);
+  assert.match(`${Name}, ${Release}, ${Backup}`, /^default, kvorum \d\S+, .*last full backup/);
+});
+
 test('it is critical when all members only wait for their start', async (t) => {
   const server = createServer(answerWhileStarting).listen(0, '127.0.0.1');
   t.after(() => void server.close());
@@ -237,7 +251,12 @@ test('an open peer port is told while there are users, also at a port without HT
     'auth',
     'disable',
   ]);
-  assert.match((await status(member)).stdout, /No findings/);
+  const { stdout, exitCode } = await status(member, '--check');
+  assert.match(
+    stdout,
+    /No findings.\n\nNOTICE open_to_network\n.*: \S+ \(--listen-peer-urls\) asks for no certificate\n/,
+  );
+  assert.equal(exitCode, 0);
 });
 
 test('an etcd is judged by its status, and named by a kvorum beside it', async (t) => {
@@ -247,7 +266,7 @@ test('an etcd is judged by its status, and named by a kvorum beside it', async (
   const [etcd, kvorum] = (await Cluster.start(t, { size: 2, programs })).members;
   assert.ok(etcd && kvorum);
   const well = await status(etcd, '--check');
-  assert.match(well.stdout, /lists no findings itself/);
+  assert.match(well.stdout, /│ +m1 │.*lists no findings itself/s);
   assert.equal(well.exitCode, 0);
   await untilTold(kvorum, 'mixed_versions');
   assert.match((await status(kvorum)).stdout, /m1 runs etcd 3\.\d+\.\d+; m2 runs kvorum \d/);

@@ -3,6 +3,7 @@ import { mkdirSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { pathToFileURL } from 'node:url';
+import { KV } from '../../src/proto/generated/etcdserverpb.js';
 import { Cluster } from '../cluster/support/cluster.js';
 import { Tab } from '../support/browser.js';
 import { temporaryFolder } from '../support/folders.js';
@@ -32,7 +33,7 @@ test('the page on a good and a bad day', async (t) => {
     await tab.shows('3 of 3 members; writes survive one loss');
     // The disk of the machine that runs the test may really be slow.
     await tab.until(`document.querySelector('.verdict.well') ||
-      [...document.querySelectorAll('.verdict small .code')].map((name) => name.innerText).join() === 'disk_slow'`);
+      [...document.querySelectorAll('details.verdict small .code')].map((name) => name.innerText).join() === 'disk_slow'`);
   };
 
   await t.test('a good day has versions, backup, scrub and repairs', async () => {
@@ -41,6 +42,19 @@ test('the page on a good and a bad day', async (t) => {
     await tab.until(`${members}.match(/kvorum \\d/g).length === 3`);
     for (const text of ['Backup\nrunning', 'Scrub', 'Repairs\nnone']) await tab.shows(text);
     await savePicture(tab, 'good-day');
+  });
+
+  await t.test('a notice stands below the verdict', async () => {
+    const success = Array.from({ length: 128 }, (_, at) => ({
+      requestPut: { key: Buffer.from(`old/${at}`) },
+    }));
+    for (let round = 0; round < 10; round++) await first.client.call(KV.methods.txn, { success });
+    await tab.shows('--auto-compaction-retention');
+    await untilWell();
+    const all = { key: Buffer.from('old/'), rangeEnd: Buffer.from('old0') };
+    const { header } = await first.client.call(KV.methods.deleteRange, all);
+    await first.client.call(KV.methods.compact, { revision: header?.revision ?? 0 });
+    await tab.until("document.querySelector('.verdict.notice') === null");
   });
 
   await t.test('a member is dead and the backup gone', async () => {

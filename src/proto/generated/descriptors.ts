@@ -623,6 +623,7 @@ export const MESSAGES: Readonly<Record<string, readonly FieldDescriptor[]>> = {
     { name: 'restricted', id: 4, type: 'bool' },
     { name: 'position', id: 5, type: 'message', typeName: 'kvorumpb.Position' },
     { name: 'notices', id: 6, type: 'message', typeName: 'kvorumpb.Finding', repeated: true },
+    { name: 'backup', id: 7, type: 'string' },
   ],
   'kvorumpb.Finding': [
     { name: 'name', id: 1, type: 'string' },
@@ -635,6 +636,7 @@ export const MESSAGES: Readonly<Record<string, readonly FieldDescriptor[]>> = {
     { name: 'id', id: 1, type: 'uint64' },
     { name: 'reached', id: 2, type: 'bool' },
     { name: 'release', id: 3, type: 'string' },
+    { name: 'name', id: 4, type: 'string' },
   ],
   'kvorumpb.Position': [
     { name: 'cluster_id', id: 1, type: 'string' },

@@ -1595,10 +1595,11 @@ export interface SeenMember {
   id: bigint;
   reached: boolean;
   release: string;
+  name: string;
 }
 
 export function newSeenMember(): SeenMember {
-  return { id: 0n, reached: false, release: '' };
+  return { id: 0n, reached: false, release: '', name: '' };
 }
 
 export function readSeenMemberInto(reader: ProtoReader, message: SeenMember): void {
@@ -1616,6 +1617,10 @@ export function readSeenMemberInto(reader: ProtoReader, message: SeenMember): vo
         message.release = reader.string();
         break;
       }
+      case 34: {
+        message.name = reader.string();
+        break;
+      }
       default:
         reader.skip(tag);
     }
@@ -1623,6 +1628,10 @@ export function readSeenMemberInto(reader: ProtoReader, message: SeenMember): vo
 }
 
 export function writeSeenMember(writer: ProtoWriter, message: Init<SeenMember>): void {
+  if (message.name !== undefined && message.name !== '') {
+    writer.string(message.name);
+    writer.uint32(34);
+  }
   if (message.release !== undefined && message.release !== '') {
     writer.string(message.release);
     writer.uint32(26);
@@ -1872,10 +1881,11 @@ export interface FindingsResponse {
   restricted: boolean;
   position: Position | undefined;
   notices: Finding[];
+  backup: string;
 }
 
 export function newFindingsResponse(): FindingsResponse {
-  return { verdict: '', findings: [], members: [], restricted: false, position: undefined, notices: [] };
+  return { verdict: '', findings: [], members: [], restricted: false, position: undefined, notices: [], backup: '' };
 }
 
 export function readFindingsResponseInto(reader: ProtoReader, message: FindingsResponse): void {
@@ -1921,6 +1931,10 @@ export function readFindingsResponseInto(reader: ProtoReader, message: FindingsR
         reader.leave(outerEnd);
         break;
       }
+      case 58: {
+        message.backup = reader.string();
+        break;
+      }
       default:
         reader.skip(tag);
     }
@@ -1928,6 +1942,10 @@ export function readFindingsResponseInto(reader: ProtoReader, message: FindingsR
 }
 
 export function writeFindingsResponse(writer: ProtoWriter, message: Init<FindingsResponse>): void {
+  if (message.backup !== undefined && message.backup !== '') {
+    writer.string(message.backup);
+    writer.uint32(58);
+  }
   const noticesList = message.notices ?? [];
   for (let i = noticesList.length - 1; i >= 0; i--) {
     const element = noticesList[i];

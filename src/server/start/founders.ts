@@ -53,6 +53,7 @@ export class FounderGate {
   #remembered: Promise<void> | undefined;
   /** The last answer of each founder, by name. Silence changes none. */
   readonly #answers = new Map<string, FounderAnswer>();
+  readonly #failures = new Map<string, string>();
 
   constructor(options: JoinOptions, identity: Identity, dependencies: FounderGateDependencies) {
     const { clock, logger, network } = dependencies;
@@ -83,6 +84,16 @@ export class FounderGate {
     }
   }
 
+  /** Why this member's last question to another one has failed; undefined if it was answered. */
+  failureOf(name: string): string | undefined {
+    return this.#failures.get(name) ?? (this.#answers.has(name) ? undefined : 'no answer yet');
+  }
+
+  /** Whether a member has answered that has data of this cluster. */
+  get hasFoundData(): boolean {
+    return this.#count('has served') > 0;
+  }
+
   #count(answer: FounderAnswer): number {
     return [...this.#answers.values()].filter((each) => each === answer).length;
   }
@@ -110,11 +121,14 @@ export class FounderGate {
   async #ask({ name, peerUrls }: InitialMember): Promise<void> {
     for (const url of peerUrls) {
       try {
-        return await this.#askAt(url, (answer) => {
+        await this.#askAt(url, (answer) => {
           if (this.#answers.get(name) !== 'admits') this.#answers.set(name, answer);
         });
+        this.#failures.delete(name);
+        return;
       } catch (error) {
         if (error instanceof BootstrapError) throw error;
+        this.#failures.set(name, errorText(error));
         this.#report(url, errorText(error));
       }
     }
@@ -163,9 +177,12 @@ export class FounderGate {
     const isEarly = this.#scope.nowMs() < this.#reportAtMs;
     if (this.#scope.isClosed || isEarly || this.#reported.has(url + error)) return;
     this.#reported.add(url + error);
+    // Without a sign of an earlier cluster, this is a normal first start.
+    const advice = this.hasFoundData
+      ? 'if they are lost for good, start one that has data with --force-new-cluster-once, and add this one'
+      : 'start them with the same --initial-cluster';
     this.#logger.warn(
-      'waiting for other members: this one has no data, and most of them must confirm that it has never served; if they ' +
-        'are lost for good, start one that has data with --force-new-cluster-once, and add this one',
+      `waiting for other members: this one has no data, and most of them must confirm that it has never served; ${advice}`,
       { address: url, error },
     );
   }

@@ -28,7 +28,8 @@
  */
 
 import type { MemberData } from '../member-data.js';
-import type { ServerOptions } from '../options.js';
+import type { ServerOptions, StartActivity } from '../options.js';
+import { activityOf } from './activity.js';
 import { adviceFor } from './advice.js';
 import { beginStart, type MemberDataDependencies, type Start } from './context.js';
 import { BootstrapError, DataDirectoryError } from './directory/errors.js';
@@ -55,6 +56,7 @@ export async function openMemberData(
   const report = planReporter(start);
   try {
     for (;;) {
+      show(start, { text: 'it reads its data and replays its WAL', waitsForMembers: false });
       const folder = await inspect(start);
       let data: MemberData | undefined;
       try {
@@ -76,11 +78,14 @@ async function follow(
   report: (plan: Plan, reason: string) => void,
 ): Promise<MemberData | undefined> {
   const survey = new Survey(folder, start);
+  const backup = start.flags.hasRestoreUrl || start.flags.hasBackupUrl ? ' and the backup' : '';
+  show(start, { text: `it asks the other members${backup}`, waitsForMembers: false });
   for (;;) {
     const surroundings = await survey.take();
     const plan = planStart(folder, start.flags, surroundings, start.progress);
     const reason = [plan.reason, ...(await adviceFor(plan, start, surroundings))].join('; ');
     report(plan, reason);
+    show(start, activityOf(plan, surroundings, folder.kind !== 'blank'));
     if (plan.kind === 'refuse') {
       const Refusal = 'backend' in folder ? BootstrapError : DataDirectoryError;
       throw new Refusal(reason, 'damage' in folder ? { cause: folder.damage } : {});
@@ -89,6 +94,10 @@ async function follow(
     if (outcome === 'inspect again') return undefined;
     if (outcome !== 'ask again') return await finishOpening(outcome, start);
   }
+}
+
+function show({ activity }: Start, now: StartActivity): void {
+  if (activity !== undefined) Object.assign(activity, now);
 }
 
 /** Logs each plan in one line; one that repeats itself, once a minute. */

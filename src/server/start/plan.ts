@@ -355,7 +355,12 @@ function planWithoutData(
       ({ name, namedBy, problem }) => `${name} (in the ${namedBy}: ${problem})`,
     );
     const reason = `${WAITS_FOR} ${whom.join(', ')}: a cluster is founded only when all answer`;
-    return wait(reason, 'force', ...overrides);
+    // Without a sign of an earlier cluster, this is a normal first start.
+    const hasRun =
+      backup === 'saved' ||
+      Boolean(surroundings.knownClusterIds?.length) ||
+      peers.some(({ namedBy }) => namedBy !== 'flags');
+    return wait(reason, ...(hasRun ? ['force' as const] : []), ...overrides);
   }
   // As kubeadm's control planes after an upgrade: each would found a cluster of its own.
   const rivals = peers.filter(({ foundsOther }) => foundsOther).map(({ name }) => name);

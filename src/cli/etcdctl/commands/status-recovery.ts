@@ -5,6 +5,7 @@ import type { EndpointReport, Recovery } from '../output/result.js';
 
 const LEADERLESS: FindingName[] = [
   'no_quorum',
+  'waiting_for_members',
   'no_leader',
   'starting',
   'store_damaged',

@@ -12,10 +12,13 @@ import { getText } from '../plain-http.js';
 import type { Session } from '../session.js';
 import { LIST_PROBLEM } from './endpoint.js';
 import { compareClusters } from './status-clusters.js';
+import { matchMembers, memberIdOf, type NamedMember } from './status-members.js';
 import { recoveryOf } from './status-recovery.js';
 
 /** If no quorum confirms the list of members in this time, that of one member will do. */
 const CONFIRMATION_MS = 1000;
+/** The findings of a member that answers only probes. */
+export const NOT_SERVING = ['starting', 'store_damaged'];
 const NO_LOGIN = { user: '', password: '', prompt: '' };
 
 type Told = Pick<EndpointReport, 'verdict' | 'findings' | 'notices' | 'restricted' | 'position'>;
@@ -33,40 +36,48 @@ export class Survey {
     await this.#session.prepare();
     const given = await this.#session.endpoints();
     const isCluster = this.#session.options.boolean('cluster');
-    const endpoints = isCluster ? await this.#members(given) : given;
-    const answers = await Promise.all(endpoints.map((endpoint) => this.#ask(endpoint)));
-    const reports = await compareClusters(answers, (endpoint) => this.#confirmedMembers(endpoint));
+    const members = isCluster ? await this.#members(given) : [];
+    const urls = [...new Set(members.flatMap(({ clientUrls }) => clientUrls))];
+    const answers = await Promise.all(
+      (urls.length > 0 ? urls : given).map((url) => this.#ask(url, members)),
+    );
+    const reports = await compareClusters(matchMembers(answers, members), (endpoint) =>
+      this.#confirmedMembers(endpoint),
+    );
     // Without --cluster, a member that nobody has tried to ask may have a leader.
     if (!isCluster) return reports;
     return reports.map((report) => ({ ...report, recovery: recoveryOf(report, reports) }));
   }
 
-  async #members(given: string[]): Promise<string[]> {
+  /** Empty if no endpoint lists them. */
+  async #members(given: string[]): Promise<readonly NamedMember[]> {
     const timeoutMs = this.#session.commandTimeoutMs;
     const { connection } = await this.#connect(given);
     try {
       const { members } = await connection
         .unary(MEMBER_LIST, { linearizable: true }, Math.min(CONFIRMATION_MS, timeoutMs))
         .catch(() => connection.unary(MEMBER_LIST, { linearizable: false }, timeoutMs));
-      return members.flatMap(({ clientUrls }) => clientUrls);
+      return members.map((member) => ({ ...member, id: member.id.toString(16) }));
     } catch (error) {
-      const urls = await this.#membersOfSurvivor(given, connection);
-      if (urls !== undefined) return urls;
+      const members = await this.#membersOfSurvivor(given, connection);
+      if (members !== undefined) return members;
+      // Each endpoint is asked next, and gets a line with its cause.
       this.failure ??= new CommandError(EXIT.error, `${LIST_PROBLEM}: ${asError(error).message}`);
-      return given;
+      return [];
     }
   }
 
   /** The member list needs gRPC and a login. A survivor tells its members without either. */
-  #membersOfSurvivor(given: string[], connection: Connection): Promise<string[] | undefined> {
+  #membersOfSurvivor(given: string[], connection: Connection): Promise<NamedMember[] | undefined> {
     const answers = [
       connection.unary(FINDINGS, {}, this.#session.commandTimeoutMs),
       ...given.map((endpoint) => this.#byHttp(endpoint, '')),
     ];
     const lists = answers.map(async (answer) => {
-      const urls = (await answer).position?.members.flatMap(({ clientUrls }) => clientUrls) ?? [];
-      if (urls.length === 0) throw new Error('not a survivor');
-      return urls;
+      const members = (await answer).position?.members ?? [];
+      if (members.every(({ clientUrls }) => clientUrls.length === 0))
+        throw new Error('not a survivor');
+      return members;
     });
     return Promise.any(lists).catch(() => undefined);
   }
@@ -97,29 +108,52 @@ export class Survey {
     }
   }
 
-  async #ask(endpoint: string): Promise<EndpointReport> {
-    const { commandTimeoutMs: timeoutMs, terminal } = this.#session;
+  /** `members` are those that are known already. */
+  async #ask(endpoint: string, members: readonly NamedMember[]): Promise<EndpointReport> {
+    const timeoutMs = this.#session.commandTimeoutMs;
     const { connection, refusal } = await this.#connect([endpoint]);
     const [status, told] = await Promise.all([
       connection.unary(STATUS, {}, timeoutMs).catch(asError),
       connection.unary(FINDINGS, {}, timeoutMs).catch(asError),
     ]);
     if (status instanceof Error) {
-      const { message } = refusal ?? status;
-      terminal.writeError(`Failed to get the status of endpoint ${endpoint} (${message})\n`);
-      this.failure ??= new CommandError(EXIT.error, '');
-      return {
+      const problem = causeOf(refusal ?? status, connection);
+      const report = {
         endpoint,
-        ...(told instanceof Error ? await this.#byHttp(endpoint, message) : told),
+        ...(told instanceof Error ? await this.#byHttp(endpoint, problem) : told),
       };
+      const isStarting = report.findings.some(({ name }) => NOT_SERVING.includes(name));
+      const cause = isStarting ? 'it does not serve clients yet' : problem;
+      this.#session.terminal.writeError(
+        `Failed to get the status of endpoint ${endpoint} (${cause})\n`,
+      );
+      this.failure ??= new CommandError(EXIT.error, '');
+      return { ...report, name: nameInPosition(report) };
     }
-    const witness = await this.#check(endpoint, 'witness');
-    const known = { endpoint, status, witness };
-    if (!(told instanceof Error)) return { ...known, ...told };
-    if (!isUnknownMethod(told))
-      return { ...known, ...(await this.#byHttp(endpoint, told.message)) };
-    const backup = await this.#check(endpoint, 'backup');
-    return { ...known, ...infer(status, witness, backup) };
+    const known = { endpoint, status, witness: await this.#check(endpoint, 'witness') };
+    const isSelf = ({ id }: { id: bigint }): boolean => id === status.header?.memberId;
+    const self = told instanceof Error ? undefined : told.members.find(isSelf);
+    const [name, backup] = await Promise.all([
+      self?.name || (members.length > 0 ? undefined : this.#listedName(connection, isSelf)),
+      (told instanceof Error ? '' : told.backup) || this.#check(endpoint, 'backup'),
+    ]);
+    const named = { ...known, name, backup, release: self?.release || undefined };
+    if (!(told instanceof Error)) return { ...told, ...named };
+    if (isUnknownMethod(told)) return { ...named, ...infer(status, known.witness, backup) };
+    return { ...named, ...(await this.#byHttp(endpoint, told.message)) };
+  }
+
+  /** For a member that does not send its name. Undefined without the right to list the members. */
+  #listedName(
+    connection: Connection,
+    isSelf: (member: { id: bigint }) => boolean,
+  ): Promise<string | undefined> {
+    return connection
+      .unary(MEMBER_LIST, { linearizable: false }, this.#session.commandTimeoutMs)
+      .then(
+        ({ members }) => members.find(isSelf)?.name,
+        () => undefined,
+      );
   }
 
   /** A member that has started without a quorum lets gRPC wait. */
@@ -134,6 +168,15 @@ export class Survey {
     return /^\[\+\]\w+ \w+: (\P{C}*)/u.exec(text)?.[1];
   }
 }
+
+/** A call that finds no connection only runs into its deadline. The connection knows why. */
+function causeOf({ message }: Error, { lastFailure }: Connection): string {
+  const isKnown = lastFailure === undefined || message.includes(lastFailure);
+  return isKnown ? message : `${message}: ${lastFailure}`;
+}
+
+const nameInPosition = (report: EndpointReport): string | undefined =>
+  report.position?.members.find(({ id }) => id === memberIdOf(report))?.name;
 
 /** What can be found out about an etcd or an earlier kvorum. */
 function infer(status: StatusResponse, witness = '', backup = ''): Told {

@@ -9,9 +9,9 @@ import { formatBytes } from '../output/rows.js';
 import { draw } from '../output/table.js';
 import { CLUSTER_OPTION } from './endpoint.js';
 import { recoveryLines } from './status-recovery.js';
-import { Survey } from './status-survey.js';
+import { NOT_SERVING, Survey } from './status-survey.js';
 
-const HEADER = ['endpoint', 'version', 'role', 'db size', 'quota', 'raft index', 'errors'];
+const HEADER = ['name', 'endpoint', 'version', 'role', 'db size', 'quota', 'raft index', 'errors'];
 /** As monitoring plugins have them. */
 const CHECK_EXIT = { warning: 1, critical: 2 } as const;
 
@@ -75,10 +75,11 @@ function roleOf({ header, isLearner, leader }: StatusResponse): string {
   return leader === header?.memberId ? 'leader' : 'follower';
 }
 
-function table(endpoints: readonly EndpointStatus[]): string {
-  const rows = endpoints.map(({ endpoint, status: answer }) => [
-    endpoint,
-    answer.version,
+function table(endpoints: readonly (EndpointReport & EndpointStatus)[]): string {
+  const rows = endpoints.map(({ name = '', endpoint, release, status: answer }) => [
+    escapeInvisible(name),
+    escapeInvisible(endpoint),
+    escapeInvisible(release ?? answer.version),
     roleOf(answer),
     formatBytes(answer.dbSize),
     formatBytes(answer.dbSizeQuota),
@@ -94,12 +95,20 @@ function lines(reports: readonly EndpointReport[]): string[] {
     (left, right) => Number(isCritical(right.item)) - Number(isCritical(left.item)),
   );
   const notices = merge(reports, (report) => report.notices ?? []);
-  const lacksDetails = reports.some((report) => report.restricted && report.findings.length > 0);
+  const lacksDetails = reports.some(
+    ({ restricted, findings }) =>
+      restricted && findings.length > 0 && !findings.some(({ name }) => NOT_SERVING.includes(name)),
+  );
   return [
+    ...labelled('Members', merge(reports, membersOf)),
+    ...labelled(
+      'Backup',
+      merge(reports, ({ backup }) => (backup ? [backup] : [])),
+    ),
     ...reports.flatMap(({ endpoint, witness }) =>
       witness === undefined ? [] : `Witness of ${endpoint}: ${witness}`,
     ),
-    ...verdicts.map(({ item, at }) => `Verdict${verdicts.length > 1 ? ` at ${at}` : ''}: ${item}`),
+    ...labelled('Verdict', verdicts),
     ...(findings.length === 0 ? ['No findings.'] : []),
     ...[...findings, ...notices].flatMap(
       ({ item: { severity, name, summary, detail, advice }, at }) => [
@@ -109,11 +118,29 @@ function lines(reports: readonly EndpointReport[]): string[] {
         `  ${advice}`,
       ],
     ),
-    ...(lacksDetails ? ['', 'Details need the role root, and a member that serves clients.'] : []),
+    ...(lacksDetails ? ['', 'Details need the role root.'] : []),
     ...merge(reports, ({ recovery }) => (recovery ? [recovery] : [])).flatMap(({ item }) =>
       recoveryLines(item),
     ),
   ];
+}
+
+const labelled = (label: string, texts: readonly { item: string; at: string }[]): string[] =>
+  texts.map(({ item, at }) => `${label}${texts.length > 1 ? ` at ${at}` : ''}: ${item}`);
+
+/** The members as one of them sees them; nothing if it gives no names. */
+function membersOf({ members = [], status }: EndpointReport): string[] {
+  if (members.every(({ name }) => name === '')) return [];
+  const texts = members.map(({ id, name, reached }) => {
+    const state = reached ? (id === status?.leader ? ' (leader)' : '') : ' (not reached)';
+    return `${name || id.toString(16)}${state}`;
+  });
+  return [texts.sort().join(', ')];
+}
+
+/** The member's name, if no other endpoint has the same. */
+function labelOf({ name, endpoint }: EndpointReport, reports: readonly EndpointReport[]): string {
+  return name && reports.filter((other) => other.name === name).length === 1 ? name : endpoint;
 }
 
 /** What several endpoints say alike is shown once. */
@@ -126,7 +153,8 @@ function merge<Item>(
     for (const item of itemsOf(report)) {
       const key = JSON.stringify(item);
       const known = merged.get(key);
-      merged.set(key, { item, at: known ? `${known.at}, ${report.endpoint}` : report.endpoint });
+      const label = labelOf(report, reports);
+      merged.set(key, { item, at: known ? `${known.at}, ${label}` : label });
     }
   }
   return [...merged.values()];

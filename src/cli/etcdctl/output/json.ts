@@ -186,6 +186,9 @@ function convert(result: Result, hex: boolean): GoJson {
         return reports.map((item) => ({
           Endpoint: item.endpoint,
           Status: item.status && status(item.status),
+          Name: item.name || undefined,
+          Release: item.release,
+          Backup: item.backup || undefined,
           Verdict: item.verdict,
           Findings: item.findings.map((finding) => ({ ...finding })),
           Notices: omitEmpty(item.notices?.map((notice) => ({ ...notice }))),

@@ -17,7 +17,7 @@ import type {
   TxnResponse,
   WatchResponse,
 } from '../../../proto/generated/etcdserverpb.js';
-import type { Position } from '../../../proto/generated/kvorumpb.js';
+import type { Position, SeenMember } from '../../../proto/generated/kvorumpb.js';
 import type { ObjectChoices } from '../object-options.js';
 import type { GoJson } from './go-json.js';
 
@@ -44,7 +44,15 @@ export interface EndpointStatus {
 /** What `status` has learned of an endpoint. */
 export interface EndpointReport {
   readonly endpoint: string;
+  /** That of the member that has answered, or should have. */
+  readonly name?: string | undefined;
   readonly status?: StatusResponse;
+  /** Such as "kvorum 0.3.0". */
+  readonly release?: string | undefined;
+  /** Whom it reaches; undefined for an etcd and an earlier kvorum. */
+  readonly members?: readonly SeenMember[] | undefined;
+  /** Such as "up to date". */
+  readonly backup?: string | undefined;
   /** `<state>: <reason>` */
   readonly witness?: string | undefined;
   /** Empty if it has not answered. */
