@@ -39,6 +39,12 @@ export function readKeyPair(certFile: string, keyFile: string): KeyPair {
   return keyPair;
 }
 
+/** @throws TlsError */
+export function readPrivateKey(keyFile: string): KeyObject {
+  const bytes = readTlsFile(keyFile);
+  return inFile(keyFile, () => parseKey(bytes));
+}
+
 /** OpenSSL refuses a short key or a weak signature. After a renewal, the former pair has to stay. */
 function checkUsable({ cert, key }: KeyPair, certFile: string): void {
   try {
