@@ -133,6 +133,14 @@ const OWN: Commands = {
     isAddition: true,
     load: async () => (await import('./transfer/commands.js')).importKeys,
   },
+  certs: {
+    runner: 'local',
+    summary: 'Makes and renews a CA and the certificates of members and clients',
+    isAddition: true,
+    globalOptions: [],
+    load: async () => (await import('./certs/command.js')).certs,
+    firstUses: { 'create NAME=IP …': 'makes the certificates of a cluster, and prints its flags' },
+  },
   resize: {
     runner: 'resize',
     summary: 'Prepares a cluster for another --cluster-size',

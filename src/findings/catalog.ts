@@ -26,7 +26,7 @@ const warning = kind('warning');
 const notice = kind('notice');
 
 const RENEW =
-  'Replace the file; it is used without a restart. With --auto-tls, delete it and restart.';
+  'Replace the file; it is used without a restart: docs/cluster.md, "Renew the certificates". With --auto-tls, delete it and restart.';
 
 /** In the order in which they are shown. */
 export const CATALOG = {

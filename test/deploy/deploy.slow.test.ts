@@ -4,6 +4,8 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'node:test';
 import { parse } from 'yaml';
+import { MEMBER_COMMON_NAME } from '../../src/cli/certs/holders.js';
+import { filesOf } from '../../src/cli/certs/plan.js';
 import { loadConfig, verifyBootstrap } from '../../src/config/index.js';
 import { runCommand } from '../support/command.js';
 import { temporaryFolder } from '../support/folders.js';
@@ -60,14 +62,23 @@ test('the unit passes DAEMON_ARGS on, and a member warns of one that does not', 
   assert.doesNotMatch(await logWith('--name=a'), /DAEMON_ARGS/);
 });
 
-test('the example of three masters is a configuration that starts', async () => {
+test('the example of three masters is a configuration that starts, closed on both ports', async () => {
   const request = await loadConfig([], settingsOfMaster(deployed('etcd.service')));
   assert.equal(request.action, 'start');
   if (request.action !== 'start') return;
   const { config, notices } = request;
   assert.equal(config.name, 'master1');
   assert.match(config.initialCluster, /^master1=.*,master2=.*,master3=/);
-  assert.deepEqual(verifyBootstrap(config).get('master1'), ['http://10.0.0.1:2380']);
+  assert.deepEqual(verifyBootstrap(config).get('master1'), ['https://10.0.0.1:2380']);
+  assert.ok([...config.listenClientUrls, ...config.listenPeerUrls].every(({ secure }) => secure));
+  for (const { clientCertAuth, certFile, keyFile, trustedCaFile } of [
+    config.clientTls,
+    config.peerTls,
+  ]) {
+    const files = { caFile: trustedCaFile, certFile, keyFile };
+    assert.deepEqual([clientCertAuth, files], [true, filesOf('/etc/etcd', 'tls')]);
+  }
+  assert.deepEqual(config.peerTls.allowedCommonNames, [MEMBER_COMMON_NAME]);
   assert.deepEqual(
     notices.filter(({ message }) => /^(?:flag|unrecognized)/.test(message)),
     [],

@@ -26,20 +26,25 @@ export const MOMENT = '2026-12-17T09:30:00Z';
 /** A kubelet may wait five minutes before it starts a member again. */
 const PATIENCE_MS = 6 * 60_000;
 
-const PAGE = readFileSync(join(repositoryRoot, 'docs', 'emergencies.md'), 'utf8');
-
 /** Names the blocks below a heading, in their order. It fails if the page has more or fewer. */
-export function recipe<Name extends string>(
+export function recipeIn<Name extends string>(
+  page: string,
   heading: string,
   ...names: Name[]
 ): Record<Name, string> {
-  const section = PAGE.split(/^#{2,} /m).find((text) => text.startsWith(`${heading}\n`)) ?? '';
+  const markdown = readFileSync(join(repositoryRoot, 'docs', page), 'utf8');
+  const section = markdown.split(/^#{2,} /m).find((text) => text.startsWith(`${heading}\n`)) ?? '';
   const blocks = [...section.matchAll(/^( *)```sh\n([\s\S]*?)\n *```$/gm)].map(
     ([, indent, text = '']) => text.replace(new RegExp(`^${indent}`, 'gm'), ''),
   );
   assert.equal(blocks.length, names.length, `the blocks below "${heading}"`);
   return Object.fromEntries(names.map((name, at) => [name, blocks[at]])) as Record<Name, string>;
 }
+
+export const recipe = <Name extends string>(
+  heading: string,
+  ...names: Name[]
+): Record<Name, string> => recipeIn('emergencies.md', heading, ...names);
 
 function fill(command: string, example: string | RegExp, value: string): string {
   found(command, example);

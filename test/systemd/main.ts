@@ -205,9 +205,11 @@ const second = new Machine(cleanup, root, 'master2');
 const third = new Machine(cleanup, root, 'master3');
 const all = [first, second, third];
 
-/** Boots the three with the settings of the unit's comment. The first has a cable to each other. */
+/** Boots the three with the settings of the unit's comment, less TLS. The first has a cable to each other. */
 async function bootThree(): Promise<void> {
-  const example = read('deploy/etcd.service').match(/(?<=^# {3})ETCD_.*/gm) ?? [];
+  const example = (read('deploy/etcd.service').match(/(?<=^# {3})ETCD_.*/gm) ?? [])
+    .filter((line) => !/_CERT_|_FILE=/.test(line))
+    .map((line) => line.replaceAll('https:', 'http:'));
   for (const [index, machine] of all.entries()) {
     const own = (line: string): string =>
       line.includes('CLUSTER') ? line : line.replace(/(?<=master|10\.0\.0\.)1/, `${index + 1}`);

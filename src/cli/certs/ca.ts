@@ -1,0 +1,148 @@
+import {
+  createHash,
+  createPrivateKey,
+  createPublicKey,
+  type KeyObject,
+  type X509Certificate,
+} from 'node:crypto';
+import { errorText } from '../../base/errors.js';
+import {
+  type CertificateRequest,
+  certificateNames,
+  checkIssued,
+  readKeyPair,
+  signAgain,
+  signCertificate,
+  type Validity,
+} from '../../transport/index.js';
+import { canonicalHost, type Holder, MEMBER_COMMON_NAME } from './holders.js';
+
+const DAY_MS = 24 * 3600 * 1000;
+/** Certificates begin this early, for machines whose clock is behind or set to the wrong zone. */
+const CLOCK_SKEW_MS = DAY_MS;
+/** A CA lasts this long, unless its certificates are to last longer. */
+const CA_DAYS = 3650;
+
+/** When a run signs, and for how long. */
+export interface Term {
+  readonly unixMs: number;
+  readonly days: number;
+}
+
+export const endOf = ({ validTo }: X509Certificate): number => Date.parse(validTo);
+
+export function hostsOf(certificate: X509Certificate): string[] {
+  const { dnsNames, ipAddresses } = certificateNames(certificate);
+  return [...dnsNames, ...ipAddresses.map(canonicalHost)];
+}
+
+export function subjectOf({
+  kind,
+  name,
+}: Pick<Holder, 'kind' | 'name'>): CertificateRequest['subject'] {
+  if (kind === 'member') return { OU: name, CN: MEMBER_COMMON_NAME };
+  return kind === 'client' ? { CN: name } : { OU: name };
+}
+
+const validityOf = (unixMs: number, days: number): Validity => ({
+  notBeforeMs: unixMs - CLOCK_SKEW_MS,
+  notAfterMs: unixMs + days * DAY_MS,
+});
+
+/** A CA with its key. */
+export class Ca {
+  readonly certificate: X509Certificate;
+  /** The other certificates in its file: its issuers, or CAs that are trusted too. */
+  readonly #others: readonly X509Certificate[];
+  readonly #key: KeyObject;
+  readonly #term: Term;
+
+  private constructor(
+    certificate: X509Certificate,
+    others: readonly X509Certificate[],
+    key: KeyObject,
+    term: Term,
+  ) {
+    this.certificate = certificate;
+    this.#others = others;
+    this.#key = key;
+    this.#term = term;
+  }
+
+  static create(key: KeyObject, term: Term): Ca {
+    const publicKey = createPublicKey(key);
+    // The name follows from the key: two CAs differ in it, and two runs that find the same key agree.
+    const hash = createHash('sha256').update(publicKey.export({ format: 'der', type: 'spki' }));
+    const request: CertificateRequest = {
+      subject: { CN: `kvorum CA ${hash.digest('hex').slice(0, 8)}` },
+      publicKey,
+      isCa: true,
+      keyUsages: ['digitalSignature', 'keyCertSign', 'cRLSign'],
+      extendedUsages: [],
+      hosts: [],
+      ...validityOf(term.unixMs, Math.max(CA_DAYS, term.days)),
+    };
+    return new Ca(signCertificate(request, key), [], key, term);
+  }
+
+  /** @throws TlsError */
+  static read(certFile: string, keyFile: string, term: Term): Ca {
+    const { leaf, chain, key } = readKeyPair(certFile, keyFile);
+    return new Ca(leaf, chain.slice(1), createPrivateKey(key), term);
+  }
+
+  /** The content of `ca.crt`. */
+  get text(): string {
+    return [this.certificate, ...this.#others].join('');
+  }
+
+  get isSelfSigned(): boolean {
+    return this.certificate.verify(this.certificate.publicKey);
+  }
+
+  /** Whether it ends before the certificates were to end, so that they end with it. */
+  get endsEarly(): boolean {
+    return endOf(this.certificate) + 1000 <= this.#term.unixMs + this.#term.days * DAY_MS;
+  }
+
+  /** Whether it, or another CA in its file, has signed this. */
+  hasSigned(certificate: X509Certificate): boolean {
+    return [this.certificate, ...this.#others].some(({ publicKey }) =>
+      certificate.verify(publicKey),
+    );
+  }
+
+  /** With the same name and key, so the old and the new one accept the same certificates. */
+  renewed(): Ca {
+    const validity = validityOf(this.#term.unixMs, Math.max(CA_DAYS, this.#term.days));
+    const certificate = signAgain(this.certificate, validity, this.#key);
+    return new Ca(certificate, this.#others, this.#key, this.#term);
+  }
+
+  /** @throws Error if members would refuse the certificate, as when this CA may not sign its names */
+  issue(holder: Holder, publicKey: KeyObject): X509Certificate {
+    const { unixMs, days } = this.#term;
+    const { notBeforeMs, notAfterMs } = validityOf(unixMs, days);
+    const isMember = holder.kind === 'member';
+    const request: CertificateRequest = {
+      subject: subjectOf(holder),
+      publicKey,
+      isCa: false,
+      keyUsages: ['digitalSignature'],
+      // A member dials its peers, and etcd's JSON gateway dials its own member.
+      extendedUsages: isMember ? ['serverAuth', 'clientAuth'] : ['clientAuth'],
+      hosts: holder.hosts,
+      notBeforeMs,
+      notAfterMs: Math.min(notAfterMs, endOf(this.certificate)),
+    };
+    const certificate = signCertificate(request, this.#key, this.certificate);
+    try {
+      for (const role of isMember ? (['server', 'client'] as const) : (['client'] as const)) {
+        checkIssued(certificate, this.certificate, role, unixMs);
+      }
+    } catch (error) {
+      throw new Error(`this CA cannot sign a certificate for ${holder.name}: ${errorText(error)}`);
+    }
+    return certificate;
+  }
+}

@@ -1,0 +1,111 @@
+/** The members and clients that a command line names. */
+import { isIP, isIPv6 } from 'node:net';
+import { goQuote } from '../../base/go/text.js';
+import { UsageError } from '../framework/arguments.js';
+
+/** Whom a certificate is for. An anonymous client's certificate names no user. */
+export interface Holder {
+  readonly kind: 'member' | 'client' | 'anonymous';
+  readonly name: string;
+  /** IP addresses and DNS names; only members have any. Other members dial the first. */
+  readonly hosts: readonly string[];
+  /** The port that came with the first host. */
+  readonly port?: number | undefined;
+}
+
+/**
+ * The common name of all members. `--peer-cert-allowed-cn` then keeps clients off the peer port, and
+ * needs no change for a new member. No member's name becomes a user, not even `root`.
+ */
+export const MEMBER_COMMON_NAME = 'kvorum-member';
+
+/** Safe as the name of a directory and in a shell. X.509 allows 64 characters. */
+const NAME = /^\w(?:[\w.@-]{0,62}\w)?$/;
+const RESERVED_NAME = /^ca\.(?:crt|key)$/i;
+const DNS_NAME = /^(?=.{1,253}$)(?:\*\.)?(?:\w[\w-]{0,62}\.)*\w[\w-]{0,62}$/;
+const EXAMPLE = 'm1=10.0.0.1';
+
+/**
+ * `members` are words like `m1=10.0.0.1,db.example.com`, or a value of `--initial-cluster`.
+ * @throws UsageError
+ */
+export function parseHolders(
+  members: readonly string[],
+  clients: readonly string[],
+  anonymous: readonly string[],
+): Holder[] {
+  const holders: Holder[] = [
+    ...parseMembers(members),
+    ...clients.map((name) => ({ kind: 'client' as const, name, hosts: [] })),
+    ...anonymous.map((name) => ({ kind: 'anonymous' as const, name, hosts: [] })),
+  ];
+  if (holders.length === 0) throw new UsageError(`name a member, as in ${EXAMPLE}, or a --client`);
+  if (clients.includes(MEMBER_COMMON_NAME)) {
+    throw new UsageError(`a client named ${MEMBER_COMMON_NAME} could join as a member`);
+  }
+  const seen = new Set<string>();
+  for (const { name } of holders) {
+    checkName(name);
+    // Some file systems ignore the case.
+    if (seen.has(name.toLowerCase())) throw new UsageError(`the name ${name} is given twice`);
+    seen.add(name.toLowerCase());
+  }
+  return holders;
+}
+
+function checkName(name: string): void {
+  if (RESERVED_NAME.test(name)) throw new UsageError(`the name ${name} is that of the CA's file`);
+  if (NAME.test(name)) return;
+  throw new UsageError(
+    `invalid name ${goQuote(name)}: use up to 64 letters, digits and "_", with ".", "@" or "-" between them`,
+  );
+}
+
+function parseMembers(words: readonly string[]): Holder[] {
+  const members = new Map<string, Holder>();
+  for (const word of words) {
+    let name: string | undefined;
+    for (const item of word.split(',')) {
+      const equals = item.indexOf('=');
+      if (equals >= 0) name = item.slice(0, equals).trim();
+      if (name === undefined) {
+        throw new UsageError(
+          `${goQuote(item)} is not NAME=ADDRESS: a member is like ${EXAMPLE}, a client like --client root`,
+        );
+      }
+      const { host, port } = parseAddress(item.slice(equals + 1).trim());
+      const member = members.get(name) ?? { kind: 'member', name, hosts: [], port };
+      if (member.hosts.length === 0 && host.startsWith('*')) {
+        throw new UsageError(`other members cannot dial ${host}: put another address before it`);
+      }
+      members.set(name, { ...member, hosts: [...member.hosts, host] });
+    }
+  }
+  return [...members.values()];
+}
+
+/** Reads a host, `host:port` or a URL. */
+function parseAddress(text: string): { host: string; port: number | undefined } {
+  const invalid = (reason: string): UsageError =>
+    new UsageError(`invalid address ${goQuote(text)}: ${reason}`);
+  const address = isIPv6(text) ? `[${text}]` : text.replace(/^https?:\/\/(.*?)\/?$/i, '$1');
+  const [, typed = '', digits] = /^(\[.*\]|[^:/?#@\\%\s]+)(?::(\d+))?$/.exec(address) ?? [];
+  const url = `https://${typed}`;
+  const host = URL.canParse(url) ? canonicalHost(typed.replace(/^\[(.*)\]$/, '$1')) : '';
+  // A URL would read 10.0.1 as 10.0.0.1, and 010.0.0.1 as 8.0.0.1.
+  const isValid = isIP(host) === 0 ? DNS_NAME.test(host) : host === typed || typed.startsWith('[');
+  if (!isValid) throw invalid('give an IP address, a DNS name or a URL');
+  if (host === '0.0.0.0' || host === '::') throw invalid('give the address that others dial');
+  const port = digits === undefined ? undefined : Number(digits);
+  if (port !== undefined && (port < 2 || port > 65_535)) throw invalid('the port is out of range');
+  return { host, port };
+}
+
+/** The one spelling of a valid host: in lower case and ASCII, as short as possible. */
+export function canonicalHost(host: string): string {
+  const { hostname } = new URL(`https://${isIPv6(host) ? `[${host}]` : host}`);
+  const bare = hostname.replace(/^\[|[\].]$/g, '');
+  // To Go, an IPv4 address is the same as its form in IPv6.
+  const [, high, low] = /^::ffff:(\w+):(\w+)$/.exec(bare) ?? [];
+  return low === undefined ? bare : canonicalHost(`0x${high}${low.padStart(4, '0')}`);
+}

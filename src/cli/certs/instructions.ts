@@ -1,0 +1,113 @@
+/** The commands that use new certificates. */
+import { isIP, isIPv6 } from 'node:net';
+import { join, resolve } from 'node:path';
+import { shellLine } from '../../base/shell-line.js';
+import { type Holder, MEMBER_COMMON_NAME } from './holders.js';
+import { filesOf } from './plan.js';
+
+const CLIENT_PORT = 2379;
+const PEER_PORT = 2380;
+/** Between the ports of members that share an address. */
+const PORT_STEP = 10;
+
+/** Where a member is reached. Its client port is the one below its peer port. */
+interface Place {
+  readonly name: string;
+  readonly host: string;
+  readonly peerPort: number;
+}
+
+export interface Setting {
+  /** Of the certificates. */
+  readonly directory: string;
+  /** What starts kvorum, quoted for a shell. */
+  readonly program: string;
+}
+
+const urlOf = (host: string, port: number): string =>
+  `https://${isIPv6(host) ? `[${host}]` : host}:${port}`;
+const peerUrlOf = ({ host, peerPort }: Place): string => urlOf(host, peerPort);
+const clientUrlOf = ({ host, peerPort }: Place): string => urlOf(host, peerPort - 1);
+
+/** One paragraph for each holder. Unless `isNewCluster`, the members join those that have certificates already. */
+export function instructions(
+  setting: Setting,
+  holders: readonly Holder[],
+  isNewCluster: boolean,
+): string[] {
+  const places = placesOf(holders);
+  const cluster = isNewCluster ? places : [];
+  const clients = holders.filter(({ kind }) => kind !== 'member');
+  return [
+    ...places.map((place) => forMember(setting, place, cluster)),
+    ...clients.map(({ name }) => forClient(setting.directory, name, cluster)),
+  ];
+}
+
+function placesOf(holders: readonly Holder[]): Place[] {
+  const places: Place[] = [];
+  for (const { name, hosts, port = PEER_PORT } of holders) {
+    const [host] = hosts;
+    if (host === undefined) continue;
+    // A pasted URL may also be one for clients: 2379, 12379, 22379.
+    let peerPort = port % 10_000 === CLIENT_PORT ? port + 1 : port;
+    const isTaken = (other: Place): boolean =>
+      other.host === host && Math.abs(other.peerPort - peerPort) < 2;
+    while (places.some(isTaken)) peerPort += PORT_STEP;
+    places.push({ name, host, peerPort });
+  }
+  return places;
+}
+
+function forMember(
+  { directory, program }: Setting,
+  place: Place,
+  cluster: readonly Place[],
+): string {
+  const { name, host, peerPort } = place;
+  const { caFile, certFile, keyFile } = filesOf(directory, name);
+  // A member cannot listen on a DNS name.
+  const own = host === 'localhost' || isIP(host) !== 0 ? host : '0.0.0.0';
+  const coversLoopback = /^(?:localhost|::1|0\.0\.0\.0|127\..*)$/.test(own);
+  const forClients = coversLoopback ? [own] : [own, '127.0.0.1'];
+  const flags = [
+    [`--listen-client-urls=${forClients.map((address) => urlOf(address, peerPort - 1))}`],
+    [`--advertise-client-urls=${clientUrlOf(place)}`, `--listen-peer-urls=${urlOf(own, peerPort)}`],
+    [`--cert-file=${certFile}`, `--key-file=${keyFile}`],
+    [`--trusted-ca-file=${caFile}`, '--client-cert-auth'],
+    [`--peer-cert-file=${certFile}`, `--peer-key-file=${keyFile}`],
+    [`--peer-trusted-ca-file=${caFile}`, '--peer-client-cert-auth'],
+    [`--peer-cert-allowed-cn=${MEMBER_COMMON_NAME}`],
+  ];
+  const copy = `Copy ${shellLine(join(directory, name))} to the same path on ${host}`;
+  const start = (lines: readonly string[][]): string =>
+    `  ${program} ${lines.map((words) => shellLine(...words)).join(' \\\n    ')}\n`;
+  if (cluster.length > 0) {
+    const identity = [
+      [`--name=${name}`, `--initial-advertise-peer-urls=${peerUrlOf(place)}`],
+      [`--initial-cluster=${cluster.map((member) => `${member.name}=${peerUrlOf(member)}`)}`],
+    ];
+    return `${copy}, and run there:\n${start([...identity, ...flags])}`;
+  }
+  // `member add` prints the identity as variables, which no flag may repeat.
+  return [
+    `To add ${name} to the cluster, run:`,
+    `  ${program} ${shellLine('member', 'add', name, '--learner', `--peer-urls=${peerUrlOf(place)}`)}`,
+    `${copy}, export the variables that \`member add\` has printed, and run there:`,
+    `${start(flags)}Then give it a vote with \`${program} member promote <id> --wait\`.\n`,
+  ].join('\n');
+}
+
+function forClient(directory: string, name: string, cluster: readonly Place[]): string {
+  // Variables outlast a change of the working directory.
+  const { caFile, certFile, keyFile } = filesOf(resolve(directory), name);
+  const endpoints = cluster.length === 0 ? [] : [`ETCDCTL_ENDPOINTS=${cluster.map(clientUrlOf)}`];
+  const variables = [
+    ...endpoints,
+    `ETCDCTL_CACERT=${caFile}`,
+    `ETCDCTL_CERT=${certFile}`,
+    `ETCDCTL_KEY=${keyFile}`,
+  ];
+  const lines = variables.map((variable) => `  export ${shellLine(variable)}\n`);
+  return `To connect as ${name}:\n${lines.join('')}`;
+}
