@@ -21,6 +21,8 @@ const PACKAGES: Readonly<Record<string, string>> = {
   nghttp: 'nghttp2-client',
   chromium: 'chromium',
   curl: 'curl',
+  'docker-compose': 'docker-compose',
+  rsync: 'rsync',
   openssl: 'openssl',
   promtool: 'prometheus',
   prlimit: 'util-linux',
