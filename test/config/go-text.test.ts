@@ -1,7 +1,15 @@
 import assert from 'node:assert/strict';
+import { isUtf8 } from 'node:buffer';
 import test from 'node:test';
 import { formatDuration, parseDurationNanoseconds } from '../../src/base/go/duration.js';
-import { goQuote, INT64, parseGoBoolean, parseGoInteger, UINT64 } from '../../src/base/go/text.js';
+import {
+  goQuote,
+  INT64,
+  parseGoBoolean,
+  parseGoInteger,
+  quoteBytes,
+  UINT64,
+} from '../../src/base/go/text.js';
 import fc from '../support/fast-check.js';
 
 test('text is quoted as %q does it', () => {
@@ -92,5 +100,29 @@ test('durations are printed as Go prints them, and read back', () => {
       const text = formatDuration(nanoseconds / 1e6);
       assert.equal(parseDurationNanoseconds(text), BigInt(nanoseconds));
     }),
+  );
+});
+
+test('bytes are quoted as if each character were tried at every length', () => {
+  const slowly = (bytes: Buffer): string => {
+    if (bytes.length === 0) return '';
+    const size = [1, 2, 3, 4].find((length) => isUtf8(bytes.subarray(0, length)));
+    const first =
+      size === undefined
+        ? `\\x${bytes.toString('hex', 0, 1)}`
+        : goQuote(bytes.toString('utf8', 0, size)).slice(1, -1);
+    return first + slowly(bytes.subarray(size ?? 1));
+  };
+  const edges = [
+    0, 0x22, 0x61, 0x7f, 0x80, 0x90, 0xa0, 0xbf, 0xc1, 0xc2, 0xe0, 0xed, 0xef, 0xf0, 0xf4, 0xf5,
+  ];
+  fc.assert(
+    fc.property(
+      fc.array(fc.constantFrom(...edges), { minLength: 20, maxLength: 200, size: 'max' }),
+      (numbers) => {
+        const bytes = Buffer.from(numbers);
+        assert.equal(quoteBytes(bytes), `"${slowly(bytes)}"`);
+      },
+    ),
   );
 });

@@ -31,11 +31,20 @@ export function quoteBytes(bytes: Buffer): string {
   let quoted = '';
   for (let offset = 0; offset < bytes.length; ) {
     const sizeBytes = runeLength(bytes, offset);
-    if (sizeBytes === 0) quoted += `\\x${bytes.toString('hex', offset, offset + 1)}`;
+    if (sizeBytes <= 1) quoted += quoteByte(bytes[offset] ?? 0);
     else quoted += goQuote(bytes.toString('utf8', offset, offset + sizeBytes)).slice(1, -1);
     offset += sizeBytes || 1;
   }
   return `"${quoted}"`;
+}
+
+/** Binary values consist mostly of single bytes, so their texts are kept. */
+const QUOTED_BYTES = new Array<string | undefined>(256);
+
+function quoteByte(byte: number): string {
+  QUOTED_BYTES[byte] ??=
+    byte < 0x80 ? goQuote(String.fromCharCode(byte)).slice(1, -1) : `\\x${byte.toString(16)}`;
+  return QUOTED_BYTES[byte];
 }
 
 /** {@link quoteBytes} for a string with one character per byte, such as the value of a header. */
@@ -45,10 +54,13 @@ export function quoteLatin1(text: string): string {
 
 /** The length of the UTF-8 character at `offset`; 0 if there is none. */
 export function runeLength(bytes: Buffer, offset: number): number {
-  for (let sizeBytes = 1; sizeBytes <= 4 && offset + sizeBytes <= bytes.length; sizeBytes++) {
-    if (isUtf8(bytes.subarray(offset, offset + sizeBytes))) return sizeBytes;
-  }
-  return 0;
+  const first = bytes[offset];
+  if (first === undefined) return 0;
+  if (first < 0x80) return 1;
+  // The first byte gives the length, and the second continues it (RFC 3629, section 3).
+  if (first < 0xc2 || ((bytes[offset + 1] ?? 0) & 0xc0) !== 0x80) return 0;
+  const sizeBytes = first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4;
+  return isUtf8(bytes.subarray(offset, offset + sizeBytes)) ? sizeBytes : 0;
 }
 
 function escapeCharacter(character: string): string {

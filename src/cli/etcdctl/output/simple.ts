@@ -8,6 +8,17 @@ import { formatLeaseId, hashRows, memberRows, statusRows } from './rows.js';
 
 const NEWLINE = Buffer.from('\n');
 
+/** `\x61\x62` for `ab`. */
+function hexEscaped(bytes: Buffer): Buffer {
+  const digits = '0123456789abcdef';
+  const escaped = Buffer.alloc(4 * bytes.length, '\\x00');
+  bytes.forEach((byte, at) => {
+    escaped[4 * at + 2] = digits.charCodeAt(byte >> 4);
+    escaped[4 * at + 3] = digits.charCodeAt(byte & 15);
+  });
+  return escaped;
+}
+
 /** Writes lines; keys and values are bytes and need not be text. */
 class Lines {
   readonly verbatim: Write;
@@ -23,7 +34,7 @@ class Lines {
   }
 
   bytes(bytes: Buffer): void {
-    this.verbatim(this.#hex ? bytes.toString('hex').replace(/../g, '\\x$&') : bytes);
+    this.verbatim(this.#hex ? hexEscaped(bytes) : bytes);
     this.verbatim(NEWLINE);
   }
 
