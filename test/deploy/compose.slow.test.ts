@@ -4,7 +4,7 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'node:test';
 import { parse } from 'yaml';
-import { runCommand } from '../support/command.js';
+import { type RunningCommand, runCommand } from '../support/command.js';
 import { temporaryFolder } from '../support/folders.js';
 import { LanMachine, UNLESS_NAMESPACES } from '../support/lan.js';
 import { requireProgram } from '../support/programs.js';
@@ -50,7 +50,7 @@ test('its steps start three healthy members, each with only its own key', {
 
   const hosts = join(folder, 'hosts');
   writeFileSync(hosts, SERVICES.map(([name], index) => `${addressOf(index)} ${name}\n`).join(''));
-  const up = async ([name, service]: [string, Service], index: number): Promise<void> => {
+  const up = async ([name, service]: [string, Service], index: number): Promise<RunningCommand> => {
     const container = await host.addMachine();
     await container.setAddress(addressOf(index));
     await container.run('mount', '--bind', hosts, '/etc/hosts');
@@ -86,12 +86,14 @@ test('its steps start three healthy members, each with only its own key', {
         .waitForError('ready to proxy');
     }
     await container.run(...inside(service.healthcheck.test.slice(1)));
+    return member;
   };
-  await Promise.all(SERVICES.map(up));
+  const [first] = await Promise.all(SERVICES.map(up));
 
   const status = await host.run(...onHost(after));
   assert.match(status, /3 of 3 members/);
   assert.match(status, /No findings/);
-  const stranger = `${after.replace(/ ETCDCTL_CERT=.*/, '').replace(/kvorum status.*/, '')} kvorum get a --command-timeout=1s`;
-  assert.match((await host.attempt(...onHost(stranger))).stderr, /certificate required/);
+  const stranger = 'etcdctl --cacert=certs/root/ca.crt --endpoints=https://127.0.0.1:2379 get a';
+  host.launch(...onHost(`exec ${stranger} --command-timeout=60s`));
+  await first?.waitForError("client didn't provide a certificate");
 });
