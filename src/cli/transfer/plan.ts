@@ -1,5 +1,6 @@
 import { crc32c } from '../../base/crc32c.js';
 import type { KeyValue } from '../../proto/generated/mvccpb.js';
+import { bytesOfText } from '../etcdctl/byte-text.js';
 import { LEASE_TIME_TO_LIVE } from '../etcdctl/methods.js';
 import { PresentState } from './cluster.js';
 import { objectOf } from './objects.js';
@@ -186,7 +187,7 @@ const AT = { action: 0, guard: 1, lease: 9, keyBytes: 17, placeBytes: 21, key: 2
 
 function encode({ action, place, guard, lease, key, value }: Change): Buffer {
   const head = Buffer.allocUnsafe(AT.key);
-  const json = place === NO_OBJECT ? EMPTY : Buffer.from(JSON.stringify(place), 'utf8');
+  const json = place === NO_OBJECT ? EMPTY : bytesOfText(JSON.stringify(place));
   head.writeUInt8(ACTIONS.indexOf(action), AT.action);
   head.writeDoubleLE(guard, AT.guard);
   head.writeBigInt64LE(lease, AT.lease);
