@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
 import { startDemo } from '../cli/demo-run.js';
 import { requireProgram } from '../support/programs.js';
+import { waitUntil } from '../support/wait.js';
 import { Workshop } from './clone.js';
 import { tryAlone, tryOffline } from './installed.js';
 
@@ -54,7 +55,9 @@ test('a clone that was never built becomes a package', async (t) => {
     const demo = await startDemo(t, join(shop.folder, 'local'), 'npx --offline kvorum');
     assert.match(demo.terminal.screen, /^ {2}npx kvorum put/m);
     await demo.followAdvice();
-    await demo.end();
+    // The exit code is npm's, and npm does not wait for the demo.
+    demo.terminal.type('\x03');
+    await waitUntil('the removal of the data', () => demo.left().length === 0);
   });
 
   await t.test('npm installs it globally', (t) => shop.tryGlobally(t, archive));
