@@ -205,11 +205,14 @@ const second = new Machine(cleanup, root, 'master2');
 const third = new Machine(cleanup, root, 'master3');
 const all = [first, second, third];
 
-/** Boots the three with the settings of the unit's comment, less TLS. The first has a cable to each other. */
-async function bootThree(): Promise<void> {
-  const example = (read('deploy/etcd.service').match(/(?<=^# {3})ETCD_.*/gm) ?? [])
-    .filter((line) => !/_CERT_|_FILE=/.test(line))
-    .map((line) => line.replaceAll('https:', 'http:'));
+const EXAMPLE = read('deploy/etcd.service').match(/(?<=^# {3})ETCD_.*/gm) ?? [];
+/** For the tests of boots and recoveries, whose commands have no flags for TLS. */
+const PLAIN_EXAMPLE = EXAMPLE.filter((line) => !/_CERT_|_FILE=/.test(line)).map((line) =>
+  line.replaceAll('https:', 'http:'),
+);
+
+/** Boots the three with the settings of the unit's comment. The first has a cable to each other. */
+async function bootThree(example = PLAIN_EXAMPLE): Promise<void> {
   for (const [index, machine] of all.entries()) {
     const own = (line: string): string =>
       line.includes('CLUSTER') ? line : line.replace(/(?<=master|10\.0\.0\.)1/, `${index + 1}`);
@@ -284,6 +287,48 @@ describe('three machines', () => {
     await first.boot();
     await first.until('systemctl is-active etcd');
     assert.equal(await first.run(`kvorum put alone yes; ${GET}`), 'OK\nhello');
+  });
+});
+
+describe("the same three with the certificates of the unit's comment", () => {
+  const [install = ''] = /(?<=^# {3}sudo )install .*/m.exec(read('deploy/etcd.service')) ?? [];
+  const firstStep = (heading: string): string => guide('cluster', heading);
+  const check = `${guide('cluster', 'Three machines', 3)} --check --ignore=disk_slow,disk_low`;
+  after(() => Promise.all(all.map((machine) => machine.cutPower())));
+  before(() => bootThree(EXAMPLE));
+
+  async function installCertificates(): Promise<void> {
+    for (const machine of all) {
+      const copy = await first.run(`tar -cz certs/${machine.name} | base64`);
+      await machine.run(
+        `base64 -d <<< '${copy}' | tar -xz\n${install.replace('master1', machine.name)}`,
+      );
+    }
+  }
+
+  test('form a cluster that is closed', async () => {
+    for (const machine of all) await machine.run('systemctl stop etcd; rm -r /var/lib/etcd/*');
+    await first.run(firstStep('Three machines'));
+    await installCertificates();
+    await Promise.all(all.map((machine) => machine.run('systemctl start etcd')));
+    await first.until(check);
+    assert.doesNotMatch(await first.run(check), /open_to_network/);
+    const stranger = 'kvorum get a --endpoints=https://10.0.0.2:2379 --cacert=certs/ca.crt';
+    assert.notEqual((await first.attempt(stranger)).exitCode, 0);
+  });
+
+  test('take renewed certificates without a restart', async () => {
+    const pid = await second.run(show('MainPID'));
+    await first.run(firstStep('Renew the certificates'));
+    await installCertificates();
+    const script = `const read = (name) => fs.readFileSync("certs/" + name);
+      const files = { ca: read("ca.crt"), cert: read("root/tls.crt"), key: read("root/tls.key") };
+      const renewed = new (require("crypto").X509Certificate)(read("master2/tls.crt")).serialNumber;
+      const socket = tls.connect(2379, "10.0.0.2", files, () =>
+        process.exit(socket.getPeerX509Certificate().serialNumber === renewed ? 0 : 1));`;
+    await first.until(`node -e '${script}'`);
+    await first.run(check);
+    assert.equal(await second.run(show('MainPID')), pid);
   });
 });
 
