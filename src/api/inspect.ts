@@ -156,13 +156,13 @@ class Inspection {
   }
 
   async revisions(request: RevisionsRequest, caller: Caller): Promise<Buffer> {
-    const { store, revisionTimes } = this.#server;
+    const { store, access, revisionTimes } = this.#server;
     if (request.key.length === 0) throw new EtcdError('EmptyKey');
     const result = await this.#answer(request, caller, (requester) => {
+      access.checkRange(requester, request);
       const options = {
         ...{ start: latin1(request.key), end: latin1(request.rangeEnd) },
         ...{ after: request.afterRevision, before: request.beforeRevision },
-        allowed: this.#readableKeys(requester),
         limit: limitOf(request.limit),
       };
       return store.inspector.revisions(options, caller);

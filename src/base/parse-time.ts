@@ -64,6 +64,8 @@ export function wantedTime(text: string, examples = '2026-12-17T09:30:00Z'): str
 }
 
 function zoneAdvice(text: string): string {
+  if (/^(?:around|before)\b/.test(text))
+    return ': no time identifies that version, so give its revision';
   const asUtc = parseTime(`${text} UTC`);
   if (asUtc !== undefined)
     return `: end it with ${localOffset(asUtc)} for this machine's time, or with another offset or UTC`;

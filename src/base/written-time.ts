@@ -2,8 +2,10 @@ import { formatLocalTime } from './parse-time.js';
 
 /** A time is shown without "before" if its error is at most this. */
 const EXACT_MS = 10_000;
-/** The member that writes the backup may apply a write somewhat later than the one that was asked. */
-const BACKUP_LAG_MS = 200;
+/** Other members, such as the one that writes the backup, may apply a write somewhat later than the one that was asked. */
+const MAX_LAG_MS = 200;
+/** A backup has a mark every 100 ms, so it cannot tell a shorter life from the next version. */
+const MIN_LIFE_MS = 250;
 
 /** A revision was written after the first time, and not after the second; 0: unknown. */
 export interface Written {
@@ -12,8 +14,8 @@ export interface Written {
 }
 
 /**
- * The time to show for a version. Given to `--at`, it chooses this version, in the history and in a backup. If `next`
- * has followed so soon that no time is known to lie between them, it is one at which `--at` asks for a revision.
+ * The time to show for a version. Given to `--at`, it chooses this version, at any member and in a backup. If `next`
+ * has followed too soon for that, the text begins with "around", and `--at` refuses it.
  */
 export function writtenText(
   version: Written,
@@ -22,7 +24,10 @@ export function writtenText(
 ): string {
   const { writtenAfterUnixMs: after, writtenByUnixMs: by } = version;
   if (by === 0) return '-';
-  const lastsUntil = next?.writtenAfterUnixMs ?? Math.max(by, nowUnixMs);
-  const unixMs = lastsUntil < by ? by - 1 : Math.min(by + BACKUP_LAG_MS, lastsUntil);
-  return `${by - after <= EXACT_MS ? '' : 'before '}${formatLocalTime(unixMs)}`;
+  const lifeMs = next === undefined ? Number.POSITIVE_INFINITY : next.writtenAfterUnixMs - by;
+  const lagMs = Math.floor(Math.min(MAX_LAG_MS, lifeMs / 2, Math.max(nowUnixMs - by, 0)));
+  // At `by` itself, the member is sure of a later version. Just before it, it asks for a revision.
+  const time = formatLocalTime(by + Math.max(lagMs, -1));
+  if (by - after > EXACT_MS) return `before ${time}`;
+  return lifeMs < MIN_LIFE_MS ? `around ${time}` : time;
 }

@@ -120,7 +120,9 @@ describe('with users', () => {
     );
     assert.equal(found.examined, 2);
     const everything = { key: bytes('\0'), rangeEnd: bytes('\0') };
-    const changed = await client.call(revisions, everything, tenant);
+    await assert.rejects(client.call(revisions, everything, tenant), /permission denied/);
+    const range = { key: bytes('/tenants/one/'), rangeEnd: prefixEnd('/tenants/one/') };
+    const changed = await client.call(revisions, range, tenant);
     assert.deepEqual(
       changed.revisions.map(({ firstKey }) => `${firstKey}`),
       ['/tenants/one/b', '/tenants/one/a/1'],

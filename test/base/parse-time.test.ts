@@ -86,15 +86,20 @@ test('a local time is printed with its zone, and read again', (t) => {
   assert.equal(formatLocalTime(UNIX_MS), '2026-12-07 15:15:00.000+05:45');
 });
 
-test('the time of a version lies within its life, or where no version is certain', () => {
+test('the time of a version lies well within its life, or --at refuses it', (t) => {
+  t.mock.method(Date.prototype, 'getTimezoneOffset', () => 0);
   const written = (after: number, by: number) => ({
     writtenAfterUnixMs: UNIX_MS + after,
     writtenByUnixMs: UNIX_MS + by,
   });
   const shown = (next: ReturnType<typeof written> | undefined, nowMs = 9000) =>
-    (parseTime(writtenText(written(0, 500), next, UNIX_MS + nowMs)) ?? 0) - UNIX_MS;
-  assert.equal(shown(undefined), 700);
-  assert.equal(shown(undefined, 550), 550);
-  assert.equal(shown(written(600, 602)), 600);
-  assert.equal(shown(written(0, 500)), 499);
+    writtenText(written(0, 500), next, UNIX_MS + nowMs);
+  assert.equal(parseTime(shown(undefined)), UNIX_MS + 700);
+  assert.equal(parseTime(shown(undefined, 550)), UNIX_MS + 550);
+  assert.equal(parseTime(shown(written(800, 802))), UNIX_MS + 650);
+  assert.equal(shown(written(600, 602)), 'around 2026-12-07 09:30:00.550Z');
+  const unclear = shown(written(0, 500));
+  assert.equal(unclear, 'around 2026-12-07 09:30:00.499Z');
+  assert.equal(parseTime(unclear), undefined);
+  assert.match(wantedTime(unclear), /give its revision/);
 });

@@ -28,7 +28,7 @@ export async function readKey(path: string): Promise<Buffer> {
   const bytes = await readWholeFile(nodeDisk, path, MAX_KEY_FILE_BYTES).catch((error: unknown) => {
     // The error would show the path.
     if (KEY_TEXT.test(path.trim()))
-      throw new BackupError('the key of the backup must be in a file: give the path of that');
+      throw new BackupError('the key of the backup must be in a file: give its path');
     throw new BackupError(`the key of the backup cannot be read: ${errorText(error)}`);
   });
   const text = decodeSecret(bytes)?.trim() ?? '';

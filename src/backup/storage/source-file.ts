@@ -31,8 +31,11 @@ export const sourceUrl = (text: string): string =>
  * The file that a URL would name. Undefined if it can only be a backup.
  * @throws BackupError for a URL other than `file:///path` or `s3://bucket/name`
  */
-export async function sourceFileAt(url: string): Promise<SourceFile | undefined> {
-  if (!/^s3:/i.test(url) || !URL.canParse(url)) return directoryOf(url, 'a backup');
+export async function sourceFileAt(
+  url: string,
+  purpose = 'a backup',
+): Promise<SourceFile | undefined> {
+  if (!/^s3:/i.test(url) || !URL.canParse(url)) return directoryOf(url, purpose);
   const parsed = new URL(url);
   const { pathname } = parsed;
   if (posix.basename(pathname) === '') return undefined;

@@ -11,10 +11,10 @@ interface Detail {
   /** Number of unchanged lines that are shown before and after a change. */
   readonly contextLines: number;
   /** Comparing two long texts without common lines takes time proportional to the square of their length. */
-  readonly timeoutMs: number;
+  readonly limit: { readonly timeout: number } | { readonly maxEditLength: number };
 }
-const FULL: Detail = { contextLines: 3, timeoutMs: 2000 };
-const SHORT: Detail = { contextLines: 1, timeoutMs: 500 };
+const FULL: Detail = { contextLines: 3, limit: { timeout: 2000 } };
+const SHORT: Detail = { contextLines: 1, limit: { maxEditLength: 500 } };
 /** A preview shows up to sixty keys. */
 const MAX_SHORT_LINES = 12;
 const MAX_SHORT_VALUE_LINES = 4;
@@ -96,7 +96,7 @@ function cutLine(line: string, other: string): string {
 function differenceLines(
   before: Buffer | undefined,
   after: Buffer | undefined,
-  { contextLines, timeoutMs }: Detail,
+  { contextLines, limit }: Detail,
   sizesBytes: readonly [number, number],
 ): string[] {
   const older = before === undefined ? '' : textOf(before);
@@ -112,7 +112,9 @@ function differenceLines(
     if (!hasBoth) return ['(empty)'];
     return [before.equals(after) ? '(unchanged)' : '(only hidden parts differ)'];
   }
-  const parts = diffLines(withEnd(older), withEnd(newer), { timeout: timeoutMs });
+  const parts = hasBoth
+    ? diffLines(withEnd(older), withEnd(newer), limit)
+    : [{ value: withEnd(older + newer), added: older === '', removed: newer === '' }];
   if (parts === undefined) return ['(too many differences to show all)'];
   return parts.flatMap(({ value, added, removed }, index) => {
     const lines = value.slice(0, -1).split('\n');

@@ -11,7 +11,6 @@ import { UsageError } from '../framework/arguments.js';
 import { booleanOption } from '../framework/options.js';
 import { Cluster } from './cluster.js';
 import { EntryReader, firstLine, lastLine, lineOf } from './file-format.js';
-import type { Plan } from './plan.js';
 import { PLAN_OPTIONS, PlanRun, withProgress } from './plan-run.js';
 import { SELECTION_OPTIONS, Selection } from './selection.js';
 import { SOURCE_OPTIONS, Source, TEMP_OPTION } from './source.js';
@@ -20,9 +19,6 @@ import { keysText, shortKey } from './tally.js';
 
 const connect = async (session: Session): Promise<Cluster> =>
   new Cluster(await session.connect(), session.commandTimeoutMs, systemClock);
-
-const confirmation = ({ options }: Plan): string =>
-  `Nothing was changed. To do this, add: --yes --unchanged-since=${options.since}`;
 
 export const exportKeys: Command = {
   usage: 'export (<key> | --prefix {prefix})',
@@ -98,14 +94,14 @@ export const importKeys: Command = {
       const mustAsk = plan.keys.replace.count > 0 && !options.boolean('yes');
       await run.show(plan, mustAsk || options.boolean('dry-run'));
       if (plan.writes === 0 || options.boolean('dry-run')) return;
-      if (mustAsk) throw new Error(`the file would replace values.\n${confirmation(plan)}`);
+      if (mustAsk) throw new Error(`the file would replace values.\n${run.confirmation(plan)}`);
       await run.apply(plan);
     });
   },
 };
 
 async function* chunksOf(name: string): AsyncGenerator<Buffer> {
-  const file = isUrl(name) && !existsSync(name) ? await sourceFileAt(name) : name;
+  const file = isUrl(name) && !existsSync(name) ? await sourceFileAt(name, 'a file') : name;
   if (file === undefined) throw new Error(`${name} names no file`);
   if (typeof file !== 'string') return yield* file.folder.read(file.name);
   try {
@@ -130,7 +126,12 @@ export const undo: Command = {
     const { options } = invocation;
     const selection = new Selection(invocation);
     const source = new Source(options, terminal, selection);
-    const run = new PlanRun(options, terminal);
+    const run = new PlanRun(options, terminal, source.sameMomentFlag);
+    if (source.sameMomentFlag !== '' && options.isGiven('unchanged-since')) {
+      throw new UsageError(
+        'a time with "ago" has moved on since the first run: add the --at that it has printed',
+      );
+    }
     if (!source.hasMoment && (await source.snapshot()) === undefined) {
       throw new UsageError(
         '--rev or --at is required; "kvorum history KEY" and "kvorum history --prefix P" show both',
@@ -175,7 +176,7 @@ export const undo: Command = {
         );
       }
       if (options.boolean('yes')) await run.apply(plan);
-      else terminal.write(`${confirmation(plan)}\n`);
+      else terminal.write(`${run.confirmation(plan)}\n`);
     });
   },
 };

@@ -3,6 +3,7 @@ import { sleep, systemClock } from '../../base/clock.js';
 import { asError } from '../../base/errors.js';
 import { formatDuration, parseDurationNanoseconds } from '../../base/go/duration.js';
 import { groupDigits, showKey } from '../etcdctl/output/columns.js';
+import { formatBytes } from '../etcdctl/output/rows.js';
 import { shortDifference } from '../etcdctl/value-text.js';
 import { UsageError } from '../framework/arguments.js';
 import { CommandError, EXIT } from '../framework/exit.js';
@@ -37,6 +38,8 @@ export const PLAN_OPTIONS = [
 
 /** Kubernetes' controllers usually answer a write within this time. */
 const CONTROLLERS_MS = 3000;
+/** Converting so much to YAML takes about a second. */
+const MAX_PREVIEW_BYTES = 1024 * 1024;
 const MAX_TTL_SECONDS = 9_000_000_000;
 /** Without a terminal, progress is a line for so many keys. */
 const KEYS_PER_LINE = 50_000;
@@ -68,9 +71,11 @@ export class PlanRun {
   readonly #options: OptionValues;
   readonly #terminal: Terminal;
   readonly #endedLeases: EndedLeases;
+  readonly #sameMomentFlag: string;
 
   /** @throws UsageError */
-  constructor(options: OptionValues, terminal: Terminal) {
+  constructor(options: OptionValues, terminal: Terminal, sameMomentFlag = '') {
+    this.#sameMomentFlag = sameMomentFlag;
     this.#options = options;
     this.#terminal = terminal;
     this.#endedLeases = parseEndedLeases(options.text('ended-leases'));
@@ -97,7 +102,7 @@ export class PlanRun {
   /** Only a preview shows values: the output of a run that writes often ends up in a log. */
   async show(plan: Plan, isPreview: boolean): Promise<void> {
     const { keys, leased } = plan;
-    const explain = isPreview ? (values: Values) => shortDifference(...values) : undefined;
+    const explain = isPreview ? valuePreview() : undefined;
     if (this.#options.boolean('list')) {
       for await (const { action, key } of plan.changes()) {
         this.#terminal.write(`${action.padEnd(8)}${showKey(key)}\n`);
@@ -125,10 +130,14 @@ export class PlanRun {
     this.#terminal.write(parts.join(''));
   }
 
+  confirmation({ options }: Plan): string {
+    return `Nothing was changed. To do this, add: ${this.#sameMomentFlag}--yes --unchanged-since=${options.since}`;
+  }
+
   /** @throws CommandError if the cluster refuses a key */
   async apply(plan: Plan): Promise<void> {
     const terminal = this.#terminal;
-    const again = `run the command again with --unchanged-since=${plan.options.since}`;
+    const again = `run the command again with ${this.#sameMomentFlag}--unchanged-since=${plan.options.since}`;
     terminal.writeError(`Writing. If this is interrupted, ${again}\n`);
     const keys = await withProgress(terminal, 'Writing', plan.writes, (onProgress) =>
       applyPlan(plan, onProgress),
@@ -166,6 +175,19 @@ export class PlanRun {
     await sleep(systemClock, CONTROLLERS_MS);
     return missingObjects(plan);
   }
+}
+
+/** Shows the differences of values, and only their sizes once it has read {@link MAX_PREVIEW_BYTES}. */
+function valuePreview(): (values: Values) => string[] {
+  let leftBytes = MAX_PREVIEW_BYTES;
+  return ([current, wanted]) => {
+    const sizesBytes = [current, wanted].flatMap((value) => value?.length ?? []);
+    const totalBytes = sizesBytes.reduce((sum, size) => sum + size, 0);
+    if (totalBytes > leftBytes)
+      return [`(too large to show: ${sizesBytes.map(formatBytes).join(', then ')})`];
+    leftBytes -= totalBytes;
+    return shortDifference(current, wanted);
+  };
 }
 
 function parseEndedLeases(text: string): EndedLeases {

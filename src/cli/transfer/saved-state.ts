@@ -44,7 +44,7 @@ export const savedRevisions =
   async ({ key, rangeEnd, limit, afterRevision: after, beforeRevision: before }) => {
     const range = { start: key.toString('latin1'), end: rangeEnd.toString('latin1') };
     const options = { ...range, limit, after, before };
-    const found = await replay.revisions(options);
+    const found = await replay.keys.inspector.revisions(options, { isGone: false });
     const revisions = found.revisions.map((one) => ({
       ...one,
       firstKey: Buffer.from(one.firstKey, 'latin1'),

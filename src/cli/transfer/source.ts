@@ -11,6 +11,7 @@ import {
 } from '../../backup/index.js';
 import { systemClock } from '../../base/clock.js';
 import { silentLogger } from '../../base/logger.js';
+import { parseAge } from '../../base/parse-time.js';
 import { Replay, replayTo } from '../../server/backup/index.js';
 import { SnapshotFile } from '../../server/restore/snapshot-file.js';
 import { convertDatabase } from '../../server/snapshots/convert.js';
@@ -78,12 +79,20 @@ export class Source {
     this.#selection = selection;
     this.#from = options.text('from');
     this.#moment = wantedMoment(options, 'rev');
+    if (options.isGiven('from') && this.isHistory)
+      this.#say('warning: --from is empty, so the running cluster is read');
     if (options.isGiven('rev') && options.integer('rev') < 1) {
       throw new UsageError('--rev must be 1 or more');
     }
     if ((this.#moment.unixMs ?? 0) > systemClock.unixMs() + MAX_UNTIMED_MS) {
       throw new Error(`${timeText(this.#moment.unixMs ?? 0)} is in the future`);
     }
+  }
+
+  /** The flag that a second run needs to read the same state, with a space after it; empty if it needs none. */
+  get sameMomentFlag(): string {
+    const isRelative = parseAge(this.#options.text('at')) !== undefined;
+    return isRelative ? `--at=${timeText(this.#moment.unixMs ?? 0)} ` : '';
   }
 
   get isHistory(): boolean {
@@ -202,6 +211,7 @@ export class Source {
     if (
       last !== undefined &&
       moment.unixMs !== undefined &&
+      moment.unixMs > last.unixMs &&
       moment.expectedRevision === undefined
     ) {
       const later = await planRestore(storage, histories, {

@@ -4,7 +4,7 @@ import type { KeySpace } from '../key-space.js';
 import { isTombstoneCode } from '../revision-key.js';
 import { codeOf } from '../sized-code.js';
 import type { Slice, Steps } from '../slice.js';
-import { endOfPrefix, type KeyInterval } from './folders.js';
+import { endOfPrefix } from './folders.js';
 
 /** Keeps a page of 1,000 revisions at about a megabyte. */
 const MAX_KEY_BYTES = 1024;
@@ -13,8 +13,6 @@ export interface RevisionsOptions {
   /** The key and the range end of a request. */
   readonly start: string;
   readonly end: string;
-  /** Keys that the caller may see: ascending ranges without overlaps. */
-  readonly allowed: readonly KeyInterval[];
   readonly limit: number;
   /** Only revisions between these two; 0 means no bound. */
   readonly after: number;
@@ -51,29 +49,20 @@ export function* findRevisions(
   const last = before > 0 ? Math.min(before - 1, revision) : revision;
   // One more than the limit shows whether older ones follow.
   const newest = new NewestRevisions(limit + 1, Math.max(after, compactedRevision), last);
-  for (const { start, end } of intervalsOf(options)) {
-    for (let next: string | undefined = start; next !== undefined && next < end; ) {
-      // The tree may have changed since the last turn.
-      const { leaf, index } = space.tree.seek(next);
-      const stop = leaf.stopAt(end);
-      let at = index;
-      while (at < stop && !slice.isUsedUp) newest.add(leaf.entryAt(at++), slice);
-      next = leaf.keyFrom(at);
-      if (slice.isUsedUp) yield;
-    }
+  const range = keyRange(options.start, options.end);
+  const end = range.single ? `${range.start}\0` : (range.end ?? endOfPrefix(''));
+  for (let next: string | undefined = range.start; next !== undefined && next < end; ) {
+    // The tree may have changed since the last turn.
+    const { leaf, index } = space.tree.seek(next);
+    const stop = leaf.stopAt(end);
+    let at = index;
+    while (at < stop && !slice.isUsedUp) newest.add(leaf.entryAt(at++), slice);
+    next = leaf.keyFrom(at);
+    if (slice.isUsedUp) yield;
   }
   const found = newest.sorted();
   const page = { revisions: found.slice(0, limit), more: found.length > limit };
   return { revision, compactedRevision, ...page, repeatsKey: newest.repeatsKey };
-}
-
-function intervalsOf({ allowed, ...ends }: RevisionsOptions): KeyInterval[] {
-  const range = keyRange(ends.start, ends.end);
-  const rangeEnd = range.single ? `${range.start}\0` : (range.end ?? endOfPrefix(''));
-  return allowed.map(({ start, end }) => ({
-    start: start > range.start ? start : range.start,
-    end: end < rangeEnd ? end : rangeEnd,
-  }));
 }
 
 /** Sums up the changes of the highest revisions. It holds at most twice as many as it is asked for. */

@@ -2,7 +2,6 @@ import type { StoreHash } from '../../backup/index.js';
 import { type Clock, sleep } from '../../base/clock.js';
 import type { Logger } from '../../base/logger.js';
 import { type Random, systemRandom } from '../../base/random.js';
-import { ALL_KEYS, type RecentRevisions, type RevisionsOptions } from '../../mvcc/index.js';
 import { EMPTY_CONF_STATE, type Entry } from '../../raft/index.js';
 import { Backend } from '../../storage/backend/index.js';
 import type { Disk } from '../../storage/disk.js';
@@ -115,15 +114,8 @@ export class Replay {
     return this.#state.store.compactedRevision;
   }
 
-  get keys(): Pick<MemberState['store'], 'range' | 'openRangeReader'> {
+  get keys(): Pick<MemberState['store'], 'range' | 'openRangeReader' | 'inspector'> {
     return this.#state.store;
-  }
-
-  revisions(options: Omit<RevisionsOptions, 'allowed'>): Promise<RecentRevisions> {
-    return this.#state.store.inspector.revisions(
-      { ...options, allowed: ALL_KEYS },
-      { isGone: false },
-    );
   }
 
   hash(): Promise<StoreHash> {

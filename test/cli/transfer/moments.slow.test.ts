@@ -1,7 +1,8 @@
 /** Finding the moment and the keys for an undo, with what `history` prints. */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
-import { after, before, describe, it } from 'node:test';
+import { after, before, describe, it, mock } from 'node:test';
+import { systemClock } from '../../../src/base/clock.js';
 import { Inspect } from '../../../src/proto/generated/kvorumpb.js';
 import { untilSaved } from '../../backup/saved.js';
 import { CleanupList } from '../../support/cleanup.js';
@@ -103,6 +104,8 @@ describe('an undo', () => {
     const saved = (await store.run(`export /quick/a --rev=${revision} --from=${backup}`)).stderr;
     const before = new Date(Date.parse(/, of (.*)/.exec(saved)?.[1] ?? '') - 1).toISOString();
     await store.refuses(`undo /quick/a --from=${backup} --at=${before} --yes`, choice);
+    const shown = (await store.kvorum('history /quick/a')).split('\n')[1 + at];
+    assert.match(`${shown}`, / around \d{4}-/);
     assert.equal(await store.revision(), last);
     // Changes of other keys leave no doubt.
     assert.doesNotMatch((await store.run(`export /config --at=${time}`)).stderr, /warning|Error/);
@@ -147,6 +150,21 @@ describe('an undo', () => {
     }
   });
 
+  it('with "ago" keeps its moment when it is confirmed', async () => {
+    await store.put({ '/ago': 'good' });
+    await untilMarked();
+    const goodMs = Date.now() - 100;
+    await store.put({ '/ago': 'bad' });
+    const now = mock.method(systemClock, 'unixMs', () => goodMs + 60_000);
+    const undo = ['undo', '/ago', '--at=1m ago'];
+    const preview = await store.kvorum(undo).finally(() => now.mock.restore());
+    const more = /add: (.*)/.exec(preview)?.[1]?.split(' ') ?? [];
+    await store.refuses([...undo, ...more.slice(1)], /has moved on/);
+    await store.kvorum([...undo, ...more]);
+    assert.deepEqual(await store.content('/ago'), { '/ago': 'good' });
+    assert.match((await store.run('export /ago --from=')).stderr, /warning: --from is empty/);
+  });
+
   it('gets its prefix as get does, or as undo does, and no password into its line', async () => {
     await store.put({ '/p/a': '' });
     for (const words of ['--prefix /p/', '/p/ --prefix', '--prefix=/p/']) {
@@ -181,6 +199,7 @@ describe('an undo', () => {
         kind: 'Cart',
         spec: { a: 1, b: version, c: 3 },
       }),
+      '/w/huge': version.repeat(300_000),
       '/w/lines': Array.from({ length: 50 }, (_, at) => `${version} ${at}`).join('\n'),
       '/w/long': `${'x'.repeat(5000)}${version} ${'y'.repeat(5000)}`,
       '/w/secret': JSON.stringify({
@@ -193,6 +212,7 @@ describe('an undo', () => {
     await store.put(values('bad'));
     const preview = await store.kvorum(undo);
     assert.match(preview, /\/w\/cart\n +a: 1\n +- +b: bad\n +\+ +b: good\n +c: 3\n/);
+    assert.match(preview, /too large to show: 900 kB, then 1.2 MB/);
     assert.match(preview, /- bad 11\n +\(88 more lines\)/);
     assert.match(preview, /- …x{20}bad y+…\n +\+ …x{20}good y+…\n/);
     assert.match(preview, /\+ +code: \(masked, 9 bytes\)/);

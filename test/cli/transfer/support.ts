@@ -6,11 +6,13 @@ import { connect } from '../../backup/saved.js';
 import type { Cleanup } from '../../support/cleanup.js';
 import { type MemberOptions, startMember } from '../../support/member.js';
 
+type Line = string | readonly string[];
+
 /** A member, a client of it, and `kvorum` pointed at it, which runs in this process. */
 export async function startStore(cleanup: Cleanup, options: MemberOptions = {}) {
   const member = await startMember(cleanup, options);
   const client = connect(cleanup, member);
-  async function run(line: string, input = '', onError = (_text: string): unknown => undefined) {
+  async function run(line: Line, input = '', onError = (_text: string): unknown => undefined) {
     const result = { stdout: '', stderr: '' };
     const write = (bytes: Uint8Array | string) => {
       result.stdout += Buffer.from(bytes).toString();
@@ -28,17 +30,21 @@ export async function startStore(cleanup: Cleanup, options: MemberOptions = {}) 
       showsProgress: false,
       onInterrupt: () => () => {},
     };
-    const exitCode = await runEtcdctl(line.split(' '), terminal, KVORUM);
+    const exitCode = await runEtcdctl(
+      typeof line === 'string' ? line.split(' ') : line,
+      terminal,
+      KVORUM,
+    );
     return { ...result, exitCode };
   }
   return {
     ...{ member, client, run },
-    async kvorum(line: string, input = '') {
+    async kvorum(line: Line, input = '') {
       const { exitCode, stdout, stderr } = await run(line, input);
       assert.equal(exitCode, 0, stderr);
       return stdout;
     },
-    async refuses(line: string, message: RegExp, input = '') {
+    async refuses(line: Line, message: RegExp, input = '') {
       const { exitCode, stderr } = await run(line, input);
       assert.match(stderr, message);
       assert.notEqual(exitCode, 0);

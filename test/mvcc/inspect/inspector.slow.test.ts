@@ -76,7 +76,7 @@ async function compareRevisions(store: MvccStore, model: Model, random: Random):
   const prefix = pick(random, ['', '/', 'a', 'a/']);
   const bound = () => random.below(2) * random.below(model.revision + 2);
   const question = {
-    ...{ prefix, allowed: randomRights(random), limit: 1 + random.below(6) },
+    ...{ prefix, limit: 1 + random.below(6) },
     ...{ after: bound(), before: bound() },
   };
   const expected = revisionsOf(model, question);

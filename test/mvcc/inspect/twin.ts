@@ -109,12 +109,12 @@ export function listOf(model: Model, where: Pick<UsageQuery, 'prefix' | 'allowed
 
 export function revisionsOf(
   model: Model,
-  question: Pick<UsageQuery, 'prefix' | 'allowed' | 'limit'> & { after: number; before: number },
+  question: Pick<UsageQuery, 'prefix' | 'limit'> & { after: number; before: number },
 ) {
   const { limit, after, before } = question;
   const changes = model.changes
     .filter(({ main }) => main > Math.max(after, model.compacted) && (!before || main < before))
-    .filter(({ key }) => isVisible(key, question));
+    .filter(({ key }) => key.startsWith(question.prefix));
   const all = [...new Set(changes.map(({ main }) => main))].reverse().map((revision) => {
     const own = changes.filter(({ main }) => main === revision);
     const deletions = own.filter(({ value }) => value === undefined).length;

@@ -29,8 +29,9 @@ const LIMIT: OptionSpec = {
 };
 /** Written as for `get` or as for `undo`: `KEY --prefix`, `--prefix KEY` or `--prefix=KEY`. */
 const PREFIX: OptionSpec = {
-  ...textOption('prefix', 'false', 'list the revisions that have changed keys with this prefix'),
-  impliedText: 'true',
+  ...textOption('prefix', '', 'list the revisions that have changed keys with this prefix'),
+  // No argument can hold this.
+  impliedText: '\0',
 };
 /** Limit of versions per call. */
 const PAGE_VERSIONS = 1000;
@@ -223,8 +224,7 @@ async function runForPrefix(
 }
 
 async function runHistory(session: Session, invocation: Invocation): Promise<void> {
-  if (invocation.options.text('prefix') !== PREFIX.defaultText)
-    return runForPrefix(session, invocation);
+  if (invocation.options.isGiven('prefix')) return runForPrefix(session, invocation);
   const query = queryOf(invocation);
   const connection = await session.connect();
   let isFromKvorum = true;
