@@ -272,7 +272,12 @@ export class ClusterQueries {
 function expectOk(answer: Answer): Answer {
   if (answer.status === 200) return answer;
   const body = answer.body.toString('utf8').trimEnd();
-  throw new PeerRequestError(`unexpected http status ${answer.status}`, answer.status, body);
+  const cause = answer.status === 401 ? ": it refuses this member's certificate" : '';
+  throw new PeerRequestError(
+    `unexpected http status ${answer.status}${cause}`,
+    answer.status,
+    body,
+  );
 }
 
 function asBoolean({ body }: Answer): boolean {

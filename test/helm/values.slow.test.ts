@@ -210,6 +210,10 @@ test('templates of other programs stay as they are', async (t) => {
     vault: '{{- with secret "db/creds" -}}\n{{ .Data.data.password }}\n{{- end }}',
     prometheus: '{{ $labels.pod }} has {{ .Value | humanize }}',
     alertmanager: '{{ template "slack.title" . }} {{ .CommonLabels.Values.Len }}',
+    mixed: '{{ $labels.pod }} in {{ .Release.Namespace }}',
+    field: '{{ .Release.Name }} {{ .Data.data.password }}',
+    grafana: '{{ .Values.B.Value }}',
+    withoutParent: '{{ include "parent.fullname" . }}',
     json: '{"a":{"b":"{{"}} .Release.Name',
   };
   const podAnnotations = { ...foreign, quoted: '{{`{{ .Release.Name }}`}}' };

@@ -59,11 +59,37 @@ same syntax, so a string is Helm's only if it uses Helm's objects or "include", 
 {{- else if kindIs "string" $value -}}
 {{- $usesHelm := `\{\{([^}]*[\s(|])?(\$?\.(Release|Values|Chart|Capabilities|Template)\.|include\s+"|template\s+"(common|kvorum)\.)` -}}
 {{- $quotesBraces := "^\\s*\\{\\{-?\\s*(printf?\\s+)?[\"`]\\s*\\{\\{" -}}
-{{- if or (regexMatch $usesHelm $value) (regexMatch $quotesBraces $value) -}}
+{{- if or (regexMatch $quotesBraces $value) (and (regexMatch $usesHelm $value) (not (include "kvorum.isForeign" (list $value $root)))) -}}
 {{- $value = tpl ($value | replace `"common.names.fullname"` `"kvorum.name"` | replace `"common.names.namespace"` `"kvorum.namespace"`) $root -}}
 {{- end -}}
 {{- end -}}
 {{ dict "value" $value | toJson }}
+{{- end -}}
+
+{{/*
+Takes a list: a string and the root. Gives "true" if it uses something that Helm lacks here, so that
+filling it in would fail: another program's variable or field, a missing value, or a parent's template without a parent.
+*/}}
+{{- define "kvorum.isForeign" -}}
+{{- $root := last . -}}
+{{- $actions := join " " (regexFindAll `(?s)\{\{.*?\}\}` (regexReplaceAll "`[^`]*`" (first .) "") -1) -}}
+{{- $code := regexReplaceAll `"(\\.|[^"\\])*"` $actions "" -}}
+{{- $isForeign := and (regexMatch `\$\w` $code) (not (contains ":=" $code)) -}}
+{{- range regexFindAll `[\s({|$]\.[A-Z]\w*` $code -1 -}}
+{{- if not (regexMatch `\.(Release|Values|Chart|Capabilities|Template|Files)$` .) }}{{ $isForeign = true }}{{ end -}}
+{{- end -}}
+{{- range regexFindAll `\.Values(\.\w+)+` $code -1 -}}
+{{- $value := $root.Values -}}
+{{- range rest (rest (splitList "." .)) -}}
+{{- if not (kindIs "map" $value) }}{{ $isForeign = true }}{{ else }}{{ $value = index $value . }}{{ end -}}
+{{- end -}}
+{{- end -}}
+{{- if not (contains "/charts/" $root.Template.BasePath) -}}
+{{- range regexFindAll `(include|template)\s+"[^"]*"` $actions -1 -}}
+{{- if not (regexMatch `"(kvorum\..*|common\.names\.(fullname|namespace))"` .) }}{{ $isForeign = true }}{{ end -}}
+{{- end -}}
+{{- end -}}
+{{ if $isForeign }}true{{ end }}
 {{- end -}}
 
 {{- define "kvorum.namespace" -}}

@@ -52,16 +52,17 @@ const create: Command<CertsContext> = {
     const holders = parseHolders(members, list('client'), list('anonymous-client'));
     const plan = planFor(options, terminal);
     plan.create(holders);
-    const isNewCluster = plan
-      .memberNames()
-      .every((old) => holders.some(({ name }) => name === old));
+    const earlier = plan.memberNames();
     await carryOut(plan, terminal);
     const directory = options.text('dir');
     terminal.write(
       `Keep ${join(directory, 'ca.key')} off the members: it can sign for anybody.\n\n`,
     );
     const setting = { directory, program: ownCommand(terminal.environment) };
-    terminal.write(instructions(setting, holders, isNewCluster).join('\n'));
+    const renewed = plan.outcomes
+      .filter(({ action }) => action === 'Renewed')
+      .map(({ path }) => path);
+    terminal.write(instructions(setting, holders, { earlier, renewed }).join('\n'));
   },
 };
 

@@ -29,20 +29,45 @@ const urlOf = (host: string, port: number): string =>
 const peerUrlOf = ({ host, peerPort }: Place): string => urlOf(host, peerPort);
 const clientUrlOf = ({ host, peerPort }: Place): string => urlOf(host, peerPort - 1);
 
-/** One paragraph for each holder. Unless `isNewCluster`, the members join those that have certificates already. */
+/** What the directory had before this run. Whether those members have ever run is not known here. */
+export interface Before {
+  /** The members that had a certificate. */
+  readonly earlier: readonly string[];
+  /** The paths of the certificates that have been replaced. */
+  readonly renewed: readonly string[];
+}
+
+/** Paragraphs with the next steps. A cluster is created only if no member is added or changed: a second one would split the data. */
 export function instructions(
   setting: Setting,
   holders: readonly Holder[],
-  isNewCluster: boolean,
+  { earlier, renewed }: Before,
 ): string[] {
+  const { directory } = setting;
   const places = placesOf(holders);
-  const cluster = isNewCluster ? places : [];
-  const clients = holders.filter(({ kind }) => kind !== 'member');
+  const added = places.filter(({ name }) => !earlier.includes(name));
+  const changed = places.filter(({ name }) => renewed.includes(filesOf(directory, name).certFile));
+  const namesAll = earlier.every((old) => places.some(({ name }) => name === old));
+  const isRepeated = added.length + changed.length === 0;
+  const cluster = earlier.length === 0 || (isRepeated && namesAll) ? places : [];
+  const caveats = earlier.length === 0 || !namesAll ? [] : [isRepeated ? IF_IT_RUNS : IF_NONE_RAN];
   return [
-    ...places.map((place) => forMember(setting, place, cluster)),
-    ...clients.map(({ name }) => forClient(setting.directory, name, cluster)),
+    ...changed.map(({ name }) => forRenewed(filesOf(directory, name).certFile)),
+    ...caveats,
+    ...(isRepeated ? places : added).map((place) => forMember(setting, place, cluster)),
+    ...holders
+      .filter(({ kind }) => kind !== 'member')
+      .map(({ name }) => forClient(directory, name, cluster)),
   ];
 }
+
+const IF_IT_RUNS =
+  'The commands below create a new cluster. If one of these members has run already, name only the members to add.\n';
+const IF_NONE_RAN =
+  'If no member has run yet, run this command again: it then prints how to create the cluster.\n';
+
+const forRenewed = (certFile: string): string =>
+  `Copy ${shellLine(certFile)} to its member, which needs no restart. To move members, see "New addresses" in docs/cluster.md.\n`;
 
 function placesOf(holders: readonly Holder[]): Place[] {
   const places: Place[] = [];
@@ -77,7 +102,7 @@ function forMember(
     [`--trusted-ca-file=${caFile}`, '--client-cert-auth'],
     [`--peer-cert-file=${certFile}`, `--peer-key-file=${keyFile}`],
     [`--peer-trusted-ca-file=${caFile}`, '--peer-client-cert-auth'],
-    [`--peer-cert-allowed-cn=${MEMBER_COMMON_NAME}`],
+    [`--peer-cert-allowed-cn=${MEMBER_COMMON_NAME}`, '--auto-compaction-retention=24h'],
   ];
   const copy = `Copy ${shellLine(join(directory, name))} to the same path on ${host}`;
   const start = (lines: readonly string[][]): string =>

@@ -27,13 +27,16 @@ const ACTIVITIES: Record<Exclude<PlanKind, 'wait' | 'refuse'>, string> = {
 
 /** For anybody on the client port, so without the advice, which has paths and flags. */
 export function activityOf(
-  { kind, reason }: Plan,
-  { peers }: Surroundings,
+  { kind, reason, isPublic }: Plan,
+  { peers }: Pick<Surroundings, 'peers'>,
   hasData: boolean,
 ): StartActivity {
   if (kind !== 'wait' && kind !== 'refuse')
     return { text: ACTIVITIES[kind], waitsForMembers: false };
   const silent = peers.filter(({ stage }) => stage === 'silent');
   const isNew = !hasData && silent.length > 0 && peers.every(({ stage }) => stage !== 'running');
-  return { text: reason, waitsForMembers: isNew };
+  return {
+    text: isPublic ? reason : 'it cannot go on yet; its log says why',
+    waitsForMembers: isNew,
+  };
 }

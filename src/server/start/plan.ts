@@ -60,6 +60,8 @@ export interface Plan {
   readonly remedies?: readonly Remedy[];
   /** For `restore`: what another member has chosen; undefined if this one chooses. */
   readonly origin?: string;
+  /** Whether clients may see the reason before anybody can log in. */
+  readonly isPublic?: boolean;
 }
 
 /** A start gives up after so many repairs, each of which has left a damaged store. */
@@ -73,6 +75,12 @@ function refuse(reason: string, ...remedies: Remedy[]): Plan {
 function wait(reason: string, ...remedies: Remedy[]): Plan {
   return { kind: 'wait', reason, remedies, isAlarming: true };
 }
+
+/** Its reason is about other members, and has no path or error of a storage. */
+const waitForMembers = (reason: string, ...remedies: Remedy[]): Plan => ({
+  ...wait(reason, ...remedies),
+  isPublic: true,
+});
 
 export function planStart(
   folder: FolderFacts,
@@ -214,7 +222,7 @@ function planMove(
       .map(({ name, peerUrls, problem }) => `${name} at ${peerUrls.join()} (${problem})`)
       .join(', ');
   const hold = (reason: string): Plan =>
-    wait(`the move to new addresses has changed nothing yet: ${reason}`);
+    waitForMembers(`the move to new addresses has changed nothing yet: ${reason}`);
   const uncertified = answers.filter(({ problem }) =>
     /certificate is (not )?valid for/.test(problem),
   );
@@ -331,7 +339,7 @@ function planWithoutData(
   if (flags.isExisting || peers.some(({ stage }) => stage === 'running')) {
     const failure = progress.failures.rejoin;
     if (!failure) return { kind: 'rejoin', reason: 'this member has no data, and its cluster has' };
-    return wait(
+    return waitForMembers(
       `this member has no data, and cannot join its cluster yet: ${failure.text}`,
       'force',
       ...(flags.isExisting || !surroundings.knownClusterIds?.length
@@ -360,19 +368,19 @@ function planWithoutData(
       backup === 'saved' ||
       Boolean(surroundings.knownClusterIds?.length) ||
       peers.some(({ namedBy }) => namedBy !== 'flags');
-    return wait(reason, ...(hasRun ? ['force' as const] : []), ...overrides);
+    return waitForMembers(reason, ...(hasRun ? ['force' as const] : []), ...overrides);
   }
   // As kubeadm's control planes after an upgrade: each would found a cluster of its own.
   const rivals = peers.filter(({ foundsOther }) => foundsOther).map(({ name }) => name);
   if (rivals.length > 0) {
     const reason = `this member has no data, nor has ${rivals.join(', ')}, with another --initial-cluster`;
-    return wait(`${reason}: only one of them may found the cluster`, ...overrides);
+    return waitForMembers(`${reason}: only one of them may found the cluster`, ...overrides);
   }
   if (backupProblem !== '') {
     return wait(`${WAITS_FOR} the backup to tell its members: ${backupProblem}`, ...overrides);
   }
   if (isAlone && peers.length === 0 && witnessed.length > 0) {
-    return wait(
+    return waitForMembers(
       `${WAITS_FOR} ${witnessed.join(', ')}, whom the witness lists; if that member is lost for ` +
         'good, start this one once without --witness-url',
       'replace',
@@ -421,13 +429,14 @@ function planAgreement(flags: StartFlags, surroundings: Surroundings, prepared: 
     return { kind: allowsEmpty ? 'offer-empty' : 'restore', reason: 'no member has data' };
   }
   if (lead === undefined || lead.origin === '' || lead.origin === prepared) {
-    return wait(
+    return waitForMembers(
       `${WAITS_FOR} ${behind.map(({ name }) => name).join(', ')} to prepare the same data`,
     );
   }
   const { name } = lead;
   const origin = plainOrigin(lead.origin);
-  const hindered = (obstacle: string): Plan => wait(`${WAITS_FOR} ${name}: it ${obstacle}`);
+  const hindered = (obstacle: string): Plan =>
+    waitForMembers(`${WAITS_FOR} ${name}: it ${obstacle}`);
   if (origin === UNKNOWN_ORIGIN)
     return hindered('was restored with etcdutl: restore this member, too');
   if (flags.hasRootPassword !== (origin !== lead.origin)) {

@@ -170,6 +170,23 @@ test('a second run keeps what exists, and adds members and addresses', async (t)
   check(certs, 'm1');
 });
 
+test('a line that has grown or changed creates no second cluster', async (t) => {
+  const certs = new Certs(t);
+  await certs.run('create m1=10.0.0.1');
+  const grown = await certs.run('create m1=10.0.0.1 m2=10.0.0.2 m3=10.0.0.3');
+  assert.deepEqual(grown.match(/member add \w+/g), ['member add m2', 'member add m3']);
+  assert.doesNotMatch(grown, /--initial-cluster/);
+  assert.match(
+    await certs.run('create m1=10.0.0.1 m2=10.0.0.2 m3=10.0.0.3'),
+    /If one of these members has run already/,
+  );
+  for (const line of ['m3=10.0.0.4', 'm1=10.1.0.1 m2=10.1.0.2 m3=10.1.0.3']) {
+    const moved = await certs.run(`create ${line}`);
+    assert.match(moved, /m3\/tls.crt to its member/);
+    assert.deepEqual(printedCommands(moved), []);
+  }
+});
+
 test('a run that is killed after any file is completed by the next, with the same keys', async (t) => {
   const total = planAt(new Certs(t), 0).writes.length;
   for (let count = 1; count < total; count++) {
