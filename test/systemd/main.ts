@@ -12,7 +12,7 @@ import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { parseArgs } from 'node:util';
 import { examplesOf } from '../docs/examples.js';
-import { assertOneCluster, type Host, UNDER_SYSTEMD } from '../docs/recipes.js';
+import { assertOneCluster, type Host, recipeIn, UNDER_SYSTEMD } from '../docs/recipes.js';
 import { CleanupList } from '../support/cleanup.js';
 import { temporaryFolder } from '../support/folders.js';
 import { findOnPath } from '../support/programs.js';
@@ -292,8 +292,9 @@ describe('three machines', () => {
 
 describe("the same three with the certificates of the unit's comment", () => {
   const [install = ''] = /(?<=^# {3}sudo )install .*/m.exec(read('deploy/etcd.service')) ?? [];
-  const firstStep = (heading: string): string => guide('cluster', heading);
-  const check = `${guide('cluster', 'Three machines', 3)} --check --ignore=disk_slow,disk_low`;
+  const steps = recipeIn('cluster.md', 'Three machines', 'create', 'copy', 'start', 'check');
+  const { renew } = recipeIn('cluster.md', 'Renew the certificates', 'renew', 'copy');
+  const check = `${steps.check} --check --ignore=disk_slow,disk_low`;
   after(() => Promise.all(all.map((machine) => machine.cutPower())));
   before(() => bootThree(EXAMPLE));
 
@@ -308,7 +309,7 @@ describe("the same three with the certificates of the unit's comment", () => {
 
   test('form a cluster that is closed', async () => {
     for (const machine of all) await machine.run('systemctl stop etcd; rm -r /var/lib/etcd/*');
-    await first.run(firstStep('Three machines'));
+    await first.run(steps.create);
     await installCertificates();
     await Promise.all(all.map((machine) => machine.run('systemctl start etcd')));
     await first.until(check);
@@ -319,7 +320,7 @@ describe("the same three with the certificates of the unit's comment", () => {
 
   test('take renewed certificates without a restart', async () => {
     const pid = await second.run(show('MainPID'));
-    await first.run(firstStep('Renew the certificates'));
+    await first.run(renew);
     await installCertificates();
     const script = `const read = (name) => fs.readFileSync("certs/" + name);
       const files = { ca: read("ca.crt"), cert: read("root/tls.crt"), key: read("root/tls.key") };
