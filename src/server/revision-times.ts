@@ -108,8 +108,7 @@ export class RevisionTimes {
       { revision, unixMs: fromUnixMs },
       { revision, unixMs: untilUnixMs },
     ]);
-    if (looks.length > 0 && looks.at(-1)?.revision !== now.revision)
-      looks.push({ ...now, unixMs: this.#newestByUnixMs() });
+    // The time of an unmarked revision is left out: the next write would make the member forget it.
     looks.push(now);
     const index = looks.findLastIndex((look) => look.unixMs <= unixMs);
     const [last, next = now] = [looks[index], looks[index + 1]];

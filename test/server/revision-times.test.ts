@@ -81,17 +81,17 @@ describe('the times of revisions', () => {
       store.revision++;
       times.entryApplied(7);
     }
-    // The same before the next mark and after it.
-    for (const waitMs of [100, 5000]) {
-      clock.advance(waitMs);
-      times.entryApplied(7);
-      assert.deepEqual(timeOf(3), [2.298, 2.7]);
-      assert.deepEqual([2.29, 2.5, 2.7].map(around), [
-        [1, 1],
-        [1, 4],
-        [4, 4],
-      ]);
-    }
+    clock.advance(100);
+    assert.deepEqual(timeOf(3), [2.298, 2.7]);
+    // Until the next mark, a further write would take that answer back.
+    assert.deepEqual(around(2.7), [1, 4]);
+    clock.advance(5000);
+    assert.deepEqual(timeOf(3), [2.298, 2.7]);
+    assert.deepEqual([2.29, 2.5, 2.7].map(around), [
+      [1, 1],
+      [1, 4],
+      [4, 4],
+    ]);
   });
 
   it('are not taken from a member that is behind', (t) => {

@@ -49,5 +49,5 @@ export const savedRevisions =
       ...one,
       firstKey: Buffer.from(one.firstKey, 'latin1'),
     }));
-    return { ...found, revisions };
+    return { revisions, more: found.more };
   };

@@ -12,7 +12,8 @@ const MAX_SHOWN_REVISIONS = 20;
 export type RevisionFinder = (request: Omit<RevisionsRequest, 'serializable'>) => Promise<{
   readonly revisions: readonly RevisionChanges[];
   readonly more: boolean;
-  readonly repeatsKey: boolean;
+  /** A backup leaves it out: its span may lie wholly after the time, and then the earlier state is exact. */
+  readonly repeatsKey?: boolean;
 }>;
 
 export interface UnclearTime {
@@ -45,7 +46,7 @@ export async function checkDecided(
         limit: MAX_SHOWN_REVISIONS,
       });
       found.push(...revisions);
-      mustChoose ||= repeatsKey;
+      mustChoose ||= repeatsKey === true;
       hasMore ||= more;
     }
     if (found.length === 0) return '';

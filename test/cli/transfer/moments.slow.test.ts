@@ -104,6 +104,9 @@ describe('an undo', () => {
     const saved = (await store.run(`export /quick/a --rev=${revision} --from=${backup}`)).stderr;
     const before = new Date(Date.parse(/, of (.*)/.exec(saved)?.[1] ?? '') - 1).toISOString();
     await store.refuses(`undo /quick/a --from=${backup} --at=${before} --yes`, choice);
+    const ofPrefix = await store.run(`export --prefix=/quick/ --from=${backup} --at=${before}`);
+    assert.match(ofPrefix.stderr, /^warning: .*The earliest is used/m);
+    assert.equal(ofPrefix.exitCode, 0);
     const shown = (await store.kvorum('history /quick/a')).split('\n')[1 + at];
     assert.match(`${shown}`, / around \d{4}-/);
     assert.equal(await store.revision(), last);
