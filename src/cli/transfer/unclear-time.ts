@@ -26,8 +26,8 @@ export interface UnclearTime {
 }
 
 /**
- * Checks whether the revisions that fit a time differ in the selected keys. If each key of a prefix has changed only
- * once, the state from just before is a sound choice, and the result is a warning; otherwise it is empty.
+ * Checks whether the revisions that fit a time differ in the selected keys. Returns an empty text if they do not.
+ * Returns a warning if they do, but the earliest state will serve: see "Times" in docs/undo.md.
  * @throws Error if the user has to choose a revision
  */
 export async function checkDecided(
