@@ -79,3 +79,14 @@ test('the logs of several members are searched, with as many old files as needed
   );
   await assert.rejects(searchAuditLogs(['/dev/zero'], KEY, versions), /not a regular file/);
 });
+
+test('a log that has just been rotated is searched before its name is opened again', async (t) => {
+  const versions = [{ revision: 9, deleted: false }];
+  for (const rotated of ['a.log.1', 'a-2026-01-03T00-00-00.000.log']) {
+    const folder = temporaryFolder(t);
+    const search = (name: string) => searchAuditLogs([join(folder, name)], KEY, versions);
+    writeFileSync(join(folder, rotated), line('a', 9, { put: '/b' }));
+    assert.equal((await search('a.log')).get(9)?.client, 'a');
+    await assert.rejects(search('b.log'), /b\.log: no such file/);
+  }
+});

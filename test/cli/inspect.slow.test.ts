@@ -1,6 +1,6 @@
 /** `usage` and `history`, against a member and against an etcd, which lacks the methods behind them. */
 import assert from 'node:assert/strict';
-import { readFileSync, renameSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { temporaryFolder } from '../support/folders.js';
@@ -119,7 +119,9 @@ test('of an etcd they tell what can be read', async (t) => {
 
 test("history tells who wrote, from the member's audit log or from copies", async (t) => {
   const folder = temporaryFolder(t);
-  const [log, copy] = [join(folder, 'audit.log'), join(folder, 'copy.log')];
+  const [own, moved] = [join(folder, 'own'), join(folder, 'moved')];
+  const [log, copy] = [join(own, 'audit.log'), join(moved, 'audit.log')];
+  mkdirSync(own);
   const member = await startMember(t, { flags: [`--audit-log=${log}`, '--bcrypt-cost=4'] });
   const run = async (line: string): Promise<string> => {
     const options = [
@@ -147,7 +149,13 @@ test("history tells who wrote, from the member's audit log or from copies", asyn
   assert.deepEqual(versions[1].author, { client: '127.0.0.1', user: 'ann' });
   // Only root is told where the log is.
   assert.doesNotMatch(await run('history /a --user=ann:word'), /BY|audit/);
-  renameSync(log, copy);
+  // As logrotate does. The answer is the same before and after the member has opened a new file.
+  renameSync(log, `${log}.1`);
+  assert.match(await run('history /a --user=root:word'), authors);
+  await waitUntil('a new file', () => existsSync(log));
+  assert.match(await run('history /a --user=root:word'), authors);
+  // A member creates a missing file again, but not its directory.
+  renameSync(own, moved);
   assert.match(await run('history /a --user=root:word'), /audit.log cannot be read here/);
   assert.match(await run(`history /a --user=ann:word --audit-log=${copy}`), authors);
   assert.match(await run(`history /a --user=root:word --audit-log=${log}.none`), /no such file/);

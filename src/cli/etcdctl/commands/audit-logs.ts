@@ -34,10 +34,17 @@ export async function searchAuditLogs(
 }
 
 async function searchLog(path: string, search: AuthorSearch, oldestSought: number): Promise<void> {
+  const stats = await stat(path).catch(async (error: NodeJS.ErrnoException) => {
+    if (error.code !== 'ENOENT') throw error;
+    // After a rotation there are only old files, until the member opens the name again.
+    if (backupsOf(path).length === 0 && (await logrotateFilesOf(path)).length === 0) throw error;
+    return undefined;
+  });
   // Reading a pipe would take its lines away from their real reader.
-  if (!(await stat(path)).isFile()) throw new Error('not a regular file');
-  const oldFiles = backupsOf(path).map(({ name }) => join(dirname(path), name));
+  if (stats !== undefined && !stats.isFile()) throw new Error('not a regular file');
   if (await searchBack([path], search, oldestSought)) return;
+  // Listed only now, to include a file that was rotated meanwhile.
+  const oldFiles = backupsOf(path).map(({ name }) => join(dirname(path), name));
   await searchBack(oldFiles, search, oldestSought);
   await searchBack(await logrotateFilesOf(path), search, oldestSought);
 }
@@ -71,7 +78,7 @@ async function searchBack(
     await readLines(file, (line) => {
       oldestSeen = Math.min(oldestSeen, search.take(line) ?? oldestSeen);
     }).catch((error: NodeJS.ErrnoException) => {
-      // The member has just compressed or removed it.
+      // It has just been renamed, compressed or removed.
       if (error.code !== 'ENOENT') throw error;
     });
     if (oldestSeen < oldestSought) return true;
