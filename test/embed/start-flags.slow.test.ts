@@ -82,7 +82,8 @@ test('a start defragments if that frees as much as was asked for', async (contex
   const member = await startMember(context, { flags });
   assert.match(member.output, /Skipping defragmentation/);
   const client = new EtcdClient(member.clientAddress);
-  for (const key of ['a', 'b', 'c', 'd']) await client.put(key, 'x'.repeat(1 << 20));
+  // More than the threshold, but less than the 4 MiB from which a running member frees space by itself.
+  for (const key of ['a', 'b', 'c']) await client.put(key, 'x'.repeat(1 << 20));
   const { header } = await client.call(KV.methods.deleteRange, {
     key: Buffer.from('a'),
     rangeEnd: Buffer.from('z'),
@@ -92,4 +93,6 @@ test('a start defragments if that frees as much as was asked for', async (contex
   await member.stop();
   await member.start();
   assert.match(member.output, /defragmenting at startup/);
+  const sizeAfter = /"msg":"defragmented","current-db-size-bytes":(\d+)/.exec(member.output)?.[1];
+  assert.ok(Number(sizeAfter) < 1 << 20, `${sizeAfter} bytes are left`);
 });
