@@ -27,6 +27,8 @@ export interface ControlPlaneOptions extends Endpoint {
   resources: readonly Resource[];
   /** So many objects are created at once. */
   fillStreams: number;
+  /** The first value of {@link ControlPlane.speed}; default 1. */
+  speed?: number;
   /** Runs between the fill and the first update. */
   afterFill?: () => Promise<void>;
   /** A write that fails is sent again for so long, as an API server's clients do. By default it fails the load. */
@@ -61,7 +63,7 @@ const RETRY_PAUSE_MS = 500;
  */
 export class ControlPlane {
   /** Multiplies the rates of all resources. */
-  speed = 1;
+  speed: number;
   retriedWrites = 0;
   readonly #options: ControlPlaneOptions;
   readonly #connections: Connections;
@@ -78,6 +80,7 @@ export class ControlPlane {
 
   private constructor(options: ControlPlaneOptions) {
     this.#options = options;
+    this.speed = options.speed ?? 1;
     this.#connections = new Connections(options);
     this.#objects = options.resources.map((resource) =>
       Array.from({ length: resource.keys }, (_, index) => ({ resource, index, modRevision: 0 })),

@@ -19,6 +19,11 @@ const SETTLE_MS = 30_000;
 const SHORT_SETTLE_MS = 5000;
 const STEADY_MS = 5000;
 const AFTER_LIST_MS = 50_000;
+/**
+ * Quick runs share the machine with tests. There the full rate saturates the server, and the history grows so fast that
+ * its snapshot takes minutes.
+ */
+const QUICK_SPEED = 0.1;
 
 export function podsOf(keys: number): Resource {
   return { prefix: '/registry/pods/', keys, valueBytes: 6000, updatesPerSecond: 200 };
@@ -34,7 +39,7 @@ export function largeClusterLoad(bench: RowBench, pods: Resource): ControlPlaneO
     { prefix: '/registry/leases/', keys, valueBytes: 500, updatesPerSecond: 500 },
   ];
   const ports = Array.from({ length: CLIENTS }, () => port);
-  return { port, ports, resources, fillStreams: 128 };
+  return { port, ports, resources, fillStreams: 128, speed: bench.size(1, QUICK_SPEED) };
 }
 
 async function underLoad(
