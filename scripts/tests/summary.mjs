@@ -20,8 +20,15 @@ function linesOf({ file, name, text }) {
 
 /** The more tests have failed, the fewer lines each gets. */
 function shortened(failures) {
-  const cutTo = (count) => failures.flatMap((lines) => lines.slice(0, count));
+  const cutTo = (count) => failures.flatMap((lines) => firstAndLast(lines, count));
   let each = MAX_LINES_EACH;
   while (each > 2 && cutTo(each).length > MAX_LINES) each--;
   return cutTo(each).slice(0, MAX_LINES);
+}
+
+/** An error begins with what went wrong, and the log that it quotes ends with how far a member came. */
+function firstAndLast(lines, count) {
+  const last = Math.floor(count / 2) - 1;
+  if (lines.length <= count || last < 1) return lines.slice(0, count);
+  return [...lines.slice(0, count - last - 1), '    …', ...lines.slice(-last)];
 }

@@ -11,6 +11,12 @@ const PASS = "test('good', () => {});";
 const CASES = [
   ['passes', PASS, 0, /^1 passed, 0 failed, 0 skipped$/m],
   ['fails', "test('bad', () => { throw new Error('why'); });", 1, /: bad\n +Error: why/],
+  [
+    'fails with a long log',
+    "test('bad', () => { throw new Error('first' + '\\nmore'.repeat(200) + '\\nlast'); });",
+    1,
+    /: bad\n +Error: first\n( +more\n)+ +…\n( +more\n)+ +last\n/,
+  ],
   ['skips', "test('lazy', { skip: 'later' }, () => {});", 1, /may not be skipped: later/],
   ['has no test', '', 1, /the whole file/],
   [
