@@ -8,12 +8,12 @@ import { temporaryFolder } from '../support/folders.js';
 import { Member } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
 import { requireProgram } from '../support/programs.js';
+import { PATIENCE_MS } from '../support/wait.js';
 import { Cluster } from './support/cluster.js';
 
 /** What clients try again, as kubeadm does: members have to be connected for a while, or to catch up. */
 const PASSING =
   /unhealthy cluster|in sync with leader|request timed out|leader changed|deadline exceeded/;
-const PATIENCE_MS = 30_000;
 
 test('members are added, promoted, moved and removed by stock etcdctl', async (context) => {
   const etcdctl = requireProgram(context, 'etcdctl');

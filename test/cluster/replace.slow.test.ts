@@ -29,7 +29,7 @@ test('a machine that is lost is replaced by one command', async (context) => {
   assert.equal(environment.ETCD_NAME, lost.name);
   // Waiting goes on when the member that is asked restarts.
   await first.kill();
-  await command.waitForError('waiting for the cluster: context deadline exceeded', 30_000);
+  await command.waitForError('waiting for the cluster: context deadline exceeded');
   await first.start();
   const replacement = await startMember(context, {
     name: lost.name,

@@ -8,11 +8,11 @@ import {
   Cluster as Members,
 } from '../../src/proto/generated/etcdserverpb.js';
 import type { EtcdClient } from '../support/etcd-client.js';
+import { PATIENCE_MS } from '../support/wait.js';
 import { Cluster } from './support/cluster.js';
 
 const QUOTA_BYTES = 4 * 1024 * 1024;
 const VALUE = 'v'.repeat(64 * 1024);
-const WAIT_MS = 30_000;
 const SPACE_EXCEEDED = /database space exceeded/;
 
 /** Puts until there is no room. */
@@ -39,7 +39,7 @@ async function canPut(client: EtcdClient): Promise<boolean> {
 }
 
 async function waitForRoom(client: EtcdClient): Promise<void> {
-  const deadlineMs = performance.now() + WAIT_MS;
+  const deadlineMs = performance.now() + PATIENCE_MS;
   while (!(await canPut(client))) {
     assert.ok(performance.now() < deadlineMs, 'there is room, but no write may use it');
     await setTimeout(200);

@@ -10,6 +10,7 @@ import { EtcdClient } from '../support/etcd-client.js';
 import { temporaryFolder } from '../support/folders.js';
 import { Member } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
+import { PATIENCE_MS } from '../support/wait.js';
 
 export const NAMES = ['m1', 'm2', 'm3'] as const;
 
@@ -62,7 +63,6 @@ export async function createMembers(
       dataFolder: place('data'),
       clientPort,
       peerPort: ports[NAMES.length + index] ?? 0,
-      readyTimeoutMs: 60_000,
       environment,
       flags: [
         `--listen-peer-urls=${url(index)}`,
@@ -106,8 +106,6 @@ export async function expectReplication(members: readonly SecureMember[]): Promi
   );
   assert.equal(new Set(statuses.map(({ leader }) => leader)).size, 1);
 }
-
-const PATIENCE_MS = 30_000;
 
 /** While members come and go a request may fail, and is made again. */
 async function eventually<Result>(act: () => Promise<Result>): Promise<Result> {

@@ -8,7 +8,7 @@ import { type Member, startMember } from '../support/member.js';
 import { carrierUnderTest } from '../support/programs.js';
 import { testDataPath } from '../support/repository.js';
 import { isLong, sized } from '../support/size.js';
-import { waitUntil } from '../support/wait.js';
+import { PATIENCE_MS, waitUntil } from '../support/wait.js';
 import { encodeBytesField } from '../support/wire.js';
 import { readTrace, splitHeader, type TraceCall, type TraceLine } from './apiserver-trace.js';
 import { ReplayedWatch } from './trace-watch.js';
@@ -19,7 +19,6 @@ const TRACE_PATH =
 /** Where the member is killed; another seed kills it elsewhere. */
 const SEED = Number(process.env.KVORUM_TEST_SEED ?? '1');
 const KILLS = sized({ quick: 1, full: 3 });
-const EVENT_TIMEOUT_MS = 30_000;
 const COMPACTION = 'etcdserverpb.KV/Compact';
 const TRANSACTION = 'etcdserverpb.KV/Txn';
 
@@ -43,7 +42,7 @@ class Replay {
     } else {
       const watch = new ReplayedWatch(line);
       this.watches.push(watch);
-      await watch.open(this.client, EVENT_TIMEOUT_MS);
+      await watch.open(this.client, PATIENCE_MS);
     }
   }
 
@@ -62,7 +61,7 @@ class Replay {
     this.client.close();
     await this.member.start();
     this.client = new GrpcClient(this.member.clientAddress);
-    for (const watch of this.watches) await watch.open(this.client, EVENT_TIMEOUT_MS);
+    for (const watch of this.watches) await watch.open(this.client, PATIENCE_MS);
     await this.finishInterrupted(call);
   }
 
@@ -86,7 +85,7 @@ class Replay {
   }
 
   private async awaitEvents(): Promise<void> {
-    for (const watch of this.watches) await watch.waitForEvents(this.revision, EVENT_TIMEOUT_MS);
+    for (const watch of this.watches) await watch.waitForEvents(this.revision, PATIENCE_MS);
   }
 
   /** The interrupted transaction was applied whole or not at all; in the latter case it is sent again. */

@@ -6,6 +6,7 @@ import { COUNTED, censusOf } from '../support/census.js';
 import { EtcdClient } from '../support/etcd-client.js';
 import { type Member, startMember } from '../support/member.js';
 import { sized } from '../support/size.js';
+import { PATIENCE_MS } from '../support/wait.js';
 import { PATIENT_FLAGS } from './support/heavy-requests.js';
 import { growthOf } from './support/holdings.js';
 
@@ -61,7 +62,7 @@ test(`a watch that sees ${LARGE_VALUES} MB deleted at once holds them at most on
   for (let number = 0; number < LARGE_VALUES; number++) await client.put(`key-${number}`, value);
   const stream = client.grpc.bidirectional(Watch.methods.watch.path);
   stream.send(WatchRequest.encode({ createRequest: { ...ALL, prevKv: true } }));
-  assert.ok(await stream.until(() => stream.received.length === 1, 30_000));
+  assert.ok(await stream.until(() => stream.received.length === 1, PATIENCE_MS));
   const growthBytes = await growthDuring(member, async () => {
     await client.call(KV.methods.deleteRange, ALL, LONG);
     assert.ok(await stream.until(() => stream.received.length === 2, 120_000));

@@ -249,7 +249,7 @@ test('thousands of watchers each get their own events', { skip: NEEDS_PROC }, as
   for (const [stream, number] of chosen) await client.put(key(stream, number), 'x:');
   for (const [stream, watch] of watches.entries()) {
     const own = chosen.filter(([of]) => of === stream);
-    const events = await watch.waitForEvents(own.length + 1, 30_000);
+    const events = await watch.waitForEvents(own.length + 1);
     assert.deepEqual(
       groupByRevision(events).map(({ changes }) => changes[0]?.key),
       ['w/shared', ...own.map(([of, number]) => key(of, number))],

@@ -83,7 +83,7 @@ async function start(t: TestContext, words: readonly string[], word: string): Pr
     process.signal('SIGTERM');
     await process.end();
   });
-  await process.waitForError(word, 30_000);
+  await process.waitForError(word);
   return address;
 }
 
@@ -105,7 +105,7 @@ async function useEverything(
   const watch = new RunningCommand(client, [...options, 'watch', 'k', '--rev=1'], environment);
   t.after(() => watch.signal('SIGKILL'));
   await expect(['put', 'k', 'v'], 'OK\n');
-  await watch.waitForOutput('PUT\nk\nv\n', 30_000);
+  await watch.waitForOutput('PUT\nk\nv\n');
   watch.signal('SIGINT');
   await watch.end();
   await expect(['get', 'k'], 'k\nv\n');

@@ -143,7 +143,7 @@ suite('the gRPC proxy', { timeout: 120_000 }, () => {
       way?.mend();
     }
     for (const watch of watches) {
-      const events = await watch.waitForEvents(wanted.length, 30_000);
+      const events = await watch.waitForEvents(wanted.length);
       assert.deepEqual(valuesOf(events), wanted);
     }
   });
@@ -157,9 +157,9 @@ suite('the gRPC proxy', { timeout: 120_000 }, () => {
     slow.stream.pause();
     const count = 40;
     for (let put = 0; put < count; put++) await direct.put('slow', `${put} ${'x'.repeat(500_000)}`);
-    await quick.waitForEvents(count, 30_000);
+    await quick.waitForEvents(count);
     slow.stream.resume();
-    const events = await slow.waitForEvents(count, 30_000);
+    const events = await slow.waitForEvents(count);
     const wanted = Array.from({ length: count }, (_, put) => String(put));
     assert.deepEqual(
       valuesOf(events).map((value) => value.split(' ')[0]),

@@ -5,9 +5,8 @@ import { setTimeout as pause } from 'node:timers/promises';
 import WebSocket from 'ws';
 import type { Cleanup } from './cleanup.js';
 import { makeTemporaryFolder } from './folders.js';
+import { PATIENCE_MS } from './wait.js';
 
-/** A browser on a busy machine takes its time. */
-const ANSWER_TIMEOUT_MS = 30_000;
 const LOOK_INTERVAL_MS = 50;
 
 interface Answer {
@@ -89,7 +88,7 @@ export class Tab {
 
   /** Waits until an expression of the page is true; tells what the page showed instead. */
   async until(expression: string): Promise<void> {
-    const deadlineMs = performance.now() + ANSWER_TIMEOUT_MS;
+    const deadlineMs = performance.now() + PATIENCE_MS;
     // While the page loads, an expression may find nothing to begin with.
     const isTrue = () => this.evaluate(`Boolean(${expression})`).catch(() => false);
     while (!(await isTrue())) {
@@ -147,10 +146,7 @@ export class Tab {
     const sessionId = this.#sessionId === undefined ? {} : { sessionId: this.#sessionId };
     this.#socket.send(JSON.stringify({ id, method, params, ...sessionId }));
     return new Promise((resolve, reject) => {
-      const timer = setTimeout(
-        () => reject(new Error(`no answer to ${method}`)),
-        ANSWER_TIMEOUT_MS,
-      );
+      const timer = setTimeout(() => reject(new Error(`no answer to ${method}`)), PATIENCE_MS);
       this.#waiting.set(id, ({ result = {}, error }) => {
         clearTimeout(timer);
         this.#waiting.delete(id);

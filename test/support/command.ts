@@ -13,7 +13,7 @@ export interface CommandOptions {
   /** Written to standard input, which is then closed. */
   stdin?: string;
   environment?: Readonly<Record<string, string>>;
-  /** After this time the command is killed; default 30 s, 0: never. */
+  /** After this time the command is killed; default `PATIENCE_MS`, 0: never. */
   timeoutMs?: number;
 }
 
@@ -24,7 +24,7 @@ export async function runCommand(
   options: CommandOptions = {},
 ): Promise<CommandResult> {
   const running = new RunningCommand(command, args, options.environment);
-  const { timeoutMs = 30_000 } = options;
+  const { timeoutMs = PATIENCE_MS } = options;
   const timer = timeoutMs > 0 ? setTimeout(() => running.signal('SIGKILL'), timeoutMs) : undefined;
   try {
     running.write(options.stdin ?? '', true);

@@ -12,6 +12,7 @@ import {
   type ServiceError,
   status,
 } from '@grpc/grpc-js';
+import { PATIENCE_MS } from './wait.js';
 
 /** A gRPC call that ended with a status other than OK. */
 export class GrpcError extends Error {
@@ -31,7 +32,7 @@ export class GrpcError extends Error {
 
 /** What every call may carry. */
 export interface GrpcCallOptions {
-  /** Default 30 s for unary calls, none for streams. */
+  /** Default `PATIENCE_MS` for unary calls, none for streams. */
   timeoutMs?: number;
   /** Request metadata, e.g. `{ hasleader: 'true', token: '...' }`. */
   metadata?: Readonly<Record<string, string>>;
@@ -44,7 +45,7 @@ export interface ClientCertificate {
 }
 
 /** A long run goes on where the machine has other things to do. */
-const DEFAULT_TIMEOUT_MS = process.env.KVORUM_TEST_LONG === '1' ? 300_000 : 30_000;
+const DEFAULT_TIMEOUT_MS = process.env.KVORUM_TEST_LONG === '1' ? 300_000 : PATIENCE_MS;
 const identity = (bytes: Buffer): Buffer => bytes;
 
 /**

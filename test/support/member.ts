@@ -4,6 +4,7 @@ import type { Cleanup } from './cleanup.js';
 import { makeTemporaryFolder, removeFolder } from './folders.js';
 import { freePorts } from './ports.js';
 import { type Program, serverUnderTest } from './programs.js';
+import { PATIENCE_MS } from './wait.js';
 
 /** How a member is started. Everything has a default: a single fresh member of the server under test. */
 export interface MemberOptions {
@@ -18,7 +19,7 @@ export interface MemberOptions {
   flags?: readonly string[];
   /** More environment variables. */
   environment?: Readonly<Record<string, string>>;
-  /** How long a start may take; default 30 s. */
+  /** How long a start may take; default `PATIENCE_MS`. */
   readyTimeoutMs?: number;
 }
 
@@ -26,7 +27,6 @@ export interface MemberOptions {
 const READY_LINE = 'ready to serve client requests';
 /** Lines of output kept for failure messages. */
 const KEPT_OUTPUT_LINES = 200;
-const STOP_TIMEOUT_MS = 30_000;
 
 /** How a process ended. */
 export interface ExitStatus {
@@ -63,7 +63,7 @@ export class Member {
     this.peerPort = options.peerPort;
     this.flags = options.flags ?? [];
     this.environment = options.environment ?? {};
-    this.readyTimeoutMs = options.readyTimeoutMs ?? 30_000;
+    this.readyTimeoutMs = options.readyTimeoutMs ?? PATIENCE_MS;
   }
 
   /** `host:port` of the client listener, the way gRPC clients take it. */
@@ -115,13 +115,13 @@ export class Member {
   }
 
   /** SIGTERM, a bounded wait, then SIGKILL. Says how the process ended. */
-  async stop(timeoutMs = STOP_TIMEOUT_MS): Promise<ExitStatus> {
+  async stop(timeoutMs = PATIENCE_MS): Promise<ExitStatus> {
     return this.end('SIGTERM', timeoutMs);
   }
 
   /** SIGKILL: what a power cut leaves, except for the operating system's caches. */
   async kill(): Promise<ExitStatus> {
-    return this.end('SIGKILL', STOP_TIMEOUT_MS);
+    return this.end('SIGKILL', PATIENCE_MS);
   }
 
   /** Sends any signal, e.g. SIGSTOP and SIGCONT to pause the member. */

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { EtcdClient } from '../../support/etcd-client.js';
 import { type ExitStatus, Member } from '../../support/member.js';
 import type { Program } from '../../support/programs.js';
+import { PATIENCE_MS } from '../../support/wait.js';
 import { FaultyDisk } from './faulty-disk.js';
 
 export interface ClusterMemberOptions {
@@ -20,8 +21,6 @@ export interface ClusterMemberOptions {
     readonly advertisedPeer: number;
   };
 }
-
-const OWN_END_MS = 30_000;
 
 /** One member of a cluster: its process, its clients' connection, what faults it is under. */
 export class ClusterMember {
@@ -60,7 +59,6 @@ export class ClusterMember {
       clientPort: ports.client,
       peerPort: ports.peer,
       environment: this.disk.environmentFor(program),
-      readyTimeoutMs: 60_000,
       flags: [
         `--initial-advertise-peer-urls=${this.peerUrl}`,
         `--initial-cluster=${initialCluster}`,
@@ -115,7 +113,7 @@ export class ClusterMember {
 
   /** SIGTERM and a patient wait: a leader hands its office over first. */
   async stop(): Promise<void> {
-    const { signal, code } = await this.member.stop(30_000);
+    const { signal, code } = await this.member.stop();
     assert.ok(signal !== 'SIGKILL', `${this.name} did not stop:\n${this.output}`);
     assert.ok(signal === 'SIGTERM' || code === 0, `${this.name} ended with ${code}`);
   }
@@ -149,7 +147,7 @@ export class ClusterMember {
 
   /** Waits until the process ends without having been told to. */
   async waitForOwnEnd(): Promise<ExitStatus> {
-    const late = setTimeout(() => this.member.signal('SIGKILL'), OWN_END_MS);
+    const late = setTimeout(() => this.member.signal('SIGKILL'), PATIENCE_MS);
     const status = await this.member.waitForExit();
     clearTimeout(late);
     assert.ok(status.signal === null, `${this.name} did not end by itself:\n${this.output}`);

@@ -128,19 +128,15 @@ export async function readRevisions(member: ClusterMember, revision: number): Pr
   const request = { key: EVERYTHING, rangeEnd: EVERYTHING, startRevision: 1 };
   const watch = member.client.watch(request);
   try {
-    await watch.waitFor(
-      `revision ${revision} on ${member.name}`,
-      ({ stream }) => {
-        for (const message of stream.received.splice(0)) {
-          const response = Watch.methods.watch.response.decode(message);
-          assert.equal(response.canceled, false, response.cancelReason);
-          // A write whose client has given up may still come later.
-          revisions.append(response.events.filter(({ kv }) => (kv?.modRevision ?? 0) <= revision));
-        }
-        return revisions.last >= revision;
-      },
-      20_000,
-    );
+    await watch.waitFor(`revision ${revision} on ${member.name}`, ({ stream }) => {
+      for (const message of stream.received.splice(0)) {
+        const response = Watch.methods.watch.response.decode(message);
+        assert.equal(response.canceled, false, response.cancelReason);
+        // A write whose client has given up may still come later.
+        revisions.append(response.events.filter(({ kv }) => (kv?.modRevision ?? 0) <= revision));
+      }
+      return revisions.last >= revision;
+    });
   } finally {
     watch.cancel();
   }

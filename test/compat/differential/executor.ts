@@ -2,6 +2,7 @@ import { setTimeout } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { type GrpcCallOptions, GrpcClient, GrpcError } from '../../support/grpc.js';
 import type { Member } from '../../support/member.js';
+import { PATIENCE_MS } from '../../support/wait.js';
 import type { Capabilities } from './known-differences.js';
 import { unaryMethod } from './methods.js';
 import {
@@ -14,9 +15,6 @@ import { resolvePlaceholders, type Step, type StepResult } from './program.js';
 import { decodePlain, encodePlain, type Plain, type PlainValue } from './schema.js';
 import { Tap } from './tap.js';
 import { WatchSession } from './watch-session.js';
-
-const CALL_TIMEOUT_MS = 30_000;
-const KEEP_ALIVE_TIMEOUT_MS = 30_000;
 
 /** What the store holds when a program begins: a deletion at the compacted revision is its own case. */
 const FIRST_KEY = '~';
@@ -148,7 +146,7 @@ export class Executor {
   /** What every call carries; a token that the caller does not have any more is refused. */
   private get options(): GrpcCallOptions {
     const token = this.caller === 'bad' ? 'abcdefghijklmnop.1' : this.tokens.get(this.caller);
-    return { timeoutMs: CALL_TIMEOUT_MS, ...(token === undefined ? {} : { metadata: { token } }) };
+    return { timeoutMs: PATIENCE_MS, ...(token === undefined ? {} : { metadata: { token } }) };
   }
 
   /** The token is kept; of the answer only its form is compared. */
@@ -162,7 +160,7 @@ export class Executor {
   private async beginWatch(request: Plain): Promise<Plain> {
     const stream = this.client.bidirectional('etcdserverpb.Watch/Watch', this.options);
     stream.send(encodePlain('WatchRequest', { create_request: request }));
-    await stream.until(() => stream.received.length > 0, CALL_TIMEOUT_MS);
+    await stream.until(() => stream.received.length > 0, PATIENCE_MS);
     stream.cancel();
     return decodePlain('WatchResponse', stream.received[0] ?? Buffer.alloc(0));
   }
@@ -343,10 +341,10 @@ export class Executor {
     const stream = this.client.bidirectional('etcdserverpb.Lease/LeaseKeepAlive', this.options);
     for (const [sent, id] of ids.entries()) {
       stream.send(encodePlain('LeaseKeepAliveRequest', { ID: id }));
-      await stream.until(() => stream.received.length > sent, KEEP_ALIVE_TIMEOUT_MS);
+      await stream.until(() => stream.received.length > sent, PATIENCE_MS);
     }
     stream.halfClose();
-    await stream.until(() => stream.ending !== undefined, KEEP_ALIVE_TIMEOUT_MS);
+    await stream.until(() => stream.ending !== undefined, PATIENCE_MS);
     stream.cancel();
     return {
       responses: stream.received.map((bytes) => decodePlain('LeaseKeepAliveResponse', bytes)),

@@ -1,8 +1,7 @@
 import type { BidirectionalStream, GrpcClient } from '../../support/grpc.js';
+import { PATIENCE_MS } from '../../support/wait.js';
 import { decodePlain, encodePlain, type Plain } from './schema.js';
 import type { TapEvent } from './watch-session.js';
-
-const TIMEOUT_MS = 30_000;
 
 /**
  * A watch on everything, open for the length of a program. It says which events exist, so that other
@@ -41,7 +40,7 @@ export class Tap {
     const held = await this.stream.until(() => {
       this.readNew();
       return condition();
-    }, TIMEOUT_MS);
+    }, PATIENCE_MS);
     if (!held) throw new Error(complaint);
   }
 

@@ -1,4 +1,5 @@
 import type { BidirectionalStream, GrpcClient } from '../../support/grpc.js';
+import { PATIENCE_MS } from '../../support/wait.js';
 import { normaliseErrorText } from './normalise.js';
 import { decodePlain, encodePlain, type Plain } from './schema.js';
 
@@ -29,7 +30,6 @@ interface Watcher {
   receivedEvents: number;
 }
 
-const RESPONSE_TIMEOUT_MS = 30_000;
 /** etcd brings watches that start in the past up to date every 100 ms. */
 const CATCH_UP_MS = 300;
 const UNCERTAIN_WAIT_MS = 300;
@@ -120,7 +120,7 @@ export class WatchSession {
 
   /** Waits for the end of the stream. */
   async waitForEnd(): Promise<void> {
-    await this.until(() => this.hasEnded, RESPONSE_TIMEOUT_MS);
+    await this.until(() => this.hasEnded, PATIENCE_MS);
   }
 
   halfClose(): void {
@@ -142,7 +142,7 @@ export class WatchSession {
       const due = tapEvents.filter((event) => isDue(watcher, event)).length;
       const isComplete = () =>
         !watcher.isActive || (!watcher.isDoomed && watcher.receivedEvents >= due);
-      if (!(await this.until(isComplete, RESPONSE_TIMEOUT_MS))) {
+      if (!(await this.until(isComplete, PATIENCE_MS))) {
         complaints.push(`watch ${watcher.id} got ${watcher.receivedEvents} of ${due} events`);
       }
       if (watcher.uncertainRevision !== undefined && !watcher.hasWaited) {
@@ -173,7 +173,7 @@ export class WatchSession {
   }
 
   private async waitForCreates(): Promise<void> {
-    await this.until(() => this.answeredCreates >= this.sentCreates, RESPONSE_TIMEOUT_MS);
+    await this.until(() => this.answeredCreates >= this.sentCreates, PATIENCE_MS);
   }
 
   private until(condition: () => boolean, timeoutMs: number): Promise<boolean> {

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { KV } from '../../../src/proto/generated/etcdserverpb.js';
 import { EtcdClient } from '../../support/etcd-client.js';
 import type { Member } from '../../support/member.js';
+import { PATIENCE_MS } from '../../support/wait.js';
 import type { Dice } from './dice.js';
 import { groupByRevision } from './history.js';
 import { tokenOf, valueBytes } from './operations.js';
@@ -78,7 +79,7 @@ async function verifyHistory(client: EtcdClient, writes: readonly KnownWrite[]):
   if (writes.length === 0) return;
   const watch = client.watch({ key: EVERYTHING, rangeEnd: EVERYTHING, startRevision: 1 });
   const isThere = (): boolean => watch.events.length >= writes.length;
-  await watch.stream.until(isThere, 20_000);
+  await watch.stream.until(isThere, PATIENCE_MS);
   watch.cancel();
   const revisions = groupByRevision(watch.events);
   assert.deepEqual(

@@ -1,6 +1,7 @@
 import type { WatchResponse } from '../../../src/proto/generated/etcdserverpb.js';
 import { Watch } from '../../../src/proto/generated/etcdserverpb.js';
 import type { EtcdClient, WatchStream } from '../../support/etcd-client.js';
+import { PATIENCE_MS } from '../../support/wait.js';
 import { History } from './history.js';
 
 const EVERYTHING = Buffer.from([0]);
@@ -30,7 +31,7 @@ export class Observer {
   }
 
   /** Waits until everything up to `revision` was seen. Throws if it does not come, or came wrong. */
-  async reach(revision: number, timeoutMs = 20_000): Promise<void> {
+  async reach(revision: number, timeoutMs = PATIENCE_MS): Promise<void> {
     const { stream } = this;
     if (stream === undefined) throw new Error('the observer does not watch');
     const isThere = (): boolean =>
