@@ -1,21 +1,19 @@
-// Arguments and lines of the command-line programs need not be UTF-8 (src/cli/etcdctl/byte-text.ts). Buffer.from() would
+// Arguments and lines of the command-line programs need not be UTF-8 (src/base/byte-text.ts). Buffer.from() would
 // make another key or value out of them without a word, so text becomes bytes with bytesOfText() alone.
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-const folder = join(import.meta.dirname, '..', 'src', 'cli');
-/** The file that is about this. */
-const OWNER = join('etcdctl', 'byte-text.ts');
+const source = join(import.meta.dirname, '..', 'src');
 /** Buffer.from() of anything but a list, a text that is written there, or a text in a named encoding. */
 const GIVEN_TEXT = /Buffer\.from\((?!\s*(?:\[|'[^']*'\)|[^()]*, '(?:latin1|hex|base64)'\)))/g;
 
 let problems = 0;
-for (const name of readdirSync(folder, { recursive: true })) {
-  if (!name.endsWith('.ts') || name === OWNER) continue;
-  const code = readFileSync(join(folder, name), 'utf8');
+for (const name of readdirSync(source, { recursive: true })) {
+  if (!/^(cli|daemon)\b.*\.ts$/.test(name)) continue;
+  const code = readFileSync(join(source, name), 'utf8');
   for (const { index } of code.matchAll(GIVEN_TEXT)) {
     const line = code.slice(0, index).split('\n').length;
-    console.error(`src/cli/${name}:${line}: bytesOfText() instead of Buffer.from()`);
+    console.error(`src/${name}:${line}: bytesOfText() instead of Buffer.from()`);
     problems++;
   }
 }

@@ -6,7 +6,7 @@ import { join, relative } from 'node:path';
 /** What members are made of. The other modules are between them and the operating system. */
 const SIMULATED = [
   ...['base', 'proto', 'raft', 'storage', 'mvcc', 'lease', 'auth', 'membership', 'peer'],
-  ...['backup', 'server', 'findings', 'api'],
+  ...['backup', 'server', 'recovery', 'start', 'findings', 'api'],
 ];
 
 /** What gives other results each time, or reaches out of the process. */
@@ -29,6 +29,8 @@ const ALLOWED = {
   'storage/file-locks.ts': ['disk'],
   'peer/connector.ts': ['network'],
   'base/system-names.ts': ['disk', 'network'],
+  // The arguments of the programs.
+  'base/byte-text.ts': ['disk'],
   // The limits that the operating system sets to this process.
   'base/process-limits.ts': ['disk'],
   'base/cgroups.ts': ['disk'],
@@ -46,7 +48,7 @@ const ALLOWED = {
   'backup/storage/s3/agents.ts': ['network'],
   'backup/storage/s3/settings.ts': ['network'],
   // A program that works on the files of a member that does not run.
-  'server/restore/defragment.ts': ['disk'],
+  'recovery/restore/defragment.ts': ['disk'],
 };
 
 const source = join(import.meta.dirname, '..', 'src');

@@ -8,6 +8,7 @@ const MODULES = {
   proto: ['base'],
   kubernetes: [],
   profiling: ['base'],
+  transport: ['base'],
   raft: ['base', 'proto'],
   storage: ['base', 'proto'],
   mvcc: ['base', 'proto', 'storage'],
@@ -20,11 +21,47 @@ const MODULES = {
     ...['base', 'proto', 'raft', 'storage', 'mvcc', 'lease', 'auth', 'membership', 'peer'],
     'backup',
   ],
-  transport: ['base'],
+  recovery: [
+    'base',
+    'proto',
+    'raft',
+    'storage',
+    'mvcc',
+    'lease',
+    'auth',
+    'membership',
+    'peer',
+    'backup',
+    'server',
+  ],
+  start: [
+    'base',
+    'proto',
+    'raft',
+    'storage',
+    'mvcc',
+    'auth',
+    'membership',
+    'peer',
+    'backup',
+    'server',
+    'recovery',
+  ],
   tracing: ['base', 'proto', 'transport'],
   audit: ['base', 'proto', 'transport'],
-  findings: ['base', 'proto', 'membership', 'backup', 'server', 'transport'],
-  api: ['base', 'proto', 'mvcc', 'lease', 'auth', 'membership', 'server', 'transport', 'findings'],
+  findings: ['base', 'proto', 'membership', 'backup', 'server', 'start', 'transport'],
+  api: [
+    'base',
+    'proto',
+    'mvcc',
+    'lease',
+    'auth',
+    'membership',
+    'server',
+    'start',
+    'transport',
+    'findings',
+  ],
   http: [
     'base',
     'proto',
@@ -41,46 +78,28 @@ const MODULES = {
   config: ['base'],
   discovery: ['base', 'proto', 'storage', 'membership', 'transport', 'config'],
   embed: [
-    ...['discovery', 'findings'],
+    ...['discovery', 'findings', 'start'],
     ...['base', 'proto', 'profiling', 'raft', 'storage', 'mvcc', 'lease', 'auth', 'membership'],
     ...['peer', 'backup', 'server', 'transport', 'tracing', 'audit', 'api', 'http', 'ui', 'config'],
   ],
   proxy: ['base', 'proto', 'transport', 'api', 'http', 'config', 'discovery', 'embed'],
   logging: ['base', 'config'],
   library: ['base', 'config', 'embed', 'logging'],
+  daemon: ['base', 'config', 'discovery', 'embed', 'logging'],
   cli: [
+    ...['recovery', 'daemon'],
     ...['base', 'proto', 'kubernetes', 'storage', 'backup', 'server', 'transport', 'audit'],
     ...['auth', 'findings', 'config', 'discovery', 'embed', 'proxy', 'logging', 'library'],
   ],
 };
 
-/** The folders and files of src/server, from the bottom up: each imports only those before it. */
-const SERVER_ORDER = [
-  ...['options', 'metrics', 'kv', 'state', 'start/directory', 'replication', 'own-requests'],
-  ...['snapshots', 'restore', 'migration', 'member-data', 'member-snapshots', 'peer-link'],
-  ...[
-    'version',
-    'membership',
-    'apply',
-    'backup',
-    'salvage',
-    'raft-node',
-    'replica',
-    'member-core',
-    'leases',
-    'logins',
-  ],
-  ...['corruption', 'auto-compaction', 'tenant-quotas', 'space-alarm', 'revision-times', 'witness'],
-  ...[
-    'start',
-    'root-password',
-    'cluster-services',
-    'member-services',
-    'backend-tasks',
-    'server',
-    'index',
-  ],
-];
+/** The parts of the modules that make up a member, from the bottom up: each imports only those before it. */
+const ORDERS = {
+  server: `options errors metrics member-marker kv state replication own-requests snapshots etcd-rollback
+    member-data member-snapshots peer-link version membership apply backup-source raft-node replica leases
+    services server index`,
+  recovery: 'directory restore migration backup salvage',
+};
 
 const root = resolve(import.meta.dirname ?? dirname(new URL(import.meta.url).pathname), '..');
 const source = join(root, 'src');
@@ -96,8 +115,8 @@ function* typescriptFiles(folder) {
 }
 
 const moduleOf = (file) => relative(source, file).split('/')[0];
-const partOf = (file) => /^server\/(start\/directory|[^/.]+)/.exec(relative(source, file))[1];
-const rankOf = (file) => SERVER_ORDER.indexOf(partOf(file));
+const partOf = (file) => relative(source, file).split(/[/.]/)[1];
+const rankOf = (file) => ORDERS[moduleOf(file)].split(/\s+/).indexOf(partOf(file));
 const IMPORT =
   /^\s*(?:import|export)\b[^;'"]*?from\s+['"](\.[^'"]+)['"]|\bimport\(\s*['"](\.[^'"]+)['"]\s*\)/gm;
 
@@ -108,8 +127,8 @@ for (const file of typescriptFiles(source)) {
     problems.push(`${relative(root, file)}: the module ${module} is not listed`);
     continue;
   }
-  if (module === 'server' && rankOf(file) < 0) {
-    problems.push(`${relative(root, file)}: server/${partOf(file)} is not in SERVER_ORDER`);
+  if (module in ORDERS && rankOf(file) < 0) {
+    problems.push(`${relative(root, file)}: ${module}/${partOf(file)} is not in ORDERS`);
     continue;
   }
   const targets = new Set();
@@ -120,8 +139,10 @@ for (const file of typescriptFiles(source)) {
     const targetModule = moduleOf(target);
     if (targetModule !== module && !allowed.includes(targetModule)) {
       problems.push(`${relative(root, file)}: ${module} may not import from ${targetModule}`);
-    } else if (module === 'server' && targetModule === module && rankOf(target) > rankOf(file)) {
-      problems.push(`${relative(root, file)}: ${partOf(file)} lies below server/${partOf(target)}`);
+    } else if (module in ORDERS && targetModule === module && rankOf(target) > rankOf(file)) {
+      problems.push(
+        `${relative(root, file)}: ${partOf(file)} lies below ${module}/${partOf(target)}`,
+      );
     }
   }
   graph.set(file, targets);

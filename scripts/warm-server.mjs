@@ -49,7 +49,7 @@ for (let call = 0; call < CALLS; call++) {
     (await run('put', `/key/${call % 10}`, 'value')) && (await run('get', '/', '--prefix'));
   if (!isDone) process.exit(1);
 }
-// V8 takes the code only with the settings that it was made with; the server has changed these (src/cli/memory/heap.ts).
+// V8 takes the code only with the settings that it was made with; the server has changed these (src/daemon/memory/heap.ts).
 setFlagsFromString('--heap-growing-percent=0 --semi-space-growth-factor=2');
 keepCompiled('kvorum', script);
 process.exit();

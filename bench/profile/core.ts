@@ -9,7 +9,7 @@ import { defaultConfig } from '../../src/embed/index.js';
 import { serverOptions } from '../../src/embed/server-options.js';
 import { HttpPeerNetwork, NodePeerConnector } from '../../src/peer/index.js';
 import { KV } from '../../src/proto/generated/etcdserverpb.js';
-import { KvorumServer } from '../../src/server/index.js';
+import { GuardedServer } from '../../src/start/index.js';
 import { bytesOf, type UnaryMethod } from '../../src/transport/index.js';
 import type { BenchOptions } from '../command-line.js';
 import { benchFolder } from '../folders.js';
@@ -44,7 +44,7 @@ const WORKLOADS: Readonly<Record<string, Workload>> = {
  */
 export async function profileCore(options: BenchOptions): Promise<void> {
   const config = { ...defaultConfig(), dataDir: join(benchFolder(), 'data') };
-  const server = await KvorumServer.open(serverOptions(config, silentLogger), {
+  const server = await GuardedServer.open(serverOptions(config, silentLogger), {
     logger: silentLogger,
     clock: systemClock,
     random: systemRandom,

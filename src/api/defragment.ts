@@ -22,7 +22,8 @@ export interface DefragmentDependencies {
  * member: `defrag --cluster` must not send them away from all members together.
  */
 export function defragmentMethod(
-  server: Pick<KvorumServer, 'defragment'> & {
+  server: {
+    readonly maintenance: Pick<KvorumServer['maintenance'], 'defragment'>;
     readonly alarms: Pick<KvorumServer['alarms'], 'isRaised'>;
     readonly options: Pick<KvorumServer['options'], 'pausesOnDefragment'>;
   },
@@ -33,7 +34,7 @@ export function defragmentMethod(
     waitingCalls++;
     serving.set(false);
     try {
-      await server.defragment();
+      await server.maintenance.defragment();
     } finally {
       if (--waitingCalls === 0) serving.set(true);
     }
@@ -41,11 +42,13 @@ export function defragmentMethod(
   const waitBriefly = (): Promise<void> =>
     new Promise((resolve, reject) => {
       const cancel = clock.setTimeout(resolve, MAX_WAIT_MS);
-      server.defragment().then(resolve, reject).finally(cancel);
+      server.maintenance.defragment().then(resolve, reject).finally(cancel);
     });
   const defragment = (): Promise<void> => {
     if (server.options.pausesOnDefragment) return pauseUntilEnd();
-    return server.alarms.isRaised(AlarmType.noSpace) ? server.defragment() : waitBriefly();
+    return server.alarms.isRaised(AlarmType.noSpace)
+      ? server.maintenance.defragment()
+      : waitBriefly();
   };
   return unary(Maintenance.methods.defragment.path, 'admin', (_bytes, reply) => {
     defragment().then(

@@ -3,7 +3,7 @@ import type { Clock } from '../base/clock.js';
 import { LimitedLog } from '../base/limited-log.js';
 import { type Logger, silentLogger } from '../base/logger.js';
 import { Findings } from '../findings/index.js';
-import type { KvorumServer } from '../server/index.js';
+import type { GuardedServer } from '../start/index.js';
 import type { RpcMethod } from '../transport/index.js';
 import { enforceAccessLevels } from './access-levels.js';
 import { authMethods } from './auth.js';
@@ -52,7 +52,7 @@ export interface RpcService {
 }
 
 export function createRpcService(
-  server: KvorumServer,
+  server: GuardedServer,
   {
     clock,
     logger = silentLogger,
@@ -101,7 +101,7 @@ export function createRpcService(
 
 /** Everything that a call passes before the handler of its method, in that order. */
 function wrappersOf(
-  server: KvorumServer,
+  server: GuardedServer,
   monitor: LeaderMonitor,
   { count, trace, audit }: CallObservers,
 ): (Wrapper | undefined)[] {

@@ -51,7 +51,9 @@ export function maintenanceMethods(
     defragmentMethod(server, { clock, serving }),
     unary(hash.path, 'admin', (_bytes, reply) => {
       const header = headers.message(server.store.revision);
-      settle(server.hashBackend(), reply, (value) => HashResponse.encode({ header, hash: value }));
+      settle(server.maintenance.hash(), reply, (value) =>
+        HashResponse.encode({ header, hash: value }),
+      );
     }),
     unary(hashKv.path, 'admin', (bytes, reply) => {
       const { revision } = HashKVRequest.decode(bytes);
@@ -148,6 +150,6 @@ function statusResponse(server: KvorumServer, headers: ResponseHeaders): Buffer 
     isLearner: server.isLearner,
     storageVersion: server.cluster.storageVersion ?? '',
     dbSizeQuota: server.quota.reportedBytes,
-    downgradeInfo: { ...server.downgradeInfo },
+    downgradeInfo: { ...server.downgrade.info },
   });
 }

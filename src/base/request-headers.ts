@@ -7,6 +7,6 @@ export interface DecodedHeader {
 
 /**
  * Publishes the header fields of each HTTP/2 request, as `readonly DecodedHeader[]`. There are subscribers
- * only when somebody debugs a client: see `src/cli/header-trace.ts`.
+ * only when somebody debugs a client: see `src/daemon/header-trace.ts`.
  */
 export const requestHeaders = channel('kvorum:http2:request-headers');

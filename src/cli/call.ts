@@ -1,9 +1,9 @@
+import { bytesOfText } from '../base/byte-text.js';
 import { METHOD_TYPES, type MethodTypes } from '../proto/generated/descriptors.js';
 import { JsonMessageError } from '../proto/json/json-text.js';
 import { encodeJson } from '../proto/json/json-to-proto.js';
 import { MessageType } from '../proto/json/message-type.js';
 import { JsonPrinter } from '../proto/json/proto-to-json.js';
-import { bytesOfText } from './etcdctl/byte-text.js';
 import type { Command } from './etcdctl/command.js';
 import type { Method } from './etcdctl/connection.js';
 import { BLOCK_BYTES } from './etcdctl/output/pieces.js';

@@ -9,10 +9,10 @@ import {
   StartError,
   USAGE,
 } from '../config/index.js';
-import { nameProcess } from './process-name.js';
-import { ignoreSignals } from './signals.js';
-import { writeOutput } from './standard-output.js';
-import type { UserReporter } from './user-reporter.js';
+import { nameProcess } from '../daemon/process-name.js';
+import { ignoreSignals } from '../daemon/signals.js';
+import { writeOutput } from '../daemon/standard-output.js';
+import type { UserReporter } from '../daemon/user-reporter.js';
 
 /**
  * The `etcd` program. `--version` and invalid command lines are handled before the server's code is loaded,
@@ -41,7 +41,7 @@ export async function runEtcd(
     process.exitCode = outcome.exitCode;
     return;
   }
-  const { runDaemon } = await import('./daemon.js');
+  const { runDaemon } = await import('../daemon/daemon.js');
   await runDaemon(argv, outcome, reporter);
 }
 

@@ -1,5 +1,6 @@
+import { bytesOfText, originalArguments } from '../base/byte-text.js';
 import { GrpcCode } from '../base/errors.js';
-import { bytesOfText, originalArguments } from './etcdctl/byte-text.js';
+import { writeFully, writeOrDrop } from '../daemon/standard-output.js';
 import type { Program } from './etcdctl/command.js';
 import { checkEnvironment } from './etcdctl/environment.js';
 import { variableName } from './etcdctl/global-options.js';
@@ -9,7 +10,6 @@ import { Session } from './etcdctl/session.js';
 import { EXIT } from './framework/exit.js';
 import { ProgramRun } from './framework/program.js';
 import type { Terminal } from './framework/terminal.js';
-import { writeFully, writeOrDrop } from './standard-output.js';
 
 export { KVORUM } from './etcdctl/registry.js';
 

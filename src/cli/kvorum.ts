@@ -1,5 +1,6 @@
 import { writeSync } from 'node:fs';
 import type { Environment } from '../config/index.js';
+import { writeOutput } from '../daemon/standard-output.js';
 import type { Program } from './etcdctl/command.js';
 import { GLOBAL_OPTIONS } from './etcdctl/global-options.js';
 import { findCommandWord } from './framework/flag-words.js';
@@ -12,7 +13,6 @@ import {
   type Runner,
   SNAPSHOT_COMMANDS,
 } from './kvorum-commands.js';
-import { writeOutput } from './standard-output.js';
 
 /** The exports of the `etcdctl` bundle, which is loaded only when a command needs it. */
 export interface ClientProgram {
@@ -103,7 +103,7 @@ export async function runKvorum(
   if (program === 'resize')
     process.exit(await (await import('./resize.js')).runResize(argv, environment));
   if (program === 'etcdutl') {
-    (await import('./signals.js')).ignoreSignals();
+    (await import('../daemon/signals.js')).ignoreSignals();
     const { runEtcdutl } = await import('./etcdutl.js');
     const { processTerminal } = await import('./etcdctl.js');
     process.exit(await runEtcdutl(argv, processTerminal(), 'kvorum'));

@@ -17,8 +17,8 @@ export async function runKvorum(
 
 /** Ends the process. */
 export async function runEtcdutl(argv: readonly string[]): Promise<void> {
-  (await import('./signals.js')).ignoreSignals();
-  (await import('./process-name.js')).nameProcess();
+  (await import('../daemon/signals.js')).ignoreSignals();
+  (await import('../daemon/process-name.js')).nameProcess();
   const { processTerminal } = await import('./etcdctl.js');
   const program = await import('./etcdutl.js');
   process.exit(await program.runEtcdutl(argv, processTerminal()));

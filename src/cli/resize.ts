@@ -2,10 +2,10 @@ import { writeSync } from 'node:fs';
 import { errorText } from '../base/errors.js';
 import { MAX_CLUSTER_SIZE } from '../base/numbered-members.js';
 import { type Environment, FLAG_NAMES, loadConfig } from '../config/index.js';
+import { writeOutput } from '../daemon/standard-output.js';
 import { resize } from '../embed/resize.js';
 import type { Command } from './framework/command.js';
 import { textOption } from './framework/options.js';
-import { writeOutput } from './standard-output.js';
 
 const USAGE = `Usage: kvorum resize SIZE [flags of a member]
 

@@ -2,12 +2,12 @@ import { type Clock, systemClock } from '../base/clock.js';
 import type { LogFields } from '../base/logger.js';
 import { shellLine } from '../base/shell-line.js';
 import { type Config, type Environment, reachable } from '../config/index.js';
+import { writeMessage } from '../daemon/standard-output.js';
+import type { UserReporter } from '../daemon/user-reporter.js';
 import type { RunningServer } from '../embed/index.js';
 import type { DaemonLogger } from '../logging/log.js';
 import { describeKvorum } from './overview.js';
 import { ownCommand } from './own-command.js';
-import { writeMessage } from './standard-output.js';
-import type { UserReporter } from './user-reporter.js';
 
 /** After this time without output, a user wonders whether anything is happening. */
 const PATIENCE_MS = 3000;

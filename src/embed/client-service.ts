@@ -7,7 +7,7 @@ import type { Logger } from '../base/logger.js';
 import type { Config } from '../config/index.js';
 import type { Findings } from '../findings/index.js';
 import { Gateway, type MemberHttp } from '../http/index.js';
-import type { KvorumServer } from '../server/index.js';
+import type { GuardedServer } from '../start/index.js';
 import type { Tracer } from '../tracing/index.js';
 import {
   createHttp2Carrier,
@@ -42,7 +42,7 @@ export type OpenGateway = (
 
 /** The member's methods behind a gRPC carrier and the JSON gateway, which share one memory budget. */
 export async function createClientService(
-  server: KvorumServer,
+  server: GuardedServer,
   config: Config,
   dependencies: ServeDependencies,
 ): Promise<{ grpc: GrpcService; openGateway: OpenGateway }> {
@@ -82,7 +82,7 @@ export async function createClientService(
 
 /** The methods with metrics, and with traces and an audit log if those are enabled. */
 function observedMethods(
-  server: KvorumServer,
+  server: GuardedServer,
   { auditLog, clientLimits }: Config,
   { clock, logger, http, findings, tracer, writeAudit }: ServeDependencies,
 ): RpcService {

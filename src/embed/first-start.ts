@@ -14,8 +14,8 @@ import { systemRandom } from '../base/random.js';
 import { type Config, startFailed } from '../config/index.js';
 import { BlankPeerHandler } from '../http/index.js';
 import type { ServerDependencies, ServerOptions } from '../server/index.js';
-import { InitialRestore } from '../server/start/initial-restore.js';
-import { InitialSnapshot } from '../server/start/initial-snapshot.js';
+import { InitialRestore } from '../start/initial-restore.js';
+import { InitialSnapshot } from '../start/initial-snapshot.js';
 import { nodeDisk } from '../storage/disk.js';
 import type { Listeners } from './listeners.js';
 

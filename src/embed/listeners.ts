@@ -5,7 +5,8 @@ import type { Clock } from '../base/clock.js';
 import type { Logger } from '../base/logger.js';
 import { type ListenUrl, startFailed } from '../config/index.js';
 import { PEER_SERVER_OPTIONS } from '../peer/index.js';
-import type { KvorumServer, StartActivity } from '../server/index.js';
+import type { StartActivity } from '../server/index.js';
+import type { GuardedServer } from '../start/index.js';
 import {
   type Carrier,
   type ConnectionHandlers,
@@ -179,7 +180,7 @@ export class Listeners {
   }
 
   /** Serves other members. */
-  servePeers(server: KvorumServer): void {
+  servePeers(server: GuardedServer): void {
     const handler = peerHandlerOf(server, (socket) => this.#limit?.keep(socket));
     const http1 = createPortlessServer(PEER_SERVER_OPTIONS, handler);
     this.#serve({

@@ -3,17 +3,17 @@ import type { Socket } from 'node:net';
 import { KVORUM_VERSION } from '../base/version.js';
 import { createPeerHandler } from '../http/index.js';
 import type { MemberFacts } from '../peer/index.js';
-import type { KvorumServer } from '../server/index.js';
+import type { GuardedServer } from '../start/index.js';
 import { DATA_FORMAT } from '../storage/backend/index.js';
 
 /** Handles requests of other members. `onStream` gets the connections on which they receive messages. */
 export function peerHandlerOf(
-  server: KvorumServer,
+  server: GuardedServer,
   onStream: (socket: Socket) => void = () => {},
 ): RequestListener {
   return createPeerHandler(server, {
     raft(request, response) {
-      const isRaft = server.handlePeerRequest(request, response);
+      const isRaft = server.raft.peers.handle(request, response);
       // Only such a stream begins at once and goes on, and only known members get one.
       if (isRaft && response.headersSent && !response.writableEnded) onStream(request.socket);
       return isRaft;
@@ -37,7 +37,7 @@ export function peerHandlerOf(
   });
 }
 
-function factsOf(server: KvorumServer): MemberFacts {
+function factsOf(server: GuardedServer): MemberFacts {
   const { options, appliedIndex } = server;
   const { isReadable, revision, compactedRevision } = server.store;
   return {
@@ -48,12 +48,12 @@ function factsOf(server: KvorumServer): MemberFacts {
     leader: server.leaderId,
     followers: server.followers ?? null,
     leaderPriority: options.leaderPriority,
-    witness: server.witnessReport ?? null,
+    witness: server.witness?.report ?? null,
     store: { dataFormat: DATA_FORMAT, comparesHashes: options.compactHashCheckTimeMs > 0 },
     position: isReadable ? { appliedIndex, revision, compactedRevision } : null,
     reachable: [...server.peerStatistics].flatMap(([id, { activeSinceMs }]) =>
       activeSinceMs === undefined ? [] : [id],
     ),
-    promoting: server.forwardedPromotions,
+    promoting: server.promotionForwarder.learnerIds,
   };
 }

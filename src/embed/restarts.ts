@@ -1,6 +1,6 @@
 import { systemClock } from '../base/clock.js';
 import type { Config } from '../config/index.js';
-import { Restarts } from '../server/index.js';
+import { Restarts } from '../start/index.js';
 import {
   type MemberRun,
   type RunningServer,

@@ -8,7 +8,8 @@ import { discoverCluster, type Resolver, systemResolver } from '../discovery/ind
 import { Findings } from '../findings/index.js';
 import { MemberHttp } from '../http/index.js';
 import { HttpPeerNetwork, NodePeerConnector } from '../peer/index.js';
-import { KvorumServer, type Repairs } from '../server/index.js';
+import type { Repairs } from '../server/index.js';
+import { GuardedServer } from '../start/index.js';
 import { requiresClientCertificates } from '../transport/index.js';
 import { backupStorage, startBackup } from './backup.js';
 import type { ServeDependencies } from './client-service.js';
@@ -105,7 +106,7 @@ export async function startMember(
     isRepairing: () => repairs.isUnderWay,
   });
   run.listening ??= withBoundPorts(config, sockets);
-  let server: KvorumServer;
+  let server: GuardedServer;
   let surroundings: Surroundings;
   // A repair may be waiting for the backup when the stop comes.
   const closeStorage = (): void => storage?.close?.();
@@ -121,7 +122,7 @@ export async function startMember(
     });
     const options = serverOptions(run.settled, log);
     const first = await firstStartDependencies(config, options, { ...tools, peers: sockets.peers });
-    server = await KvorumServer.open(options, {
+    server = await GuardedServer.open(options, {
       logger,
       clock,
       random,
@@ -157,7 +158,7 @@ export async function startMember(
 
 /** A member with open sockets and data that does not serve anybody yet. */
 interface OpenedMember {
-  readonly server: KvorumServer;
+  readonly server: GuardedServer;
   readonly sockets: Sockets;
   readonly surroundings: Surroundings;
   /** Where continuous backups are stored, if anywhere. */
@@ -220,7 +221,7 @@ async function serve(
     empty: () => emptyStore(server),
     async stop() {
       // 1. Hand over the leadership, while clients are still served.
-      await server.handOver();
+      await server.leadership.transferOnStop();
       // 2. Finish the clients' calls, which needs the other members.
       await sockets.clients.close();
       // 3. Back up the last writes, while the other members can still be reached.
@@ -238,7 +239,7 @@ async function serve(
 /** Serves clients and the web page, and logs their addresses. */
 async function serveClients(
   config: Config,
-  server: KvorumServer,
+  server: GuardedServer,
   { clients, httpClients, page }: Sockets,
   dependencies: ServeDependencies & { readonly webPage: OpenPage | undefined },
 ): Promise<void> {

@@ -1,6 +1,6 @@
 import type { Logger } from '../base/logger.js';
 import type { Position } from '../proto/generated/kvorumpb.js';
-import type { KvorumServer } from '../server/index.js';
+import type { GuardedServer } from '../start/index.js';
 import type { CertificateEnd } from '../transport/index.js';
 import { type Finding, type FindingName, type Found, isNotice, listOf } from './catalog.js';
 import { FreeSpace } from './free-space.js';
@@ -56,7 +56,7 @@ export interface Report {
 }
 
 export interface FindingsDependencies {
-  readonly server: KvorumServer;
+  readonly server: GuardedServer;
   readonly logger: Logger;
   readonly backup?: BackupState | undefined;
   readonly certificates?: readonly { ends(): CertificateEnd[] }[];

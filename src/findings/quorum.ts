@@ -1,6 +1,6 @@
 import { formatId, type Member } from '../membership/index.js';
 import type { Position } from '../proto/generated/kvorumpb.js';
-import type { KvorumServer } from '../server/index.js';
+import type { GuardedServer } from '../start/index.js';
 import { anyOf, type Found } from './catalog.js';
 
 export const CATCHING_UP = 'it catches up with the leader';
@@ -8,8 +8,9 @@ export const CATCHING_UP = 'it catches up with the leader';
 export const nameOf = ({ name, id }: Member): string => name || formatId(id);
 
 /** The ids of this member and of those that it reaches. */
-export function reachedBy(server: KvorumServer): Set<bigint> {
-  const { memberId, peerStatistics, membersOfOtherHistory: ignored } = server;
+export function reachedBy(server: GuardedServer): Set<bigint> {
+  const { memberId, peerStatistics } = server;
+  const ignored = server.history.others;
   const active = [...peerStatistics].filter(
     ([id, peer]) => peer.activeSinceMs !== undefined && !ignored.includes(id),
   );
@@ -17,8 +18,9 @@ export function reachedBy(server: KvorumServer): Set<bigint> {
 }
 
 /** Whether writes work and how many losses they survive, as far as this member sees. It asks nobody. */
-export function judgeQuorum(server: KvorumServer): { verdict: string; found: Found } {
-  const { cluster, witnessStatus: witness } = server;
+export function judgeQuorum(server: GuardedServer): { verdict: string; found: Found } {
+  const { cluster } = server;
+  const witness = server.witness?.status;
   const reached = reachedBy(server);
   const voters = cluster.votingMembers();
   if (voters.length === 0) return judgeNewMember(server);
@@ -39,7 +41,7 @@ export function judgeQuorum(server: KvorumServer): { verdict: string; found: Fou
       .map(absenceOf),
   );
   const inState = (state: string): string | false => witness?.state === state && witness.reason;
-  const ignored = server.membersOfOtherHistory.flatMap((id) => cluster.member(id) ?? []);
+  const ignored = server.history.others.flatMap((id) => cluster.member(id) ?? []);
   const found: Found = {
     other_history: anyOf(ignored.map((member) => placeOf(member, true))),
     [server.hasHadLeader ? 'no_quorum' : 'waiting_for_members']: lacksQuorum && absent,
@@ -58,7 +60,7 @@ export function judgeQuorum(server: KvorumServer): { verdict: string; found: Fou
 }
 
 /** A member whose log names no members yet knows them only from its flags. */
-function judgeNewMember(server: KvorumServer): { verdict: string; found: Found } {
+function judgeNewMember(server: GuardedServer): { verdict: string; found: Found } {
   const { founderGate: gate, options } = server;
   if (gate === undefined) {
     const verdict = 'this member is new, and has not got the list of members yet';
@@ -89,7 +91,7 @@ const withCause = (text: string, cause: string | undefined): string =>
  * What `status` needs to choose among survivors. Nobody can log in without a quorum, so anybody
  * gets it; but names, URLs and the end of the log only while the quorum may be lost.
  */
-export function positionOf(server: KvorumServer, found: Found): Position {
+export function positionOf(server: GuardedServer, found: Found): Position {
   const { cluster, leaderId } = server;
   const reached = reachedBy(server);
   const present = cluster.votingMembers().filter(({ id }) => reached.has(id)).length;
@@ -105,7 +107,7 @@ export function positionOf(server: KvorumServer, found: Found): Position {
       name: isSurvivor ? name : '',
       clientUrls: isSurvivor ? [...clientUrls] : [],
       isLearner,
-      hasOtherHistory: server.membersOfOtherHistory.includes(id),
+      hasOtherHistory: server.history.others.includes(id),
     })),
     logEnd: isSurvivor ? server.logEnd : undefined,
   };
@@ -117,11 +119,11 @@ function placeOf(member: Member, hasHadLeader: boolean): string {
   return `${role}${nameOf(member)} at ${member.peerUrls.join(' ')}${remark}`;
 }
 
-function outlookOf(server: KvorumServer, spare: number, lost: number): string {
+function outlookOf(server: GuardedServer, spare: number, lost: number): string {
   if (!server.hasRecentLeader) return 'no leader, so nothing can be written here';
   if (server.metrics.logHungMs > 0) return 'the disk hangs, so writes wait here';
   if (server.alarms.areRaised) return 'an alarm stops writes';
-  if (lost === 0 && server.witnessStatus?.state === 'ready') {
+  if (lost === 0 && server.witness?.status.state === 'ready') {
     return 'with the witness, writes survive one loss';
   }
   const more = lost > 0 ? 'more ' : '';

@@ -1,5 +1,5 @@
 import type { Histogram } from '../base/metrics.js';
-import type { KvorumServer } from '../server/index.js';
+import type { GuardedServer } from '../start/index.js';
 import { anyOf, type Found } from './catalog.js';
 import { nameOf, reachedBy } from './quorum.js';
 
@@ -25,10 +25,10 @@ interface Sample extends Record<keyof typeof SLOW_MS, Writes> {
 
 /** What shows only over time: a slow disk, and a member that stays behind. */
 export class Trends {
-  readonly #server: KvorumServer;
+  readonly #server: GuardedServer;
   #samples: readonly Sample[] = [];
 
-  constructor(server: KvorumServer) {
+  constructor(server: GuardedServer) {
     this.#server = server;
   }
 

@@ -60,7 +60,7 @@ export function livenessChecks(server: HealthSource): Record<string, HealthCheck
 export function readinessChecks(
   server: HealthSource &
     ReachedSource &
-    Pick<KvorumServer, 'isVoter' | 'witnessStatus' | 'options' | 'forceDanger'>,
+    Pick<KvorumServer, 'isVoter' | 'witness' | 'options' | 'forceDanger'>,
   backup?: BackupHealth,
 ): Record<string, HealthCheck> {
   return {
@@ -93,7 +93,7 @@ export function readinessChecks(
       force_new_cluster: async () => server.forceDanger && new Warning(server.forceDanger),
     }),
     // Only informative, too: a member that runs alone is the one that clients need.
-    ...(server.witnessStatus && { witness: async () => witnessResult(server.witnessStatus) }),
+    ...(server.witness && { witness: async () => witnessResult(server.witness?.status) }),
   };
 }
 

@@ -126,7 +126,7 @@ export class Profiles {
       return;
     }
     // The member does not respond while the heap is written, so a leader transfers its leadership first.
-    const prepare = (): Promise<void> => server.handOver();
+    const prepare = (): Promise<void> => server.leadership.transferOnStop();
     await profiler.snapshot(prepare, async (file, tookMs) => {
       const { size } = await file.stat();
       const took = `${Math.round(tookMs)}ms`;

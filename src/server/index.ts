@@ -1,5 +1,6 @@
 export { BackendReplacedError, damageBehind } from '../storage/backend/index.js';
 export { requestName } from './apply/request-name.js';
+export { DataDirectoryError } from './errors.js';
 export { comparesTooMuch } from './kv/compare.js';
 export {
   checkRevision,
@@ -21,11 +22,9 @@ export type {
   WitnessPlace,
 } from './options.js';
 export { KvorumServer } from './server.js';
+export type { WitnessStatus } from './services/witness/index.js';
 export { DatabaseSnapshot } from './snapshots/database-snapshot.js';
-export { DataDirectoryError } from './start/directory/errors.js';
-export { clusterIdOf } from './start/directory/founding.js';
-export { Restarts } from './start/restarts.js';
 export { type Alarms, AlarmType } from './state/alarms.js';
+export { clusterIdOf } from './state/founding.js';
 export { leaseGrantCost, putCost, txnCost } from './state/quota.js';
 export { announcedVersion, isKnownAt } from './state/releases.js';
-export type { WitnessStatus } from './witness/index.js';

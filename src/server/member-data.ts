@@ -3,8 +3,8 @@ import type { BootstrapPeer, ConfState, MemoryStorage } from '../raft/index.js';
 import type { Disk } from '../storage/disk.js';
 import type { Snapshotter } from '../storage/snap/index.js';
 import type { Wal } from '../storage/wal/index.js';
+import type { EtcdRollback } from './etcd-rollback.js';
 import type { MemberMetrics } from './metrics.js';
-import type { EtcdRollback } from './migration/etcd-rollback.js';
 import type { StagingFolder } from './snapshots/staging.js';
 import type { MemberState } from './state/state.js';
 

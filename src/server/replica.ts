@@ -12,6 +12,7 @@ import {
   type SoftState,
 } from '../raft/index.js';
 import { ApplyLoop, type ApplyObserver } from './apply/apply-loop.js';
+import { DataDirectoryError, REPLACE_MEMBER } from './errors.js';
 import type { MemberData } from './member-data.js';
 import { MemberSnapshots } from './member-snapshots.js';
 import { ConfChangeApplier, type ConfChangeOutcome } from './membership/index.js';
@@ -29,7 +30,6 @@ import { RequestIds } from './replication/request-id.js';
 import { RequestTimeouts } from './replication/request-timeouts.js';
 import { StoreMonitor } from './replication/store-monitor.js';
 import { type LogHolds, PeerFormats } from './snapshots/index.js';
-import { DataDirectoryError, REPLACE_MEMBER } from './start/directory/errors.js';
 
 /**
  * Limits of the requests that are in progress at the same time: their number and total size. On a slow disk, each byte takes up

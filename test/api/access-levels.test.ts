@@ -18,14 +18,14 @@ import { Inspect } from '../../src/proto/generated/kvorumpb.js';
 import { Election } from '../../src/proto/generated/v3electionpb.js';
 import { Lock } from '../../src/proto/generated/v3lockpb.js';
 import { NOBODY, type Requester } from '../../src/proto/internal-request.js';
-import { KvorumServer } from '../../src/server/index.js';
+import { GuardedServer } from '../../src/start/index.js';
 import type { AccessLevel, RpcMethod, StreamReceiver } from '../../src/transport/index.js';
 import { memberDependencies, memberOptions } from '../server/snapshots/support.js';
 import { temporaryFolder } from '../support/folders.js';
 
 it('every method of the API says who may call it', async (test) => {
   const dataDir = join(temporaryFolder(test), 'data');
-  const server = await KvorumServer.open(memberOptions(dataDir), memberDependencies());
+  const server = await GuardedServer.open(memberOptions(dataDir), memberDependencies());
   test.after(() => server.stop());
   const { methods } = createRpcService(server, { clock: systemClock });
   const services = [KV, Watch, Lease, Cluster, Maintenance, Auth, Lock, Election, Health, Inspect];
@@ -42,7 +42,7 @@ it('every method of the API says who may call it', async (test) => {
 
 it('when memory is short, leases and watches come first, and lists last', async (test) => {
   const dataDir = join(temporaryFolder(test), 'data');
-  const server = await KvorumServer.open(memberOptions(dataDir), memberDependencies());
+  const server = await GuardedServer.open(memberOptions(dataDir), memberDependencies());
   test.after(() => server.stop());
   const { methods } = createRpcService(server, { clock: systemClock });
   const asked = [

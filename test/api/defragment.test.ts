@@ -20,7 +20,11 @@ function openMethod({ pausesOnDefragment = false, isFull = false } = {}) {
     },
   };
   const method = defragmentMethod(
-    { defragment, alarms: { isRaised: () => isFull }, options: { pausesOnDefragment } },
+    {
+      maintenance: { defragment },
+      alarms: { isRaised: () => isFull },
+      options: { pausesOnDefragment },
+    },
     { clock, serving },
   );
   assert.ok(method.kind === 'unary');

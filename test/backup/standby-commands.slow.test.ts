@@ -6,7 +6,7 @@ import { pathToFileURL } from 'node:url';
 import { systemClock } from '../../src/base/clock.js';
 import { silentLogger } from '../../src/base/logger.js';
 import { openParts } from '../../src/cli/etcdutl/backup-parts.js';
-import { followBackup } from '../../src/server/backup/index.js';
+import { followBackup } from '../../src/recovery/backup/index.js';
 import { nodeDisk } from '../../src/storage/disk.js';
 import { runCommand } from '../support/command.js';
 import { temporaryFolder } from '../support/folders.js';

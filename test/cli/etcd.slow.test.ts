@@ -6,7 +6,7 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
 import { setTimeout as pause } from 'node:timers/promises';
-import { describeFailure } from '../../src/cli/daemon.js';
+import { describeFailure } from '../../src/daemon/daemon.js';
 import { temporaryFolder } from '../support/folders.js';
 import { freePorts } from '../support/ports.js';
 import { etcdctl } from './golden-replay.js';

@@ -9,7 +9,7 @@ import { after, before, describe, test } from 'node:test';
 import { systemClock } from '../../src/base/clock.js';
 import { silentLogger } from '../../src/base/logger.js';
 import { runEtcdutl } from '../../src/cli/etcdutl.js';
-import { defragmentOffline } from '../../src/server/restore/index.js';
+import { defragmentOffline } from '../../src/recovery/restore/index.js';
 import { BackendLockedError } from '../../src/storage/backend/index.js';
 import { nodeDisk } from '../../src/storage/disk.js';
 import {

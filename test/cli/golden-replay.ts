@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { bytesOfText } from '../../src/cli/etcdctl/byte-text.js';
+import { bytesOfText } from '../../src/base/byte-text.js';
 import type { Program } from '../../src/cli/etcdctl/command.js';
 import { runEtcdctl } from '../../src/cli/etcdctl.js';
 import type { Terminal } from '../../src/cli/framework/terminal.js';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { requestHeaders } from '../../src/base/request-headers.js';
-import { traceHeaders } from '../../src/cli/header-trace.js';
+import { traceHeaders } from '../../src/daemon/header-trace.js';
 import { EtcdClient } from '../support/etcd-client.js';
 import { startMember } from '../support/member.js';
 

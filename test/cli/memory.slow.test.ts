@@ -3,13 +3,13 @@ import assert from 'node:assert/strict';
 import { isBuiltin } from 'node:module';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { openAllocator } from '../../src/cli/memory/allocator.js';
+import { openAllocator } from '../../src/daemon/memory/allocator.js';
 import { runCommand } from '../support/command.js';
 import { preloading, startMember } from '../support/member.js';
 import { repositoryRoot } from '../support/repository.js';
 import { waitUntil } from '../support/wait.js';
 
-const HEAP = new URL('../../src/cli/memory/heap.js', import.meta.url).href;
+const HEAP = new URL('../../src/daemon/memory/heap.js', import.meta.url).href;
 
 /** V8's trace of a program that asks for one collection, and ends after it. */
 async function traceOfCollection(userFlags: string, shrinks: boolean): Promise<string> {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { tuneAllocator } from '../../src/cli/memory/allocator.js';
-import { growthPercent, MemoryGovernor } from '../../src/cli/memory/governor.js';
+import { tuneAllocator } from '../../src/daemon/memory/allocator.js';
+import { growthPercent, MemoryGovernor } from '../../src/daemon/memory/governor.js';
 import { ManualClock } from '../support/manual-clock.js';
 
 const MIB = 2 ** 20;

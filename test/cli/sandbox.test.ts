@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { Sandbox } from '../../src/cli/sandbox.js';
 import { type Config, loadConfig } from '../../src/config/index.js';
+import { Sandbox } from '../../src/daemon/sandbox.js';
 import { temporaryFolder } from '../support/folders.js';
 
 const MOUNTS = `

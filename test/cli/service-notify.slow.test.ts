@@ -7,7 +7,7 @@ import { test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { systemClock } from '../../src/base/clock.js';
 import { silentLogger } from '../../src/base/logger.js';
-import { notifyReady } from '../../src/cli/service-notify.js';
+import { notifyReady } from '../../src/daemon/service-notify.js';
 import { RunningCommand } from '../support/command.js';
 import { temporaryFolder } from '../support/folders.js';
 import { startMember } from '../support/member.js';

@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import { systemClock } from '../../src/base/clock.js';
 import { silentLogger } from '../../src/base/logger.js';
 import { Cluster as ClusterService, Maintenance } from '../../src/proto/generated/etcdserverpb.js';
-import { restoreSnapshot } from '../../src/server/restore/index.js';
+import { restoreSnapshot } from '../../src/recovery/restore/index.js';
 import { EtcdClient } from '../support/etcd-client.js';
 import { temporaryFolder } from '../support/folders.js';
 import { startMember } from '../support/member.js';

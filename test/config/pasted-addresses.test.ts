@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 import { openStorage } from '../../src/backup/index.js';
 import { splitAddresses } from '../../src/base/go/endpoint.js';
-import { adviceFor } from '../../src/cli/advice.js';
 import { loadConfig } from '../../src/config/index.js';
+import { adviceFor } from '../../src/daemon/advice.js';
 
 async function startOf(argv: readonly string[], environment = {}) {
   const request = await loadConfig(argv, environment);

@@ -12,11 +12,12 @@ import {
   KV,
   Maintenance,
 } from '../../src/proto/generated/etcdserverpb.js';
-import type { KvorumServer, ServerOptions } from '../../src/server/index.js';
-import { SimCluster, type SimClusterOptions } from '../server/start/sim-cluster.js';
+import type { ServerOptions } from '../../src/server/index.js';
+import type { GuardedServer } from '../../src/start/index.js';
 import { SimClient } from '../sim/client.js';
 import type { SimMachine } from '../sim/member.js';
 import { damageStore } from '../sim/store-changes.js';
+import { SimCluster, type SimClusterOptions } from '../start/sim-cluster.js';
 
 const ONE = { names: ['a'] };
 const PAIR = { names: ['a', 'b'], hasWitness: true };
@@ -25,11 +26,11 @@ const USUAL = {
   ...{ stateCheckIntervalMs: 0, corruptCheckTimeMs: 0, compactHashCheckTimeMs: 0 },
 };
 
-const serverOf = (machine: SimMachine): KvorumServer => machine.server ?? assert.fail();
+const serverOf = (machine: SimMachine): GuardedServer => machine.server ?? assert.fail();
 
 async function start(options: SimClusterOptions = {}) {
   const cluster = await SimCluster.serving({ ...options, server: { ...USUAL, ...options.server } });
-  const started = new Map<KvorumServer, Findings>();
+  const started = new Map<GuardedServer, Findings>();
   const logged: string[] = [];
   const logger = { ...silentLogger, warn: (message: string) => void logged.push(message) };
   const reportOf = ({ server, backup }: SimMachine) => {

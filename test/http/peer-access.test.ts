@@ -6,9 +6,9 @@ import { warnOfOpenPeerPort } from '../../src/embed/exposure.js';
 import { peerHandlerOf } from '../../src/embed/peer-handler.js';
 import { Auth } from '../../src/proto/generated/etcdserverpb.js';
 import { PromotionAccess } from '../../src/server/membership/index.js';
-import { SimCluster } from '../server/start/sim-cluster.js';
 import { SimClient } from '../sim/client.js';
 import { askHandler } from '../sim/http-exchange.js';
+import { SimCluster } from '../start/sim-cluster.js';
 import { telling } from '../support/facts.js';
 
 async function enableUsers(cluster: SimCluster): Promise<void> {

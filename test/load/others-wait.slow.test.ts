@@ -7,7 +7,7 @@ import { after, before, describe, it, mock, type TestContext } from 'node:test';
 import { silentLogger } from '../../src/base/logger.js';
 import { startServer } from '../../src/embed/index.js';
 import { FREE_URL, settingsOf } from '../../src/library/settings.js';
-import { KvorumServer } from '../../src/server/index.js';
+import { GuardedServer } from '../../src/start/index.js';
 import { CleanupList } from '../support/cleanup.js';
 import { EtcdClient } from '../support/etcd-client.js';
 import { FaultPoints } from '../support/fault-points.js';
@@ -29,7 +29,7 @@ const MOST_CALLS_BEFORE_A_WRITE = 55 * KEYS + MOST_CALLS_IN_A_TURN;
 
 const cleanup = new CleanupList();
 let client: EtcdClient;
-let server: KvorumServer;
+let server: GuardedServer;
 let points: FaultPoints;
 
 before(async () => {
@@ -43,7 +43,7 @@ before(async () => {
     'election-timeout': 20_000,
   };
   const { config, settle } = await settingsOf(flags, {});
-  const open = mock.method(KvorumServer, 'open');
+  const open = mock.method(GuardedServer, 'open');
   const running = await startServer(config, { logger: silentLogger, settle });
   cleanup.after(() => running.stop());
   server = await (open.mock.calls[0]?.result ?? assert.fail());

@@ -2,8 +2,11 @@ import assert from 'node:assert/strict';
 import { beforeEach, describe, test } from 'node:test';
 import { EtcdError } from '../../src/base/errors.js';
 import { silentLogger } from '../../src/base/logger.js';
-import { type AutoCompactor, createAutoCompactor } from '../../src/server/auto-compaction/index.js';
 import type { AutoCompactionOptions } from '../../src/server/options.js';
+import {
+  type AutoCompactor,
+  createAutoCompactor,
+} from '../../src/server/services/auto-compaction/index.js';
 import { ManualClock } from '../support/manual-clock.js';
 
 const MINUTE_MS = 60_000;

@@ -8,7 +8,7 @@ import {
   CorruptionMonitor,
   DataInconsistencyError,
   PeerHashes,
-} from '../../src/server/corruption/index.js';
+} from '../../src/server/services/corruption/index.js';
 import { ManualClock } from '../support/manual-clock.js';
 import { turns } from '../support/wait.js';
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { RevisionTimes } from '../../src/server/revision-times.js';
+import { RevisionTimes } from '../../src/server/services/revision-times.js';
 import { ManualClock } from '../support/manual-clock.js';
 
 /** A member at revision 1 at the time 0, whose times are told in seconds since then. */

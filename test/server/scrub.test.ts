@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { silentLogger } from '../../src/base/logger.js';
-import { Scrub } from '../../src/server/corruption/scrub.js';
+import { Scrub } from '../../src/server/services/corruption/scrub.js';
 import { ManualClock } from '../support/manual-clock.js';
 import { turns } from '../support/wait.js';
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { silentLogger } from '../../src/base/logger.js';
-import { SpaceAlarm } from '../../src/server/space-alarm.js';
+import { SpaceAlarm } from '../../src/server/services/space-alarm.js';
 import { AlarmType } from '../../src/server/state/alarms.js';
 import { Quota } from '../../src/server/state/quota.js';
 import { ManualClock } from '../support/manual-clock.js';

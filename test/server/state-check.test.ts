@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { silentLogger } from '../../src/base/logger.js';
 import { PeerRequestError } from '../../src/peer/index.js';
-import { PeerHashes, StateCheck } from '../../src/server/corruption/index.js';
+import { PeerHashes, StateCheck } from '../../src/server/services/corruption/index.js';
 import { telling } from '../support/facts.js';
 import { ManualClock } from '../support/manual-clock.js';
 import { turns } from '../support/wait.js';

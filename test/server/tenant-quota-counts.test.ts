@@ -6,7 +6,7 @@ import { silentLogger } from '../../src/base/logger.js';
 import type { MvccStore } from '../../src/mvcc/index.js';
 import { PutRequest, TxnRequest } from '../../src/proto/generated/etcdserverpb.js';
 import { NOBODY } from '../../src/proto/internal-request.js';
-import { TenantQuotas } from '../../src/server/tenant-quotas/index.js';
+import { TenantQuotas } from '../../src/server/services/tenant-quotas/index.js';
 import { MemoryStore } from '../mvcc/memory-store.js';
 import { openStore, put, remove } from '../mvcc/support.js';
 import { ManualClock } from '../support/manual-clock.js';

@@ -4,7 +4,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { Permission_Type } from '../../src/proto/generated/authpb.js';
 import { Auth, KV, Maintenance } from '../../src/proto/generated/etcdserverpb.js';
 import { Lock } from '../../src/proto/generated/v3lockpb.js';
-import { WriteAllowance } from '../../src/server/tenant-quotas/write-allowance.js';
+import { WriteAllowance } from '../../src/server/services/tenant-quotas/write-allowance.js';
 import { EtcdClient } from '../support/etcd-client.js';
 import { ManualClock } from '../support/manual-clock.js';
 import { startMember } from '../support/member.js';

@@ -12,7 +12,7 @@
  */
 import { parseArgs } from 'node:util';
 import { silentLogger } from '../../src/base/logger.js';
-import { PLAN_KINDS } from '../../src/server/start/plan.js';
+import { PLAN_KINDS } from '../../src/start/plan.js';
 import { FAULT_NAMES } from './faults.js';
 import { keep, readKept } from './kept.js';
 import { printer } from './printer.js';

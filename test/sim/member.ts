@@ -9,15 +9,12 @@ import { seededRandom } from '../../src/base/random.js';
 import { peerHandlerOf } from '../../src/embed/peer-handler.js';
 import { HealthChecks, readinessChecks } from '../../src/http/health-checks.js';
 import { BlankPeerHandler } from '../../src/http/index.js';
-import {
-  KvorumServer,
-  type ServerDependencies,
-  type ServerOptions,
-} from '../../src/server/index.js';
+import type { ServerDependencies, ServerOptions } from '../../src/server/index.js';
 import type { Restorer } from '../../src/server/options.js';
-import { InitialRestore } from '../../src/server/start/initial-restore.js';
-import { InitialSnapshot } from '../../src/server/start/initial-snapshot.js';
-import { Restarts, type Stoppable } from '../../src/server/start/restarts.js';
+import { GuardedServer } from '../../src/start/index.js';
+import { InitialRestore } from '../../src/start/initial-restore.js';
+import { InitialSnapshot } from '../../src/start/initial-snapshot.js';
+import { Restarts, type Stoppable } from '../../src/start/restarts.js';
 import type { Dice } from '../durability/support/dice.js';
 import { ProcessDisk, SimDisk } from './disk.js';
 import { askHandler } from './http-exchange.js';
@@ -119,7 +116,7 @@ export class SimMachine {
   #life: Life | undefined;
   readonly #commands = new Set<Life>();
   #readiness: HealthChecks | undefined;
-  #server: KvorumServer | undefined;
+  #server: GuardedServer | undefined;
   #service: RpcService | undefined;
   /** Why the member ended that nobody had ended; undefined while it runs. */
   failure: unknown;
@@ -205,7 +202,7 @@ export class SimMachine {
   }
 
   /** The member, once it has opened its data. */
-  get server(): KvorumServer | undefined {
+  get server(): GuardedServer | undefined {
     return this.#life?.isAlive ? this.#server : undefined;
   }
 
@@ -250,7 +247,7 @@ export class SimMachine {
     const network = new ProcessNetwork(new URL(this.peerUrl).hostname, this.#world.network, life);
     const dependencies = { ...this.#dependencies(options, life, network), repairs };
     try {
-      const server = await KvorumServer.open(options, dependencies);
+      const server = await GuardedServer.open(options, dependencies);
       this.#server = server;
       this.asksForHelp = false;
       this.lacksStore = false;
@@ -308,7 +305,7 @@ export class SimMachine {
   }
 
   async #serve(
-    server: KvorumServer,
+    server: GuardedServer,
     life: Life,
     { clock, logger }: ServerDependencies,
   ): Promise<Stoppable> {
@@ -351,7 +348,7 @@ export class SimMachine {
   }
 
   /** Until it votes again, the others cannot count on it. */
-  #mendWithVote(server: KvorumServer, life: Life): void {
+  #mendWithVote(server: GuardedServer, life: Life): void {
     if (server.isVoter) {
       this.disk.isDamaged = false;
       this.#isReplacingItself = false;

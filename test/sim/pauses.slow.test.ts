@@ -73,7 +73,7 @@ function testPause(
 }
 
 testPause('the leader is stopped', ELECTION_MS, 60_000, ({ leader }) =>
-  leader.server?.handOver().then(() => leader.stop()),
+  leader.server?.leadership.transferOnStop().then(() => leader.stop()),
 );
 testPause('the leader is removed', ELECTION_MS, 60_000, ({ leader, client }) =>
   client.call(Cluster.methods.memberRemove, { id: leader.server?.memberId }),

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { silentLogger } from '../../src/base/logger.js';
 import { KV, type RangeResponse } from '../../src/proto/generated/etcdserverpb.js';
-import { restoreSnapshot } from '../../src/server/restore/index.js';
+import { restoreSnapshot } from '../../src/recovery/restore/index.js';
 import { SimClient } from './client.js';
 import { ProcessDisk } from './disk.js';
 import { SimFile } from './files.js';

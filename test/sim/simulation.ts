@@ -2,8 +2,9 @@ import assert from 'node:assert/strict';
 import type { Logger } from '../../src/base/logger.js';
 import { listOf } from '../../src/findings/catalog.js';
 import { judgeQuorum } from '../../src/findings/quorum.js';
-import type { InitialMember, KvorumServer } from '../../src/server/index.js';
-import { DataDirectoryError } from '../../src/server/start/directory/errors.js';
+import { DataDirectoryError } from '../../src/server/errors.js';
+import type { InitialMember } from '../../src/server/index.js';
+import type { GuardedServer } from '../../src/start/index.js';
 import { Dice } from '../durability/support/dice.js';
 import { Clients } from './clients.js';
 import type { Strike } from './disk.js';
@@ -364,9 +365,9 @@ export class Simulation {
         const areServing = this.machines.every(
           (each) => each.service && !each.isInCare && !each.hasDamagedStore,
         );
-        const isReady = ({ witnessStatus }: KvorumServer): boolean =>
-          witnessStatus === undefined ||
-          witnessStatus.state === (this.machines.length === 2 ? 'ready' : 'unused');
+        const isReady = ({ witness }: GuardedServer): boolean =>
+          witness === undefined ||
+          witness.status.state === (this.machines.length === 2 ? 'ready' : 'unused');
         return areServing && this.#all(isReady).every(Boolean) && load.acknowledgedWrites >= wanted;
       },
       RECOVERY_MS + (this.scenario.hasDisasters ? RESCUE_MS : 0),
@@ -426,7 +427,7 @@ export class Simulation {
     await work;
   }
 
-  #all<T>(see: (server: KvorumServer) => T): T[] {
+  #all<T>(see: (server: GuardedServer) => T): T[] {
     return this.machines.flatMap(({ server }) => (server === undefined ? [] : [see(server)]));
   }
 
@@ -453,7 +454,7 @@ export class Simulation {
         if (server === undefined) return `${life} opens its data`;
         const { term, leaderId, committedIndex, appliedIndex, store } = server;
         const raft = `term ${term}, leader ${leaderId.toString(16)}`;
-        const witness = server.witnessStatus ? `, ${server.witnessStatus.reason}` : '';
+        const witness = server.witness?.status ? `, ${server.witness?.status.reason}` : '';
         return `${life}: ${raft}, ${appliedIndex} of ${committedIndex}, revision ${store.revision}${witness}`;
       })
       .join('; ');
@@ -464,7 +465,7 @@ const urlOf = (name: string): string => `http://${name}:2380`;
 const memberAt = (name: string): InitialMember => ({ name, peerUrls: [urlOf(name)] });
 
 /** Nobody waits for a member, watches anything, or has left something to be written. */
-function isAtRest({ store, backend, pendingProposals }: KvorumServer): boolean {
+function isAtRest({ store, backend, raft }: GuardedServer): boolean {
   const { total, streams } = store.watcherCounts;
-  return pendingProposals + total + streams + backend.unflushedBytes === 0;
+  return raft.proposals.waitingCount + total + streams + backend.unflushedBytes === 0;
 }

@@ -114,7 +114,7 @@ export class Situations {
     } else if (message === 'became leader' && fields?.id !== undefined) {
       if (machine.name === 'guest') this.#count(GUEST_LEADS, 1);
       const others = machines().filter((other) => other !== machine);
-      if (others.some(({ server }) => (server?.pendingProposals ?? 0) > 0)) {
+      if (others.some(({ server }) => (server?.raft.proposals.waitingCount ?? 0) > 0)) {
         this.#count(FORWARDED, 1);
       }
     }

@@ -79,7 +79,7 @@ export const WITNESS_FAULTS = {
       const other = simulation.machines.find((each) => each !== machine) ?? machine;
       machine.losePower();
       await simulation.when(
-        () => other.server?.witnessStatus?.state === 'alone',
+        () => other.server?.witness?.status.state === 'alone',
         dice.between(1, 500),
         () => {
           if (!machine.isInCare) machine.start();

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { silentLogger } from '../../src/base/logger.js';
 import type { WitnessStatus } from '../../src/server/index.js';
-import { encodeRecord, KNOCK } from '../../src/server/witness/stored-record.js';
+import { encodeRecord, KNOCK } from '../../src/server/services/witness/stored-record.js';
 import type { SimMachine } from './member.js';
 import { type Bias, scenarioOf } from './scenario.js';
 import { Simulation } from './simulation.js';
@@ -42,7 +42,7 @@ class Pair extends Simulation {
 
   async says(machine: SimMachine, state: WitnessStatus['state'], reason = /./): Promise<void> {
     await this.until(() => {
-      const status = machine.server?.witnessStatus;
+      const status = machine.server?.witness?.status;
       return status?.state === state && reason.test(status.reason);
     });
   }
@@ -69,7 +69,7 @@ describe('two members with a witness', () => {
         assert.ok(lost !== undefined && survivor !== undefined);
         if (loss === 'power') lost.losePower();
         else lost.disk.hang();
-        await pair.until(() => survivor.server?.witnessStatus?.state === 'alone', FAILOVER_MS);
+        await pair.until(() => survivor.server?.witness?.status.state === 'alone', FAILOVER_MS);
         await pair.writes(survivor);
         await pair.end();
       });
@@ -148,7 +148,7 @@ describe('two members with a witness', () => {
     const second = epoch();
     await pair.run(5000, undefined);
     assert.equal(epoch(), second);
-    assert.equal(leader.server?.witnessStatus?.state, 'unusable');
+    assert.equal(leader.server?.witness?.status.state, 'unusable');
     await pair.end();
   });
 

@@ -1,5 +1,8 @@
 import type { ConditionalRecords, VersionedRecord } from '../../src/backup/index.js';
-import { decodeRecord, type StoredRecord } from '../../src/server/witness/stored-record.js';
+import {
+  decodeRecord,
+  type StoredRecord,
+} from '../../src/server/services/witness/stored-record.js';
 import type { Dice } from '../durability/support/dice.js';
 import type { Life } from './life.js';
 import type { Scheduler } from './scheduler.js';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { openRecords } from '../../src/backup/index.js';
 import { systemRandom } from '../../src/base/random.js';
-import { trustedRecords } from '../../src/server/witness/conditions.js';
+import { trustedRecords } from '../../src/server/services/witness/conditions.js';
 import { s3Error } from '../backup/s3-relay.js';
 import { Cluster } from '../cluster/support/cluster.js';
 import { type Rules, startService, withoutQuotes } from './mock-service.js';

@@ -152,7 +152,7 @@ export class CallerRequests {
   async #makeRoom(costBytes: number, check: () => void): Promise<void> {
     if (this.#server.quota.hasRoomFor(costBytes)) return;
     withInnerErrors(check);
-    await new Promise<void>((resolve) => this.#server.raiseNoSpaceAlarm(resolve));
+    await this.#server.spaceAlarm.raise();
     throw innerError(this.#server.quota.refusal());
   }
 

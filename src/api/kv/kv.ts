@@ -248,7 +248,7 @@ class KvHandlers {
     if (server.quota.hasRoomFor(costBytes)) return true;
     check();
     const refusal = server.quota.refusal();
-    server.raiseNoSpaceAlarm(() => refuse(responder, refusal));
+    void server.spaceAlarm.raise().then(() => refuse(responder, refusal));
     return false;
   }
 

@@ -122,7 +122,7 @@ function handleGrant(
   if (!server.quota.hasRoomFor(leaseGrantCost)) {
     server.access.checkKnown(server.callers.of(context));
     const refusal = server.quota.refusal();
-    server.raiseNoSpaceAlarm(() => reply(refusal));
+    void server.spaceAlarm.raise().then(() => reply(refusal));
     return;
   }
   // Choose the id and the shortest TTL before the request is logged: every member has to grant the same lease, also if

@@ -5,6 +5,7 @@
 import { readFileSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import { errorText } from '../../base/errors.js';
+import { ignoreSignals } from '../../daemon/signals.js';
 import { startThreadedCluster, type ThreadedCluster } from '../../library/cluster.js';
 import type { ThreadedMember } from '../../library/member/member.js';
 import { FREE_URL } from '../../library/settings.js';
@@ -13,7 +14,6 @@ import type { Command } from '../framework/command.js';
 import { CommandError, EXIT } from '../framework/exit.js';
 import type { Terminal } from '../framework/terminal.js';
 import { ownCommand } from '../own-command.js';
-import { ignoreSignals } from '../signals.js';
 import { DemoCluster } from './demo-cluster.js';
 
 /** As in production, not as in tests: the demo should show the real thing. */

@@ -3,6 +3,7 @@
  * lease; the key that was created first wins.
  */
 
+import { bytesOfText, textOfBytes } from '../../base/byte-text.js';
 import { prefixEnd } from '../../base/prefix-end.js';
 import type { WatchResponse } from '../../proto/generated/etcdserverpb.js';
 import {
@@ -15,7 +16,6 @@ import {
 import { Event_EventType } from '../../proto/generated/mvccpb.js';
 import type { Init } from '../../proto/wire.js';
 import { CommandError, EXIT } from '../framework/exit.js';
-import { bytesOfText, textOfBytes } from './byte-text.js';
 import type { Connection } from './connection.js';
 import { renew } from './lease-renewal.js';
 import { DELETE_RANGE, LEASE_GRANT, PUT, RANGE, TXN } from './methods.js';

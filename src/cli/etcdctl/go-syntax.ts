@@ -1,5 +1,5 @@
+import { bytesOfText, textOfBytes } from '../../base/byte-text.js';
 import { CommandError, EXIT } from '../framework/exit.js';
-import { bytesOfText, textOfBytes } from './byte-text.js';
 import { findWords, scanWord } from './go-spaces.js';
 
 const SIMPLE_ESCAPES: Readonly<Record<string, string>> = {

@@ -1,5 +1,5 @@
+import { textOfBytes } from '../../base/byte-text.js';
 import type { Terminal } from '../framework/terminal.js';
-import { textOfBytes } from './byte-text.js';
 
 const LINE_BREAK = 10;
 

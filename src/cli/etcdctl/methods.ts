@@ -1,3 +1,4 @@
+import { isText } from '../../base/byte-text.js';
 import { GrpcCode } from '../../base/errors.js';
 import {
   AlarmRequest,
@@ -49,7 +50,6 @@ import {
   WatchResponse,
 } from '../../proto/generated/etcdserverpb.js';
 import type { Init } from '../../proto/wire.js';
-import { isText } from './byte-text.js';
 import type { Method } from './connection.js';
 import { CallError } from './grpc/status.js';
 

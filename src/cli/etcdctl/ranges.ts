@@ -1,5 +1,5 @@
+import { bytesOfText } from '../../base/byte-text.js';
 import { prefixEnd } from '../../base/prefix-end.js';
-import { bytesOfText } from './byte-text.js';
 
 const ZERO = Buffer.from([0]);
 

@@ -1,9 +1,9 @@
 import { isUtf8 } from 'node:buffer';
 import { diffLines } from 'diff';
+import { bytesOfText } from '../../base/byte-text.js';
 import { visibleJson } from '../../base/invisible.js';
 import { layOutJson, toDocument } from '../../kubernetes/index.js';
 import type { KeyVersion } from '../../proto/generated/kvorumpb.js';
-import { bytesOfText } from './byte-text.js';
 import { needsQuotes, quoteVisibly } from './output/columns.js';
 import { formatBytes } from './output/rows.js';
 

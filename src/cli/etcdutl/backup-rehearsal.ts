@@ -3,7 +3,7 @@ import { mkdtemp } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { systemClock } from '../../base/clock.js';
-import { rehearseRestore } from '../../server/backup/index.js';
+import { rehearseRestore } from '../../recovery/backup/index.js';
 import { nodeDisk } from '../../storage/disk.js';
 import { EXIT } from '../framework/exit.js';
 import { type OpenBackup, timeText } from './backup-parts.js';

@@ -1,6 +1,6 @@
 import { BackupError } from '../../backup/index.js';
 import { systemClock } from '../../base/clock.js';
-import { followBackup, promoteStandby, type StandbyPosition } from '../../server/backup/index.js';
+import { followBackup, promoteStandby, type StandbyPosition } from '../../recovery/backup/index.js';
 import { nodeDisk } from '../../storage/disk.js';
 import { UsageError } from '../framework/arguments.js';
 import type { Command, Invocation } from '../framework/command.js';

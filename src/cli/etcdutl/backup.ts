@@ -17,8 +17,8 @@ import {
 import { systemClock } from '../../base/clock.js';
 import { parseAge, parseTime, wantedTime } from '../../base/parse-time.js';
 import { shellLine } from '../../base/shell-line.js';
-import { type Restored, restoreBackup } from '../../server/backup/index.js';
-import { foundingOf } from '../../server/start/directory/founding.js';
+import { type Restored, restoreBackup } from '../../recovery/backup/index.js';
+import { foundingOf } from '../../server/state/founding.js';
 import { alignColumns } from '../etcdctl/output/columns.js';
 import { encodeGoJson } from '../etcdctl/output/go-json.js';
 import { formatBytes } from '../etcdctl/output/rows.js';

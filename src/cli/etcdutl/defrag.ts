@@ -1,6 +1,6 @@
 import { systemClock } from '../../base/clock.js';
 import { asError } from '../../base/errors.js';
-import { defragmentOffline } from '../../server/restore/index.js';
+import { defragmentOffline } from '../../recovery/restore/index.js';
 import { UsageError } from '../framework/arguments.js';
 import type { Command } from '../framework/command.js';
 import { CommandError, EXIT } from '../framework/exit.js';

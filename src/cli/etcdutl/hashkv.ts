@@ -1,4 +1,4 @@
-import { hashKvOfFile } from '../../server/restore/index.js';
+import { hashKvOfFile } from '../../recovery/restore/index.js';
 import { UsageError } from '../framework/arguments.js';
 import type { Command } from '../framework/command.js';
 import { integerOption } from '../framework/options.js';

@@ -5,7 +5,7 @@ import {
   forgetEtcd,
   MigrationRefusedError,
   returnToEtcd,
-} from '../../server/migration/index.js';
+} from '../../recovery/migration/index.js';
 import { hasCode, nodeDisk } from '../../storage/disk.js';
 import { formatBytes } from '../etcdctl/output/rows.js';
 import { UsageError } from '../framework/arguments.js';

@@ -1,4 +1,4 @@
-import type { MigrationCheck } from '../../server/migration/index.js';
+import type { MigrationCheck } from '../../recovery/migration/index.js';
 import { encodeGoJson } from '../etcdctl/output/go-json.js';
 import { formatBytes } from '../etcdctl/output/rows.js';
 import { draw } from '../etcdctl/output/table.js';

@@ -3,7 +3,7 @@ import { lchown, lstat, readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { layoutOf } from '../../base/layout.js';
 import type { Logger } from '../../base/logger.js';
-import { LOST_AND_FOUND, type Targets } from '../../server/start/directory/new-member.js';
+import { LOST_AND_FOUND, type Targets } from '../../recovery/directory/new-member.js';
 
 interface Owner {
   readonly uid: number;

@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs';
 import { systemClock } from '../../base/clock.js';
-import { restoreSnapshot, snapshotStatus } from '../../server/restore/index.js';
-import { memberBehind } from '../../server/restore/snapshot-file.js';
-import { restoreMemberFolder, salvageSnapshot } from '../../server/salvage/index.js';
+import { restoreSnapshot, snapshotStatus } from '../../recovery/restore/index.js';
+import { memberBehind } from '../../recovery/restore/snapshot-file.js';
+import { restoreMemberFolder, salvageSnapshot } from '../../recovery/salvage/index.js';
 import { nodeDisk } from '../../storage/disk.js';
 import { UsageError } from '../framework/arguments.js';
 import type { Command, CommandGroup, Invocation } from '../framework/command.js';

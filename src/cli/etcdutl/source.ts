@@ -17,7 +17,7 @@ import {
 } from '../../backup/index.js';
 import { systemClock } from '../../base/clock.js';
 import { shellLine } from '../../base/shell-line.js';
-import { salvageCommand } from '../../server/restore/snapshot-file.js';
+import { salvageCommand } from '../../recovery/restore/snapshot-file.js';
 import { nodeDisk } from '../../storage/disk.js';
 import { openErrorText } from '../etcdctl/file-errors.js';
 import { CommandError, EXIT } from '../framework/exit.js';

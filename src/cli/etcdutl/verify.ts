@@ -1,6 +1,6 @@
 import { asError } from '../../base/errors.js';
-import { verifyStore } from '../../server/restore/index.js';
-import { salvageCommand } from '../../server/restore/snapshot-file.js';
+import { verifyStore } from '../../recovery/restore/index.js';
+import { salvageCommand } from '../../recovery/restore/snapshot-file.js';
 import { damageBehind } from '../../storage/backend/index.js';
 import { UsageError } from '../framework/arguments.js';
 import type { Command } from '../framework/command.js';

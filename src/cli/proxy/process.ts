@@ -1,13 +1,13 @@
 import { writeSync } from 'node:fs';
 import type { Logger } from '../../base/logger.js';
+import { describeFailure, stopOnSignals, watchProcess } from '../../daemon/daemon.js';
+import { notifyReady } from '../../daemon/service-notify.js';
 import { systemResolver } from '../../discovery/index.js';
 import type { DiscoveredEndpoint } from '../../discovery/srv-lookup.js';
 import { createLogger, INITIAL_LOGGING } from '../../logging/log.js';
 import { discoverEndpoints } from '../../proxy/endpoints.js';
-import { describeFailure, stopOnSignals, watchProcess } from '../daemon.js';
 import { CommandError, EXIT } from '../framework/exit.js';
 import type { OptionValues } from '../framework/options.js';
-import { notifyReady } from '../service-notify.js';
 
 /** The dependencies of the proxy commands. */
 export interface ProxyContext {

@@ -1,8 +1,8 @@
 import { writeSync } from 'node:fs';
+import { writeOutput } from '../../daemon/standard-output.js';
 import { UsageError } from '../framework/arguments.js';
 import { EXIT } from '../framework/exit.js';
 import { ProgramRun } from '../framework/program.js';
-import { writeOutput } from '../standard-output.js';
 import { PROXIES } from './registry.js';
 
 const terminal = {

@@ -1,8 +1,8 @@
 /** The lines of `kvorum export`, and etcd's JSON of keys: see docs/undo.md. */
 import { isUtf8 } from 'node:buffer';
+import { bytesOfText } from '../../base/byte-text.js';
 import { asError } from '../../base/errors.js';
 import { escapeInvisible, INVISIBLE } from '../../base/invisible.js';
-import { bytesOfText } from '../etcdctl/byte-text.js';
 import { InputError, type JsonObject, jsonObjects } from './json-objects.js';
 import { EMPTY, type Entry } from './state.js';
 

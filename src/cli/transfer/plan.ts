@@ -1,6 +1,6 @@
+import { bytesOfText } from '../../base/byte-text.js';
 import { crc32c } from '../../base/crc32c.js';
 import type { KeyValue } from '../../proto/generated/mvccpb.js';
-import { bytesOfText } from '../etcdctl/byte-text.js';
 import { LEASE_TIME_TO_LIVE } from '../etcdctl/methods.js';
 import { PresentState } from './cluster.js';
 import { objectOf } from './objects.js';

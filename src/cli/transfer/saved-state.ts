@@ -1,6 +1,6 @@
 /** Reads the temporary store that was made of a backup or a snapshot. */
 import { KeyValue } from '../../proto/generated/mvccpb.js';
-import type { Replay } from '../../server/backup/index.js';
+import type { Replay } from '../../recovery/backup/index.js';
 import type { KeyRange } from '../etcdctl/ranges.js';
 import type { State } from './state.js';
 import type { RevisionFinder } from './unclear-time.js';

@@ -1,5 +1,5 @@
+import { bytesOfText } from '../../base/byte-text.js';
 import { prefixEnd } from '../../base/prefix-end.js';
-import { bytesOfText } from '../etcdctl/byte-text.js';
 import type { KeyRange } from '../etcdctl/ranges.js';
 import { UsageError } from '../framework/arguments.js';
 import type { Invocation } from '../framework/command.js';

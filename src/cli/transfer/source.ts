@@ -12,8 +12,8 @@ import {
 import { systemClock } from '../../base/clock.js';
 import { silentLogger } from '../../base/logger.js';
 import { parseAge } from '../../base/parse-time.js';
-import { Replay, replayTo } from '../../server/backup/index.js';
-import { SnapshotFile } from '../../server/restore/snapshot-file.js';
+import { Replay, replayTo } from '../../recovery/backup/index.js';
+import { SnapshotFile } from '../../recovery/restore/snapshot-file.js';
 import { convertDatabase } from '../../server/snapshots/convert.js';
 import { BoltCorruptError } from '../../storage/bolt/index.js';
 import { nodeDisk } from '../../storage/disk.js';

@@ -156,7 +156,7 @@ function proposals(server: KvorumServer, calls: RpcCalls): Family[] {
     gauge(
       'etcd_server_proposals_pending',
       'Number of client requests on this member that are not committed and applied yet.',
-      () => server.pendingProposals,
+      () => server.raft.proposals.waitingCount,
     ),
     counter(
       'etcd_server_proposals_failed_total',

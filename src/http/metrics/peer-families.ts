@@ -33,17 +33,17 @@ export class PeerRoundTrips {
 /** Metrics of the snapshots sent to members that lag behind, and received from the leader. */
 export function snapshotFamilies(server: KvorumServer): Family[] {
   return [
-    ...directionFamilies('send', 'To', 'sent to', () => server.snapshotTraffic.sent.byMember),
+    ...directionFamilies('send', 'To', 'sent to', () => server.raft.peers.sentSnapshots.byMember),
     ...directionFamilies(
       'receive',
       'From',
       'received from',
-      () => server.snapshotTraffic.received.byMember,
+      () => server.raft.peers.receivedSnapshots.byMember,
     ),
   ];
 }
 
-type Traffic = KvorumServer['snapshotTraffic']['sent']['byMember'];
+type Traffic = KvorumServer['raft']['peers']['sentSnapshots']['byMember'];
 
 function directionFamilies(
   verb: 'send' | 'receive',

@@ -123,12 +123,12 @@ function disk(server: KvorumServer): Family[] {
   ];
 }
 
-function snapFiles({ metrics, snapshotTraffic }: KvorumServer): Family[] {
+function snapFiles({ metrics, raft }: KvorumServer): Family[] {
   return [
     histogram(
       'etcd_snap_db_save_total_duration_seconds',
       'Time for saving databases received from other members.',
-      () => snapshotTraffic.received.durations,
+      () => raft.peers.receivedSnapshots.durations,
     ),
     histogram(
       'etcd_disk_backend_snapshot_duration_seconds',

@@ -10,21 +10,21 @@ const STATES: readonly WitnessStatus['state'][] = [
 ];
 
 /** Metrics of the witness, if the member has one. */
-export function witnessFamilies(server: Pick<KvorumServer, 'witnessStatus'>): Family[] {
-  if (server.witnessStatus === undefined) return [];
+export function witnessFamilies(server: Pick<KvorumServer, 'witness'>): Family[] {
+  if (server.witness === undefined) return [];
   return [
     gauges(
       'kvorum_witness_state',
       '1 for the state that this member is in: unused, ready, alone, behind or unusable.',
       () => {
-        const current = server.witnessStatus?.state;
+        const current = server.witness?.status.state;
         return STATES.map((state) => ({ labels: { state }, value: Number(state === current) }));
       },
     ),
     counter(
       'kvorum_witness_writes_total',
       "Number of times that this member has written the witness's record.",
-      () => server.witnessStatus?.writes,
+      () => server.witness?.status.writes,
     ),
   ];
 }

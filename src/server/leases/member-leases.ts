@@ -1,4 +1,12 @@
-import type { MemberCore } from '../member-core.js';
+import type { Clock } from '../../base/clock.js';
+import type { Scope } from '../../base/scope.js';
+import type { Lessor } from '../../lease/index.js';
+import type { Cluster } from '../../membership/index.js';
+import type { ClusterQueries } from '../../peer/index.js';
+import type { Backend } from '../../storage/backend/index.js';
+import type { OwnRequests } from '../own-requests.js';
+import type { LinearizableReads } from '../replication/linearizable-reads.js';
+import type { RaftDriver } from '../replication/raft-driver.js';
 import { AppliedWait } from './applied-wait.js';
 import { LeadershipCheck } from './leadership-check.js';
 import { LeaseCheckpoints } from './lease-checkpoints.js';
@@ -17,17 +25,20 @@ export interface MemberLeasesOptions {
 }
 
 /** The parts of a member that this service uses. */
-export type MemberLeasesDependencies = Pick<MemberCore, 'clock' | 'scope' | 'lessor'> & {
-  readonly driver: Pick<MemberCore['driver'], 'isLeader' | 'leader' | 'committedIndex'>;
-  readonly backend: Pick<MemberCore['backend'], 'consistentIndex'>;
-  readonly cluster: Pick<MemberCore['cluster'], 'member'>;
-  readonly reads: Pick<MemberCore['reads'], 'confirmedAtMs' | 'confirm'>;
-  readonly queries: Pick<MemberCore['queries'], 'exchange'>;
+export interface MemberLeasesDependencies {
+  readonly clock: Clock;
+  readonly scope: Scope;
+  readonly lessor: Lessor;
+  readonly driver: Pick<RaftDriver, 'isLeader' | 'leader' | 'committedIndex'>;
+  readonly backend: Pick<Backend, 'consistentIndex'>;
+  readonly cluster: Pick<Cluster, 'member'>;
+  readonly reads: Pick<LinearizableReads, 'confirmedAtMs' | 'confirm'>;
+  readonly queries: Pick<ClusterQueries, 'exchange'>;
   readonly requests: Pick<
-    MemberCore['requests'],
+    OwnRequests,
     'revokeLeases' | 'checkpointLeases' | 'clearLeaseCheckpoint'
   >;
-};
+}
 
 /** All work on leases, except applying log entries. */
 export class MemberLeases {

@@ -4,7 +4,7 @@ import { errorText } from '../../base/errors.js';
 import { MAX_CLUSTER_SIZE, numberedMembers } from '../../base/numbered-members.js';
 import { type ClusterQueries, PeerRequestError } from '../../peer/index.js';
 import type { InitialMember } from '../options.js';
-import { clusterIdOf } from '../start/directory/founding.js';
+import { clusterIdOf } from '../state/founding.js';
 import { membersBeyond } from './cluster-size.js';
 
 /** Outlasts a DNS cache of 30 s, and the time until a connection counts as steady. */

@@ -8,7 +8,7 @@ import {
   type MemoryStorage,
 } from '../../raft/index.js';
 import type { LogPiece, Wal } from '../../storage/wal/index.js';
-import { asEntry } from '../start/directory/log-metadata.js';
+import { asEntry } from './log-metadata.js';
 
 /** Read at once: some ten milliseconds of work, in several turns. */
 const PIECE_BYTES = 2 << 20;

@@ -2,7 +2,7 @@ import { errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
 import type { Scope } from '../../base/scope.js';
 import type { Cluster, Member } from '../../membership/index.js';
-import type { EtcdRollback } from '../migration/etcd-rollback.js';
+import type { EtcdRollback } from '../etcd-rollback.js';
 import type { OwnRequests } from '../own-requests.js';
 import type { RaftDriver } from '../replication/raft-driver.js';
 import type { DowngradeState } from '../state/downgrade-state.js';

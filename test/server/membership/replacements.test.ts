@@ -4,7 +4,7 @@ import { ClusterQueries, type ReplacementRequest } from '../../../src/peer/index
 import { Auth } from '../../../src/proto/generated/etcdserverpb.js';
 import { PromotionAccess } from '../../../src/server/membership/index.js';
 import { SimClient } from '../../sim/client.js';
-import { SimCluster } from '../start/sim-cluster.js';
+import { SimCluster } from '../../start/sim-cluster.js';
 
 const FIVE = ['a', 'b', 'c', 'd', 'e'];
 

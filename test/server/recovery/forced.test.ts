@@ -15,9 +15,9 @@ import {
   encodeConfChange,
   MemoryStorage,
 } from '../../../src/raft/index.js';
-import { forceNewCluster } from '../../../src/server/start/force-new-cluster.js';
-import { LEAST_LEAP } from '../../../src/server/start/identity.js';
 import { membersAfter } from '../../../src/server/state/log-membership.js';
+import { forceNewCluster } from '../../../src/start/force-new-cluster.js';
+import { LEAST_LEAP } from '../../../src/start/identity.js';
 import { createWal, nodeDisk, openWal } from '../../../src/storage/wal/index.js';
 import { temporaryFolder } from '../../support/folders.js';
 

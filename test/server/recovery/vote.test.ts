@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { encodeMetadata } from '../../../src/server/start/directory/log-metadata.js';
-import { openMemberData } from '../../../src/server/start/index.js';
+import { encodeMetadata } from '../../../src/server/replication/log-metadata.js';
+import { openMemberData } from '../../../src/start/index.js';
 import { createWal, nodeDisk } from '../../../src/storage/wal/index.js';
 import { makeTemporaryFolder, removeFolder } from '../../support/folders.js';
 import { closeMember, memberDependencies, memberOptions } from '../snapshots/support.js';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import type { PeerHandlers, PeerNetwork } from '../../../src/peer/index.js';
 import { createMessage, type Message, MessageType } from '../../../src/raft/index.js';
-import { KvorumServer } from '../../../src/server/index.js';
+import { GuardedServer } from '../../../src/start/index.js';
 import { temporaryFolder } from '../../support/folders.js';
 import { until } from '../../support/wait.js';
 import { memberDependencies, memberOptions } from '../snapshots/support.js';
@@ -20,7 +20,7 @@ async function openLoneMember(context: TestContext) {
     },
   };
   const options = { ...memberOptions(temporaryFolder(context)), tickMs: 10 };
-  const server = await KvorumServer.open(options, { ...dependencies, network });
+  const server = await GuardedServer.open(options, { ...dependencies, network });
   const hear = (from: bigint, fields: Pick<Message, 'type' | 'term'>): void =>
     handlers?.receive([createMessage({ ...fields, from, to: server.memberId })]);
   return { server, hear };

@@ -15,8 +15,8 @@ import {
   type InstallStep,
   SnapshotInstaller,
 } from '../../../src/server/snapshots/index.js';
-import type { MemberDataDependencies } from '../../../src/server/start/context.js';
-import { openMemberData } from '../../../src/server/start/index.js';
+import type { MemberDataDependencies } from '../../../src/start/context.js';
+import { openMemberData } from '../../../src/start/index.js';
 import { nodeDisk } from '../../../src/storage/disk.js';
 import { testDataPath } from '../../support/repository.js';
 

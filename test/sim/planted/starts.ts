@@ -1,9 +1,9 @@
 /** What has gone wrong where two ways to start meet. */
 
 import { Lineage } from '../../../src/backup/lineage.js';
-import { InitialRestore } from '../../../src/server/start/initial-restore.js';
-import { InitialSnapshot } from '../../../src/server/start/initial-snapshot.js';
-import { Restarts } from '../../../src/server/start/restarts.js';
+import { InitialRestore } from '../../../src/start/initial-restore.js';
+import { InitialSnapshot } from '../../../src/start/initial-snapshot.js';
+import { Restarts } from '../../../src/start/restarts.js';
 import { instead, type PlantedBug } from './plant.js';
 
 const { run } = Restarts.prototype;

@@ -3,7 +3,7 @@ import type { VersionedRecord } from '../../../src/backup/index.js';
 import { RawNode, type WitnessRecord } from '../../../src/raft/index.js';
 import { ReadOnlyQueue } from '../../../src/raft/read-only.js';
 import { ProgressTracker } from '../../../src/raft/tracker/tracker.js';
-import { TimedRecords } from '../../../src/server/witness/timed-records.js';
+import { TimedRecords } from '../../../src/server/services/witness/timed-records.js';
 import type { Bias } from '../scenario.js';
 import { PAIRS } from '../themes.js';
 import { all, instead, type PlantedBug } from './plant.js';

@@ -2,11 +2,11 @@
 
 import { type Moment, readCatalog } from '../../../src/backup/index.js';
 import { asFounded } from '../../../src/base/new-addresses.js';
-import { restoreBackup } from '../../../src/server/backup/restore-backup.js';
-import { type Promoted, promoteStandby } from '../../../src/server/backup/standby/promote.js';
+import { restoreBackup } from '../../../src/recovery/backup/restore-backup.js';
+import { type Promoted, promoteStandby } from '../../../src/recovery/backup/standby/promote.js';
+import { RestoreError, restoreSnapshot } from '../../../src/recovery/restore/index.js';
+import { salvageSnapshot } from '../../../src/recovery/salvage/index.js';
 import type { ServerOptions } from '../../../src/server/index.js';
-import { RestoreError, restoreSnapshot } from '../../../src/server/restore/index.js';
-import { salvageSnapshot } from '../../../src/server/salvage/index.js';
 import type { SimFile } from '../files.js';
 import { DATA_DIR, type SimMachine } from '../member.js';
 import { HIDDEN_STORAGE, OUTAGE_TEXT, type SimBucket } from './bucket.js';

@@ -2,7 +2,7 @@
 import { seededRandom } from '../../../src/base/random.js';
 import { encodeMainRevision } from '../../../src/mvcc/revision-key.js';
 import { KeyValue } from '../../../src/proto/generated/mvccpb.js';
-import { resetRootPassword } from '../../../src/server/root-password/reset.js';
+import { resetRootPassword } from '../../../src/server/services/root-password/reset.js';
 import {
   type BoltRecords,
   measureBoltFile,

@@ -1,4 +1,4 @@
-import { backupWordOf } from '../../../src/server/start/new-addresses.js';
+import { backupWordOf } from '../../../src/start/new-addresses.js';
 import type { Dice } from '../../durability/support/dice.js';
 import type { SimMachine } from '../member.js';
 import type { Simulation } from '../simulation.js';

@@ -1,6 +1,5 @@
 import { asFounded } from '../../../src/base/new-addresses.js';
-import { DataDirectoryError } from '../../../src/server/start/directory/errors.js';
-import { REMOVED_TEXT } from '../../../src/server/start/plan.js';
+import { DataDirectoryError, REMOVED_TEXT } from '../../../src/server/errors.js';
 import { FIRST_REVISION } from '../../cluster/support/revisions.js';
 import type { SimDisk } from '../disk.js';
 import { isDefect } from '../invariants.js';
@@ -123,7 +122,7 @@ export class Rescuer {
 
   #witnessNamesAll(): boolean {
     const { machines, witness } = this.#simulation;
-    const areReady = machines.every(({ server }) => server?.witnessStatus?.state === 'ready');
+    const areReady = machines.every(({ server }) => server?.witness?.status.state === 'ready');
     return areReady && witness.record?.members.length === 2 && witness.callsUnderWay === 0;
   }
 

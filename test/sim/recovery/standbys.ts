@@ -1,5 +1,5 @@
 import { BackupError, readCatalog } from '../../../src/backup/index.js';
-import { followBackup } from '../../../src/server/backup/standby/follow.js';
+import { followBackup } from '../../../src/recovery/backup/standby/follow.js';
 import { DATA_DIR, type SimMachine, type Tools } from '../member.js';
 import type { Simulation } from '../simulation.js';
 import { HIDDEN_STORAGE, type SimBucket } from './bucket.js';

@@ -1,11 +1,11 @@
 import { randomBytes } from 'node:crypto';
+import { bytesOfText } from '../../../base/byte-text.js';
 import { asError } from '../../../base/errors.js';
 import { prefixEnd } from '../../../base/prefix-end.js';
 import type { ResponseHeader } from '../../../proto/generated/etcdserverpb.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
 import { booleanOption, type OptionSpec, textOption } from '../../framework/options.js';
 import { ProgressBar } from '../../framework/progress-bar.js';
-import { bytesOfText } from '../byte-text.js';
 import type { Command, CommandGroup, Invocation } from '../command.js';
 import type { Connection } from '../connection.js';
 import { COMPACT, DEFRAGMENT, DELETE_RANGE, RANGE } from '../methods.js';

@@ -1,9 +1,9 @@
+import { bytesOfText } from '../../../base/byte-text.js';
 import { prefixEnd } from '../../../base/prefix-end.js';
 import type { RangeResponse, ResponseHeader } from '../../../proto/generated/etcdserverpb.js';
 import { Event_EventType, type KeyValue } from '../../../proto/generated/mvccpb.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
 import { booleanOption } from '../../framework/options.js';
-import { bytesOfText } from '../byte-text.js';
 import type { Command, Invocation } from '../command.js';
 import {
   Contender,

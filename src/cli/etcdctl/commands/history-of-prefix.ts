@@ -1,5 +1,6 @@
 /** `history --prefix`: the recent revisions below a prefix, and how to undo each. */
 import { isUtf8 } from 'node:buffer';
+import { bytesOfText } from '../../../base/byte-text.js';
 import { systemClock } from '../../../base/clock.js';
 import { INVISIBLE } from '../../../base/invisible.js';
 import { shellLine } from '../../../base/shell-line.js';
@@ -7,7 +8,6 @@ import { writtenText } from '../../../base/written-time.js';
 import type { RevisionSummary, RevisionsResponse } from '../../../proto/generated/kvorumpb.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
 import { ownCommand } from '../../own-command.js';
-import { bytesOfText } from '../byte-text.js';
 import { GLOBAL_OPTIONS } from '../global-options.js';
 import { type HistoryQuery, isUnknownMethod, REVISIONS } from '../inspect-methods.js';
 import type { GoJson } from '../output/go-json.js';

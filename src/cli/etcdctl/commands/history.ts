@@ -1,4 +1,5 @@
 import type { Author } from '../../../audit/index.js';
+import { bytesOfText } from '../../../base/byte-text.js';
 import { systemClock } from '../../../base/clock.js';
 import { writtenText } from '../../../base/written-time.js';
 import type { HistoryResponse, KeyVersion } from '../../../proto/generated/kvorumpb.js';
@@ -9,7 +10,6 @@ import {
   type OptionValues,
   textOption,
 } from '../../framework/options.js';
-import { bytesOfText } from '../byte-text.js';
 import type { Command, Invocation } from '../command.js';
 import type { Connection } from '../connection.js';
 import { HISTORY, type HistoryQuery, isUnknownMethod } from '../inspect-methods.js';

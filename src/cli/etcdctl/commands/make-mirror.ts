@@ -1,3 +1,4 @@
+import { bytesOfText } from '../../../base/byte-text.js';
 import { prefixEnd } from '../../../base/prefix-end.js';
 import type { RequestOp, WatchResponse } from '../../../proto/generated/etcdserverpb.js';
 import { RangeRequest_SortOrder } from '../../../proto/generated/etcdserverpb.js';
@@ -6,7 +7,6 @@ import type { Init } from '../../../proto/wire.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
 import { booleanOption, integerOption, textOption } from '../../framework/options.js';
 import { ProgressBar } from '../../framework/progress-bar.js';
-import { bytesOfText } from '../byte-text.js';
 import type { Command, Invocation } from '../command.js';
 import type { Connection } from '../connection.js';
 import { PUT, RANGE, TXN } from '../methods.js';

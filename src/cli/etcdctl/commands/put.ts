@@ -1,10 +1,10 @@
+import { bytesOfText } from '../../../base/byte-text.js';
 import { INT64, parseGoInteger } from '../../../base/go/text.js';
 import type { PutRequest } from '../../../proto/generated/etcdserverpb.js';
 import type { Init } from '../../../proto/wire.js';
 import { strconvReason, toSafeNumber } from '../../framework/arguments.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
 import { booleanOption, textOption } from '../../framework/options.js';
-import { bytesOfText } from '../byte-text.js';
 import type { Command, Invocation } from '../command.js';
 import { PUT } from '../methods.js';
 import type { Session } from '../session.js';

@@ -1,3 +1,4 @@
+import { bytesOfText } from '../../../base/byte-text.js';
 import { errorText, GrpcCode } from '../../../base/errors.js';
 import { prefixEnd } from '../../../base/prefix-end.js';
 import {
@@ -13,7 +14,6 @@ import { UsageRequest_Order } from '../../../proto/generated/kvorumpb.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
 import { textOption } from '../../framework/options.js';
 import { ROLE_GET } from '../auth-methods.js';
-import { bytesOfText } from '../byte-text.js';
 import type { Command, CommandGroup, Invocation } from '../command.js';
 import type { Connection } from '../connection.js';
 import { CallError } from '../grpc/status.js';

@@ -1,3 +1,4 @@
+import { bytesOfText, textOfBytes } from '../../../base/byte-text.js';
 import { goQuote, quoteBytes } from '../../../base/go/text.js';
 import { prefixEnd } from '../../../base/prefix-end.js';
 import { type Permission, Permission_Type } from '../../../proto/generated/authpb.js';
@@ -11,7 +12,6 @@ import {
   ROLE_LIST,
   ROLE_REVOKE_PERMISSION,
 } from '../auth-methods.js';
-import { bytesOfText, textOfBytes } from '../byte-text.js';
 import type { Command, CommandGroup, Invocation } from '../command.js';
 import { omitEmpty } from '../output/go-json.js';
 import { plainResult } from '../output/plain.js';

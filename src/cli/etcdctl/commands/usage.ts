@@ -1,3 +1,4 @@
+import { bytesOfText } from '../../../base/byte-text.js';
 import {
   type FolderUsage,
   UsageRequest_Order as Order,
@@ -5,7 +6,6 @@ import {
 } from '../../../proto/generated/kvorumpb.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
 import { type OptionSpec, textOption } from '../../framework/options.js';
-import { bytesOfText } from '../byte-text.js';
 import type { Command, Invocation } from '../command.js';
 import type { Connection } from '../connection.js';
 import { isUnknownMethod, USAGE, type UsageQuery } from '../inspect-methods.js';

@@ -3,6 +3,7 @@
  * use the same keys as all other commands. Every path with keys below it is a directory.
  */
 import { posix } from 'node:path';
+import { bytesOfText, textOfBytes } from '../../../base/byte-text.js';
 import { prefixEnd } from '../../../base/prefix-end.js';
 import {
   Compare_CompareResult,
@@ -14,7 +15,6 @@ import { findPositional } from '../../framework/flag-words.js';
 import { booleanOption, integerOption } from '../../framework/options.js';
 import { ProgramRun } from '../../framework/program.js';
 import type { Terminal } from '../../framework/terminal.js';
-import { bytesOfText, textOfBytes } from '../byte-text.js';
 import type { Command, Invocation, Program } from '../command.js';
 import type { Connection } from '../connection.js';
 import { GLOBAL_OPTIONS, variableName } from '../global-options.js';

@@ -1,4 +1,4 @@
-import { bytesOfText } from '../byte-text.js';
+import { bytesOfText } from '../../../base/byte-text.js';
 
 /** Takes the next piece of the output. No printer builds the whole: a string cannot be longer than 512 MiB. */
 export type Write = (piece: Uint8Array | string) => void;

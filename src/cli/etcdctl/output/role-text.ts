@@ -1,6 +1,6 @@
+import { textOfBytes } from '../../../base/byte-text.js';
 import { prefixEnd } from '../../../base/prefix-end.js';
 import { type Permission, Permission_Type } from '../../../proto/generated/authpb.js';
-import { textOfBytes } from '../byte-text.js';
 
 const OPEN_END = Buffer.from([0]);
 

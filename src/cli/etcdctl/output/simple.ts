@@ -1,7 +1,7 @@
+import { textOfBytes } from '../../../base/byte-text.js';
 import type { TxnResponse } from '../../../proto/generated/etcdserverpb.js';
 import { AlarmType } from '../../../proto/generated/etcdserverpb.js';
 import { Event_EventType, type KeyValue } from '../../../proto/generated/mvccpb.js';
-import { textOfBytes } from '../byte-text.js';
 import type { Write } from './pieces.js';
 import type { Result } from './result.js';
 import { formatLeaseId, hashRows, memberRows, statusRows } from './rows.js';

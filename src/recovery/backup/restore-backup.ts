@@ -1,0 +1,164 @@
+import {
+  BackupError,
+  type BackupStorage,
+  DamageError,
+  type History,
+  isUnrelated,
+  lineAt,
+  type Moment,
+  type Piece,
+  type Position,
+  passedOver,
+  planRestore,
+  type RestorePlan,
+  readBaseFile,
+  readSegment,
+  unrelatedText,
+} from '../../backup/index.js';
+import { convertDatabase } from '../../server/snapshots/convert.js';
+import { foundingOf } from '../../server/state/founding.js';
+import { nodeDisk } from '../../storage/disk.js';
+import { writeBlocks } from '../../storage/write-blocks.js';
+import { checkRestoreTargets, NewMember } from '../directory/new-member.js';
+import { refoundStore } from '../directory/refound.js';
+import type { RestoreDependencies, RestoreOptions } from '../restore/restore-snapshot.js';
+import { Replay, type ReplayDependencies } from './replay.js';
+import { chooseRevisionBump } from './revision-bump.js';
+
+export interface BackupRestoreOptions
+  extends Omit<RestoreOptions, 'snapshotPath' | 'skipHashCheck' | 'revisionBump'> {
+  readonly moment: Moment;
+  /** Those of one cluster in the storage. */
+  readonly histories: readonly History[];
+  /** The newest revision that the cluster is known to have had. */
+  readonly newestRevision: number;
+  /** By default, revisions continue after all that clients can have seen. */
+  readonly revisionBump: number | undefined;
+  readonly observer?: ReplayObserver;
+}
+
+/** Sees the states that a restore passes. What it throws ends the restore. */
+export interface ReplayObserver {
+  /** Called for the base, and after each entry. */
+  reached(replay: Replay): Promise<void> | undefined;
+  /** Called for the state that is restored. */
+  ended(replay: Replay): Promise<void>;
+}
+
+/** What was restored. */
+export interface Restored extends Position, Pick<RestorePlan, 'isLate' | 'nextUnixMs'> {
+  readonly revisionBump: number;
+}
+
+/**
+ * Makes the data directory of a member out of a continuous backup, as the store was at a moment.
+ *
+ * 1. The nearest base before the moment becomes a backend.
+ * 2. What the log has from there on is applied to it, up to the moment.
+ * 3. It becomes the store of a new cluster.
+ *
+ * Tells what was restored.
+ * @throws BackupError, RestoreError, or the error of the disk or storage
+ */
+export async function restoreBackup(
+  storage: BackupStorage,
+  options: BackupRestoreOptions,
+  dependencies: RestoreDependencies & Pick<ReplayDependencies, 'random'>,
+): Promise<Restored> {
+  const { disk = nodeDisk, clock, random, logger } = dependencies;
+  const tools = { disk, clock, random, logger: logger.child('server/backup') };
+  const { dataDir, walDir, histories, newestRevision, initialMembers, moment } = options;
+  const cluster = foundingOf(options);
+  await checkRestoreTargets(dataDir, walDir, disk);
+  const { name } = passedOver(histories) ?? {};
+  const chosen = lineAt(histories, moment).at(-1);
+  if (isUnrelated(chosen?.line)) {
+    logger.warn('restoring a cluster that began empty, without the data that was saved before it', {
+      history: chosen?.name,
+    });
+  } else if (name !== undefined) {
+    logger.warn('the newest history is not restored', { reason: unrelatedText(storage.url, name) });
+  }
+  const plan = await planRestore(storage, histories, moment);
+  const { revisionBump = chooseRevisionBump(plan.base.revision, newestRevision, initialMembers) } =
+    options;
+  return NewMember.build(options, disk, async (member) => {
+    const { backendPath } = member.layout;
+    logger.info('reading the last base before that moment', { name: plan.base.name });
+    const position = await replayTo(options, backendPath, plan, { ...tools, storage });
+    await refoundStore(member, { cluster, revision: position.revision, revisionBump }, tools);
+    const { isLate, nextUnixMs } = plan;
+    return { ...position, isLate, nextUnixMs, revisionBump };
+  });
+}
+
+/**
+ * Makes a backend of a base. Its file lies beside that for a while.
+ * @throws DamageError
+ */
+export async function unpackBase(
+  base: Piece,
+  backendPath: string,
+  tools: ReplayDependencies & { readonly storage: BackupStorage },
+): Promise<void> {
+  const { storage, disk } = tools;
+  const path = `${backendPath}.db`;
+  const file = await disk.open(path, 'create');
+  try {
+    await writeBlocks(file, readBaseFile(storage, base));
+  } finally {
+    await file.close();
+  }
+  await convertDatabase(path, backendPath, { index: base.index, term: 0 }, tools);
+  await disk.removeTree(path);
+}
+
+/** Makes a backend with the state at the end of a plan. */
+export async function replayTo(
+  { moment, observer, histories }: Pick<BackupRestoreOptions, 'moment' | 'observer' | 'histories'>,
+  backendPath: string,
+  { base, segments, last }: RestorePlan,
+  tools: ReplayDependencies & { readonly storage: BackupStorage },
+): Promise<Position> {
+  const { storage, logger } = tools;
+  await unpackBase(base, backendPath, tools).catch((error: unknown) => {
+    const hasOlder = histories.some(({ bases }) => bases.indexOf(base) > 0);
+    if (!(error instanceof DamageError && hasOlder)) throw error;
+    throw new DamageError(
+      `${error.message}. To start from the base before, move it out of the backup`,
+    );
+  });
+  const replay = await Replay.open(backendPath, tools);
+  const { revision: lastRevision = Number.POSITIVE_INFINITY } = moment;
+  const lastIndex = last?.index ?? Number.POSITIVE_INFINITY;
+  try {
+    let { unixMs } = last ?? base;
+    logger.info('applying the log', { files: segments.length, from: base.revision });
+    await observer?.reached(replay);
+    for (const segment of segments) {
+      const { entries, marks } = await readSegment(storage, segment);
+      for (const entry of entries) {
+        if (entry.index > lastIndex || replay.revision >= lastRevision) break;
+        await replay.apply(entry);
+        await observer?.reached(replay);
+      }
+      if (last === undefined)
+        unixMs = marks.find(({ index }) => index >= replay.index)?.unixMs ?? unixMs;
+    }
+    const { index, revision } = replay;
+    const isThere = last === undefined ? revision === moment.revision : index === last.index;
+    if (!isThere)
+      throw new BackupError(`the backup does not lead there: it ends with revision ${revision}`);
+    const { expectedRevision = revision } = moment;
+    if (revision !== expectedRevision) {
+      throw new BackupError(
+        `the backup has revision ${revision} at that time, not ${expectedRevision}`,
+      );
+    }
+    await observer?.ended(replay);
+    await replay.sync();
+    return { index, revision, unixMs };
+  } finally {
+    await replay.close();
+  }
+}

@@ -1,0 +1,305 @@
+import { join } from 'node:path';
+import {
+  BackupError,
+  type BackupStorage,
+  type Piece,
+  type Position,
+  readCatalog,
+} from '../../../backup/index.js';
+import {
+  DAMAGED_MEMBER,
+  KEPT_STORE,
+  layoutOf,
+  memberLayoutOf,
+  PROMOTION_REQUEST,
+  STANDBY_FOLDER,
+  STANDBY_LOCK,
+  STANDBY_STATE,
+  STANDBY_STORE,
+  UNFINISHED_MEMBER,
+} from '../../../base/layout.js';
+import { shellLine } from '../../../base/shell-line.js';
+import {
+  assertNotInUse,
+  Backend,
+  BackendLockedError,
+  damageBehind,
+} from '../../../storage/backend/index.js';
+import { readWholeFile } from '../../../storage/disk.js';
+import { makeFolder } from '../../../storage/make-folder.js';
+import { writeSmallFile } from '../../../storage/write-blocks.js';
+import { isVacant } from '../../directory/new-member.js';
+import type { ReplayDependencies } from '../replay.js';
+
+const STORE_NAME = new RegExp(`^${STANDBY_STORE}([0-9TZ.]+)-[0-9-]+$`);
+const MAX_STATE_BYTES = 1 << 16;
+/** A request to take over that is older was left by a command that was killed. */
+const REQUEST_MS = 30_000;
+
+/** What a standby holds. Its position is durable; the store may be further. */
+export interface StandbyState extends Position {
+  readonly cluster: string;
+  readonly history: string;
+  /** The folder with the store, which is named after the base that it was made of. */
+  readonly store: string;
+  /** The name of the last applied segment, after which listings begin; '' for the whole cluster. */
+  readonly cursor: string;
+  /** The newest revision in any file of the cluster. */
+  readonly newestRevision: number;
+  /** Set once a promotion has begun to change the store, which cannot follow any more then. */
+  readonly revisionBump?: number;
+}
+
+/** The data directory of a standby. An empty `member.part` keeps a member from starting here without data. */
+export class StandbyDirectory {
+  readonly dataDir: string;
+  readonly folder: string;
+  readonly #dependencies: ReplayDependencies;
+
+  constructor(dataDir: string, dependencies: ReplayDependencies) {
+    this.dataDir = dataDir;
+    this.folder = join(dataDir, STANDBY_FOLDER);
+    this.#dependencies = dependencies;
+  }
+
+  backendOf({ store }: Pick<StandbyState, 'store'>): string {
+    return memberLayoutOf(join(this.folder, store)).backendPath;
+  }
+
+  /** @throws BackupError if the directory has other content */
+  async checkUsable(): Promise<void> {
+    const { disk } = this.#dependencies;
+    const { memberFolder, promotedMark } = layoutOf(this.dataDir);
+    const hasMember = await disk.exists(memberFolder);
+    const isUsable =
+      !hasMember &&
+      ((await disk.exists(this.folder)) ||
+        (await isVacant({ dataDir: this.dataDir, walDir: '' }, disk)));
+    if (isUsable) return;
+    const advice = hasMember
+      ? `. If its member has taken the standby's place and is to start, run: ${shellLine('touch', promotedMark)}`
+      : '';
+    throw new BackupError(
+      `data-dir ${JSON.stringify(this.dataDir)} is not empty, and no standby: name another --data-dir${advice}`,
+    );
+  }
+
+  async create(): Promise<void> {
+    await makeFolder(join(this.dataDir, UNFINISHED_MEMBER), this.#dependencies.disk);
+    await makeFolder(this.folder, this.#dependencies.disk);
+  }
+
+  /** Returns the function that releases the lock; undefined if another process has it. */
+  async lock(): Promise<(() => Promise<void>) | undefined> {
+    try {
+      const path = join(this.folder, STANDBY_LOCK);
+      const lock = await Backend.open({ path }, this.#dependencies).catch(
+        async (error: unknown) => {
+          if (damageBehind(error) === undefined) throw error;
+          await assertNotInUse(path, this.#dependencies.disk);
+          await this.#dependencies.disk.removeTree(path);
+          return Backend.open({ path }, this.#dependencies);
+        },
+      );
+      return () => lock.close();
+    } catch (error) {
+      if (error instanceof BackendLockedError) return undefined;
+      throw error;
+    }
+  }
+
+  /** Undefined if the standby has no store yet, or the file is lost or damaged. */
+  async readState(): Promise<StandbyState | undefined> {
+    const { disk } = this.#dependencies;
+    const path = join(this.folder, STANDBY_STATE);
+    if (!(await disk.exists(path))) return undefined;
+    if ((await disk.fileSizeBytes(path)) > MAX_STATE_BYTES) return undefined;
+    return parseState(Buffer.from(await readWholeFile(disk, path, MAX_STATE_BYTES)));
+  }
+
+  /** The next command makes a new store. */
+  async removeState(): Promise<void> {
+    await this.#dependencies.disk.removeTree(join(this.folder, STANDBY_STATE));
+  }
+
+  /** The folders of all stores, those of older histories first. */
+  async listStores(): Promise<string[]> {
+    return (await this.#namesIn(this.folder)).filter((name) => STORE_NAME.test(name));
+  }
+
+  /** Moves a store to where it outlasts a promotion, and hinders no restore. */
+  async keepStore(store: string): Promise<void> {
+    const { disk } = this.#dependencies;
+    await disk.rename(join(this.folder, store), this.keptPathOf(store));
+    for (const folder of [this.dataDir, this.folder]) await disk.syncDirectory(folder);
+  }
+
+  keptPathOf(store: string): string {
+    return join(this.dataDir, KEPT_STORE + store);
+  }
+
+  async listKeptPaths(): Promise<string[]> {
+    return (await this.#namesIn(this.dataDir))
+      .filter(
+        (name) => name.startsWith(KEPT_STORE) && STORE_NAME.test(name.slice(KEPT_STORE.length)),
+      )
+      .map((name) => join(this.dataDir, name));
+  }
+
+  async warnOfKept(): Promise<void> {
+    for (const path of await this.listKeptPaths()) {
+      const salvage = shellLine(
+        'etcdutl',
+        'snapshot',
+        'salvage',
+        `${path}.db`,
+        `--data-dir=${path}`,
+      );
+      this.#dependencies.logger.warn('an old store may have writes that the backup has lost', {
+        advice: `it stays until you delete it. To save what is readable, run: ${salvage}`,
+      });
+    }
+  }
+
+  /** The history of the standby's data, which is also known without its state. */
+  async readHistory(): Promise<string | undefined> {
+    const store = (await this.readState())?.store ?? (await this.listStores()).at(-1);
+    return STORE_NAME.exec(store ?? '')?.[1];
+  }
+
+  /** The cluster of that history; undefined if neither the state nor the backup tells it. */
+  async findCluster(storage: BackupStorage): Promise<string | undefined> {
+    const state = await this.readState();
+    if (state !== undefined) return state.cluster;
+    const history = await this.readHistory();
+    if (history === undefined) return undefined;
+    const saved = await readCatalog(storage, this.#dependencies.clock).catch(() => []);
+    const clusters = saved.filter(({ name }) => name === history).map(({ cluster }) => cluster);
+    return clusters.length === 1 ? clusters[0] : undefined;
+  }
+
+  /** Makes a store aside, and returns the name that it gets when `fill` has made it durable. */
+  async addStore(base: Piece, fill: (backendPath: string) => Promise<void>): Promise<string> {
+    const { disk } = this.#dependencies;
+    const part = `${STANDBY_STORE}part`;
+    const taken = await this.listStores();
+    let store = `${STANDBY_STORE}${base.history}-${base.index}`;
+    while (taken.includes(store) || (await disk.exists(this.keptPathOf(store)))) store += '-2';
+    try {
+      await this.removeStore(part);
+      await makeFolder(join(this.folder, part), disk);
+      await fill(this.backendOf({ store: part }));
+    } catch (error) {
+      await this.removeStore(part);
+      throw error;
+    }
+    await disk.rename(join(this.folder, part), join(this.folder, store));
+    await disk.syncDirectory(this.folder);
+    return store;
+  }
+
+  removeStore(store: string): Promise<void> {
+    return this.#dependencies.disk.removeTree(join(this.folder, store));
+  }
+
+  async writeState(state: StandbyState): Promise<void> {
+    const { disk } = this.#dependencies;
+    const text = `${JSON.stringify(state, undefined, 2)}\n`;
+    await writeSmallFile(disk, join(this.folder, STANDBY_STATE), text);
+  }
+
+  /** Removes the stores that were replaced or never completed. */
+  async removeStoresExcept(store: string | undefined): Promise<void> {
+    const { disk } = this.#dependencies;
+    for (const name of await disk.readDirectory(this.folder)) {
+      if (name.startsWith(STANDBY_STORE) && name !== store)
+        await disk.removeTree(join(this.folder, name));
+    }
+  }
+
+  async requestPromotion(): Promise<void> {
+    await writeSmallFile(this.#dependencies.disk, join(this.folder, PROMOTION_REQUEST), '');
+  }
+
+  async withdrawRequest(): Promise<void> {
+    await this.#dependencies.disk.removeTree(join(this.folder, PROMOTION_REQUEST));
+  }
+
+  async checkRequested(): Promise<boolean> {
+    const { disk, clock } = this.#dependencies;
+    const writtenMs = await disk
+      .writtenUnixMs(join(this.folder, PROMOTION_REQUEST))
+      .catch(() => undefined);
+    return writtenMs !== undefined && Math.abs(clock.unixMs() - writtenMs) < REQUEST_MS;
+  }
+
+  checkPromoted(): Promise<boolean> {
+    return this.#dependencies.disk.exists(layoutOf(this.dataDir).promotedMark);
+  }
+
+  /** Whether a promoted member has a successor, or is getting one. That gets the mark. */
+  async inheritPromotion(): Promise<boolean> {
+    const { disk } = this.#dependencies;
+    const { memberFolder, promotedMark, replacedMember } = layoutOf(this.dataDir);
+    const former = await this.#findPromotedAside();
+    if (former === undefined) return false;
+    if (await disk.exists(memberFolder)) {
+      // If this fails, the mark counts where it is.
+      await disk.rename(memberLayoutOf(former).promotedMark, promotedMark).catch(() => {});
+      return true;
+    }
+    if (await disk.exists(this.folder)) return false;
+    // Otherwise a person may want a standby again, and a member would start empty.
+    return former === replacedMember || disk.exists(join(this.dataDir, UNFINISHED_MEMBER));
+  }
+
+  async warnOfFormerMember(): Promise<void> {
+    const former = await this.#findPromotedAside();
+    if (former === undefined) return;
+    const open = shellLine(
+      'mv',
+      join(this.dataDir, UNFINISHED_MEMBER),
+      layoutOf(this.dataDir).memberFolder,
+    );
+    this.#dependencies.logger.warn('the promoted member was set aside: this is a standby again', {
+      advice: `to let a member join its cluster from here instead, stop this command, and run: ${shellLine('mv', this.folder, former)} && ${open}`,
+    });
+  }
+
+  /** Removes all that only a standby needs. */
+  async remove(): Promise<void> {
+    await this.#dependencies.disk.removeTree(this.folder);
+    await this.#dependencies.disk.removeTree(join(this.dataDir, UNFINISHED_MEMBER));
+  }
+
+  async #findPromotedAside(): Promise<string | undefined> {
+    for (const name of (await this.#namesIn(this.dataDir)).reverse()) {
+      if (!name.startsWith(DAMAGED_MEMBER) || name.startsWith(KEPT_STORE)) continue;
+      const { memberFolder, promotedMark } = memberLayoutOf(join(this.dataDir, name));
+      // A salvaged file has such a name, too.
+      if (await this.#dependencies.disk.exists(promotedMark).catch(() => false))
+        return memberFolder;
+    }
+    return undefined;
+  }
+
+  async #namesIn(folder: string): Promise<string[]> {
+    const { disk } = this.#dependencies;
+    return (await disk.exists(folder)) ? disk.readDirectory(folder) : [];
+  }
+}
+
+function parseState(bytes: Buffer): StandbyState | undefined {
+  try {
+    const state: StandbyState = JSON.parse(bytes.toString());
+    const { index, revision, unixMs, newestRevision, cluster, history, cursor, store } = state;
+    const isValid =
+      [index, revision, unixMs, newestRevision].every(Number.isFinite) &&
+      [cluster, history, cursor].every((text) => typeof text === 'string') &&
+      STORE_NAME.exec(store)?.[1] === history &&
+      (cursor === '' || cursor.startsWith(`${cluster}/${history}/`));
+    return isValid ? state : undefined;
+  } catch {
+    return undefined;
+  }
+}

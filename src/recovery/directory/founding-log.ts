@@ -1,0 +1,72 @@
+import type { Clock } from '../../base/clock.js';
+import type { Logger } from '../../base/logger.js';
+import { ConfChangeType, EMPTY_BYTES, EntryType, encodeConfChange } from '../../raft/index.js';
+import { encodeMetadata } from '../../server/replication/log-metadata.js';
+import { type Founding, foundingPeers } from '../../server/state/founding.js';
+import type { Disk } from '../../storage/disk.js';
+import type { Snapshotter } from '../../storage/snap/index.js';
+import { encodeV2Store } from '../../storage/snap/index.js';
+import { createWal, simpleConfState, type Wal } from '../../storage/wal/index.js';
+
+/** The term of the initial entries. */
+export const FOUNDING_TERM = 1;
+
+/** The position of the restored state: see {@link writeFoundingLog}. */
+export const restoredIndex = ({ members }: Founding): number => members.length + 1;
+
+/**
+ * Writes the log of a member that starts with a restored state: the entries that add all members, an empty one, and a
+ * snapshot after them, so that the state counts as their result. `snapshotter` writes the snapshot's `.snap` file.
+ *
+ * A member that was started without restoring it has founded the same cluster, with the same first entries. Without the
+ * empty one, it would only be sent what follows, and serve its empty store. And a log of the old cluster, which may be left
+ * in another folder, has an entry of a later term in its place, and is refused.
+ */
+export async function writeFoundingLog(
+  walFolder: string,
+  cluster: Founding,
+  dependencies: {
+    readonly disk: Disk;
+    readonly clock: Clock;
+    readonly logger: Logger;
+    readonly snapshotter: Snapshotter;
+    readonly clusterVersion: string | undefined;
+  },
+): Promise<void> {
+  const { disk, clock, logger, snapshotter, clusterVersion } = dependencies;
+  const { members } = cluster;
+  const ids = members.map(({ id }) => id);
+  const commit = restoredIndex(cluster);
+  const wal = await createWal(
+    { directory: walFolder },
+    { disk, clock, logger },
+    encodeMetadata(cluster.memberId, cluster.clusterId),
+  );
+  try {
+    const entries = foundingPeers(cluster).map(({ id, context }, position) => ({
+      type: EntryType.confChange,
+      term: FOUNDING_TERM,
+      index: position + 1,
+      data: encodeConfChange({ id: 0n, type: ConfChangeType.addNode, nodeId: id, context }),
+    }));
+    const empty = { type: EntryType.normal, term: FOUNDING_TERM, index: commit, data: EMPTY_BYTES };
+    const hardState = { term: FOUNDING_TERM, vote: ids[0] ?? 0n, commit };
+    await done((callback) => wal.append(hardState, [...entries, empty], callback));
+    const confState = simpleConfState(ids);
+    const snapshot = { index: commit, term: FOUNDING_TERM, confState };
+    const data = encodeV2Store({ members, removedIds: [], clusterVersion });
+    await snapshotter.save({ ...snapshot, data });
+    await done((callback) => wal.saveSnapshot(snapshot, callback));
+  } finally {
+    await wal.close();
+  }
+}
+
+function done(start: (callback: Parameters<Wal['append']>[2]) => void): Promise<void> {
+  return new Promise((resolve, reject) => {
+    start((error) => {
+      if (error === null) resolve();
+      else reject(error);
+    });
+  });
+}

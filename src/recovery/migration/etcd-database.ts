@@ -1,0 +1,91 @@
+import { decodeMember, type Member } from '../../membership/index.js';
+import { readPosition } from '../../server/snapshots/convert.js';
+import { isKnownAt } from '../../server/state/releases.js';
+import { Bucket, CONSISTENT_INDEX_KEY, TERM_KEY } from '../../storage/backend/index.js';
+import { type BoltBucket, BoltCorruptError, BoltFile } from '../../storage/bolt/index.js';
+import type { Disk } from '../../storage/disk.js';
+
+/** The data in an etcd database except the keys. */
+export interface DatabaseFacts {
+  /** The last entry that the database contains; 0 in a new one. */
+  readonly index: number;
+  /** The term of that entry; 0 if unknown. */
+  readonly term: number;
+  /** For example `3.5.0`; undefined if the cluster has not decided it yet. */
+  readonly clusterVersion: string | undefined;
+  /** Set by etcd 3.6 and later. */
+  readonly storageVersion: string | undefined;
+  readonly members: readonly Member[];
+  readonly removedIds: readonly bigint[];
+  /** Increases with every write. */
+  readonly transactionId: number;
+}
+
+const NO_FACTS: DatabaseFacts = {
+  index: 0,
+  term: 0,
+  clusterVersion: undefined,
+  storageVersion: undefined,
+  members: [],
+  removedIds: [],
+  transactionId: 0,
+};
+
+/** These buckets contain only a few records; a file with more than this is not from etcd. */
+const MAX_RECORDS = 100_000;
+
+/**
+ * Reads the small buckets of the database at `path`. If etcd was killed while it created the file, it is
+ * empty and counts as a new database. Throws {@link BoltCorruptError}.
+ */
+export async function readDatabaseFacts(disk: Disk, path: string): Promise<DatabaseFacts> {
+  const file = await disk.open(path, 'read');
+  try {
+    if ((await file.sizeBytes()) === 0) return NO_FACTS;
+    const bolt = await BoltFile.open(file);
+    const buckets = await bolt.buckets();
+    const meta = await readBucket(buckets, Bucket.meta);
+    const cluster = await readBucket(buckets, Bucket.cluster);
+    const members = await readBucket(buckets, Bucket.members);
+    const removed = await readBucket(buckets, Bucket.membersRemoved);
+    const clusterVersion = cluster.get('clusterVersion')?.toString();
+    return {
+      index: positionOf(meta.get(CONSISTENT_INDEX_KEY.toString())),
+      // Earlier versions do not update the term. It may be left over from a later version, or from a backup
+      // of one.
+      term: isKnownAt(clusterVersion, 'storedTerm') ? positionOf(meta.get(TERM_KEY.toString())) : 0,
+      clusterVersion,
+      storageVersion: meta.get('storageVersion')?.toString(),
+      members: [...members.values()].map(readMember),
+      removedIds: [...removed.keys()].map((id) => BigInt(`0x${id}`)),
+      transactionId: bolt.transactionId,
+    };
+  } catch (error) {
+    if (error instanceof SyntaxError) throw new BoltCorruptError(error.message);
+    throw error;
+  } finally {
+    await file.close();
+  }
+}
+
+async function readBucket(
+  buckets: readonly BoltBucket[],
+  name: Bucket,
+): Promise<Map<string, Buffer>> {
+  const records = new Map<string, Buffer>();
+  for await (const batch of buckets.find((bucket) => bucket.name === name)?.scan() ?? []) {
+    if (records.size + batch.length > MAX_RECORDS) {
+      throw new BoltCorruptError(`bucket ${name} has more than ${MAX_RECORDS} records`);
+    }
+    for (const [key, value] of batch) records.set(key.toString('latin1'), value);
+  }
+  return records;
+}
+
+const positionOf = (value: Buffer | undefined): number =>
+  value === undefined ? 0 : readPosition(value);
+
+function readMember(value: Buffer): Member {
+  const { isPromote: _, maxLearners: __, ...member } = decodeMember(value.toString('utf8'));
+  return member;
+}

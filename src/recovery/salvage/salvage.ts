@@ -1,0 +1,278 @@
+import { join } from 'node:path';
+import { lostRootRecords } from '../../auth/index.js';
+import { EMPTY_REVISION } from '../../backup/index.js';
+import { errorText } from '../../base/errors.js';
+import { DATABASE, RETIRED_DATABASE } from '../../base/layout.js';
+import { encodeMainRevision, mainOfRevisionKey } from '../../mvcc/revision-key.js';
+import { RestoreError } from '../../server/errors.js';
+import { asEntry } from '../../server/replication/log-metadata.js';
+import { convertDatabase } from '../../server/snapshots/convert.js';
+import {
+  assertNoDamageNoted,
+  type Backend,
+  Bucket,
+  type ScanRange,
+} from '../../storage/backend/index.js';
+import { StoreRemains } from '../../storage/backend/store-remains.js';
+import { BoltCorruptError } from '../../storage/bolt/index.js';
+import { isUnreadable } from '../../storage/read-past-errors.js';
+import { LogRemains } from '../../storage/wal/log-remains.js';
+import { Replay, type ReplayDependencies } from '../backup/replay.js';
+import type { Targets } from '../directory/new-member.js';
+import { changeStore, SCHEDULED_COMPACTION_KEY } from '../directory/refound.js';
+import type { SalvageSource } from './source.js';
+import { findRemains } from './source.js';
+
+export interface SalvageOptions extends Targets {
+  /** Also apply entries that follow missing ones. */
+  readonly skipsGaps: boolean;
+}
+
+/** A store that was made of a damaged member. */
+export interface Salvaged {
+  readonly backendPath: string;
+  readonly index: number;
+  readonly revision: number;
+  /** The cluster has had exactly this state. */
+  readonly isExact: boolean;
+  /** What may be missing, one sentence each. */
+  readonly notes: readonly string[];
+}
+
+/** Fills a backend; false if that has not become a state which the cluster has had. */
+type Filler = (path: string) => Promise<boolean>;
+
+/**
+ * Makes a new store of what is readable in a member's folder, which it only reads.
+ *
+ * 1. The log is applied to each whole state there is: the store up to its first damage, all its files, the
+ *    database of an etcd, the empty store. The first that reaches the newest readable record is the result.
+ * 2. If none does, all readable records are taken, and those of the best state fill their holes.
+ * 3. The store has the keys of the last seconds, but not yet their leases and users. They are taken only if
+ *    the log does not reach them.
+ */
+export class Salvage {
+  readonly #options: SalvageOptions;
+  readonly #dependencies: ReplayDependencies;
+  readonly #source: SalvageSource;
+  readonly #log: LogRemains;
+
+  private constructor(
+    options: SalvageOptions,
+    dependencies: ReplayDependencies,
+    source: SalvageSource,
+    log: LogRemains,
+  ) {
+    this.#options = options;
+    this.#dependencies = dependencies;
+    this.#source = source;
+    this.#log = log;
+  }
+
+  /** @throws RestoreError if the folder is not a member's */
+  static async open(options: SalvageOptions, dependencies: ReplayDependencies): Promise<Salvage> {
+    const source = await findRemains(options, dependencies);
+    return new Salvage(
+      options,
+      dependencies,
+      source,
+      await LogRemains.read(dependencies.disk, source.walFolder),
+    );
+  }
+
+  /** The result lies in `workFolder`, which the caller removes. @throws RestoreError if nothing is readable */
+  async run(workFolder: string): Promise<Salvaged> {
+    const { disk } = this.#dependencies;
+    const survey = this.#remains(false);
+    await survey.read();
+    let best: Salvaged | undefined;
+    for (const [number, fill] of this.#fillers().entries()) {
+      const path = join(workFolder, String(number));
+      const made = (await fill(path)) ? await this.#applyLog(path, 'up to a gap') : undefined;
+      if (made === undefined || made.index <= (best?.index ?? 0)) {
+        await disk.removeTree(path);
+        continue;
+      }
+      if (best !== undefined) await disk.removeTree(best.backendPath);
+      best = made;
+      if (made.index >= survey.index && made.revision >= survey.revision)
+        return this.#finish(made, survey);
+    }
+    const patched = await this.#patch(join(workFolder, 'patched'), best, false);
+    if (patched.revision >= survey.revision) return this.#finish(patched, survey);
+    await disk.removeTree(patched.backendPath);
+    return this.#finish(await this.#patch(patched.backendPath, best, true), survey);
+  }
+
+  #remains(isStrict: boolean): StoreRemains {
+    return new StoreRemains(this.#source.backendPath, isStrict, this.#dependencies);
+  }
+
+  #fillers(): Filler[] {
+    const dependencies = this.#dependencies;
+    const ofStore =
+      (isStrict: boolean): Filler =>
+      async (path) => {
+        const remains = this.#remains(isStrict);
+        await changeStore(path, dependencies, (backend) => remains.read(backend));
+        return remains.isWhole;
+      };
+    const ofEtcd =
+      (name: string): Filler =>
+      (path) =>
+        convertDatabase(join(this.#source.snapFolder, name), path, {}, dependencies).then(
+          () => true,
+          (error: unknown) => {
+            if (error instanceof BoltCorruptError || isUnreadable(error)) return false;
+            throw error;
+          },
+        );
+    const ofNothing = async () => !this.#log.isRestored;
+    return [ofStore(true), ofStore(false), ofEtcd(DATABASE), ofEtcd(RETIRED_DATABASE), ofNothing];
+  }
+
+  async #applyLog(backendPath: string, extent: 'not' | 'up to a gap' | 'all'): Promise<Salvaged> {
+    const log = this.#log;
+    const replay = await Replay.open(backendPath, this.#dependencies);
+    try {
+      const { index: start, term } = replay;
+      // With another term there, the entries after it were never committed, or are of another cluster.
+      const fits = term === 0 || term === (log.termOf(start) ?? term);
+      const applies = extent === 'all' || (extent === 'up to a gap' && fits);
+      for await (const entry of applies ? log.entriesAfter(start) : []) {
+        if (extent !== 'all' && entry.index > replay.index + 1) break;
+        await replay.apply(asEntry(entry));
+      }
+      await replay.sync();
+      return {
+        backendPath,
+        index: replay.index,
+        revision: replay.revision,
+        isExact: true,
+        notes: [],
+      };
+    } finally {
+      await replay.close();
+    }
+  }
+
+  async #patch(
+    path: string,
+    earlier: Salvaged | undefined,
+    keepsUncommitted: boolean,
+  ): Promise<Salvaged> {
+    const remains = this.#remains(false);
+    const filled = await changeStore(path, this.#dependencies, async (target) => {
+      await remains.read(target, keepsUncommitted);
+      if (earlier === undefined) return 0;
+      return changeStore(earlier.backendPath, this.#dependencies, async (from) => {
+        const mark = target.getSync(Bucket.meta, SCHEDULED_COMPACTION_KEY);
+        const compacted = mark === undefined ? 0 : mainOfRevisionKey(mark);
+        const border = encodeMainRevision(compacted + 1);
+        const added = await fillHoles(target, from, { gte: border });
+        // Older records may be garbage, so they do not count. Those of a state from before the
+        // compaction would bring deleted keys back.
+        if (added !== remains.missingRecords && earlier.revision >= compacted)
+          await fillHoles(target, from, { lt: border });
+        return added;
+      });
+    });
+    const isPlaced = remains.index > 0 && !remains.isAheadOfIndex;
+    const missing = remains.missingRecords - filled;
+    const notes: string[] = [];
+    const isCounted = isPlaced || remains.hasUncommitted;
+    if (!isCounted || missing !== 0 || !remains.hasRightSize) {
+      const count = isCounted && missing > 0 ? `up to ${missing}` : 'an unknown number of';
+      notes.push(
+        `${count} version(s) of keys are lost: keys may be missing, outdated, or back after their deletion`,
+      );
+    }
+    if (remains.hasUncommitted) {
+      notes.push(
+        'the last seconds are incomplete: some of their keys, leases and users may be missing',
+      );
+    }
+    if (!remains.areSmallBucketsWhole) {
+      notes.push(
+        'leases, users and roles may be missing or outdated, and authentication may be off',
+      );
+    }
+    const made = await this.#applyLog(path, isPlaced ? 'up to a gap' : 'not');
+    return { ...made, isExact: notes.length === 0, notes };
+  }
+
+  async #finish(made: Salvaged, survey: StoreRemains): Promise<Salvaged> {
+    const { lastIndex } = this.#log;
+    const { memberFolder } = this.#source;
+    const notes = [...made.notes];
+    let result = made;
+    if (made.index < lastIndex && this.#options.skipsGaps) {
+      result = { ...(await this.#applyLog(made.backendPath, 'all')), isExact: false };
+      notes.push(
+        `writes after revision ${made.revision} are lost, and later transactions may have had other results`,
+      );
+    } else if (made.index < lastIndex) {
+      notes.push(
+        `the log goes on to entry ${lastIndex}, but does not continue this state at entry ${made.index}: to apply what it has anyway, add --skip-gaps`,
+      );
+    }
+    if (result.revision <= EMPTY_REVISION && !(result.isExact && result.index >= lastIndex)) {
+      const advice =
+        result.index < lastIndex
+          ? ': to apply what the log has after its gap, add --skip-gaps'
+          : '';
+      throw new RestoreError(`no key can be read in ${memberFolder}${advice}`);
+    }
+    if (!result.isExact) {
+      await changeStore(result.backendPath, this.#dependencies, (backend) => {
+        const records = lostRootRecords(backend);
+        if (records.length === 0) return;
+        for (const { bucket, key, value } of records) if (value) backend.put(bucket, key, value);
+        backend.closeGroup();
+        notes.push(
+          'the user root was lost, and is back without a password: after the start, run "etcdutl reset-root-password"',
+        );
+      });
+    }
+    return { ...result, notes: [...(await this.#sourceNotes(result, survey)), ...notes] };
+  }
+
+  async #sourceNotes({ index }: Salvaged, survey: StoreRemains): Promise<string[]> {
+    const { lastIndex, commit, isCutShort, damagedFiles } = this.#log;
+    const { backendPath, walFolder, others } = this.#source;
+    const notes = [...survey.damagedFiles, ...damagedFiles].map(
+      (path) => `${path} is damaged or incomplete`,
+    );
+    await assertNoDamageNoted(this.#dependencies.disk, backendPath).catch((error: unknown) => {
+      notes.push(`the member had found damage: ${errorText(error)}`);
+    });
+    if (lastIndex === 0)
+      notes.push(`there is no log in ${walFolder}: the last writes may be missing`);
+    else if (isCutShort || lastIndex < Math.max(index, commit)) {
+      notes.push('the end of the log is lost: the last writes may be missing');
+    } else if (index > Math.max(commit, survey.index)) {
+      notes.push(
+        'the last entries of the log are included, although they may not have been acknowledged',
+      );
+    }
+    return [
+      ...notes,
+      ...others.map((folder) => `to read ${folder} instead, name it in --data-dir`),
+    ];
+  }
+}
+
+/** Returns how many records it has added. */
+async function fillHoles(target: Backend, from: Backend, range: ScanRange): Promise<number> {
+  let added = 0;
+  for await (const batch of from.scan(Bucket.key, range)) {
+    for (const [key, value] of batch) {
+      if (target.getSync(Bucket.key, key) !== undefined) continue;
+      target.put(Bucket.key, key, value);
+      added++;
+    }
+    target.closeGroup();
+    await target.whenNotFull();
+  }
+  return added;
+}

@@ -1,0 +1,172 @@
+import { dirname } from 'node:path';
+import type { BackupSource, BaseImage, Descent, Position, StoreHash } from '../backup/index.js';
+import type { Clock } from '../base/clock.js';
+import { type MemberLayout, memberLayoutOf } from '../base/layout.js';
+import { formatId } from '../membership/index.js';
+import { type Entry, entriesSizeBytes } from '../raft/index.js';
+import { readWholeFile } from '../storage/disk.js';
+import { readEntries } from '../storage/wal/index.js';
+import { writeSmallFile } from '../storage/write-blocks.js';
+import type { MemberData } from './member-data.js';
+import type { DiskLog } from './replication/disk-log.js';
+import type { LinearizableReads } from './replication/linearizable-reads.js';
+import { asEntry } from './replication/log-metadata.js';
+import type { RaftDriver } from './replication/raft-driver.js';
+import { DatabaseSnapshot } from './snapshots/database-snapshot.js';
+import type { LogHolds } from './snapshots/index.js';
+import { isForcedRemoval } from './state/log-membership.js';
+
+/** The content of `descentFile` until the member has a history in a backup. */
+export const RESTORED = 'restored';
+
+/** A file of the descent has twenty. */
+const MAX_DESCENT_BYTES = 1024;
+
+export interface MemberBackupSourceDependencies {
+  readonly holds: LogHolds;
+  readonly diskLog: Pick<DiskLog, 'read'>;
+  readonly driver: Pick<RaftDriver, 'leader'>;
+  readonly reads: Pick<LinearizableReads, 'ready'>;
+  readonly revisionTimes: { timeOfEntry(index: number): number | undefined };
+  readonly clock: Clock;
+}
+
+/** A member as backups see it. */
+export class MemberBackupSource implements BackupSource {
+  readonly cluster: string;
+  readonly earlier: BackupSource['earlier'];
+  readonly forcedIndex: number;
+  readonly #data: MemberData;
+  readonly #dependencies: MemberBackupSourceDependencies;
+  #position: Omit<Position, 'unixMs'> = { index: 0, revision: 0 };
+
+  constructor(data: MemberData, dependencies: MemberBackupSourceDependencies) {
+    this.#data = data;
+    this.#dependencies = dependencies;
+    this.cluster = formatId(data.log.clusterId);
+    this.earlier = data.log.earlier;
+    const { storage } = data.log;
+    const entries = storage.entries(
+      storage.firstIndex(),
+      storage.lastIndex() + 1,
+      Number.MAX_SAFE_INTEGER,
+    );
+    this.forcedIndex = entries?.findLast(isForcedRemoval)?.index ?? 0;
+  }
+
+  get isAlone(): boolean {
+    return this.#data.state.cluster.members().length === 1;
+  }
+
+  /**
+   * Followers by their ids, then the leader, who has enough to do, then learners, who have to catch
+   * up.
+   */
+  get rank(): number {
+    const { state, log } = this.#data;
+    const { driver } = this.#dependencies;
+    const groupOf = (id: bigint, isLearner: boolean): number =>
+      isLearner ? 2 : Number(id === driver.leader);
+    const members = state.cluster.members();
+    const own = groupOf(log.memberId, state.cluster.isLearner(log.memberId));
+    return members.filter(({ id, isLearner }) => {
+      const group = groupOf(id, isLearner);
+      return group < own || (group === own && id < log.memberId);
+    }).length;
+  }
+
+  get position(): Omit<Position, 'unixMs'> {
+    const { backend, store } = this.#data.state;
+    // While a leader's snapshot is put in place there is nothing to see.
+    if (store.isReadable) {
+      this.#position = { index: backend.consistentIndex, revision: store.revision };
+    }
+    return this.#position;
+  }
+
+  get appliedUnixMs(): number | undefined {
+    return this.#dependencies.revisionTimes.timeOfEntry(this.position.index);
+  }
+
+  async entries(
+    first: number,
+    last: number,
+    limitBytes: number,
+  ): Promise<readonly Entry[] | undefined> {
+    const { log, disk, walFolder } = this.#data;
+    // Entries that are not applied yet may still be replaced.
+    if (last > this.position.index || last > log.storage.lastIndex()) return undefined;
+    const inMemory = log.storage.entries(first, last + 1, limitBytes);
+    if (inMemory !== undefined) return inMemory;
+    const evicted = await this.#evicted(first, last, limitBytes);
+    if (evicted.length > 0) return evicted;
+    // After a start, or a long time in which the storage was away.
+    const read = await readEntries(disk, walFolder, { first, last, limitBytes });
+    return read?.map(asEntry);
+  }
+
+  /** Entries that have left the memory in this run, and those that follow them. */
+  async #evicted(first: number, last: number, limitBytes: number): Promise<Entry[]> {
+    const { storage } = this.#data.log;
+    let found: Entry[] = [];
+    for (let leftBytes = limitBytes; first + found.length <= last && leftBytes > 0; ) {
+      const next = first + found.length;
+      const more =
+        (await this.#dependencies.diskLog.read(next, leftBytes)) ??
+        storage.entries(next, last + 1, leftBytes);
+      if (more === undefined) break;
+      leftBytes -= entriesSizeBytes(more);
+      if (leftBytes >= 0 || found.length === 0) found = found.concat(more);
+    }
+    return found.slice(0, last - first + 1);
+  }
+
+  async recallDescent(): Promise<Descent> {
+    const { disk, log } = this.#data;
+    const { descentFile, originFile, promotedMark } = this.#layout;
+    if (log.bootstrapPeers.length > 0) return 'founded';
+    const bytes = await readWholeFile(disk, descentFile, MAX_DESCENT_BYTES).catch(() => []);
+    const text = Buffer.from(bytes).toString();
+    if (text !== RESTORED) return /^[0-9TZ.]+$/.test(text) ? { root: text } : 'unknown';
+    if (await disk.exists(originFile)) return 'unattended';
+    return (await disk.exists(promotedMark)) ? 'promoted' : 'restored';
+  }
+
+  rememberRoot(root: string): Promise<void> {
+    return writeSmallFile(this.#data.disk, this.#layout.descentFile, root);
+  }
+
+  get #layout(): MemberLayout {
+    return memberLayoutOf(dirname(this.#data.snapFolder));
+  }
+
+  hold(index: number): () => void {
+    const release = this.#dependencies.holds.hold(index);
+    return () => release(false);
+  }
+
+  isCurrent(): Promise<boolean> {
+    return this.#dependencies.reads.ready().then(
+      () => true,
+      () => false,
+    );
+  }
+
+  hash(): Promise<StoreHash> {
+    return this.#data.state.store.hashByRevision(0);
+  }
+
+  async openBase(): Promise<BaseImage> {
+    const { clock } = this.#dependencies;
+    const frozen = await this.#data.state.backend.freeze();
+    // Writes went on until then: the position is that of the state, or one soon after.
+    const { revision } = this.position;
+    const unixMs = clock.unixMs();
+    const database = await DatabaseSnapshot.of(frozen);
+    return {
+      ...{ index: database.consistentIndex, revision, unixMs, sizeBytes: database.sizeBytes },
+      blocks: () => database.blocks(),
+      close: () => database.close(),
+    };
+  }
+}

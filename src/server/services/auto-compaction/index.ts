@@ -1,0 +1,20 @@
+/** Automatic compactions (`--auto-compaction-mode`, `--auto-compaction-retention`). */
+import type { AutoCompactionOptions } from '../../options.js';
+import { PeriodicCompactor } from './periodic.js';
+import { RevisionCompactor } from './revision.js';
+import type { AutoCompactionDependencies, AutoCompactor } from './types.js';
+
+export type { AutoCompactionDependencies, AutoCompactor } from './types.js';
+
+/** Undefined if automatic compaction is disabled. */
+export function createAutoCompactor(
+  options: AutoCompactionOptions,
+  dependencies: AutoCompactionDependencies,
+): AutoCompactor | undefined {
+  if (options.mode === 'periodic') {
+    if (options.retentionMs <= 0) return undefined;
+    return new PeriodicCompactor(options.retentionMs, dependencies);
+  }
+  if (options.retentionRevisions <= 0) return undefined;
+  return new RevisionCompactor(options.retentionRevisions, dependencies);
+}

@@ -1,0 +1,242 @@
+/** The commands with which a person goes on where a member cannot. */
+
+import { dirname, join, resolve, sep } from 'node:path';
+import { DAMAGED_MEMBER, layoutOf, memberLayoutOf, UNFINISHED_MEMBER } from '../base/layout.js';
+import { asFounded } from '../base/new-addresses.js';
+import { shellLine } from '../base/shell-line.js';
+import type { ServerOptions } from '../server/options.js';
+import { syncMarkPath, walExists } from '../storage/wal/index.js';
+import type { Start } from './context.js';
+import type { Surroundings } from './facts.js';
+import type { Plan, Remedy } from './plan.js';
+import { successorToken } from './successor.js';
+
+export type AdviceOptions = Pick<
+  ServerOptions,
+  'dataDir' | 'walDir' | 'name' | 'advertisePeerUrls' | 'autoReplace' | 'initialMembers'
+>;
+
+/** What the commands depend on besides the options. */
+export interface Situation {
+  readonly hasLog: boolean;
+  /** Names the folder for the damaged files, since that of an earlier damage may still exist. */
+  readonly unixMs: number;
+}
+
+/** One sentence for each remedy of a plan. Each ends with its command. */
+export async function adviceFor(
+  { kind, remedies = [] }: Plan,
+  start: Start,
+  { backup, peers }: Pick<Surroundings, 'backup' | 'peers'>,
+): Promise<string[]> {
+  if (remedies.length === 0) return [];
+  const { options, layout, disk, startedUnixMs: unixMs } = start;
+  const hasLog = kind === 'found' || (await walExists(disk, layout.walFolder));
+  const situation = { hasLog, unixMs };
+  const texts: Record<Remedy, string> = {
+    ...(await lastCopyAdvice(start, situation, remedies.includes('replace'))),
+    promote:
+      'with the URL of the backup that it follows: ' +
+      `kvorum backup promote URL${keyFlag(options)} ${memberFlags(options)}`,
+    replace: `if other members have a quorum, ${replaceAdvice(options, situation)}`,
+    return: `to bring it back, ${joinAdvice('add', options, `${setAside(options, situation)} && `)}`,
+    unmark: `if the members that have removed it are lost or stopped for good, run: ${shellLine('rm', layout.removedMark)}`,
+    'keep-outdated': outdatedAdvice(options, unixMs, true),
+    force:
+      'if the quorum is lost for good, run "kvorum status --cluster" beside a member that has data, ' +
+      'and start the one that it names with the --force-new-cluster-once that it prints',
+    'begin-empty':
+      'to begin empty without the others, start the founders with a new --initial-cluster-token, ' +
+      'and without --auto-replace, --cluster-size and the --initial-restore flags' +
+      (start.flags.hasRootPassword
+        ? '; --initial-root-password-file needs all founders, so name only those that run in --initial-cluster'
+        : ''),
+    'restore-all': remedies.includes('restore-all')
+      ? restoreAllAdvice(
+          options,
+          await savedSource(start, backup),
+          situation,
+          kind === 'wait',
+          peers.some(({ namedBy }) => namedBy !== 'flags'),
+        )
+      : '',
+  };
+  const advice = remedies.map((remedy) => texts[remedy]);
+  if (start.flags.hasRootPassword && remedies.includes('restore-all'))
+    advice.unshift('data that etcdutl restores is not closed by --initial-root-password-file');
+  // It would go on writing to the files that were moved.
+  return kind === 'refuse' ? advice : ['stop this member before you move its files', ...advice];
+}
+
+/** For a member with damaged data that no other one can help. */
+async function lastCopyAdvice(
+  { options, flags, layout, disk }: Start,
+  situation: Situation,
+  mayHaveOthers: boolean,
+): Promise<Record<'salvage' | 'restore', string>> {
+  const { name, advertisePeerUrls: peerUrls, backupUrl, dataDir, initialClusterToken } = options;
+  const { founders, isExisting } = flags;
+  // The same founders give the same cluster id, by which peers, backup and standbys know it.
+  const isOneOfSeveral =
+    (mayHaveOthers || flags.isNumbered) &&
+    !isExisting &&
+    founders.length > 1 &&
+    founders.includes(name);
+  const member = isOneOfSeveral ? options : { ...options, initialMembers: [{ name, peerUrls }] };
+  const whole = isOneOfSeveral
+    ? 'the cluster (stop all founders, and run it on each, with its name and URLs)'
+    : 'a cluster of one';
+  const caution = mayHaveOthers
+    ? 'after the following, no member may ever start with its old data, so if one is out of reach, ' +
+      `change the token to ${successorToken(initialClusterToken)} in the command and the flags; `
+    : '';
+  const choice = isOneOfSeveral
+    ? 'all founders need the same file, so give each a copy of the file with the highest revision; '
+    : '';
+  const aside = asidePath(dataDir, situation.unixMs);
+  const file = shellLine(`${aside}.db`);
+  const steps = [restoreLine(`snapshot restore ${file} ${RAISE_REVISIONS}`, member, situation)];
+  // A restored member counts as the main line of its backup, but this data may be unrelated to that.
+  if (backupUrl && (await disk.exists(layout.descentFile)))
+    steps.push(shellLine('cp', memberLayoutOf(aside).descentFile, layout.descentFile));
+  const saved = backupUrl
+    ? backupSource(options, [backupUrl])
+    : `snapshot restore FILE ${RAISE_REVISIONS}`;
+  return {
+    salvage:
+      `${caution}if no other copy is left, save what can be read here: ` +
+      `etcdutl snapshot salvage ${file} ${folderFlags(options)}; ${choice}` +
+      `if you accept what that says is missing, ${whole} goes on with: ${steps.join(' && ')}`,
+    restore: `${whole} is restored with: ${restoreLine(saved, member, situation)}`,
+  };
+}
+
+/** The cluster's own backup is newer than the snapshot file with which it has begun. */
+async function savedSource(
+  { options, flags, restorer }: Start,
+  backup: Surroundings['backup'],
+): Promise<string> {
+  const own = [options.backupUrl ?? ''];
+  const file = await restorer?.snapshotArguments?.();
+  if (file === undefined) return backupSource(options, restorer?.commandArguments ?? own);
+  const maySave = flags.hasBackupUrl && (flags.isExisting || backup !== 'none');
+  return maySave
+    ? backupSource(options, own)
+    : `snapshot restore ${shellLine(...file)} ${RAISE_REVISIONS}`;
+}
+
+function restoreAllAdvice(
+  options: ServerOptions,
+  source: string,
+  situation: Situation,
+  mayOthersHaveData: boolean,
+  hasUnlistedPeers: boolean,
+): string {
+  if (options.initialMembers.length === 1 && hasUnlistedPeers) {
+    return (
+      'if the quorum is lost for good and you prefer the backup, stop all members, add the others ' +
+      `afterwards with "etcdctl member add", and on this one alone run: ${restoreLine(source, options, situation)}`
+    );
+  }
+  if (!mayOthersHaveData)
+    return `to go on with the backup instead, stop all founders, and on each run: ${restoreLine(source, options, situation)}`;
+  const initialClusterToken = successorToken(options.initialClusterToken);
+  return (
+    'if the quorum is lost for good and you prefer the backup, stop all members, give the founders ' +
+    `the --initial-cluster-token ${initialClusterToken}, which keeps old ` +
+    `members out, and on each run: ${restoreLine(source, { ...options, initialClusterToken }, situation)}`
+  );
+}
+
+/** It can be typed again after a failure, and meanwhile the member does not start empty. */
+function restoreLine(source: string, options: ServerOptions, situation: Situation): string {
+  const { dataDir } = options;
+  const isAside = shellLine('test', '-e', asidePath(dataDir, situation.unixMs));
+  const guard = shellLine('mkdir', '-p', join(dataDir, UNFINISHED_MEMBER));
+  return `${isAside} || (${guard} && ${setAside(options, situation)}) && etcdutl ${source} ${memberFlags(options)}`;
+}
+
+const backupSource = (options: ServerOptions, words: readonly string[]): string =>
+  `backup restore ${shellLine(...words)}${keyFlag(options)}`;
+
+const keyFlag = ({ backupKeyFile }: ServerOptions): string =>
+  backupKeyFile ? ` ${shellLine(`--backup-encryption-key-file=${backupKeyFile}`)}` : '';
+
+/** Clients may have seen writes that are lost. */
+const RAISE_REVISIONS = '--bump-revision=1000000000 --mark-compacted';
+
+const asidePath = (dataDir: string, unixMs: number): string =>
+  join(dataDir, `${DAMAGED_MEMBER}${Math.floor(unixMs / 1000)}`);
+
+const isWithin = (path: string, folder: string): boolean =>
+  `${resolve(path)}${sep}`.startsWith(`${resolve(folder)}${sep}`);
+
+/** Within the data directory, which may be the only place that can be written. */
+function setAside({ dataDir, walDir }: AdviceOptions, { hasLog, unixMs }: Situation): string {
+  const member = layoutOf(dataDir).memberFolder;
+  const aside = shellLine(asidePath(dataDir, unixMs));
+  const move = `mv ${shellLine(member)} ${aside}`;
+  if (walDir === '' || isWithin(walDir, member)) return move;
+  // A restore needs the folder empty.
+  const unmark = `rm -f ${shellLine(syncMarkPath(walDir))}`;
+  if (!hasLog) return `${move} && ${unmark}`;
+  if (dirname(resolve(walDir)) === resolve(dataDir))
+    return `${move} && mv ${shellLine(walDir)} ${aside}`;
+  // Elsewhere, the log's folder may be a mount point.
+  return `${move} && mv ${shellLine(walDir)}/*.wal ${aside} && ${unmark}`;
+}
+
+function folderFlags({ dataDir, walDir }: AdviceOptions): string {
+  const flags = [`--data-dir=${dataDir}`, ...(walDir === '' ? [] : [`--wal-dir=${walDir}`])];
+  return shellLine(...flags);
+}
+
+function memberFlags(present: ServerOptions): string {
+  const options = asFounded(present);
+  const { firstMembers, initialMembers } = options;
+  const cluster = (firstMembers ?? initialMembers).flatMap(({ name, peerUrls }) =>
+    peerUrls.map((url) => `${name}=${url}`),
+  );
+  const flags = [
+    `--name=${options.name}`,
+    `--initial-cluster=${cluster.join()}`,
+    ...(firstMembers ? [`--cluster-size=${initialMembers.length}`] : []),
+    `--initial-cluster-token=${options.initialClusterToken}`,
+    `--initial-advertise-peer-urls=${options.advertisePeerUrls.join()}`,
+  ];
+  return `${folderFlags(options)} ${shellLine(...flags)}`;
+}
+
+/** For a member of a larger cluster, which gets a new id, since its votes and acknowledgements are lost. */
+export function replaceAdvice(options: AdviceOptions, situation: Situation): string {
+  const { autoReplace, initialMembers } = options;
+  // With flags that name nobody else, it might found an empty cluster.
+  if (autoReplace === true && initialMembers.length > 1)
+    return `replace this member and start it again: ${setAside(options, situation)}`;
+  return joinAdvice('replace', options, `${setAside(options, situation)} && `);
+}
+
+/** For a member whose cluster goes on in another history. `isMarked`: it has stored that. */
+export function outdatedAdvice(options: AdviceOptions, unixMs: number, isMarked: boolean): string {
+  const unmark = `, and run: ${shellLine('rm', layoutOf(options.dataDir).removedMark)}`;
+  return (
+    `to continue with the data of this one, stop the others for good${isMarked ? unmark : ''}; ` +
+    `to continue with the data of the others, ${replaceAdvice(options, { hasLog: true, unixMs })}`
+  );
+}
+
+export function joinAdvice(
+  verb: 'add' | 'replace',
+  { name, advertisePeerUrls }: Pick<ServerOptions, 'name' | 'advertisePeerUrls'>,
+  before = '',
+): string {
+  const flags = [
+    `--peer-urls=${advertisePeerUrls.join()}`,
+    ...(verb === 'add' ? ['--auto-promote'] : []),
+  ];
+  return (
+    `${verb} this member (URL: a client URL of another one), and start it with the settings ` +
+    // Without an endpoint, etcdctl would ask this member. A flag would clash with the variable.
+    `that this prints: ${before}ETCDCTL_ENDPOINTS=URL etcdctl member ${shellLine(verb, name, ...flags)}`
+  );
+}

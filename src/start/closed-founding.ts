@@ -1,0 +1,42 @@
+/**
+ * `--initial-root-password-file`. Authentication is on in the store with which the founders begin, so
+ * the cluster never has a state without it. `../root-password/initial.ts` then sets the password.
+ */
+import { closingRecords } from '../auth/index.js';
+import { timeName } from '../backup/index.js';
+import { layoutOf } from '../base/layout.js';
+import { NewMember } from '../recovery/directory/new-member.js';
+import { changeStore, refoundStore } from '../recovery/directory/refound.js';
+import { readInitialPassword } from '../server/services/root-password/initial.js';
+import { foundingOf } from '../server/state/founding.js';
+import { writeSmallFile } from '../storage/write-blocks.js';
+import type { Start } from './context.js';
+import { closedOrigin, EMPTY_ORIGIN } from './facts.js';
+
+/**
+ * Switches authentication on in what a founder has prepared, and returns the origin of that.
+ * @throws BootstrapError if root needs a password, and the file has none
+ */
+export async function closePrepared(origin: string, start: Start): Promise<string> {
+  const { options, layout, disk, clock, logger } = start;
+  const dataDir = layout.initialRestore;
+  const tools = { disk, clock, logger };
+  if (origin === EMPTY_ORIGIN) {
+    const empty = { cluster: foundingOf(options), revision: 0, revisionBump: 0 };
+    await NewMember.build({ dataDir, walDir: '' }, disk, (member) =>
+      refoundStore(member, empty, tools),
+    );
+    // Like any empty cluster, it continues nothing that its backup has (`backup/lineage.ts`).
+    await writeSmallFile(disk, layoutOf(dataDir).descentFile, timeName(clock.unixMs()));
+  }
+  await changeStore(layoutOf(dataDir).backendPath, tools, async (backend) => {
+    const records = closingRecords(backend);
+    if (records.length === 0)
+      logger.info('the restored data has authentication on, and keeps its users and passwords');
+    // A file that cannot be used must not found a cluster.
+    else await readInitialPassword(options.initialRootPasswordFile ?? '', disk);
+    for (const { bucket, key, value } of records) if (value) backend.put(bucket, key, value);
+    backend.closeGroup();
+  });
+  return closedOrigin(origin);
+}

@@ -1,0 +1,253 @@
+import { listPieces, readCatalog, WrongKeyError } from '../backup/index.js';
+import { errorText } from '../base/errors.js';
+import { formatId } from '../membership/index.js';
+import type { SavedCluster } from '../server/options.js';
+import { decodeRecord, RECORD_NAME } from '../server/services/witness/stored-record.js';
+import { TimedRecords } from '../server/services/witness/timed-records.js';
+import { changedSizeOf, foundingOf } from '../server/state/founding.js';
+import type { Start } from './context.js';
+import { NOTHING, type PeerFacts, type Surroundings } from './facts.js';
+import { identify } from './identity.js';
+import { findByUrls } from './join.js';
+import {
+  type KnownCluster,
+  recallCluster,
+  rememberCluster,
+  withCalls,
+  withMembers,
+} from './known-cluster.js';
+import { asksFirst, looksForCluster } from './plan.js';
+import { findSavedCluster, readSavedCluster } from './saved-cluster.js';
+
+/** A member does not depend on its backup, so one that hangs holds up a founding only so long. */
+const BACKUP_TIMEOUT_MS = 3000;
+/** After so long, the search among other clusters there begins no further download. */
+const SEARCH_TIMEOUT_MS = 60_000;
+
+type Named = Pick<PeerFacts, 'name' | 'peerUrls' | 'namedBy'>;
+
+/** The survey of a member without data: it looks for its cluster in flags, calls, backup and witness. */
+export class ClusterSearch {
+  readonly #start: Start;
+  #known = NOTHING;
+  #saved: SavedCluster | undefined;
+  /** The id under which `--backup-url` has this member's cluster; '' if it has not. */
+  #savedId = '';
+  #remembered: KnownCluster | undefined;
+  /** Nobody who could write to the backup has been out of sight since it was read. */
+  #isBackupRead = false;
+
+  constructor(start: Start) {
+    this.#start = start;
+  }
+
+  #learn(facts: Partial<Surroundings>): void {
+    this.#known = { ...this.#known, ...facts };
+  }
+
+  async take(): Promise<Surroundings> {
+    const start = this.#start;
+    const { flags, progress } = start;
+    if (looksForCluster(flags)) await this.#lookForCluster();
+    if (asksFirst(flags, this.#known)) {
+      announceOrigin(progress.origin, start);
+      if (!looksForCluster(flags)) return this.#known;
+      let isQuiet = await this.#askAll();
+      if (isQuiet && !this.#isBackupRead) {
+        await this.#readBackup();
+        isQuiet = await this.#askAll();
+      }
+      this.#isBackupRead = isQuiet && this.#known.backupProblem === '';
+      if (isQuiet) this.#learn({ hasSeenFounding: true });
+    }
+    if (!flags.isExisting && flags.founders.length === 1) await this.#askWitness();
+    return this.#known;
+  }
+
+  /** Listens and looks into the backup at the first time. After that, it only notes further calls. */
+  async #lookForCluster(): Promise<void> {
+    const start = this.#start;
+    const { options, announcer, scope, logger } = start;
+    const { listenForCallsMs = 0 } = options;
+    const isFirst = this.#known === NOTHING;
+    if (isFirst) {
+      this.#remembered = await recallCluster(start);
+      if (listenForCallsMs > 0) announceOrigin('', start);
+      const endMs = scope.nowMs() + listenForCallsMs;
+      this.#learn({ backup: await this.#findBackup() });
+      if (scope.nowMs() < endMs) await scope.sleep(endMs - scope.nowMs());
+    }
+    const { calls = [] } = announcer ?? {};
+    await this.#remember(withCalls(this.#remembered, calls, options));
+    const foreign = calls.find(({ clusterId }) => clusterId !== foundingOf(options).clusterId);
+    if (isFirst && this.#remembered === undefined && foreign !== undefined) {
+      const fields = {
+        'remote-peer-urls': foreign.peerUrls,
+        'cluster-id': formatId(foreign.clusterId),
+      };
+      logger.warn('another cluster dials this member, which begins a new one', fields);
+    }
+  }
+
+  async #remember(cluster: KnownCluster | undefined): Promise<void> {
+    if (cluster !== undefined && cluster !== this.#remembered)
+      await rememberCluster(cluster, this.#start);
+    this.#remembered = cluster;
+    this.#noteClusterIds();
+  }
+
+  #noteClusterIds(): void {
+    const savedId = this.#savedId === '' ? undefined : BigInt(`0x${this.#savedId}`);
+    const ids = [this.#remembered?.clusterId, savedId, this.#saved?.clusterId];
+    this.#learn({ knownClusterIds: ids.filter((id) => id !== undefined) });
+  }
+
+  /** Whether all answer, and none has had a leader. One that runs ends the wait for the rest. */
+  async #askAll(): Promise<boolean> {
+    const { options, queries } = this.#start;
+    const { initialMembers } = options;
+    const named = initialMembers
+      .filter(({ name }) => name !== options.name)
+      .map((member): Named => ({ ...member, namedBy: 'flags' }));
+    const sources = { backup: this.#saved, 'data directory': this.#remembered };
+    for (const namedBy of ['backup', 'data directory'] as const) {
+      for (const member of sources[namedBy]?.members ?? []) {
+        const known = await findByUrls([...initialMembers, ...named], member.peerUrls, queries);
+        if (known === undefined) named.push({ ...member, namedBy });
+      }
+    }
+    const peers = await new Promise<PeerFacts[]>((resolve) => {
+      const asked = named.map(async (member) => {
+        const peer = await this.#ask(member);
+        if (peer.stage === 'running') resolve([peer]);
+        return peer;
+      });
+      void Promise.all(asked).then(resolve);
+    });
+    this.#learn({ peers });
+    const { clusterId } = peers.find(({ stage }) => stage === 'running') ?? {};
+    // The backup forgets this member as soon as it is removed.
+    const unlisted = named.filter(({ namedBy }) => namedBy !== 'flags');
+    if (clusterId !== undefined)
+      await this.#remember(withMembers(this.#remembered, clusterId, unlisted));
+    return peers.every(({ stage }) => stage !== 'running' && stage !== 'silent');
+  }
+
+  async #ask(member: Named): Promise<PeerFacts> {
+    const { options, queries } = this.#start;
+    const { clusterId } = foundingOf(options);
+    let problem = '';
+    for (const url of member.peerUrls) {
+      try {
+        const { relation, standing } = await identify(url, clusterId, queries);
+        const { stage, origin, size } = standing;
+        const answer = { ...member, stage, origin, clusterId: standing.clusterId, problem: '' };
+        if (relation !== 'other-cluster') {
+          if (stage === 'running' || size === changedSizeOf(options)) return answer;
+          // Their logs would begin with different members.
+          problem = 'it was started with another --cluster-size: restart the one that is outdated';
+          continue;
+        }
+        // The flags of a member that has joined later do not give the cluster's id, here or there.
+        if (stage === 'running' && this.#known.knownClusterIds?.includes(standing.clusterId))
+          return answer;
+        if (stage === 'blank' && member.namedBy !== 'flags')
+          return { ...answer, foundsOther: standing.founds === true };
+        problem = `its cluster, ${formatId(standing.clusterId)}, has another --initial-cluster or token`;
+      } catch (error) {
+        problem = errorText(error);
+      }
+    }
+    return { ...member, stage: 'silent', origin: '', problem };
+  }
+
+  async #findBackup(): Promise<Surroundings['backup']> {
+    const start = this.#start;
+    const { backup, options, layout, scope, logger } = start;
+    if (backup === undefined) return 'none';
+    const own = formatId(foundingOf(options).clusterId);
+    const find = async (): Promise<Surroundings['backup']> => {
+      for await (const _ of listPieces(backup, scope, own)) return 'saved';
+      return 'none';
+    };
+    const found = await Promise.race([find(), scope.sleep(BACKUP_TIMEOUT_MS)]).catch(
+      () => undefined,
+    );
+    if (found === undefined) return 'unreadable';
+    this.#savedId = found === 'saved' ? own : '';
+    try {
+      const histories = await readCatalog(backup, scope);
+      const other = await findSavedCluster(
+        backup,
+        histories,
+        options,
+        layout.scratchFolder,
+        start,
+        SEARCH_TIMEOUT_MS,
+      );
+      this.#savedId = other ?? this.#savedId;
+    } catch (error) {
+      logger.warn('cannot look for this member among the clusters of the backup', {
+        error: errorText(error),
+      });
+      if (found === 'none') return 'unreadable';
+    }
+    return this.#savedId === '' ? 'none' : 'saved';
+  }
+
+  async #readBackup(): Promise<void> {
+    const start = this.#start;
+    const { restorer, backup, layout, logger } = start;
+    const allowsEmpty = (await restorer?.allowsEmpty()) ?? true;
+    let saved = allowsEmpty ? undefined : await restorer?.savedCluster?.(layout.scratchFolder);
+    if (saved === undefined && backup !== undefined && this.#known.backup === 'saved') {
+      try {
+        saved = await readSavedCluster(backup, this.#savedId, layout.scratchFolder, start);
+      } catch (error) {
+        if (!(error instanceof WrongKeyError))
+          return this.#learn({ backupProblem: errorText(error) });
+        logger.warn('cannot read which members the backup names', { error: errorText(error) });
+        saved = this.#saved;
+      }
+    }
+    // The others have run meanwhile, so what is prepared lacks their writes.
+    if (saved?.newestPiece !== this.#saved?.newestPiece) announceOrigin('', start);
+    this.#saved = saved;
+    this.#noteClusterIds();
+    this.#learn({ allowsEmpty, backupProblem: '', snapshot: await restorer?.snapshotFacts?.() });
+  }
+
+  /** If the witness is away, its last answer stands. */
+  async #askWitness(): Promise<void> {
+    const { witness, options, logger, scope } = this.#start;
+    if (witness === undefined) return;
+    const { memberId } = foundingOf(options);
+    try {
+      const found = await new TimedRecords(witness.records, scope).read(RECORD_NAME);
+      const listed = (found && decodeRecord(found.bytes))?.members ?? [];
+      const others = listed.filter((id) => id !== memberId).map(formatId);
+      // One that has run alone is listed alone, but has a partner.
+      const partner = listed.map((id) => `the partner of ${formatId(id)}`);
+      this.#learn({ witnessed: others.length > 0 ? others : partner });
+    } catch (error) {
+      if (this.#start.progress.waits > 0) return;
+      logger.warn('cannot read which members the witness lists', { error: errorText(error) });
+    }
+  }
+}
+
+/** Tells those who ask that this member has no data, and what it has prepared. */
+export function announceOrigin(
+  origin: string,
+  { options, flags, progress, announcer }: Start,
+): void {
+  progress.origin = origin;
+  const stage = origin === '' ? 'blank' : 'prepared';
+  announcer?.announce({
+    clusterId: foundingOf(options).clusterId,
+    stage,
+    origin,
+    size: changedSizeOf(options),
+    founds: !flags.isExisting,
+  });
+}

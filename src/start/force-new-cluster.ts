@@ -1,0 +1,123 @@
+import type { Logger } from '../base/logger.js';
+import type { Random } from '../base/random.js';
+import { encodePromotion, formatId } from '../membership/index.js';
+import {
+  type ConfChange,
+  ConfChangeType,
+  confChangeEntryType,
+  EMPTY_BYTES,
+  type Entry,
+  encodeConfChange,
+  NO_NODE,
+  type NodeId,
+} from '../raft/index.js';
+import { BootstrapError } from '../server/errors.js';
+import type { RaftLog } from '../server/member-data.js';
+import type { AppliedPosition } from '../server/raft-node.js';
+import {
+  addressesAfter,
+  type MemberAddress,
+  membersAfter,
+} from '../server/state/log-membership.js';
+import { distantTerm } from './identity.js';
+
+/** The voters at the end of the log. The store may be far behind that, or empty after a repair. */
+export function votersOf(
+  log: RaftLog,
+  applied: AppliedPosition,
+  stored: readonly MemberAddress[],
+): { isVoter: boolean; otherVoters: MemberAddress[] } {
+  const last = log.storage.lastIndex();
+  const areLearners = membersAt(log, applied, last);
+  const members = addressesAfter(stored, entriesUpTo(log, applied, last));
+  return {
+    isVoter: areLearners.get(log.memberId) === false,
+    otherVoters: members.filter(({ id }) => id !== log.memberId && areLearners.get(id) === false),
+  };
+}
+
+/**
+ * Makes this member the only one of its cluster (--force-new-cluster). All entries of its log are kept and count as
+ * committed: a follower learns late that the last ones were, and clients may have got their answers. New entries remove
+ * the other members; they count as committed, too, because no other member can confirm them. This is the way to recover after a permanent loss of the quorum. The data of the other
+ * members must never be used again.
+ * @throws BootstrapError if this member does not belong to the cluster
+ */
+export async function forceNewCluster(
+  log: RaftLog,
+  applied: AppliedPosition,
+  { logger, random }: { readonly logger: Logger; readonly random: Random },
+): Promise<void> {
+  const { storage, memberId } = log;
+  const { hardState } = storage.initialState();
+  const committed = Math.max(hardState.commit, applied.index);
+  let last = Math.max(committed, storage.lastIndex());
+  let members = membersAt(log, applied, last);
+  if (!members.has(memberId)) {
+    // Nobody knows whether the others have removed this member. It is asked to go on, so it forgets the attempt.
+    last = committed;
+    members = membersAt(log, applied, last);
+  }
+  const isLearner = members.get(memberId);
+  if (isLearner === undefined) {
+    const id = formatId(memberId);
+    throw new BootstrapError(
+      `member ${id} does not belong to the cluster that should be recreated: choose another survivor, or save its keys with "etcdutl snapshot salvage"`,
+    );
+  }
+  const changes: ConfChange[] = [];
+  // Add this member first, because a configuration must always have a voter.
+  if (isLearner) {
+    const context = Buffer.from(encodePromotion(memberId), 'utf8');
+    changes.push({ id: 0n, type: ConfChangeType.addNode, nodeId: memberId, context });
+  }
+  for (const id of [...members.keys()].sort((a, b) => (a < b ? -1 : 1))) {
+    if (id === memberId) continue;
+    changes.push({ id: 0n, type: ConfChangeType.removeNode, nodeId: id, context: EMPTY_BYTES });
+  }
+  if (changes.length === 0 && last === hardState.commit) return;
+  // A power loss can keep the entries of a write and lose the hard state behind them. Terms must not decrease along the
+  // log, so the hard state catches up with the last entry. This member has not voted in that later term.
+  const lastTerm = storage.term(last) ?? 0;
+  const { term, vote } = lastTerm > hardState.term ? { term: lastTerm, vote: NO_NODE } : hardState;
+  const entries = changes.map(
+    (change, position): Entry => ({
+      type: confChangeEntryType(change),
+      term,
+      index: last + 1 + position,
+      data: encodeConfChange(change),
+    }),
+  );
+  // The entries keep the old term: with a distant one and without their commit, they would win any election.
+  const election =
+    changes.length > 0 ? { term: distantTerm(storage, random), vote: NO_NODE } : { term, vote };
+  const forced = { ...election, commit: last + entries.length };
+  await new Promise<void>((resolve, reject) => {
+    log.wal.append(forced, entries, () => {});
+    log.wal.sync((error) => (error === null ? resolve() : reject(error)));
+  });
+  if (entries.length > 0) storage.append(entries);
+  storage.setHardState(forced);
+  logger.warn('created a new cluster with only this member', {
+    'local-member-id': formatId(memberId),
+    'removed-member-ids': changes.filter(({ nodeId }) => nodeId !== memberId).map(idOf),
+    'commit-index': last,
+  });
+}
+
+const idOf = ({ nodeId }: ConfChange): string => formatId(nodeId);
+
+/** The members after the entries up to `last`, and whether each of them is a learner. */
+function membersAt(log: RaftLog, applied: AppliedPosition, last: number): Map<NodeId, boolean> {
+  return membersAfter(applied.confState ?? log.confState, entriesUpTo(log, applied, last));
+}
+
+/** Those that the store lacks. */
+export function entriesUpTo(
+  { storage }: RaftLog,
+  applied: AppliedPosition,
+  last: number,
+): readonly Entry[] {
+  const first = Math.max(applied.index + 1, storage.firstIndex());
+  return first > last ? [] : (storage.entries(first, last + 1, Number.MAX_SAFE_INTEGER) ?? []);
+}

@@ -1,0 +1,272 @@
+import {
+  BackupError,
+  type BackupStorage,
+  findForeignFiles,
+  type History,
+  hasPiece,
+  type Moment,
+  MomentError,
+  newestRevisionOf,
+  planRestore,
+  readCatalog,
+  withoutIdleHistories,
+} from '../backup/index.js';
+import type { Clock } from '../base/clock.js';
+import type { Logger } from '../base/logger.js';
+import { formatId } from '../membership/index.js';
+import { restoreBackup } from '../recovery/backup/restore-backup.js';
+import { chooseRevisionBump } from '../recovery/backup/revision-bump.js';
+import { BootstrapError } from '../server/errors.js';
+import type { Restorer, SavedCluster } from '../server/options.js';
+import { foundingOf } from '../server/state/founding.js';
+import type { Disk } from '../storage/disk.js';
+import { type AddressOptions, findSavedCluster, readSavedCluster } from './saved-cluster.js';
+import { findSuccessor } from './successor.js';
+
+export interface InitialRestoreOptions extends AddressOptions {
+  /** The id of the saved cluster; '' for this one, or else the only one there. */
+  readonly cluster: string;
+  /** The moment to restore; undefined for the newest. */
+  readonly unixMs: number | undefined;
+  /** Without a backup, the cluster begins empty. */
+  readonly isOptional: boolean;
+}
+
+export interface InitialRestoreDependencies {
+  readonly storage: BackupStorage;
+  /** The same location with encryption if `storage` is without, and the reverse. Only for names. */
+  readonly hiddenStorage: BackupStorage;
+  readonly disk: Disk;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/** What a member needs to restore exactly the state of another one. As JSON, this is an origin. */
+interface Point {
+  readonly cluster: string;
+  readonly unixMs: number;
+  readonly index: number;
+  readonly revision: number;
+  readonly revisionBump: number;
+}
+
+interface Choice {
+  readonly cluster: string;
+  readonly moment: Moment;
+  readonly revisionBump: number;
+}
+
+const BEGIN_EMPTY = 'start all founders once without the --initial-restore flags';
+/** A server has no flag for a revision. */
+const MOMENT_FLAGS = {
+  at: '--initial-restore-at',
+  revision: '--revision in "etcdutl backup restore"',
+};
+
+/** Restores a continuous backup for a member that founds its cluster (`--initial-restore-url`). */
+export class InitialRestore implements Restorer {
+  readonly #options: InitialRestoreOptions;
+  readonly #dependencies: InitialRestoreDependencies;
+  /** The saved cluster, as far as it is known. */
+  #cluster: string;
+  /** The cluster that has a member at this one's address, and another id than its flags give. */
+  #atAddress: string | undefined;
+
+  constructor(options: InitialRestoreOptions, dependencies: InitialRestoreDependencies) {
+    this.#options = options;
+    this.#cluster = options.cluster;
+    this.#dependencies = dependencies;
+  }
+
+  async allowsEmpty(): Promise<boolean> {
+    if (!this.#options.isOptional) return false;
+    const { storage, hiddenStorage, clock, logger } = this.#dependencies;
+    return await explained(async () => {
+      const saved = await withoutIdleHistories(storage, await readCatalog(storage, clock));
+      if (saved.length > 0 || (await readCatalog(hiddenStorage, clock)).length > 0) return false;
+      const { notes, unknown } = await this.#findForeignFiles();
+      if (unknown !== undefined) return false;
+      // A mistyped prefix looks like a first installation.
+      logger.warn('there is no backup to restore, so this member begins empty', {
+        url: storage.url,
+        ...(notes.length > 0 && { 'other-files': notes }),
+      });
+      return true;
+    });
+  }
+
+  #findForeignFiles(): ReturnType<typeof findForeignFiles> {
+    const { storage, hiddenStorage } = this.#dependencies;
+    return findForeignFiles(storage.listAll ? storage : hiddenStorage);
+  }
+
+  /** @throws BackupError if a location without a backup has something else */
+  async #checkNoForeignFiles(): Promise<void> {
+    const { url } = this.#dependencies.storage;
+    const { unknown } = await this.#findForeignFiles();
+    if (unknown === undefined) return;
+    throw new BackupError(
+      `${url} has no backup, but other files, such as ${unknown}. Name one snapshot ` +
+        `file, or the --backup-url of a cluster. To begin without data, move those files away, or ${BEGIN_EMPTY}`,
+    );
+  }
+
+  get commandArguments(): string[] {
+    const { unixMs } = this.#options;
+    return [
+      this.#dependencies.storage.url,
+      ...(this.#cluster === '' ? [] : [`--cluster=${this.#cluster}`]),
+      ...(unixMs === undefined ? [] : [`--at=${new Date(unixMs).toISOString()}`]),
+    ];
+  }
+
+  savedCluster(scratchFolder: string): Promise<SavedCluster | undefined> {
+    const { storage, clock } = this.#dependencies;
+    const { clusterId, members } = foundingOf(this.#options);
+    const ownUrls = members.flatMap(({ peerUrls }) => peerUrls);
+    return explained(async () => {
+      const histories = await readCatalog(storage, clock);
+      if (histories.length === 0) return undefined;
+      const options = this.#options;
+      this.#atAddress = await findSavedCluster(
+        storage,
+        histories,
+        options,
+        scratchFolder,
+        this.#dependencies,
+      );
+      const cluster = this.#chooseCluster(histories, formatId(clusterId));
+      this.#cluster = cluster;
+      const saved = await readSavedCluster(storage, cluster, scratchFolder, this.#dependencies);
+      const savedUrls = saved?.members.flatMap(({ peerUrls }) => peerUrls) ?? [];
+      const isOwn =
+        cluster === formatId(clusterId) || savedUrls.some((url) => ownUrls.includes(url));
+      if (saved && cluster === this.#atAddress)
+        return { ...saved, clusterId: BigInt(`0x${cluster}`) };
+      return isOwn ? saved : undefined;
+    });
+  }
+
+  restore(dataDir: string, origin: string | undefined): Promise<string> {
+    return explained(() => this.#restore(dataDir, origin));
+  }
+
+  async #restore(dataDir: string, origin: string | undefined): Promise<string> {
+    const { storage, clock, logger } = this.#dependencies;
+    const all = await readCatalog(storage, clock);
+    const choice = origin === undefined ? await this.#choose(all) : choiceOf(origin);
+    const { cluster, moment, revisionBump } = choice;
+    const histories = all.filter((history) => history.cluster === cluster);
+    const { unixMs, index, revision } = await restoreBackup(
+      storage,
+      { ...this.#options, dataDir, walDir: '', moment, histories, newestRevision: 0, revisionBump },
+      this.#dependencies,
+    );
+    const point: Point = { cluster, unixMs, index, revision, revisionBump };
+    const restored = JSON.stringify(point);
+    if (origin !== undefined && restored !== origin) {
+      throw new BackupError(`another member has restored ${origin}, but this one ${restored}`);
+    }
+    logger.info('restored a backup for the first start', {
+      ...{ url: storage.url, cluster, time: new Date(unixMs).toISOString() },
+      ...{ revision, 'bump-revision': revisionBump },
+    });
+    return restored;
+  }
+
+  async #choose(readable: readonly History[]): Promise<Choice> {
+    const { storage, hiddenStorage, clock } = this.#dependencies;
+    const hidden = await readCatalog(hiddenStorage, clock);
+    const used = await withoutIdleHistories(storage, readable);
+    const all = [...used, ...hidden].sort((a, b) => (a.name < b.name ? -1 : 1));
+    if (all.length === 0) await this.#checkNoForeignFiles();
+    const ownCluster = formatId(foundingOf(this.#options).clusterId);
+    const cluster = this.#chooseCluster(all, ownCluster);
+    const moment = { unixMs: this.#options.unixMs };
+    const isChosen = (history: History): boolean => history.cluster === cluster;
+    if (this.#options.cluster === '') this.#checkNotSucceeded(all, cluster);
+    const begun = all.filter((history) => isChosen(history) && hasBegun(history, moment));
+    if (hidden.some((history) => history === begun.at(-1))) {
+      throw new BackupError(
+        'the state to restore was saved with another setting of --backup-encryption-key-file',
+      );
+    }
+    checkHasBase(all, cluster);
+    const { base } = await planRestore(storage, readable.filter(isChosen), moment);
+    // Clients may also have seen the revisions of this cluster's earlier histories.
+    const seen = [...readable, ...hidden].filter(
+      (history) => isChosen(history) || history.cluster === ownCluster,
+    );
+    // This member chooses alone, while no other one runs.
+    const alone = this.#options.initialMembers.slice(0, 1);
+    const revisionBump = chooseRevisionBump(base.revision, newestRevisionOf(seen), alone);
+    return { cluster, moment, revisionBump };
+  }
+
+  #checkNotSucceeded(all: readonly History[], cluster: string): void {
+    const successor = this.#options.unixMs === undefined && findSuccessor(all, this.#options);
+    if (successor) {
+      throw new BackupError(
+        `cluster ${successor} has taken this one's place. If it runs, add this member to it with ` +
+          `"etcdctl member add". If it is lost, set --initial-restore-cluster=${successor}, or to ` +
+          `give up its writes, --initial-restore-cluster=${cluster}`,
+      );
+    }
+    const later = all.at(-1)?.cluster;
+    if (later === cluster) return;
+    this.#dependencies.logger.warn(
+      `cluster ${later} has begun to save there after this one; if it has taken this one's place, ` +
+        `empty all members and start them with --initial-restore-cluster=${later}`,
+    );
+  }
+
+  #chooseCluster(histories: readonly History[], ownCluster: string): string {
+    const saved = [...new Set(histories.map(({ cluster }) => cluster))];
+    const [first] = saved;
+    if (first === undefined) {
+      throw new BackupError(
+        `there is no backup at ${this.#dependencies.storage.url}; to begin without data then, set ` +
+          '--initial-restore-optional',
+      );
+    }
+    // A moment that the operator has named may be from before that cluster.
+    const isPinned = this.#options.unixMs !== undefined && saved.includes(ownCluster);
+    const own = isPinned ? ownCluster : (this.#atAddress ?? ownCluster);
+    const wanted = this.#options.cluster || (saved.length === 1 ? first : own);
+    if (saved.includes(wanted)) return wanted;
+    throw new BackupError(
+      `cluster ${wanted} is not saved there: set --initial-restore-cluster to one of ${saved.join()}`,
+    );
+  }
+}
+
+function checkHasBase(all: readonly History[], cluster: string): void {
+  const whole = all.filter(({ bases }) => bases.length > 0).map((history) => history.cluster);
+  if (whole.includes(cluster)) return;
+  const advice = whole.length > 0 ? `set --initial-restore-cluster=${whole.at(-1)}` : BEGIN_EMPTY;
+  throw new BackupError(
+    `the backup has writes of cluster ${cluster}, but does not have a base yet. To give them up, ${advice}`,
+  );
+}
+
+function hasBegun(history: History, { unixMs = Number.POSITIVE_INFINITY }: Moment): boolean {
+  return hasPiece(history, (piece) => piece.unixMs <= unixMs);
+}
+
+function choiceOf(origin: string): Choice {
+  const { cluster, unixMs, revision, revisionBump }: Point = JSON.parse(origin);
+  if (![unixMs, revision, revisionBump].every(Number.isFinite)) {
+    throw new BackupError(`another member has restored ${origin}, which is no moment of a backup`);
+  }
+  return { cluster, moment: { unixMs, expectedRevision: revision }, revisionBump };
+}
+
+async function explained<T>(work: () => Promise<T>): Promise<T> {
+  try {
+    return await work();
+  } catch (error) {
+    if (!(error instanceof BackupError)) throw error;
+    const text = error instanceof MomentError ? error.describe(MOMENT_FLAGS) : error.message;
+    throw new BootstrapError(`--initial-restore-url: ${text}`, { cause: error });
+  }
+}

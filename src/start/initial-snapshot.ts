@@ -1,0 +1,230 @@
+import { createHash } from 'node:crypto';
+import { join } from 'node:path';
+import {
+  type BackupStorage,
+  copyPlain,
+  EMPTY_REVISION,
+  isSingleObject,
+  newestRevisionOf,
+  plainPathOf,
+  REVISION_STEP,
+  readCatalog,
+  type SourceFile,
+} from '../backup/index.js';
+import { errorText } from '../base/errors.js';
+import { DATABASE, layoutOf } from '../base/layout.js';
+import { shellLine } from '../base/shell-line.js';
+import { formatId } from '../membership/index.js';
+import { restoreSnapshot } from '../recovery/restore/restore-snapshot.js';
+import { SECTOR_BYTES, SnapshotFile } from '../recovery/restore/snapshot-file.js';
+import { BootstrapError, RestoreError } from '../server/errors.js';
+import type { Restorer, SavedCluster, ServerOptions, SnapshotFacts } from '../server/options.js';
+import { foundingOf } from '../server/state/founding.js';
+import { Bucket } from '../storage/backend/index.js';
+import { BoltCorruptError } from '../storage/bolt/index.js';
+import { type Disk, hasCode } from '../storage/disk.js';
+import { makeFolder } from '../storage/make-folder.js';
+import {
+  InitialRestore,
+  type InitialRestoreDependencies,
+  type InitialRestoreOptions,
+} from './initial-restore.js';
+import { readSavedCluster } from './saved-cluster.js';
+
+/** Marks a snapshot where nothing else tells it from a backup: if the file is gone or cannot be read. */
+const SNAPSHOT_SUFFIX = /\.db(?:\.gz)?$/;
+const READ_BYTES = 1 << 20;
+
+type Options = InitialRestoreOptions & Pick<ServerOptions, 'dataDir'>;
+
+export interface InitialSnapshotDependencies extends InitialRestoreDependencies {
+  /** The URL as a file: its path, or an object. */
+  readonly file: SourceFile;
+  /** `--backup-url`, and the same with the other setting of encryption; empty without one. */
+  readonly ownBackups: readonly BackupStorage[];
+}
+
+/**
+ * An `--initial-restore-url` that may name a snapshot file; if not, it is a backup. Only a founder
+ * looks there, so the file may be gone later. The origin is the SHA-256 of the unpacked file.
+ */
+export class InitialSnapshot extends InitialRestore implements Restorer {
+  readonly #options: Options;
+  readonly #dependencies: InitialSnapshotDependencies;
+  #isFile: boolean | undefined;
+
+  constructor(options: Options, dependencies: InitialSnapshotDependencies) {
+    super(options, dependencies);
+    this.#options = options;
+    this.#dependencies = dependencies;
+  }
+
+  override async allowsEmpty(): Promise<boolean> {
+    return !(await this.#findFile()) && (await super.allowsEmpty());
+  }
+
+  /** The members in the file are another cluster's. Those of this one are in its own backup. */
+  override async savedCluster(scratchFolder: string): Promise<SavedCluster | undefined> {
+    if (!(await this.#findFile())) return await super.savedCluster(scratchFolder);
+    const [backup] = this.#dependencies.ownBackups;
+    if (backup === undefined) return undefined;
+    const saved = readSavedCluster(backup, this.#ownCluster, scratchFolder, this.#dependencies);
+    return await saved.catch(refuseUnchecked);
+  }
+
+  async snapshotFacts(): Promise<SnapshotFacts | undefined> {
+    if (!(await this.#findFile())) return undefined;
+    return { url: this.#dependencies.storage.url, obstacle: await this.#findObstacle() };
+  }
+
+  async snapshotArguments(): Promise<string[] | undefined> {
+    const { file, disk } = this.#dependencies;
+    // Advice does not wait for a network.
+    if (typeof file !== 'string')
+      return (this.#isFile ?? this.#isNamedAsFile) ? ['DOWNLOADED_FILE'] : undefined;
+    if (!(await this.#findFile())) return undefined;
+    const sizeBytes = await disk.fileSizeBytes(file).catch(() => 1);
+    return sizeBytes % SECTOR_BYTES === 0 ? [file, '--skip-hash-check'] : [file];
+  }
+
+  override async restore(dataDir: string, origin: string | undefined): Promise<string> {
+    if (!(await this.#findFile())) return await super.restore(dataDir, origin);
+    const { scratchFolder } = layoutOf(this.#options.dataDir);
+    try {
+      return await this.#restoreFile(await this.#fetch(scratchFolder), dataDir, origin);
+    } catch (error) {
+      throw this.#explain(error);
+    } finally {
+      await this.#dependencies.disk.removeTree(scratchFolder);
+    }
+  }
+
+  get #ownCluster(): string {
+    return formatId(foundingOf(this.#options).clusterId);
+  }
+
+  get #isNamedAsFile(): boolean {
+    const { file, storage, ownBackups } = this.#dependencies;
+    const name = typeof file === 'string' ? file : file.name;
+    return SNAPSHOT_SUFFIX.test(name) && storage.url !== ownBackups[0]?.url;
+  }
+
+  #explain(cause: unknown): BootstrapError {
+    const { url } = this.#dependencies.storage;
+    const kind = cause instanceof BoltCorruptError ? ' is not a whole snapshot, plain or gzip' : '';
+    const text = `--initial-restore-url: ${url}${kind}: ${errorText(cause)}`;
+    return new BootstrapError(text, { cause });
+  }
+
+  async #findFile(): Promise<boolean> {
+    this.#isFile ??= await this.#look();
+    return this.#isFile;
+  }
+
+  async #look(): Promise<boolean> {
+    const { file, disk, storage, hiddenStorage, clock } = this.#dependencies;
+    if (typeof file !== 'string') {
+      const question = {
+        ...{ parts: [storage, hiddenStorage], clock },
+        ...{ isNamed: this.#isNamedAsFile, isOptional: this.#options.isOptional },
+      };
+      return await isSingleObject(file, question).catch((error: unknown) => {
+        throw this.#explain(error);
+      });
+    }
+    return await disk.readDirectory(file).then(
+      () => false,
+      (error) => hasCode(error, 'ENOTDIR') || this.#isNamedAsFile,
+    );
+  }
+
+  async #findObstacle(): Promise<string> {
+    const { ownBackups, clock, logger } = this.#dependencies;
+    for (const backup of ownBackups) {
+      const all = await readCatalog(backup, clock).catch(refuseUnchecked);
+      const own = all.filter(({ cluster }) => cluster === this.#ownCluster);
+      if (own.some(({ bases }) => bases.length > 0) && newestRevisionOf(own) > EMPTY_REVISION) {
+        return (
+          '--backup-url has data of this cluster, which may be newer. To go on with that, start all ' +
+          `founders with ${shellLine(`--initial-restore-url=${backup.url}`)}; to give it up for the ` +
+          'file, start them with a new --initial-cluster-token'
+        );
+      }
+      if (all.length > own.length)
+        logger.warn('--backup-url has data of another cluster, which may be newer than the file');
+    }
+    return '';
+  }
+
+  /** Returns the path at which the file can be read. */
+  async #fetch(scratchFolder: string): Promise<string> {
+    const { file, disk } = this.#dependencies;
+    const plain = await plainPathOf(file, disk);
+    if (plain !== undefined) return plain;
+    await makeFolder(scratchFolder, disk);
+    const path = join(scratchFolder, DATABASE);
+    await copyPlain(file, path, disk);
+    return path;
+  }
+
+  async #restoreFile(path: string, dataDir: string, origin: string | undefined): Promise<string> {
+    const { disk, logger, storage } = this.#dependencies;
+    const { hasDigest } = await checkSnapshot(path, disk);
+    const own = await originOf(path, disk);
+    if (origin !== undefined && own !== origin) {
+      throw new RestoreError(
+        `it is ${own}, but another member has restored ${origin}: give all founders the same file, and restart them`,
+      );
+    }
+    const source = { snapshotPath: path, skipHashCheck: !hasDigest, revisionBump: REVISION_STEP };
+    await restoreSnapshot({ ...this.#options, ...source, dataDir, walDir: '' }, this.#dependencies);
+    if ((await originOf(path, disk)) !== own)
+      throw new RestoreError('it has changed while it was read');
+    if (this.#options.unixMs !== undefined || this.#options.cluster !== '') {
+      logger.warn(
+        'a snapshot has only one state, so --initial-restore-at and --initial-restore-cluster are ignored',
+      );
+    }
+    if (!hasDigest) {
+      logger.warn(
+        'the snapshot has no checksum. A copy of member/snap/db is whole only if etcd was stopped in order',
+        { url: storage.url },
+      );
+    }
+    return own;
+  }
+}
+
+function refuseUnchecked(cause: unknown): never {
+  const doubt = 'cannot tell whether --backup-url has newer data than the snapshot file';
+  throw new BootstrapError(`--initial-restore-url: ${doubt}: ${errorText(cause)}`, { cause });
+}
+
+/** The checks that a file without a digest needs besides those of its pages. */
+async function checkSnapshot(path: string, disk: Disk): Promise<Pick<SnapshotFile, 'hasDigest'>> {
+  const file = await SnapshotFile.open(path, disk);
+  const buckets = await file.buckets().finally(() => file.close());
+  if (!buckets.some(({ name }) => name === Bucket.key))
+    throw new RestoreError('it is the database of another program');
+  if (file.hasDigest) return file;
+  if ((await disk.fileSizeBytes(path)) % SECTOR_BYTES !== 0)
+    throw new RestoreError('it is cut off, or has bytes after its end: copy it again');
+  if (await disk.isLocked(path))
+    throw new RestoreError('a running etcd uses it: take a file from "etcdctl snapshot save"');
+  return file;
+}
+
+async function originOf(path: string, disk: Disk): Promise<string> {
+  const hash = createHash('sha256');
+  const block = Buffer.allocUnsafe(READ_BYTES);
+  const file = await disk.open(path, 'read');
+  try {
+    for (let position = 0, count = 1; count > 0; position += count) {
+      count = await file.read(block, 0, READ_BYTES, position);
+      hash.update(block.subarray(0, count));
+    }
+  } finally {
+    await file.close();
+  }
+  return JSON.stringify({ sha256: hash.digest('hex') });
+}

@@ -1,0 +1,312 @@
+/**
+ * Finds out what a data directory holds. Only opening a store shows that it is whole, and keeps
+ * other processes away, so what could be opened stays open for the plan.
+ */
+
+import { join } from 'node:path';
+import { EMPTY_REVISION } from '../backup/index.js';
+import { errorText } from '../base/errors.js';
+import { DATABASE, type Layout } from '../base/layout.js';
+import type { Logger } from '../base/logger.js';
+import { CorruptStoreError } from '../mvcc/index.js';
+import { logMismatch } from '../recovery/directory/log-mismatch.js';
+import { hasOwnData, isBehindLog } from '../recovery/migration/take-over.js';
+import type { RaftLog } from '../server/member-data.js';
+import { findEtcdDatabase } from '../server/member-marker.js';
+import { appliedPosition } from '../server/raft-node.js';
+import { recoverStagedBackend } from '../server/snapshots/index.js';
+import { clusterIdOf } from '../server/state/founding.js';
+import type { MemberAddress } from '../server/state/log-membership.js';
+import { type MemberState, openBackend, restoreState } from '../server/state/state.js';
+import {
+  assertNotInUse,
+  type Backend,
+  BackendCorruptError,
+  damageBehind,
+} from '../storage/backend/index.js';
+import { readWholeFile } from '../storage/disk.js';
+import { makeFolder } from '../storage/make-folder.js';
+import {
+  listSegments,
+  syncMarkPath,
+  WalDirectoryError,
+  WalError,
+  WalFailedError,
+  walExists,
+} from '../storage/wal/index.js';
+import type { Start } from './context.js';
+import {
+  type BlankFolder,
+  type DamagedFolder,
+  EMPTY_ORIGIN,
+  type EtcdFolder,
+  UNKNOWN_ORIGIN,
+  type UnusableFolder,
+  type WholeFolder,
+} from './facts.js';
+import { votersOf } from './force-new-cluster.js';
+import { announceDamaged, findChangedAddress } from './new-addresses.js';
+import { judgeOrder, occasionOf } from './occasion.js';
+import { isUnusedFounding, reopenLog } from './raft-log.js';
+import { readOwnLog } from './repair/own-log.js';
+import { MissingStoreError, StoreRepair } from './repair/store-repair.js';
+
+export interface OpenBackend {
+  readonly backend: Backend;
+  /** Hears of failed writes. They end the member only after {@link passOnFailures}. */
+  readonly failed: (error: Error) => void;
+  readonly passOnFailures: () => void;
+}
+
+export interface OpenFiles extends OpenBackend {
+  readonly log: RaftLog;
+  readonly state: MemberState;
+}
+
+export type Inspected =
+  | (WholeFolder &
+      OpenFiles & {
+        readonly otherVoters: readonly MemberAddress[];
+        /** It has restored keys, and has had no leader since. */
+        readonly isRestored: boolean;
+      })
+  | (BlankFolder & OpenBackend)
+  | (DamagedFolder & { readonly damage: Error; readonly repair: StoreRepair })
+  | (EtcdFolder & { readonly etcdDatabase: string })
+  | (UnusableFolder & { readonly damage?: unknown });
+
+/** Creates the folders if necessary, and completes what a crash has interrupted. */
+export async function inspect(start: Start): Promise<Inspected> {
+  const { options, layout, disk } = start;
+  const unfinished = await findUnfinished(start);
+  if (unfinished !== undefined) return unfinished;
+  await makeFolder(options.dataDir, disk);
+  await makeFolder(layout.snapFolder, disk);
+  try {
+    return await inspectMember(start).catch((error: unknown) => inspectDamage(error, start));
+  } catch (error) {
+    if (!(error instanceof WalError) || error instanceof WalFailedError) throw error;
+    return { kind: 'broken-log', problem: error.message, damage: error };
+  }
+}
+
+/** Ignores errors: they are not why the files are closed. */
+export async function closeFolder(folder: Inspected): Promise<void> {
+  if (folder.kind === 'whole') {
+    await folder.state.store.close().catch(() => {});
+    await folder.log.wal.close().catch(() => {});
+  }
+  if ('backend' in folder) await folder.backend.close().catch(() => {});
+}
+
+/** On a standby, or after an interrupted restore, the member would start without data. */
+async function findUnfinished({ options, layout, disk }: Start): Promise<Inspected | undefined> {
+  if (await disk.exists(layout.memberFolder)) return undefined;
+  for (const path of layout.unfinishedRestores) {
+    if (!(await disk.exists(path))) continue;
+    if (await disk.exists(layout.standbyFolder)) {
+      return {
+        kind: 'standby',
+        problem: `${options.dataDir} is a standby that has not been promoted: run "kvorum backup promote" first`,
+      };
+    }
+    const advice = 'run the restore again, or delete it to start without data';
+    return { kind: 'unfinished', problem: `${path} was left by an interrupted restore: ${advice}` };
+  }
+  return undefined;
+}
+
+async function inspectMember(start: Start): Promise<Inspected> {
+  const { layout, disk, progress } = start;
+  const etcdDatabase = await findEtcdDatabase(layout.snapFolder, disk);
+  const mayConvert = etcdDatabase !== undefined && !progress.hasConverted;
+  if (mayConvert) {
+    for (const { path } of [
+      { path: etcdDatabase },
+      ...(await listSegments(disk, layout.walFolder)),
+    ]) {
+      const problem = `${path} is used by a running etcd: stop it first`;
+      if (await disk.isLocked(path)) return { kind: 'locked', problem };
+    }
+    if (!(await hasOwnData(layout.backendPath, disk))) return { kind: 'etcd', etcdDatabase };
+  }
+  await recoverStagedBackend(layout, start);
+  const opened = await openStore(start);
+  const { backend } = opened;
+  try {
+    if (mayConvert && (await isBehindLog(backend.consistentIndex, layout.walFolder, disk))) {
+      await backend.close();
+      return { kind: 'etcd', etcdDatabase };
+    }
+    await defragmentIfWorthwhile(
+      backend,
+      start.options.bootstrapDefragThresholdBytes,
+      start.logger,
+    );
+    return await inspectLog(opened, start);
+  } catch (error) {
+    await backend.close().catch(() => {});
+    throw error;
+  }
+}
+
+async function openStore(start: Start): Promise<OpenBackend> {
+  const { metrics } = start;
+  let early: Error[] | undefined = [];
+  const failed = (error: Error): void => (early ? void early.push(error) : start.failed(error));
+  const passOnFailures = (): void => {
+    for (const error of early ?? []) start.failed(error);
+    early = undefined;
+  };
+  const backend = await openBackend(start.options, {
+    ...start,
+    failed,
+    onBatchWritten: (seconds) => metrics.backendCommits.observe(seconds),
+    onDefragmented: (seconds) => metrics.defragments.observe(seconds),
+    onExported: (seconds) => metrics.databaseSnapshots.observe(seconds),
+  });
+  return { backend, failed, passOnFailures };
+}
+
+async function inspectLog(opened: OpenBackend, start: Start): Promise<Inspected> {
+  const { options, layout, disk } = start;
+  const { backend, failed } = opened;
+  if (!(await walExists(disk, layout.walFolder))) {
+    await checkNeverHadLog(backend, start);
+    return { ...opened, kind: 'blank', hasOtherFounding: false };
+  }
+  const log = await reopenLog(backend.consistentIndex, { ...start, failed });
+  let state: MemberState | undefined;
+  try {
+    if (backend.consistentIndex === 0 && (await isUnusedFounding(log, start))) {
+      await log.wal.close();
+      const hasOtherFounding = !start.flags.isExisting && clusterIdOf(options) !== log.clusterId;
+      return { ...opened, kind: 'blank', hasOtherFounding };
+    }
+    checkConsistency(log, backend, layout);
+    state = await restoreState(options, start, backend, log.clusterId);
+    const [exclusion, oldOrder] = (await readExclusion(start))?.split('\n') ?? [];
+    const isJustRestored = !['', EMPTY_ORIGIN, UNKNOWN_ORIGIN].includes(log.origin);
+    return {
+      ...opened,
+      ...votersOf(log, appliedPosition(backend), state.cluster.members()),
+      kind: 'whole',
+      log,
+      state,
+      isRestored: !['', EMPTY_ORIGIN].includes(log.origin) && state.store.revision > EMPTY_REVISION,
+      isRemoved: state.cluster.isRemoved(log.memberId) || exclusion === '',
+      hasOnlyHeard: !state.cluster.isRemoved(log.memberId),
+      outdatedBy: exclusion || undefined,
+      occasion: occasionOf(options.name, log.storage, state.store.revision),
+      hasCluster: log.storage.lastIndex() > 0 && !isJustRestored,
+      address: await findChangedAddress({ log, state }, start),
+      order:
+        oldOrder && oldOrder === options.forceNewClusterOnce
+          ? 'outdated'
+          : judgeOrder(options, log.storage, state.store.revision),
+    };
+  } catch (error) {
+    await state?.store.close().catch(() => {});
+    await log.wal.close().catch(() => {});
+    throw error;
+  }
+}
+
+/** Far more than the one sentence that it has. */
+const MAX_MARK_BYTES = 65_536;
+
+/** A mark that cannot be read still says that the member must not start. */
+async function readExclusion({ layout, disk }: Start): Promise<string | undefined> {
+  if (!(await disk.exists(layout.removedMark))) return undefined;
+  const bytes = await readWholeFile(disk, layout.removedMark, MAX_MARK_BYTES).catch(() => []);
+  return Buffer.from(bytes).toString();
+}
+
+/** Throws `error` again unless it tells of a damaged store. */
+async function inspectDamage(error: unknown, start: Start): Promise<Inspected> {
+  const { layout, disk, repairs } = start;
+  const damage = error instanceof CorruptStoreError ? error : damageBehind(error);
+  if (damage === undefined) throw error;
+  await assertNotInUse(layout.backendPath, disk);
+  const problem = damage.message;
+  if (!(await walExists(disk, layout.walFolder))) return { kind: 'broken-log', problem, damage };
+  if (repairs !== undefined) repairs.isUnderWay = true;
+  const log = await readOwnLog(start);
+  if (log.mayMove) announceDamaged(log, start);
+  const cutHistory = log.reachIndex === 0 ? 'complete' : 'partial';
+  return {
+    kind: 'damaged',
+    problem,
+    damage,
+    history: log.isShort ? 'short' : cutHistory,
+    hasOthers: log.peerUrls.length > 0,
+    repair: new StoreRepair(log, damage, start),
+  };
+}
+
+const FIND_LOG = 'if the log is in another folder, set --wal-dir and do nothing else';
+
+const positionText = ({ consistentIndex }: Backend, { backendPath }: Layout): string =>
+  `the backend ${backendPath} has applied entry ${consistentIndex}`;
+
+/**
+ * A member may have voted although its backend is still empty. The sync mark alone does not show
+ * that: it stays in `--wal-dir` when a person removes the segments and empties the data directory.
+ */
+async function checkNeverHadLog(backend: Backend, { layout, disk }: Start): Promise<void> {
+  const { walFolder, snapFolder } = layout;
+  if (backend.consistentIndex > 0) {
+    const problem = `its log is missing: there is none in ${walFolder}`;
+    throw new WalDirectoryError(`${positionText(backend, layout)}, but ${problem}; ${FIND_LOG}`);
+  }
+  const hasJoined = await disk.exists(join(snapFolder, DATABASE));
+  if (!hasJoined || !(await disk.exists(syncMarkPath(walFolder)))) return;
+  throw new WalDirectoryError(`wal: the files of the log are missing: in ${walFolder}`);
+}
+
+/** Throws if the backend does not belong to the log. */
+function checkConsistency(
+  { storage, snapshotIndex }: RaftLog,
+  backend: Backend,
+  layout: Layout,
+): void {
+  const mismatch = logMismatch(backend, {
+    snapshotIndex,
+    lastIndex: storage.lastIndex(),
+    termOf: (index) => storage.term(index),
+  });
+  if (mismatch === undefined) return;
+  const text = `${positionText(backend, layout)}, but the log ${layout.walFolder} ${mismatch}`;
+  if (backend.consistentIndex === 0) throw new MissingStoreError(text);
+  if (backend.consistentIndex < snapshotIndex) throw new BackendCorruptError(text);
+  throw new WalDirectoryError(`${text}; ${FIND_LOG}`);
+}
+
+/** `--bootstrap-defrag-threshold-megabytes`: frees the space of deleted records if there is enough of it. */
+async function defragmentIfWorthwhile(
+  backend: Backend,
+  thresholdBytes: number,
+  logger: Logger,
+): Promise<void> {
+  if (thresholdBytes === 0) return;
+  const sizeBytes = backend.sizeBytes();
+  const inUseBytes = backend.sizeInUseBytes();
+  const fields = {
+    'current-db-size-bytes': sizeBytes,
+    'current-db-size-in-use-bytes': inUseBytes,
+    'bootstrap-defrag-threshold-bytes': thresholdBytes,
+  };
+  if (sizeBytes - inUseBytes < thresholdBytes) {
+    logger.info('Skipping defragmentation', fields);
+    return;
+  }
+  logger.info('defragmenting at startup', fields);
+  try {
+    await backend.defragment();
+  } catch (error) {
+    if (backend.failure !== undefined) throw error;
+    logger.warn('the store is not defragmented', { error: errorText(error) });
+    return;
+  }
+  logger.info('defragmented', { 'current-db-size-bytes': backend.sizeBytes() });
+}

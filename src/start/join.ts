@@ -1,0 +1,246 @@
+import { errorText } from '../base/errors.js';
+import type { Logger } from '../base/logger.js';
+import { formatId } from '../membership/index.js';
+import {
+  type ClusterQueries,
+  compareMinor,
+  type ListedCluster,
+  type ListedMember,
+  parseVersion,
+} from '../peer/index.js';
+import { BootstrapError } from '../server/errors.js';
+import type { InitialMember } from '../server/options.js';
+import type { Identity } from '../server/state/founding.js';
+import { MIN_CLUSTER_VERSION, NEWEST_RELEASE } from '../server/state/releases.js';
+import { refuseIfUsed } from './used-id.js';
+
+/** A running cluster to which this member belongs. */
+export interface Joining extends Identity {
+  /** All members of the cluster, including this one. */
+  readonly members: readonly ListedMember[];
+}
+
+export interface JoinOptions {
+  readonly name: string;
+  readonly initialMembers: readonly InitialMember[];
+  readonly initialClusterToken: string;
+}
+
+/**
+ * Determines this member's id in a running cluster. It asks another member for the list of members, which
+ * must match `initialMembers`, and all members for their versions.
+ * @throws BootstrapError
+ */
+export async function joinCluster(
+  options: JoinOptions,
+  queries: ClusterQueries,
+  logger: Logger,
+): Promise<Joining> {
+  const others = remotePeerUrls(options);
+  const existing = await firstCluster(others, queries, logger);
+  if (existing === undefined) {
+    throw noClusterInfo('could not retrieve cluster information from the given URLs');
+  }
+  if (existing.members.length === 0) {
+    throw noClusterInfo('failed to get raft cluster member(s) from the given URLs');
+  }
+  const names = await matchMembers(existing, options.initialMembers, queries);
+  const own = existing.members.find((member) => names.get(member.id) === options.name);
+  if (own === undefined) throw new BootstrapError(`${options.name} is not in the cluster`);
+  const identity = { memberId: own.id, clusterId: existing.clusterId };
+  await Promise.all([
+    ...others.map((url) => refuseIfKnown(url, identity, queries)),
+    checkVersions(existing, own.id, queries, logger),
+  ]);
+  return { ...identity, members: existing.members };
+}
+
+/**
+ * Asks every member: the first one that answered may have been down when this one served. None has to
+ * know a leader: the second voter of a cluster is a part of its quorum.
+ */
+async function refuseIfKnown(
+  url: string,
+  identity: Identity,
+  queries: ClusterQueries,
+): Promise<void> {
+  try {
+    await refuseIfUsed(url, identity, queries);
+  } catch (error) {
+    if (error instanceof BootstrapError) throw error;
+  }
+}
+
+function noClusterInfo(reason: string): BootstrapError {
+  return new BootstrapError(`cannot fetch cluster info from peer urls: ${reason}`);
+}
+
+/** Peer URLs of the other members, sorted. */
+function remotePeerUrls({ initialMembers, name }: JoinOptions): string[] {
+  return initialMembers
+    .filter((member) => member.name !== name)
+    .flatMap((member) => member.peerUrls)
+    .sort();
+}
+
+/** Returns the list of members from the first URL that responds. */
+async function firstCluster(
+  urls: readonly string[],
+  queries: ClusterQueries,
+  logger: Logger,
+): Promise<ListedCluster | undefined> {
+  for (const url of urls) {
+    try {
+      return await queries.members(url);
+    } catch (error) {
+      logger.warn('failed to get cluster response', {
+        address: `${url}/members`,
+        error: errorText(error),
+      });
+    }
+  }
+  return undefined;
+}
+
+/** Resolves host names. */
+type Names = Pick<ClusterQueries, 'addressOf'>;
+
+/** Assigns the names from the flags to the members of the running cluster. */
+async function matchMembers(
+  existing: ListedCluster,
+  initialMembers: readonly InitialMember[],
+  queries: Names,
+): Promise<Map<bigint, string>> {
+  const problem = (reason: string): BootstrapError => {
+    const shown = existing.members.map((m) => `${formatId(m.id)}=${m.peerUrls.join(',')}`);
+    return new BootstrapError(`error validating peerURLs {${shown.join(' ')}}: ${reason}`);
+  };
+  if (existing.members.length !== initialMembers.length) throw problem('member count is unequal');
+  const names = new Map<bigint, string>();
+  for (const member of existing.members) {
+    const listed = await findAsync(initialMembers, (candidate) =>
+      sameUrls(candidate.peerUrls, member.peerUrls, queries),
+    );
+    if (listed === undefined) {
+      const urls = `[${member.peerUrls.join(' ')}]`;
+      throw problem(
+        `PeerURLs: no match found for existing member (${formatId(member.id)}, ${urls})`,
+      );
+    }
+    names.set(member.id, listed.name);
+  }
+  return names;
+}
+
+/** The member with these peer URLs. Names are resolved only if no text is equal. */
+export async function findByUrls<Found extends InitialMember>(
+  members: readonly Found[],
+  urls: readonly string[],
+  queries: Names,
+): Promise<Found | undefined> {
+  return (
+    members.find(({ peerUrls }) => urlKey(peerUrls) === urlKey(urls)) ??
+    (await findAsync(members, ({ peerUrls }) => sameUrls(peerUrls, urls, queries)))
+  );
+}
+
+const urlKey = (urls: readonly string[]): string => [...urls].sort().join();
+
+async function findAsync<T>(
+  list: readonly T[],
+  matches: (element: T) => Promise<boolean>,
+): Promise<T | undefined> {
+  for (const element of list) if (await matches(element)) return element;
+  return undefined;
+}
+
+/** Whether the URLs are equal, either as text or after their host names are resolved. */
+async function sameUrls(
+  left: readonly string[],
+  right: readonly string[],
+  queries: Names,
+): Promise<boolean> {
+  if (left.length !== right.length) return false;
+  if (urlKey(left) === urlKey(right)) return true;
+  const resolve = (urls: readonly string[]) =>
+    Promise.all(urls.map((url) => withAddress(url, queries)));
+  return urlKey(await resolve(left)) === urlKey(await resolve(right));
+}
+
+async function withAddress(text: string, queries: Names): Promise<string> {
+  const [, scheme, host, rest] = /^(https?:\/\/)(\[[^\]]*\]|[^:/]*)(.*)$/.exec(text) ?? [];
+  if (scheme === undefined || host === undefined || host === '') return text;
+  try {
+    const address = await queries.addressOf(host.replace(/^\[|\]$/g, ''));
+    return scheme + address + rest;
+  } catch {
+    return scheme + host.toLowerCase() + rest;
+  }
+}
+
+/**
+ * At least one other member must answer. All answers must contain a cluster version that this member
+ * supports.
+ */
+export async function checkVersions(
+  { members }: ListedCluster,
+  ownId: bigint,
+  queries: ClusterQueries,
+  logger: Logger,
+): Promise<void> {
+  const others = members.filter((member) => member.id !== ownId);
+  const versions = await Promise.all(
+    others.map((member) => clusterVersion(member, queries, logger)),
+  );
+  const isDowngrading = await downgradeEnabled(others, queries, logger);
+  // As in etcd, a member that joins during a downgrade must run the target version.
+  const lowest = isDowngrading ? NEWEST_RELEASE : parseVersion(MIN_CLUSTER_VERSION);
+  let isCompatible = false;
+  for (const version of versions) {
+    const parsed = version === undefined ? undefined : parseVersion(version);
+    if (parsed === undefined) continue;
+    const isTooLow = lowest !== undefined && compareMinor(parsed, lowest) < 0;
+    if (isTooLow || compareMinor(parsed, NEWEST_RELEASE) > 0) {
+      logger.warn('cluster version of remote member is not compatible', {
+        'remote-member-cluster-version': version,
+      });
+      throw new BootstrapError('incompatible with current running cluster');
+    }
+    isCompatible = true;
+  }
+  if (!isCompatible) throw new BootstrapError('incompatible with current running cluster');
+}
+
+async function clusterVersion(
+  member: ListedMember,
+  queries: ClusterQueries,
+  logger: Logger,
+): Promise<string | undefined> {
+  for (const url of member.peerUrls) {
+    try {
+      return (await queries.version(url)).cluster;
+    } catch (error) {
+      logger.warn('failed to get version', {
+        address: `${url}/version`,
+        'remote-member-id': formatId(member.id),
+        error: errorText(error),
+      });
+    }
+  }
+  return undefined;
+}
+
+async function downgradeEnabled(
+  members: readonly ListedMember[],
+  queries: ClusterQueries,
+  logger: Logger,
+): Promise<boolean> {
+  for (const url of members.flatMap((member) => member.peerUrls)) {
+    try {
+      return await queries.isDowngradeEnabled(url);
+    } catch (error) {
+      logger.debug('failed to get downgrade status', { address: url, error: errorText(error) });
+    }
+  }
+  return false;
+}

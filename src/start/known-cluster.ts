@@ -1,0 +1,115 @@
+/**
+ * How a member without data learns that it belongs to a cluster that its flags do not name. A running
+ * cluster dials each of its members ten times a second, so a call is evidence. The member stores what
+ * it has learned, because a supervisor may start it again at a moment when nobody calls.
+ */
+import { layoutOf } from '../base/layout.js';
+import { areSameUrls } from '../base/new-addresses.js';
+import { formatId } from '../membership/index.js';
+import { type Call, parseId } from '../peer/index.js';
+import type { InitialMember, ServerOptions } from '../server/options.js';
+import { foundingOf } from '../server/state/founding.js';
+import { type Disk, readWholeFile } from '../storage/disk.js';
+import { writeSmallFile } from '../storage/write-blocks.js';
+import { mayHaveToken } from './identity.js';
+
+/** More than a cluster has members, and more than their URLs take. */
+const MAX_MEMBERS = 16;
+const MAX_FILE_BYTES = 1 << 20;
+
+export interface KnownCluster {
+  readonly clusterId: bigint;
+  /** Those that have called, each named by its id, or that the backup has named. */
+  readonly members: readonly InitialMember[];
+}
+
+interface Dependencies {
+  readonly options: ServerOptions;
+  readonly disk: Disk;
+}
+
+/** `known` itself if the calls add nothing to it. */
+export function withCalls(
+  known: KnownCluster | undefined,
+  calls: readonly Call[],
+  options: ServerOptions,
+): KnownCluster | undefined {
+  const evidence = calls.filter((call) => isEvidence(call, options));
+  const clusterId = evidence.at(-1)?.clusterId;
+  if (clusterId === undefined) return known;
+  const callers = evidence
+    .filter((call) => call.clusterId === clusterId)
+    .map(({ from, peerUrls }) => ({ name: formatId(from), peerUrls }));
+  return withMembers(known, clusterId, callers);
+}
+
+/** `known` itself if it has them all. Another cluster takes its place. */
+export function withMembers(
+  known: KnownCluster | undefined,
+  clusterId: bigint,
+  found: readonly InitialMember[],
+): KnownCluster {
+  const same = known?.clusterId === clusterId ? known : { clusterId, members: [] };
+  const added = found
+    .filter(
+      ({ peerUrls }) => !same.members.some((member) => areSameUrls(member.peerUrls, peerUrls)),
+    )
+    .map(({ name, peerUrls }) => ({ name, peerUrls }));
+  if (added.length === 0 || same.members.length >= MAX_MEMBERS) return same;
+  return { clusterId, members: [...same.members, ...added] };
+}
+
+function isEvidence(call: Call, options: ServerOptions): boolean {
+  const { initialMembers, advertisePeerUrls, initialClusterToken } = options;
+  const { clusterId, memberId } = foundingOf(options);
+  if (call.clusterId === clusterId) {
+    // It has been replaced.
+    if (call.to !== undefined && call.to !== memberId) return true;
+    // The other founders call, too. They are asked in any case (`founders.ts`).
+    return !initialMembers.some(({ peerUrls }) =>
+      peerUrls.some((url) => call.peerUrls.includes(url)),
+    );
+  }
+  if (call.to === memberId) return true;
+  // A cached DNS answer leads the calls of a foreign cluster to whoever has the address now.
+  const isDialed = advertisePeerUrls.some((url) =>
+    url.toLowerCase().endsWith(`//${call.host.toLowerCase()}`),
+  );
+  const caller = { id: call.from, peerUrls: call.peerUrls };
+  return isDialed && mayHaveToken(initialClusterToken, call.clusterId, [caller]);
+}
+
+export function rememberCluster(
+  { clusterId, members }: KnownCluster,
+  { options, disk }: Dependencies,
+): Promise<void> {
+  const json = { token: options.initialClusterToken, cluster: formatId(clusterId), members };
+  return writeSmallFile(disk, layoutOf(options.dataDir).knownClusterFile, JSON.stringify(json));
+}
+
+/**
+ * Undefined if nothing is stored, or if the operator has chosen a new token since. A file that cannot be
+ * understood stands for the cluster of the flags, so that all its founders are asked.
+ */
+export async function recallCluster({
+  options,
+  disk,
+}: Dependencies): Promise<KnownCluster | undefined> {
+  const path = layoutOf(options.dataDir).knownClusterFile;
+  if (!(await disk.exists(path))) return undefined;
+  const unreadable = { clusterId: foundingOf(options).clusterId, members: [] };
+  try {
+    const json = JSON.parse(
+      Buffer.from(await readWholeFile(disk, path, MAX_FILE_BYTES)).toString(),
+    );
+    const clusterId = parseId(json.cluster);
+    const members: InitialMember[] = json.members.map(({ name, peerUrls }: InitialMember) => ({
+      name: String(name),
+      peerUrls: peerUrls.map(String),
+    }));
+    if (clusterId === undefined) return unreadable;
+    return json.token === options.initialClusterToken ? { clusterId, members } : undefined;
+  } catch {
+    return unreadable;
+  }
+}

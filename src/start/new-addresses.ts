@@ -1,0 +1,312 @@
+/**
+ * What a start finds out about changed addresses. `--new-addresses` acts only while it lists the
+ * address that the member advertises, and the member's data has another. A list that was
+ * carried out undoes no later change. `membership/mover.ts` has the steps.
+ */
+import { crc32c } from '../base/crc32c.js';
+import { errorText } from '../base/errors.js';
+import { areSameUrls, listText, nowhere, urlsOf } from '../base/new-addresses.js';
+import { type Destination, formatId } from '../membership/index.js';
+import { ClusterQueries, type Standing } from '../peer/index.js';
+import type { MemberData } from '../server/member-data.js';
+import type { InitialMember, ServerOptions } from '../server/options.js';
+import { appliedPosition } from '../server/raft-node.js';
+import type { Identity } from '../server/state/founding.js';
+import { addressesAfter, isMove, type MemberAddress } from '../server/state/log-membership.js';
+import type { Start } from './context.js';
+import type { ChangedAddress, MoveAnswer, Surroundings } from './facts.js';
+import { entriesUpTo } from './force-new-cluster.js';
+import { compareAge, identify, landmarksOf } from './identity.js';
+import { findByUrls } from './join.js';
+import { standingOf } from './raft-log.js';
+
+/** A machine that is off holds up the start so long. */
+const ASK_TIMEOUT_MS = 4000;
+const OLD_ADDRESS_TIMEOUT_MS = 1500;
+/** What a member advertises without the flag, which only its first start needs. */
+const DEFAULT_URLS = ['http://localhost:2380'];
+
+type Data = Pick<MemberData, 'log' | 'state'>;
+
+/** The value of `--new-addresses-backup`. A copy has another list, so an inherited value is void. */
+export const backupWordOf = (list: readonly InitialMember[]): string =>
+  `keep-${crc32c(Buffer.from(listText(list))).toString(16)}`;
+
+/** `--new-addresses`, if it has this member where that says it is. */
+export function orderedList(
+  { name, newAddresses, advertisePeerUrls }: ServerOptions,
+  id: bigint,
+): readonly InitialMember[] | undefined {
+  const listed = urlsOf(newAddresses, formatId(id)) ?? urlsOf(newAddresses, name);
+  return areSameUrls(listed, advertisePeerUrls) ? newAddresses : undefined;
+}
+
+/** The standing of a member with data. One that runs adds its history (`history-guard.ts`). */
+export function standingWithMove(
+  data: Data,
+  options: ServerOptions,
+  isUnderWay: boolean,
+): Standing {
+  const standing = withMove(standingOf(data.log, options), options, data.log.memberId, isUnderWay);
+  return { ...standing, landmarks: landmarksOf(data) };
+}
+
+function withMove(
+  standing: Standing,
+  options: ServerOptions,
+  memberId: bigint,
+  isUnderWay: boolean,
+): Standing {
+  const list = orderedList(options, memberId);
+  return list ? { ...standing, move: { list: listText(list), memberId, isUnderWay } } : standing;
+}
+
+/** The others may have to move before they can repair this member, and wait for its word. */
+export function announceDamaged({ memberId, clusterId }: Identity, start: Start): void {
+  const running: Standing = { clusterId, stage: 'running', origin: '' };
+  start.announcer?.announce(withMove(running, start.options, memberId, true));
+}
+
+/** The members at the end of the log, and the last move that the store lacks. */
+function readLogEnd({ log, state }: Data): { members: MemberAddress[]; moveIndex: number } {
+  const entries = entriesUpTo(log, appliedPosition(state.backend), log.storage.lastIndex());
+  const { commit } = log.storage.initialState().hardState;
+  return {
+    members: addressesAfter(state.cluster.storedMembers(), entries, commit),
+    moveIndex: entries.findLast(isMove)?.index ?? 0,
+  };
+}
+
+/** Undefined if the member is where its data says, and no list says otherwise. */
+export async function findChangedAddress(
+  data: Data,
+  start: Start,
+): Promise<ChangedAddress | undefined> {
+  const { options } = start;
+  const { memberId } = data.log;
+  if (data.state.cluster.isRemoved(memberId)) return undefined;
+  const { members } = readLogEnd(data);
+  const known = members.find(({ id }) => id === memberId)?.peerUrls;
+  const { advertisePeerUrls: advertised, newAddresses = [] } = options;
+  const order = await judgeList(members, data, start);
+  if (order === 'none' && (known === undefined || areSameUrls(known, advertised))) return undefined;
+  const word = backupWordOf(newAddresses);
+  return {
+    ...{ id: formatId(memberId), known: known ?? [], advertised },
+    order,
+    members: members.map(({ id, name }) => name || formatId(id)).sort(),
+    missingBackupWord: options.newAddressesBackup === word ? '' : word,
+  };
+}
+
+/** Tells a new list from one that has stayed in the flags while members were updated or replaced. */
+async function judgeList(
+  members: readonly MemberAddress[],
+  data: Data,
+  start: Start,
+): Promise<ChangedAddress['order']> {
+  const { options } = start;
+  const { memberId } = data.log;
+  const { advertisePeerUrls: advertised, newAddresses = [] } = options;
+  const known = members.find(({ id }) => id === memberId)?.peerUrls;
+  const isOrdered = orderedList(options, memberId) !== undefined;
+  // A member that has just joined knows no addresses.
+  if (known === undefined) return isOrdered ? 'move' : 'none';
+  const isUnchanged = areSameUrls(known, advertised);
+  if (newAddresses.length === 0 || (isOrdered && isUnchanged)) return 'none';
+  const listed = members.flatMap(({ id, name, peerUrls, moved }) => {
+    const urls =
+      urlsOf(newAddresses, formatId(id)) ??
+      urlsOf(newAddresses, id === memberId ? options.name : name);
+    return urls
+      ? [
+          {
+            id,
+            isThere: areSameUrls(peerUrls, urls),
+            wasSent: moved && areSameUrls(moved.peerUrls, urls),
+          },
+        ]
+      : [];
+  });
+  const wasCarriedOut =
+    listed.some(({ wasSent }) => wasSent) && listed.every(({ wasSent }) => wasSent !== false);
+  // A restore, or the replacement of all members, leaves no other trace of the move.
+  const there = listed.filter(({ isThere }) => isThere);
+  const isHalfThere = 2 * there.length >= listed.length;
+  if (!isOrdered) {
+    if (listed.length === 0 && !isUnchanged) return 'mistaken';
+    return wasCarriedOut || isHalfThere || there.some(({ id }) => id === memberId)
+      ? 'none'
+      : 'mistaken';
+  }
+  if (wasCarriedOut && isHalfThere) return 'none';
+  if (!wasCarriedOut && !isHalfThere) return 'move';
+  // The members may have left one by one and return together, or their URLs only read differently.
+  return (await checkLeadsHere(known, data, start)) ? 'none' : 'move';
+}
+
+/** Whether this very process answers at these URLs. */
+function checkLeadsHere(urls: readonly string[], { log }: Data, start: Start): Promise<boolean> {
+  const caller = start.random.bytes(8).toString('hex');
+  start.announcer?.announce({ ...standingOf(log, start.options), caller });
+  return withQueries(OLD_ADDRESS_TIMEOUT_MS, start, async (queries) => {
+    const told = await Promise.all(urls.map((url) => queries.standing(url).catch(() => undefined)));
+    return told.some((standing) => standing?.caller === caller);
+  });
+}
+
+/** Whether this folder is a copy: its member runs at the address that the data has. */
+export function askForOriginal(data: Data, start: Start): Promise<boolean> {
+  const { memberId, clusterId } = data.log;
+  const known = readLogEnd(data).members.find(({ id }) => id === memberId)?.peerUrls ?? [];
+  // That address may lead to this process, which then must not keep itself waiting.
+  start.announcer?.announce(standingOf(data.log, start.options));
+  return withQueries(OLD_ADDRESS_TIMEOUT_MS, start, async (queries) => {
+    if ((await queries.fact(known, 'id')) !== memberId) return false;
+    return (await queries.fact(known, 'standing'))?.clusterId === clusterId;
+  }).catch(() => false);
+}
+
+/** Whether the URLs differ without a move: one has a name and the other its address, or none is given. */
+export async function checkInPlace(
+  { known, advertised }: ChangedAddress,
+  { queries, scope }: Start,
+): Promise<boolean> {
+  if (areSameUrls(advertised, DEFAULT_URLS)) return true;
+  const found = findByUrls([{ name: '', peerUrls: known }], advertised, queries);
+  return (
+    (await Promise.race([found, scope.sleep(OLD_ADDRESS_TIMEOUT_MS)]).catch(() => {})) !== undefined
+  );
+}
+
+/** Asks at all listed addresses, and at no other. This member's own shows a wrong certificate. */
+export async function askAboutMove(data: Data, start: Start): Promise<Surroundings['move']> {
+  const { options, announcer } = start;
+  const { state } = data;
+  const { members } = readLogEnd(data);
+  const oldUrls = members.flatMap(({ peerUrls }) => peerUrls);
+  announcer?.announce(standingWithMove(data, options, true));
+  const answers = await withQueries(ASK_TIMEOUT_MS, start, (queries) => {
+    const asked = (options.newAddresses ?? []).map(async (listed): Promise<MoveAnswer> => {
+      const { peerUrls } = listed;
+      const told = await Promise.any(peerUrls.map((url) => ask(url, data, options, queries))).catch(
+        (all: AggregateError): Told => ({ says: 'nothing', problem: errorText(all.errors[0]) }),
+      );
+      const isOwn = areSameUrls(peerUrls, options.advertisePeerUrls);
+      return { ...listed, ...told, isOwn, isOld: peerUrls.some((url) => oldUrls.includes(url)) };
+    });
+    return Promise.all(asked);
+  });
+  // Additions in the log may have been refused, and a member without a name has never served.
+  const served = members.filter(({ id }) => state.cluster.member(id)?.name);
+  const find = finderOf(answers, data);
+  const unlisted = served.filter((member) => find(member) === undefined);
+  return { answers, unlisted: unlisted.map(({ id, name }) => `${name} (${formatId(id)})`) };
+}
+
+type Told = Pick<MoveAnswer, 'says' | 'problem' | 'id' | 'hasArrived'>;
+
+/** @throws if no member of this cluster with data answers */
+async function ask(
+  url: string,
+  data: Data,
+  { newAddresses = [], advertisePeerUrls }: ServerOptions,
+  queries: ClusterQueries,
+): Promise<Told> {
+  const { memberId } = data.log;
+  const { relation, standing } = await identify(url, data, queries);
+  const { move, clusterId, landmarks = [] } = standing;
+  if (relation === 'other-cluster')
+    throw new Error(`it is of another cluster, ${formatId(clusterId)}`);
+  if (relation === 'no-data') throw new Error('it has no data');
+  const answer = (says: Told['says'], problem = ''): Told => ({
+    says,
+    problem,
+    id: move?.memberId,
+  });
+  const hasSameList = move?.list === listText(newAddresses);
+  if (move?.isUnderWay && !hasSameList) return answer('no', `has --new-addresses=${move.list}`);
+  if (move?.memberId === memberId) return answer('no', 'has the data of this same member');
+  if (relation === 'other-history') {
+    // Of two that are on their way, the one that has leapt belongs here.
+    const hasLeapt = landmarksOf(data).some((own) =>
+      landmarks.every(({ term }) => term < own.term),
+    );
+    if (move?.isUnderWay && hasLeapt) throw new Error('its data is of another copy');
+    return answer('parted', 'has committed other entries');
+  }
+  // One that still waits tells no members.
+  const listed = await queries.members(url).catch(() => undefined);
+  const known = listed?.members.find(({ id }) => id === memberId)?.peerUrls;
+  if (areSameUrls(known, advertisePeerUrls)) {
+    if (move?.isUnderWay) return answer('come');
+    const age = compareAge(data, landmarks);
+    if (age !== 'unproven') return { ...answer('come'), hasArrived: age === 'behind' };
+    return answer(
+      'no',
+      'has older data: this folder has gone on in another cluster, or that member has missed a ' +
+        'move, and must be stopped until the others have arrived',
+    );
+  }
+  if (move?.isUnderWay) return answer('yes');
+  if (await queries.fact([url], 'leader').catch(() => undefined)) {
+    const update = `kvorum member update ${formatId(memberId)} --peer-urls=${advertisePeerUrls.join()}`;
+    const has = `has this member at ${known?.join()}; unless this folder is a copy, run: ${update}`;
+    return answer('no', `is in a working cluster that ${known ? has : 'lacks this member'}`);
+  }
+  // It keeps its address.
+  return hasSameList ? answer('yes') : answer('no', 'runs without this --new-addresses');
+}
+
+async function withQueries<Result>(
+  timeoutMs: number,
+  start: Start,
+  use: (queries: ClusterQueries) => Promise<Result>,
+): Promise<Result> {
+  const queries = new ClusterQueries({ timeoutMs }, start);
+  const forget = start.scope.onClose(() => queries.close());
+  try {
+    return await use(queries);
+  } finally {
+    forget();
+    queries.close();
+  }
+}
+
+/** Ids come first: machines may get new names with their addresses, and names need not be unique. */
+export function finderOf(
+  answers: readonly MoveAnswer[],
+  { log, state }: Data,
+): (member: MemberAddress) => MoveAnswer | undefined {
+  return ({ id, name }) => {
+    if (id === log.memberId) return answers.find(({ isOwn }) => isOwn);
+    const others = answers.filter(({ isOwn }) => !isOwn);
+    const byId =
+      others.find((each) => each.id === id) ?? others.find((each) => each.name === formatId(id));
+    const rest = state.cluster.storedMembers().filter((each) => each.id !== id);
+    const byName = others.find((each) => each.name === name);
+    const isTaken = rest.some((each) => each.name === name || each.id === byName?.id);
+    return byId ?? (isTaken ? undefined : byName);
+  };
+}
+
+export function listedDestination(data: Data, answers: readonly MoveAnswer[]): Destination {
+  const find = finderOf(answers, data);
+  return {
+    index: data.log.storage.lastIndex(),
+    isDecided: false,
+    urlsOf: (member) => find(member)?.peerUrls ?? nowhere(formatId(member.id)),
+  };
+}
+
+/** After a crash or a repair, the store may be from before a move that the log has. */
+export function loggedDestination(data: Data): Destination | undefined {
+  const { members, moveIndex: index } = readLogEnd(data);
+  if (index === 0) return undefined;
+  return {
+    index,
+    isDecided: index <= data.log.storage.initialState().hardState.commit,
+    urlsOf: ({ id }) =>
+      members.find((member) => member.id === id)?.peerUrls ?? nowhere(formatId(id)),
+  };
+}

@@ -1,0 +1,87 @@
+import { BootstrapError, DataDirectoryError } from '../server/errors.js';
+import type { MemberData } from '../server/member-data.js';
+import type { ServerOptions, StartActivity } from '../server/options.js';
+import { activityOf } from './activity.js';
+import { adviceFor } from './advice.js';
+import { beginStart, type MemberDataDependencies, type Start } from './context.js';
+import { closeFolder, type Inspected, inspect } from './inspect.js';
+import { finishOpening } from './open.js';
+import { type Plan, type PlanKind, planStart } from './plan.js';
+import { prepare } from './prepare.js';
+import { Survey } from './survey.js';
+
+/** The others may be starting at the same time, so a shorter wait is not worth a line. */
+const REPORT_WAIT_AFTER_MS = 3000;
+const REPORT_AGAIN_MS = 60_000;
+
+/**
+ * Opens the data of a member, and waits for others as long as that takes. If it throws, nothing is
+ * left open.
+ * @throws DataDirectoryError if the data is damaged or incomplete, BootstrapError
+ */
+export async function openMemberData(
+  options: ServerOptions,
+  dependencies: MemberDataDependencies,
+): Promise<MemberData> {
+  const start = beginStart(options, dependencies);
+  const report = planReporter(start);
+  try {
+    for (;;) {
+      show(start, { text: 'it reads its data and replays its WAL', waitsForMembers: false });
+      const folder = await inspect(start);
+      let data: MemberData | undefined;
+      try {
+        data = await follow(folder, start, report);
+        if (data !== undefined) return data;
+      } finally {
+        if (data === undefined) await closeFolder(folder);
+      }
+    }
+  } finally {
+    start.scope.close();
+  }
+}
+
+/** Follows plans until the member is open, or until the folder has changed: then undefined. */
+async function follow(
+  folder: Inspected,
+  start: Start,
+  report: (plan: Plan, reason: string) => void,
+): Promise<MemberData | undefined> {
+  const survey = new Survey(folder, start);
+  const backup = start.flags.hasRestoreUrl || start.flags.hasBackupUrl ? ' and the backup' : '';
+  show(start, { text: `it asks the other members${backup}`, waitsForMembers: false });
+  for (;;) {
+    const surroundings = await survey.take();
+    const plan = planStart(folder, start.flags, surroundings, start.progress);
+    const reason = [plan.reason, ...(await adviceFor(plan, start, surroundings))].join('; ');
+    report(plan, reason);
+    show(start, activityOf(plan, surroundings, folder.kind !== 'blank'));
+    if (plan.kind === 'refuse') {
+      const Refusal = 'backend' in folder ? BootstrapError : DataDirectoryError;
+      throw new Refusal(reason, 'damage' in folder ? { cause: folder.damage } : {});
+    }
+    const outcome = await prepare(plan, folder, surroundings, start);
+    if (outcome === 'inspect again') return undefined;
+    if (outcome !== 'ask again') return await finishOpening(outcome, start);
+  }
+}
+
+function show({ activity }: Start, now: StartActivity): void {
+  if (activity !== undefined) Object.assign(activity, now);
+}
+
+/** Logs each plan in one line; one that repeats itself, once a minute. */
+function planReporter({ clock, logger, startedMs }: Start): (plan: Plan, reason: string) => void {
+  const reported = new Map<PlanKind, { readonly reason: string; readonly atMs: number }>();
+  return ({ kind, isAlarming }, reason) => {
+    const atMs = clock.nowMs();
+    const last = reported.get(kind);
+    if (last?.reason === reason && atMs - last.atMs < REPORT_AGAIN_MS) return;
+    if (kind === 'wait' && atMs - startedMs < REPORT_WAIT_AFTER_MS) return;
+    reported.set(kind, { reason, atMs });
+    logger
+      .child('server/start')
+      [isAlarming ? 'warn' : 'info']('start plan', { plan: kind, reason });
+  };
+}

@@ -1,0 +1,468 @@
+/** Decides how a member starts. It has no effects; docs/architecture.md shows it as a diagram. */
+
+import { unlistedText } from '../base/new-addresses.js';
+import { REMOVED_TEXT } from '../server/errors.js';
+import {
+  type BlankFolder,
+  type ChangedAddress,
+  type DamagedFolder,
+  EMPTY_ORIGIN,
+  type FolderFacts,
+  type MoveAnswer,
+  plainOrigin,
+  type RepairKind,
+  type StartFlags,
+  type StartProgress,
+  type Surroundings,
+  UNKNOWN_ORIGIN,
+  type WholeFolder,
+} from './facts.js';
+
+export const PLAN_KINDS = [
+  'restart',
+  'move',
+  'force',
+  'take-over',
+  'found',
+  'join',
+  'rejoin',
+  'offer-empty',
+  'restore',
+  'restore-snapshot',
+  'found-restored',
+  'found-closed',
+  'repair-from-log',
+  'repair-from-peer',
+  'repair-from-backup',
+  'set-aside',
+  'wait',
+  'refuse',
+] as const;
+
+export type PlanKind = (typeof PLAN_KINDS)[number];
+
+/** What a person can do; `advice.ts` has the commands. */
+export type Remedy =
+  | 'promote'
+  | 'replace'
+  | 'salvage'
+  | 'restore'
+  | 'force'
+  | 'restore-all'
+  | 'begin-empty'
+  | 'return'
+  | 'unmark'
+  | 'keep-outdated';
+
+export interface Plan {
+  readonly kind: PlanKind;
+  readonly reason: string;
+  /** A person should know of it. */
+  readonly isAlarming?: boolean;
+  readonly remedies?: readonly Remedy[];
+  /** For `restore`: what another member has chosen; undefined if this one chooses. */
+  readonly origin?: string;
+  /** Whether clients may see the reason before anybody can log in. */
+  readonly isPublic?: boolean;
+}
+
+/** A start gives up after so many repairs, each of which has left a damaged store. */
+const MAX_REPAIRS = 3;
+const FOR_LOST_DATA = ['replace', 'salvage', 'restore'] as const;
+
+function refuse(reason: string, ...remedies: Remedy[]): Plan {
+  return { kind: 'refuse', reason, remedies };
+}
+
+function wait(reason: string, ...remedies: Remedy[]): Plan {
+  return { kind: 'wait', reason, remedies, isAlarming: true };
+}
+
+/** Its reason is about other members, and has no path or error of a storage. */
+const waitForMembers = (reason: string, ...remedies: Remedy[]): Plan => ({
+  ...wait(reason, ...remedies),
+  isPublic: true,
+});
+
+export function planStart(
+  folder: FolderFacts,
+  flags: StartFlags,
+  surroundings: Surroundings,
+  progress: Readonly<StartProgress>,
+): Plan {
+  switch (folder.kind) {
+    case 'whole':
+      return (
+        planReturn(folder, flags, surroundings) ??
+        unlessExcluded(planAtAddress(folder, flags, surroundings), folder)
+      );
+    case 'damaged':
+      return planRepair(folder, flags, progress);
+    case 'blank':
+      if (flags.listProblem) return refuse(flags.listProblem);
+      if (isBeyondSize(flags)) return refuseBeyondSize(flags);
+      return planWithoutData(folder, flags, surroundings, progress);
+    case 'etcd':
+      return { kind: 'take-over', reason: 'an etcd has run here last' };
+    case 'broken-log':
+      // The log has the member's votes, so it can only come back as a new one.
+      return mayReplaceItself(flags) && surroundings.isReplaceable
+        ? {
+            kind: 'set-aside',
+            reason: `${folder.problem}; the others have a quorum`,
+            isAlarming: true,
+          }
+        : refuse(folder.problem, ...FOR_LOST_DATA);
+    case 'standby':
+      return refuse(folder.problem, 'promote');
+    case 'unfinished':
+    case 'locked':
+      return refuse(folder.problem);
+  }
+}
+
+/** One rename must move all of it, and a `--wal-dir` may only lack its volume. */
+export function mayReplaceItself(flags: StartFlags): boolean {
+  const { autoReplace, founders, name, hasWalDir } = flags;
+  return autoReplace && founders.length > 1 && founders.includes(name) && !hasWalDir;
+}
+
+export function isOrderedToForce(folder: WholeFolder, flags: StartFlags): boolean {
+  if (flags.isRestart) return false;
+  return folder.order === 'current' || (flags.isForced && folder.hasCluster);
+}
+
+export function isBeyondSize({ isNumbered, founders, name }: StartFlags): boolean {
+  return isNumbered && !founders.includes(name);
+}
+
+function refuseBeyondSize({ name, founders }: StartFlags): Plan {
+  return refuse(`${name} is not within --cluster-size=${founders.length}`);
+}
+
+/** For the data of a numbered member that has left its cluster; undefined for any other. */
+function planReturn(
+  { isRemoved }: WholeFolder,
+  flags: StartFlags,
+  { clusterWithout }: Surroundings,
+): Plan | undefined {
+  if (!flags.isNumbered || !(isRemoved || clusterWithout !== '')) return undefined;
+  if (isBeyondSize(flags)) return refuseBeyondSize(flags);
+  const left = 'this data is of a member that has left';
+  if (clusterWithout === '')
+    return wait(
+      `${left}; it is kept until a quorum answers, and a backup is restored only without it`,
+      'replace',
+    );
+  if (clusterWithout === 'older')
+    return wait(
+      `${left}, and is kept because the cluster has a lower revision`,
+      'replace',
+      'salvage',
+    );
+  return mayReplaceItself(flags)
+    ? { kind: 'set-aside', reason: left, isAlarming: true }
+    : refuse(left, 'replace');
+}
+
+/** Only a forced start brings back data that its cluster has left behind: it may be the last copy. */
+function unlessExcluded(plan: Plan, { isRemoved, hasOnlyHeard, outdatedBy }: WholeFolder): Plan {
+  if (plan.kind === 'force') return plan;
+  if (isRemoved)
+    return hasOnlyHeard ? refuse(REMOVED_TEXT, 'unmark', 'return') : refuse(REMOVED_TEXT, 'return');
+  return outdatedBy === undefined ? plan : refuse(outdatedBy, 'keep-outdated');
+}
+
+function planAtAddress(folder: WholeFolder, flags: StartFlags, surroundings: Surroundings): Plan {
+  const { address } = folder;
+  const plan = planWithData(folder, flags, surroundings);
+  if (address === undefined || plan.kind === 'refuse') return plan;
+  const { id, order, members, missingBackupWord } = address;
+  const [known, advertised] = [address.known.join(), address.advertised.join()];
+  if (order === 'move') {
+    if (flags.hasBackupUrl && missingBackupWord !== '') {
+      return refuse(
+        'a copy of a cluster must not write to the backup of its original. If the cluster is gone from its old ' +
+          `addresses, or this --backup-url is a new one, add on all members: --new-addresses-backup=${missingBackupWord}`,
+      );
+    }
+    return plan.kind === 'force' ? plan : planMove(address, folder.occasion, surroundings);
+  }
+  if (order === 'mistaken') return refuse(unlistedText(flags.name, address.advertised));
+  const list = members.map((name) => `${name}=${name === flags.name ? advertised : 'URL'}`).join();
+  const move = `start each with --new-addresses=${list}`;
+  // A forced member leaves the others at once.
+  if (surroundings.isCopy && plan.kind !== 'force') {
+    return refuse(
+      `this folder is a copy of member ${id}, which runs at ${known}. To make a cluster of the copies of all members, ${move}`,
+    );
+  }
+  if (surroundings.isInPlace) return plan;
+  const advice =
+    `it advertises ${advertised}, but its cluster has it at ${known}. If it has not moved, correct ` +
+    `--initial-advertise-peer-urls; if all members have new addresses, ${move}; ` +
+    `if only this one has, run: kvorum member update ${id} --peer-urls=${advertised}`;
+  // Nobody has to reach a single member.
+  return {
+    ...plan,
+    reason: `${plan.reason}; ${advice}`,
+    ...(members.length > 1 && { isAlarming: true }),
+  };
+}
+
+/** Raft sees to the quorum. This finds mistakes before anything is written, and keeps a copy away from its original. */
+function planMove(
+  { advertised }: ChangedAddress,
+  occasion: string,
+  { move, peers }: Surroundings,
+): Plan {
+  const { answers = [], unlisted = [] } = move ?? {};
+  const told = (some: readonly MoveAnswer[]): string =>
+    some
+      .map(({ name, peerUrls, problem }) => `${name} at ${peerUrls.join()} (${problem})`)
+      .join(', ');
+  const hold = (reason: string): Plan =>
+    waitForMembers(`the move to new addresses has changed nothing yet: ${reason}`);
+  const uncertified = answers.filter(({ problem }) =>
+    /certificate is (not )?valid for/.test(problem),
+  );
+  const renew = `make a peer certificate with the new address, and put it in the place of the old one, for ${told(uncertified)}`;
+  if (uncertified.some(({ isOwn }) => isOwn)) return hold(renew);
+  const saying = (word: MoveAnswer['says']): MoveAnswer[] =>
+    answers.filter(({ says, isOwn }) => says === word && !isOwn);
+  if (saying('parted').length > 0) {
+    return refuse(
+      `this folder has gone on in another cluster since the others were copied or moved: see ${told(saying('parted'))}. ` +
+        'Copy all folders again before any of them starts, or give up the data of this one',
+      'replace',
+    );
+  }
+  const silent = saying('nothing');
+  const without = silent.length === 0 ? '' : `, for now without ${told(silent)}`;
+  const plan: Plan = {
+    kind: 'move',
+    reason: `this member moves to ${advertised.join()}${without}`,
+  };
+  // Its own data may be too old to judge the list.
+  if (saying('come').length > 0) return plan;
+  if (saying('no').length > 0)
+    return hold(`all members need the same list, but see ${told(saying('no'))}`);
+  if (unlisted.length > 0)
+    return hold(`--new-addresses lacks ${unlisted.join(', ')}: list every member, by name or id`);
+  if (uncertified.length > 0) return hold(renew);
+  const doubtful = silent.filter(({ isOld }) => isOld);
+  if (doubtful.length > 0) {
+    return hold(
+      `an old address is used only if its member agrees, so start ${told(doubtful)}, or list an unused address for it`,
+    );
+  }
+  if (saying('yes').length > 0 || peers.length === 0) return plan;
+  return hold(
+    `it waits for ${told(silent)}; if all others are lost for good, add --force-new-cluster-once=${occasion}`,
+  );
+}
+
+/** `peers` are the other voters. */
+function planWithData(folder: WholeFolder, flags: StartFlags, { peers }: Surroundings): Plan {
+  if (!isOrderedToForce(folder, flags)) {
+    const remark = '; --force-new-cluster-once is for another occasion, and has no effect';
+    const reason = `this member has data${folder.order === 'outdated' ? remark : ''}`;
+    return { kind: 'restart', reason };
+  }
+  const alive = peers.filter(({ stage }) => stage !== 'silent').length;
+  const own = Number(folder.isVoter);
+  const count = `${alive} of the ${peers.length} other members answer`;
+  const successor = peers.find(({ hasTakenOver }) => hasTakenOver);
+  if (successor === undefined && (alive === 0 || 2 * (alive + own) <= peers.length + own)) {
+    return { kind: 'force', reason: `a new cluster is ordered, and ${count}` };
+  }
+  const lives = successor
+    ? `${successor.name} serves a cluster that has gone on without this member`
+    : `${count}, so the cluster has a quorum`;
+  if (flags.isForced) {
+    return refuse(
+      `${lives}: remove --force-new-cluster, which would delete them and what they have written. ` +
+        'If this folder is a copy, do not start it: "etcdutl snapshot salvage" makes a snapshot of it',
+    );
+  }
+  const reason = `${lives}: --force-new-cluster-once has no effect`;
+  return { kind: 'restart', reason, isAlarming: true };
+}
+
+/** Tries the copies in the order of their cost. */
+function planRepair(
+  { problem, history, hasOthers }: DamagedFolder,
+  flags: StartFlags,
+  { failures, repairs }: Readonly<StartProgress>,
+): Plan {
+  const remedies = FOR_LOST_DATA.filter((remedy) => hasOthers || remedy !== 'replace');
+  if (repairs >= MAX_REPAIRS) return refuse(problem, ...remedies);
+  const ways: RepairKind[] = [];
+  if (history === 'short') ways.push('repair-from-log');
+  if (hasOthers) ways.push('repair-from-peer');
+  if (history === 'complete') ways.push('repair-from-log');
+  if (flags.hasBackupUrl) ways.push('repair-from-backup');
+  const kind = ways.find((way) => failures[way] === undefined);
+  if (kind !== undefined)
+    return { kind, reason: `the store is damaged: ${problem}`, isAlarming: true };
+  const reason = [problem, ...ways.map((way) => failures[way]?.text)].join('; ');
+  // Whoever forces a new cluster has given the others up.
+  const areGivenUp = flags.isForced && !flags.isRestart;
+  const hasHope = hasOthers && !areGivenUp && !failures['repair-from-peer']?.isFinal;
+  return (hasHope ? wait : refuse)(reason, ...remedies);
+}
+
+/** Whether a member without data asks the others before it has a log, and needs all their answers. */
+export function asksFirst(
+  flags: StartFlags,
+  { backup, knownClusterIds = [] }: Pick<Surroundings, 'backup' | 'knownClusterIds'>,
+): boolean {
+  if (flags.autoReplace && flags.founders.length > 1) return true;
+  if (knownClusterIds.length > 0) return true;
+  return !flags.isExisting && (flags.hasRestoreUrl || flags.hasRootPassword || backup === 'saved');
+}
+
+/** False if its flags say that it joins, and name whom to ask. */
+export const looksForCluster = ({ isExisting, founders }: StartFlags): boolean =>
+  !isExisting || founders.length === 1;
+
+function planWithoutData(
+  { hasOtherFounding }: BlankFolder,
+  flags: StartFlags,
+  surroundings: Surroundings,
+  progress: Readonly<StartProgress>,
+): Plan {
+  const { peers, backup, backupProblem, witnessed } = surroundings;
+  const asks = asksFirst(flags, surroundings);
+  const fromBackup: Remedy[] = flags.hasRestoreUrl || backup === 'saved' ? ['restore-all'] : [];
+  if (flags.isExisting && !asks) return { kind: 'join', reason: 'this member is new' };
+  if (flags.isExisting || peers.some(({ stage }) => stage === 'running')) {
+    const failure = progress.failures.rejoin;
+    if (!failure) return { kind: 'rejoin', reason: 'this member has no data, and its cluster has' };
+    return waitForMembers(
+      `this member has no data, and cannot join its cluster yet: ${failure.text}`,
+      'force',
+      ...(flags.isExisting || !surroundings.knownClusterIds?.length
+        ? []
+        : ['begin-empty' as const]),
+      ...fromBackup,
+    );
+  }
+  const isAlone = flags.founders.length === 1;
+  if (isAlone && hasOtherFounding) {
+    return refuse(
+      'this member has not yet founded the cluster of its first start: repeat the ' +
+        '--initial-cluster of then, or empty its data directory to found a cluster of one',
+    );
+  }
+  const overrides: Remedy[] = ['begin-empty', ...fromBackup];
+  // A majority is not enough: it may be those that have lost their disks.
+  const silent = peers.filter(({ stage }) => stage === 'silent');
+  if (silent.length > 0) {
+    const whom = silent.map(
+      ({ name, namedBy, problem }) => `${name} (in the ${namedBy}: ${problem})`,
+    );
+    const reason = `${WAITS_FOR} ${whom.join(', ')}: a cluster is founded only when all answer`;
+    // Without a sign of an earlier cluster, this is a normal first start.
+    const hasRun =
+      backup === 'saved' ||
+      Boolean(surroundings.knownClusterIds?.length) ||
+      peers.some(({ namedBy }) => namedBy !== 'flags');
+    return waitForMembers(reason, ...(hasRun ? ['force' as const] : []), ...overrides);
+  }
+  // As kubeadm's control planes after an upgrade: each would found a cluster of its own.
+  const rivals = peers.filter(({ foundsOther }) => foundsOther).map(({ name }) => name);
+  if (rivals.length > 0) {
+    const reason = `this member has no data, nor has ${rivals.join(', ')}, with another --initial-cluster`;
+    return waitForMembers(`${reason}: only one of them may found the cluster`, ...overrides);
+  }
+  if (backupProblem !== '') {
+    return wait(`${WAITS_FOR} the backup to tell its members: ${backupProblem}`, ...overrides);
+  }
+  if (isAlone && peers.length === 0 && witnessed.length > 0) {
+    return waitForMembers(
+      `${WAITS_FOR} ${witnessed.join(', ')}, whom the witness lists; if that member is lost for ` +
+        'good, start this one once without --witness-url',
+      'replace',
+    );
+  }
+  if (!asks) return foundEmpty(surroundings);
+  return withSnapshot(planAgreement(flags, surroundings, progress.origin), surroundings);
+}
+
+function withSnapshot(plan: Plan, { snapshot }: Surroundings): Plan {
+  if (snapshot === undefined || plan.kind !== 'restore') return plan;
+  const { url, obstacle } = snapshot;
+  const reason = `${plan.reason}, and --initial-restore-url names the snapshot ${url}`;
+  if (obstacle !== '') return refuse(`${reason}, but ${obstacle}`);
+  return { ...plan, kind: 'restore-snapshot', reason };
+}
+
+const WAITS_FOR = 'this member has no data, and waits for';
+
+/**
+ * All have answered, and none has had a leader. The founders agree on an origin in three steps:
+ *
+ * 1. The first member by name chooses it, unless a member has founded the cluster already.
+ * 2. Each member prepares that state beside its own folder, and then announces it.
+ * 3. A member takes its data when it has asked all others after that and found the same origin.
+ *
+ * Of two members that take their data, one has announced its origin before the other asked, so
+ * their origins are equal. A crash before the third step leaves a member without data.
+ */
+function planAgreement(flags: StartFlags, surroundings: Surroundings, prepared: string): Plan {
+  const { peers, allowsEmpty } = surroundings;
+  const founders = peers.filter(({ namedBy, stage }) => namedBy === 'flags' || stage === 'founded');
+  const behind = founders.filter(({ origin }) => origin === '' || origin !== prepared);
+  if (prepared !== '' && behind.length === 0) {
+    if (prepared === EMPTY_ORIGIN) return foundEmpty(surroundings);
+    const data = plainOrigin(prepared);
+    const restored = { reason: `all founders have restored ${data}` };
+    if (data === prepared) return { kind: 'found-restored', ...restored };
+    const plan = data === EMPTY_ORIGIN ? foundEmpty(surroundings) : restored;
+    return { ...plan, kind: 'found-closed', reason: `${plan.reason}; authentication is on` };
+  }
+  const lead =
+    founders.find(({ stage }) => stage === 'founded') ??
+    founders.find(({ name }) => name === flags.founders[0]);
+  if (lead === undefined && prepared === '') {
+    return { kind: allowsEmpty ? 'offer-empty' : 'restore', reason: 'no member has data' };
+  }
+  if (lead === undefined || lead.origin === '' || lead.origin === prepared) {
+    return waitForMembers(
+      `${WAITS_FOR} ${behind.map(({ name }) => name).join(', ')} to prepare the same data`,
+    );
+  }
+  const { name } = lead;
+  const origin = plainOrigin(lead.origin);
+  const hindered = (obstacle: string): Plan =>
+    waitForMembers(`${WAITS_FOR} ${name}: it ${obstacle}`);
+  if (origin === UNKNOWN_ORIGIN)
+    return hindered('was restored with etcdutl: restore this member, too');
+  if (flags.hasRootPassword !== (origin !== lead.origin)) {
+    return hindered(
+      `begins ${flags.hasRootPassword ? 'without' : 'with'} --initial-root-password-file: set that on ` +
+        'all founders, and start them with empty data directories',
+    );
+  }
+  if (origin === EMPTY_ORIGIN) {
+    if (allowsEmpty) return { kind: 'offer-empty', reason: `${name} begins without data` };
+    return hindered('begins without data: set the same --initial-restore-url on all members');
+  }
+  if (flags.hasRestoreUrl)
+    return { kind: 'restore', origin, reason: `${name} has restored ${origin}` };
+  return hindered('restores a backup: set --initial-restore-url here, too');
+}
+
+/** People begin anew at an old `--backup-url`, and a member does not depend on its backup. */
+function foundEmpty({ backup }: Surroundings): Plan {
+  const reason = 'no member is known to have data, so the cluster starts without keys';
+  if (backup === 'none') return { kind: 'found', reason };
+  const doubt = backup === 'saved' ? 'has earlier data of it' : 'cannot be read';
+  return {
+    kind: 'found',
+    reason: `${reason}, although --backup-url ${doubt}`,
+    isAlarming: true,
+    remedies: backup === 'saved' ? ['restore-all'] : [],
+  };
+}

@@ -1,0 +1,176 @@
+/** Carries out a plan. After a crash at any step, the next start comes to a plan that completes it. */
+
+import { errorText } from '../base/errors.js';
+import { invariant } from '../base/invariant.js';
+import { layoutOf } from '../base/layout.js';
+import { type BackOff, backOffMs } from '../base/scope.js';
+import { PeerRequestError } from '../peer/index.js';
+import { takeOverEtcdData } from '../recovery/migration/take-over.js';
+import { BootstrapError } from '../server/errors.js';
+import { appliedPosition } from '../server/raft-node.js';
+import { type Founding, foundingOf } from '../server/state/founding.js';
+import { restoreState } from '../server/state/state.js';
+import { assertNotInUse } from '../storage/backend/index.js';
+import { writeSmallFile } from '../storage/write-blocks.js';
+import { closePrepared } from './closed-founding.js';
+import { announceOrigin } from './cluster-search.js';
+import type { Start } from './context.js';
+import { EMPTY_ORIGIN, type Surroundings } from './facts.js';
+import { forceNewCluster } from './force-new-cluster.js';
+import { beginRestoredHistory, distantTerm, leapTo } from './identity.js';
+import { closeFolder, type Inspected, type OpenBackend, type OpenFiles } from './inspect.js';
+import { type Joining, joinCluster } from './join.js';
+import { listedDestination, loggedDestination } from './new-addresses.js';
+import type { Plan } from './plan.js';
+import { createLog, resumeLog } from './raft-log.js';
+import { rejoin } from './rejoin.js';
+
+/** Founders come to an agreement quickly. Later, each attempt costs a TLS handshake or a read index. */
+const FOUNDING_PAUSES = { firstMs: 25, longestMs: 500 };
+const REPAIR_PAUSES = { firstMs: 250, longestMs: 10_000 };
+
+export type Prepared = OpenFiles | 'ask again' | 'inspect again';
+
+export async function prepare(
+  plan: Plan,
+  folder: Inspected,
+  surroundings: Surroundings,
+  start: Start,
+): Promise<Prepared> {
+  const { layout, progress } = start;
+  if (plan.kind === 'wait')
+    return await pause(
+      folder.kind === 'blank' || surroundings.move ? FOUNDING_PAUSES : REPAIR_PAUSES,
+      start,
+    );
+  if (folder.kind === 'blank') return await prepareBlank(plan, folder, surroundings, start);
+  if (folder.kind === 'damaged')
+    return (await folder.repair.run(plan.kind)) ? 'inspect again' : 'ask again';
+  if (plan.kind === 'set-aside') return await setAside(folder, start);
+  if (folder.kind === 'etcd') {
+    await takeOverEtcdData({ ...layout, etcdDatabase: folder.etcdDatabase }, start);
+    progress.hasConverted = true;
+    return 'inspect again';
+  }
+  invariant(folder.kind === 'whole', 'an unusable folder is refused');
+  await resumeLog(folder, start);
+  if (folder.isRestored) await beginRestoredHistory(folder);
+  const { cluster } = folder.state;
+  if (surroundings.move !== undefined) {
+    const staying = surroundings.move.answers.filter(({ isOwn }) => isOwn || plan.kind === 'move');
+    cluster.destination = listedDestination(folder, staying);
+    // A latecomer takes the term of the others, and leaves them their leader.
+    if (!staying.some(({ hasArrived }) => hasArrived))
+      await leapTo(distantTerm(folder.log.storage, start.random), folder.log);
+  } else if (folder.address === undefined) cluster.destination = loggedDestination(folder);
+  if (plan.kind === 'force') {
+    await forceNewCluster(folder.log, appliedPosition(folder.backend), start);
+    await start.disk.removeTree(layout.removedMark);
+    await start.disk.syncDirectory(layout.memberFolder);
+  }
+  return folder;
+}
+
+async function pause(pauses: BackOff, { scope, progress }: Start): Promise<Prepared> {
+  await scope.sleep(backOffMs(pauses, ++progress.waits));
+  const final = Object.entries(progress.failures).filter(([, { isFinal }]) => isFinal);
+  progress.failures = Object.fromEntries(final);
+  return 'ask again';
+}
+
+async function setAside(
+  folder: Inspected,
+  { options, layout, disk, repairs }: Start,
+): Promise<Prepared> {
+  await closeFolder(folder);
+  await assertNotInUse(layout.backendPath, disk);
+  await disk.removeTree(layout.replacedMember);
+  await disk.rename(layout.memberFolder, layout.replacedMember);
+  await disk.syncDirectory(options.dataDir);
+  if (repairs !== undefined && folder.kind !== 'whole') repairs.completed++;
+  return 'inspect again';
+}
+
+async function prepareBlank(
+  { kind, origin }: Plan,
+  opened: OpenBackend,
+  surroundings: Surroundings,
+  start: Start,
+): Promise<Prepared> {
+  const { options, layout, disk, restorer, queries, logger, progress } = start;
+  if (kind === 'found') return await beginMember(foundingOf(options), 'founds', opened, start);
+  if (kind === 'join')
+    return await beginMember(await joinCluster(options, queries, logger), 'joins', opened, start);
+  if (kind === 'found-restored' || kind === 'found-closed') {
+    await opened.backend.close();
+    await takeRestored(start);
+    return 'inspect again';
+  }
+  announceOrigin('', start);
+  await disk.removeTree(layout.initialRestore);
+  if (kind === 'rejoin') {
+    const joining = await rejoinByAny(surroundings, start);
+    return joining ? await beginMember(joining, 'joins', opened, start) : 'ask again';
+  }
+  let prepared = EMPTY_ORIGIN;
+  if (kind !== 'offer-empty') {
+    invariant(kind.startsWith('restore') && restorer !== undefined, 'a restore has a source');
+    prepared = await restorer.restore(layout.initialRestore, origin);
+  }
+  if (options.initialRootPasswordFile) prepared = await closePrepared(prepared, start);
+  if (prepared !== EMPTY_ORIGIN) {
+    await writeSmallFile(disk, layoutOf(layout.initialRestore).originFile, prepared);
+  }
+  announceOrigin(prepared, start);
+  progress.waits = 0;
+  return 'ask again';
+}
+
+async function beginMember(
+  cluster: Founding,
+  role: 'founds' | 'joins',
+  opened: OpenBackend,
+  start: Start,
+): Promise<OpenFiles> {
+  const log = await createLog(cluster, role, { ...start, failed: opened.failed });
+  try {
+    return {
+      ...opened,
+      log,
+      state: await restoreState(start.options, start, opened.backend, log.clusterId),
+    };
+  } catch (error) {
+    await log.wal.close().catch(() => {});
+    throw error;
+  }
+}
+
+/** Asks the one that is known to run first. Undefined if none can let this member in now. */
+async function rejoinByAny(
+  { peers, hasSeenFounding, knownClusterIds }: Surroundings,
+  start: Start,
+): Promise<Joining | undefined> {
+  const { options, progress } = start;
+  const others = [...peers, ...options.initialMembers.filter(({ name }) => name !== options.name)];
+  const problems: string[] = [];
+  for (const url of new Set(others.flatMap(({ peerUrls }) => peerUrls))) {
+    try {
+      return await rejoin(url, { ...options, hasSeenFounding, knownClusterIds }, start);
+    } catch (error) {
+      if (error instanceof BootstrapError) throw error;
+      const isRefusal = error instanceof PeerRequestError && error.body !== '';
+      problems.push(`${url}: ${isRefusal ? error.body : errorText(error)}`);
+    }
+  }
+  progress.failures.rejoin = { text: problems.sort().join(', '), isFinal: false };
+  return undefined;
+}
+
+/** After a crash the directory has the blank member, the restored one or neither, never a part. */
+async function takeRestored({ options, layout, disk }: Start): Promise<void> {
+  const restored = layoutOf(layout.initialRestore).memberFolder;
+  await disk.rename(layout.memberFolder, `${restored}.blank`);
+  await disk.syncDirectory(options.dataDir);
+  await disk.rename(restored, layout.memberFolder);
+  await disk.syncDirectory(options.dataDir);
+}

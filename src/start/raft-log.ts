@@ -1,0 +1,167 @@
+/** Creates and opens the log of a member. */
+
+import { formatId } from '../membership/index.js';
+import type { Standing } from '../peer/index.js';
+import { EMPTY_CONF_STATE, MemoryStorage } from '../raft/index.js';
+import type { MemberData, RaftLog } from '../server/member-data.js';
+import { asEntry, decodeMetadata, encodeMetadata } from '../server/replication/log-metadata.js';
+import {
+  changedSizeOf,
+  type Founding,
+  type FoundingOptions,
+  foundingOf,
+  foundingPeers,
+} from '../server/state/founding.js';
+import { readWholeFile } from '../storage/disk.js';
+import {
+  createWal,
+  listSegments,
+  openWal,
+  removeWal,
+  startingSnapshot,
+  type WalDependencies,
+  type WalOptions,
+  walExists,
+} from '../storage/wal/index.js';
+import { writeSmallFile } from '../storage/write-blocks.js';
+import type { Start } from './context.js';
+import { EMPTY_ORIGIN, UNKNOWN_ORIGIN } from './facts.js';
+import { occasionOf } from './occasion.js';
+
+/** Much more than the name of a moment in a backup takes. */
+const MAX_ORIGIN_BYTES = 4096;
+
+export function walParts(start: Start): [WalOptions, WalDependencies] {
+  const { options, layout, disk, clock, metrics } = start;
+  return [
+    {
+      directory: layout.walFolder,
+      unsafeNoSync: options.unsafeNoFsync,
+      keepsSyncMark: true,
+      ...(options.walSegmentBytes && { segmentSizeBytes: options.walSegmentBytes }),
+    },
+    {
+      disk,
+      clock,
+      logger: start.logger.child('storage/wal'),
+      onFailure: start.failed,
+      metrics: {
+        syncTook: (seconds) => metrics.walSyncs.observe(seconds),
+        writeTook: (seconds) => metrics.walWrites.observe(seconds),
+        wroteBytes(sizeBytes) {
+          metrics.walWrittenBytes += sizeBytes;
+        },
+      },
+    },
+  ];
+}
+
+/** Creates the log of a member without data, in the place of one that it has never used. */
+export async function createLog(
+  cluster: Founding,
+  role: 'founds' | 'joins',
+  start: Start,
+): Promise<RaftLog> {
+  const { layout, disk, logger } = start;
+  const { memberId, clusterId, members } = cluster;
+  const isFounder = role === 'founds';
+  if (await walExists(disk, layout.walFolder)) await removeWal(disk, layout.walFolder);
+  if (isFounder) await writeSmallFile(disk, layout.foundingMark, '');
+  else await disk.removeTree(layout.foundingMark);
+  const wal = await createWal(...walParts(start), encodeMetadata(memberId, clusterId));
+  logger.info('starting local member', {
+    'local-member-id': formatId(memberId),
+    'cluster-id': formatId(clusterId),
+  });
+  return {
+    wal,
+    memberId,
+    clusterId,
+    storage: new MemoryStorage(),
+    bootstrapPeers: isFounder ? foundingPeers(cluster) : [],
+    remotes: isFounder ? [] : members.filter(({ id }) => id !== memberId),
+    origin: isFounder ? EMPTY_ORIGIN : '',
+    confState: EMPTY_CONF_STATE,
+    snapshotIndex: 0,
+  };
+}
+
+/** Opens the log for a store that ends at `appliedIndex`. Throws the log's typed errors. */
+export async function reopenLog(appliedIndex: number, start: Start): Promise<RaftLog> {
+  const { layout, disk } = start;
+  const snapshot = await startingSnapshot(disk, layout.walFolder, appliedIndex);
+  const segment = (await listSegments(disk, layout.walFolder)).at(-1);
+  const unixMs = segment && (await disk.writtenUnixMs(segment.path));
+  const { wal, metadata, hardState, entries } = await openWal(...walParts(start), snapshot);
+  const { index, term, confState = EMPTY_CONF_STATE } = snapshot;
+  const storage = new MemoryStorage();
+  if (index > 0)
+    storage.applySnapshot({ data: Buffer.alloc(0), metadata: { index, term, confState } });
+  storage.setHardState(hardState);
+  storage.append(entries.map(asEntry));
+  return {
+    ...decodeMetadata(metadata),
+    wal,
+    storage,
+    confState,
+    snapshotIndex: index,
+    bootstrapPeers: [],
+    remotes: [],
+    origin: await originOf(storage, start),
+    earlier: unixMs === undefined ? undefined : { index: storage.lastIndex(), unixMs },
+  };
+}
+
+/** It counts only until there is a leader. Until then, only a restored log has a snapshot. */
+async function originOf(storage: MemoryStorage, { layout, disk }: Start): Promise<string> {
+  if (storage.term(storage.lastIndex()) !== 1) return '';
+  if (storage.firstIndex() === 1) return EMPTY_ORIGIN;
+  if (!(await disk.exists(layout.originFile))) return UNKNOWN_ORIGIN;
+  return Buffer.from(await readWholeFile(disk, layout.originFile, MAX_ORIGIN_BYTES)).toString();
+}
+
+/**
+ * A founder needs its log before it may take part, to answer the others. If nothing has happened in
+ * it, the next start begins anew: the old log would let it take part at once, with the old ids. A
+ * member that has joined keeps its log, and so does one that has voted.
+ */
+export async function isUnusedFounding(log: RaftLog, start: Start): Promise<boolean> {
+  const { options, flags, layout, disk } = start;
+  if (log.snapshotIndex > 0 || log.storage.initialState().hardState.term > 0) return false;
+  if (await disk.exists(layout.foundingMark)) return true;
+  // An etcd leaves no mark. A member that has joined may have no such flags.
+  if (!flags.founders.includes(flags.name)) return false;
+  const { memberId, clusterId } = foundingOf(options);
+  return memberId === log.memberId && clusterId === log.clusterId;
+}
+
+/** The member goes on with this log. */
+export async function resumeLog(
+  { log, state }: Pick<MemberData, 'log' | 'state'>,
+  { options, layout, disk, logger }: Start,
+): Promise<void> {
+  const { storage, snapshotIndex } = log;
+  await disk.removeTree(layout.foundingMark);
+  await disk.removeTree(layout.knownClusterFile);
+  logger.info('restarting local member', {
+    'cluster-id': formatId(log.clusterId),
+    'local-member-id': formatId(log.memberId),
+    'commit-index': storage.initialState().hardState.commit,
+    'snapshot-index': snapshotIndex,
+    entries: storage.lastIndex() - snapshotIndex,
+    // Of several survivors of a lost quorum, the one with the newest last entry has the most writes.
+    'last-term': storage.term(storage.lastIndex()),
+    'last-index': storage.lastIndex(),
+    occasion: occasionOf(options.name, storage, state.store.revision),
+  });
+}
+
+/** The founding entries have the first term. */
+export const hasHadLeader = ({ storage }: RaftLog): boolean =>
+  (storage.term(storage.lastIndex()) ?? 0) > 1;
+
+export function standingOf(log: RaftLog, options: FoundingOptions): Standing {
+  const { clusterId, origin } = log;
+  if (hasHadLeader(log) || origin === '') return { clusterId, stage: 'running', origin: '' };
+  return { clusterId, stage: 'founded', origin, size: changedSizeOf(options) };
+}

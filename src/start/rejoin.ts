@@ -1,0 +1,142 @@
+import type { Logger } from '../base/logger.js';
+import { formatId } from '../membership/index.js';
+import {
+  type ClusterQueries,
+  type ListedCluster,
+  type ListedMember,
+  PeerRequestError,
+} from '../peer/index.js';
+import { BootstrapError } from '../server/errors.js';
+import type { ServerOptions } from '../server/options.js';
+import { foundingOf } from '../server/state/founding.js';
+import type { Surroundings } from './facts.js';
+import { confirmWithQuorum } from './founders.js';
+import { checkVersions, findByUrls, type Joining, type JoinOptions, joinCluster } from './join.js';
+import { checkAcknowledged, hasPublished, notListedError, usedIdError } from './used-id.js';
+
+export type RejoinOptions = JoinOptions &
+  Pick<ServerOptions, 'initialClusterState' | 'autoReplace'>;
+
+interface RejoinDependencies {
+  readonly queries: ClusterQueries;
+  readonly logger: Logger;
+}
+
+interface Replaced {
+  readonly name: string;
+  readonly ownUrls: readonly string[];
+  readonly old: ListedMember | undefined;
+}
+
+/** The answers of a member without `--auto-replace`, and of one that does not know the flag. */
+const WITHOUT_FLAG: ReadonlySet<number | undefined> = new Set([403, 404]);
+
+/**
+ * Gets an identity in a running cluster for a member without data, from the member at `url`. That
+ * is the id with its peer URLs if nobody has used it, and otherwise that of a new learner.
+ * `hasSeenFounding`: since this process began, all others have told it that they know of no leader.
+ * @throws BootstrapError if further attempts are of no use; otherwise why this one failed
+ */
+export async function rejoin(
+  url: string,
+  options: RejoinOptions & Pick<Surroundings, 'hasSeenFounding' | 'knownClusterIds'>,
+  { queries, logger }: RejoinDependencies,
+): Promise<Joining> {
+  const { name, initialMembers, initialClusterState, hasSeenFounding } = options;
+  const ownUrls = initialMembers.find((member) => member.name === name)?.peerUrls ?? [];
+  const { knownClusterIds = [] } = options;
+  const listOwnCluster = async (): Promise<ListedCluster> => {
+    const listed = await queries.members(url);
+    const isOwn = [foundingOf(options).clusterId, ...knownClusterIds].includes(listed.clusterId);
+    if (isOwn || initialClusterState === 'existing') return listed;
+    throw new PeerRequestError(`it belongs to another cluster, ${formatId(listed.clusterId)}`);
+  };
+  const { members } = await listOwnCluster();
+  const added = await findByUrls(members, ownUrls, queries);
+  const hasListOfAdd = initialClusterState === 'existing' && initialMembers.length > 1;
+  // The second voter of a cluster cannot wait for a quorum: it is a part of it.
+  if (added && (hasListOfAdd || added.name === '')) {
+    const listOfCluster = members.map(({ id, peerUrls }) => ({
+      name: id === added.id ? name : formatId(id),
+      peerUrls,
+    }));
+    const joining = hasListOfAdd ? options : { ...options, initialMembers: listOfCluster };
+    if (await checkUnused(url, members, added, queries).catch(() => true))
+      return await joinCluster(joining, queries, logger);
+  }
+  await confirmWithQuorum(url, queries);
+  const listed = await listOwnCluster();
+  const old = await findByUrls(listed.members, ownUrls, queries);
+  const isUnused = old !== undefined && (await checkUnused(url, listed.members, old, queries));
+  const asBefore = isUnused ? { ...listed, memberId: old.id } : undefined;
+  if (options.autoReplace !== true) {
+    if (asBefore !== undefined) return asBefore;
+    const { message } = old ? usedIdError(old) : notListedError({ name, peerUrls: ownUrls });
+    const isOfFlags =
+      initialClusterState === 'existing' || listed.clusterId === foundingOf(options).clusterId;
+    throw new BootstrapError(
+      isOfFlags
+        ? message
+        : `this member has no data, and cluster ${formatId(listed.clusterId)} at ${url} knows its address. To begin a ` +
+            `separate cluster, set a new --initial-cluster-token. Otherwise: ${message}`,
+    );
+  }
+  // A founder may have voted, and lost its disk before it could publish itself.
+  if (asBefore !== undefined && (hasSeenFounding || old?.name === '')) return asBefore;
+  try {
+    return await replace(url, listed, { name, ownUrls, old }, { queries, logger });
+  } catch (error) {
+    const isWithoutFlag = error instanceof PeerRequestError && WITHOUT_FLAG.has(error.status);
+    if (asBefore !== undefined && isWithoutFlag) return asBefore;
+    throw error;
+  }
+}
+
+async function replace(
+  url: string,
+  listed: ListedCluster,
+  { name, ownUrls, old }: Replaced,
+  { queries, logger }: RejoinDependencies,
+): Promise<Joining> {
+  const { clusterId } = listed;
+  await checkVersionAt(url, listed, { queries, logger });
+  const request = { clusterId, name, peerUrls: old?.peerUrls ?? ownUrls, oldId: old?.id ?? 0n };
+  const members = await queries.replaceMember(url, request);
+  const own = await findByUrls(members, request.peerUrls, queries);
+  if (own?.isLearner !== true || own.id === old?.id) {
+    throw new PeerRequestError('the response has no new learner');
+  }
+  logger.warn('this member has no data, so it joins as a learner with a new id', {
+    'old-member-id': old === undefined ? 'none' : formatId(old.id),
+    'local-member-id': formatId(own.id),
+  });
+  return { clusterId, memberId: own.id, members };
+}
+
+/**
+ * Whether no process seems to have run with this id. The learner of an earlier replacement, which has a
+ * name from the start, counts as used: it catches up before it publishes itself, also under an etcd.
+ */
+async function checkUnused(
+  url: string,
+  members: readonly ListedMember[],
+  member: ListedMember,
+  queries: ClusterQueries,
+): Promise<boolean> {
+  if (hasPublished(member) || (member.isLearner && member.name !== '')) return false;
+  return !(await checkAcknowledged(url, members, member.id, queries));
+}
+
+/** A new cluster has no version for a moment, so a mismatch is not final. */
+async function checkVersionAt(
+  url: string,
+  { clusterId, members }: ListedCluster,
+  { queries, logger }: RejoinDependencies,
+): Promise<void> {
+  const asked = await findByUrls(members, [url], queries);
+  try {
+    await checkVersions({ clusterId, members: asked ? [asked] : members }, 0n, queries, logger);
+  } catch (error) {
+    throw error instanceof BootstrapError ? new PeerRequestError(error.message) : error;
+  }
+}

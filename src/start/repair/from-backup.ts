@@ -1,0 +1,98 @@
+import {
+  BackupError,
+  type BackupStorage,
+  farthest,
+  type History,
+  identifiesHistory,
+  type Piece,
+  readCatalog,
+  readSegment,
+  segmentsAfter,
+  skipDamage,
+} from '../../backup/index.js';
+import { formatId } from '../../membership/index.js';
+import type { Entry } from '../../raft/index.js';
+import { entriesSizeBytes } from '../../raft/index.js';
+import { unpackBase } from '../../recovery/backup/restore-backup.js';
+import { readEntries } from '../../storage/wal/index.js';
+import type { Start } from '../context.js';
+import type { OwnLog, StoreCopy } from './own-log.js';
+
+/** So many segments of a history are searched for an entry that the own log has, too. */
+const COMPARED_SEGMENTS = 16;
+
+/**
+ * Unpacks a base of the history that this member's log continues. Other histories have the same
+ * indexes and terms, so only an equal request proves that.
+ * @throws BackupError, or the error of the disk or storage
+ */
+export async function copyFromBackup(
+  storage: BackupStorage,
+  path: string,
+  log: OwnLog,
+  start: Start,
+): Promise<StoreCopy> {
+  const histories = await readCatalog(storage, start.clock, formatId(log.clusterId));
+  let damage: unknown;
+  for (const history of histories.reverse()) {
+    const sharedIndex = await lastSharedIndex(storage, history, log, start);
+    // A base beyond that may have writes that a forced cluster has given up.
+    for (const base of history.bases.filter(({ index }) => index <= sharedIndex).reverse()) {
+      if ((farthest(segmentsAfter(history, base)) ?? base).index < log.reachIndex) break;
+      try {
+        await unpackBase(base, path, { ...start, storage });
+        return { path, source: storage.url, following: entriesAfter(storage, history, base, log) };
+      } catch (error) {
+        skipDamage(error);
+        damage ??= error;
+      }
+    }
+  }
+  throw damage ?? new BackupError('it has no state that the log of this member continues');
+}
+
+async function* entriesAfter(
+  storage: BackupStorage,
+  history: History,
+  base: Piece,
+  { reachIndex }: OwnLog,
+): AsyncGenerator<readonly Entry[]> {
+  for (const segment of segmentsAfter(history, base)) {
+    if (segment.first > reachIndex) return;
+    yield (await readSegment(storage, segment)).entries;
+  }
+}
+
+/** The last entry that a history and the own log are proven to share; -1 if there is none, or they part. */
+async function lastSharedIndex(
+  storage: BackupStorage,
+  history: History,
+  { reachIndex, committedIndex }: OwnLog,
+  { layout, disk }: Start,
+): Promise<number> {
+  const shared: Piece[] = [];
+  for (const segment of history.segments) {
+    if (segment.index <= reachIndex || segment.first > committedIndex) continue;
+    if (shared.unshift(segment) > COMPARED_SEGMENTS) shared.pop();
+  }
+  let sharedIndex = -1;
+  for (const segment of shared) {
+    const first = Math.max(segment.first, reachIndex + 1);
+    const last = Math.min(segment.index, committedIndex);
+    const { entries } = (await readSegment(storage, segment).catch(skipDamage)) ?? {};
+    if (entries === undefined) {
+      // They may part within it.
+      sharedIndex = -1;
+      continue;
+    }
+    const saved = entries.filter(({ index }) => index >= first && index <= last);
+    const limitBytes = entriesSizeBytes(saved);
+    const own = (await readEntries(disk, layout.walFolder, { first, last, limitBytes })) ?? [];
+    const isOwn = ({ term, data }: Entry, position: number): boolean =>
+      own[position]?.term === term && Buffer.compare(own[position].data, data) === 0;
+    if (!saved.every(isOwn)) break;
+    sharedIndex = Math.max(sharedIndex, last);
+    if (saved.some(identifiesHistory)) return sharedIndex;
+  }
+  return -1;
+}

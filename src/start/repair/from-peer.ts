@@ -1,0 +1,139 @@
+import { errorText } from '../../base/errors.js';
+import { invariant } from '../../base/invariant.js';
+import {
+  ClusterQueries,
+  fetchState,
+  PeerRequestError,
+  STATE_REFUSAL,
+  STATE_TIMEOUT_MS,
+  type StateOffer,
+} from '../../peer/index.js';
+import { NO_NODE } from '../../raft/index.js';
+import { IncomingSnapshots } from '../../server/snapshots/index.js';
+import { parseConfState } from '../../server/state/conf-state.js';
+import { Backend, Bucket, DATA_FORMAT } from '../../storage/backend/index.js';
+import { promised } from '../../storage/disk.js';
+import { openWal, WalError } from '../../storage/wal/index.js';
+import type { Start } from '../context.js';
+import type { PlanFailure } from '../facts.js';
+import { isForeignState, isOfRestore } from '../identity.js';
+import { walParts } from '../raft-log.js';
+import type { OwnLog, StoreCopy } from './own-log.js';
+
+/** Short, so that a member that hangs does not get the long time limit of an offer. */
+const QUERY_TIMEOUT_MS = 2000;
+/** Answers that the same member would give again. */
+const FINAL_STATUSES: readonly (number | undefined)[] = [
+  404,
+  STATE_REFUSAL.otherCluster,
+  STATE_REFUSAL.removed,
+];
+
+/**
+ * Fetches the state of another member, which is verified and staged like a leader's snapshot. What
+ * a member has applied is committed, so any one will do that the own log reaches back to.
+ *
+ * One that does not make its offer may have lost power, so the others come first. It is added to
+ * `slowUrls`, and has more time in the next round.
+ */
+export async function copyFromPeer(
+  log: OwnLog,
+  slowUrls: Set<string>,
+  start: Start,
+): Promise<StoreCopy | PlanFailure> {
+  const queries = new ClusterQueries({ timeoutMs: QUERY_TIMEOUT_MS }, start);
+  const forget = start.scope.onClose(() => queries.close());
+  const urls = new Set(log.peerUrls);
+  const problems: string[] = [];
+  let isFinal = true;
+  try {
+    // The loop also reaches the URLs that are added meanwhile.
+    for (const url of urls) {
+      const askedMs = start.clock.nowMs();
+      try {
+        for (const other of await askForOthers(url, log, queries)) urls.add(other);
+        const offer = await stage(url, slowUrls.has(url), log, { ...start, queries });
+        if (offer.index > log.snapshot.index && log.termOf(offer.index) !== offer.term) {
+          await fitLog(offer, log, start);
+        }
+        return { path: start.staging.finishedPath(offer.index), source: url };
+      } catch (error) {
+        if (error instanceof WalError) throw error;
+        if (start.clock.nowMs() - askedMs > STATE_TIMEOUT_MS / 2) slowUrls.add(url);
+        const status = error instanceof PeerRequestError ? error.status : undefined;
+        // A restore brings back ids that its old members know as removed.
+        if (status === STATE_REFUSAL.removed && !isOfRestore(log.term))
+          return { text: 'this member was removed', isFinal: true };
+        isFinal &&= FINAL_STATUSES.includes(status);
+        problems.push(`${url}: ${errorText(error)}`);
+      }
+    }
+    return { text: `no member has sent its state (${problems.join(', ')})`, isFinal };
+  } finally {
+    forget();
+    queries.close();
+  }
+}
+
+async function askForOthers(url: string, log: OwnLog, queries: ClusterQueries): Promise<string[]> {
+  const { clusterId, members } = await queries.members(url);
+  if (clusterId !== log.clusterId)
+    throw new PeerRequestError('cluster ID mismatch', STATE_REFUSAL.otherCluster);
+  const others = members.filter(({ id }) => id !== log.memberId);
+  // Those that a forced cluster has left behind live on with its id, and with another history.
+  if (!others.some(({ id }) => log.otherIds?.has(id) ?? true)) {
+    throw new PeerRequestError('it knows none of the other members');
+  }
+  return others.flatMap(({ peerUrls }) => peerUrls);
+}
+
+async function stage(
+  url: string,
+  waitsLong: boolean,
+  log: OwnLog,
+  start: Start,
+): Promise<StateOffer> {
+  const { layout, staging, queries, disk, clock, logger } = start;
+  await staging.removeParts();
+  await staging.clean();
+  const { memberId, clusterId } = log;
+  const request = {
+    memberId,
+    clusterId,
+    minIndex: Math.max(log.reachIndex, 1),
+    dataFormat: DATA_FORMAT,
+  };
+  const { offer, pieces } = await fetchState(queries, url, request, waitsLong);
+  if (isForeignState(offer, log)) {
+    throw new PeerRequestError(`its entry ${offer.index} is of another history`);
+  }
+  const incoming = new IncomingSnapshots(layout, {
+    ...{ staging, disk, clock, logger },
+    driver: { awaitsSnapshot: () => false },
+  });
+  await incoming.save({ ...offer, confState: parseConfState(offer.confState) }, pieces);
+  // Its files may be whole and still lack records; two such members would keep mending each other.
+  const staged = await Backend.open(
+    { path: staging.finishedPath(offer.index) },
+    { disk, clock, logger },
+  );
+  await staged.visitAll(Bucket.key, () => {}).finally(() => staged.close());
+  return offer;
+}
+
+/** As with a leader's snapshot: entries that do not lead to a committed one were never committed. */
+async function fitLog(offer: StateOffer, { snapshot }: OwnLog, start: Start): Promise<void> {
+  const { index, term } = offer;
+  const confState = parseConfState(offer.confState);
+  const { wal, hardState } = await openWal(...walParts({ ...start, failed: () => {} }), snapshot);
+  try {
+    invariant(index > hardState.commit, 'a repair replaces no committed entry');
+    await start.snapshotter.save({ index, term, confState, data: offer.v2Store });
+    await promised((done) => wal.saveSnapshot({ index, term, confState }, done));
+    const vote = term > hardState.term ? { term, vote: NO_NODE } : hardState;
+    await promised((done) => wal.append({ ...vote, commit: index }, [], done));
+    await promised((done) => wal.sync(done));
+  } finally {
+    await wal.close();
+  }
+}

@@ -1,0 +1,89 @@
+import { areSameUrls } from '../../base/new-addresses.js';
+import type { Entry, NodeId } from '../../raft/index.js';
+import { asEntry, decodeMetadata } from '../../server/replication/log-metadata.js';
+import type { Identity } from '../../server/state/founding.js';
+import { addressesAfter } from '../../server/state/log-membership.js';
+import { decodeV2Members } from '../../storage/snap/index.js';
+import {
+  newestSnapshotEntry,
+  readLog,
+  readLogReach,
+  startingSnapshot,
+  type WalSnapshot,
+} from '../../storage/wal/index.js';
+import type { Start } from '../context.js';
+import type { LogHistory } from '../identity.js';
+import { orderedList } from '../new-addresses.js';
+
+/** What the log of a member says without its store. */
+export interface OwnLog extends Identity, LogHistory {
+  /** The store has to reach this entry. */
+  readonly snapshot: WalSnapshot;
+  /** A start fills an empty store from it. */
+  readonly isShort: boolean;
+  /** The files have every entry after this one, so a state that has it can be brought up to date. */
+  readonly reachIndex: number;
+  /** Undefined if the log does not tell, as that of etcd 3.4. */
+  readonly otherIds: ReadonlySet<NodeId> | undefined;
+  /** Where the others may be. Empty if there are none, whatever `--initial-cluster` says. */
+  readonly peerUrls: readonly string[];
+  /** It has `--new-addresses`, and the log does not show that the move is over. */
+  readonly mayMove: boolean;
+}
+
+/** Throws the log's typed errors. */
+export async function readOwnLog({ options, layout, disk, snapshotter }: Start): Promise<OwnLog> {
+  const snapshot = await newestSnapshotEntry(disk, layout.walFolder);
+  const reach = await readLogReach(disk, layout.walFolder);
+  const { metadata, hardState, entries } = await readLog(disk, layout.walFolder, snapshot);
+  const ids = decodeMetadata(metadata);
+  const terms = [snapshot, ...entries].map(({ term }) => term);
+  const file = await snapshotter.loadNewest();
+  const listed = file === undefined ? [] : decodeV2Members(file.data);
+  const { confState } = snapshot;
+  const before = confState && [
+    ...confState.voters,
+    ...confState.votersOutgoing,
+    ...confState.learners,
+  ];
+  const members = addressesAfter(
+    before?.map(
+      (id) => listed.find((member) => member.id === id) ?? { id, name: '', peerUrls: [] },
+    ) ?? listed,
+    entries.map(asEntry),
+    hardState.commit,
+  );
+  const others = members.filter(({ id }) => id !== ids.memberId);
+  const known = members.find(({ id }) => id === ids.memberId)?.peerUrls;
+  const moved = areSameUrls(known, options.advertisePeerUrls)
+    ? undefined
+    : orderedList(options, ids.memberId);
+  const isAlone = confState !== undefined && others.length === 0;
+  const flagged = options.initialMembers.filter(({ name }) => name !== options.name);
+  // A copy must not take the state of its original.
+  const asked = isAlone ? [] : (moved ?? [...others, ...flagged]);
+  const urls = new Set(asked.flatMap(({ peerUrls }) => peerUrls));
+  return {
+    ...ids,
+    snapshot,
+    term: hardState.term,
+    mayMove: moved !== undefined,
+    isShort: (await startingSnapshot(disk, layout.walFolder, 0)).index === 0,
+    // A replay does not follow Raft's configuration, so it ends where that is known.
+    reachIndex: confState === undefined ? snapshot.index : Math.min(reach.index, snapshot.index),
+    committedIndex: isAlone ? snapshot.index + entries.length : hardState.commit,
+    otherIds: confState && new Set(others.map(({ id }) => id)),
+    peerUrls: [...urls].filter((url) => !options.advertisePeerUrls.includes(url)),
+    termOf: (index) =>
+      index < snapshot.index ? reach.termOf(index) : terms[index - snapshot.index],
+  };
+}
+
+/** A store with an earlier or later state of this member's cluster, closed and durable. */
+export interface StoreCopy {
+  readonly path: string;
+  /** Where it has come from, for the log. */
+  readonly source: string;
+  /** Entries that follow it, as far as the member's own log lacks them. */
+  readonly following?: AsyncIterable<readonly Entry[]>;
+}

@@ -1,0 +1,91 @@
+import type { Clock } from '../base/clock.js';
+import { backOffMs, Scope } from '../base/scope.js';
+import type { Repairs } from '../server/options.js';
+import { damageBehind } from '../storage/backend/index.js';
+
+/** A disk that keeps damaging what it gets must not keep the other members busy. */
+const PAUSES = { firstMs: 250, longestMs: 60_000 };
+/** After so long without damage, the next start is made at once again. */
+const CALM_MS = 10 * 60_000;
+
+export interface Stoppable {
+  stop(): Promise<void>;
+  /** Rejects if an error has caused the stop. */
+  readonly stopped: Promise<void>;
+}
+
+/**
+ * The starts of a member in one process. One that finds damage in its store closes everything, so
+ * that clients and the leadership go elsewhere, and starts again. That start repairs the store.
+ */
+export class Restarts implements Repairs {
+  isUnderWay = false;
+  completed = 0;
+  hasOpened = false;
+  readonly #scope: Scope;
+  #recentDamages = 0;
+  #damagedMs = Number.NEGATIVE_INFINITY;
+
+  constructor(clock: Clock) {
+    this.#scope = new Scope(clock);
+  }
+
+  get signal(): AbortSignal {
+    return this.#scope.signal;
+  }
+
+  /**
+   * Resolves when the member runs for the first time. `startOnce` opens it with this object as its
+   * `repairs`, and leaves nothing open if it fails.
+   */
+  async run<Member extends Stoppable>(
+    startOnce: () => Promise<Member>,
+  ): Promise<Stoppable & { current(): Member }> {
+    let member = await this.#start(startOnce);
+    let starting: Promise<Member> = Promise.resolve(member);
+    const keepRunning = async (): Promise<void> => {
+      for (;;) {
+        try {
+          return await member.stopped;
+        } catch (error) {
+          starting = this.#pauseAfter(error).then(() => this.#start(startOnce));
+          try {
+            member = await starting;
+          } catch (failure) {
+            // A stop ends the start with some error. The note on the disk keeps the damage known.
+            if (this.signal.aborted && damageBehind(error) !== undefined) return;
+            throw failure;
+          }
+        }
+      }
+    };
+    const stopped = keepRunning();
+    // Only some callers wait for this promise, so an error must not count as unhandled.
+    stopped.catch(() => {});
+    const stop = async (): Promise<void> => {
+      this.#scope.close();
+      await (await starting.catch(() => undefined))?.stop();
+    };
+    return { current: () => member, stop, stopped };
+  }
+
+  async #start<Member>(startOnce: () => Promise<Member>): Promise<Member> {
+    for (;;) {
+      try {
+        return await startOnce();
+      } catch (error) {
+        await this.#pauseAfter(error);
+      }
+    }
+  }
+
+  /** Throws the failure unless a new start can mend it. */
+  async #pauseAfter(failure: unknown): Promise<void> {
+    if (damageBehind(failure) === undefined) throw failure;
+    this.isUnderWay = true;
+    const nowMs = this.#scope.nowMs();
+    this.#recentDamages = nowMs - this.#damagedMs > CALM_MS ? 0 : this.#recentDamages + 1;
+    this.#damagedMs = nowMs;
+    await this.#scope.sleep(backOffMs(PAUSES, this.#recentDamages));
+  }
+}

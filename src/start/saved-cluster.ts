@@ -1,0 +1,224 @@
+import { join } from 'node:path';
+import {
+  BackupError,
+  type BackupStorage,
+  farthest,
+  type History,
+  type Piece,
+  piecesOf,
+  planRestore,
+  REVISION_STEP,
+  readBaseFile,
+  readCatalog,
+  readSegment,
+  skipDamage,
+  timeName,
+  WrongKeyError,
+} from '../backup/index.js';
+import type { Clock } from '../base/clock.js';
+import { errorText } from '../base/errors.js';
+import { DATABASE } from '../base/layout.js';
+import type { Logger } from '../base/logger.js';
+import { decodeMember, formatId } from '../membership/index.js';
+import { ClusterMemberAttrSetRequest } from '../proto/generated/membershippb.js';
+import { decodeInternalRequest, RequestKind } from '../proto/internal-request.js';
+import { type Entry, EntryType } from '../raft/index.js';
+import type { InitialMember, SavedCluster, ServerOptions } from '../server/options.js';
+import { type FoundingOptions, foundingOf } from '../server/state/founding.js';
+import {
+  addressesAfter,
+  isForcedRemoval,
+  type MemberAddress,
+} from '../server/state/log-membership.js';
+import { Bucket } from '../storage/backend/index.js';
+import { BoltFile } from '../storage/bolt/index.js';
+import type { Disk } from '../storage/disk.js';
+import { makeFolder } from '../storage/make-folder.js';
+import { writeBlocks } from '../storage/write-blocks.js';
+import { mayHaveToken } from './identity.js';
+
+/** The search by address downloads a full backup for each history, so it looks only at the newest. */
+const MAX_SEARCHED_CLUSTERS = 8;
+const MAX_SEARCHED_HISTORIES = 3;
+/** What a restore without flags gives its member. It says nothing of the machine. */
+const DEFAULT_PEER_URL = 'http://localhost:2380';
+const DEFAULT_CLIENT_URL = 'http://localhost:2379';
+
+export type AddressOptions = FoundingOptions & Partial<Pick<ServerOptions, 'advertiseClientUrls'>>;
+
+type SavedMember = MemberAddress & { readonly clientUrls: readonly string[] };
+
+interface Dependencies {
+  readonly disk: Disk;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/**
+ * The cluster that has saved last with a member at this one's address, unless that is the cluster of its
+ * flags. Flags give another id after `kubeadm upgrade`, or after a restore with other ones.
+ * @throws BackupError, or the error of the disk or storage
+ */
+export async function findSavedCluster(
+  storage: BackupStorage,
+  histories: readonly History[],
+  options: AddressOptions,
+  scratchFolder: string,
+  dependencies: Dependencies,
+  patienceMs = Number.POSITIVE_INFINITY,
+): Promise<string | undefined> {
+  const { clusterId, memberId, members: founders } = foundingOf(options);
+  const ownUrls = founders.find(({ id }) => id === memberId)?.peerUrls ?? [];
+  const isHere = ({ peerUrls }: SavedMember): boolean =>
+    peerUrls.some((url) => url !== DEFAULT_PEER_URL && ownUrls.includes(url));
+  const hasPublishedHere = ({ name, peerUrls, clientUrls }: SavedMember): boolean =>
+    peerUrls.join() === DEFAULT_PEER_URL &&
+    !ownUrls.includes(DEFAULT_PEER_URL) &&
+    name === options.name &&
+    clientUrls.some(
+      (url) => url !== DEFAULT_CLIENT_URL && options.advertiseClientUrls?.includes(url),
+    );
+  const endsMs = new Map(
+    histories.map((each) => [each.cluster, farthest(piecesOf(each))?.unixMs ?? 0]),
+  );
+  const newestFirst = [...endsMs].sort(([, a], [, b]) => b - a).slice(0, MAX_SEARCHED_CLUSTERS);
+  const ownEndMs = endsMs.get(formatId(clusterId));
+  const endMs = dependencies.clock.nowMs() + patienceMs;
+  for (const [cluster] of newestFirst) {
+    if (cluster === formatId(clusterId)) return undefined;
+    // Two machines may have the same URLs. Only a restore takes the place of the flags' own cluster.
+    const [first] = histories.filter((each) => each.cluster === cluster);
+    const isRestored = first?.bases.some(({ revision }) => revision > REVISION_STEP) === true;
+    if (ownEndMs !== undefined && !(isRestored && first.name > timeName(ownEndMs))) continue;
+    // A forced start and a restore begin a history without the lost members, which may still come back.
+    const searched = histories
+      .filter((each) => each.cluster === cluster)
+      .slice(-MAX_SEARCHED_HISTORIES);
+    for (const history of searched.toReversed()) {
+      if (dependencies.clock.nowMs() > endMs) throw new BackupError('the search takes too long');
+      dependencies.logger.info('looking for this member in the backup', {
+        cluster,
+        history: history.name,
+      });
+      // Another cluster's files may have another key.
+      const members = await membersAtEnd(storage, history, scratchFolder, dependencies, true).catch(
+        (error: unknown) => {
+          if (!(error instanceof WrongKeyError)) throw error;
+          return [];
+        },
+      );
+      if (isRestored && members.some(hasPublishedHere)) return cluster;
+      const isOfToken = mayHaveToken(options.initialClusterToken, BigInt(`0x${cluster}`), members);
+      if (isOfToken && members.some(isHere)) return cluster;
+    }
+  }
+  return undefined;
+}
+
+/**
+ * The members of a cluster at the end of its backup; undefined if nothing of it is saved.
+ * @throws BackupError, or the error of the disk or storage
+ */
+export async function readSavedCluster(
+  storage: BackupStorage,
+  cluster: string,
+  scratchFolder: string,
+  dependencies: Dependencies,
+): Promise<SavedCluster | undefined> {
+  const histories = await readCatalog(storage, dependencies.clock, cluster);
+  const newest = histories.at(-1);
+  if (newest === undefined) return undefined;
+  // The newest history need not be the one that is restored, and the members of either may live.
+  const plan = await planRestore(storage, histories, {}).catch(() => undefined);
+  const restored = histories.find(({ name }) => name === plan?.base.history);
+  const named = new Map<string, InitialMember>();
+  for (const history of new Set([
+    newest,
+    restored ?? histories.findLast(({ bases }) => bases.length > 0) ?? newest,
+  ])) {
+    const members = await membersAtEnd(storage, history, scratchFolder, dependencies);
+    for (const { name, peerUrls } of members) {
+      // Nobody reaches a single member there, and it may be this one.
+      if (members.length === 1 && peerUrls.join() === DEFAULT_PEER_URL) continue;
+      named.set(peerUrls.join(), { name: name || peerUrls.join(), peerUrls });
+    }
+  }
+  return { members: [...named.values()], newestPiece: farthest(piecesOf(newest))?.name ?? '' };
+}
+
+/** As far as its sound files tell. A restore that needs a damaged one says so. */
+async function membersAtEnd(
+  storage: BackupStorage,
+  history: History,
+  scratchFolder: string,
+  dependencies: Dependencies,
+  keepsLost = false,
+): Promise<SavedMember[]> {
+  let members: SavedMember[] = [];
+  let baseIndex = 0;
+  let damage: unknown;
+  const skip = (error: unknown): undefined => {
+    skipDamage(error);
+    damage ??= error;
+  };
+  for (const base of history.bases.toReversed()) {
+    const read = await membersOfBase(storage, base, scratchFolder, dependencies).catch(skip);
+    if (read === undefined) continue;
+    [members, baseIndex] = [read, base.index];
+    break;
+  }
+  for (const segment of history.segments) {
+    if (segment.index <= baseIndex) continue;
+    const content = await readSegment(storage, segment).catch(skip);
+    const entries =
+      content?.entries.filter((entry) => !(keepsLost && isForcedRemoval(entry))) ?? [];
+    members = membersAfter(members, entries);
+  }
+  if (damage !== undefined) {
+    const fields = { error: errorText(damage) };
+    dependencies.logger.warn('cannot read which members a file of the backup names', fields);
+  }
+  return members;
+}
+
+function membersAfter(before: readonly SavedMember[], entries: readonly Entry[]): SavedMember[] {
+  const published = new Map<bigint, Pick<SavedMember, 'name' | 'clientUrls'>>();
+  for (const { type, data } of entries) {
+    if (type !== EntryType.normal || data.length === 0) continue;
+    try {
+      const { kind, body } = decodeInternalRequest(data);
+      if (kind !== RequestKind.clusterMemberAttrSet) continue;
+      const { memberId, memberAttributes } = ClusterMemberAttrSetRequest.decode(body);
+      if (memberAttributes) published.set(memberId, memberAttributes);
+    } catch {
+      // An entry in the form of etcd 3.4.
+    }
+  }
+  return addressesAfter(before, entries).map((member) => ({
+    clientUrls: before.find(({ id }) => id === member.id)?.clientUrls ?? [],
+    ...member,
+    ...published.get(member.id),
+  }));
+}
+
+async function membersOfBase(
+  storage: BackupStorage,
+  base: Piece,
+  scratchFolder: string,
+  { disk }: Dependencies,
+): Promise<SavedMember[]> {
+  await makeFolder(scratchFolder, disk);
+  const file = await disk.open(join(scratchFolder, DATABASE), 'create');
+  try {
+    await writeBlocks(file, readBaseFile(storage, base));
+    const buckets = await (await BoltFile.open(file)).buckets();
+    const members: SavedMember[] = [];
+    for await (const batch of buckets.find(({ name }) => name === Bucket.members)?.scan() ?? []) {
+      for (const [, value] of batch) members.push(decodeMember(value.toString()));
+    }
+    return members;
+  } finally {
+    await file.close();
+    await disk.removeTree(scratchFolder);
+  }
+}

@@ -1,0 +1,140 @@
+import type { InitialMember } from '../server/options.js';
+import { foundingOf } from '../server/state/founding.js';
+import { ClusterSearch } from './cluster-search.js';
+import type { Start } from './context.js';
+import { NOTHING, type PeerFacts, type Surroundings } from './facts.js';
+import { findClusterWithout } from './former-member.js';
+import { hasTakenOver, identify, type OwnData } from './identity.js';
+import type { Inspected } from './inspect.js';
+import { findByUrls } from './join.js';
+import { askAboutMove, askForOriginal, checkInPlace, finderOf } from './new-addresses.js';
+import { isBeyondSize, isOrderedToForce, mayReplaceItself } from './plan.js';
+
+/** Asks peers, backup and witness, as far as the plan for a folder can depend on them. */
+export class Survey {
+  readonly #folder: Inspected;
+  readonly #start: Start;
+  readonly #search: ClusterSearch;
+  #known = NOTHING;
+
+  constructor(folder: Inspected, start: Start) {
+    this.#folder = folder;
+    this.#start = start;
+    this.#search = new ClusterSearch(start);
+  }
+
+  async take(): Promise<Surroundings> {
+    const folder = this.#folder;
+    const { flags, progress } = this.#start;
+    if (folder.kind === 'whole' && flags.isNumbered) {
+      // An older cluster does not gain this data by writing on.
+      if (this.#known.clusterWithout === '')
+        this.#learn({ clusterWithout: await this.#askIfLeft(folder) });
+      if (this.#known.clusterWithout !== '') return this.#known;
+    }
+    if (folder.kind === 'whole' && folder.address?.order === 'move')
+      return await this.#askAboutMove(folder);
+    if (folder.kind === 'whole') return await this.#askWithData(folder);
+    if (flags.listProblem) return NOTHING;
+    if (folder.kind === 'broken-log' && mayReplaceItself(flags)) {
+      return { ...NOTHING, isReplaceable: await this.#askForQuorum() };
+    }
+    if (folder.kind === 'blank' && !progress.failures.rejoin && !isBeyondSize(flags))
+      this.#known = await this.#search.take();
+    return this.#known;
+  }
+
+  async #askWithData(folder: Inspected & { kind: 'whole' }): Promise<Surroundings> {
+    const start = this.#start;
+    const { address, otherVoters } = folder;
+    const voters = isOrderedToForce(folder, start.flags) ? otherVoters : [];
+    const isElsewhere = address?.order === 'none' && address.members.length > 1;
+    const [peers, isCopy, isInPlace] = await Promise.all([
+      this.#askVoters(voters, folder),
+      isElsewhere && askForOriginal(folder, start),
+      isElsewhere && checkInPlace(address, start),
+    ]);
+    return { ...NOTHING, peers, isCopy, isInPlace };
+  }
+
+  async #askAboutMove(folder: Inspected & { kind: 'whole' }): Promise<Surroundings> {
+    const move = await askAboutMove(folder, this.#start);
+    const find = finderOf(move?.answers ?? [], folder);
+    const peers = folder.otherVoters.map((voter): PeerFacts => {
+      const { says = 'nothing', problem = '' } = find(voter) ?? {};
+      return {
+        ...voter,
+        namedBy: 'log',
+        stage: says === 'nothing' ? 'silent' : 'running',
+        origin: '',
+        problem,
+      };
+    });
+    return { ...NOTHING, move, peers };
+  }
+
+  async #askIfLeft(folder: Inspected & { kind: 'whole' }): Promise<Surroundings['clusterWithout']> {
+    // It may have acknowledged writes that no other member has.
+    if (folder.isVoter && folder.otherVoters.length === 0) return '';
+    const options = {
+      ...this.#start.options,
+      believesFirst: !folder.isRemoved && !folder.outdatedBy,
+    };
+    const revision = await findClusterWithout(folder, options, this.#start);
+    if (revision === undefined) return '';
+    return revision < folder.state.store.revision ? 'older' : 'as-new';
+  }
+
+  #learn(facts: Partial<Surroundings>): void {
+    this.#known = { ...this.#known, ...facts };
+  }
+
+  /** Only those of this member's history are running: no other could be a part of its quorum. */
+  async #askVoters(voters: readonly InitialMember[], data: OwnData): Promise<PeerFacts[]> {
+    const { queries, options } = this.#start;
+    const answers = await Promise.all(
+      voters.map(({ peerUrls }) =>
+        Promise.any(peerUrls.map((url) => identify(url, data, queries))).catch(() => undefined),
+      ),
+    );
+    // A leader shows more of its history than its followers do.
+    const isLedAway = answers.some(
+      (answer) => answer?.relation === 'other-history' && answer.standing.history?.leads,
+    );
+    return voters.map((voter, at): PeerFacts => {
+      const answer = answers[at];
+      const isAlive =
+        answer?.relation === 'same' && !(isLedAway && answer.standing.history?.leader === 'now');
+      return {
+        ...voter,
+        namedBy: 'log',
+        stage: isAlive ? 'running' : 'silent',
+        origin: '',
+        problem: '',
+        hasTakenOver:
+          answer !== undefined &&
+          hasTakenOver(answer, voter.peerUrls, options.initialClusterToken, data),
+      };
+    });
+  }
+
+  async #askForQuorum(): Promise<boolean> {
+    const { options, flags, queries } = this.#start;
+    const confirms = async (url: string): Promise<boolean> => {
+      // It answers only after it has asked a quorum.
+      await queries.isDowngradeEnabled(url);
+      const { clusterId, members } = await queries.members(url);
+      if (!flags.isExisting && clusterId !== foundingOf(options).clusterId) return false;
+      // A cluster in which it has never served lacks its data.
+      const own = await findByUrls(members, options.advertisePeerUrls, queries);
+      if (own === undefined || own.clientUrls.length === 0) return false;
+      // With these flags a voter would come back as a learner, and stay one.
+      return own.isLearner || !(options.learnerReads && flags.isExisting);
+    };
+    const others = options.initialMembers.filter(({ name }) => name !== options.name);
+    for (const url of others.flatMap(({ peerUrls }) => peerUrls)) {
+      if (await confirms(url).catch(() => false)) return true;
+    }
+    return false;
+  }
+}

@@ -1,0 +1,108 @@
+/** Calls over real connections, and the advice for outdated data as it is printed. */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { rmSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { BlankPeerHandler } from '../../src/http/index.js';
+import { createMessage, MessageType } from '../../src/raft/index.js';
+import { connect } from '../backup/saved.js';
+import { CLUSTER_ID, TestMember } from '../peer/support/test-member.js';
+import { runCommand } from '../support/command.js';
+import { temporaryFolder } from '../support/folders.js';
+import { Member } from '../support/member.js';
+import { freePorts } from '../support/ports.js';
+import { repositoryRoot } from '../support/repository.js';
+import { waitUntil } from '../support/wait.js';
+
+const PATIENT = 'export ETCDCTL_DIAL_TIMEOUT=60s ETCDCTL_COMMAND_TIMEOUT=60s';
+
+async function type(command: string): Promise<void> {
+  const script = `PATH=${join(repositoryRoot, 'bin')}:$PATH; ${PATIENT}; ${command}`;
+  const { exitCode, stderr } = await runCommand('sh', ['-c', script], { timeoutMs: 0 });
+  assert.equal(exitCode, 0, stderr);
+}
+
+test('a member without data notes who dials it, and at which address', async (context) => {
+  const server = createServer().listen(0, '127.0.0.1');
+  context.after(() => void server.close());
+  await once(server, 'listening');
+  const blank = new BlankPeerHandler((handler) => server.on('request', handler));
+  blank.announce({ clusterId: 5n, stage: 'blank', origin: '' });
+  const host = `127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const caller = await TestMember.start(1n, context);
+  caller.transport.addPeer(2n, [`http://${host}`]);
+  await waitUntil('a call', () => blank.calls.length > 0);
+  assert.deepEqual(blank.calls, [
+    { clusterId: CLUSTER_ID, from: 1n, to: 2n, peerUrls: [caller.url], host },
+  ]);
+});
+
+for (const status of [403, 410]) {
+  test(`a proxy's status ${status} is no removal`, async (context) => {
+    const counts = { GET: 0, POST: 0 };
+    const proxy = createServer((request, response) => {
+      if (request.url !== '/raft/probing') counts[request.method as 'GET' | 'POST']++;
+      request.resume();
+      response.writeHead(status).end('access denied');
+    }).listen(0, '127.0.0.1');
+    context.after(() => void proxy.close());
+    await once(proxy, 'listening');
+    const member = await TestMember.start(1n, context);
+    member.transport.addPeer(2n, [`http://127.0.0.1:${(proxy.address() as AddressInfo).port}`]);
+    member.transport.send([
+      createMessage({ type: MessageType.heartbeat, from: 1n, to: 2n, term: 2 }),
+    ]);
+    await waitUntil('further attempts', () => counts.GET > 4 && member.unreachable.length > 0);
+    assert.equal(member.removedFromClusterCount, 0);
+  });
+}
+
+test('an old member beside a restore with its token stops, and both ways on work as printed', async (context) => {
+  const root = temporaryFolder(context);
+  const ports = await freePorts(6);
+  const names = ['a', 'b', 'c'];
+  const list = names.map((name, at) => `${name}=http://127.0.0.1:${ports[3 + at]}`).join();
+  const flags = [`--initial-cluster=${list}`, '--strict-reconfig-check=false'];
+  const members = names.map((name, at) => {
+    const [clientPort = 0, peerPort = 0] = [ports[at], ports[3 + at]];
+    return new Member({ name, dataFolder: join(root, name), clientPort, peerPort, flags });
+  });
+  const [a, b, c] = members as [Member, Member, Member];
+  const stopAll = () => Promise.all(members.map((member) => member.kill()));
+  try {
+    await Promise.all(members.map((member) => member.start()));
+    const client = connect(context, c);
+    await client.put('key', 'good');
+    await type(`etcdctl --endpoints=${c.clientUrl} snapshot save ${root}/good.db`);
+    await client.put('key', 'accident');
+    await stopAll();
+    for (const { name, dataFolder, peerUrl } of [a, b]) {
+      rmSync(dataFolder, { recursive: true });
+      const member = `--name=${name} --initial-cluster=${list} --initial-advertise-peer-urls=${peerUrl}`;
+      await type(`etcdutl snapshot restore ${root}/good.db --data-dir=${dataFolder} ${member}`);
+    }
+    await Promise.all([a.start(), b.start()]);
+    const starts = (): number => c.output.split('restarting local member').length - 1;
+    for (const _ of [1, 2]) await assert.rejects(c.start(), /restored without this one/);
+    assert.equal(starts(), 1, 'the second start is refused before the log is resumed');
+
+    await type(/stop the others for good, and run: ([^;]*)/.exec(c.output)?.[1] ?? assert.fail());
+    await assert.rejects(c.start(), /restored without this one/);
+    assert.equal(starts(), 2);
+
+    const [, printed = ''] = /settings that this prints: ([^"]*)/.exec(c.output) ?? assert.fail();
+    const replaced = type(printed.replace('=URL', `=${a.clientUrl}`));
+    await waitUntil('the learner', async () =>
+      /"isLearner":true/.test(await (await fetch(`${a.peerUrl}/members`)).text()),
+    );
+    await assert.rejects(c.start(), /start it again, and it joins/);
+    await c.start();
+    await replaced;
+    assert.equal(`${(await connect(context, c).get('key'))?.value}`, 'good');
+  } finally {
+    await stopAll();
+  }
+});
