@@ -10,7 +10,7 @@ import { freePorts } from '../test/support/ports.js';
 import { findOnPath } from '../test/support/programs.js';
 import { benchCertificates } from './certificates.js';
 import { endWithUs } from './children.js';
-import { benchFolder } from './folders.js';
+import { benchDirectory } from './directories.js';
 
 const TOKEN = 'bench';
 const START_TIMEOUT_MS = 120_000;
@@ -25,11 +25,11 @@ export class ApiServer {
   readonly #agent = new Agent({ keepAlive: true, ca: readFileSync(benchCertificates().caFile) });
 
   private constructor(program: string, port: number, etcdPort: number) {
-    const folder = benchFolder();
+    const directory = benchDirectory();
     this.#port = port;
-    this.#logPath = join(folder, 'kube-apiserver.log');
+    this.#logPath = join(directory, 'kube-apiserver.log');
     const log = openSync(this.#logPath, 'a');
-    this.#child = spawn(program, [...addressFlags(port, etcdPort), ...identityFlags(folder)], {
+    this.#child = spawn(program, [...addressFlags(port, etcdPort), ...identityFlags(directory)], {
       stdio: ['ignore', log, log],
     });
     closeSync(log);
@@ -103,10 +103,10 @@ function addressFlags(port: number, etcdPort: number): string[] {
   ];
 }
 
-/** Writes the files for certificates and tokens into a folder, and returns the flags that name them. */
-function identityFlags(folder: string): string[] {
+/** Writes the files for certificates and tokens into a directory, and returns the flags that name them. */
+function identityFlags(directory: string): string[] {
   const { certFile, keyFile } = benchCertificates().server;
-  const tokensFile = join(folder, 'tokens.csv');
+  const tokensFile = join(directory, 'tokens.csv');
   writeFileSync(tokensFile, `${TOKEN},bench,bench,system:masters\n`);
   return [
     `--tls-cert-file=${certFile}`,

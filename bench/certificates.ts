@@ -1,4 +1,4 @@
-import { CertificateAuthority, type CertificateFiles } from '../test/support/certificates.js';
+import { type CertificateFiles, TestCa } from '../test/support/certificates.js';
 import { findOnPath } from '../test/support/programs.js';
 import type { ClientTls } from './load/socket.js';
 
@@ -17,7 +17,7 @@ export function benchCertificates(): BenchCertificates {
   if (findOnPath('openssl') === undefined) {
     throw new Error('openssl is not on PATH (Debian package openssl)');
   }
-  const authority = CertificateAuthority.create({
+  const authority = TestCa.create({
     after: (undo) => process.once('exit', () => void undo()),
   });
   const { caFile } = authority;

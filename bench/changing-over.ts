@@ -15,7 +15,7 @@ import { fill } from '../test/recovery/migration/load.js';
 import { holdingsAfter } from '../test/recovery/migration/support.js';
 import { CleanupList } from '../test/support/cleanup.js';
 import { RunningCommand } from '../test/support/command.js';
-import { temporaryFolder } from '../test/support/folders.js';
+import { temporaryDirectory } from '../test/support/directories.js';
 import { Member, startMember } from '../test/support/member.js';
 import { freePorts } from '../test/support/ports.js';
 import { etcdVersion, oracleServer, programAt } from '../test/support/programs.js';
@@ -107,21 +107,21 @@ async function longestSilenceMs(port: number, work: Promise<unknown>): Promise<n
 
 async function measure(cleanup: CleanupList): Promise<void> {
   if (etcd === undefined) throw new Error('there is no etcd: name one with --etcd');
-  const dataFolder = join(temporaryFolder(cleanup), 'data');
-  const startEtcd = (folder: string): Promise<Member> =>
+  const dataDirectory = join(temporaryDirectory(cleanup), 'data');
+  const startEtcd = (directory: string): Promise<Member> =>
     startMember(cleanup, {
-      ...{ program: etcd, dataFolder: folder, flags: ETCD_FLAGS, readyTimeoutMs: TIMEOUT_MS },
+      ...{ program: etcd, dataDirectory: directory, flags: ETCD_FLAGS, readyTimeoutMs: TIMEOUT_MS },
     });
-  const first = await startEtcd(dataFolder);
+  const first = await startEtcd(dataDirectory);
   await fill(first, keys, valueBytes);
   const held = await holdingsAfter(first);
-  const megabytes = statSync(join(dataFolder, 'member', 'snap', 'db')).size / 1e6;
+  const megabytes = statSync(join(dataDirectory, 'member', 'snap', 'db')).size / 1e6;
   console.log(
     `etcd ${etcdVersion(etcd)}: ${keys} keys of ${valueBytes} bytes, ${Math.round(megabytes)} MB`,
   );
 
   const [clientPort = 0, peerPort = 0] = await freePorts(2);
-  const own = new Member({ dataFolder, clientPort, peerPort, readyTimeoutMs: TIMEOUT_MS });
+  const own = new Member({ dataDirectory, clientPort, peerPort, readyTimeoutMs: TIMEOUT_MS });
   cleanup.after(async () => void (await own.kill()));
   const started = own.start();
   const silence = longestSilenceMs(clientPort, started);
@@ -131,12 +131,17 @@ async function measure(cleanup: CleanupList): Promise<void> {
   console.log(`the hash is ${heldByOwn.hash === held.hash ? 'the same' : 'ANOTHER ONE'}`);
 
   const command = join(repositoryRoot, 'bin', 'etcdutl');
-  const migrating = new RunningCommand(command, ['migrate', '--data-dir', dataFolder, '--to=etcd']);
+  const migrating = new RunningCommand(command, [
+    'migrate',
+    '--data-dir',
+    dataDirectory,
+    '--to=etcd',
+  ]);
   const ended = migrating.end();
   tell('way back', await usageOf(() => migrating.pid, ended));
   const { exitCode, stderr } = await ended;
   if (exitCode !== 0) throw new Error(stderr);
-  const heldByEtcd = await holdingsAfter(await startEtcd(`${dataFolder}-for-etcd`));
+  const heldByEtcd = await holdingsAfter(await startEtcd(`${dataDirectory}-for-etcd`));
   console.log(`the hash is ${heldByEtcd.hash === held.hash ? 'the same' : 'ANOTHER ONE'}`);
 }
 

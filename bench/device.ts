@@ -10,12 +10,12 @@ const WRITE_SECTORS_FIELD = 6;
 const SECTOR_BYTES = 512;
 
 /**
- * What all processes have written to the block device under a folder so far, after a sync; NaN without a device.
+ * What all processes have written to the block device under a directory so far, after a sync; NaN without a device.
  * `write_bytes` of a process would count a whole large folio for each page that it changes.
  */
-export async function deviceWrittenBytes(folder: string): Promise<number> {
-  await run('sync', ['--file-system', folder]);
-  const { dev } = statSync(folder);
+export async function deviceWrittenBytes(directory: string): Promise<number> {
+  await run('sync', ['--file-system', directory]);
+  const { dev } = statSync(directory);
   const [major, minor] = [(dev >> 8) & 0xfff, (dev & 0xff) | ((dev >> 12) & 0xfff00)];
   const path = `/sys/dev/block/${major}:${minor}/stat`;
   if (!existsSync(path)) return Number.NaN;
@@ -39,11 +39,11 @@ export async function storeMegabytes(path: string): Promise<number> {
   }
 }
 
-/** Drops the files of a folder from the page cache. No process may have them mapped. */
-export async function evictFromPageCache(folder: string): Promise<void> {
+/** Drops the files of a directory from the page cache. No process may have them mapped. */
+export async function evictFromPageCache(directory: string): Promise<void> {
   // The kernel keeps dirty pages.
-  await run('sync', ['--file-system', folder]);
+  await run('sync', ['--file-system', directory]);
   const evict = ['dd', 'if={}', 'iflag=nocache', 'count=0', 'status=none'];
-  const { stderr } = await run('find', [folder, '-type', 'f', '-exec', ...evict, ';']);
+  const { stderr } = await run('find', [directory, '-type', 'f', '-exec', ...evict, ';']);
   if (stderr !== '') throw new Error(stderr);
 }

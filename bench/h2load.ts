@@ -3,7 +3,7 @@ import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { findOnPath } from '../test/support/programs.js';
 import { endWithUs } from './children.js';
-import { benchFolder, removeBenchFolder } from './folders.js';
+import { benchDirectory, removeBenchDirectory } from './directories.js';
 import { Histogram } from './load/histogram.js';
 import type { JobBase, JobResult } from './load/jobs.js';
 import { cpuSecondsOf } from './processes.js';
@@ -33,9 +33,9 @@ export async function runH2load(job: H2loadJob): Promise<JobResult> {
   if (program === undefined) {
     throw new Error('h2load is not on PATH (Debian package nghttp2-client)');
   }
-  const folder = benchFolder();
+  const directory = benchDirectory();
   try {
-    const body = join(folder, 'body');
+    const body = join(directory, 'body');
     const prefix = Buffer.alloc(5);
     prefix.writeUInt32BE(job.message.length, 1);
     writeFileSync(body, Buffer.concat([prefix, job.message]));
@@ -43,7 +43,7 @@ export async function runH2load(job: H2loadJob): Promise<JobResult> {
     const window = new MeasuringWindow(job.serverPid, job.profile, job.otherServerPids);
     const main = await run(program, job, body, job.durationMs, []);
     const server = window.close();
-    const log = join(folder, 'latencies');
+    const log = join(directory, 'latencies');
     await run(program, job, body, job.durationMs * LATENCY_SHARE, [`--log-file=${log}`]);
     const latencies = readLatencies(log);
     rmSync(log);
@@ -55,7 +55,7 @@ export async function runH2load(job: H2loadJob): Promise<JobResult> {
       maxUs: latencies.maxUs,
     };
   } finally {
-    removeBenchFolder(folder);
+    removeBenchDirectory(directory);
   }
 }
 

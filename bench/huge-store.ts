@@ -12,8 +12,8 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { Cluster, KV } from '../src/proto/generated/etcdserverpb.js';
 import { CleanupList } from '../test/support/cleanup.js';
+import { temporaryDirectory } from '../test/support/directories.js';
 import { EtcdClient } from '../test/support/etcd-client.js';
-import { temporaryFolder } from '../test/support/folders.js';
 import { GrpcError } from '../test/support/grpc.js';
 import { Member } from '../test/support/member.js';
 import { freePorts } from '../test/support/ports.js';
@@ -51,9 +51,9 @@ const secondsSince = (startMs: number): string =>
   `${((performance.now() - startMs) / 1000).toFixed(1)} s`;
 const milliseconds = (microseconds: number): string => `${(microseconds / 1000).toFixed(1)} ms`;
 
-function tellState(what: string, { pid = 0, dataFolder }: Member): void {
+function tellState(what: string, { pid = 0, dataDirectory }: Member): void {
   const memory = memoryOf(pid);
-  const [disk = ''] = execFileSync('du', ['-sm', dataFolder], { encoding: 'utf8' }).split('\t');
+  const [disk = ''] = execFileSync('du', ['-sm', dataDirectory], { encoding: 'utf8' }).split('\t');
   const held = `${Math.round(memory.residentMegabytes)} MB`;
   const anonymous = `${Math.round(memory.anonymousMegabytes)} MB`;
   const peak = `${Math.round(memory.peakMegabytes)} MB`;
@@ -69,7 +69,7 @@ async function newMember(cleanup: CleanupList, founder?: Member): Promise<Member
   const urls = `default=${founder?.peerUrl},newcomer=http://127.0.0.1:${peerPort}`;
   const member = new Member({
     ...{ name, program, clientPort, peerPort, readyTimeoutMs: TIMEOUT_MS },
-    dataFolder: join(temporaryFolder(cleanup), 'data'),
+    dataDirectory: join(temporaryDirectory(cleanup), 'data'),
     flags: [
       ...FLAGS,
       ...(founder === undefined

@@ -8,7 +8,7 @@ export interface Machine {
   cores: number;
   memoryGigabytes: number;
   kernel: string;
-  /** Device and file system of the data folders. */
+  /** Device and file system of the data directories. */
   disk: string;
   node: string;
   commit: string;
@@ -26,12 +26,12 @@ export function describeMachine(): Machine {
   };
 }
 
-function describeDisk(folder: string): string {
-  const gigabytes = Math.round((statfsSync(folder).blocks * statfsSync(folder).bsize) / 1e9);
+function describeDisk(directory: string): string {
+  const gigabytes = Math.round((statfsSync(directory).blocks * statfsSync(directory).bsize) / 1e9);
   const mounts = readFileSync('/proc/mounts', 'utf8')
     .split('\n')
     .map((line) => line.split(' '))
-    .filter(([, path = '']) => `${folder}/`.startsWith(path === '/' ? '/' : `${path}/`))
+    .filter(([, path = '']) => `${directory}/`.startsWith(path === '/' ? '/' : `${path}/`))
     .sort(([, a = ''], [, b = '']) => b.length - a.length);
   return `${mounts[0]?.[2] ?? 'unknown'}, ${gigabytes} GB`;
 }

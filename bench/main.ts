@@ -11,7 +11,7 @@ import { describeMachine } from './machine.js';
 import { profileCore } from './profile/core.js';
 import { profileRows } from './profile/profile-rows.js';
 import { writeIntoReadme } from './readme.js';
-import { type BenchReport, CHART_FOLDER, renderReport, renderSummary } from './report.js';
+import { type BenchReport, CHART_DIRECTORY, renderReport, renderSummary } from './report.js';
 import { compareRuntimes } from './runtimes.js';
 import { SERVER_FLAGS } from './server.js';
 
@@ -21,7 +21,7 @@ const CEILING_MS = 4000;
 const progress = (text: string): void => console.error(text);
 
 /** The charts beside the README; those of quick runs go where their results go. */
-const CHARTS = join(repositoryRoot, 'bench', CHART_FOLDER);
+const CHARTS = join(repositoryRoot, 'bench', CHART_DIRECTORY);
 
 function listRows({ rows }: BenchOptions): void {
   const width = Math.max(...rows.map(({ name }) => name.length)) + 2;

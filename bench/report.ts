@@ -22,7 +22,7 @@ export interface BenchReport {
 }
 
 /** Where the charts lie, seen from the report. */
-export const CHART_FOLDER = 'charts';
+export const CHART_DIRECTORY = 'charts';
 
 /** The columns of the short table, kvorum ÷ etcd. */
 const RATIO_COLUMNS: readonly { title: string; names: readonly MeasureName[] }[] = [
@@ -50,7 +50,7 @@ export function renderReport(report: BenchReport): string {
     ...renderCeilings(report.ceilings),
     ...(report.titles.etcd === undefined ? [] : renderRatios(report)),
     ...renderMeasures(report, MEASURE_NAMES),
-    ...renderCurves(report, CHART_FOLDER),
+    ...renderCurves(report, CHART_DIRECTORY),
     ...renderFailures(report),
   ].join('\n');
 }
@@ -58,7 +58,7 @@ export function renderReport(report: BenchReport): string {
 /** One table of the main measures, for the README. */
 export function renderSummary(report: BenchReport): string {
   const names = MEASURE_NAMES.filter((name) => !DETAILS.includes(name));
-  const curves = renderCurves(report, CHART_FOLDER);
+  const curves = renderCurves(report, CHART_DIRECTORY);
   return [
     ...renderHead(report),
     ...renderMeasures(report, names),

@@ -6,7 +6,7 @@ import { repositoryRoot } from '../test/support/repository.js';
 import type { BenchOptions } from './command-line.js';
 import { runOnce } from './compare.js';
 import { type Contender, etcdContender } from './contenders.js';
-import { benchFolder } from './folders.js';
+import { benchDirectory } from './directories.js';
 import { formatNumber, formatRatio } from './format.js';
 import { MEASURE_NAMES, MEASURES, type Measures, medians } from './measures.js';
 import type { Row } from './rows/row.js';
@@ -16,16 +16,20 @@ const COPIED = ['package.json', 'bin', 'scripts', 'proto', 'dist'];
 
 /** A copy of this build for another Node.js, which would refuse the code that this one has compiled. */
 function kvorumOn(node: string): Contender {
-  const folder = benchFolder();
+  const directory = benchDirectory();
   for (const name of COPIED) {
-    cpSync(join(repositoryRoot, name), join(folder, name), { recursive: true });
+    cpSync(join(repositoryRoot, name), join(directory, name), { recursive: true });
   }
-  symlinkSync(join(repositoryRoot, 'node_modules'), join(folder, 'node_modules'));
+  symlinkSync(join(repositoryRoot, 'node_modules'), join(directory, 'node_modules'));
   for (const step of ['bundle-programs.mjs', 'warm-client.mjs', 'warm-server.mjs']) {
-    execFileSync(node, [join(folder, 'scripts', step)], { stdio: 'inherit' });
+    execFileSync(node, [join(directory, 'scripts', step)], { stdio: 'inherit' });
   }
   const title = `Node ${execFileSync(node, ['--version'], { encoding: 'utf8' }).trim()}`;
-  const program = { command: node, leadingArguments: [join(folder, 'bin', 'etcd')], label: title };
+  const program = {
+    command: node,
+    leadingArguments: [join(directory, 'bin', 'etcd')],
+    label: title,
+  };
   return { name: 'kvorum', title, program };
 }
 

@@ -9,7 +9,7 @@ import { callOnce } from './call.js';
 import { benchCertificates, mutualTlsFlags } from './certificates.js';
 import { endWithUs } from './children.js';
 import type { Contender } from './contenders.js';
-import { benchFolder, removeBenchFolder } from './folders.js';
+import { benchDirectory, removeBenchDirectory } from './directories.js';
 import type { ClientTls } from './load/socket.js';
 import { cpuSecondsOf, memoryOf, type ProcessMemory } from './processes.js';
 
@@ -52,7 +52,7 @@ export class BenchServer {
   readonly contender: Contender;
   readonly clientPort: number;
   private readonly peerPort: number;
-  private readonly folder: string;
+  private readonly directory: string;
   private readonly options: ServerOptions;
   private child: ChildProcess | undefined;
   private measuredStart: StartMeasures | undefined;
@@ -62,7 +62,7 @@ export class BenchServer {
     this.contender = contender;
     this.clientPort = clientPort;
     this.peerPort = peerPort;
-    this.folder = benchFolder();
+    this.directory = benchDirectory();
     this.options = options;
   }
 
@@ -160,15 +160,15 @@ export class BenchServer {
   /** Stops it and removes its data. */
   async remove(): Promise<void> {
     await this.end('SIGTERM');
-    removeBenchFolder(this.folder);
+    removeBenchDirectory(this.directory);
   }
 
   get dataPath(): string {
-    return join(this.folder, 'data');
+    return join(this.directory, 'data');
   }
 
   get logPath(): string {
-    return join(this.folder, 'server.log');
+    return join(this.directory, 'server.log');
   }
 
   /** The end of what the server wrote, for failure messages. */

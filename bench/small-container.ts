@@ -4,7 +4,7 @@
  *
  *   npm run build && sudo node dist/bench/small-container.js [MiB, default 256] [parent cgroup]
  *
- * It creates its groups below the parent: by default this process's own group of cgroup v1. With v2, name a folder whose
+ * It creates its groups below the parent: by default this process's own group of cgroup v1. With v2, name a directory whose
  * `cgroup.subtree_control` has `memory`. It fails if it cannot create them, or if a process is killed.
  */
 import assert from 'node:assert/strict';

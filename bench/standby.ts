@@ -4,7 +4,7 @@
  *
  *   npm run build && node dist/bench/standby.js [--megabytes <n>] [--value-bytes <n>] [--url <url>]
  *
- * Without --url the backup is in a folder. TMPDIR chooses the disk; it needs ten times the data.
+ * Without --url the backup is in a directory. TMPDIR chooses the disk; it needs ten times the data.
  */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
@@ -15,7 +15,7 @@ import { assertAsKnown, type Write, writeUntilGone } from '../test/backup/known-
 import { connect, etcdutl, followedRevision, untilSaved } from '../test/backup/saved.js';
 import { CleanupList } from '../test/support/cleanup.js';
 import { RunningCommand } from '../test/support/command.js';
-import { temporaryFolder } from '../test/support/folders.js';
+import { temporaryDirectory } from '../test/support/directories.js';
 import { type Member, startMember } from '../test/support/member.js';
 import { freePorts } from '../test/support/ports.js';
 import { repositoryRoot } from '../test/support/repository.js';
@@ -59,7 +59,7 @@ async function fill({ clientPort, pid = 0 }: Member): Promise<void> {
 }
 
 async function run(cleanup: CleanupList): Promise<void> {
-  const url = values.url ?? pathToFileURL(temporaryFolder(cleanup)).href;
+  const url = values.url ?? pathToFileURL(temporaryDirectory(cleanup)).href;
   const members = await startCluster(cleanup, url);
   const first = members[0] ?? assert.fail();
   const client = connect(cleanup, first);
@@ -67,10 +67,10 @@ async function run(cleanup: CleanupList): Promise<void> {
   const filled = await client.put('filled', 'yes');
   await untilSaved(url, filled, undefined, process.env);
 
-  const dataFolder = temporaryFolder(cleanup);
+  const dataDirectory = temporaryDirectory(cleanup);
   const followMs = Date.now();
   const argv = [join(repositoryRoot, 'bin/kvorum'), 'backup', 'follow', url];
-  const follower = new RunningCommand(process.execPath, [...argv, `--data-dir=${dataFolder}`]);
+  const follower = new RunningCommand(process.execPath, [...argv, `--data-dir=${dataDirectory}`]);
   cleanup.after(() => follower.signal('SIGKILL'));
   await follower.waitForError('the standby has all that is saved', TIMEOUT_MS);
   console.log(
@@ -83,7 +83,7 @@ async function run(cleanup: CleanupList): Promise<void> {
   );
   await delay(LOAD_MS);
   const lostMs = Date.now();
-  const followed = followedRevision(dataFolder);
+  const followed = followedRevision(dataDirectory);
   await Promise.all([...members.map((member) => member.kill()), ...writing]);
   const missingMs = (revision: number): number =>
     lostMs - (history.find((write) => (write.revision ?? 0) > revision)?.sentMs ?? lostMs);
@@ -91,11 +91,11 @@ async function run(cleanup: CleanupList): Promise<void> {
   console.log(`lost at ${rate} puts/s, with the standby ${seconds(missingMs(followed))} behind`);
 
   const promoteMs = Date.now();
-  const { stdout, stderr } = await etcdutl('backup', 'promote', url, `--data-dir=${dataFolder}`);
+  const { stdout, stderr } = await etcdutl('backup', 'promote', url, `--data-dir=${dataDirectory}`);
   const revision = Number(/holds revision (\d+)/.exec(stdout)?.[1] ?? assert.fail(stderr));
   const startMs = Date.now();
   const promoted = await startMember(cleanup, {
-    dataFolder,
+    dataDirectory,
     flags: [QUOTA],
     readyTimeoutMs: TIMEOUT_MS,
   });

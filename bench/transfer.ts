@@ -14,7 +14,7 @@ import { parseArgs } from 'node:util';
 import { connect } from '../test/backup/saved.js';
 import { CleanupList } from '../test/support/cleanup.js';
 import { runCommand } from '../test/support/command.js';
-import { temporaryFolder } from '../test/support/folders.js';
+import { temporaryDirectory } from '../test/support/directories.js';
 import { type Member, startMember } from '../test/support/member.js';
 import { repositoryRoot } from '../test/support/repository.js';
 import { memoryOf } from './processes.js';
@@ -63,8 +63,8 @@ async function measure(member: Member, words: string[], outputPath: string): Pro
 console.log('| data | export | import |\n|---|---:|---:|');
 for (const megabytes of values.megabytes.split(',').map(Number)) {
   try {
-    const folder = temporaryFolder(cleanup);
-    const [file, copy] = [join(folder, 'first'), join(folder, 'second')];
+    const directory = temporaryDirectory(cleanup);
+    const [file, copy] = [join(directory, 'first'), join(directory, 'second')];
     const source = await startMember(cleanup, { flags: FLAGS });
     await fill(source, (megabytes * 1e6) / valueBytes);
     const exported = await measure(source, ['export', '--prefix=/data/'], file);

@@ -1,9 +1,9 @@
 /**
- * What the carriers cost by themselves: h2load against an echo handler on both, in one run.
+ * What the transports cost by themselves: h2load against an echo handler on both, in one run.
  *
  *   node dist/bench/transport-echo.js [seconds per measurement]
  *
- * Each carrier runs in a process of its own. h2load comes with Debian's nghttp2-client.
+ * Each transport runs in a process of its own. h2load comes with Debian's nghttp2-client.
  */
 import { type ChildProcess, execFileSync, fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -11,8 +11,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { createGrpcJsCarrier } from '../src/transport/grpc-js-carrier.js';
-import { createHttp2Carrier, type RpcMethod } from '../src/transport/index.js';
+import { createGrpcJsTransport } from '../src/transport/grpc-js-transport.js';
+import { createHttp2Transport, type RpcMethod } from '../src/transport/index.js';
 
 const PATH = '/bench.Echo/Echo';
 const MESSAGE_BYTES = 300;
@@ -21,8 +21,8 @@ const SHAPES = [
   { connections: 16, streams: 4 },
   { connections: 1, streams: 1 },
 ] as const;
-const CARRIERS = { 'grpc-js': createGrpcJsCarrier, http2: createHttp2Carrier } as const;
-type CarrierName = keyof typeof CARRIERS;
+const TRANSPORTS = { 'grpc-js': createGrpcJsTransport, http2: createHttp2Transport } as const;
+type GrpcTransportName = keyof typeof TRANSPORTS;
 
 const echo: RpcMethod = {
   kind: 'unary',
@@ -31,8 +31,8 @@ const echo: RpcMethod = {
 };
 
 /** The process that serves: tells its port, and its CPU time when asked, until it is killed. */
-function serve(name: CarrierName): void {
-  const carrier = CARRIERS[name](
+function serve(name: GrpcTransportName): void {
+  const transport = TRANSPORTS[name](
     {
       maxReceiveBytes: 2 * 1024 * 1024,
       maxConcurrentStreams: 2 ** 32 - 1,
@@ -42,7 +42,7 @@ function serve(name: CarrierName): void {
     },
     [echo],
   );
-  const server = createServer({ noDelay: true }, (socket) => carrier.accept(socket));
+  const server = createServer({ noDelay: true }, (socket) => transport.accept(socket));
   server.listen(0, '127.0.0.1', () => {
     const address = server.address();
     if (typeof address === 'object' && address !== null) process.send?.(address.port);
@@ -86,13 +86,13 @@ function load(port: number, body: string, shape: (typeof SHAPES)[number], second
 }
 
 async function measure(seconds: number): Promise<void> {
-  const folder = mkdtempSync(join(tmpdir(), 'kvorum-bench-'));
-  const body = join(folder, 'body');
+  const directory = mkdtempSync(join(tmpdir(), 'kvorum-bench-'));
+  const body = join(directory, 'body');
   const message = Buffer.alloc(5 + MESSAGE_BYTES);
   message.writeUInt32BE(MESSAGE_BYTES, 1);
   writeFileSync(body, message);
   const results = new Map<string, Measurement>();
-  for (const name of Object.keys(CARRIERS)) {
+  for (const name of Object.keys(TRANSPORTS)) {
     const child = fork(process.argv[1] ?? '', ['--serve', name]);
     try {
       const [port] = await once(child, 'message');
@@ -107,7 +107,7 @@ async function measure(seconds: number): Promise<void> {
       child.kill('SIGTERM');
     }
   }
-  rmSync(folder, { recursive: true });
+  rmSync(directory, { recursive: true });
   print(results);
 }
 

@@ -4,13 +4,13 @@
  *
  *   npm run build && node dist/bench/witness-puts.js [--rounds <n>] [--seconds <n>] [--url <url>]
  *
- * Without --url the witness is a folder. It prints with ÷ without: the median, and all rounds.
+ * Without --url the witness is a directory. It prints with ÷ without: the median, and all rounds.
  */
 import assert from 'node:assert/strict';
 import { parseArgs } from 'node:util';
 import { Cluster } from '../test/cluster/support/cluster.js';
 import { CleanupList } from '../test/support/cleanup.js';
-import { folderUrl, metricOf, pairAt, untilReady } from '../test/witness/pair.js';
+import { directoryUrl, metricOf, pairAt, untilReady } from '../test/witness/pair.js';
 import { formatRatio } from './format.js';
 import { runJob } from './load/run-job.js';
 import { MEASURES, type Measures, median } from './measures.js';
@@ -59,7 +59,7 @@ async function run(cleanup: CleanupList): Promise<void> {
   const plain = await Cluster.start(cleanup, { size: 2, flags: FLAGS });
   const witnessed = await Cluster.start(
     cleanup,
-    pairAt(values.url ?? folderUrl(cleanup), ...FLAGS),
+    pairAt(values.url ?? directoryUrl(cleanup), ...FLAGS),
   );
   await untilReady(witnessed);
   const writesBefore = await recordWrites(witnessed);

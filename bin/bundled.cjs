@@ -8,10 +8,10 @@ const { join } = require('node:path');
 const { Script } = require('node:vm');
 
 const DIST = join(__dirname, '..', 'dist');
-const FOLDER = join(DIST, 'programs');
+const DIRECTORY = join(DIST, 'programs');
 const MAYBE = { throwIfNoEntry: false };
 
-const fileOf = (name) => join(FOLDER, `${name}.cjs`);
+const fileOf = (name) => join(DIRECTORY, `${name}.cjs`);
 const compiledFileOf = (name) => `${fileOf(name)}.cache`;
 
 /**
@@ -48,7 +48,7 @@ exports.compile = (name) => {
 /** What a compiled script exports. */
 exports.evaluate = (script) => {
   const module = { exports: {} };
-  script.runInThisContext()(module.exports, require, module, fileOf('program'), FOLDER);
+  script.runInThisContext()(module.exports, require, module, fileOf('program'), DIRECTORY);
   return module.exports;
 };
 

@@ -20,10 +20,10 @@ const STAMP = join('dist', '.built');
 const COMPILER_STATE = join('dist', '.tsbuildinfo');
 const GIT_SHA = commitOf(root)?.slice(0, 7) ?? 'unknown';
 
-function* filesIn(folder) {
-  if (!existsSync(folder) || folder === join('test', 'data')) return;
-  for (const entry of readdirSync(folder, { withFileTypes: true })) {
-    const path = join(folder, entry.name);
+function* filesIn(directory) {
+  if (!existsSync(directory) || directory === join('test', 'data')) return;
+  for (const entry of readdirSync(directory, { withFileTypes: true })) {
+    const path = join(directory, entry.name);
     if (entry.isDirectory()) yield* filesIn(path);
     else if (entry.isFile()) yield path;
   }

@@ -5,13 +5,13 @@ import { build } from 'esbuild';
 
 const root = resolve(import.meta.dirname, '..');
 const source = join(root, 'ui');
-const folder = join(root, 'dist', 'page');
+const directory = join(root, 'dist', 'page');
 
-rmSync(folder, { recursive: true, force: true });
-mkdirSync(folder, { recursive: true });
+rmSync(directory, { recursive: true, force: true });
+mkdirSync(directory, { recursive: true });
 await build({
   entryPoints: [join(source, 'page.tsx')],
-  outdir: folder,
+  outdir: directory,
   bundle: true,
   format: 'esm',
   target: 'es2022',
@@ -22,4 +22,5 @@ await build({
   legalComments: 'eof',
   logLevel: 'warning',
 });
-for (const name of ['index.html', 'icon.svg']) copyFileSync(join(source, name), join(folder, name));
+for (const name of ['index.html', 'icon.svg'])
+  copyFileSync(join(source, name), join(directory, name));

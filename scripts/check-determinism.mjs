@@ -42,7 +42,7 @@ const ALLOWED = {
   'mvcc/compaction/sweep-thread.ts': ['timers', 'disk', 'threads'],
   'auth/password-thread.ts': ['randomness', 'threads'],
   'base/threads.ts': ['threads'],
-  // Salts, and a service on the network: a simulated backup is a folder without a key.
+  // Salts, and a service on the network: a simulated backup is a directory without a key.
   'backup/storage/encrypted.ts': ['randomness'],
   'backup/storage/s3/http.ts': ['network'],
   'backup/storage/s3/agents.ts': ['network'],

@@ -1,4 +1,4 @@
-// Checks the import rule of docs/architecture.md: a module (a folder of src/) imports only from the
+// Checks the import rule of docs/architecture.md: a module (a directory of src/) imports only from the
 // modules listed for it here, which all lie below it; and no import cycle exists between files.
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, relative, resolve } from 'node:path';
@@ -106,9 +106,9 @@ const source = join(root, 'src');
 const problems = [];
 const graph = new Map();
 
-function* typescriptFiles(folder) {
-  for (const entry of readdirSync(folder, { withFileTypes: true })) {
-    const path = join(folder, entry.name);
+function* typescriptFiles(directory) {
+  for (const entry of readdirSync(directory, { withFileTypes: true })) {
+    const path = join(directory, entry.name);
     if (entry.isDirectory()) yield* typescriptFiles(path);
     else if (entry.name.endsWith('.ts')) yield path;
   }

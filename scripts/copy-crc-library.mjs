@@ -8,13 +8,14 @@ import { basename, join, resolve } from 'node:path';
 
 const root = resolve(import.meta.dirname, '..');
 const scope = join(root, 'node_modules', '@node-rs');
-const folder = join(root, 'dist', 'programs', 'crc32');
+const directory = join(root, 'dist', 'programs', 'crc32');
 
-rmSync(folder, { recursive: true, force: true });
-mkdirSync(folder, { recursive: true });
-copyFileSync(join(scope, 'crc32', 'index.js'), join(folder, 'index.cjs'));
-copyFileSync(join(scope, 'crc32', 'LICENSE'), join(folder, 'LICENSE'));
+rmSync(directory, { recursive: true, force: true });
+mkdirSync(directory, { recursive: true });
+copyFileSync(join(scope, 'crc32', 'index.js'), join(directory, 'index.cjs'));
+copyFileSync(join(scope, 'crc32', 'LICENSE'), join(directory, 'LICENSE'));
 // The library looks for its binary beside itself first, and then among the installed packages.
 for (const path of readdirSync(scope, { recursive: true })) {
-  if (/^crc32-.*\.node$/.test(path)) copyFileSync(join(scope, path), join(folder, basename(path)));
+  if (/^crc32-.*\.node$/.test(path))
+    copyFileSync(join(scope, path), join(directory, basename(path)));
 }

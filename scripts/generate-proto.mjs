@@ -9,18 +9,18 @@ import { fileURLToPath } from 'node:url';
 import protobuf from 'protobufjs';
 
 const top = join(dirname(fileURLToPath(import.meta.url)), '..');
-const protoFolder = join(top, 'proto');
-const outFolder = join(top, 'src/proto/generated');
+const protoDirectory = join(top, 'proto');
+const outDirectory = join(top, 'src/proto/generated');
 
-const files = readdirSync(protoFolder, { recursive: true })
+const files = readdirSync(protoDirectory, { recursive: true })
   .map(String)
   .filter((name) => name.endsWith('.proto'))
   .sort();
 const root = new protobuf.Root();
 root.resolvePath = (_origin, target) =>
-  target.startsWith('/') ? target : join(protoFolder, target);
+  target.startsWith('/') ? target : join(protoDirectory, target);
 root.loadSync(
-  files.map((name) => join(protoFolder, name)),
+  files.map((name) => join(protoDirectory, name)),
   { keepCase: true },
 );
 root.resolveAll();
@@ -393,11 +393,11 @@ function generate(namespace, pkg) {
     '',
     ...body,
   );
-  writeFileSync(join(outFolder, `${moduleName(pkg)}.ts`), `${text.join('\n').trimEnd()}\n`);
+  writeFileSync(join(outDirectory, `${moduleName(pkg)}.ts`), `${text.join('\n').trimEnd()}\n`);
 }
 
-rmSync(outFolder, { recursive: true, force: true });
-mkdirSync(outFolder, { recursive: true });
+rmSync(outDirectory, { recursive: true, force: true });
+mkdirSync(outDirectory, { recursive: true });
 const walk = (namespace) => {
   if (namespace instanceof protobuf.Type) return;
   const own = namespace.nestedArray.filter(
@@ -498,6 +498,6 @@ function generateDescriptors() {
     ...methods,
     '};',
   ];
-  writeFileSync(join(outFolder, 'descriptors.ts'), `${text.join('\n')}\n`);
+  writeFileSync(join(outDirectory, 'descriptors.ts'), `${text.join('\n')}\n`);
 }
 generateDescriptors();

@@ -32,7 +32,7 @@ function installTools() {
 /**
  * `npm install --global <git URL>` hands `--global` on to the npm that prepares its clone. That one
  * puts a link to the clone where the package is about to be unpacked, so the package would be
- * deleted with the clone. This puts the empty folder back.
+ * deleted with the clone. This puts the empty directory back.
  */
 function undoLinkToClone() {
   const modules = process.platform === 'win32' ? 'node_modules' : 'lib/node_modules';

@@ -2,9 +2,9 @@
 import { existsSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 
-function removeStale(folder, source) {
-  for (const entry of readdirSync(folder, { withFileTypes: true })) {
-    const path = join(folder, entry.name);
+function removeStale(directory, source) {
+  for (const entry of readdirSync(directory, { withFileTypes: true })) {
+    const path = join(directory, entry.name);
     if (entry.isDirectory()) removeStale(path, join(source, entry.name));
     else {
       const name = entry.name.replace(/(\.d\.ts|\.js|\.js\.map)$/, '.ts');

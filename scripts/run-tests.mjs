@@ -3,7 +3,7 @@
 //   run-tests.mjs            the fast tier: x.test.js
 //   run-tests.mjs --slow     the slow tier: x.slow.test.js; with KVORUM_TEST_FULL=1 also x.full.test.js
 //   run-tests.mjs --all      both, at full size
-//   run-tests.mjs PATH...    these files and folders, whatever their tier, with all their output
+//   run-tests.mjs PATH...    these files and directories, whatever their tier, with all their output
 //   --record                 stores the files' times, by which later runs start the longest first
 //
 // A skip fails the fast tier. With CI set it fails every run, unless test/allowed-skips.json has it.
@@ -39,7 +39,7 @@ const isLong = process.env.KVORUM_TEST_LONG === '1';
 const isFull = isLong || process.env.KVORUM_TEST_FULL === '1';
 
 /**
- * These talk to a whole server from outside, and must not be able to tell its carriers apart. The slow
+ * These talk to a whole server from outside, and must not be able to tell its transports apart. The slow
  * tier repeats the first over grpc-js, and at full size all of them.
  */
 const COMPAT_TESTS = [

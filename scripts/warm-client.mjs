@@ -59,9 +59,9 @@ async function startAnswering(path) {
 async function warmClient() {
   const script = compile('etcdctl');
   const { runEtcdctl } = evaluate(script);
-  const folder = mkdtempSync(join(tmpdir(), 'kvorum-build-'));
-  const socket = join(folder, 'socket');
-  process.on('exit', () => rmSync(folder, { recursive: true, force: true }));
+  const directory = mkdtempSync(join(tmpdir(), 'kvorum-build-'));
+  const socket = join(directory, 'socket');
+  process.on('exit', () => rmSync(directory, { recursive: true, force: true }));
   const server = await startAnswering(socket);
   const terminal = {
     stdin: [],

@@ -10,15 +10,15 @@ import { setFlagsFromString } from 'node:v8';
 const CALLS = 200;
 
 const { compile, evaluate, keepCompiled } = createRequire(import.meta.url)('../bin/bundled.cjs');
-const folder = mkdtempSync(join(tmpdir(), 'kvorum-build-'));
-process.on('exit', () => rmSync(folder, { recursive: true, force: true }));
+const directory = mkdtempSync(join(tmpdir(), 'kvorum-build-'));
+process.on('exit', () => rmSync(directory, { recursive: true, force: true }));
 
-const socketPath = join(folder, 'client');
+const socketPath = join(directory, 'client');
 const socket = `unix://${socketPath}`;
 const script = compile('kvorum');
 void evaluate(script).runEtcd(
   [
-    `--data-dir=${join(folder, 'data')}`,
+    `--data-dir=${join(directory, 'data')}`,
     `--listen-client-urls=${socket}`,
     `--advertise-client-urls=${socket}`,
     '--listen-peer-urls=http://127.0.0.1:0',

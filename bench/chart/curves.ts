@@ -26,12 +26,12 @@ function curvesOf(rows: readonly RowResult[]): Curve[] {
   });
 }
 
-/** A table per curve, with its picture where `chartFolder` holds them. */
-export function renderCurves(report: BenchReport, chartFolder: string): string[] {
+/** A table per curve, with its picture where `chartDirectory` holds them. */
+export function renderCurves(report: BenchReport, chartDirectory: string): string[] {
   return curvesOf(report.rows).flatMap((curve) => [
     `${curve.title}:`,
     '',
-    `![${curve.title}](${chartFolder}/${curve.name}.svg)`,
+    `![${curve.title}](${chartDirectory}/${curve.name}.svg)`,
     '',
     `| ${curve.xTitle} | ${report.titles.etcd ?? 'etcd'}, requests/s | kvorum, requests/s | kvorum ÷ etcd | p99, ÷ | server CPU, ÷ |`,
     '|---:|---:|---:|---:|---:|---:|',
@@ -54,12 +54,12 @@ function renderPoint({ x, row }: Curve['points'][number]): string {
   return `| ${x} | ${cells.join(' | ')} |`;
 }
 
-/** Draws every curve of the report into `folder`. Returns the paths. */
-export function writeCharts(report: BenchReport, folder: string): string[] {
+/** Draws every curve of the report into `directory`. Returns the paths. */
+export function writeCharts(report: BenchReport, directory: string): string[] {
   const curves = curvesOf(report.rows);
-  if (curves.length > 0) mkdirSync(folder, { recursive: true });
+  if (curves.length > 0) mkdirSync(directory, { recursive: true });
   return curves.map((curve) => {
-    const path = join(folder, `${curve.name}.svg`);
+    const path = join(directory, `${curve.name}.svg`);
     writeFileSync(path, drawCurve(curve, report));
     return path;
   });

@@ -1,7 +1,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
-import { benchFolder, removeBenchFolder } from '../folders.js';
+import { benchDirectory, removeBenchDirectory } from '../directories.js';
 import type { BenchServer, ServerOptions } from '../server.js';
 import type { EventLoopReport } from './report.js';
 
@@ -14,7 +14,7 @@ const TIMEOUT_MS = 60_000;
 /** Watches the event loop of a server that was started with `serverOptions`. */
 export class EventLoopProbe {
   readonly serverOptions: ServerOptions;
-  private readonly folder = benchFolder();
+  private readonly directory = benchDirectory();
   private scenarios = 0;
 
   constructor() {
@@ -36,11 +36,11 @@ export class EventLoopProbe {
   }
 
   remove(): void {
-    removeBenchFolder(this.folder);
+    removeBenchDirectory(this.directory);
   }
 
   private get path(): string {
-    return join(this.folder, 'event-loop');
+    return join(this.directory, 'event-loop');
   }
 }
 

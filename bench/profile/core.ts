@@ -12,7 +12,7 @@ import { KV } from '../../src/proto/generated/etcdserverpb.js';
 import { GuardedServer } from '../../src/start/index.js';
 import { bytesOf, type UnaryMethod } from '../../src/transport/index.js';
 import type { BenchOptions } from '../command-line.js';
-import { benchFolder } from '../folders.js';
+import { benchDirectory } from '../directories.js';
 import { formatNumber } from '../format.js';
 import type { Workload } from '../load/jobs.js';
 import { type CallSource, callSources } from '../load/workloads.js';
@@ -43,7 +43,7 @@ const WORKLOADS: Readonly<Record<string, Workload>> = {
  * the profile: what the rooms below the transport can do, which a faster transport would lay open.
  */
 export async function profileCore(options: BenchOptions): Promise<void> {
-  const config = { ...defaultConfig(), dataDir: join(benchFolder(), 'data') };
+  const config = { ...defaultConfig(), dataDir: join(benchDirectory(), 'data') };
   const server = await GuardedServer.open(serverOptions(config, silentLogger), {
     logger: silentLogger,
     clock: systemClock,

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import type { BenchOptions } from '../command-line.js';
 import { kvorumContender } from '../contenders.js';
-import { benchFolder } from '../folders.js';
+import { benchDirectory } from '../directories.js';
 import { formatNumber } from '../format.js';
 import type { JobResult } from '../load/jobs.js';
 import { type Row, RowBench } from '../rows/row.js';
@@ -20,7 +20,7 @@ export async function profileRows(options: BenchOptions): Promise<void> {
 }
 
 async function profileRow(row: Row, options: BenchOptions): Promise<void> {
-  const profilePath = join(benchFolder(), 'profile');
+  const profilePath = join(benchDirectory(), 'profile');
   const preload = new URL('./preload.js', import.meta.url).href;
   const bench = new RowBench(
     kvorumContender(),

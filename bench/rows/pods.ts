@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { KV, Lease } from '../../src/proto/generated/etcdserverpb.js';
 import { callOnce } from '../call.js';
-import { benchFolder, remoteFolder } from '../folders.js';
+import { benchDirectory, remoteDirectory } from '../directories.js';
 import { beginningOfTurnMs, REST_MS, TURN_MS } from '../load/rota.js';
 import { revisionOf } from './history.js';
 import { measuresOf, type Row, type RowBench } from './row.js';
@@ -109,12 +109,12 @@ const SHAPES: readonly PodsShape[] = [
   {
     name: 'pods-backup',
     beside: 'with a continuous backup to another disk',
-    flags: () => [`--backup-url=file://${remoteFolder()}`],
+    flags: () => [`--backup-url=file://${remoteDirectory()}`],
   },
   {
     name: 'pods-audit',
     beside: 'with an audit log',
-    flags: () => [`--audit-log=${join(benchFolder(), 'audit.log')}`],
+    flags: () => [`--audit-log=${join(benchDirectory(), 'audit.log')}`],
   },
   {
     name: 'pods-lists',

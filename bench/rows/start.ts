@@ -9,9 +9,9 @@ const FIRST_MS = 2000;
 export const START_ROWS: Row[] = [
   {
     name: 'start',
-    title: 'start on an empty folder',
+    title: 'start on an empty directory',
     description:
-      'One member is started on an empty folder: until its peer port takes connections, and until it has answered a linearizable read; CPU time until then.',
+      'One member is started on an empty directory: until its peer port takes connections, and until it has answered a linearizable read; CPU time until then.',
     async run(bench) {
       const { firstStart } = await bench.startServer();
       return firstStart;

@@ -6,7 +6,7 @@ import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync 
 import { basename, join } from 'node:path';
 import { tryFirstUse } from './first-use.mjs';
 import { copyNode } from './node-runtime.mjs';
-import { withFolder } from './programs.mjs';
+import { withDirectory } from './programs.mjs';
 import { OWN_ARCHITECTURE, read, tarFlags } from './release.mjs';
 
 const FOR_READERS = ['README.md', 'CHANGELOG.md', 'SECURITY.md', 'LICENSE', 'docs', 'deploy'];
@@ -60,10 +60,10 @@ export async function makeArchive(release, programs) {
   const file = release.archiveFile(OWN_ARCHITECTURE);
   const name = basename(file, '.tar.gz');
   rmSync(file, { force: true });
-  await withFolder(async (folder) => {
-    fill(join(folder, name), packageFile, programs);
-    await tryOut(join(folder, name), folder, release, programs);
-    programs.run(['tar', ...tarFlags(release), '-cf', `${file}.part`, '-C', folder, name]);
+  await withDirectory(async (directory) => {
+    fill(join(directory, name), packageFile, programs);
+    await tryOut(join(directory, name), directory, release, programs);
+    programs.run(['tar', ...tarFlags(release), '-cf', `${file}.part`, '-C', directory, name]);
     renameSync(`${file}.part`, file);
   });
 }

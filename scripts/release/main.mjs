@@ -1,4 +1,4 @@
-// `npm run release -- <step>`: the steps of a release. Each reads and writes files in one folder.
+// `npm run release -- <step>`: the steps of a release. Each reads and writes files in one directory.
 // Only `publish --yes` sends anything. docs/releasing.md has the settings.
 import { mkdirSync } from 'node:fs';
 import { resolve } from 'node:path';
@@ -26,7 +26,7 @@ const STEPS = {
 try {
   const { values, positionals: steps } = parseArgs({
     options: {
-      folder: { type: 'string', default: '.build/release' },
+      directory: { type: 'string', default: '.build/release' },
       fast: { type: 'boolean' },
       yes: { type: 'boolean' },
     },
@@ -35,8 +35,8 @@ try {
   if (steps.length === 0 || !steps.every((step) => Object.hasOwn(STEPS, step))) {
     throw new Error(`name one or more of these steps: ${Object.keys(STEPS).join(', ')}`);
   }
-  const release = { ...readRelease(resolve(values.folder), process.env), isFast: values.fast };
-  mkdirSync(release.folder, { recursive: true });
+  const release = { ...readRelease(resolve(values.directory), process.env), isFast: values.fast };
+  mkdirSync(release.directory, { recursive: true });
   for (const step of steps) {
     await STEPS[step](release, step === 'publish' && !values.yes ? rehearsal : programs);
   }

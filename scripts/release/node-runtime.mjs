@@ -17,33 +17,37 @@ function copyLicence(what, candidates, to) {
 }
 
 /** conda leaves most licences in its cache of packages. Returns where that of Node.js is now. */
-function copyCondaLicences(folder) {
-  copy(join(prefix, 'share', 'licenses'), folder);
+function copyCondaLicences(directory) {
+  copy(join(prefix, 'share', 'licenses'), directory);
   const records = join(prefix, 'conda-meta');
   for (const file of readdirSync(records).filter((name) => name.endsWith('.json'))) {
     const record = JSON.parse(readFileSync(join(records, file), 'utf8'));
     const licences = join(record.extracted_package_dir, 'info', 'licenses');
-    if (existsSync(licences)) copy(licences, join(folder, record.name));
+    if (existsSync(licences)) copy(licences, join(directory, record.name));
   }
-  return join(folder, 'nodejs', 'LICENSE');
+  return join(directory, 'nodejs', 'LICENSE');
 }
 
-/** Fills `folder`. Node.js finds `lib/` there by itself, and `extra/` only by LD_LIBRARY_PATH. */
-export function copyNode(folder, programs) {
+/** Fills `directory`. Node.js finds `lib/` there by itself, and `extra/` only by LD_LIBRARY_PATH. */
+export function copyNode(directory, programs) {
   const isConda = existsSync(join(prefix, 'conda-meta'));
   const licences = isConda
-    ? [copyCondaLicences(join(folder, 'licenses'))]
+    ? [copyCondaLicences(join(directory, 'licenses'))]
     : [join(prefix, 'LICENSE'), join(prefix, 'share/doc/nodejs/LICENSE')];
-  copyLicence('Node.js', licences, join(folder, 'LICENSE'));
-  copy(process.execPath, join(folder, 'bin', 'node'));
+  copyLicence('Node.js', licences, join(directory, 'LICENSE'));
+  copy(process.execPath, join(directory, 'bin', 'node'));
   const libraries = programs.run(['ldd', process.execPath]).matchAll(/^\s*(\S+) => (.+) \(0x/gm);
   for (const [, name, path] of libraries) {
     if (isConda && dirname(resolve(path)) === join(prefix, 'lib')) {
-      copy(path, join(folder, 'lib', name));
+      copy(path, join(directory, 'lib', name));
     } else if (name.startsWith('libatomic.')) {
       // Newer builds need it, and small systems lack it.
-      copy(path, join(folder, 'extra', name));
-      copyLicence(name, ['/usr/share/doc/libatomic1/copyright'], join(folder, 'extra', 'LICENSE'));
+      copy(path, join(directory, 'extra', name));
+      copyLicence(
+        name,
+        ['/usr/share/doc/libatomic1/copyright'],
+        join(directory, 'extra', 'LICENSE'),
+      );
     } else if (!OF_SYSTEM.test(name)) {
       throw new Error(`this Node.js needs ${path}: use a build of its makers or of conda-forge`);
     }

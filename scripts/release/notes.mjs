@@ -25,7 +25,7 @@ export function writeNotes(release) {
   writeFileSync(release.notesFile, `${lines.join('\n')}\n`);
 }
 
-/** Lists the downloads that are in the folder, for `sha256sum --check`. */
+/** Lists the downloads that are in the directory, for `sha256sum --check`. */
 export function writeChecksums(release) {
   const digestOf = (path) => createHash('sha256').update(readFileSync(path)).digest('hex');
   const lines = downloadsOf(release)

@@ -5,7 +5,7 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, lstatSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { aloneManifest } from '../alone-manifest.mjs';
-import { withFolder } from './programs.mjs';
+import { withDirectory } from './programs.mjs';
 import { read, root, tarFlags } from './release.mjs';
 
 /** What `files` in package.json excludes. */
@@ -44,12 +44,12 @@ export async function makePackages(release, programs) {
   }
   const whole = manifestOf(release);
   const input = filesOf(whole).join('\0');
-  // Plain files only: a registry may refuse entries for folders and links.
+  // Plain files only: a registry may refuse entries for directories and links.
   const flags = ['--format=ustar', '--hard-dereference', '--transform=s,^,package/,'];
-  await withFolder((folder) => {
-    const files = ['-C', folder, 'package.json', '-C', root, '--null', '-T', '-'];
+  await withDirectory((directory) => {
+    const files = ['-C', directory, 'package.json', '-C', root, '--null', '-T', '-'];
     for (const manifest of [whole, aloneManifest(whole)]) {
-      writeFileSync(join(folder, 'package.json'), `${JSON.stringify(manifest, null, 2)}\n`);
+      writeFileSync(join(directory, 'package.json'), `${JSON.stringify(manifest, null, 2)}\n`);
       const file = release.packageFile(manifest.name);
       programs.run(['tar', ...tarFlags(release), ...flags, '-cf', file, ...files], { input });
     }

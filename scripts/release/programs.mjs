@@ -37,12 +37,12 @@ export const rehearsal = {
   find: () => undefined,
 };
 
-/** Gives `work` an empty folder, and removes it afterwards. */
-export async function withFolder(work) {
-  const folder = mkdtempSync(join(tmpdir(), 'kvorum-release-'));
+/** Gives `work` an empty directory, and removes it afterwards. */
+export async function withDirectory(work) {
+  const directory = mkdtempSync(join(tmpdir(), 'kvorum-release-'));
   try {
-    return await work(folder);
+    return await work(directory);
   } finally {
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
   }
 }

@@ -11,7 +11,7 @@ import { cpSync, existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { savedName } from './image.mjs';
 import { writeChecksums, writeNotes } from './notes.mjs';
-import { withFolder } from './programs.mjs';
+import { withDirectory } from './programs.mjs';
 import { ARCHITECTURES, checkSettings, downloadsOf, PACKAGES } from './release.mjs';
 
 const IMAGE_TOOLS = ['docker', 'buildx', 'imagetools'];
@@ -70,11 +70,11 @@ function tagForKubeadm({ image, version, kubeadmTag }, programs) {
 }
 
 async function publishChart({ charts, version, chartFile }, programs) {
-  await withFolder((folder) => {
+  await withDirectory((directory) => {
     const pull = ['helm', 'pull', `${charts}/kvorum`, `--version=${version}`];
     const isPublic =
-      programs.find([...pull, `--destination=${folder}`], NOT_IN_REGISTRY) !== undefined;
-    if (isPublic) cpSync(join(folder, `kvorum-${version}.tgz`), chartFile);
+      programs.find([...pull, `--destination=${directory}`], NOT_IN_REGISTRY) !== undefined;
+    if (isPublic) cpSync(join(directory, `kvorum-${version}.tgz`), chartFile);
     else programs.run(['helm', 'push', chartFile, charts]);
   });
 }
@@ -84,8 +84,8 @@ function publishPackage(name, { packageFile, npmRegistry, isPrerelease }, progra
   programs.run(['npm', 'publish', packageFile(name), `--registry=${npmRegistry}`, ...flags]);
 }
 
-function fetchPackage(name, { version, npmRegistry, folder }, programs) {
-  const flags = [`--registry=${npmRegistry}`, `--pack-destination=${folder}`];
+function fetchPackage(name, { version, npmRegistry, directory }, programs) {
+  const flags = [`--registry=${npmRegistry}`, `--pack-destination=${directory}`];
   programs.run(['npm', 'pack', `${name}@${version}`, ...flags]);
 }
 

@@ -11,12 +11,12 @@ export const PACKAGES = ['kvorum', 'kvorum-alone'];
 export const ARCHITECTURES = ['amd64', 'arm64'];
 export const OWN_ARCHITECTURE = process.arch === 'x64' ? 'amd64' : process.arch;
 
-export function readRelease(folder, environment) {
+export function readRelease(directory, environment) {
   const { IMAGE: image, GITHUB_SERVER_URL: server, GITHUB_REPOSITORY: repository } = environment;
   const { version } = JSON.parse(read('package.json'));
   const [, etcdVersion] = /SERVER_VERSION = '(.+)'/.exec(read('src/base/version.ts'));
   return {
-    folder,
+    directory,
     version,
     isPrerelease: version.includes('-'),
     commit: commitOf(root),
@@ -27,13 +27,14 @@ export function readRelease(folder, environment) {
     // kubeadm reads a tag as the version of etcd, and wants it to rise. A repeated run keeps its number.
     kubeadmTag: `${etcdVersion}-${environment.GITHUB_RUN_NUMBER ?? 0}`,
     charts: image && `oci://${environment.CHARTS || `${posix.dirname(image)}/charts`}`,
-    packageFile: (name) => join(folder, `${name}-${version}.tgz`),
-    archiveFile: (architecture) => join(folder, `kvorum-${version}-linux-${architecture}.tar.gz`),
-    imageFile: (architecture) => join(folder, `image-${architecture}.tar`),
+    packageFile: (name) => join(directory, `${name}-${version}.tgz`),
+    archiveFile: (architecture) =>
+      join(directory, `kvorum-${version}-linux-${architecture}.tar.gz`),
+    imageFile: (architecture) => join(directory, `image-${architecture}.tar`),
     // Helm's own name for it is that of the npm package.
-    chartFile: join(folder, `kvorum-chart-${version}.tgz`),
-    notesFile: join(folder, 'notes.md'),
-    checksumsFile: join(folder, 'SHA256SUMS'),
+    chartFile: join(directory, `kvorum-chart-${version}.tgz`),
+    notesFile: join(directory, 'notes.md'),
+    checksumsFile: join(directory, 'SHA256SUMS'),
   };
 }
 

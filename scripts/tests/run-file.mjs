@@ -9,13 +9,13 @@ import { END } from './reporter.mjs';
 /** So many of its last lines explain the failure of a whole file. */
 const LAST_LINES = 25;
 
-const folder = mkdtempSync(join(tmpdir(), 'kvorum-tests-'));
+const directory = mkdtempSync(join(tmpdir(), 'kvorum-tests-'));
 const running = new Set();
 let started = 0;
 
 process.on('exit', () => {
   for (const child of running) killGroup(child);
-  rmSync(folder, { recursive: true, force: true, maxRetries: 3 });
+  rmSync(directory, { recursive: true, force: true, maxRetries: 3 });
 });
 // A terminal does not signal the other groups.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
@@ -33,8 +33,8 @@ function killGroup(child) {
 
 /** Resolves to the file's `results` (see reporter.mjs), its `output` and its `seconds`. */
 export async function runFile(file, { environment, limitSeconds }) {
-  const outputPath = join(folder, `${++started}.log`);
-  const resultsPath = join(folder, `${started}.jsonl`);
+  const outputPath = join(directory, `${++started}.log`);
+  const resultsPath = join(directory, `${started}.jsonl`);
   writeFileSync(resultsPath, '');
   const reporters = [
     '--test-reporter=spec',

@@ -141,13 +141,13 @@ export class BaseWriter {
         known.base?.index === index ? known.base.unixMs + 1 : 0,
       );
       const piece = namedPiece({
-        ...{ kind: 'base', cluster: source.cluster, history, folder: index, first: index },
+        ...{ kind: 'base', cluster: source.cluster, history, directory: index, first: index },
         ...{ index, revision, unixMs, sizeBytes: image.sizeBytes + DIGEST_BYTES },
       });
       await storage.write(piece.name, this.#fileOf(image), piece.sizeBytes);
       this.writtenBytes += piece.sizeBytes;
       if (known.damage !== undefined) this.#noteRepair();
-      // From now on, segments are written to its folder.
+      // From now on, segments are written to its directory.
       if (known.history === history) known.add(piece);
       const took = `${((clock.nowMs() - startMs) / 1000).toFixed(1)}s`;
       const fields = { name: piece.name, revision, bytes: piece.sizeBytes, took };

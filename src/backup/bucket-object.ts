@@ -19,7 +19,7 @@ export interface ObjectQuestion {
  * what is below the prefix.
  */
 export async function isSingleObject(
-  { folder, name }: BucketObject,
+  { directory, name }: BucketObject,
   { parts, clock, isNamed, isOptional }: ObjectQuestion,
 ): Promise<boolean> {
   const skipDenial = (error: unknown): undefined => {
@@ -30,10 +30,10 @@ export async function isSingleObject(
   }
   try {
     // Some services and tools keep an empty object for a directory.
-    return Boolean((await firstOf(folder.read(name)))?.length) || isNamed;
+    return Boolean((await firstOf(directory.read(name)))?.length) || isNamed;
   } catch (error) {
     if (error instanceof MissingFileError) return isNamed && !isOptional;
     // A listing also shows an object that may not be read.
-    return isNamed || (await firstOf(folder.listAll?.(name) ?? []).catch(skipDenial)) === name;
+    return isNamed || (await firstOf(directory.listAll?.(name) ?? []).catch(skipDenial)) === name;
   }
 }

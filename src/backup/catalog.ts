@@ -15,7 +15,7 @@ import type { BackupStorage } from './storage/storage.js';
 
 /** Names that are examined in one turn of the event loop; this takes less than a millisecond. */
 const NAMES_PER_TURN = 500;
-/** Segments that are listed before the rest of their folder is skipped. */
+/** Segments that are listed before the rest of their directory is skipped. */
 const LISTED_SEGMENTS = 1000;
 
 /** The saved files of one history of a cluster. A restored cluster starts a new history. */
@@ -39,14 +39,14 @@ export interface Chain {
   readonly segmentBytes: number;
 }
 
-/** The pieces in a folder of a storage; see {@link BackupStorage.list}. */
+/** The pieces in a directory of a storage; see {@link BackupStorage.list}. */
 export function listPieces(
   storage: BackupStorage,
   clock: Pick<Clock, 'setImmediate'>,
-  folder = '',
+  directory = '',
   after = '',
 ): AsyncGenerator<Piece> {
-  return listParsed(storage, clock, parsePiece, folder, after);
+  return listParsed(storage, clock, parsePiece, directory, after);
 }
 
 /** The files whose names `parse` knows. */
@@ -54,11 +54,11 @@ export async function* listParsed<File>(
   storage: BackupStorage,
   clock: Pick<Clock, 'setImmediate'>,
   parse: (name: string) => File | undefined,
-  folder: string,
+  directory: string,
   after = '',
 ): AsyncGenerator<File> {
   let count = 0;
-  for await (const name of storage.list(folder, after)) {
+  for await (const name of storage.list(directory, after)) {
     const file = parse(name);
     if (file !== undefined) yield file;
     if (++count % NAMES_PER_TURN === 0) {
@@ -68,22 +68,22 @@ export async function* listParsed<File>(
 }
 
 /**
- * The bases in a folder of a storage, ascending. Most segments are skipped: a folder can have tens
+ * The bases in a directory of a storage, ascending. Most segments are skipped: a directory can have tens
  * of thousands, of which S3 lists a thousand in a call.
  */
 export async function* listBases(
   storage: BackupStorage,
   clock: Pick<Clock, 'setImmediate'>,
-  folder = '',
+  directory = '',
 ): AsyncGenerator<Piece> {
   for (let after: string | undefined = ''; after !== undefined; ) {
-    const pieces = listPieces(storage, clock, folder, after);
+    const pieces = listPieces(storage, clock, directory, after);
     after = undefined;
     let segments = 0;
     for await (const piece of pieces) {
       if (piece.kind === 'base') yield piece;
       else if (++segments === LISTED_SEGMENTS) {
-        // The name of the base, `snapshot-…`, comes after all segments of the folder.
+        // The name of the base, `snapshot-…`, comes after all segments of the directory.
         after = `${dirname(piece.name)}/s`;
         break;
       }
@@ -95,12 +95,12 @@ export async function* listBases(
 export async function readCatalog(
   storage: BackupStorage,
   clock: Pick<Clock, 'setImmediate'>,
-  folder = '',
+  directory = '',
 ): Promise<History[]> {
   const histories = new Map<string, History & { bases: Piece[]; segments: SegmentList }>();
   const lines = new Map<string, HistoryLine>();
   const parse = (name: string) => parsePiece(name) ?? parseLineName(name);
-  for await (const piece of listParsed(storage, clock, parse, folder)) {
+  for await (const piece of listParsed(storage, clock, parse, directory)) {
     const { cluster, history: name } = piece;
     const key = `${name}/${cluster}`;
     if ('line' in piece) {

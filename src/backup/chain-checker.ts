@@ -94,7 +94,7 @@ export class ChainChecker {
     const isAllSaved = recorder.isCaughtUp && last.index >= source.position.index;
     const startUnixMs = clock.unixMs();
     let chain = await this.#list(base, this.#startAfter);
-    // A member that was behind may have written into an earlier folder.
+    // A member that was behind may have written into an earlier directory.
     if ((chain?.end.index ?? -1) < last.index) chain = await this.#list(base, '');
     if (known.base !== base) return 0;
     if (chain === undefined) {
@@ -119,9 +119,9 @@ export class ChainChecker {
     const segments = new SegmentList(base);
     let hasBase = false;
     let files = 0;
-    const folder = `${base.cluster}/${base.history}`;
+    const directory = `${base.cluster}/${base.history}`;
     this.#startAfter = after;
-    for await (const piece of listPieces(storage, clock, folder, after)) {
+    for await (const piece of listPieces(storage, clock, directory, after)) {
       clock.signal.throwIfAborted();
       if (piece.name === base.name) hasBase = true;
       else if (piece.kind === 'segment' && piece.index > base.index) segments.add(piece);

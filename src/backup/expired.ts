@@ -65,8 +65,8 @@ export async function* expiredFiles(
     }
     if (!isOwn(piece)) continue;
     if (piece.history === kept.history) {
-      if (piece.folder > kept.folder) break;
-      const isHashOfKept = !('kind' in piece) && piece.folder === kept.folder;
+      if (piece.directory > kept.directory) break;
+      const isHashOfKept = !('kind' in piece) && piece.directory === kept.directory;
       if (piece.index > kept.index || piece.name === kept.name || isHashOfKept) continue;
     }
     names.push(piece.name);

@@ -10,18 +10,18 @@ const NAME = /^[0-9a-f]+\/([0-9TZ.]+)\/(\d{16})\/hash-(\d{16})\.json$/;
 /** A record has a tenth of this. */
 const MAX_RECORD_BYTES = 1024;
 
-/** The store had this hash after some entry between the base of its folder and `index`. */
+/** The store had this hash after some entry between the base of its directory and `index`. */
 export interface HashRecord extends StoreHash {
   readonly index: number;
 }
 
-type HashFile = Pick<Piece, 'name' | 'history' | 'folder' | 'index'>;
+type HashFile = Pick<Piece, 'name' | 'history' | 'directory' | 'index'>;
 
 /** Undefined if it is another file. */
 export function parseHashName(name: string): HashFile | undefined {
-  const [, history, folder, index] = NAME.exec(name) ?? [];
+  const [, history, directory, index] = NAME.exec(name) ?? [];
   if (history === undefined) return undefined;
-  return { name, history, folder: Number(folder), index: Number(index) };
+  return { name, history, directory: Number(directory), index: Number(index) };
 }
 
 export async function writeHash(
@@ -42,11 +42,11 @@ export async function readNewestHash(
   base: Piece,
   lastIndex: number,
 ): Promise<HashRecord | undefined> {
-  const folder = dirname(base.name);
+  const directory = dirname(base.name);
   let newest: HashFile | undefined;
-  for await (const name of storage.list(folder)) {
+  for await (const name of storage.list(directory)) {
     // Hashes come before the segments.
-    if (name > `${folder}/i`) break;
+    if (name > `${directory}/i`) break;
     const file = parseHashName(name);
     if (file !== undefined && file.index <= lastIndex) newest = file;
   }

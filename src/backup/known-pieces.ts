@@ -66,8 +66,8 @@ export class KnownPieces {
   history = '';
   /** Whether any history has had a key. */
   hasSeenKeys = false;
-  /** The folder for new files: that of the newest base, or 0 before the first one. */
-  folder = 0;
+  /** The directory for new files: that of the newest base, or 0 before the first one. */
+  directory = 0;
   /** The newest base in the history. */
   base: Piece | undefined;
   /** Total size of the segments since that base. */
@@ -126,7 +126,7 @@ export class KnownPieces {
     this.hasSeenKeys ||= piece.revision > EMPTY_REVISION;
     if (piece.history < this.history) return;
     if (piece.history > this.history) this.#enter(piece.history);
-    this.folder = Math.max(this.folder, piece.folder);
+    this.directory = Math.max(this.directory, piece.directory);
     if (piece.kind === 'base') {
       this.#addBase(piece);
       return;
@@ -164,7 +164,7 @@ export class KnownPieces {
     this.#isOwn = false;
     this.#segments = [];
     this.#gapEnd = 0;
-    this.folder = 0;
+    this.directory = 0;
     this.base = undefined;
     this.segmentBytes = 0;
     this.beforeDamage = undefined;

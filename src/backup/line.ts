@@ -36,7 +36,7 @@ export const EMPTY_REVISION = 1;
 
 type HistoryName = Pick<Piece, 'cluster' | 'history'>;
 
-const folderOf = ({ cluster, history }: HistoryName): string =>
+const directoryOf = ({ cluster, history }: HistoryName): string =>
   `${cluster}/${history}/${sortable(0)}`;
 
 export const isUnrelated = (line: HistoryLine | undefined): boolean => line?.kind === 'unrelated';
@@ -62,7 +62,7 @@ export function writeLine(
   of: HistoryName,
   { root, kind }: HistoryLine,
 ): Promise<void> {
-  return storage.write(`${folderOf(of)}/line-${root}-${kind}`, [CONTENT], CONTENT.length);
+  return storage.write(`${directoryOf(of)}/line-${root}-${kind}`, [CONTENT], CONTENT.length);
 }
 
 /** Founders that begin a history at the same moment each write their own root. All stand for one line. */
@@ -72,8 +72,8 @@ export async function readLine(
   onRoot?: (root: string) => void,
 ): Promise<HistoryLine> {
   let line: HistoryLine | undefined;
-  for await (const name of storage.list(folderOf(of))) {
-    if (name > `${folderOf(of)}/log`) break;
+  for await (const name of storage.list(directoryOf(of))) {
+    if (name > `${directoryOf(of)}/log`) break;
     const file = parseLineName(name);
     if (file === undefined) continue;
     onRoot?.(file.line.root);

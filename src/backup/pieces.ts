@@ -11,9 +11,9 @@
  *
  * A segment contains entries of the Raft log. A base contains the whole store after one of them, in
  * the format of `etcdctl snapshot save`. A new history starts when a cluster is restored, because
- * the same indexes and revisions then occur again with other content. Its folders keep the lists of
+ * the same indexes and revisions then occur again with other content. Its directories keep the lists of
  * files short; each starts with a base. Sorted by name, a base comes after the segments of its
- * folder, so a listing of all files after the last segment also contains a new base. Restores do
+ * directory, so a listing of all files after the last segment also contains a new base. Restores do
  * not need hashes (`hash-record.ts`). For lines, see `line.ts`.
  */
 
@@ -41,8 +41,8 @@ export interface Piece extends Position {
   readonly name: string;
   readonly cluster: string;
   readonly history: string;
-  /** The index in the name of its folder. */
-  readonly folder: number;
+  /** The index in the name of its directory. */
+  readonly directory: number;
   /** For a segment, its first entry; for a base, its index. */
   readonly first: number;
   readonly sizeBytes: number;
@@ -66,17 +66,17 @@ export function parseTimeName(text: string): number {
 
 /** Adds the name to a piece. */
 export function namedPiece(piece: Omit<Piece, 'name'>): Piece {
-  const { cluster, history, folder, kind, first, index, revision, unixMs, sizeBytes } = piece;
+  const { cluster, history, directory, kind, first, index, revision, unixMs, sizeBytes } = piece;
   const range = kind === 'segment' ? `log-${sortable(first)}` : 'snapshot';
   const end = kind === 'segment' ? 'gz' : 'db';
   const position = `${sortable(index)}-r${revision}-${timeName(unixMs)}`;
   const file = `${range}-${position}-${sizeBytes}.${end}`;
-  return { ...piece, name: `${cluster}/${history}/${sortable(folder)}/${file}` };
+  return { ...piece, name: `${cluster}/${history}/${sortable(directory)}/${file}` };
 }
 
 /** Parses the name of a file; undefined if it does not belong to a backup. */
 export function parsePiece(name: string): Piece | undefined {
-  const [matched, cluster = '', history = '', folder, first, index, revision, time = '', size] =
+  const [matched, cluster = '', history = '', directory, first, index, revision, time = '', size] =
     NAME.exec(name) ?? [];
   const unixMs = parseTimeName(time);
   if (matched === undefined || Number.isNaN(unixMs)) return undefined;
@@ -85,7 +85,7 @@ export function parsePiece(name: string): Piece | undefined {
     name,
     cluster,
     history,
-    folder: Number(folder),
+    directory: Number(directory),
     first: Number(first ?? index),
     index: Number(index),
     revision: Number(revision),

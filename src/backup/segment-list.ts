@@ -10,7 +10,7 @@ class ListedSegment implements Piece {
   readonly kind = 'segment';
   readonly cluster: string;
   readonly history: string;
-  readonly folder: number;
+  readonly directory: number;
   readonly first: number;
   readonly index: number;
   readonly revision: number;
@@ -25,7 +25,7 @@ class ListedSegment implements Piece {
   ) {
     this.cluster = cluster;
     this.history = history;
-    this.folder = block[start] ?? 0;
+    this.directory = block[start] ?? 0;
     this.first = block[start + 1] ?? 0;
     this.index = block[start + 2] ?? 0;
     this.revision = block[start + 3] ?? 0;
@@ -75,9 +75,9 @@ export class SegmentList implements Iterable<Piece> {
     return new ListedSegment(this.#of, block, (slot % SEGMENTS_PER_BLOCK) * NUMBERS);
   }
 
-  #put(slot: number, { folder, first, index, revision, unixMs, sizeBytes }: Piece): void {
+  #put(slot: number, { directory, first, index, revision, unixMs, sizeBytes }: Piece): void {
     const block = this.#blocks[Math.floor(slot / SEGMENTS_PER_BLOCK)];
-    const numbers = [folder, first, index, revision, unixMs, sizeBytes];
+    const numbers = [directory, first, index, revision, unixMs, sizeBytes];
     block?.set(numbers, (slot % SEGMENTS_PER_BLOCK) * NUMBERS);
   }
 }

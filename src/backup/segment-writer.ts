@@ -107,13 +107,13 @@ export class SegmentWriter {
     // Entries from before the start have no marks.
     const reached = index === applied.index ? applied : marks.at(-1);
     const revision = Math.max(saved.revision, reached?.revision ?? 0);
-    const { history, folder } = known;
+    const { history, directory } = known;
     const { cluster } = source;
     const segment = { entries, marks, lostFrom: this.#lostFrom, timedFrom: timeline.timedFrom };
     const file = await encodeSegment(segment, { cluster, history });
     const sizeBytes = file.reduce((sum, block) => sum + block.length, 0);
     const piece = namedPiece({
-      ...{ kind: 'segment', cluster, history, folder },
+      ...{ kind: 'segment', cluster, history, directory },
       ...{ first, index, revision, unixMs, sizeBytes },
     });
     await storage.write(piece.name, file, sizeBytes);

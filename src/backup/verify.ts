@@ -143,19 +143,21 @@ function explainGap(
 }
 
 /**
- * Finds folders whose base is missing and whose segments do not follow an older base either.
+ * Finds directories whose base is missing and whose segments do not follow an older base either.
  * Segments before the first base, and between an outage and the next base, never had one.
  */
 function missingBases(history: History): string[] {
   const chains = chainsOf(history);
   const indexes = new Set(history.bases.map(({ index }) => index));
-  const folders = new Set<string>();
+  const directories = new Set<string>();
   for (const segment of history.segments) {
-    if (segment.folder === 0 || indexes.has(segment.folder)) continue;
+    if (segment.directory === 0 || indexes.has(segment.directory)) continue;
     const isInChain = chains.some(
       ({ base, end }) => segment.index > base.index && segment.index <= end.index,
     );
-    if (!isInChain) folders.add(dirname(segment.name));
+    if (!isInChain) directories.add(dirname(segment.name));
   }
-  return [...folders].map((folder) => `${folder} cannot be used: its snapshot is missing`);
+  return [...directories].map(
+    (directory) => `${directory} cannot be used: its snapshot is missing`,
+  );
 }

@@ -27,9 +27,11 @@ export function readGroupMemory(read = readText): GroupMemory {
   const group = ofVersion1 ?? find('/proc/self/cgroup', /^0::(.*)$/m);
   const root = ofVersion1 === undefined ? '/sys/fs/cgroup' : '/sys/fs/cgroup/memory';
   const names = group?.replace(/\/$/, '').split('/') ?? [];
-  const folders = names.map((_, depth) => root + names.slice(0, depth + 1).join('/'));
+  const directories = names.map((_, depth) => root + names.slice(0, depth + 1).join('/'));
   const values = (file: string, pattern = /^(\d+)$/m): number[] =>
-    folders.flatMap((folder) => find(`${folder}/memory.${file}`, pattern) ?? []).map(Number);
+    directories
+      .flatMap((directory) => find(`${directory}/memory.${file}`, pattern) ?? [])
+      .map(Number);
   if (ofVersion1 === undefined) {
     return {
       limitBytes: Math.min(...values('max'), ...values('high')),

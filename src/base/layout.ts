@@ -5,50 +5,50 @@ import { join, resolve } from 'node:path';
 export const DAMAGED_MEMBER = 'member.damaged-';
 /** Before the name of a standby's old store. It sorts first, so a salvage prefers a member that was set aside. */
 export const KEPT_STORE = `${DAMAGED_MEMBER}0-`;
-/** The member's folder while a restore creates it; renamed to `member` when it is complete. */
+/** The member's directory while a restore creates it; renamed to `member` when it is complete. */
 export const UNFINISHED_MEMBER = 'member.part';
-/** The folder in which `backup follow` keeps its store until that is promoted. */
-export const STANDBY_FOLDER = 'standby';
-/** In that folder: the standby's position. */
+/** The directory in which `backup follow` keeps its store until that is promoted. */
+export const STANDBY_DIRECTORY = 'standby';
+/** In that directory: the standby's position. */
 export const STANDBY_STATE = 'state.json';
-/** In that folder: an empty LevelDB, whose lock is held by the command that uses the store. */
+/** In that directory: an empty LevelDB, whose lock is held by the command that uses the store. */
 export const STANDBY_LOCK = 'lock';
-/** In that folder: asks the follower to release the lock. */
+/** In that directory: asks the follower to release the lock. */
 export const PROMOTION_REQUEST = 'promote';
-/** In that folder, followed by the history and entry of a base: has a backend, and becomes `member`. */
+/** In that directory, followed by the history and entry of a base: has a backend, and becomes `member`. */
 export const STANDBY_STORE = 'store-';
 /**
  * etcd ignores `member.part` and would start without data. But it takes a data directory with this
- * folder for one of its old proxy: 3.6 refuses to start, and older versions start no member.
+ * directory for one of its old proxy: 3.6 refuses to start, and older versions start no member.
  */
 export const UNFINISHED_FOR_ETCD = 'proxy';
-export const MEMBER_FOLDER = 'member';
+export const MEMBER_DIRECTORY = 'member';
 export const INITIAL_RESTORE = 'initial-restore';
 export const CERTIFICATES = 'fixtures';
 
-/** In the log's folder: how far the log has been durable. */
+/** In the log's directory: how far the log has been durable. */
 export const SYNC_MARK = 'synced';
 /** In the backend: the LevelDB with everything but the revisions. */
-export const METADATA_FOLDER = 'metadata';
+export const METADATA_DIRECTORY = 'metadata';
 /** In the backend: names damage that was found. With it, the store does not open. */
 export const DAMAGE_NOTE = 'DAMAGED';
 /** In the backend: its length counts the starts since the last orderly end. */
 export const START_COUNT = 'STARTS';
-/** In the snap folder: the database of an etcd that can still start here, or a text in its place. */
+/** In the snap directory: the database of an etcd that can still start here, or a text in its place. */
 export const DATABASE = 'db';
-/** In the snap folder: etcd's database once it is outdated. */
+/** In the snap directory: etcd's database once it is outdated. */
 export const RETIRED_DATABASE = 'db.etcd';
 
-/** The paths in the folder `member`, or in one that will become it. */
+/** The paths in the directory `member`, or in one that will become it. */
 export interface MemberLayout {
-  readonly memberFolder: string;
-  readonly walFolder: string;
-  readonly snapFolder: string;
+  readonly memberDirectory: string;
+  readonly walDirectory: string;
+  readonly snapDirectory: string;
   readonly backendPath: string;
   /** What the last repair has set aside. */
   readonly damagedBackend: string;
   /** What a start is working on; of no use afterwards. */
-  readonly scratchFolder: string;
+  readonly scratchDirectory: string;
   /** Empty; until its next start, tells that the member has begun to found its cluster. */
   readonly foundingMark: string;
   /** The moment of a backup that the first start has restored. */
@@ -78,45 +78,45 @@ export interface Layout extends MemberLayout {
   readonly initialRestore: string;
   /** The last member that has replaced itself because of its log, or because it had left. */
   readonly replacedMember: string;
-  readonly standbyFolder: string;
+  readonly standbyDirectory: string;
   /** What interrupted restores leave; the second one is of kvorum 0.1. */
   readonly unfinishedRestores: readonly string[];
 }
 
 /** `walDir` is `--wal-dir`, or empty. */
-export function memberLayoutOf(memberFolder: string, walDir = ''): MemberLayout {
+export function memberLayoutOf(memberDirectory: string, walDir = ''): MemberLayout {
   return {
-    memberFolder,
-    walFolder: walDir || join(memberFolder, 'wal'),
-    snapFolder: join(memberFolder, 'snap'),
-    backendPath: join(memberFolder, 'backend'),
-    damagedBackend: join(memberFolder, 'backend.damaged'),
-    scratchFolder: join(memberFolder, 'scratch'),
-    foundingMark: join(memberFolder, 'founding'),
-    originFile: join(memberFolder, 'origin'),
-    promotedMark: join(memberFolder, 'promoted'),
-    descentFile: join(memberFolder, 'descent'),
-    sizeFile: join(memberFolder, 'size'),
-    sizeAskedFile: join(memberFolder, 'size-asked'),
-    removedMark: join(memberFolder, 'removed'),
-    knownClusterFile: join(memberFolder, 'known-cluster'),
-    passwordRequest: join(memberFolder, 'root-password.request'),
-    passwordAnswer: join(memberFolder, 'root-password.answer'),
+    memberDirectory,
+    walDirectory: walDir || join(memberDirectory, 'wal'),
+    snapDirectory: join(memberDirectory, 'snap'),
+    backendPath: join(memberDirectory, 'backend'),
+    damagedBackend: join(memberDirectory, 'backend.damaged'),
+    scratchDirectory: join(memberDirectory, 'scratch'),
+    foundingMark: join(memberDirectory, 'founding'),
+    originFile: join(memberDirectory, 'origin'),
+    promotedMark: join(memberDirectory, 'promoted'),
+    descentFile: join(memberDirectory, 'descent'),
+    sizeFile: join(memberDirectory, 'size'),
+    sizeAskedFile: join(memberDirectory, 'size-asked'),
+    removedMark: join(memberDirectory, 'removed'),
+    knownClusterFile: join(memberDirectory, 'known-cluster'),
+    passwordRequest: join(memberDirectory, 'root-password.request'),
+    passwordAnswer: join(memberDirectory, 'root-password.answer'),
   };
 }
 
 export function layoutOf(dataDir: string, walDir = ''): Layout {
   return {
-    ...memberLayoutOf(join(dataDir, MEMBER_FOLDER), walDir),
+    ...memberLayoutOf(join(dataDir, MEMBER_DIRECTORY), walDir),
     initialRestore: join(dataDir, INITIAL_RESTORE),
     replacedMember: join(dataDir, `${DAMAGED_MEMBER}log`),
-    standbyFolder: join(dataDir, STANDBY_FOLDER),
+    standbyDirectory: join(dataDir, STANDBY_DIRECTORY),
     unfinishedRestores: [join(dataDir, UNFINISHED_MEMBER), `${resolve(dataDir)}.restoring`],
   };
 }
 
-export const backendFolder = (dataDir: string): string => layoutOf(dataDir).backendPath;
+export const backendDirectory = (dataDir: string): string => layoutOf(dataDir).backendPath;
 
 /** The certificates of `--auto-tls` for one kind of connection. */
-export const certificateFolder = (dataDir: string, side: string): string =>
+export const certificateDirectory = (dataDir: string, side: string): string =>
   join(dataDir, CERTIFICATES, side);

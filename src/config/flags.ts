@@ -34,8 +34,8 @@ const V2_STAGES = [
 /** The command-line flags of etcd 3.7, grouped as in its help. */
 const MEMBER = {
   name: text('default', 'name of this member, unique in the cluster'),
-  'data-dir': text('', 'folder of the data; if empty, the name followed by .etcd'),
-  'wal-dir': text('', 'folder of the write-ahead log, if separate from the data'),
+  'data-dir': text('', 'directory of the data; if empty, the name followed by .etcd'),
+  'wal-dir': text('', 'directory of the write-ahead log, if separate from the data'),
   'snapshot-count': unsigned64(10000, 'applied entries between two snapshots'),
   'snapshot-catchup-entries': unsigned64(5000, 'entries kept after a snapshot for slow followers'),
   'heartbeat-interval': timeIn(1, unsigned(100, 'milliseconds between heartbeats of the leader')),

@@ -29,7 +29,7 @@ export function initialRestoreConfig(values: FlagValues): InitialRestoreConfig |
     if (cluster === '' && at === '' && !isOptional) return undefined;
     throw invalidConfig('the other --initial-restore-* flags need --initial-restore-url');
   }
-  // Restored data is put in place by renaming one folder.
+  // Restored data is put in place by renaming one directory.
   if (values['wal-dir'] !== '') {
     throw invalidConfig('--initial-restore-url cannot be combined with --wal-dir');
   }

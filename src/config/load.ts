@@ -23,7 +23,7 @@ export interface LoadDependencies {
   readonly readTextFile: (path: string) => Promise<string>;
   /** The machine's own address; undefined if unknown. */
   readonly detectDefaultHost: () => string | undefined;
-  /** Whether a folder has a write-ahead log; if absent, none has. */
+  /** Whether a directory has a write-ahead log; if absent, none has. */
   readonly hasLog?: (walDir: string) => boolean;
 }
 
@@ -113,7 +113,7 @@ function start(
   try {
     const { values, given } = flags;
     const dataDir = values['data-dir'] || `${values.name}.etcd`;
-    const walDir = layoutOf(dataDir, values['wal-dir']).walFolder;
+    const walDir = layoutOf(dataDir, values['wal-dir']).walDirectory;
     notices.push(...flags.applyLegacyValues(() => dependencies.hasLog?.(walDir) === true));
     const discovers =
       values['discovery-srv'] !== '' ||

@@ -5,7 +5,7 @@ import type { FlagValues } from './flags.js';
 /** @throws StartError */
 export function rootPasswordFile(values: FlagValues): string {
   const path = values['initial-root-password-file'];
-  // The closed store and its log are put in place by renaming one folder.
+  // The closed store and its log are put in place by renaming one directory.
   if (path !== '' && values['wal-dir'] !== '')
     throw invalidConfig('--initial-root-password-file cannot be combined with --wal-dir');
   return path;

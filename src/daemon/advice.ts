@@ -12,8 +12,8 @@ export function adviceFor(error: unknown, config: Config): string | undefined {
   if (!(error instanceof Error)) return undefined;
   const { code, syscall, path } = error as NodeJS.ErrnoException;
   if (syscall === 'listen') return adviceForAddress(error, config);
-  const folder = path === undefined ? undefined : folderWith(config, path);
-  if (folder !== undefined) return adviceForFolder(code, folder);
+  const directory = path === undefined ? undefined : directoryWith(config, path);
+  if (directory !== undefined) return adviceForDirectory(code, directory);
   // LevelDB's errors have no code, and those of a write name no file.
   if (code === 'ENOSPC' || error.message.includes('No space left on device')) return DISK_FULL;
   const flag = fileFlag(config, error.message);
@@ -87,24 +87,28 @@ function overlapOf(claims: readonly Claim[]): string | undefined {
   return undefined;
 }
 
-interface Folder {
+interface Directory {
   readonly flag: string;
   readonly path: string;
 }
 
-function folderWith({ dataDir, walDir }: Config, path: string): Folder | undefined {
-  const folders = [
+function directoryWith({ dataDir, walDir }: Config, path: string): Directory | undefined {
+  const directories = [
     { flag: '--wal-dir', path: walDir },
     { flag: '--data-dir', path: dataDir },
   ];
   const file = resolve(path);
-  return folders.find(
-    (folder) => folder.path !== '' && `${file}${sep}`.startsWith(`${resolve(folder.path)}${sep}`),
+  return directories.find(
+    (directory) =>
+      directory.path !== '' && `${file}${sep}`.startsWith(`${resolve(directory.path)}${sep}`),
   );
 }
 
-function adviceForFolder(code: string | undefined, { flag, path }: Folder): string | undefined {
-  const other = `choose another folder with ${flag}`;
+function adviceForDirectory(
+  code: string | undefined,
+  { flag, path }: Directory,
+): string | undefined {
+  const other = `choose another directory with ${flag}`;
   switch (code) {
     case 'EACCES':
     case 'EPERM':

@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, writeSync } from 'node:fs';
 import { type Clock, systemClock } from '../base/clock.js';
 import { asError } from '../base/errors.js';
-import { DAMAGED_MEMBER, layoutOf, MEMBER_FOLDER } from '../base/layout.js';
+import { DAMAGED_MEMBER, layoutOf, MEMBER_DIRECTORY } from '../base/layout.js';
 import type { Logger } from '../base/logger.js';
 import { type Random, systemRandom } from '../base/random.js';
 import { KVORUM_VERSION, SERVER_VERSION } from '../base/version.js';
@@ -165,7 +165,7 @@ async function loadServer(): Promise<StartServer> {
 async function checkDataDirectory(config: Config, logger: DaemonLogger): Promise<void> {
   const { dataDir } = config;
   const names = existsSync(dataDir) ? readdirSync(dataDir) : [];
-  const hasMember = names.includes(MEMBER_FOLDER);
+  const hasMember = names.includes(MEMBER_DIRECTORY);
   if (names.includes('proxy')) {
     const text = hasMember
       ? 'invalid datadir; both member and proxy directories exist'
@@ -173,7 +173,7 @@ async function checkDataDirectory(config: Config, logger: DaemonLogger): Promise
     throw new StartError(text, 2, { text: `panic: ${text}\n` });
   }
   for (const filename of names) {
-    if (filename === MEMBER_FOLDER || filename.startsWith(DAMAGED_MEMBER)) continue;
+    if (filename === MEMBER_DIRECTORY || filename.startsWith(DAMAGED_MEMBER)) continue;
     const fields = { filename, 'data-dir': dataDir };
     logger.warn('found invalid file under data directory', fields);
   }
@@ -182,7 +182,7 @@ async function checkDataDirectory(config: Config, logger: DaemonLogger): Promise
     ? 'server has already been initialized'
     : 'Initialize and start etcd server';
   logger.info(message, fields);
-  if (hasLog(layoutOf(dataDir, config.walDir).walFolder)) return;
+  if (hasLog(layoutOf(dataDir, config.walDir).walDirectory)) return;
   await verifyFounder(config, { clock: systemClock, logger });
 }
 

@@ -4,10 +4,10 @@ import { basename, dirname, isAbsolute, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Config, Environment } from '../config/index.js';
 
-/** A path that the member reads, or for which it writes to `folder`. */
+/** A path that the member reads, or for which it writes to `directory`. */
 interface Use {
   readonly path: string;
-  readonly folder?: string;
+  readonly directory?: string;
 }
 
 export interface Obstacle {
@@ -67,17 +67,19 @@ export class Sandbox {
     return (known ?? named.flatMap((path) => this.#obstacle({ path }) ?? [])[0])?.advice;
   }
 
-  #obstacle({ path, folder }: Use): Obstacle | undefined {
+  #obstacle({ path, directory }: Use): Obstacle | undefined {
     const real = followLinks(resolve(path));
     const mount = this.#mounts.find(({ point }) => isWithin(real, point));
     if (mount === undefined) return undefined;
     const advise = (state: string, ...settings: string[]): Obstacle => {
-      const opening = folder === undefined ? [] : [writeSetting(followLinks(resolve(folder)))];
+      const opening =
+        directory === undefined ? [] : [writeSetting(followLinks(resolve(directory)))];
       const lines = ['[Service]', ...settings, ...opening].map((line) => `\`${line}\``).join(', ');
-      const create = folder === undefined ? '' : `create ${folder} for the service's user, `;
+      const create = directory === undefined ? '' : `create ${directory} for the service's user, `;
       const steps = `${create}add the lines ${lines} with \`systemctl edit ${this.#unit}\`, and restart`;
       // A service works in /, and to open that would end the sandbox.
-      const remedy = isAbsolute(path) && folder !== '/' ? steps : 'give a path below /var/lib/etcd';
+      const remedy =
+        isAbsolute(path) && directory !== '/' ? steps : 'give a path below /var/lib/etcd';
       return { path, advice: `${real} is ${state}: ${remedy}` };
     };
     if (mount.root.includes('/systemd-private-')) {
@@ -87,23 +89,23 @@ export class Sandbox {
       const isHome = /\/(home|root|run\/user)$/.test(mount.point);
       return isHome ? advise('hidden from this service', 'ProtectHome=read-only') : undefined;
     }
-    if (!mount.isReadOnly || folder === undefined) return undefined;
+    if (!mount.isReadOnly || directory === undefined) return undefined;
     return advise('read-only, by its mount or only for this service');
   }
 }
 
-function writeSetting(folder: string): string {
+function writeSetting(directory: string): string {
   const escaped = (path: string): string =>
     (/[\s'"\\]/.test(path) ? JSON.stringify(path) : path).replaceAll('%', '%%');
-  // /run is empty after a boot, so systemd has to create the folder. It also takes it over and
+  // /run is empty after a boot, so systemd has to create the directory. It also takes it over and
   // removes it, so it must not be another program's.
-  if (folder === '/run/etcd') return 'RuntimeDirectory=etcd';
+  if (directory === '/run/etcd') return 'RuntimeDirectory=etcd';
   // With the dash, a missing share does not keep the member from starting.
-  return `ReadWritePaths=${escaped(`-${folder}`)}`;
+  return `ReadWritePaths=${escaped(`-${directory}`)}`;
 }
 
-const isWithin = (path: string, folder: string): boolean =>
-  `${path}/`.startsWith(join(folder, '/'));
+const isWithin = (path: string, directory: string): boolean =>
+  `${path}/`.startsWith(join(directory, '/'));
 
 /** Unlike `realpath`, this also works where the end is missing or hidden. */
 function followLinks(path: string, budget = { links: MAX_LINKS }): string {
@@ -128,15 +130,15 @@ function usesOf(config: Config): Use[] {
     ...config.listenUiUrls,
   ].flatMap((url) => (url.kind === 'unix' ? url.path : []));
   const logs = [...logging.outputs, auditLog].filter((output) => !STREAMS.includes(output));
-  const folders = [dataDir, walDir, pathOf(backup.url), pathOf(witnessUrl)];
+  const directories = [dataDir, walDir, pathOf(backup.url), pathOf(witnessUrl)];
   // A start may go on without these.
   const read = [
     pathOf(config.initialRestore?.url),
     ...[clientTls, peerTls].flatMap((tls) => [tls.revocationListFile, tls.trustedCaFile]),
   ];
   return [
-    ...folders.map((path) => ({ path, folder: path })),
-    ...[...logs, ...sockets].map((path) => ({ path, folder: dirname(path) })),
+    ...directories.map((path) => ({ path, directory: path })),
+    ...[...logs, ...sockets].map((path) => ({ path, directory: dirname(path) })),
     ...read.map((path) => ({ path })),
   ].filter(({ path }) => path !== '');
 }

@@ -64,7 +64,7 @@ export async function discoverCluster(
   dependencies: DiscoveryDependencies,
 ): Promise<Config> {
   if (!usesDiscovery(config)) return config;
-  const walDir = layoutOf(config.dataDir, config.walDir).walFolder;
+  const walDir = layoutOf(config.dataDir, config.walDir).walDirectory;
   const isKnown = await walExists(nodeDisk, walDir);
   if (config.discovery.srvDomain !== '') {
     return isKnown ? config : await discoverBySrv(config, dependencies);

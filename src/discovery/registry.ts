@@ -63,7 +63,7 @@ export class ClusterRegistry {
   readonly #registry: Registry;
   readonly #clock: Clock;
   readonly #logger: Logger;
-  readonly #folder: string;
+  readonly #directory: string;
   readonly #membersPrefix: string;
   readonly #ownKey: string;
 
@@ -72,8 +72,8 @@ export class ClusterRegistry {
     this.#registry = registry;
     this.#clock = clock;
     this.#logger = logger;
-    this.#folder = posix.join(PREFIX, options.token);
-    this.#membersPrefix = posix.join(this.#folder, 'members');
+    this.#directory = posix.join(PREFIX, options.token);
+    this.#membersPrefix = posix.join(this.#directory, 'members');
     this.#ownKey = posix.join(this.#membersPrefix, formatId(options.memberId));
   }
 
@@ -109,7 +109,7 @@ export class ClusterRegistry {
   }
 
   async #size(): Promise<number> {
-    const clusterSizeKey = posix.join(this.#folder, '_config/size');
+    const clusterSizeKey = posix.join(this.#directory, '_config/size');
     let text: string | undefined;
     try {
       text = await this.#registry.get(clusterSizeKey);

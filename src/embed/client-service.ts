@@ -10,9 +10,9 @@ import { Gateway, type MemberHttp } from '../http/index.js';
 import type { GuardedServer } from '../start/index.js';
 import type { Tracer } from '../tracing/index.js';
 import {
-  createHttp2Carrier,
+  createHttp2Transport,
   DEFAULT_HTTP2_LIMITS,
-  loadGrpcJsCarrier,
+  loadGrpcJsTransport,
   MemoryBudget,
   type RpcMethod,
 } from '../transport/index.js';
@@ -40,7 +40,7 @@ export type OpenGateway = (
   choose: (methods: readonly RpcMethod[]) => readonly RpcMethod[],
 ) => Gateway;
 
-/** The member's methods behind a gRPC carrier and the JSON gateway, which share one memory budget. */
+/** The member's methods behind a gRPC transport and the JSON gateway, which share one memory budget. */
 export async function createClientService(
   server: GuardedServer,
   config: Config,
@@ -67,12 +67,12 @@ export async function createClientService(
     keepaliveTimeoutMs: config.grpcKeepaliveTimeoutMs,
   };
   const fairShare = new FairShare({ clock, store: server.store });
-  const carrier =
+  const transport =
     config.grpcTransport === 'native'
-      ? createHttp2Carrier(options, methods, { logger, clock, memory, fairShare })
-      : (await loadGrpcJsCarrier())(options, methods);
+      ? createHttp2Transport(options, methods, { logger, clock, memory, fairShare })
+      : (await loadGrpcJsTransport())(options, methods);
   const grpc = {
-    carrier,
+    transport,
     http: config.listenClientHttpUrls.length === 0 ? http.clients : undefined,
     hasPendingCalls: () => http.hasPendingCalls,
     certificatesNameUsers,

@@ -20,7 +20,7 @@ export function serveProfiles(
   server: KvorumServer,
   { clock, logger }: DiagnosticsDependencies,
 ): void {
-  const profiler = new Profiler({ folder: config.dataDir }, { clock });
+  const profiler = new Profiler({ directory: config.dataDir }, { clock });
   void server.stopped.then(() => profiler.stop());
   const options = { certificatesNameUsers: config.clientTls.clientCertAuth };
   http.openProfiles(new Profiles(options, { server, profiler, clock, logger }));

@@ -69,7 +69,7 @@ export function warnOfOpenPeerPort(
   changed();
 }
 
-/** The folder keeps its mode: it may be shared, even be /tmp. What a member creates in it is private. */
+/** The directory keeps its mode: it may be shared, even be /tmp. What a member creates in it is private. */
 export async function warnOfOpenDataDirectory(dataDir: string, logger: Logger): Promise<void> {
   const { mode } = await stat(dataDir).catch(() => ({ mode: 0 }));
   // Windows has no such modes.

@@ -8,10 +8,10 @@ import { PEER_SERVER_OPTIONS } from '../peer/index.js';
 import type { StartActivity } from '../server/index.js';
 import type { GuardedServer } from '../start/index.js';
 import {
-  type Carrier,
   type ConnectionHandlers,
   type ConnectionLimit,
   clientIdentity,
+  type GrpcTransport,
   type ListenAddress,
   type Listener,
   listen,
@@ -31,7 +31,7 @@ interface Answerers {
   /** Undefined: no HTTP/1.1 on these listeners. */
   readonly http1: HttpServer | undefined;
   /** Undefined: no gRPC on these listeners. */
-  readonly http2: Carrier | undefined;
+  readonly http2: GrpcTransport | undefined;
   /** HTTP/2 without gRPC; undefined: not supported on these listeners. */
   readonly plainHttp2: (() => Http2Server) | undefined;
   /** Whether some calls are not answered yet. */
@@ -42,7 +42,7 @@ interface Answerers {
 
 /** What answers on the client port. */
 export interface GrpcService extends Pick<Answerers, 'hasPendingCalls' | 'certificatesNameUsers'> {
-  readonly carrier: Carrier;
+  readonly transport: GrpcTransport;
   /** Undefined if plain HTTP has listeners of its own. */
   readonly http: HttpService | undefined;
 }
@@ -162,9 +162,9 @@ export class Listeners {
   }
 
   /** Serves gRPC, and plain HTTP on the same port if `http` is given. */
-  serveGrpc({ carrier, http, ...rest }: GrpcService): void {
+  serveGrpc({ transport, http, ...rest }: GrpcService): void {
     const http1 = http && createHttp1Server(http);
-    this.#serve({ http1, http2: carrier, plainHttp2: http && plainHttp2ServerOf(http), ...rest });
+    this.#serve({ http1, http2: transport, plainHttp2: http && plainHttp2ServerOf(http), ...rest });
   }
 
   /** Serves `/findings`, while all but probes still wait. */

@@ -1,5 +1,5 @@
 import type { Clock } from '../base/clock.js';
-import { certificateFolder } from '../base/layout.js';
+import { certificateDirectory } from '../base/layout.js';
 import type { Logger } from '../base/logger.js';
 import { type Config, type ListenUrl, startFailed, type TlsConfig } from '../config/index.js';
 import type { PeerTls, PeerUrl } from '../peer/index.js';
@@ -45,7 +45,7 @@ export function tlsOptions(
     const files = translateErrors(() =>
       selfSignedFiles(
         {
-          folder: certificateFolder(config.dataDir, side),
+          directory: certificateDirectory(config.dataDir, side),
           hosts: urls.map(hostPort),
           validityYears: config.selfSignedCertValidityYears,
         },

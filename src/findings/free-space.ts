@@ -25,11 +25,11 @@ export class FreeSpace {
     wanted.set(options.dataDir, RESERVE_BYTES + backend.sizeInUseBytes());
     const full: string[] = [];
     const low: string[] = [];
-    for (const [folder, wantedBytes] of wanted) {
+    for (const [directory, wantedBytes] of wanted) {
       // Not every file system tells it.
-      const freeBytes = await disk.freeBytes(folder).catch(() => Number.POSITIVE_INFINITY);
+      const freeBytes = await disk.freeBytes(directory).catch(() => Number.POSITIVE_INFINITY);
       if (freeBytes >= wantedBytes) continue;
-      const text = `${folder} has ${sizeText(freeBytes)} free, and should have ${sizeText(wantedBytes)}`;
+      const text = `${directory} has ${sizeText(freeBytes)} free, and should have ${sizeText(wantedBytes)}`;
       (freeBytes < FULL_BYTES ? full : low).push(text);
     }
     this.#found = { disk_full: anyOf(full), disk_low: anyOf(low) };

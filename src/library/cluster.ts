@@ -6,7 +6,7 @@ import { stayAwake } from './awake.js';
 import { type ClusterMember, ThreadedMember } from './member/member.js';
 import { checkOptions, type WithSizes } from './options.js';
 import { clusterOf, type FlagValues, FREE_URL, type LogLevel } from './settings.js';
-import { makeTemporaryFolder, removeTemporaryFolder } from './temporary-folder.js';
+import { makeTemporaryDirectory, removeTemporaryDirectory } from './temporary-directory.js';
 
 /** Flags that differ between members. */
 type OwnFlag = 'name' | 'data-dir' | 'wal-dir' | 'initial-cluster' | 'initial-cluster-state';
@@ -80,13 +80,13 @@ export function startThreadedCluster(options: WithSizes<ClusterOptions>): Promis
     if (!Number.isInteger(count) || count < 1) {
       throw new RangeError(`a cluster cannot have ${count} members`);
     }
-    const folder = makeTemporaryFolder();
+    const dir = makeTemporaryDirectory();
     const members = Array.from({ length: count }, (_, index) => {
       const name = `member${index + 1}`;
-      const own = { ...TEST_FLAGS, ...flags, name, 'data-dir': join(folder, name) };
+      const own = { ...TEST_FLAGS, ...flags, name, 'data-dir': join(dir, name) };
       return new ThreadedMember({ name, flags: own, log });
     });
-    const cluster = new ThreadedCluster(members, folder);
+    const cluster = new ThreadedCluster(members, dir);
     try {
       const bound = await Promise.all(members.map((member) => member.bind()));
       const names = bound.map(({ peerUrls }, index) => ({ name: `member${index + 1}`, peerUrls }));
@@ -178,7 +178,7 @@ export class ThreadedCluster implements Cluster {
   stop(): Promise<void> {
     this.#stopping ??= stayAwake(async () => {
       await Promise.all(this.members.map((member) => member.end()));
-      await removeTemporaryFolder(this.directory);
+      await removeTemporaryDirectory(this.directory);
     });
     return this.#stopping;
   }

@@ -5,7 +5,7 @@ import { stayAwake } from './awake.js';
 import { type OpenLog, openLog } from './log.js';
 import { checkOptions, type WithSizes } from './options.js';
 import { FREE_URL, type LogLevel, settingsOf } from './settings.js';
-import { makeTemporaryFolder, removeTemporaryFolder } from './temporary-folder.js';
+import { makeTemporaryDirectory, removeTemporaryDirectory } from './temporary-directory.js';
 
 export interface ServerOptions {
   /** Port for clients on 127.0.0.1. Default: a free port. */
@@ -54,24 +54,24 @@ export function startWithOptions(options: WithSizes<ServerOptions>): Promise<Ser
     const { port = 0, flags, log } = options;
     const dataDir = options.dataDir ?? flags?.['data-dir'];
     if (dataDir === '') throw new Error('dataDir must not be empty');
-    const folder = dataDir === undefined ? makeTemporaryFolder() : undefined;
+    const directory = dataDir === undefined ? makeTemporaryDirectory() : undefined;
     const url = `http://127.0.0.1:${port}`;
     let opened: OpenLog | undefined;
     const cleanUp = async (): Promise<void> => {
       await opened?.close();
-      if (folder !== undefined) await removeTemporaryFolder(folder);
+      if (directory !== undefined) await removeTemporaryDirectory(directory);
     };
     try {
       const defaults = {
         name: 'kvorum',
-        'data-dir': dataDir ?? folder,
+        'data-dir': dataDir ?? directory,
         'listen-client-urls': url,
         'listen-peer-urls': FREE_URL,
-        'unsafe-no-fsync': folder !== undefined,
+        'unsafe-no-fsync': directory !== undefined,
       };
       const settings = await settingsOf(defaults, { flags, log });
       opened = await openLog(settings);
-      const isBackground = folder !== undefined;
+      const isBackground = directory !== undefined;
       const embed = await import('../embed/index.js');
       const member = await embed.startServer(settings.config, {
         logger: opened.logger,

@@ -107,15 +107,15 @@ export class RotatingFile {
   /** Removes old files that exceed the limits, and compresses the others. */
   async #clean(): Promise<void> {
     const { path, maxBackups, maxAgeDays, compress } = this.#options;
-    const folder = dirname(path);
+    const directory = dirname(path);
     let kept = backupsOf(path);
     const isTooOld = ({ atMs }: Backup) => atMs < this.#nowMs - maxAgeDays * DAY_MS;
     const surplus = new Set(maxBackups > 0 ? kept.slice(maxBackups) : []);
     if (maxAgeDays > 0) for (const backup of kept.filter(isTooOld)) surplus.add(backup);
-    for (const { name } of surplus) await rm(join(folder, name), { force: true });
+    for (const { name } of surplus) await rm(join(directory, name), { force: true });
     kept = kept.filter((backup) => !surplus.has(backup));
     if (!compress) return;
-    for (const { name } of kept) if (!name.endsWith(PACKED)) await pack(join(folder, name));
+    for (const { name } of kept) if (!name.endsWith(PACKED)) await pack(join(directory, name));
   }
 }
 

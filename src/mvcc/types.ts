@@ -11,7 +11,7 @@ import type {
   RecordRun,
   RecordVisitor,
   SpaceRegion,
-  TableFolder,
+  TableDirectory,
 } from '../storage/backend/index.js';
 
 import type { RecordList } from './record-list.js';
@@ -61,10 +61,10 @@ export interface RecordStore {
    */
   visitAll(bucket: Bucket, visit: RecordVisitor, from?: Buffer): Promise<void>;
   /**
-   * Writes everything to table files, so that `visitFolder` of the storage module can read it in another
-   * thread. Resolves to the folder, if the store has such files.
+   * Writes everything to table files, so that `visitDirectory` of the storage module can read it in another
+   * thread. Resolves to the directory, if the store has such files.
    */
-  writeTables?(): Promise<TableFolder | undefined>;
+  writeTables?(): Promise<TableDirectory | undefined>;
   /** Hears that a record is missing or wrong, after which nothing must be read from the store. */
   reportDamage?(damage: Error): void;
   /** Counts the records, and rejects if any has vanished. Only the first call that passes reads them. */

@@ -28,8 +28,8 @@ export class ProfilerBusyError extends Error {
 }
 
 export interface ProfilerOptions {
-  /** The folder for the temporary file of a heap snapshot. */
-  readonly folder: string;
+  /** The directory for the temporary file of a heap snapshot. */
+  readonly directory: string;
 }
 
 /**
@@ -108,7 +108,7 @@ export class Profiler {
   ): Promise<void> {
     return this.#runExclusively(async () => {
       await prepare();
-      const path = join(this.#options.folder, `.heap-${process.pid}`);
+      const path = join(this.#options.directory, `.heap-${process.pid}`);
       const file = await open(path, 'w+', 0o600);
       try {
         // Delete the open file at once, so that nothing remains if the process ends. Running out of memory is

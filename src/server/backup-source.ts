@@ -93,7 +93,7 @@ export class MemberBackupSource implements BackupSource {
     last: number,
     limitBytes: number,
   ): Promise<readonly Entry[] | undefined> {
-    const { log, disk, walFolder } = this.#data;
+    const { log, disk, walDirectory } = this.#data;
     // Entries that are not applied yet may still be replaced.
     if (last > this.position.index || last > log.storage.lastIndex()) return undefined;
     const inMemory = log.storage.entries(first, last + 1, limitBytes);
@@ -101,7 +101,7 @@ export class MemberBackupSource implements BackupSource {
     const evicted = await this.#evicted(first, last, limitBytes);
     if (evicted.length > 0) return evicted;
     // After a start, or a long time in which the storage was away.
-    const read = await readEntries(disk, walFolder, { first, last, limitBytes });
+    const read = await readEntries(disk, walDirectory, { first, last, limitBytes });
     return read?.map(asEntry);
   }
 
@@ -137,7 +137,7 @@ export class MemberBackupSource implements BackupSource {
   }
 
   get #layout(): MemberLayout {
-    return memberLayoutOf(dirname(this.#data.snapFolder));
+    return memberLayoutOf(dirname(this.#data.snapDirectory));
   }
 
   hold(index: number): () => void {

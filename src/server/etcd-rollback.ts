@@ -7,7 +7,8 @@ import { writeMarker } from './member-marker.js';
 import { MIN_CLUSTER_VERSION } from './state/releases.js';
 
 /** Where etcd's database is kept when etcd can no longer start with it. */
-export const retiredDatabase = (snapFolder: string): string => join(snapFolder, RETIRED_DATABASE);
+export const retiredDatabase = (snapDirectory: string): string =>
+  join(snapDirectory, RETIRED_DATABASE);
 
 export interface RollbackDependencies {
   readonly disk: Disk;
@@ -63,10 +64,10 @@ export async function retireDatabase(
   path: string,
   { disk, logger }: RollbackDependencies,
 ): Promise<void> {
-  const snapFolder = dirname(path);
+  const snapDirectory = dirname(path);
   try {
-    await disk.rename(path, retiredDatabase(snapFolder));
-    await writeMarker(snapFolder, disk);
+    await disk.rename(path, retiredDatabase(snapDirectory));
+    await writeMarker(snapDirectory, disk);
   } catch (error) {
     logger.warn('cannot set the old database of etcd aside', { path, error: errorText(error) });
   }

@@ -5,7 +5,7 @@ import type { Snapshotter } from '../storage/snap/index.js';
 import type { Wal } from '../storage/wal/index.js';
 import type { EtcdRollback } from './etcd-rollback.js';
 import type { MemberMetrics } from './metrics.js';
-import type { StagingFolder } from './snapshots/staging.js';
+import type { StagingDirectory } from './snapshots/staging.js';
 import type { MemberState } from './state/state.js';
 
 /** All opened files of a member. */
@@ -14,10 +14,10 @@ export interface MemberData {
   readonly state: MemberState;
   readonly snapshotter: Snapshotter;
   readonly metrics: MemberMetrics;
-  /** The folder for incoming snapshots. */
-  readonly staging: StagingFolder;
-  readonly snapFolder: string;
-  readonly walFolder: string;
+  /** The directory for incoming snapshots. */
+  readonly staging: StagingDirectory;
+  readonly snapDirectory: string;
+  readonly walDirectory: string;
   readonly disk: Disk;
   /** Keeps the way back to the etcd that ran here before. */
   readonly etcdRollback: EtcdRollback;

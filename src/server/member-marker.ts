@@ -17,18 +17,18 @@ const ADVICE = Buffer.from(
     'To go on with etcd, run "kvorum migrate --to etcd".\n',
 );
 
-/** Writes the marker, unless `snapFolder` has a `db`. A crash leaves all of it or nothing. */
-export async function writeMarker(snapFolder: string, disk: Disk): Promise<void> {
-  const path = join(snapFolder, DATABASE);
+/** Writes the marker, unless `snapDirectory` has a `db`. A crash leaves all of it or nothing. */
+export async function writeMarker(snapDirectory: string, disk: Disk): Promise<void> {
+  const path = join(snapDirectory, DATABASE);
   if (!(await disk.exists(path))) await writeSmallFile(disk, path, `${FIRST_LINE}${ADVICE}`);
 }
 
 /** The member itself needs no marker, so it starts without one if the disk is full. */
 export async function tryToWriteMarker(
-  snapFolder: string,
+  snapDirectory: string,
   { disk, logger }: { readonly disk: Disk; readonly logger: Logger },
 ): Promise<void> {
-  await writeMarker(snapFolder, disk).catch((error: unknown) => {
+  await writeMarker(snapDirectory, disk).catch((error: unknown) => {
     logger.warn('cannot mark the data directory for other programs', { error: errorText(error) });
   });
 }
@@ -45,11 +45,11 @@ export async function isMarker(path: string, disk: Pick<Disk, 'open'>): Promise<
   return head.equals(FIRST_LINE);
 }
 
-/** The path of the database that an etcd has left in `snapFolder`; undefined if there is none. */
+/** The path of the database that an etcd has left in `snapDirectory`; undefined if there is none. */
 export async function findEtcdDatabase(
-  snapFolder: string,
+  snapDirectory: string,
   disk: Disk,
 ): Promise<string | undefined> {
-  const path = join(snapFolder, DATABASE);
+  const path = join(snapDirectory, DATABASE);
   return (await disk.exists(path)) && !(await isMarker(path, disk)) ? path : undefined;
 }

@@ -43,7 +43,7 @@ export class MemberSnapshots {
   constructor(options: ServerOptions, data: MemberData, dependencies: MemberSnapshotsDependencies) {
     const { scope, clock, driver, owner } = dependencies;
     const logger = dependencies.logger.child('server/snapshots');
-    const { log, state, snapshotter, staging, snapFolder, disk, etcdRollback } = data;
+    const { log, state, snapshotter, staging, snapDirectory, disk, etcdRollback } = data;
     const { backend, cluster } = state;
     this.#data = data;
     this.#clusterVersion = cluster.version;
@@ -56,7 +56,10 @@ export class MemberSnapshots {
       logger,
     });
     log.storage.evicted = this.diskLog;
-    this.incoming = new IncomingSnapshots({ snapFolder }, { staging, disk, clock, logger, driver });
+    this.incoming = new IncomingSnapshots(
+      { snapDirectory },
+      { staging, disk, clock, logger, driver },
+    );
     this.#truncator = new LogTruncator(
       {
         snapshotCount: options.snapshotCount,

@@ -196,7 +196,7 @@ export interface Restorer {
   snapshotArguments?(): Promise<readonly string[] | undefined>;
   snapshotFacts?(): Promise<SnapshotFacts | undefined>;
   /** Undefined if the new cluster is a copy of the saved one, and does not take its place. */
-  savedCluster?(scratchFolder: string): Promise<SavedCluster | undefined>;
+  savedCluster?(scratchDirectory: string): Promise<SavedCluster | undefined>;
   /** Whether there is no backup, and the cluster may begin without one. */
   allowsEmpty(): Promise<boolean>;
   /**

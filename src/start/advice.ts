@@ -19,7 +19,7 @@ export type AdviceOptions = Pick<
 /** What the commands depend on besides the options. */
 export interface Situation {
   readonly hasLog: boolean;
-  /** Names the folder for the damaged files, since that of an earlier damage may still exist. */
+  /** Names the directory for the damaged files, since that of an earlier damage may still exist. */
   readonly unixMs: number;
 }
 
@@ -31,7 +31,7 @@ export async function adviceFor(
 ): Promise<string[]> {
   if (remedies.length === 0) return [];
   const { options, layout, disk, startedUnixMs: unixMs } = start;
-  const hasLog = kind === 'found' || (await walExists(disk, layout.walFolder));
+  const hasLog = kind === 'found' || (await walExists(disk, layout.walDirectory));
   const situation = { hasLog, unixMs };
   const texts: Record<Remedy, string> = {
     ...(await lastCopyAdvice(start, situation, remedies.includes('replace'))),
@@ -105,7 +105,7 @@ async function lastCopyAdvice(
   return {
     salvage:
       `${caution}if no other copy is left, save what can be read here: ` +
-      `etcdutl snapshot salvage ${file} ${folderFlags(options)}; ${choice}` +
+      `etcdutl snapshot salvage ${file} ${directoryFlags(options)}; ${choice}` +
       `if you accept what that says is missing, ${whole} goes on with: ${steps.join(' && ')}`,
     restore: `${whole} is restored with: ${restoreLine(saved, member, situation)}`,
   };
@@ -168,25 +168,25 @@ const RAISE_REVISIONS = '--bump-revision=1000000000 --mark-compacted';
 const asidePath = (dataDir: string, unixMs: number): string =>
   join(dataDir, `${DAMAGED_MEMBER}${Math.floor(unixMs / 1000)}`);
 
-const isWithin = (path: string, folder: string): boolean =>
-  `${resolve(path)}${sep}`.startsWith(`${resolve(folder)}${sep}`);
+const isWithin = (path: string, directory: string): boolean =>
+  `${resolve(path)}${sep}`.startsWith(`${resolve(directory)}${sep}`);
 
 /** Within the data directory, which may be the only place that can be written. */
 function setAside({ dataDir, walDir }: AdviceOptions, { hasLog, unixMs }: Situation): string {
-  const member = layoutOf(dataDir).memberFolder;
+  const member = layoutOf(dataDir).memberDirectory;
   const aside = shellLine(asidePath(dataDir, unixMs));
   const move = `mv ${shellLine(member)} ${aside}`;
   if (walDir === '' || isWithin(walDir, member)) return move;
-  // A restore needs the folder empty.
+  // A restore needs the directory empty.
   const unmark = `rm -f ${shellLine(syncMarkPath(walDir))}`;
   if (!hasLog) return `${move} && ${unmark}`;
   if (dirname(resolve(walDir)) === resolve(dataDir))
     return `${move} && mv ${shellLine(walDir)} ${aside}`;
-  // Elsewhere, the log's folder may be a mount point.
+  // Elsewhere, the log's directory may be a mount point.
   return `${move} && mv ${shellLine(walDir)}/*.wal ${aside} && ${unmark}`;
 }
 
-function folderFlags({ dataDir, walDir }: AdviceOptions): string {
+function directoryFlags({ dataDir, walDir }: AdviceOptions): string {
   const flags = [`--data-dir=${dataDir}`, ...(walDir === '' ? [] : [`--wal-dir=${walDir}`])];
   return shellLine(...flags);
 }
@@ -204,7 +204,7 @@ function memberFlags(present: ServerOptions): string {
     `--initial-cluster-token=${options.initialClusterToken}`,
     `--initial-advertise-peer-urls=${options.advertisePeerUrls.join()}`,
   ];
-  return `${folderFlags(options)} ${shellLine(...flags)}`;
+  return `${directoryFlags(options)} ${shellLine(...flags)}`;
 }
 
 /** For a member of a larger cluster, which gets a new id, since its votes and acknowledgements are lost. */

@@ -181,7 +181,7 @@ export class ClusterSearch {
         backup,
         histories,
         options,
-        layout.scratchFolder,
+        layout.scratchDirectory,
         start,
         SEARCH_TIMEOUT_MS,
       );
@@ -199,10 +199,10 @@ export class ClusterSearch {
     const start = this.#start;
     const { restorer, backup, layout, logger } = start;
     const allowsEmpty = (await restorer?.allowsEmpty()) ?? true;
-    let saved = allowsEmpty ? undefined : await restorer?.savedCluster?.(layout.scratchFolder);
+    let saved = allowsEmpty ? undefined : await restorer?.savedCluster?.(layout.scratchDirectory);
     if (saved === undefined && backup !== undefined && this.#known.backup === 'saved') {
       try {
-        saved = await readSavedCluster(backup, this.#savedId, layout.scratchFolder, start);
+        saved = await readSavedCluster(backup, this.#savedId, layout.scratchDirectory, start);
       } catch (error) {
         if (!(error instanceof WrongKeyError))
           return this.#learn({ backupProblem: errorText(error) });

@@ -4,7 +4,7 @@ import { Scope } from '../base/scope.js';
 import { ClusterQueries } from '../peer/index.js';
 import { MemberMetrics } from '../server/metrics.js';
 import type { ServerDependencies, ServerOptions } from '../server/options.js';
-import { StagingFolder } from '../server/snapshots/staging.js';
+import { StagingDirectory } from '../server/snapshots/staging.js';
 import { type Disk, nodeDisk } from '../storage/disk.js';
 import { Snapshotter } from '../storage/snap/index.js';
 import type { StartFlags, StartProgress } from './facts.js';
@@ -26,7 +26,7 @@ export interface Start extends MemberDataDependencies {
   readonly disk: Disk;
   readonly metrics: MemberMetrics;
   readonly snapshotter: Snapshotter;
-  readonly staging: StagingFolder;
+  readonly staging: StagingDirectory;
   readonly queries: ClusterQueries;
   /** Ends with the start, or when the member is told to stop. */
   readonly scope: Scope;
@@ -39,7 +39,7 @@ export function beginStart(options: ServerOptions, dependencies: MemberDataDepen
   const layout = layoutOf(options.dataDir, options.walDir);
   const metrics = new MemberMetrics();
   const snapshotter = new Snapshotter(
-    { directory: layout.snapFolder, maxSnapshots: options.maxSnapshots },
+    { directory: layout.snapDirectory, maxSnapshots: options.maxSnapshots },
     {
       disk,
       clock,
@@ -74,7 +74,7 @@ export function beginStart(options: ServerOptions, dependencies: MemberDataDepen
       isRestart: repairs?.hasOpened === true,
     },
     progress: { origin: '', failures: {}, repairs: 0, waits: 0, hasConverted: false },
-    staging: new StagingFolder(layout.memberFolder, disk),
+    staging: new StagingDirectory(layout.memberDirectory, disk),
     startedMs: clock.nowMs(),
     startedUnixMs: clock.unixMs(),
   };

@@ -14,13 +14,13 @@ export const closedOrigin = (origin: string): string => `closed ${origin}`;
 export const plainOrigin = (origin: string): string => origin.replace(/^closed /, '');
 
 /** A member that has never promised anything. */
-export interface BlankFolder {
+export interface BlankDirectory {
   readonly kind: 'blank';
   /** It has begun to found another cluster than that of its flags. */
   readonly hasOtherFounding: boolean;
 }
 
-export interface WholeFolder {
+export interface WholeDirectory {
   readonly kind: 'whole';
   /** False if its log is empty, or has only what a first start has restored. */
   readonly hasCluster: boolean;
@@ -68,7 +68,7 @@ export interface MoveAnswer extends InitialMember {
 }
 
 /** The log is sound; the store is damaged or missing. */
-export interface DamagedFolder {
+export interface DamagedDirectory {
   readonly kind: 'damaged';
   readonly problem: string;
   /** `short`: never truncated. `complete`: its files still have every entry. */
@@ -76,17 +76,22 @@ export interface DamagedFolder {
   readonly hasOthers: boolean;
 }
 
-export interface UnusableFolder {
+export interface UnusableDirectory {
   readonly kind: 'standby' | 'unfinished' | 'locked' | 'broken-log';
   readonly problem: string;
 }
 
 /** Its newest state is in the database of an etcd. */
-export interface EtcdFolder {
+export interface EtcdDirectory {
   readonly kind: 'etcd';
 }
 
-export type FolderFacts = BlankFolder | WholeFolder | DamagedFolder | UnusableFolder | EtcdFolder;
+export type DirectoryFacts =
+  | BlankDirectory
+  | WholeDirectory
+  | DamagedDirectory
+  | UnusableDirectory
+  | EtcdDirectory;
 
 export interface StartFlags {
   readonly name: string;
@@ -137,11 +142,11 @@ export interface Surroundings {
   readonly witnessed: readonly string[];
   /** A quorum works without this member, and counts it among the members. */
   readonly isReplaceable: boolean;
-  /** A quorum goes on without the id in this folder, with data that is this new; otherwise ''. */
+  /** A quorum goes on without the id in this directory, with data that is this new; otherwise ''. */
   readonly clusterWithout: '' | 'as-new' | 'older';
   /** Since this start began, all others have told it that they know of no leader. */
   readonly hasSeenFounding: boolean;
-  /** The member of this folder runs elsewhere. */
+  /** The member of this directory runs elsewhere. */
   readonly isCopy?: boolean;
   /** It has not moved, although its URLs read differently. */
   readonly isInPlace?: boolean;

@@ -21,7 +21,7 @@
  *
  * As in etcd, a cluster of which nothing is known may be founded by a majority (`founders.ts`).
  *
- * Read on in the order of the steps: `inspect.ts` (the folder), `survey.ts` and
+ * Read on in the order of the steps: `inspect.ts` (the directory), `survey.ts` and
  * `cluster-search.ts` (peers, backup and witness), `plan.ts`, `prepare.ts`, `open.ts`.
  * `restarts.ts` repeats them after damage.
  * `directory/` makes a member of a store, also for `etcdutl`; `base/layout.ts` names the paths.

@@ -120,7 +120,7 @@ export class InitialRestore implements Restorer {
     ];
   }
 
-  savedCluster(scratchFolder: string): Promise<SavedCluster | undefined> {
+  savedCluster(scratchDirectory: string): Promise<SavedCluster | undefined> {
     const { storage, clock } = this.#dependencies;
     const { clusterId, members } = foundingOf(this.#options);
     const ownUrls = members.flatMap(({ peerUrls }) => peerUrls);
@@ -132,12 +132,12 @@ export class InitialRestore implements Restorer {
         storage,
         histories,
         options,
-        scratchFolder,
+        scratchDirectory,
         this.#dependencies,
       );
       const cluster = this.#chooseCluster(histories, formatId(clusterId));
       this.#cluster = cluster;
-      const saved = await readSavedCluster(storage, cluster, scratchFolder, this.#dependencies);
+      const saved = await readSavedCluster(storage, cluster, scratchDirectory, this.#dependencies);
       const savedUrls = saved?.members.flatMap(({ peerUrls }) => peerUrls) ?? [];
       const isOwn =
         cluster === formatId(clusterId) || savedUrls.some((url) => ownUrls.includes(url));

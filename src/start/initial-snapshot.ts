@@ -23,7 +23,7 @@ import { foundingOf } from '../server/state/founding.js';
 import { Bucket } from '../storage/backend/index.js';
 import { BoltCorruptError } from '../storage/bolt/index.js';
 import { type Disk, hasCode } from '../storage/disk.js';
-import { makeFolder } from '../storage/make-folder.js';
+import { makeDurableDirectory } from '../storage/make-directory.js';
 import {
   InitialRestore,
   type InitialRestoreDependencies,
@@ -64,11 +64,11 @@ export class InitialSnapshot extends InitialRestore implements Restorer {
   }
 
   /** The members in the file are another cluster's. Those of this one are in its own backup. */
-  override async savedCluster(scratchFolder: string): Promise<SavedCluster | undefined> {
-    if (!(await this.#findFile())) return await super.savedCluster(scratchFolder);
+  override async savedCluster(scratchDirectory: string): Promise<SavedCluster | undefined> {
+    if (!(await this.#findFile())) return await super.savedCluster(scratchDirectory);
     const [backup] = this.#dependencies.ownBackups;
     if (backup === undefined) return undefined;
-    const saved = readSavedCluster(backup, this.#ownCluster, scratchFolder, this.#dependencies);
+    const saved = readSavedCluster(backup, this.#ownCluster, scratchDirectory, this.#dependencies);
     return await saved.catch(refuseUnchecked);
   }
 
@@ -89,13 +89,13 @@ export class InitialSnapshot extends InitialRestore implements Restorer {
 
   override async restore(dataDir: string, origin: string | undefined): Promise<string> {
     if (!(await this.#findFile())) return await super.restore(dataDir, origin);
-    const { scratchFolder } = layoutOf(this.#options.dataDir);
+    const { scratchDirectory } = layoutOf(this.#options.dataDir);
     try {
-      return await this.#restoreFile(await this.#fetch(scratchFolder), dataDir, origin);
+      return await this.#restoreFile(await this.#fetch(scratchDirectory), dataDir, origin);
     } catch (error) {
       throw this.#explain(error);
     } finally {
-      await this.#dependencies.disk.removeTree(scratchFolder);
+      await this.#dependencies.disk.removeTree(scratchDirectory);
     }
   }
 
@@ -157,12 +157,12 @@ export class InitialSnapshot extends InitialRestore implements Restorer {
   }
 
   /** Returns the path at which the file can be read. */
-  async #fetch(scratchFolder: string): Promise<string> {
+  async #fetch(scratchDirectory: string): Promise<string> {
     const { file, disk } = this.#dependencies;
     const plain = await plainPathOf(file, disk);
     if (plain !== undefined) return plain;
-    await makeFolder(scratchFolder, disk);
-    const path = join(scratchFolder, DATABASE);
+    await makeDurableDirectory(scratchDirectory, disk);
+    const path = join(scratchDirectory, DATABASE);
     await copyPlain(file, path, disk);
     return path;
   }

@@ -25,7 +25,7 @@ import {
   damageBehind,
 } from '../storage/backend/index.js';
 import { readWholeFile } from '../storage/disk.js';
-import { makeFolder } from '../storage/make-folder.js';
+import { makeDurableDirectory } from '../storage/make-directory.js';
 import {
   listSegments,
   syncMarkPath,
@@ -36,13 +36,13 @@ import {
 } from '../storage/wal/index.js';
 import type { Start } from './context.js';
 import {
-  type BlankFolder,
-  type DamagedFolder,
+  type BlankDirectory,
+  type DamagedDirectory,
   EMPTY_ORIGIN,
-  type EtcdFolder,
+  type EtcdDirectory,
   UNKNOWN_ORIGIN,
-  type UnusableFolder,
-  type WholeFolder,
+  type UnusableDirectory,
+  type WholeDirectory,
 } from './facts.js';
 import { votersOf } from './force-new-cluster.js';
 import { announceDamaged, findChangedAddress } from './new-addresses.js';
@@ -64,24 +64,24 @@ export interface OpenFiles extends OpenBackend {
 }
 
 export type Inspected =
-  | (WholeFolder &
+  | (WholeDirectory &
       OpenFiles & {
         readonly otherVoters: readonly MemberAddress[];
         /** It has restored keys, and has had no leader since. */
         readonly isRestored: boolean;
       })
-  | (BlankFolder & OpenBackend)
-  | (DamagedFolder & { readonly damage: Error; readonly repair: StoreRepair })
-  | (EtcdFolder & { readonly etcdDatabase: string })
-  | (UnusableFolder & { readonly damage?: unknown });
+  | (BlankDirectory & OpenBackend)
+  | (DamagedDirectory & { readonly damage: Error; readonly repair: StoreRepair })
+  | (EtcdDirectory & { readonly etcdDatabase: string })
+  | (UnusableDirectory & { readonly damage?: unknown });
 
-/** Creates the folders if necessary, and completes what a crash has interrupted. */
+/** Creates the directories if necessary, and completes what a crash has interrupted. */
 export async function inspect(start: Start): Promise<Inspected> {
   const { options, layout, disk } = start;
   const unfinished = await findUnfinished(start);
   if (unfinished !== undefined) return unfinished;
-  await makeFolder(options.dataDir, disk);
-  await makeFolder(layout.snapFolder, disk);
+  await makeDurableDirectory(options.dataDir, disk);
+  await makeDurableDirectory(layout.snapDirectory, disk);
   try {
     return await inspectMember(start).catch((error: unknown) => inspectDamage(error, start));
   } catch (error) {
@@ -91,20 +91,20 @@ export async function inspect(start: Start): Promise<Inspected> {
 }
 
 /** Ignores errors: they are not why the files are closed. */
-export async function closeFolder(folder: Inspected): Promise<void> {
-  if (folder.kind === 'whole') {
-    await folder.state.store.close().catch(() => {});
-    await folder.log.wal.close().catch(() => {});
+export async function closeDirectory(directory: Inspected): Promise<void> {
+  if (directory.kind === 'whole') {
+    await directory.state.store.close().catch(() => {});
+    await directory.log.wal.close().catch(() => {});
   }
-  if ('backend' in folder) await folder.backend.close().catch(() => {});
+  if ('backend' in directory) await directory.backend.close().catch(() => {});
 }
 
 /** On a standby, or after an interrupted restore, the member would start without data. */
 async function findUnfinished({ options, layout, disk }: Start): Promise<Inspected | undefined> {
-  if (await disk.exists(layout.memberFolder)) return undefined;
+  if (await disk.exists(layout.memberDirectory)) return undefined;
   for (const path of layout.unfinishedRestores) {
     if (!(await disk.exists(path))) continue;
-    if (await disk.exists(layout.standbyFolder)) {
+    if (await disk.exists(layout.standbyDirectory)) {
       return {
         kind: 'standby',
         problem: `${options.dataDir} is a standby that has not been promoted: run "kvorum backup promote" first`,
@@ -118,12 +118,12 @@ async function findUnfinished({ options, layout, disk }: Start): Promise<Inspect
 
 async function inspectMember(start: Start): Promise<Inspected> {
   const { layout, disk, progress } = start;
-  const etcdDatabase = await findEtcdDatabase(layout.snapFolder, disk);
+  const etcdDatabase = await findEtcdDatabase(layout.snapDirectory, disk);
   const mayConvert = etcdDatabase !== undefined && !progress.hasConverted;
   if (mayConvert) {
     for (const { path } of [
       { path: etcdDatabase },
-      ...(await listSegments(disk, layout.walFolder)),
+      ...(await listSegments(disk, layout.walDirectory)),
     ]) {
       const problem = `${path} is used by a running etcd: stop it first`;
       if (await disk.isLocked(path)) return { kind: 'locked', problem };
@@ -134,7 +134,7 @@ async function inspectMember(start: Start): Promise<Inspected> {
   const opened = await openStore(start);
   const { backend } = opened;
   try {
-    if (mayConvert && (await isBehindLog(backend.consistentIndex, layout.walFolder, disk))) {
+    if (mayConvert && (await isBehindLog(backend.consistentIndex, layout.walDirectory, disk))) {
       await backend.close();
       return { kind: 'etcd', etcdDatabase };
     }
@@ -171,7 +171,7 @@ async function openStore(start: Start): Promise<OpenBackend> {
 async function inspectLog(opened: OpenBackend, start: Start): Promise<Inspected> {
   const { options, layout, disk } = start;
   const { backend, failed } = opened;
-  if (!(await walExists(disk, layout.walFolder))) {
+  if (!(await walExists(disk, layout.walDirectory))) {
     await checkNeverHadLog(backend, start);
     return { ...opened, kind: 'blank', hasOtherFounding: false };
   }
@@ -229,7 +229,7 @@ async function inspectDamage(error: unknown, start: Start): Promise<Inspected> {
   if (damage === undefined) throw error;
   await assertNotInUse(layout.backendPath, disk);
   const problem = damage.message;
-  if (!(await walExists(disk, layout.walFolder))) return { kind: 'broken-log', problem, damage };
+  if (!(await walExists(disk, layout.walDirectory))) return { kind: 'broken-log', problem, damage };
   if (repairs !== undefined) repairs.isUnderWay = true;
   const log = await readOwnLog(start);
   if (log.mayMove) announceDamaged(log, start);
@@ -244,7 +244,7 @@ async function inspectDamage(error: unknown, start: Start): Promise<Inspected> {
   };
 }
 
-const FIND_LOG = 'if the log is in another folder, set --wal-dir and do nothing else';
+const FIND_LOG = 'if the log is in another directory, set --wal-dir and do nothing else';
 
 const positionText = ({ consistentIndex }: Backend, { backendPath }: Layout): string =>
   `the backend ${backendPath} has applied entry ${consistentIndex}`;
@@ -254,14 +254,14 @@ const positionText = ({ consistentIndex }: Backend, { backendPath }: Layout): st
  * that: it stays in `--wal-dir` when a person removes the segments and empties the data directory.
  */
 async function checkNeverHadLog(backend: Backend, { layout, disk }: Start): Promise<void> {
-  const { walFolder, snapFolder } = layout;
+  const { walDirectory, snapDirectory } = layout;
   if (backend.consistentIndex > 0) {
-    const problem = `its log is missing: there is none in ${walFolder}`;
+    const problem = `its log is missing: there is none in ${walDirectory}`;
     throw new WalDirectoryError(`${positionText(backend, layout)}, but ${problem}; ${FIND_LOG}`);
   }
-  const hasJoined = await disk.exists(join(snapFolder, DATABASE));
-  if (!hasJoined || !(await disk.exists(syncMarkPath(walFolder)))) return;
-  throw new WalDirectoryError(`wal: the files of the log are missing: in ${walFolder}`);
+  const hasJoined = await disk.exists(join(snapDirectory, DATABASE));
+  if (!hasJoined || !(await disk.exists(syncMarkPath(walDirectory)))) return;
+  throw new WalDirectoryError(`wal: the files of the log are missing: in ${walDirectory}`);
 }
 
 /** Throws if the backend does not belong to the log. */
@@ -276,7 +276,7 @@ function checkConsistency(
     termOf: (index) => storage.term(index),
   });
   if (mismatch === undefined) return;
-  const text = `${positionText(backend, layout)}, but the log ${layout.walFolder} ${mismatch}`;
+  const text = `${positionText(backend, layout)}, but the log ${layout.walDirectory} ${mismatch}`;
   if (backend.consistentIndex === 0) throw new MissingStoreError(text);
   if (backend.consistentIndex < snapshotIndex) throw new BackendCorruptError(text);
   throw new WalDirectoryError(`${text}; ${FIND_LOG}`);

@@ -155,7 +155,7 @@ function checkLeadsHere(urls: readonly string[], { log }: Data, start: Start): P
   });
 }
 
-/** Whether this folder is a copy: its member runs at the address that the data has. */
+/** Whether this directory is a copy: its member runs at the address that the data has. */
 export function askForOriginal(data: Data, start: Start): Promise<boolean> {
   const { memberId, clusterId } = data.log;
   const known = readLogEnd(data).members.find(({ id }) => id === memberId)?.peerUrls ?? [];
@@ -244,14 +244,14 @@ async function ask(
     if (age !== 'unproven') return { ...answer('come'), hasArrived: age === 'behind' };
     return answer(
       'no',
-      'has older data: this folder has gone on in another cluster, or that member has missed a ' +
+      'has older data: this directory has gone on in another cluster, or that member has missed a ' +
         'move, and must be stopped until the others have arrived',
     );
   }
   if (move?.isUnderWay) return answer('yes');
   if (await queries.fact([url], 'leader').catch(() => undefined)) {
     const update = `kvorum member update ${formatId(memberId)} --peer-urls=${advertisePeerUrls.join()}`;
-    const has = `has this member at ${known?.join()}; unless this folder is a copy, run: ${update}`;
+    const has = `has this member at ${known?.join()}; unless this directory is a copy, run: ${update}`;
     return answer('no', `is in a working cluster that ${known ? has : 'lacks this member'}`);
   }
   // It keeps its address.

@@ -14,7 +14,7 @@ import {
 } from '../raft/index.js';
 import { FOUNDING_TERM } from '../recovery/directory/founding-log.js';
 import type { ServerOptions } from '../server/options.js';
-import type { WholeFolder } from './facts.js';
+import type { WholeDirectory } from './facts.js';
 
 /** Leaders begin with an entry without data; only so many are skipped. */
 const SEARCHED_ENTRIES = 100;
@@ -28,7 +28,7 @@ export function judgeOrder(
   { name, forceNewClusterOnce = '' }: Pick<ServerOptions, 'name' | 'forceNewClusterOnce'>,
   storage: MemoryStorage,
   revision: number,
-): WholeFolder['order'] {
+): WholeDirectory['order'] {
   const [, member, term, digits, checksum] =
     /^(.*)@(\d+)\.(\d+)(\.\w+)?$/s.exec(forceNewClusterOnce) ?? [];
   if (member === undefined) return 'none';

@@ -4,7 +4,7 @@ import type { ServerOptions, StartActivity } from '../server/options.js';
 import { activityOf } from './activity.js';
 import { adviceFor } from './advice.js';
 import { beginStart, type MemberDataDependencies, type Start } from './context.js';
-import { closeFolder, type Inspected, inspect } from './inspect.js';
+import { closeDirectory, type Inspected, inspect } from './inspect.js';
 import { finishOpening } from './open.js';
 import { type Plan, type PlanKind, planStart } from './plan.js';
 import { prepare } from './prepare.js';
@@ -28,13 +28,13 @@ export async function openMemberData(
   try {
     for (;;) {
       show(start, { text: 'it reads its data and replays its WAL', waitsForMembers: false });
-      const folder = await inspect(start);
+      const directory = await inspect(start);
       let data: MemberData | undefined;
       try {
-        data = await follow(folder, start, report);
+        data = await follow(directory, start, report);
         if (data !== undefined) return data;
       } finally {
-        if (data === undefined) await closeFolder(folder);
+        if (data === undefined) await closeDirectory(directory);
       }
     }
   } finally {
@@ -42,26 +42,26 @@ export async function openMemberData(
   }
 }
 
-/** Follows plans until the member is open, or until the folder has changed: then undefined. */
+/** Follows plans until the member is open, or until the directory has changed: then undefined. */
 async function follow(
-  folder: Inspected,
+  directory: Inspected,
   start: Start,
   report: (plan: Plan, reason: string) => void,
 ): Promise<MemberData | undefined> {
-  const survey = new Survey(folder, start);
+  const survey = new Survey(directory, start);
   const backup = start.flags.hasRestoreUrl || start.flags.hasBackupUrl ? ' and the backup' : '';
   show(start, { text: `it asks the other members${backup}`, waitsForMembers: false });
   for (;;) {
     const surroundings = await survey.take();
-    const plan = planStart(folder, start.flags, surroundings, start.progress);
+    const plan = planStart(directory, start.flags, surroundings, start.progress);
     const reason = [plan.reason, ...(await adviceFor(plan, start, surroundings))].join('; ');
     report(plan, reason);
-    show(start, activityOf(plan, surroundings, folder.kind !== 'blank'));
+    show(start, activityOf(plan, surroundings, directory.kind !== 'blank'));
     if (plan.kind === 'refuse') {
-      const Refusal = 'backend' in folder ? BootstrapError : DataDirectoryError;
-      throw new Refusal(reason, 'damage' in folder ? { cause: folder.damage } : {});
+      const Refusal = 'backend' in directory ? BootstrapError : DataDirectoryError;
+      throw new Refusal(reason, 'damage' in directory ? { cause: directory.damage } : {});
     }
-    const outcome = await prepare(plan, folder, surroundings, start);
+    const outcome = await prepare(plan, directory, surroundings, start);
     if (outcome === 'inspect again') return undefined;
     if (outcome !== 'ask again') return await finishOpening(outcome, start);
   }

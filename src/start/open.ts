@@ -10,17 +10,17 @@ import type { OpenFiles } from './inspect.js';
 /** The last step of every start: tidies up, and hands the open files to the member. */
 export async function finishOpening(files: OpenFiles, start: Start): Promise<MemberData> {
   const { options, layout, disk, logger, repairs, snapshotter, metrics, staging } = start;
-  const { snapFolder, walFolder } = layout;
+  const { snapDirectory, walDirectory } = layout;
   const { log, state } = files;
   try {
     // Not before: without a log, this member has not joined.
-    await tryToWriteMarker(snapFolder, start);
+    await tryToWriteMarker(snapDirectory, start);
     await snapshotter.prepare();
-    for (const path of [layout.initialRestore, layout.scratchFolder]) {
+    for (const path of [layout.initialRestore, layout.scratchDirectory]) {
       if (await disk.exists(path)) await disk.removeTree(path);
     }
     if (!start.flags.isNumbered) warnIfFoundedAlone(options, log, state.cluster, logger);
-    const etcdRollback = await findEtcdRollback(await findEtcdDatabase(snapFolder, disk), log, {
+    const etcdRollback = await findEtcdRollback(await findEtcdDatabase(snapDirectory, disk), log, {
       disk,
       logger: logger.child('server/migration'),
     });
@@ -29,7 +29,17 @@ export async function finishOpening(files: OpenFiles, start: Start): Promise<Mem
       repairs.isUnderWay = false;
       repairs.hasOpened = true;
     }
-    return { log, state, snapshotter, metrics, staging, snapFolder, walFolder, disk, etcdRollback };
+    return {
+      log,
+      state,
+      snapshotter,
+      metrics,
+      staging,
+      snapDirectory,
+      walDirectory,
+      disk,
+      etcdRollback,
+    };
   } catch (error) {
     await log.wal.close().catch(() => {});
     throw error;

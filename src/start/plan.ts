@@ -3,11 +3,11 @@
 import { unlistedText } from '../base/new-addresses.js';
 import { REMOVED_TEXT } from '../server/errors.js';
 import {
-  type BlankFolder,
+  type BlankDirectory,
   type ChangedAddress,
-  type DamagedFolder,
+  type DamagedDirectory,
+  type DirectoryFacts,
   EMPTY_ORIGIN,
-  type FolderFacts,
   type MoveAnswer,
   plainOrigin,
   type RepairKind,
@@ -15,7 +15,7 @@ import {
   type StartProgress,
   type Surroundings,
   UNKNOWN_ORIGIN,
-  type WholeFolder,
+  type WholeDirectory,
 } from './facts.js';
 
 export const PLAN_KINDS = [
@@ -85,23 +85,23 @@ const waitForMembers = (reason: string, ...remedies: Remedy[]): Plan => ({
 });
 
 export function planStart(
-  folder: FolderFacts,
+  directory: DirectoryFacts,
   flags: StartFlags,
   surroundings: Surroundings,
   progress: Readonly<StartProgress>,
 ): Plan {
-  switch (folder.kind) {
+  switch (directory.kind) {
     case 'whole':
       return (
-        planReturn(folder, flags, surroundings) ??
-        unlessExcluded(planAtAddress(folder, flags, surroundings), folder)
+        planReturn(directory, flags, surroundings) ??
+        unlessExcluded(planAtAddress(directory, flags, surroundings), directory)
       );
     case 'damaged':
-      return planRepair(folder, flags, progress);
+      return planRepair(directory, flags, progress);
     case 'blank':
       if (flags.listProblem) return refuse(flags.listProblem);
       if (isBeyondSize(flags)) return refuseBeyondSize(flags);
-      return planWithoutData(folder, flags, surroundings, progress);
+      return planWithoutData(directory, flags, surroundings, progress);
     case 'etcd':
       return { kind: 'take-over', reason: 'an etcd has run here last' };
     case 'broken-log':
@@ -109,15 +109,15 @@ export function planStart(
       return mayReplaceItself(flags) && surroundings.isReplaceable
         ? {
             kind: 'set-aside',
-            reason: `${folder.problem}; the others have a quorum`,
+            reason: `${directory.problem}; the others have a quorum`,
             isAlarming: true,
           }
-        : refuse(folder.problem, ...FOR_LOST_DATA);
+        : refuse(directory.problem, ...FOR_LOST_DATA);
     case 'standby':
-      return refuse(folder.problem, 'promote');
+      return refuse(directory.problem, 'promote');
     case 'unfinished':
     case 'locked':
-      return refuse(folder.problem);
+      return refuse(directory.problem);
   }
 }
 
@@ -127,9 +127,9 @@ export function mayReplaceItself(flags: StartFlags): boolean {
   return autoReplace && founders.length > 1 && founders.includes(name) && !hasWalDir;
 }
 
-export function isOrderedToForce(folder: WholeFolder, flags: StartFlags): boolean {
+export function isOrderedToForce(directory: WholeDirectory, flags: StartFlags): boolean {
   if (flags.isRestart) return false;
-  return folder.order === 'current' || (flags.isForced && folder.hasCluster);
+  return directory.order === 'current' || (flags.isForced && directory.hasCluster);
 }
 
 export function isBeyondSize({ isNumbered, founders, name }: StartFlags): boolean {
@@ -142,7 +142,7 @@ function refuseBeyondSize({ name, founders }: StartFlags): Plan {
 
 /** For the data of a numbered member that has left its cluster; undefined for any other. */
 function planReturn(
-  { isRemoved }: WholeFolder,
+  { isRemoved }: WholeDirectory,
   flags: StartFlags,
   { clusterWithout }: Surroundings,
 ): Plan | undefined {
@@ -166,16 +166,20 @@ function planReturn(
 }
 
 /** Only a forced start brings back data that its cluster has left behind: it may be the last copy. */
-function unlessExcluded(plan: Plan, { isRemoved, hasOnlyHeard, outdatedBy }: WholeFolder): Plan {
+function unlessExcluded(plan: Plan, { isRemoved, hasOnlyHeard, outdatedBy }: WholeDirectory): Plan {
   if (plan.kind === 'force') return plan;
   if (isRemoved)
     return hasOnlyHeard ? refuse(REMOVED_TEXT, 'unmark', 'return') : refuse(REMOVED_TEXT, 'return');
   return outdatedBy === undefined ? plan : refuse(outdatedBy, 'keep-outdated');
 }
 
-function planAtAddress(folder: WholeFolder, flags: StartFlags, surroundings: Surroundings): Plan {
-  const { address } = folder;
-  const plan = planWithData(folder, flags, surroundings);
+function planAtAddress(
+  directory: WholeDirectory,
+  flags: StartFlags,
+  surroundings: Surroundings,
+): Plan {
+  const { address } = directory;
+  const plan = planWithData(directory, flags, surroundings);
   if (address === undefined || plan.kind === 'refuse') return plan;
   const { id, order, members, missingBackupWord } = address;
   const [known, advertised] = [address.known.join(), address.advertised.join()];
@@ -186,7 +190,7 @@ function planAtAddress(folder: WholeFolder, flags: StartFlags, surroundings: Sur
           `addresses, or this --backup-url is a new one, add on all members: --new-addresses-backup=${missingBackupWord}`,
       );
     }
-    return plan.kind === 'force' ? plan : planMove(address, folder.occasion, surroundings);
+    return plan.kind === 'force' ? plan : planMove(address, directory.occasion, surroundings);
   }
   if (order === 'mistaken') return refuse(unlistedText(flags.name, address.advertised));
   const list = members.map((name) => `${name}=${name === flags.name ? advertised : 'URL'}`).join();
@@ -194,7 +198,7 @@ function planAtAddress(folder: WholeFolder, flags: StartFlags, surroundings: Sur
   // A forced member leaves the others at once.
   if (surroundings.isCopy && plan.kind !== 'force') {
     return refuse(
-      `this folder is a copy of member ${id}, which runs at ${known}. To make a cluster of the copies of all members, ${move}`,
+      `this directory is a copy of member ${id}, which runs at ${known}. To make a cluster of the copies of all members, ${move}`,
     );
   }
   if (surroundings.isInPlace) return plan;
@@ -232,8 +236,8 @@ function planMove(
     answers.filter(({ says, isOwn }) => says === word && !isOwn);
   if (saying('parted').length > 0) {
     return refuse(
-      `this folder has gone on in another cluster since the others were copied or moved: see ${told(saying('parted'))}. ` +
-        'Copy all folders again before any of them starts, or give up the data of this one',
+      `this directory has gone on in another cluster since the others were copied or moved: see ${told(saying('parted'))}. ` +
+        'Copy all directories again before any of them starts, or give up the data of this one',
       'replace',
     );
   }
@@ -263,14 +267,14 @@ function planMove(
 }
 
 /** `peers` are the other voters. */
-function planWithData(folder: WholeFolder, flags: StartFlags, { peers }: Surroundings): Plan {
-  if (!isOrderedToForce(folder, flags)) {
+function planWithData(directory: WholeDirectory, flags: StartFlags, { peers }: Surroundings): Plan {
+  if (!isOrderedToForce(directory, flags)) {
     const remark = '; --force-new-cluster-once is for another occasion, and has no effect';
-    const reason = `this member has data${folder.order === 'outdated' ? remark : ''}`;
+    const reason = `this member has data${directory.order === 'outdated' ? remark : ''}`;
     return { kind: 'restart', reason };
   }
   const alive = peers.filter(({ stage }) => stage !== 'silent').length;
-  const own = Number(folder.isVoter);
+  const own = Number(directory.isVoter);
   const count = `${alive} of the ${peers.length} other members answer`;
   const successor = peers.find(({ hasTakenOver }) => hasTakenOver);
   if (successor === undefined && (alive === 0 || 2 * (alive + own) <= peers.length + own)) {
@@ -282,7 +286,7 @@ function planWithData(folder: WholeFolder, flags: StartFlags, { peers }: Surroun
   if (flags.isForced) {
     return refuse(
       `${lives}: remove --force-new-cluster, which would delete them and what they have written. ` +
-        'If this folder is a copy, do not start it: "etcdutl snapshot salvage" makes a snapshot of it',
+        'If this directory is a copy, do not start it: "etcdutl snapshot salvage" makes a snapshot of it',
     );
   }
   const reason = `${lives}: --force-new-cluster-once has no effect`;
@@ -291,7 +295,7 @@ function planWithData(folder: WholeFolder, flags: StartFlags, { peers }: Surroun
 
 /** Tries the copies in the order of their cost. */
 function planRepair(
-  { problem, history, hasOthers }: DamagedFolder,
+  { problem, history, hasOthers }: DamagedDirectory,
   flags: StartFlags,
   { failures, repairs }: Readonly<StartProgress>,
 ): Plan {
@@ -327,7 +331,7 @@ export const looksForCluster = ({ isExisting, founders }: StartFlags): boolean =
   !isExisting || founders.length === 1;
 
 function planWithoutData(
-  { hasOtherFounding }: BlankFolder,
+  { hasOtherFounding }: BlankDirectory,
   flags: StartFlags,
   surroundings: Surroundings,
   progress: Readonly<StartProgress>,
@@ -404,7 +408,7 @@ const WAITS_FOR = 'this member has no data, and waits for';
  * All have answered, and none has had a leader. The founders agree on an origin in three steps:
  *
  * 1. The first member by name chooses it, unless a member has founded the cluster already.
- * 2. Each member prepares that state beside its own folder, and then announces it.
+ * 2. Each member prepares that state beside its own directory, and then announces it.
  * 3. A member takes its data when it has asked all others after that and found the same origin.
  *
  * Of two members that take their data, one has announced its origin before the other asked, so

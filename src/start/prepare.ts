@@ -18,7 +18,7 @@ import type { Start } from './context.js';
 import { EMPTY_ORIGIN, type Surroundings } from './facts.js';
 import { forceNewCluster } from './force-new-cluster.js';
 import { beginRestoredHistory, distantTerm, leapTo } from './identity.js';
-import { closeFolder, type Inspected, type OpenBackend, type OpenFiles } from './inspect.js';
+import { closeDirectory, type Inspected, type OpenBackend, type OpenFiles } from './inspect.js';
 import { type Joining, joinCluster } from './join.js';
 import { listedDestination, loggedDestination } from './new-addresses.js';
 import type { Plan } from './plan.js';
@@ -33,42 +33,42 @@ export type Prepared = OpenFiles | 'ask again' | 'inspect again';
 
 export async function prepare(
   plan: Plan,
-  folder: Inspected,
+  directory: Inspected,
   surroundings: Surroundings,
   start: Start,
 ): Promise<Prepared> {
   const { layout, progress } = start;
   if (plan.kind === 'wait')
     return await pause(
-      folder.kind === 'blank' || surroundings.move ? FOUNDING_PAUSES : REPAIR_PAUSES,
+      directory.kind === 'blank' || surroundings.move ? FOUNDING_PAUSES : REPAIR_PAUSES,
       start,
     );
-  if (folder.kind === 'blank') return await prepareBlank(plan, folder, surroundings, start);
-  if (folder.kind === 'damaged')
-    return (await folder.repair.run(plan.kind)) ? 'inspect again' : 'ask again';
-  if (plan.kind === 'set-aside') return await setAside(folder, start);
-  if (folder.kind === 'etcd') {
-    await takeOverEtcdData({ ...layout, etcdDatabase: folder.etcdDatabase }, start);
+  if (directory.kind === 'blank') return await prepareBlank(plan, directory, surroundings, start);
+  if (directory.kind === 'damaged')
+    return (await directory.repair.run(plan.kind)) ? 'inspect again' : 'ask again';
+  if (plan.kind === 'set-aside') return await setAside(directory, start);
+  if (directory.kind === 'etcd') {
+    await takeOverEtcdData({ ...layout, etcdDatabase: directory.etcdDatabase }, start);
     progress.hasConverted = true;
     return 'inspect again';
   }
-  invariant(folder.kind === 'whole', 'an unusable folder is refused');
-  await resumeLog(folder, start);
-  if (folder.isRestored) await beginRestoredHistory(folder);
-  const { cluster } = folder.state;
+  invariant(directory.kind === 'whole', 'an unusable directory is refused');
+  await resumeLog(directory, start);
+  if (directory.isRestored) await beginRestoredHistory(directory);
+  const { cluster } = directory.state;
   if (surroundings.move !== undefined) {
     const staying = surroundings.move.answers.filter(({ isOwn }) => isOwn || plan.kind === 'move');
-    cluster.destination = listedDestination(folder, staying);
+    cluster.destination = listedDestination(directory, staying);
     // A latecomer takes the term of the others, and leaves them their leader.
     if (!staying.some(({ hasArrived }) => hasArrived))
-      await leapTo(distantTerm(folder.log.storage, start.random), folder.log);
-  } else if (folder.address === undefined) cluster.destination = loggedDestination(folder);
+      await leapTo(distantTerm(directory.log.storage, start.random), directory.log);
+  } else if (directory.address === undefined) cluster.destination = loggedDestination(directory);
   if (plan.kind === 'force') {
-    await forceNewCluster(folder.log, appliedPosition(folder.backend), start);
+    await forceNewCluster(directory.log, appliedPosition(directory.backend), start);
     await start.disk.removeTree(layout.removedMark);
-    await start.disk.syncDirectory(layout.memberFolder);
+    await start.disk.syncDirectory(layout.memberDirectory);
   }
-  return folder;
+  return directory;
 }
 
 async function pause(pauses: BackOff, { scope, progress }: Start): Promise<Prepared> {
@@ -79,15 +79,15 @@ async function pause(pauses: BackOff, { scope, progress }: Start): Promise<Prepa
 }
 
 async function setAside(
-  folder: Inspected,
+  directory: Inspected,
   { options, layout, disk, repairs }: Start,
 ): Promise<Prepared> {
-  await closeFolder(folder);
+  await closeDirectory(directory);
   await assertNotInUse(layout.backendPath, disk);
   await disk.removeTree(layout.replacedMember);
-  await disk.rename(layout.memberFolder, layout.replacedMember);
+  await disk.rename(layout.memberDirectory, layout.replacedMember);
   await disk.syncDirectory(options.dataDir);
-  if (repairs !== undefined && folder.kind !== 'whole') repairs.completed++;
+  if (repairs !== undefined && directory.kind !== 'whole') repairs.completed++;
   return 'inspect again';
 }
 
@@ -168,9 +168,9 @@ async function rejoinByAny(
 
 /** After a crash the directory has the blank member, the restored one or neither, never a part. */
 async function takeRestored({ options, layout, disk }: Start): Promise<void> {
-  const restored = layoutOf(layout.initialRestore).memberFolder;
-  await disk.rename(layout.memberFolder, `${restored}.blank`);
+  const restored = layoutOf(layout.initialRestore).memberDirectory;
+  await disk.rename(layout.memberDirectory, `${restored}.blank`);
   await disk.syncDirectory(options.dataDir);
-  await disk.rename(restored, layout.memberFolder);
+  await disk.rename(restored, layout.memberDirectory);
   await disk.syncDirectory(options.dataDir);
 }

@@ -35,7 +35,7 @@ export function walParts(start: Start): [WalOptions, WalDependencies] {
   const { options, layout, disk, clock, metrics } = start;
   return [
     {
-      directory: layout.walFolder,
+      directory: layout.walDirectory,
       unsafeNoSync: options.unsafeNoFsync,
       keepsSyncMark: true,
       ...(options.walSegmentBytes && { segmentSizeBytes: options.walSegmentBytes }),
@@ -65,7 +65,7 @@ export async function createLog(
   const { layout, disk, logger } = start;
   const { memberId, clusterId, members } = cluster;
   const isFounder = role === 'founds';
-  if (await walExists(disk, layout.walFolder)) await removeWal(disk, layout.walFolder);
+  if (await walExists(disk, layout.walDirectory)) await removeWal(disk, layout.walDirectory);
   if (isFounder) await writeSmallFile(disk, layout.foundingMark, '');
   else await disk.removeTree(layout.foundingMark);
   const wal = await createWal(...walParts(start), encodeMetadata(memberId, clusterId));
@@ -89,8 +89,8 @@ export async function createLog(
 /** Opens the log for a store that ends at `appliedIndex`. Throws the log's typed errors. */
 export async function reopenLog(appliedIndex: number, start: Start): Promise<RaftLog> {
   const { layout, disk } = start;
-  const snapshot = await startingSnapshot(disk, layout.walFolder, appliedIndex);
-  const segment = (await listSegments(disk, layout.walFolder)).at(-1);
+  const snapshot = await startingSnapshot(disk, layout.walDirectory, appliedIndex);
+  const segment = (await listSegments(disk, layout.walDirectory)).at(-1);
   const unixMs = segment && (await disk.writtenUnixMs(segment.path));
   const { wal, metadata, hardState, entries } = await openWal(...walParts(start), snapshot);
   const { index, term, confState = EMPTY_CONF_STATE } = snapshot;

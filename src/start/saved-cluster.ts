@@ -33,7 +33,7 @@ import {
 import { Bucket } from '../storage/backend/index.js';
 import { BoltFile } from '../storage/bolt/index.js';
 import type { Disk } from '../storage/disk.js';
-import { makeFolder } from '../storage/make-folder.js';
+import { makeDurableDirectory } from '../storage/make-directory.js';
 import { writeBlocks } from '../storage/write-blocks.js';
 import { mayHaveToken } from './identity.js';
 
@@ -63,7 +63,7 @@ export async function findSavedCluster(
   storage: BackupStorage,
   histories: readonly History[],
   options: AddressOptions,
-  scratchFolder: string,
+  scratchDirectory: string,
   dependencies: Dependencies,
   patienceMs = Number.POSITIVE_INFINITY,
 ): Promise<string | undefined> {
@@ -101,12 +101,16 @@ export async function findSavedCluster(
         history: history.name,
       });
       // Another cluster's files may have another key.
-      const members = await membersAtEnd(storage, history, scratchFolder, dependencies, true).catch(
-        (error: unknown) => {
-          if (!(error instanceof WrongKeyError)) throw error;
-          return [];
-        },
-      );
+      const members = await membersAtEnd(
+        storage,
+        history,
+        scratchDirectory,
+        dependencies,
+        true,
+      ).catch((error: unknown) => {
+        if (!(error instanceof WrongKeyError)) throw error;
+        return [];
+      });
       if (isRestored && members.some(hasPublishedHere)) return cluster;
       const isOfToken = mayHaveToken(options.initialClusterToken, BigInt(`0x${cluster}`), members);
       if (isOfToken && members.some(isHere)) return cluster;
@@ -122,7 +126,7 @@ export async function findSavedCluster(
 export async function readSavedCluster(
   storage: BackupStorage,
   cluster: string,
-  scratchFolder: string,
+  scratchDirectory: string,
   dependencies: Dependencies,
 ): Promise<SavedCluster | undefined> {
   const histories = await readCatalog(storage, dependencies.clock, cluster);
@@ -136,7 +140,7 @@ export async function readSavedCluster(
     newest,
     restored ?? histories.findLast(({ bases }) => bases.length > 0) ?? newest,
   ])) {
-    const members = await membersAtEnd(storage, history, scratchFolder, dependencies);
+    const members = await membersAtEnd(storage, history, scratchDirectory, dependencies);
     for (const { name, peerUrls } of members) {
       // Nobody reaches a single member there, and it may be this one.
       if (members.length === 1 && peerUrls.join() === DEFAULT_PEER_URL) continue;
@@ -150,7 +154,7 @@ export async function readSavedCluster(
 async function membersAtEnd(
   storage: BackupStorage,
   history: History,
-  scratchFolder: string,
+  scratchDirectory: string,
   dependencies: Dependencies,
   keepsLost = false,
 ): Promise<SavedMember[]> {
@@ -162,7 +166,7 @@ async function membersAtEnd(
     damage ??= error;
   };
   for (const base of history.bases.toReversed()) {
-    const read = await membersOfBase(storage, base, scratchFolder, dependencies).catch(skip);
+    const read = await membersOfBase(storage, base, scratchDirectory, dependencies).catch(skip);
     if (read === undefined) continue;
     [members, baseIndex] = [read, base.index];
     break;
@@ -204,11 +208,11 @@ function membersAfter(before: readonly SavedMember[], entries: readonly Entry[])
 async function membersOfBase(
   storage: BackupStorage,
   base: Piece,
-  scratchFolder: string,
+  scratchDirectory: string,
   { disk }: Dependencies,
 ): Promise<SavedMember[]> {
-  await makeFolder(scratchFolder, disk);
-  const file = await disk.open(join(scratchFolder, DATABASE), 'create');
+  await makeDurableDirectory(scratchDirectory, disk);
+  const file = await disk.open(join(scratchDirectory, DATABASE), 'create');
   try {
     await writeBlocks(file, readBaseFile(storage, base));
     const buckets = await (await BoltFile.open(file)).buckets();
@@ -219,6 +223,6 @@ async function membersOfBase(
     return members;
   } finally {
     await file.close();
-    await disk.removeTree(scratchFolder);
+    await disk.removeTree(scratchDirectory);
   }
 }

@@ -10,57 +10,57 @@ import { findByUrls } from './join.js';
 import { askAboutMove, askForOriginal, checkInPlace, finderOf } from './new-addresses.js';
 import { isBeyondSize, isOrderedToForce, mayReplaceItself } from './plan.js';
 
-/** Asks peers, backup and witness, as far as the plan for a folder can depend on them. */
+/** Asks peers, backup and witness, as far as the plan for a directory can depend on them. */
 export class Survey {
-  readonly #folder: Inspected;
+  readonly #directory: Inspected;
   readonly #start: Start;
   readonly #search: ClusterSearch;
   #known = NOTHING;
 
-  constructor(folder: Inspected, start: Start) {
-    this.#folder = folder;
+  constructor(directory: Inspected, start: Start) {
+    this.#directory = directory;
     this.#start = start;
     this.#search = new ClusterSearch(start);
   }
 
   async take(): Promise<Surroundings> {
-    const folder = this.#folder;
+    const directory = this.#directory;
     const { flags, progress } = this.#start;
-    if (folder.kind === 'whole' && flags.isNumbered) {
+    if (directory.kind === 'whole' && flags.isNumbered) {
       // An older cluster does not gain this data by writing on.
       if (this.#known.clusterWithout === '')
-        this.#learn({ clusterWithout: await this.#askIfLeft(folder) });
+        this.#learn({ clusterWithout: await this.#askIfLeft(directory) });
       if (this.#known.clusterWithout !== '') return this.#known;
     }
-    if (folder.kind === 'whole' && folder.address?.order === 'move')
-      return await this.#askAboutMove(folder);
-    if (folder.kind === 'whole') return await this.#askWithData(folder);
+    if (directory.kind === 'whole' && directory.address?.order === 'move')
+      return await this.#askAboutMove(directory);
+    if (directory.kind === 'whole') return await this.#askWithData(directory);
     if (flags.listProblem) return NOTHING;
-    if (folder.kind === 'broken-log' && mayReplaceItself(flags)) {
+    if (directory.kind === 'broken-log' && mayReplaceItself(flags)) {
       return { ...NOTHING, isReplaceable: await this.#askForQuorum() };
     }
-    if (folder.kind === 'blank' && !progress.failures.rejoin && !isBeyondSize(flags))
+    if (directory.kind === 'blank' && !progress.failures.rejoin && !isBeyondSize(flags))
       this.#known = await this.#search.take();
     return this.#known;
   }
 
-  async #askWithData(folder: Inspected & { kind: 'whole' }): Promise<Surroundings> {
+  async #askWithData(directory: Inspected & { kind: 'whole' }): Promise<Surroundings> {
     const start = this.#start;
-    const { address, otherVoters } = folder;
-    const voters = isOrderedToForce(folder, start.flags) ? otherVoters : [];
+    const { address, otherVoters } = directory;
+    const voters = isOrderedToForce(directory, start.flags) ? otherVoters : [];
     const isElsewhere = address?.order === 'none' && address.members.length > 1;
     const [peers, isCopy, isInPlace] = await Promise.all([
-      this.#askVoters(voters, folder),
-      isElsewhere && askForOriginal(folder, start),
+      this.#askVoters(voters, directory),
+      isElsewhere && askForOriginal(directory, start),
       isElsewhere && checkInPlace(address, start),
     ]);
     return { ...NOTHING, peers, isCopy, isInPlace };
   }
 
-  async #askAboutMove(folder: Inspected & { kind: 'whole' }): Promise<Surroundings> {
-    const move = await askAboutMove(folder, this.#start);
-    const find = finderOf(move?.answers ?? [], folder);
-    const peers = folder.otherVoters.map((voter): PeerFacts => {
+  async #askAboutMove(directory: Inspected & { kind: 'whole' }): Promise<Surroundings> {
+    const move = await askAboutMove(directory, this.#start);
+    const find = finderOf(move?.answers ?? [], directory);
+    const peers = directory.otherVoters.map((voter): PeerFacts => {
       const { says = 'nothing', problem = '' } = find(voter) ?? {};
       return {
         ...voter,
@@ -73,16 +73,18 @@ export class Survey {
     return { ...NOTHING, move, peers };
   }
 
-  async #askIfLeft(folder: Inspected & { kind: 'whole' }): Promise<Surroundings['clusterWithout']> {
+  async #askIfLeft(
+    directory: Inspected & { kind: 'whole' },
+  ): Promise<Surroundings['clusterWithout']> {
     // It may have acknowledged writes that no other member has.
-    if (folder.isVoter && folder.otherVoters.length === 0) return '';
+    if (directory.isVoter && directory.otherVoters.length === 0) return '';
     const options = {
       ...this.#start.options,
-      believesFirst: !folder.isRemoved && !folder.outdatedBy,
+      believesFirst: !directory.isRemoved && !directory.outdatedBy,
     };
-    const revision = await findClusterWithout(folder, options, this.#start);
+    const revision = await findClusterWithout(directory, options, this.#start);
     if (revision === undefined) return '';
-    return revision < folder.state.store.revision ? 'older' : 'as-new';
+    return revision < directory.state.store.revision ? 'older' : 'as-new';
   }
 
   #learn(facts: Partial<Surroundings>): void {

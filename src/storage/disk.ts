@@ -70,7 +70,7 @@ export interface Disk {
   freeBytes(path: string): Promise<number>;
   /** The names of the entries in ascending order. */
   readDirectory(path: string): Promise<string[]>;
-  /** Creates the directory with mode 0700; no error if it exists. `makeFolder` creates a durable one. */
+  /** Creates the directory with mode 0700; no error if it exists. `makeDirectory` creates a durable one. */
   makeDirectory(path: string): Promise<void>;
   rename(from: string, to: string): Promise<void>;
   /** Gives a file a second path, which stays when the first one is removed. */
@@ -286,7 +286,7 @@ export const diskOf = (platform: NodeJS.Platform): Disk => ({
     await rm(path, { recursive: true, force: true });
   },
   async syncDirectory(path) {
-    // Windows refuses to sync a folder that is open for reading. NTFS has a journal for names.
+    // Windows refuses to sync a directory that is open for reading. NTFS has a journal for names.
     if (platform === 'win32') return;
     const directory = await open(path, 'r');
     try {

@@ -15,24 +15,24 @@ export async function isLocked(path: string): Promise<boolean> {
   return locks.includes(` ${hex(major)}:${hex(minor)}:${ino} `);
 }
 
-/** The folders that this process has reserved for itself. */
+/** The directories that this process has reserved for itself. */
 const reserved = new Set<string>();
 
 /**
- * Reserves a folder for one part of this process. Returns the function that releases it, or undefined if another part
+ * Reserves a directory for one part of this process. Returns the function that releases it, or undefined if another part
  * has it.
  *
  * A lock on a file in it does not help here: it keeps out other processes only. Worse, a process loses all its locks on
  * a file when it closes any descriptor of that file, so a second attempt to take a lock releases it.
  */
-export async function reserveFolder(path: string): Promise<(() => void) | undefined> {
-  const folder = await uniquePath(resolve(path));
-  if (reserved.has(folder)) return undefined;
-  reserved.add(folder);
-  return () => reserved.delete(folder);
+export async function reserveDirectory(path: string): Promise<(() => void) | undefined> {
+  const directory = await uniquePath(resolve(path));
+  if (reserved.has(directory)) return undefined;
+  reserved.add(directory);
+  return () => reserved.delete(directory);
 }
 
-/** The path without symbolic links. The folder need not exist yet. */
+/** The path without symbolic links. The directory need not exist yet. */
 async function uniquePath(path: string): Promise<string> {
   const parent = dirname(path);
   if (parent === path) return path;

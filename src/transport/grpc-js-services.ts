@@ -1,11 +1,11 @@
 /**
- * The services of proto/ for the users of grpc-js: its carrier, the gRPC proxy and discovery.
+ * The services of proto/ for the users of grpc-js: its transport, the gRPC proxy and discovery.
  * index.ts does not export this file, so that only they pay for loading the libraries.
  */
 import { fileURLToPath } from 'node:url';
 import { loadSync, type MethodDefinition } from '@grpc/proto-loader';
 
-const FOLDER = fileURLToPath(new URL('../../../proto', import.meta.url));
+const DIRECTORY = fileURLToPath(new URL('../../../proto', import.meta.url));
 const FILES = [
   'etcdserverpb/rpc.proto',
   'v3lockpb/v3lock.proto',
@@ -24,7 +24,7 @@ let methods: ReadonlyMap<string, DeclaredMethod> | undefined;
  */
 export function declaredMethods(): ReadonlyMap<string, DeclaredMethod> {
   methods ??= new Map(
-    Object.values(loadSync(FILES, { includeDirs: [FOLDER], longs: Number, defaults: true }))
+    Object.values(loadSync(FILES, { includeDirs: [DIRECTORY], longs: Number, defaults: true }))
       // Messages and enums have a format, services do not.
       .flatMap((definition): DeclaredMethod[] =>
         'format' in definition ? [] : Object.values(definition),

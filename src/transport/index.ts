@@ -1,12 +1,12 @@
-import type { createGrpcJsCarrier } from './grpc-js-carrier.js';
+import type { createGrpcJsTransport } from './grpc-js-transport.js';
 
-export type { Carrier, CarrierOptions } from './carrier.js';
 export { clientIdentity } from './client-identity.js';
 export { ConnectionLimit } from './connection-limit.js';
+export type { GrpcTransport, GrpcTransportOptions } from './grpc-transport.js';
 
 /** Loads the reference transport. Few servers need it, and it takes a tenth of a second. */
-export async function loadGrpcJsCarrier(): Promise<typeof createGrpcJsCarrier> {
-  return (await import('./grpc-js-carrier.js')).createGrpcJsCarrier;
+export async function loadGrpcJsTransport(): Promise<typeof createGrpcJsTransport> {
+  return (await import('./grpc-js-transport.js')).createGrpcJsTransport;
 }
 
 export {
@@ -27,13 +27,13 @@ export {
   supplyOf,
   type UnaryMethod,
 } from './handler.js';
-export {
-  createHttp2Carrier,
-  type Http2CarrierDependencies,
-  type Http2CarrierOptions,
-} from './http2/carrier.js';
 export { DEFAULT_HTTP2_LIMITS, type Http2Limits } from './http2/limits.js';
 export { MemoryBudget, MemoryShare } from './http2/memory-budget.js';
+export {
+  createHttp2Transport,
+  type Http2TransportDependencies,
+  type Http2TransportOptions,
+} from './http2/transport.js';
 export {
   type ConnectionHandlers,
   type ListenAddress,
@@ -57,7 +57,7 @@ export {
   commonName,
   hasNoCertificate,
   indicatedName,
-  readAuthorityFile,
+  readCaFile,
   readKeyPair,
   readPrivateKey,
   readTlsClient,
@@ -65,7 +65,7 @@ export {
   selfSignedFiles,
   signAgain,
   signCertificate,
-  systemAuthorities,
+  systemCas,
   TlsAcceptor,
   type TlsClient,
   TlsConnector,

@@ -6,8 +6,8 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
 
-/** The output folder of scripts/bundle-page.mjs. */
-const FOLDER = fileURLToPath(new URL('../../page', import.meta.url));
+/** The output directory of scripts/bundle-page.mjs. */
+const DIRECTORY = fileURLToPath(new URL('../../page', import.meta.url));
 
 const CONTENT_TYPES: Readonly<Record<string, string>> = {
   '.html': 'text/html; charset=utf-8',
@@ -67,10 +67,10 @@ export class Assets {
   }
 
   static async #read(): Promise<Assets> {
-    const names = await readdir(FOLDER);
+    const names = await readdir(DIRECTORY);
     const files = await Promise.all(
       names.map(async (name): Promise<[string, Asset]> => {
-        const plain = await readFile(join(FOLDER, name));
+        const plain = await readFile(join(DIRECTORY, name));
         const tag = `"${createHash('sha256').update(plain).digest('base64url').slice(0, 16)}"`;
         const contentType = CONTENT_TYPES[extname(name)] ?? 'application/octet-stream';
         return [name, { contentType, plain, tag, packed: await promisify(gzip)(plain) }];

@@ -21,10 +21,10 @@ import { NOBODY, type Requester } from '../../src/proto/internal-request.js';
 import { GuardedServer } from '../../src/start/index.js';
 import type { AccessLevel, RpcMethod, StreamReceiver } from '../../src/transport/index.js';
 import { memberDependencies, memberOptions } from '../server/snapshots/support.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 
 it('every method of the API says who may call it', async (test) => {
-  const dataDir = join(temporaryFolder(test), 'data');
+  const dataDir = join(temporaryDirectory(test), 'data');
   const server = await GuardedServer.open(memberOptions(dataDir), memberDependencies());
   test.after(() => server.stop());
   const { methods } = createRpcService(server, { clock: systemClock });
@@ -41,7 +41,7 @@ it('every method of the API says who may call it', async (test) => {
 });
 
 it('when memory is short, leases and watches come first, and lists last', async (test) => {
-  const dataDir = join(temporaryFolder(test), 'data');
+  const dataDir = join(temporaryDirectory(test), 'data');
   const server = await GuardedServer.open(memberOptions(dataDir), memberDependencies());
   test.after(() => server.stop());
   const { methods } = createRpcService(server, { clock: systemClock });

@@ -8,11 +8,11 @@ import { startMember } from '../support/member.js';
 
 const NO_SPACE = 'etcdserver: mvcc: database space exceeded';
 
-for (const carrier of ['native', 'grpc-js']) {
-  test(`limits that etcd lacks are reported with its texts (${carrier})`, async (t) => {
+for (const transport of ['native', 'grpc-js']) {
+  test(`limits that etcd lacks are reported with its texts (${transport})`, async (t) => {
     const limits = ['--quota-memory-bytes=16Mi', '--max-waiting-lock-bytes=100'];
     const member = await startMember(t, {
-      flags: [...limits, `--experimental-grpc-transport=${carrier}`],
+      flags: [...limits, `--experimental-grpc-transport=${transport}`],
     });
     const client = new EtcdClient(member.clientAddress);
     t.after(() => client.close());

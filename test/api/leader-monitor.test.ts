@@ -37,7 +37,7 @@ function createMember() {
   };
   const [guarded] = requireLeader([method], hasLeader, monitor);
   assert.ok(guarded?.kind === 'bidi');
-  /** Opens a stream as a carrier does: the receiver hears of the end, once. */
+  /** Opens a stream as a transport does: the receiver hears of the end, once. */
   const open = (hasleader?: string) => {
     const outcome: { ended: string | undefined; written: number } = {
       ended: undefined,

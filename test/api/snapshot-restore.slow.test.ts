@@ -26,8 +26,8 @@ import { checkPages } from '../storage/bolt/page-census.js';
 import { type Content, lookUp, readContent, statusOf } from '../storage/bolt/support.js';
 import { CleanupList } from '../support/cleanup.js';
 import { runCommand } from '../support/command.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { EtcdClient } from '../support/etcd-client.js';
-import { temporaryFolder } from '../support/folders.js';
 import { type Member, startMember } from '../support/member.js';
 import { requireProgram } from '../support/programs.js';
 
@@ -85,7 +85,7 @@ describe('a backup', () => {
     const release = requireDebianRelease(test);
     const etcdctl = requireProgram(test, 'etcdctl');
     if (release === undefined || etcdctl === undefined) return;
-    const path = join(temporaryFolder(test), 'saved.db');
+    const path = join(temporaryDirectory(test), 'saved.db');
     const saved = await runCommand(
       etcdctl,
       ['--endpoints', member.clientAddress, 'snapshot', 'save', path],
@@ -113,14 +113,14 @@ describe('a backup', () => {
   });
 
   async function restores(test: TestContext, release: EtcdRelease): Promise<void> {
-    const path = join(temporaryFolder(test), 'snapshot.db');
+    const path = join(temporaryDirectory(test), 'snapshot.db');
     const file = await snapshotFile();
     writeFileSync(path, Buffer.concat([file, createHash('sha256').update(file).digest()]));
     const told = await release.status(path);
     assert.equal(told.hash, statusOf(await readContent(file)).hash);
-    const dataFolder = join(temporaryFolder(test), 'data');
-    await release.restore(path, dataFolder);
-    const restored = await startMember(test, { program: release.etcd, dataFolder });
+    const dataDirectory = join(temporaryDirectory(test), 'data');
+    await release.restore(path, dataDirectory);
+    const restored = await startMember(test, { program: release.etcd, dataDirectory });
     const other = new EtcdClient(restored.clientAddress);
     test.after(() => other.close());
 

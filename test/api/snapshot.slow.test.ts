@@ -1,4 +1,4 @@
-/** Maintenance.Snapshot as its client's carrier sees it: order, pace, and every way to end early. */
+/** Maintenance.Snapshot as its client's transport sees it: order, pace, and every way to end early. */
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { EventEmitter, once } from 'node:events';
@@ -13,14 +13,14 @@ import { Backend, BUCKET_NAMES } from '../../src/storage/backend/index.js';
 import type { StreamCall, StreamMethod, StreamReceiver } from '../../src/transport/index.js';
 import { checkPages } from '../storage/bolt/page-census.js';
 import { type Content, lookUp, numberedPairs, readContent } from '../storage/bolt/support.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { ManualClock } from '../support/manual-clock.js';
 
 const VERSION = '3.7.0';
 const BLOB_BYTES = 32_768;
 const INTERNAL = 13;
 
-/** The carrier's end of one call: takes messages until it is full, and remembers them. */
+/** The transport's end of one call: takes messages until it is full, and remembers them. */
 class RecordedCall extends EventEmitter implements StreamCall {
   readonly messages: SnapshotResponse[] = [];
   /** Messages taken before a write answers that there is no more room. */
@@ -75,7 +75,7 @@ function methodOf(backend: Backend, clock: Clock = systemClock): StreamMethod {
 
 async function openBackend(test: TestContext, pairs: [Buffer, Buffer][] = []): Promise<Backend> {
   const backend = await Backend.open(
-    { path: join(temporaryFolder(test), 'backend') },
+    { path: join(temporaryDirectory(test), 'backend') },
     { clock: systemClock, logger: silentLogger },
   );
   test.after(() => backend.close());

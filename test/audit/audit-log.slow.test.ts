@@ -6,8 +6,8 @@ import { AuditLog } from '../../src/audit/index.js';
 import { inBatches } from '../../src/logging/audit-file.js';
 import { Auth, KV, Lease, Maintenance } from '../../src/proto/generated/etcdserverpb.js';
 import { Lock } from '../../src/proto/generated/v3lockpb.js';
+import { makeTemporaryDirectory, removeDirectory } from '../support/directories.js';
 import { EtcdClient } from '../support/etcd-client.js';
-import { makeTemporaryFolder, removeFolder } from '../support/folders.js';
 import { ManualClock } from '../support/manual-clock.js';
 import { startMember } from '../support/member.js';
 
@@ -56,9 +56,9 @@ test('a user whose token reaches the member only after the request is named, too
 });
 
 test('the audit log tells who changed what, and no values', async (context) => {
-  const folder = makeTemporaryFolder();
-  context.after(() => removeFolder(folder));
-  const path = join(folder, 'audit.log');
+  const directory = makeTemporaryDirectory();
+  context.after(() => removeDirectory(directory));
+  const path = join(directory, 'audit.log');
   const member = await startMember(context, {
     flags: [`--audit-log=${path}`, '--bcrypt-cost=4'],
   });
@@ -137,9 +137,9 @@ test('the audit log tells who changed what, and no values', async (context) => {
 });
 
 test('the audit log tells who switched users off, who gave up waiting, and how much is left out', async (context) => {
-  const folder = makeTemporaryFolder();
-  context.after(() => removeFolder(folder));
-  const path = join(folder, 'audit.log');
+  const directory = makeTemporaryDirectory();
+  context.after(() => removeDirectory(directory));
+  const path = join(directory, 'audit.log');
   const member = await startMember(context, {
     flags: [`--audit-log=${path}`, '--bcrypt-cost=4', '--max-txn-ops=2000'],
   });

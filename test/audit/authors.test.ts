@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import { AuthorSearch } from '../../src/audit/index.js';
 import { searchAuditLogs } from '../../src/cli/etcdctl/commands/audit-logs.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 
 const KEY = Buffer.from('/b');
 
@@ -58,9 +58,9 @@ test('a key with a lease may have expired just before somebody deleted it', () =
 });
 
 test('the logs of several members are searched, with as many old files as needed', async (t) => {
-  const folder = temporaryFolder(t);
+  const directory = temporaryDirectory(t);
   const write = (name: string, content: string | Buffer) =>
-    writeFileSync(join(folder, name), content);
+    writeFileSync(join(directory, name), content);
   const put = { put: '/b' };
   write('a.log', `${line('a', 9, put)}{"method":"MoveLeader","revision":0,"request":{}}\n`);
   write('a-2026-01-03T00-00-00.000.log', line('a, renamed', 7, put).repeat(5000));
@@ -69,7 +69,7 @@ test('the logs of several members are searched, with as many old files as needed
   write('b.log', line('b', 8, put).trimEnd());
   const versions = [9, 8, 7, 6, 5].map((revision) => ({ revision, deleted: false }));
   const authors = await searchAuditLogs(
-    [join(folder, 'a.log'), join(folder, 'b.log')],
+    [join(directory, 'a.log'), join(directory, 'b.log')],
     KEY,
     versions,
   );
@@ -83,9 +83,9 @@ test('the logs of several members are searched, with as many old files as needed
 test('a log that has just been rotated is searched before its name is opened again', async (t) => {
   const versions = [{ revision: 9, deleted: false }];
   for (const rotated of ['a.log.1', 'a-2026-01-03T00-00-00.000.log']) {
-    const folder = temporaryFolder(t);
-    const search = (name: string) => searchAuditLogs([join(folder, name)], KEY, versions);
-    writeFileSync(join(folder, rotated), line('a', 9, { put: '/b' }));
+    const directory = temporaryDirectory(t);
+    const search = (name: string) => searchAuditLogs([join(directory, name)], KEY, versions);
+    writeFileSync(join(directory, rotated), line('a', 9, { put: '/b' }));
     assert.equal((await search('a.log')).get(9)?.client, 'a');
     await assert.rejects(search('b.log'), /b\.log: no such file/);
   }

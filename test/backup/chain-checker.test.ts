@@ -37,7 +37,7 @@ const nameOf = ({ files }: MemoryStorage, part: string, position: number): strin
   [...files.keys()].filter((name) => name.includes(part)).at(position) ?? assert.fail(part);
 
 const HARMS: Record<string, (storage: MemoryStorage) => unknown> = {
-  'an emptied folder': ({ files }) => files.clear(),
+  'an emptied directory': ({ files }) => files.clear(),
   'a deleted base': (storage) => storage.files.delete(nameOf(storage, '/snapshot-', -1)),
   'a damaged base': (storage) =>
     storage.files.get(nameOf(storage, '/snapshot-', -1))?.fill(0, 3, 4),

@@ -4,27 +4,27 @@ import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { KV, Maintenance } from '../../src/proto/generated/etcdserverpb.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { startMember } from '../support/member.js';
 import { waitUntil } from '../support/wait.js';
 import { backupMetric, connect, etcdutl, untilHealth, untilSaved } from './saved.js';
 
-const filesIn = (folder: string, part: string): string[] =>
-  readdirSync(folder, { recursive: true, encoding: 'utf8' })
+const filesIn = (directory: string, part: string): string[] =>
+  readdirSync(directory, { recursive: true, encoding: 'utf8' })
     .filter((name) => name.includes(part) && !name.endsWith('.part'))
-    .map((name) => join(folder, name))
+    .map((name) => join(directory, name))
     .sort();
 
 describe('a real member checks its backup', { concurrency: true }, () => {
-  test('an emptied folder is reported, and filled again', async (t) => {
-    const folder = temporaryFolder(t);
-    const url = pathToFileURL(folder).href;
+  test('an emptied directory is reported, and filled again', async (t) => {
+    const directory = temporaryDirectory(t);
+    const url = pathToFileURL(directory).href;
     const member = await startMember(t, { flags: [`--backup-url=${url}`] });
     const revision = await connect(t, member).put('a', 'b');
     await untilSaved(url, revision);
-    await waitUntil('the first hash', () => filesIn(folder, '/hash-').length > 0);
+    await waitUntil('the first hash', () => filesIn(directory, '/hash-').length > 0);
     const lostMs = Date.now();
-    for (const name of readdirSync(folder)) rmSync(join(folder, name), { recursive: true });
+    for (const name of readdirSync(directory)) rmSync(join(directory, name), { recursive: true });
     await waitUntil(
       'the damage',
       async () => (await backupMetric(member, 'damage_found_total')) > 0,
@@ -41,11 +41,11 @@ describe('a real member checks its backup', { concurrency: true }, () => {
   });
 
   test('a rehearsal replays the segments to the hash that the member has recorded', async (t) => {
-    const folder = temporaryFolder(t);
-    const url = pathToFileURL(folder).href;
+    const directory = temporaryDirectory(t);
+    const url = pathToFileURL(directory).href;
     const member = await startMember(t, { flags: [`--backup-url=${url}`] });
     const client = connect(t, member);
-    await waitUntil('the first hash', () => filesIn(folder, '/hash-').length > 0);
+    await waitUntil('the first hash', () => filesIn(directory, '/hash-').length > 0);
     for (let count = 0; count < 30; count++) await client.put(`key ${count % 7}`, `${count}`);
     const revision = await client.delete('key 1').then(() => client.put('last', 'word'));
     await client.call(KV.methods.compact, { revision: 20, physical: true });
@@ -54,11 +54,11 @@ describe('a real member checks its backup', { concurrency: true }, () => {
     await member.stop();
     await member.start();
     const path = await waitUntil('the next hash', () =>
-      filesIn(folder, '/hash-').find((file) => readFileSync(file, 'utf8').includes(`:${hash},`)),
+      filesIn(directory, '/hash-').find((file) => readFileSync(file, 'utf8').includes(`:${hash},`)),
     );
     await untilSaved(url, await connect(t, member).put('later', 'word'));
     await member.kill();
-    const temporary = temporaryFolder(t);
+    const temporary = temporaryDirectory(t);
     const rehearse = () => etcdutl('backup', 'verify', url, '--restore', `--temp-dir=${temporary}`);
 
     const right = await rehearse();
@@ -73,7 +73,7 @@ describe('a real member checks its backup', { concurrency: true }, () => {
     assert.match(wrong.stderr, new RegExp(`has hash ${hash} .* but the member had hash 1\n`));
     assert.equal(wrong.exitCode, 1);
 
-    for (const file of filesIn(folder, '/hash-')) rmSync(file);
+    for (const file of filesIn(directory, '/hash-')) rmSync(file);
     assert.match((await rehearse()).stdout, /note: no member has recorded a hash/);
     assert.deepEqual(readdirSync(temporary), []);
   });

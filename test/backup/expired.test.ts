@@ -71,13 +71,14 @@ test('a member removes what has expired after its start', async () => {
 test('bases are found behind many segments, also if their files are encrypted', async () => {
   const files = new MemoryStorage();
   const at = { cluster: 'c1', history: '20261217T000000.000Z', sizeBytes: 0 };
-  const save = (kind: 'base' | 'segment', folder: number, index: number): void => {
-    const { name } = namedPiece({ ...at, ...positionAt(index), kind, folder, first: index });
+  const save = (kind: 'base' | 'segment', directory: number, index: number): void => {
+    const { name } = namedPiece({ ...at, ...positionAt(index), kind, directory, first: index });
     files.files.set(`${name}.enc`, Buffer.alloc(0));
   };
-  for (const folder of [0, 1500]) {
-    save('base', folder, folder);
-    for (let index = folder + 1; index <= folder + 1500; index++) save('segment', folder, index);
+  for (const directory of [0, 1500]) {
+    save('base', directory, directory);
+    for (let index = directory + 1; index <= directory + 1500; index++)
+      save('segment', directory, index);
   }
   const found: number[] = [];
   const storage = new EncryptedStorage(files, Buffer.alloc(32));
@@ -96,7 +97,7 @@ test('a clock that is wrong after each start deletes nothing that is needed', as
   const save = (index: number, unixMs: number): void => {
     const { name } = namedPiece({
       ...at,
-      ...{ folder: index, first: index, index, revision: index },
+      ...{ directory: index, first: index, index, revision: index },
       unixMs,
     });
     storage.files.set(name, Buffer.alloc(0));
@@ -135,21 +136,21 @@ function savedByChance(
   const wrongFrom = below(200);
   const wrongTo = wrongFrom + below(100);
   let index = 0;
-  let [folder, olderFolder] = [0, 0];
+  let [directory, olderDirectory] = [0, 0];
   for (let step = 0; step < 200; step++) {
     // A restored cluster begins with a base, and goes on with higher revisions.
     const isRestored = step % 80 === 0;
     const isBase = isRestored || below(6) === 0;
     const first = isBase ? index : Math.max(1, index + 1 - below(2) * below(5));
     if (!isBase) index += 5 + below(5);
-    if (isBase) [folder, olderFolder] = [index, isRestored ? index : folder];
+    if (isBase) [directory, olderDirectory] = [index, isRestored ? index : directory];
     const { unixMs } = positionAt(step * 10);
     if (!savedMs.has(index)) savedMs.set(index, unixMs);
     const isWrong = step >= wrongFrom && step < wrongTo;
     const { name } = namedPiece({
       ...{ kind: isBase ? 'base' : 'segment', cluster: 'c1', first, index, revision: index },
       history: `2026121${Math.floor(step / 80)}T000000.000Z`,
-      folder: isBase || below(9) > 0 ? folder : olderFolder,
+      directory: isBase || below(9) > 0 ? directory : olderDirectory,
       unixMs: unixMs + (isWrong ? wrongMs : 0),
       sizeBytes: 0,
     });

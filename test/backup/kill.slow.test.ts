@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { Dice } from '../durability/support/dice.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { EtcdClient } from '../support/etcd-client.js';
-import { temporaryFolder } from '../support/folders.js';
 import { type Member, startMember } from '../support/member.js';
 import { seed } from '../support/seed.js';
 import { sized } from '../support/size.js';
@@ -46,28 +46,28 @@ async function writeAndKill(member: Member, url: string, round: number): Promise
 async function restoreAndCompare(
   context: TestContext,
   url: string,
-  dataFolder: string,
+  dataDirectory: string,
   history: readonly Write[],
   ...moment: string[]
 ): Promise<number> {
-  const result = await etcdutl('backup', 'restore', url, `--data-dir=${dataFolder}`, ...moment);
+  const result = await etcdutl('backup', 'restore', url, `--data-dir=${dataDirectory}`, ...moment);
   assert.equal(result.exitCode, 0, result.stderr);
   const restored = Number(/holds revision (\d+)/.exec(result.stdout)?.[1]);
-  const member = await startMember(context, { dataFolder });
+  const member = await startMember(context, { dataDirectory });
   const client = new EtcdClient(member.clientAddress);
   const { kvs } = await client.range('');
   client.close();
   await member.kill();
-  rmSync(dataFolder, { recursive: true });
+  rmSync(dataDirectory, { recursive: true });
   assertAsKnown(kvs, history, restored);
   return restored;
 }
 
 test('what a killed member has left in its backup is what clients know', async (context) => {
   context.diagnostic(`again with KVORUM_TEST_SEED=${seed}`);
-  const folder = temporaryFolder(context);
-  mkdirSync(join(folder, 'backup'));
-  const url = pathToFileURL(join(folder, 'backup')).href;
+  const directory = temporaryDirectory(context);
+  mkdirSync(join(directory, 'backup'));
+  const url = pathToFileURL(join(directory, 'backup')).href;
   // The log is cut all the time: after a start the backup has to go on from its files.
   const flags = ['--snapshot-count=100', '--snapshot-catchup-entries=10'];
   const member = await startMember(context, { flags: [`--backup-url=${url}`, ...flags] });
@@ -75,19 +75,26 @@ test('what a killed member has left in its backup is what clients know', async (
   for (let round = 0; round < ROUNDS; round++) {
     if (!member.isRunning) await member.start();
     history.push(...(await writeAndKill(member, url, round)));
-    const dataFolder = join(folder, 'restored');
-    const newest = await restoreAndCompare(context, url, dataFolder, history);
+    const dataDirectory = join(directory, 'restored');
+    const newest = await restoreAndCompare(context, url, dataDirectory, history);
     assertOfTime(history, newest, Date.now());
 
     const [{ base, end } = assert.fail()] = await savedChains(url);
     const revision = dice.between(base.revision, end.revision);
     const byRevision = `--revision=${revision}`;
-    assert.equal(await restoreAndCompare(context, url, dataFolder, history, byRevision), revision);
+    assert.equal(
+      await restoreAndCompare(context, url, dataDirectory, history, byRevision),
+      revision,
+    );
     // Also one at which no member was alive.
     const firstSavedMs = history.find(({ savedMs }) => savedMs)?.savedMs ?? assert.fail();
     const unixMs = dice.between(firstSavedMs, end.unixMs);
     const at = `--at=${new Date(unixMs).toISOString()}`;
-    assertOfTime(history, await restoreAndCompare(context, url, dataFolder, history, at), unixMs);
+    assertOfTime(
+      history,
+      await restoreAndCompare(context, url, dataDirectory, history, at),
+      unixMs,
+    );
   }
   assert.equal((await savedChains(url)).length, 1);
   assert.equal((await etcdutl('backup', 'verify', url)).exitCode, 0);

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
 import { Maintenance } from '../../src/proto/generated/etcdserverpb.js';
 import { Dice } from '../durability/support/dice.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { EtcdClient } from '../support/etcd-client.js';
-import { temporaryFolder } from '../support/folders.js';
 import { type Member, startMember } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
 import { seed } from '../support/seed.js';
@@ -72,14 +72,14 @@ async function writeAndKill(
 /** Three members that live, lose everything, and are restored. */
 class Cluster {
   readonly #context: TestContext;
-  readonly #folder: string;
+  readonly #directory: string;
   /** The members' peer ports, then their client ports: none may go to another while the members are gone. */
   readonly #ports: readonly number[];
   readonly #environment: Readonly<Record<string, string>>;
 
   constructor(context: TestContext, ports: readonly number[], environment: Record<string, string>) {
     this.#context = context;
-    this.#folder = temporaryFolder(context);
+    this.#directory = temporaryDirectory(context);
     this.#ports = ports;
     this.#environment = environment;
   }
@@ -88,7 +88,7 @@ class Cluster {
     return Promise.all(
       NAMES.map((name, slot) =>
         startMember(this.#context, {
-          ...{ name, dataFolder: join(this.#folder, name) },
+          ...{ name, dataDirectory: join(this.#directory, name) },
           peerPort: this.#ports[slot] ?? 0,
           clientPort: this.#ports[NAMES.length + slot] ?? 0,
           environment: this.#environment,
@@ -99,7 +99,7 @@ class Cluster {
   }
 
   loseDisks(): void {
-    for (const name of NAMES) rmSync(join(this.#folder, name), { recursive: true });
+    for (const name of NAMES) rmSync(join(this.#directory, name), { recursive: true });
   }
 
   /** Restores all members to the newest moment; returns its revision. */
@@ -123,13 +123,13 @@ class Cluster {
   /** Restores a time beside the cluster; returns its revision, and what the store held. */
   async lookBack(unixMs: number) {
     const output = await this.#restoreTo('past', `--at=${new Date(unixMs).toISOString()}`);
-    const dataFolder = join(this.#folder, 'past');
-    const member = await startMember(this.#context, { dataFolder });
+    const dataDirectory = join(this.#directory, 'past');
+    const member = await startMember(this.#context, { dataDirectory });
     const client = new EtcdClient(member.clientAddress);
     const { kvs } = await client.range('');
     client.close();
     await member.kill();
-    rmSync(dataFolder, { recursive: true });
+    rmSync(dataDirectory, { recursive: true });
     return { revision: Number(/holds revision (\d+)/.exec(output)?.[1]), kvs };
   }
 
@@ -137,8 +137,8 @@ class Cluster {
     return NAMES.map((name, slot) => `${name}=http://127.0.0.1:${this.#ports[slot]}`).join();
   }
 
-  async #restoreTo(folder: string, ...flags: string[]): Promise<string> {
-    const dataDir = `--data-dir=${join(this.#folder, folder)}`;
+  async #restoreTo(directory: string, ...flags: string[]): Promise<string> {
+    const dataDir = `--data-dir=${join(this.#directory, directory)}`;
     const command = ['backup', 'restore', URL, dataDir, ...flags];
     const { exitCode, stdout, stderr } = await etcdutlWith(this.#environment, ...command);
     assert.equal(exitCode, 0, stderr);

@@ -7,17 +7,17 @@ import { positionAt } from './saved-hours.js';
 
 /** Works with the names of 50,000 files, in a thread of its own, so that its memory can be limited. */
 
-const FOLDERS = 10;
+const DIRECTORIES = 10;
 const LOGS = 5000;
 
 /** Names of files, of which each is made when it is listed. */
 function* namesAfter(after: string): Generator<string> {
   const piece = { cluster: 'c1', history: '20261217T000000.000Z', sizeBytes: 1 };
-  for (let folder = 0; folder < FOLDERS * LOGS; folder += LOGS) {
-    const at = { ...piece, ...positionAt(folder), folder, first: folder };
+  for (let directory = 0; directory < DIRECTORIES * LOGS; directory += LOGS) {
+    const at = { ...piece, ...positionAt(directory), directory, first: directory };
     const base = namedPiece({ ...at, kind: 'base' }).name;
     if (base <= after) continue;
-    for (let index = folder + 1; index <= folder + LOGS; index++) {
+    for (let index = directory + 1; index <= directory + LOGS; index++) {
       const log = { ...at, ...positionAt(index), first: index };
       const { name } = namedPiece({ ...log, kind: 'segment' });
       if (name > after) yield name;
@@ -55,8 +55,8 @@ const clock = {
 async function countExpired() {
   let files = 0;
   const baseIntervalMs = LOGS * 60_000;
-  // One more interval is kept, so the first three folders have expired.
-  const options = { baseIntervalMs, retentionMs: (FOLDERS - 5) * baseIntervalMs };
+  // One more interval is kept, so the first three directories have expired.
+  const options = { baseIntervalMs, retentionMs: (DIRECTORIES - 5) * baseIntervalMs };
   for await (const group of expiredFiles(storage, 'c1', clock, options)) files += group.length;
   return { files, namesInOneTurn };
 }

@@ -1,5 +1,5 @@
 /**
- * A program that appends `<name> <attempt>` to a record in a folder, by compare-and-swap, until
+ * A program that appends `<name> <attempt>` to a record in a directory, by compare-and-swap, until
  * `count` writes are confirmed. It begins when its input ends, and prints how each attempt went.
  */
 import { text } from 'node:stream/consumers';

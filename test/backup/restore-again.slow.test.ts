@@ -5,8 +5,8 @@ import test, { type TestContext } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { openStorage } from '../../src/backup/index.js';
 import { namedPiece } from '../../src/backup/pieces.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { EtcdClient } from '../support/etcd-client.js';
-import { temporaryFolder } from '../support/folders.js';
 import { startMember } from '../support/member.js';
 import { etcdutl, savedChains, untilSaved } from './saved.js';
 
@@ -16,30 +16,35 @@ const MEMBERS = ['a', 'b', 'c'].map((name, storage) => `${name}=http://127.0.0.1
 async function saveRestoredLife(url: string, revision: number): Promise<void> {
   const [chain] = await savedChains(url);
   const { cluster } = chain?.base ?? assert.fail();
-  const piece = { kind: 'segment', cluster, history: '20991217T000000.000Z', folder: 0 } as const;
+  const piece = {
+    kind: 'segment',
+    cluster,
+    history: '20991217T000000.000Z',
+    directory: 0,
+  } as const;
   const position = { first: 4, index: 9, revision, unixMs: Date.parse('2099-12-17') };
   const { name } = namedPiece({ ...piece, ...position, sizeBytes: 0 });
   await (await openStorage(url, {})).write(name, [], 0);
 }
 
-/** A folder with the backup of a member that has written twice and is gone. */
+/** A directory with the backup of a member that has written twice and is gone. */
 async function savedLife(context: TestContext) {
-  const folder = temporaryFolder(context);
-  mkdirSync(join(folder, 'backup'));
-  const url = pathToFileURL(join(folder, 'backup')).href;
+  const directory = temporaryDirectory(context);
+  mkdirSync(join(directory, 'backup'));
+  const url = pathToFileURL(join(directory, 'backup')).href;
   const member = await startMember(context, { flags: [`--backup-url=${url}`] });
   const client = new EtcdClient(member.clientAddress);
   await client.put('key', '1');
   await untilSaved(url, await client.put('key', '2'));
   client.close();
   await member.kill();
-  return { folder, url };
+  return { directory, url };
 }
 
 test('a state from before a restore tells until when later writes may be missing', async (context) => {
-  const { folder, url } = await savedLife(context);
+  const { directory, url } = await savedLife(context);
   await saveRestoredLife(url, 1_000_000_009);
-  const dataDir = `--data-dir=${join(folder, 'data')}`;
+  const dataDir = `--data-dir=${join(directory, 'data')}`;
   const moment = '--at=2098-12-17T00:00:00Z';
   const { stdout } = await etcdutl('backup', 'restore', url, dataDir, moment);
   assert.match(
@@ -49,9 +54,9 @@ test('a state from before a restore tells until when later writes may be missing
 });
 
 test('no revision is used again, and all members get the same ones', async (context) => {
-  const { folder, url } = await savedLife(context);
+  const { directory, url } = await savedLife(context);
   const restore = (name: string, ...flags: string[]) =>
-    etcdutl('backup', 'restore', url, `--data-dir=${join(folder, name)}`, ...flags);
+    etcdutl('backup', 'restore', url, `--data-dir=${join(directory, name)}`, ...flags);
   const restoreOfThree = (storage: number, ...flags: string[]) => {
     const [name = '', peerUrl = ''] = MEMBERS[storage]?.split('=') ?? [];
     const own = [`--name=${name}`, `--initial-advertise-peer-urls=${peerUrl}`];

@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import test from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { Auth, KV, Lease, Maintenance } from '../../src/proto/generated/etcdserverpb.js';
+import { temporaryDirectory } from '../support/directories.js';
 import type { EtcdClient } from '../support/etcd-client.js';
-import { temporaryFolder } from '../support/folders.js';
 import { startMember } from '../support/member.js';
 import { connect, etcdutl, untilSaved } from './saved.js';
 
@@ -23,12 +23,12 @@ async function contentOf(client: EtcdClient, revision: number) {
 }
 
 test('a store is restored as it was at a revision and at a time, with the key of its backup', async (context) => {
-  const folder = temporaryFolder(context);
-  mkdirSync(join(folder, 'backup'));
-  const url = pathToFileURL(join(folder, 'backup')).href;
+  const directory = temporaryDirectory(context);
+  mkdirSync(join(directory, 'backup'));
+  const url = pathToFileURL(join(directory, 'backup')).href;
   const key = randomBytes(32);
-  const keyFlag = `--backup-encryption-key-file=${join(folder, 'key')}`;
-  writeFileSync(join(folder, 'key'), `${key.toString('hex')}\n`);
+  const keyFlag = `--backup-encryption-key-file=${join(directory, 'key')}`;
+  writeFileSync(join(directory, 'key'), `${key.toString('hex')}\n`);
   const member = await startMember(context, {
     flags: [`--backup-url=${url}`, keyFlag, '--bcrypt-cost=4'],
   });
@@ -54,12 +54,12 @@ test('a store is restored as it was at a revision and at a time, with the key of
   await member.kill();
 
   const restore = async (name: string, ...moment: string[]): Promise<EtcdClient> => {
-    const dataFolder = join(folder, name);
+    const dataDirectory = join(directory, name);
     const result = await etcdutl(
-      ...['backup', 'restore', url, keyFlag, `--data-dir=${dataFolder}`, ...moment],
+      ...['backup', 'restore', url, keyFlag, `--data-dir=${dataDirectory}`, ...moment],
     );
     assert.equal(result.exitCode, 0, result.stderr);
-    return connect(context, await startMember(context, { dataFolder }));
+    return connect(context, await startMember(context, { dataDirectory }));
   };
   const byRevision = await restore('a', `--revision=${revision}`, '--bump-revision=0');
   // Users and leases have no revision: those of the next write's moment are there.
@@ -78,8 +78,8 @@ test('a store is restored as it was at a revision and at a time, with the key of
 });
 
 test('what is damaged or missing is found and named', async (context) => {
-  const folder = temporaryFolder(context);
-  const root = join(folder, 'backup');
+  const directory = temporaryDirectory(context);
+  const root = join(directory, 'backup');
   mkdirSync(root);
   const url = pathToFileURL(root).href;
   const member = await startMember(context, { flags: [`--backup-url=${url}`] });
@@ -112,7 +112,7 @@ test('what is damaged or missing is found and named', async (context) => {
   assert.ok(lines[1]?.startsWith(`${damaged} is damaged`));
   assert.match(lines[2] ?? '', /^entries \d+ to \d+ are missing/);
 
-  const dataDir = join(folder, 'data');
+  const dataDir = join(directory, 'data');
   const refused = await etcdutl('backup', 'restore', url, `--data-dir=${dataDir}`);
   assert.equal(refused.exitCode, 1);
   const [, at = ''] =
@@ -120,5 +120,5 @@ test('what is damaged or missing is found and named', async (context) => {
   const restored = await etcdutl('backup', 'restore', url, `--data-dir=${dataDir}`, at);
   assert.equal(restored.exitCode, 1);
   assert.match(restored.stderr, /is damaged: its SHA-256/);
-  assert.deepEqual(readdirSync(folder), ['backup']);
+  assert.deepEqual(readdirSync(directory), ['backup']);
 });

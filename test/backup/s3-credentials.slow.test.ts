@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import test, { type TestContext } from 'node:test';
 import { HttpRequest } from '@smithy/core/protocols';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { startMember } from '../support/member.js';
 import { listen, type Misbehaviour, s3Error, startRelay } from './s3-relay.js';
 import { sdkAt, startS3Server } from './s3-server.js';
@@ -57,7 +57,7 @@ class Sessions {
 }
 
 function writeTemporary(t: TestContext, content: string): string {
-  const path = join(temporaryFolder(t), 'file');
+  const path = join(temporaryDirectory(t), 'file');
   writeFileSync(path, content);
   return path;
 }

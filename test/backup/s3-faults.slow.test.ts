@@ -6,7 +6,7 @@ import { createServer } from 'node:http';
 import { connect as connectSocket } from 'node:net';
 import { pipeline } from 'node:stream';
 import test, { type TestContext } from 'node:test';
-import { CertificateAuthority, requireOpenssl } from '../support/certificates.js';
+import { requireOpenssl, TestCa } from '../support/certificates.js';
 import { preloading, startMember } from '../support/member.js';
 import { UNLESS_FULL } from '../support/size.js';
 import { type Answer, listen, type Misbehaviour, s3Error, startRelay } from './s3-relay.js';
@@ -134,7 +134,7 @@ test('a backup in a bucket', { concurrency: 3 }, async (t) => {
           return faults[0]?.(call) ?? faults[1]?.(call);
         };
         const member = await startMember(t, {
-          ...{ dataFolder: filled.dataFolder, environment: relay.variables },
+          ...{ dataDirectory: filled.dataDirectory, environment: relay.variables },
           flags: [`--backup-url=${url}`],
         });
         const revision = await connect(t, member).put('a', 'b');
@@ -176,7 +176,7 @@ test('a backup in a bucket', { concurrency: 3 }, async (t) => {
 
     t.test('a private authority and a proxy are used', async (t) => {
       if (!requireOpenssl(t)) return;
-      const authority = CertificateAuthority.create(t);
+      const authority = TestCa.create(t);
       const { certFile, keyFile } = authority.issue('s3', {
         names: ['IP:127.0.0.1', 'DNS:s3.corp.test'],
       });

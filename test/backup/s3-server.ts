@@ -3,7 +3,7 @@ import { devNull } from 'node:os';
 import type { TestContext } from 'node:test';
 import { S3 } from '@aws-sdk/client-s3';
 import type { Cleanup } from '../support/cleanup.js';
-import { makeTemporaryFolder, removeFolder } from '../support/folders.js';
+import { makeTemporaryDirectory, removeDirectory } from '../support/directories.js';
 import { freePorts } from '../support/ports.js';
 import { requireProgram } from '../support/programs.js';
 
@@ -45,20 +45,24 @@ export async function startMinio(
   program: string,
 ): Promise<Record<string, string>> {
   const [port = 0] = await freePorts(1);
-  const folder = makeTemporaryFolder();
-  const server = spawn(program, ['server', '--quiet', '--address', `127.0.0.1:${port}`, folder], {
-    stdio: 'ignore',
-    env: {
-      ...process.env,
-      ...{ MINIO_ROOT_USER: accessKeyId, MINIO_ROOT_PASSWORD: secretAccessKey },
-      ...{ MINIO_BROWSER: 'off', MINIO_UPDATE: 'off' },
+  const directory = makeTemporaryDirectory();
+  const server = spawn(
+    program,
+    ['server', '--quiet', '--address', `127.0.0.1:${port}`, directory],
+    {
+      stdio: 'ignore',
+      env: {
+        ...process.env,
+        ...{ MINIO_ROOT_USER: accessKeyId, MINIO_ROOT_PASSWORD: secretAccessKey },
+        ...{ MINIO_BROWSER: 'off', MINIO_UPDATE: 'off' },
+      },
     },
-  });
+  );
   const ended = new Promise((resolve) => server.once('exit', resolve));
   cleanup.after(async () => {
     server.kill('SIGKILL');
     await ended;
-    removeFolder(folder);
+    removeDirectory(directory);
   });
   const endpoint = `http://127.0.0.1:${port}`;
   const client = sdkAt(endpoint);

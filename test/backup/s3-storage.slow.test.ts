@@ -18,7 +18,7 @@ const read = async (storage: BackupStorage, name: string): Promise<Buffer> =>
 test('files in a bucket are written, listed, read and removed', async (context) => {
   const variables = await startS3Server(context);
   if (variables === undefined) return;
-  const storage = await openStorage('s3://backups/a folder/&more', variables);
+  const storage = await openStorage('s3://backups/a directory/&more', variables);
   assert.deepEqual(await collect(storage.list('')), []);
   for (const name of ['c/1/a', 'c/2/b', 'c/2/c', 'd/1/a']) {
     await storage.write(name, [Buffer.from('in '), Buffer.from(name)], 3 + name.length);

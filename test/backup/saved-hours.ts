@@ -26,7 +26,7 @@ export async function saveBase(
     kind: 'base',
     cluster: 'c1',
     history,
-    folder: index,
+    directory: index,
     first: index,
   } as const;
   const named = namedPiece({ ...piece, ...position, sizeBytes: digest.length });
@@ -51,7 +51,7 @@ export async function saveSegment(
   const part = Buffer.concat(
     await encodeSegment({ entries, marks, lostFrom }, { cluster: 'c1', history }),
   );
-  const piece = { kind: 'segment', cluster: 'c1', history, folder: 0, first } as const;
+  const piece = { kind: 'segment', cluster: 'c1', history, directory: 0, first } as const;
   const position = { ...positionAt(last), unixMs: timeOf(last) };
   const named = namedPiece({ ...piece, ...position, sizeBytes: part.length });
   await storage.write(named.name, [part], part.length);

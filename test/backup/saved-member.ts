@@ -28,9 +28,11 @@ export class MemoryStorage implements BackupStorage {
   /** How many of the next reads fail. */
   failingReads = 0;
 
-  async *list(folder: string, after = ''): AsyncGenerator<string> {
+  async *list(directory: string, after = ''): AsyncGenerator<string> {
     this.#mustBeThere();
-    const names = [...this.files.keys()].filter((name) => name.startsWith(folder) && name > after);
+    const names = [...this.files.keys()].filter(
+      (name) => name.startsWith(directory) && name > after,
+    );
     yield* names.sort();
   }
 

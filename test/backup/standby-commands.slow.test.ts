@@ -9,7 +9,7 @@ import { openParts } from '../../src/cli/etcdutl/backup-parts.js';
 import { followBackup } from '../../src/recovery/backup/index.js';
 import { nodeDisk } from '../../src/storage/disk.js';
 import { runCommand } from '../support/command.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { startMember } from '../support/member.js';
 import { repositoryRoot } from '../support/repository.js';
 import { connect, etcdutl, untilSaved } from './saved.js';
@@ -23,8 +23,8 @@ async function runPrinted(text: string): Promise<void> {
 }
 
 test('"follow" lets the successor of a promoted member start', async (t) => {
-  const url = pathToFileURL(temporaryFolder(t)).href;
-  const dataDir = temporaryFolder(t);
+  const url = pathToFileURL(temporaryDirectory(t)).href;
+  const dataDir = temporaryDirectory(t);
   const follow = () => etcdutl('backup', 'follow', url, `--data-dir=${dataDir}`);
   const [replaced, aside] = [
     join(dataDir, 'member.damaged-log'),
@@ -67,17 +67,17 @@ test('"follow" lets the successor of a promoted member start', async (t) => {
 });
 
 test('"promote" without a store prints a restore that takes its place', async (t) => {
-  const url = pathToFileURL(temporaryFolder(t)).href;
-  const [key, keyFile] = [Buffer.alloc(32, 1), join(temporaryFolder(t), 'the key')];
+  const url = pathToFileURL(temporaryDirectory(t)).href;
+  const [key, keyFile] = [Buffer.alloc(32, 1), join(temporaryDirectory(t), 'the key')];
   writeFileSync(keyFile, key.toString('hex'));
   const keyFlag = `--backup-encryption-key-file=${keyFile}`;
   const member = await startMember(t, { name: 'b', flags: [`--backup-url=${url}`, keyFlag] });
   await untilSaved(url, await connect(t, member).put('first', 'word'), key);
   await member.stop();
-  const { dataFolder, peerUrl } = member;
-  rmSync(dataFolder, { recursive: true });
-  mkdirSync(join(dataFolder, 'standby'), { recursive: true });
-  const standby = [url, keyFlag, `--data-dir=${dataFolder}`];
+  const { dataDirectory, peerUrl } = member;
+  rmSync(dataDirectory, { recursive: true });
+  mkdirSync(join(dataDirectory, 'standby'), { recursive: true });
+  const standby = [url, keyFlag, `--data-dir=${dataDirectory}`];
   const promote = [
     ...['backup', 'promote', ...standby, '--name=b', '--bump-revision=100'],
     ...[`--initial-cluster=b=${peerUrl}`, `--initial-advertise-peer-urls=${peerUrl}`],

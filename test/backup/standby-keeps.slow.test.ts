@@ -19,7 +19,7 @@ import { promoteStandby } from '../../src/recovery/backup/index.js';
 import { StandbyDirectory } from '../../src/recovery/backup/standby/directory.js';
 import { Standby } from '../../src/recovery/backup/standby/standby.js';
 import { nodeDisk } from '../../src/storage/disk.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { startMember } from '../support/member.js';
 import { waitUntil } from '../support/wait.js';
 import { connect, etcdutl, savedChains, untilHealth, untilSaved } from './saved.js';
@@ -30,13 +30,13 @@ const FOUNDING = {
   initialClusterToken: 'promoted',
 };
 
-/** A standby of the backup in `folder`, which is driven step by step. */
-async function standbyOf(t: TestContext, folder: string) {
-  const url = pathToFileURL(folder).href;
+/** A standby of the backup in `directory`, which is driven step by step. */
+async function standbyOf(t: TestContext, dir: string) {
+  const url = pathToFileURL(dir).href;
   const parts = await openParts(url, '');
   const tools = { ...parts, disk: nodeDisk, clock: systemClock, logger: silentLogger };
-  const directory = new StandbyDirectory(temporaryFolder(t), tools);
-  const [cluster = ''] = readdirSync(folder);
+  const directory = new StandbyDirectory(temporaryDirectory(t), tools);
+  const [cluster = ''] = readdirSync(dir);
   await directory.create();
   const follow = async (disk = nodeDisk, limit = {}): Promise<Standby> => {
     const own = { ...tools, disk };
@@ -53,15 +53,15 @@ async function standbyOf(t: TestContext, folder: string) {
   return { url, directory, backend: directory.backendOf(state ?? assert.fail()), follow, promote };
 }
 
-function damageTables(folder: string): void {
-  for (const name of readdirSync(folder).filter((each) => each.endsWith('.ldb'))) {
-    writeFileSync(join(folder, name), readFileSync(join(folder, name)).fill(7, 4, 12));
+function damageTables(dir: string): void {
+  for (const name of readdirSync(dir).filter((each) => each.endsWith('.ldb'))) {
+    writeFileSync(join(dir, name), readFileSync(join(dir, name)).fill(7, 4, 12));
   }
 }
 
 test('a standby keeps the data of a lost member', async (t) => {
-  const folder = temporaryFolder(t);
-  const url = pathToFileURL(folder).href;
+  const dir = temporaryDirectory(t);
+  const url = pathToFileURL(dir).href;
   const member = await startMember(t, { flags: [`--backup-url=${url}`] });
   const write = async (...keys: string[]): Promise<void> => {
     const client = connect(t, member);
@@ -72,17 +72,17 @@ test('a standby keeps the data of a lost member', async (t) => {
   let lives = 1;
   await write('a', 'b', 'c');
   const copy = (): string => {
-    const target = temporaryFolder(t);
-    cpSync(folder, target, { recursive: true });
+    const target = temporaryDirectory(t);
+    cpSync(dir, target, { recursive: true });
     return target;
   };
   const wiped = copy();
   const [kept, moved, lone] = [
-    await standbyOf(t, folder),
-    await standbyOf(t, folder),
+    await standbyOf(t, dir),
+    await standbyOf(t, dir),
     await standbyOf(t, wiped),
   ];
-  rmSync(member.dataFolder, { recursive: true });
+  rmSync(member.dataDirectory, { recursive: true });
   await member.start();
   lives++;
   await untilHealth(member, /backup warning.*run: etcdutl backup accept/);
@@ -92,7 +92,7 @@ test('a standby keeps the data of a lost member', async (t) => {
     assert.equal((await kept.follow()).state?.revision, 4);
     assert.equal(await kept.promote(), 4);
     const restore = async (...flags: string[]) =>
-      (await etcdutl('backup', 'restore', url, `--data-dir=${temporaryFolder(t)}`, ...flags))
+      (await etcdutl('backup', 'restore', url, `--data-dir=${temporaryDirectory(t)}`, ...flags))
         .stdout;
     const [, flag = ''] =
       /holds revision 4,.*(--history=\S+)/s.exec(await restore()) ?? assert.fail();
@@ -100,11 +100,11 @@ test('a standby keeps the data of a lost member', async (t) => {
   });
 
   await t.test('when the backup was lost too', async () => {
-    const [cluster = ''] = readdirSync(folder);
-    const history = readdirSync(join(folder, cluster)).at(-1) ?? '';
+    const [cluster = ''] = readdirSync(dir);
+    const history = readdirSync(join(dir, cluster)).at(-1) ?? '';
     rmSync(join(wiped, cluster), { recursive: true });
     const filter = (path: string): boolean => !path.endsWith('-unrelated');
-    cpSync(join(folder, cluster, history), join(wiped, cluster, history), {
+    cpSync(join(dir, cluster, history), join(wiped, cluster, history), {
       recursive: true,
       filter,
     });
@@ -124,7 +124,7 @@ test('a standby keeps the data of a lost member', async (t) => {
     },
   })) {
     await t.test(`when ${what}`, async () => {
-      const { backend, promote } = await standbyOf(t, folder);
+      const { backend, promote } = await standbyOf(t, dir);
       damage(backend);
       assert.equal(await promote(), 4);
     });
@@ -137,7 +137,7 @@ test('a standby keeps the data of a lost member', async (t) => {
     rmSync(own, { recursive: true });
     await assert.rejects(promote(), /run: etcdutl snapshot salvage/);
     assert.ok(existsSync(backend));
-    cpSync(folder, own, { recursive: true });
+    cpSync(dir, own, { recursive: true });
     assert.equal((await follow()).state?.revision, 4);
     assert.ok(!existsSync(backend));
     assert.deepEqual(readdirSync(join(backend, '../../..')), ['member.part', 'standby']);
@@ -161,7 +161,11 @@ test('a standby keeps the data of a lost member', async (t) => {
 });
 
 test('a standby keeps writes that the backup has lost', async (t) => {
-  const [full, short, restored] = [temporaryFolder(t), temporaryFolder(t), temporaryFolder(t)];
+  const [full, short, restored] = [
+    temporaryDirectory(t),
+    temporaryDirectory(t),
+    temporaryDirectory(t),
+  ];
   const url = pathToFileURL(full).href;
   const copy = (from: string, to: string): void => cpSync(from, to, { recursive: true });
   const flags = [
@@ -176,9 +180,9 @@ test('a standby keeps writes that the backup has lost', async (t) => {
   await member.start();
   await untilSaved(url, await connect(t, member).put('lost', 'word'));
   await member.stop();
-  const before = temporaryFolder(t);
+  const before = temporaryDirectory(t);
   copy(full, before);
-  for (const path of [full, member.dataFolder]) rmSync(path, { recursive: true });
+  for (const path of [full, member.dataDirectory]) rmSync(path, { recursive: true });
   copy(short, full);
   await member.start();
   await waitUntil('a base', async () => (await savedChains(url)).length === 2);
@@ -188,12 +192,12 @@ test('a standby keeps writes that the backup has lost', async (t) => {
 
   /** A standby at revision 3, whose backup then has only these files. */
   const standbyBefore = async (...backups: string[]) => {
-    const folder = temporaryFolder(t);
-    copy(before, folder);
-    const standby = await standbyOf(t, folder);
-    rmSync(folder, { recursive: true });
-    for (const backup of backups) copy(backup, folder);
-    return { ...standby, folder };
+    const dir = temporaryDirectory(t);
+    copy(before, dir);
+    const standby = await standbyOf(t, dir);
+    rmSync(dir, { recursive: true });
+    for (const backup of backups) copy(backup, dir);
+    return { ...standby, dir };
   };
   /** Promotes, and runs the command that this prints. */
   const salvage = async ({ url, directory }: Awaited<ReturnType<typeof standbyOf>>) => {
@@ -255,7 +259,7 @@ test('a standby keeps writes that the backup has lost', async (t) => {
   await t.test('but follows once its history has expired', async () => {
     const standby = await standbyBefore(restored);
     const { cluster, history } = (await standby.directory.readState()) ?? assert.fail();
-    rmSync(join(standby.folder, cluster, history), { recursive: true });
+    rmSync(join(standby.dir, cluster, history), { recursive: true });
     assert.equal((await standby.follow()).state?.revision, RESTORED_REVISION);
     assert.match(await salvage(standby), /holds all of revision 3\b/);
   });

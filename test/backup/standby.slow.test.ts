@@ -14,7 +14,7 @@ import { describe, type TestContext, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { Cluster, KV, Lease, Maintenance } from '../../src/proto/generated/etcdserverpb.js';
 import { RunningCommand } from '../support/command.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { startMember } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
 import { repositoryRoot } from '../support/repository.js';
@@ -49,47 +49,47 @@ async function untilFollowed(dataDir: string, revision: number): Promise<void> {
 const promote = (url: string, dataDir: string, ...flags: string[]) =>
   etcdutl('backup', 'promote', url, `--data-dir=${dataDir}`, ...flags);
 
-function newestSegment(folder: string): string {
-  const names = readdirSync(folder, { recursive: true, encoding: 'utf8' }).sort();
-  return join(folder, names.findLast((name) => name.endsWith('.gz')) ?? assert.fail());
+function newestSegment(directory: string): string {
+  const names = readdirSync(directory, { recursive: true, encoding: 'utf8' }).sort();
+  return join(directory, names.findLast((name) => name.endsWith('.gz')) ?? assert.fail());
 }
 
 /** A member that has saved one write. */
 async function startSaved(t: TestContext) {
-  const folder = temporaryFolder(t);
-  const url = pathToFileURL(folder).href;
+  const directory = temporaryDirectory(t);
+  const url = pathToFileURL(directory).href;
   const member = await startMember(t, { flags: [`--backup-url=${url}`] });
   const client = connect(t, member);
   await untilSaved(url, await client.put('first', 'word'));
-  return { folder, url, member, client };
+  return { directory, url, member, client };
 }
 
 describe('a standby', { concurrency: 3 }, () => {
   test('takes over from a member that is lost under load, but not before', async (t) => {
     const { url, member, client } = await startSaved(t);
     await client.call(Lease.methods.leaseGrant, { ttl: 600, id: 7n });
-    const dataFolder = temporaryFolder(t);
+    const dataDirectory = temporaryDirectory(t);
     const history: Write[] = [];
     const writing = writeUntilGone(client, 'load', history);
-    const follower = follow(t, url, dataFolder);
-    await untilFollowed(dataFolder, 10);
+    const follower = follow(t, url, dataDirectory);
+    await untilFollowed(dataDirectory, 10);
     await client.call(KV.methods.compact, { revision: 5 });
 
-    const refused = await promote(url, dataFolder);
+    const refused = await promote(url, dataDirectory);
     assert.match(refused.stderr, /still writes to the backup: stop it first.* add --force/);
-    await untilFollowed(dataFolder, history.at(-1)?.revision ?? assert.fail());
+    await untilFollowed(dataDirectory, history.at(-1)?.revision ?? assert.fail());
     await untilNextSaved(url, history);
     await member.kill();
     await writing;
 
-    const { stdout, stderr } = await promote(url, dataFolder);
+    const { stdout, stderr } = await promote(url, dataDirectory);
     const revision = Number(/holds revision (\d+)/.exec(stdout)?.[1] ?? assert.fail(stderr));
     assert.equal((await follower.end()).exitCode, 0);
-    assert.deepEqual(readdirSync(dataFolder), ['member']);
-    assert.match(readFileSync(join(dataFolder, 'member/snap/db'), 'utf8'), /a member of kvorum/);
+    assert.deepEqual(readdirSync(dataDirectory), ['member']);
+    assert.match(readFileSync(join(dataDirectory, 'member/snap/db'), 'utf8'), /a member of kvorum/);
     assertOfTime(history, revision, Date.now());
 
-    const promoted = await startMember(t, { dataFolder });
+    const promoted = await startMember(t, { dataDirectory });
     assert.doesNotMatch(promoted.output, /reading all records/);
     const next = connect(t, promoted);
     assertAsKnown((await next.range('load')).kvs, history, revision);
@@ -100,7 +100,7 @@ describe('a standby', { concurrency: 3 }, () => {
     );
     assert.equal((await next.call(Lease.methods.leaseLeases, {})).leases[0]?.id, 7n);
     assert.equal((await next.call(Cluster.methods.memberList, {})).members.length, 1);
-    assert.match((await promote(url, dataFolder)).stderr, /is promoted already/);
+    assert.match((await promote(url, dataDirectory)).stderr, /is promoted already/);
   });
 
   test('of each member reaches the position of the first, although the old cluster goes on', {
@@ -110,25 +110,25 @@ describe('a standby', { concurrency: 3 }, () => {
     const ports = await freePorts(2);
     const urls = ports.map((port) => `http://127.0.0.1:${port}`);
     const cluster = `--initial-cluster=m0=${urls[0]},m1=${urls[1]}`;
-    const folders = [temporaryFolder(t), temporaryFolder(t)] as const;
+    const directories = [temporaryDirectory(t), temporaryDirectory(t)] as const;
     const promoteMember = (number: 0 | 1, ...flags: string[]) => {
       const peer = `--initial-advertise-peer-urls=${urls[number]}`;
-      return promote(url, folders[number], cluster, `--name=m${number}`, peer, ...flags);
+      return promote(url, directories[number], cluster, `--name=m${number}`, peer, ...flags);
     };
-    const [, behind] = folders.map((folder) => follow(t, url, folder));
-    await untilFollowed(folders[1], 2);
+    const [, behind] = directories.map((directory) => follow(t, url, directory));
+    await untilFollowed(directories[1], 2);
     behind?.signal('SIGKILL');
-    await untilFollowed(folders[0], await client.put('second', 'word'));
+    await untilFollowed(directories[0], await client.put('second', 'word'));
     const { stdout, stderr } = await promoteMember(0, '--force');
     const same = /promote the other members with (.+)/.exec(stdout)?.[1] ?? assert.fail(stderr);
     await untilSaved(url, await client.put('third', 'word'));
     assert.match((await promoteMember(1, ...same.split(' '))).stdout, /holds revision 3,/);
 
     const members = await Promise.all(
-      folders.map((dataFolder, number) =>
+      directories.map((dataDirectory, number) =>
         startMember(t, {
           name: `m${number}`,
-          dataFolder,
+          dataDirectory,
           peerPort: ports[number] ?? 0,
           flags: [cluster],
         }),
@@ -148,16 +148,16 @@ describe('a standby', { concurrency: 3 }, () => {
   test('follows a restored cluster, and can be forced when the backup is gone', {
     skip: UNLESS_FULL,
   }, async (t) => {
-    const { folder, url, member, client } = await startSaved(t);
-    const dataFolder = temporaryFolder(t);
-    const follower = follow(t, url, dataFolder);
-    await untilFollowed(dataFolder, await client.put('undone', 'word'));
-    const second = await etcdutl('backup', 'follow', url, `--data-dir=${dataFolder}`);
+    const { directory, url, member, client } = await startSaved(t);
+    const dataDirectory = temporaryDirectory(t);
+    const follower = follow(t, url, dataDirectory);
+    await untilFollowed(dataDirectory, await client.put('undone', 'word'));
+    const second = await etcdutl('backup', 'follow', url, `--data-dir=${dataDirectory}`);
     assert.match(second.stderr, /another process uses the standby/);
     await member.kill();
-    rmSync(member.dataFolder, { recursive: true });
+    rmSync(member.dataDirectory, { recursive: true });
     const restored = await etcdutl(
-      ...['backup', 'restore', url, '--revision=2', `--data-dir=${member.dataFolder}`],
+      ...['backup', 'restore', url, '--revision=2', `--data-dir=${member.dataDirectory}`],
       ...[
         `--initial-cluster=default=${member.peerUrl}`,
         `--initial-advertise-peer-urls=${member.peerUrl}`,
@@ -166,18 +166,21 @@ describe('a standby', { concurrency: 3 }, () => {
     assert.equal(restored.exitCode, 0, restored.stderr);
     await member.start();
     const revision = await connect(t, member).put('restored', 'word');
-    await untilFollowed(dataFolder, revision);
+    await untilFollowed(dataDirectory, revision);
     await member.kill();
     follower.signal('SIGTERM');
     assert.equal((await follower.end()).exitCode, 5);
-    await assert.rejects(startMember(t, { dataFolder }), /backup promote/);
+    await assert.rejects(startMember(t, { dataDirectory }), /backup promote/);
 
-    renameSync(folder, join(temporaryFolder(t), 'gone'));
-    assert.match((await promote(url, dataFolder)).stderr, /does not exist.* add --force/);
-    mkdirSync(folder);
-    assert.match((await promote(url, dataFolder)).stderr, /no files of the history.* add --force/);
-    assert.equal((await promote(url, dataFolder, '--force')).exitCode, 0);
-    const next = connect(t, await startMember(t, { dataFolder }));
+    renameSync(directory, join(temporaryDirectory(t), 'gone'));
+    assert.match((await promote(url, dataDirectory)).stderr, /does not exist.* add --force/);
+    mkdirSync(directory);
+    assert.match(
+      (await promote(url, dataDirectory)).stderr,
+      /no files of the history.* add --force/,
+    );
+    assert.equal((await promote(url, dataDirectory, '--force')).exitCode, 0);
+    const next = connect(t, await startMember(t, { dataDirectory }));
     assert.deepEqual(
       (await next.range('')).kvs.map(({ key }) => String(key)),
       ['first', 'restored'],
@@ -186,48 +189,51 @@ describe('a standby', { concurrency: 3 }, () => {
   });
 
   test('is not promoted past a damaged segment unless forced, and a failed promotion is repeated', async (t) => {
-    const { folder, url, member, client } = await startSaved(t);
-    const dataFolder = temporaryFolder(t);
-    const follower = follow(t, url, dataFolder);
-    await untilFollowed(dataFolder, 2);
+    const { directory, url, member, client } = await startSaved(t);
+    const dataDirectory = temporaryDirectory(t);
+    const follower = follow(t, url, dataDirectory);
+    await untilFollowed(dataDirectory, 2);
     follower.signal('SIGKILL');
     await untilSaved(url, await client.put('lost', 'word'));
     await member.kill();
-    writeFileSync(newestSegment(folder), 'damaged');
-    assert.match((await promote(url, dataFolder)).stderr, /missing or damaged.* add --force/);
+    writeFileSync(newestSegment(directory), 'damaged');
+    assert.match((await promote(url, dataDirectory)).stderr, /missing or damaged.* add --force/);
 
     // The log is written last, and this link leads nowhere.
-    const walDir = join(temporaryFolder(t), 'wal');
+    const walDir = join(temporaryDirectory(t), 'wal');
     symlinkSync(join(walDir, '..', 'not', 'mounted'), walDir);
-    const failed = await promote(url, dataFolder, '--force', `--wal-dir=${walDir}`);
-    assert.deepEqual([failed.exitCode, stateOf(dataFolder).revisionBump], [1, BUMP]);
-    const begunLog = temporaryFolder(t);
+    const failed = await promote(url, dataDirectory, '--force', `--wal-dir=${walDir}`);
+    assert.deepEqual([failed.exitCode, stateOf(dataDirectory).revisionBump], [1, BUMP]);
+    const begunLog = temporaryDirectory(t);
     writeFileSync(join(begunLog, '0.tmp'), '');
-    const refused = await promote(url, dataFolder, `--wal-dir=${begunLog}`);
+    const refused = await promote(url, dataDirectory, `--wal-dir=${begunLog}`);
     assert.match(refused.stderr, /if it is from the interrupted promotion, empty it first/);
-    assert.match((await promote(url, dataFolder)).stdout, /holds revision 2,/);
-    const next = connect(t, await startMember(t, { dataFolder }));
+    assert.match((await promote(url, dataDirectory)).stdout, /holds revision 2,/);
+    const next = connect(t, await startMember(t, { dataDirectory }));
     assert.equal(await next.put('on', 'it goes'), 2 + BUMP + 1);
   });
 
   test('gets past a lost segment with the base that replaces it', async (t) => {
-    const { folder, url, client } = await startSaved(t);
-    const dataFolder = temporaryFolder(t);
-    const stopped = follow(t, url, dataFolder);
-    await untilFollowed(dataFolder, 2);
+    const { directory, url, client } = await startSaved(t);
+    const dataDirectory = temporaryDirectory(t);
+    const stopped = follow(t, url, dataDirectory);
+    await untilFollowed(dataDirectory, 2);
     stopped.signal('SIGKILL');
     await stopped.end();
-    const { store } = stateOf(dataFolder);
+    const { store } = stateOf(dataDirectory);
     await untilSaved(url, await client.put('second', 'word'));
-    rmSync(newestSegment(folder));
-    follow(t, url, dataFolder);
-    await untilFollowed(dataFolder, await client.put('third', 'word'));
-    await waitUntil('the old store to go', () => !existsSync(join(dataFolder, 'standby', store)));
+    rmSync(newestSegment(directory));
+    follow(t, url, dataDirectory);
+    await untilFollowed(dataDirectory, await client.put('third', 'word'));
+    await waitUntil(
+      'the old store to go',
+      () => !existsSync(join(dataDirectory, 'standby', store)),
+    );
   });
 
   test('completes a promotion that was killed before it noted a segment, or at its end', async (t) => {
     const { url, member, client } = await startSaved(t);
-    const dataDir = temporaryFolder(t);
+    const dataDir = temporaryDirectory(t);
     const follower = follow(t, url, dataDir);
     await untilFollowed(dataDir, 2);
     const earlier = stateOf(dataDir);
@@ -247,9 +253,9 @@ describe('a standby', { concurrency: 3 }, () => {
   });
 
   test('does not begin to follow with a wrong key', async (t) => {
-    const url = pathToFileURL(temporaryFolder(t)).href;
+    const url = pathToFileURL(temporaryDirectory(t)).href;
     const keyFlag = (digit: string): string => {
-      const path = join(temporaryFolder(t), 'key');
+      const path = join(temporaryDirectory(t), 'key');
       writeFileSync(path, digit.repeat(64));
       return `--backup-encryption-key-file=${path}`;
     };
@@ -257,15 +263,15 @@ describe('a standby', { concurrency: 3 }, () => {
     await startMember(t, { flags: [`--backup-url=${url}`, right] });
     const isSaved = async () => (await etcdutl('backup', 'verify', url, right)).exitCode === 0;
     await waitUntil('a base', isSaved);
-    const dataDir = `--data-dir=${temporaryFolder(t)}`;
+    const dataDir = `--data-dir=${temporaryDirectory(t)}`;
     const { exitCode, stderr } = await etcdutl('backup', 'follow', url, dataDir, wrong);
     assert.equal(exitCode, 1);
     assert.match(stderr, /Error: .* is encrypted with another key/);
   });
 
   test('needs a backup and a directory of its own', async (t) => {
-    const url = pathToFileURL(temporaryFolder(t)).href;
-    const dataDir = temporaryFolder(t);
+    const url = pathToFileURL(temporaryDirectory(t)).href;
+    const dataDir = temporaryDirectory(t);
     const refusal = async () =>
       (await etcdutl('backup', 'follow', url, '--data-dir', dataDir)).stderr;
     assert.match(await refusal(), /there is no backup to follow/);

@@ -5,7 +5,7 @@ import test, { type TestContext } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { openStorage } from '../../src/backup/index.js';
 import { chooseCluster, openBackup } from '../../src/cli/etcdutl/backup-parts.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { etcdutl } from './saved.js';
 import { positionAt, saveBase, saveSegment } from './saved-hours.js';
 
@@ -14,10 +14,10 @@ const LATER = '20261217T002000.000Z';
 
 /** A backup whose cluster was given a key after entry 20. */
 async function savedWithKeyLater(context: TestContext) {
-  const folder = temporaryFolder(context);
-  mkdirSync(join(folder, 'backup'));
-  const url = pathToFileURL(join(folder, 'backup')).href;
-  const keyPath = join(folder, 'key');
+  const directory = temporaryDirectory(context);
+  mkdirSync(join(directory, 'backup'));
+  const url = pathToFileURL(join(directory, 'backup')).href;
+  const keyPath = join(directory, 'key');
   writeFileSync(keyPath, KEY.toString('hex'));
   const plain = await openStorage(url, {});
   await saveBase(plain, 0);

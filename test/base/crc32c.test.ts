@@ -10,8 +10,8 @@ import {
   LOAD_AFTER_BYTES,
   MIN_NATIVE_BYTES,
 } from '../../src/base/crc32c.js';
+import { temporaryDirectory } from '../support/directories.js';
 import fc from '../support/fast-check.js';
-import { temporaryFolder } from '../support/folders.js';
 import { repositoryRoot } from '../support/repository.js';
 
 /** The definition, bit by bit. */
@@ -56,22 +56,22 @@ describe('crc32c', () => {
 describe('the library for CRC-32C', () => {
   const LIBRARY = 'programs/crc32';
 
-  /** A fresh module, in a folder that has only these other parts of the build. */
+  /** A fresh module, in a directory that has only these other parts of the build. */
   async function install(context: TestContext, parts: string[]) {
-    const folder = temporaryFolder(context);
-    const path = join(folder, 'src/base/crc32c.mjs');
+    const directory = temporaryDirectory(context);
+    const path = join(directory, 'src/base/crc32c.mjs');
     cpSync(join(repositoryRoot, 'dist/src/base/crc32c.js'), path);
     for (const part of parts) {
-      cpSync(join(repositoryRoot, 'dist', part), join(folder, part), { recursive: true });
+      cpSync(join(repositoryRoot, 'dist', part), join(directory, part), { recursive: true });
     }
     const copy: { crc32c: typeof crc32c } = await import(pathToFileURL(path).href);
-    return { folder, checksum: copy.crc32c };
+    return { directory, checksum: copy.crc32c };
   }
 
   it('gets long inputs only, and only after many of them', async (context) => {
-    const { folder, checksum } = await install(context, [LIBRARY]);
+    const { directory, checksum } = await install(context, [LIBRARY]);
     const library: { crc32c(): number } = createRequire(import.meta.url)(
-      join(folder, LIBRARY, 'index.cjs'),
+      join(directory, LIBRARY, 'index.cjs'),
     );
     const { mock } = context.mock.method(library, 'crc32c');
     const callsAfter = (sizeBytes: number): number => {

@@ -6,7 +6,7 @@ import { connect, createServer } from 'node:net';
 import { pipeline } from 'node:stream';
 import { run } from '../image/host.js';
 import { type Claim, create, type EndpointSlice, type Service, watch } from './api.js';
-import { DNS_CACHE_FILE, volumeFolder } from './options.js';
+import { DNS_CACHE_FILE, volumeDirectory } from './options.js';
 
 /** The kubelet's default. */
 const DNS_ADDRESS = '10.96.0.10';
@@ -44,7 +44,7 @@ function relay(service: Service): void {
 
 /** A `local` volume, because the kubelet applies `fsGroup` to that kind. */
 async function provide({ metadata: { name, namespace, uid }, spec }: Claim): Promise<void> {
-  const path = volumeFolder(uid);
+  const path = volumeDirectory(uid);
   mkdirSync(path, { recursive: true });
   mkdirSync(`${path}/lost+found`, { mode: 0o700 });
   const matchExpressions = [{ key: 'kubernetes.io/hostname', operator: 'Exists' }];

@@ -18,7 +18,7 @@ import { run } from '../image/host.js';
 import { Images, stockImage } from '../kubeadm/images.js';
 import { KubernetesNode, nodeObstacles } from '../kubeadm/node.js';
 import { CleanupList } from '../support/cleanup.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { findOnPath } from '../support/programs.js';
 import { repositoryRoot } from '../support/repository.js';
 import { API } from './api.js';
@@ -38,7 +38,7 @@ const obstacles = [
   ...['helm', 'git', 'openssl'].flatMap((name) =>
     findOnPath(name) ? [] : `${name} is not on PATH`,
   ),
-  ...(release === '' ? ['KVORUM_ETCD_RELEASE names no folder with an etcd, 3.6 or later'] : []),
+  ...(release === '' ? ['KVORUM_ETCD_RELEASE names no directory with an etcd, 3.6 or later'] : []),
 ];
 if (obstacles.length > 0) throw new Error(`this test cannot run here: ${obstacles.join('; ')}`);
 
@@ -59,7 +59,7 @@ const quoted = (words: readonly string[]): string => words.map((word) => `'${wor
 
 async function startNode(): Promise<KubernetesNode> {
   console.log('Building the images');
-  const earlier = temporaryFolder(cleanup);
+  const earlier = temporaryDirectory(cleanup);
   const sources = join(earlier, 'sources.tar');
   run('git', ['-C', repositoryRoot, 'archive', `--output=${sources}`, EARLIER_COMMIT]);
   run('tar', ['-C', earlier, '-xf', sources]);
@@ -88,7 +88,7 @@ async function startNode(): Promise<KubernetesNode> {
 try {
   const node = await startNode();
   if (options.keep) {
-    const enter = join(temporaryFolder(cleanup), 'enter');
+    const enter = join(temporaryDirectory(cleanup), 'enter');
     const words = quoted([...node.entrance(), 'env', `--chdir=${repositoryRoot}`]);
     writeFileSync(enter, `#!/bin/sh\nexec nsenter ${words} "$@"\n`, { mode: 0o700 });
     console.log(`A shell with helm and kubectl: ${enter} bash`);

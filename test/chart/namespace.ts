@@ -1,13 +1,13 @@
 import { generateKeyPairSync, randomBytes } from 'node:crypto';
 import { appendFileSync, readFileSync } from 'node:fs';
-import { CertificateAuthority, type CertificateFiles } from '../support/certificates.js';
+import { type CertificateFiles, TestCa } from '../support/certificates.js';
 import type { Cleanup } from '../support/cleanup.js';
 import { type CommandResult, runCommand } from '../support/command.js';
 import { EtcdClient } from '../support/etcd-client.js';
 import { waitUntil } from '../support/wait.js';
 import { type Claim, create, read } from './api.js';
 import { ROOT } from './clients.js';
-import { volumeFolder } from './options.js';
+import { volumeDirectory } from './options.js';
 
 /** Longer than Helm waits for a hook. */
 const COMMAND_TIMEOUT_MS = 6 * 60_000;
@@ -20,7 +20,7 @@ export class Namespace {
   readonly cleanup: Cleanup;
   /** What fails the scenario, but lets its next steps run. */
   readonly faults: string[] = [];
-  readonly #authority: CertificateAuthority;
+  readonly #authority: TestCa;
   /** It has no common name, so it stands for no user. */
   readonly #client: CertificateFiles;
 
@@ -28,7 +28,7 @@ export class Namespace {
     this.name = `${scenario}-${randomBytes(2).toString('hex')}`;
     this.path = `/api/v1/namespaces/${this.name}`;
     this.cleanup = cleanup;
-    this.#authority = CertificateAuthority.create(cleanup);
+    this.#authority = TestCa.create(cleanup);
     this.#client = this.#authority.issue('client', { names: [], isOrganization: true });
   }
 
@@ -55,13 +55,13 @@ export class Namespace {
     await this.#addSecret(name, { ...files, 'ca.crt': text(this.#authority.caFile) });
   }
 
-  /** Returns the folder of its volume. */
+  /** Returns the directory of its volume. */
   async addClaim(name: string): Promise<string> {
     const spec = { accessModes: ['ReadWriteMany'], resources: { requests: { storage: '1Gi' } } };
     await create(`${this.path}/persistentvolumeclaims`, { metadata: { name }, spec });
     return waitUntil(`a volume for ${name}`, async () => {
       const { metadata, status } = await read<Claim>(`${this.path}/persistentvolumeclaims/${name}`);
-      return status.phase === 'Bound' && volumeFolder(metadata.uid);
+      return status.phase === 'Bound' && volumeDirectory(metadata.uid);
     });
   }
 

@@ -11,7 +11,7 @@ export const EARLIER_COMMIT = 'ede32c5';
 export const EARLIER_CHART = '/opt/earlier-chart';
 export const REAL_ETCD = '/opt/etcd';
 export const DNS_CACHE_FILE = '/run/dns-cache-seconds';
-export const volumeFolder = (claimUid: string): string => `/mnt/volumes/${claimUid}`;
+export const volumeDirectory = (claimUid: string): string => `/mnt/volumes/${claimUid}`;
 
 export function readOptions() {
   const { values } = parseArgs({

@@ -4,8 +4,8 @@ import { cpSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Maintenance } from '../../src/proto/generated/etcdserverpb.js';
 import { RunningCommand } from '../support/command.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { EtcdClient } from '../support/etcd-client.js';
-import { temporaryFolder } from '../support/folders.js';
 import { repositoryRoot } from '../support/repository.js';
 import { waitUntil } from '../support/wait.js';
 import { create } from './api.js';
@@ -180,7 +180,7 @@ async function continueWithSurvivor(namespace: Namespace, pod: string): Promise<
 async function snapshotOfEtcd(namespace: Namespace, key: string): Promise<Buffer> {
   const address = '127.0.0.1:12379';
   const etcd = new RunningCommand(REAL_ETCD, [
-    `--data-dir=${temporaryFolder(namespace.cleanup)}`,
+    `--data-dir=${temporaryDirectory(namespace.cleanup)}`,
     `--listen-client-urls=http://${address}`,
     `--advertise-client-urls=http://${address}`,
     '--listen-peer-urls=http://127.0.0.1:12380',
@@ -199,8 +199,8 @@ async function snapshotOfEtcd(namespace: Namespace, key: string): Promise<Buffer
 }
 
 async function installFromSnapshot(namespace: Namespace, members: number): Promise<Cluster> {
-  const folder = await namespace.addClaim('saved');
-  writeFileSync(join(folder, 'etcd.db'), await snapshotOfEtcd(namespace, 'old'));
+  const directory = await namespace.addClaim('saved');
+  writeFileSync(join(directory, 'etcd.db'), await snapshotOfEtcd(namespace, 'old'));
   const cluster = new Cluster(namespace, NAME);
   cluster.expectClosed();
   const restore = { enabled: true, claimName: 'saved', url: 'file:///restore/etcd.db' };
@@ -224,7 +224,7 @@ export async function move(namespace: Namespace): Promise<void> {
 }
 
 export async function aliases(namespace: Namespace): Promise<void> {
-  const parent = temporaryFolder(namespace.cleanup);
+  const parent = temporaryDirectory(namespace.cleanup);
   cpSync(CHART, join(parent, 'charts', 'kvorum'), { recursive: true });
   const dependencies = ['one', 'two'].map((alias) => ({ name: 'kvorum', version: '*', alias }));
   const chart = { apiVersion: 'v2', name: 'app', version: '1.0.0', dependencies };

@@ -7,7 +7,7 @@ import test from 'node:test';
 import type { Script } from 'node:vm';
 import type { Cleanup } from '../support/cleanup.js';
 import { runCommand } from '../support/command.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { repositoryRoot } from '../support/repository.js';
 import { etcdctl } from './golden-replay.js';
 
@@ -20,32 +20,32 @@ test('what was compiled when the program was built is taken', () => {
   assert.equal(compile('kvorum').cachedDataRejected, false);
 });
 
-/** The programs in a folder of their own, for a test to do harm there. */
+/** The programs in a directory of their own, for a test to do harm there. */
 function copiedPrograms(cleanup: Cleanup): string {
-  const folder = temporaryFolder(cleanup);
+  const directory = temporaryDirectory(cleanup);
   for (const part of ['package.json', 'bin', 'dist/programs']) {
-    cpSync(join(repositoryRoot, part), join(folder, part), { recursive: true });
+    cpSync(join(repositoryRoot, part), join(directory, part), { recursive: true });
   }
-  return folder;
+  return directory;
 }
 
 test('a disk that has changed it does no harm', async (t) => {
-  const folder = copiedPrograms(t);
-  const file = join(folder, 'dist/programs/etcdctl.cjs.cache');
+  const directory = copiedPrograms(t);
+  const file = join(directory, 'dist/programs/etcdctl.cjs.cache');
   const compiled = readFileSync(file);
   for (let at = 1000; at < compiled.length; at += 1000) compiled[at] = ~(compiled[at] ?? 0);
   writeFileSync(file, compiled);
-  const { exitCode, stdout } = await runCommand(join(folder, 'bin', 'etcdctl'), ['version']);
+  const { exitCode, stdout } = await runCommand(join(directory, 'bin', 'etcdctl'), ['version']);
   assert.equal(exitCode, 0);
   assert.match(stdout, /^etcdctl version: /);
 });
 
 test('without it the program does the same', async (t) => {
-  const folder = copiedPrograms(t);
-  rmSync(join(folder, 'dist/programs/etcdctl.cjs.cache'));
+  const directory = copiedPrograms(t);
+  rmSync(join(directory, 'dist/programs/etcdctl.cjs.cache'));
   for (const args of [['version'], ['help', 'get'], ['nosuch'], ['check', 'perf', '--load=bad']]) {
     const expected = await etcdctl(args);
-    for (const root of [folder, repositoryRoot]) {
+    for (const root of [directory, repositoryRoot]) {
       const actual = await runCommand(join(root, 'bin', 'etcdctl'), args);
       assert.equal(actual.stdout, expected.stdout.toString());
       assert.equal(actual.stderr, expected.stderr);

@@ -6,7 +6,7 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { RunningCommand, runCommand } from '../support/command.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { requireProgram } from '../support/programs.js';
 import { repositoryRoot } from '../support/repository.js';
 import { waitUntil } from '../support/wait.js';
@@ -23,7 +23,7 @@ test('a closed window leaves nothing', async (t) => {
 });
 
 test('SIGTERM during the start leaves nothing', async (t) => {
-  const TMPDIR = temporaryFolder(t);
+  const TMPDIR = temporaryDirectory(t);
   const demo = new RunningCommand(KVORUM, ['demo'], { TMPDIR });
   t.after(() => demo.signal('SIGKILL'));
   await waitUntil('its directory', () => readdirSync(TMPDIR).length > 0);
@@ -33,7 +33,7 @@ test('SIGTERM during the start leaves nothing', async (t) => {
 });
 
 test('it ends when nobody reads its output', async (t) => {
-  const TMPDIR = temporaryFolder(t);
+  const TMPDIR = temporaryDirectory(t);
   const demo = spawn(KVORUM, ['demo'], { env: { ...process.env, TMPDIR } });
   t.after(() => void demo.kill('SIGKILL'));
   demo.stdout.destroy();
@@ -42,7 +42,7 @@ test('it ends when nobody reads its output', async (t) => {
 });
 
 test('a start that fails says why, and leaves nothing', async (t) => {
-  const TMPDIR = temporaryFolder(t);
+  const TMPDIR = temporaryDirectory(t);
   // No file may be larger than one block.
   const line = ['-c', `trap '' XFSZ; ulimit -f 1; exec "$0" demo`, KVORUM];
   const { exitCode, stderr } = await runCommand('/bin/sh', line, { environment: { TMPDIR } });

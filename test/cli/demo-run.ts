@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { readdirSync } from 'node:fs';
 import type { Cleanup } from '../support/cleanup.js';
 import { runCommand } from '../support/command.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { TerminalRun } from '../support/terminal.js';
 
 /** Starts `kvorum demo` on a terminal, in the way that `program` says, and reads its advice. */
@@ -12,7 +12,7 @@ export async function startDemo(
   program: string,
   path = process.env.PATH ?? '',
 ) {
-  const temporary = temporaryFolder(cleanup);
+  const temporary = temporaryDirectory(cleanup);
   const terminal = new TerminalRun(cleanup, `PATH=$DEMO_PATH; exec ${program} demo`, {
     cwd,
     environment: { TMPDIR: temporary, DEMO_PATH: path },

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
 import { setTimeout as pause } from 'node:timers/promises';
 import { describeFailure } from '../../src/daemon/daemon.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { freePorts } from '../support/ports.js';
 import { etcdctl } from './golden-replay.js';
 import { ownProgram } from './member.js';
@@ -29,7 +29,7 @@ function start(
   variables: NodeJS.ProcessEnv = {},
   launcher: readonly string[] = [],
 ): Run {
-  const cwd = temporaryFolder(t);
+  const cwd = temporaryDirectory(t);
   const program = ownProgram('etcd');
   const env = { PATH: process.env.PATH, ...variables };
   const [file = '', ...words] = [...launcher, program.file, ...program.arguments, ...args];
@@ -105,7 +105,7 @@ test('a log file that cannot be opened is told on stderr', async (t) => {
 });
 
 test('a data directory of the old proxy is refused', async (t) => {
-  const dataDir = temporaryFolder(t);
+  const dataDir = temporaryDirectory(t);
   mkdirSync(join(dataDir, 'proxy'));
   const { code, stderr } = await finish(start(t, [`--data-dir=${dataDir}`]));
   assert.equal(code, 2);
@@ -135,7 +135,7 @@ async function memberFlags(t: TestContext) {
   const peerUrl = `http://127.0.0.1:${peer}`;
   const flags = [
     '--name=m1',
-    `--data-dir=${temporaryFolder(t)}`,
+    `--data-dir=${temporaryDirectory(t)}`,
     `--listen-client-urls=http://127.0.0.1:${client}`,
     `--advertise-client-urls=http://127.0.0.1:${client}`,
     `--listen-peer-urls=${peerUrl}`,
@@ -280,7 +280,7 @@ test('a port in use is told in Go’s words', async (t) => {
 
 test('data that cannot be used has nothing to do with discovery', async (t) => {
   const { flags } = await memberFlags(t);
-  const dataDir = temporaryFolder(t);
+  const dataDir = temporaryDirectory(t);
   mkdirSync(join(dataDir, 'member', 'snap'), { recursive: true });
   writeFileSync(join(dataDir, 'member', 'snap', 'db'), 'no database');
   const { code, stderr } = await finish(start(t, [...flags, `--data-dir=${dataDir}`]));

@@ -10,8 +10,8 @@ import { describeOptions } from '../../src/cli/framework/help.js';
 import { KVORUM } from '../../src/cli/kvorum-commands.js';
 import { CleanupList } from '../support/cleanup.js';
 import { RunningCommand } from '../support/command.js';
+import { temporaryDirectory } from '../support/directories.js';
 import fc from '../support/fast-check.js';
-import { temporaryFolder } from '../support/folders.js';
 import { etcdctl } from './golden-replay.js';
 import { ownProgram, type RunningMember, startMember } from './member.js';
 
@@ -148,8 +148,8 @@ describe('against a member', () => {
   });
 
   test('a snapshot is one member’s, and a failed one leaves no file', async (t) => {
-    const folder = temporaryFolder(t);
-    const file = join(folder, 's.db');
+    const directory = temporaryDirectory(t);
+    const file = join(directory, 's.db');
     const several = `--endpoints=${member.clientUrl},${other.clientUrl}`;
     const refused = await etcdctl(['snapshot', 'save', file, several]);
     assert.equal(refused.code, 5);

@@ -3,7 +3,7 @@
  * format; stdout, exit code and what stays the same of stderr must be equal.
  *
  * By default one format a line, in turn; with KVORUM_TEST_LONG=1 all. The stock program is Debian's (3.4)
- * and, if KVORUM_ETCD_RELEASE names a folder with one, a newer one, too.
+ * and, if KVORUM_ETCD_RELEASE names a directory with one, a newer one, too.
  */
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
@@ -147,10 +147,10 @@ test('etcdctl does what the etcdctl of Debian does', { timeout: 300_000 }, async
 });
 
 test('etcdctl does what a newer etcdctl does', { timeout: 300_000 }, async (t) => {
-  const folder = process.env.KVORUM_ETCD_RELEASE;
-  const path = folder === undefined ? undefined : join(folder, 'etcdctl');
+  const directory = process.env.KVORUM_ETCD_RELEASE;
+  const path = directory === undefined ? undefined : join(directory, 'etcdctl');
   if (path === undefined || !existsSync(path)) {
-    return t.skip('KVORUM_ETCD_RELEASE names no folder with an etcdctl, 3.6 or later');
+    return t.skip('KVORUM_ETCD_RELEASE names no directory with an etcdctl, 3.6 or later');
   }
   await compare(t, path, 'newer');
 });

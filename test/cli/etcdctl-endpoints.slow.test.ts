@@ -7,7 +7,7 @@ import { GrpcCode } from '../../src/base/errors.js';
 import { Connection } from '../../src/cli/etcdctl/connection.js';
 import { RANGE } from '../../src/cli/etcdctl/methods.js';
 import { KV } from '../../src/proto/generated/etcdserverpb.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { etcdctl } from './golden-replay.js';
 
 /** Refuses every call and keeps whom writes were addressed to. Returns the port, if it has one. */
@@ -153,7 +153,7 @@ test('a learner among the endpoints is left alone', async (context) => {
 });
 
 test('a socket of the file system is addressed by its name', async (context) => {
-  process.chdir(temporaryFolder(context));
+  process.chdir(temporaryDirectory(context));
   const addressees: string[] = [];
   await startRefuser(context, addressees, { path: 'member:2379' });
   await etcdctl(['put', 'k', 'v', '--endpoints=unix://member:2379']);

@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
 import { runEtcdctl } from '../../src/cli/etcdctl.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { EtcdClient } from '../support/etcd-client.js';
-import { temporaryFolder } from '../support/folders.js';
 import { type Member, startMember } from '../support/member.js';
 
 interface Settings {
@@ -92,7 +92,7 @@ test('a snapshot shows how far it is', async (t) => {
   const { member, client } = await start(t);
   const value = 'x'.repeat(1_000_000);
   for (let index = 0; index < 20; index++) await client.put(`k${index}`, value);
-  const args = ['snapshot', 'save', join(temporaryFolder(t), 'saved.db')];
+  const args = ['snapshot', 'save', join(temporaryDirectory(t), 'saved.db')];
   const { code, stderr } = await run(member, args, { showsProgress: true });
   assert.equal(code, 0, stderr);
   assert.match(stderr, /\[={40}\] 100%\n/);

@@ -25,7 +25,7 @@ import { commandsOf, resolveName } from '../../src/cli/framework/command.js';
 import { findPositional } from '../../src/cli/framework/flag-words.js';
 import { Compare_CompareTarget } from '../../src/proto/generated/etcdserverpb.js';
 import { CleanupList } from '../support/cleanup.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { etcdctl } from './golden-replay.js';
 import { ownProgram, type RunningMember, startMember } from './member.js';
 
@@ -263,7 +263,7 @@ test('a server that does not answer is told within the timeout', async () => {
 });
 
 test('a backup of a server that is not there ends, and names the server', async (t) => {
-  const file = join(temporaryFolder(t), 'backup.db');
+  const file = join(temporaryDirectory(t), 'backup.db');
   const argv = ['snapshot', 'save', file, '--endpoints=127.0.0.1:1', '--command-timeout=100ms'];
   const { stderr } = await etcdctl(argv);
   assert.match(
@@ -282,7 +282,7 @@ test('the time of a backup is limited by the option and by its variable', {
   t.after(() => silent.close());
   const address = silent.address();
   assert.ok(typeof address === 'object' && address !== null);
-  const argv = ['snapshot', 'save', join(temporaryFolder(t), 'a.db')];
+  const argv = ['snapshot', 'save', join(temporaryDirectory(t), 'a.db')];
   const environment = {
     ETCDCTL_ENDPOINTS: `127.0.0.1:${address.port}`,
     ETCDCTL_COMMAND_TIMEOUT: '500ms',

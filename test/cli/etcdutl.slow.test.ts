@@ -25,7 +25,7 @@ import {
 } from '../storage/bolt/etcd-release.js';
 import { CleanupList } from '../support/cleanup.js';
 import { runCommand } from '../support/command.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { type Member, startMember } from '../support/member.js';
 import type { Program } from '../support/programs.js';
 import { etcdctl } from './golden-replay.js';
@@ -62,15 +62,9 @@ test('a command line of an older etcdutl fails', async () => {
 });
 
 test('a day that no month has is not taken for another one', async (t) => {
-  const folder = temporaryFolder(t);
+  const dir = temporaryDirectory(t);
   const restore = async (time: string) => {
-    const argv = [
-      'restore',
-      `file://${folder}`,
-      '--data-dir',
-      join(folder, 'data'),
-      `--at=${time}`,
-    ];
+    const argv = ['restore', `file://${dir}`, '--data-dir', join(dir, 'data'), `--at=${time}`];
     return (await etcdutl('backup', ...argv)).stderr;
   };
   const refusal = /^Error: --at takes a time like/;
@@ -111,14 +105,14 @@ const ctl = (member: Member, ...argv: string[]) =>
 
 describe('a snapshot file', () => {
   const cleanup = new CleanupList();
-  let folder: string;
+  let dir: string;
   let file: string;
   let member: Member;
   let revision: number;
 
   before(async () => {
-    folder = temporaryFolder(cleanup);
-    file = join(folder, 'saved.db');
+    dir = temporaryDirectory(cleanup);
+    file = join(dir, 'saved.db');
     member = await startMember(cleanup, { program: ownEtcd() });
     await fill(member);
     const saved = await ctl(member, 'snapshot', 'save', file);
@@ -171,7 +165,7 @@ describe('a snapshot file', () => {
   });
 
   test('restores into a member that serves the same', async (t) => {
-    const dataFolder = join(temporaryFolder(t), 'data');
+    const dataDirectory = join(temporaryDirectory(t), 'data');
     const { freePorts } = await import('../support/ports.js');
     const [peerPort = 0] = await freePorts(1);
     const run = await etcdutl(
@@ -179,13 +173,13 @@ describe('a snapshot file', () => {
       'restore',
       file,
       '--data-dir',
-      dataFolder,
+      dataDirectory,
       ...cluster(peerPort),
     );
     assert.equal(run.code, 0, run.stderr);
     assert.match(run.stderr, new RegExp(`added member.*http://127.0.0.1:${peerPort}`));
     const flags = [`--name=m1`];
-    const options = { program: ownEtcd(), dataFolder, peerPort, name: 'm1', flags };
+    const options = { program: ownEtcd(), dataDirectory, peerPort, name: 'm1', flags };
     const restored = await startMember(t, options);
     assert.deepEqual(await viewOf(restored, revision), await viewOf(member, revision));
     const put = await ctl(restored, 'put', 'after', 'x', '-w', 'json');
@@ -194,12 +188,12 @@ describe('a snapshot file', () => {
     await restored.start();
     assert.equal((await ctl(restored, 'get', 'after')).stdout.toString(), 'after\nx\n');
     const inUse = defragmentOffline(
-      { dataDir: dataFolder, lockTimeoutMs: 1 },
+      { dataDir: dataDirectory, lockTimeoutMs: 1 },
       { clock: systemClock, logger: silentLogger },
     );
     await assert.rejects(inUse, BackendLockedError);
     await restored.stop();
-    const { code, stderr } = await etcdutl('defrag', '--data-dir', dataFolder);
+    const { code, stderr } = await etcdutl('defrag', '--data-dir', dataDirectory);
     assert.equal(code, 0, stderr);
     assert.match(stderr, /finished defragmenting directory/);
     await restored.start();
@@ -207,7 +201,7 @@ describe('a snapshot file', () => {
   });
 
   test('a bumped revision is never seen twice, and what was before is compacted', async (t) => {
-    const dataFolder = join(temporaryFolder(t), 'data');
+    const dataDirectory = join(temporaryDirectory(t), 'data');
     const { freePorts } = await import('../support/ports.js');
     const [peerPort = 0] = await freePorts(1);
     const bump = ['--bump-revision=1000', '--mark-compacted'];
@@ -216,11 +210,11 @@ describe('a snapshot file', () => {
       'restore',
       file,
       '--data-dir',
-      dataFolder,
+      dataDirectory,
       ...cluster(peerPort),
       ...bump,
     );
-    const options = { program: ownEtcd(), dataFolder, peerPort, name: 'm1' };
+    const options = { program: ownEtcd(), dataDirectory, peerPort, name: 'm1' };
     const restored = await startMember(t, options);
     const keys = async (of: Member): Promise<unknown> => {
       const { stdout } = await ctl(of, 'get', '', '--prefix', '-w', 'json');
@@ -238,15 +232,15 @@ describe('a snapshot file', () => {
     const urls = [1, 2, 3].map((number) => `m${number}=http://127.0.0.1:${20_000 + number}`);
     const logs: unknown[] = [];
     for (const [index, url] of urls.entries()) {
-      const dataFolder = join(temporaryFolder(t), 'data');
+      const dataDirectory = join(temporaryDirectory(t), 'data');
       const { code, stderr } = await etcdutl(
-        ...['snapshot', 'restore', file, '--data-dir', dataFolder, `--name=m${index + 1}`],
+        ...['snapshot', 'restore', file, '--data-dir', dataDirectory, `--name=m${index + 1}`],
         ...[`--initial-cluster=${urls.join(',')}`, '--initial-cluster-token=t'],
         `--initial-advertise-peer-urls=${url.split('=')[1]}`,
       );
       assert.equal(code, 0, stderr);
       const records: string[] = [];
-      const segments = await listSegments(nodeDisk, join(dataFolder, 'member', 'wal'));
+      const segments = await listSegments(nodeDisk, join(dataDirectory, 'member', 'wal'));
       await readRecords(nodeDisk, segments, (type, data, start, end) => {
         if (type !== RECORD_ENTRY && type !== RECORD_SNAPSHOT) return;
         records.push(Buffer.from(data.subarray(start, end)).toString('hex'));
@@ -266,17 +260,17 @@ describe('a snapshot file', () => {
     const flags = [`--initial-cluster=${urls}`, '--initial-cluster-token=t'];
     const members = await Promise.all(
       peerPorts.map(async (peerPort, index) => {
-        const dataFolder = join(temporaryFolder(t), 'data');
+        const dataDirectory = join(temporaryDirectory(t), 'data');
         const own = [
           `--name=m${index + 1}`,
           `--initial-advertise-peer-urls=http://127.0.0.1:${peerPort}`,
         ];
         const { code, stderr } = await etcdutl(
-          ...['snapshot', 'restore', file, '--data-dir', dataFolder, ...own, ...flags],
+          ...['snapshot', 'restore', file, '--data-dir', dataDirectory, ...own, ...flags],
         );
         assert.equal(code, 0, stderr);
         const name = `m${index + 1}`;
-        return startMember(t, { program: ownEtcd(), dataFolder, peerPort, name, flags });
+        return startMember(t, { program: ownEtcd(), dataDirectory, peerPort, name, flags });
       }),
     );
     const expected = await viewOf(member, revision);
@@ -288,7 +282,7 @@ describe('a snapshot file', () => {
   });
 
   test('what cannot be restored is told, and nothing is changed', async (t) => {
-    const scratch = temporaryFolder(t);
+    const scratch = temporaryDirectory(t);
     const target = join(scratch, 'data');
     const full = join(scratch, 'full');
     mkdirSync(full);
@@ -324,7 +318,7 @@ describe('a snapshot file', () => {
     const occupied = await etcdutl('snapshot', 'restore', file, '--data-dir', full);
     assert.deepEqual([occupied.code, existsSync(join(full, 'precious'))], [1, true]);
     assert.match(occupied.stderr, /not empty or could not be read/);
-    const running = await etcdutl('snapshot', 'restore', file, '--data-dir', member.dataFolder);
+    const running = await etcdutl('snapshot', 'restore', file, '--data-dir', member.dataDirectory);
     assert.equal(running.code, 1);
     const unchecked = ['--skip-hash-check', '--data-dir', target];
     assert.equal((await etcdutl('snapshot', 'restore', bare, ...unchecked)).code, 0);
@@ -342,7 +336,7 @@ describe('a snapshot file', () => {
 
   /** A real etcd's data into a member of ours and from there into a real etcd again. */
   async function migrate(t: import('node:test').TestContext, release: EtcdRelease): Promise<void> {
-    const scratch = temporaryFolder(t);
+    const scratch = temporaryDirectory(t);
     const source = await startMember(t, { program: release.etcd });
     await fill(source);
     const saved = join(scratch, 'theirs.db');
@@ -351,7 +345,7 @@ describe('a snapshot file', () => {
     const ours = JSON.parse((await etcdutl('snapshot', 'status', saved, '-w', 'json')).stdout);
     assert.deepEqual([ours.hash, ours.revision], [theirs.hash, theirs.revision]);
     if (release.countsLiveKeys) assert.deepEqual(ours, theirs);
-    const dataFolder = join(scratch, 'data');
+    const dataDirectory = join(scratch, 'data');
     const { freePorts } = await import('../support/ports.js');
     const [peerPort = 0] = await freePorts(1);
     const run = await etcdutl(
@@ -359,11 +353,11 @@ describe('a snapshot file', () => {
       'restore',
       saved,
       '--data-dir',
-      dataFolder,
+      dataDirectory,
       ...cluster(peerPort),
     );
     assert.equal(run.code, 0, run.stderr);
-    const options = { program: ownEtcd(), dataFolder, peerPort, name: 'm1' };
+    const options = { program: ownEtcd(), dataDirectory, peerPort, name: 'm1' };
     const restored = await startMember(t, options);
     const expected = await viewOf(source, theirs.revision);
     const comparable = (view: string[]): string[] =>
@@ -375,7 +369,7 @@ describe('a snapshot file', () => {
     await ctl(restored, 'snapshot', 'save', back);
     const third = join(scratch, 'third');
     await release.restore(back, third);
-    const again = await startMember(t, { program: release.etcd, dataFolder: third });
+    const again = await startMember(t, { program: release.etcd, dataDirectory: third });
     assert.deepEqual(comparable(await viewOf(again, theirs.revision)), comparable(expected));
   }
 });

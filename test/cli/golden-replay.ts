@@ -153,14 +153,14 @@ export async function replaySequence(
 ): Promise<{ compared: number; differences: string[] }> {
   await prepare(sequence, clientUrl);
   const differences: string[] = [];
-  const folder = mkdtempSync(join(tmpdir(), 'kvorum-golden-'));
+  const directory = mkdtempSync(join(tmpdir(), 'kvorum-golden-'));
   let compared = 0;
   const environment = { ETCDCTL_ENDPOINTS: clientUrl };
   for (const entry of sequence.entries) {
     if (NOT_COMPARABLE.has(entry.n)) continue;
-    const args = entry.args.map((word) => word.replace('<DIR>', folder));
+    const args = entry.args.map((word) => word.replace('<DIR>', directory));
     const outcome = await runEntry(args, environment, entry.stdin);
-    const actual = comparable(outcome.stdout, entry, clientUrl).replaceAll(folder, '<DIR>');
+    const actual = comparable(outcome.stdout, entry, clientUrl).replaceAll(directory, '<DIR>');
     const expected = comparable(expectation(entry), entry, clientUrl);
     compared++;
     if (actual !== expected || outcome.code !== entry.code) {
@@ -169,6 +169,6 @@ export async function replaySequence(
       differences.push(`${what}: ${JSON.stringify(detail)}`);
     }
   }
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(directory, { recursive: true, force: true });
   return { compared, differences };
 }

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, readFileSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { startMember } from '../support/member.js';
 import { missingProgramNotice, oracleServer, type Program } from '../support/programs.js';
 import { waitUntil } from '../support/wait.js';
@@ -118,7 +118,7 @@ test('of an etcd they tell what can be read', async (t) => {
 });
 
 test("history tells who wrote, from the member's audit log or from copies", async (t) => {
-  const folder = temporaryFolder(t);
+  const folder = temporaryDirectory(t);
   const [own, moved] = [join(folder, 'own'), join(folder, 'moved')];
   const [log, copy] = [join(own, 'audit.log'), join(moved, 'audit.log')];
   mkdirSync(own);

@@ -1,8 +1,8 @@
 import { copyFileSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
-import { CertificateAuthority } from '../support/certificates.js';
-import { temporaryFolder } from '../support/folders.js';
+import { TestCa } from '../support/certificates.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { startMember } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
 import { serverUnderTest } from '../support/programs.js';
@@ -22,10 +22,10 @@ export const RELEASES = {
 
 /** A control-plane node: its certificates where kubeadm puts them, its etcd as the static pod starts it. */
 export async function startNode(t: TestContext, releaseFlags: readonly string[]) {
-  const folder = temporaryFolder(t);
-  const pki = join(folder, 'pki', 'etcd');
+  const directory = temporaryDirectory(t);
+  const pki = join(directory, 'pki', 'etcd');
   mkdirSync(pki, { recursive: true });
-  const install = (authority: CertificateAuthority) => {
+  const install = (authority: TestCa) => {
     const names = [
       'DNS:localhost',
       `DNS:${NODE_NAME}`,
@@ -43,18 +43,18 @@ export async function startNode(t: TestContext, releaseFlags: readonly string[])
     const files = authority.issue('kube-etcd-healthcheck-client', options);
     return { caFile: authority.caFile, files };
   };
-  const client = install(CertificateAuthority.create(t));
+  const client = install(TestCa.create(t));
   const [clientPort = 0, peerPort = 0, metricsPort = 0] = await freePorts(3);
   const member = await startMember(t, {
     program: serverUnderTest(),
-    dataFolder: join(folder, 'data'),
+    dataDirectory: join(directory, 'data'),
     clientPort,
     peerPort,
     flags: [
       `--advertise-client-urls=https://${NODE_ADDRESS}:${clientPort}`,
       `--cert-file=${pki}/server.crt`,
       '--client-cert-auth=true',
-      `--data-dir=${folder}/data`,
+      `--data-dir=${directory}/data`,
       ...releaseFlags,
       `--initial-advertise-peer-urls=https://${NODE_ADDRESS}:${peerPort}`,
       `--initial-cluster=${NODE_NAME}=https://${NODE_ADDRESS}:${peerPort}`,

@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 import { copyFileSync, mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
-import { CertificateAuthority } from '../support/certificates.js';
+import { TestCa } from '../support/certificates.js';
 import { RunningCommand, runCommand } from '../support/command.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { repositoryRoot } from '../support/repository.js';
 
 const PKI = '/etc/kubernetes/pki/etcd';
@@ -21,19 +21,19 @@ const program = (name: string): string[] => [process.execPath, join(repositoryRo
 
 /** A member in namespaces of its own, with its own loopback network and its own /etc. */
 async function startPod(t: TestContext, flags: readonly string[]) {
-  const folder = temporaryFolder(t);
-  const pki = join(folder, PKI);
+  const directory = temporaryDirectory(t);
+  const pki = join(directory, PKI);
   mkdirSync(pki, { recursive: true });
-  const authority = CertificateAuthority.create(t);
+  const authority = TestCa.create(t);
   authority.issue('server', { names: ['IP:127.0.0.1', 'IP:127.0.0.2'] });
   authority.issue('healthcheck-client', { names: [], usages: 'clientAuth' });
   const files = ['server', 'healthcheck-client'].flatMap((name) => [`${name}.crt`, `${name}.key`]);
   for (const name of ['ca.crt', ...files])
-    copyFileSync(join(authority.folder, name), join(pki, name));
+    copyFileSync(join(authority.directory, name), join(pki, name));
   const setUp = 'ip link set lo up && mount --bind "$0/etc" /etc && exec "$@"';
   const member = new RunningCommand('unshare', [
-    ...['--map-root-user', '--mount', '--net', 'sh', '-c', setUp, folder],
-    ...[...program('etcd'), `--data-dir=${folder}/data`, ...flags],
+    ...['--map-root-user', '--mount', '--net', 'sh', '-c', setUp, directory],
+    ...[...program('etcd'), `--data-dir=${directory}/data`, ...flags],
     '--listen-peer-urls=http://127.0.0.1:2380',
   ]);
   t.after(() => member.signal('SIGKILL'));

@@ -38,8 +38,8 @@ test('an etcd that is started on the data gives up, and kvorum goes on with ever
   for (let count = 0; count < 50; count++) await client.put(`/registry/${count}`, 'value');
   await member.stop();
 
-  const { dataFolder, peerPort } = member;
-  await assert.rejects(startMember(t, { program, dataFolder, peerPort }), /invalid database/);
+  const { dataDirectory, peerPort } = member;
+  await assert.rejects(startMember(t, { program, dataDirectory, peerPort }), /invalid database/);
   await member.start();
   const keys = await runEtcdctl(
     requireOwnEtcdctl(),

@@ -1,7 +1,7 @@
 /** The static pod of a control plane, as kubeadm writes it: its command line, certificates and probes. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { CertificateAuthority, requireOpenssl } from '../support/certificates.js';
+import { requireOpenssl, TestCa } from '../support/certificates.js';
 import { RunningCommand, runCommand } from '../support/command.js';
 import { RELEASES, startNode } from './kubeadm-node.js';
 import {
@@ -64,7 +64,7 @@ for (const [label, requireEtcdctl] of [
     const healthy = await runEtcdctl(etcdctl, known, 'endpoint', 'health', '--cluster');
     assert.match(healthy.stdout, /is healthy/, healthy.stderr);
 
-    const foreign = CertificateAuthority.create(t, 'foreign-ca');
+    const foreign = TestCa.create(t, 'foreign-ca');
     const options = { names: [], usages: 'clientAuth' };
     for (const stranger of [
       { endpoint, caFile: client.caFile },
@@ -106,7 +106,7 @@ test('certificates are replaced while a watch runs, as kubeadm renews them', asy
   await watch.waitForOutput('before');
 
   // Even the authority is a new one: a client of the former is a stranger from now on.
-  const renewed = node.install(CertificateAuthority.create(t, 'renewed-ca'));
+  const renewed = node.install(TestCa.create(t, 'renewed-ca'));
   const latter = { endpoint, ...renewed };
   assert.equal((await runEtcdctl(etcdctl, latter, 'put', 'k', 'after')).stdout, 'OK\n');
   await watch.waitForOutput('after');

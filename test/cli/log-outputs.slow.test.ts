@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { startMember } from '../support/member.js';
 
 test('under systemd the journal learns how important each line is', async (context) => {
@@ -24,7 +24,7 @@ test('elsewhere the journal’s lines go to standard error as they are', async (
 });
 
 test('several outputs get the same lines', async (context) => {
-  const file = join(temporaryFolder(context), 'etcd.log');
+  const file = join(temporaryDirectory(context), 'etcd.log');
   const member = await startMember(context, { flags: [`--log-outputs=stderr,${file}`] });
   await member.stop();
   assert.equal(readFileSync(file, 'utf8').trim(), member.output.trim());
@@ -39,7 +39,7 @@ test('the journal is an output for itself', async (context) => {
 });
 
 test('an output that cannot be opened ends the start with the reason', async (context) => {
-  const file = join(temporaryFolder(context), 'no', 'such', 'folder', 'log');
+  const file = join(temporaryDirectory(context), 'no', 'such', 'directory', 'log');
   await assert.rejects(startMember(context, { flags: [`--log-outputs=${file}`] }), (error: Error) =>
     error.message.includes(`open ${file}: no such file or directory`),
   );

@@ -16,7 +16,7 @@ import { gunzipSync } from 'node:zlib';
 import { type Config, type LogRotation, loadConfig, StartError } from '../../src/config/index.js';
 import { createLogger } from '../../src/logging/log.js';
 import { RotatingFile } from '../../src/logging/rotating-file.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { until } from '../support/wait.js';
 
 const DAY_MS = 24 * 60 * 60 * 1000;
@@ -31,8 +31,8 @@ const BASE: LogRotation = {
 
 /** A rotating file whose stream writes at once, and a clock that is set by hand. */
 function rotating(context: TestContext, changes: Partial<LogRotation>, name = 'etcd.log') {
-  const folder = temporaryFolder(context);
-  const path = join(folder, name);
+  const directory = temporaryDirectory(context);
+  const path = join(directory, name);
   const time = { unixMs: START_MS };
   const stream = {
     write: (line: string) => appendFileSync(path, line),
@@ -40,9 +40,9 @@ function rotating(context: TestContext, changes: Partial<LogRotation>, name = 'e
   };
   const dependencies = { stream, unixMs: () => time.unixMs };
   const open = () => new RotatingFile({ ...BASE, ...changes, path }, dependencies);
-  const files = () => readdirSync(folder).sort();
-  const read = (file: string) => readFileSync(join(folder, file));
-  return { folder, path, time, open, files, read };
+  const files = () => readdirSync(directory).sort();
+  const read = (file: string) => readFileSync(join(directory, file));
+  return { directory, path, time, open, files, read };
 }
 
 test('a file that would get too large is put aside under a name with the time', (context) => {
@@ -72,9 +72,9 @@ test('a line above the size has a file of its own', (context) => {
 });
 
 test('only so many backups are kept, the newest, and other files are left alone', async (context) => {
-  const { folder, time, open, files } = rotating(context, { maxBackups: 2 });
+  const { directory, time, open, files } = rotating(context, { maxBackups: 2 });
   for (const other of ['etcd-notes.log', 'other-2026-01-02T03-04-05.678.log']) {
-    writeFileSync(join(folder, other), 'kept');
+    writeFileSync(join(directory, other), 'kept');
   }
   const file = open();
   for (let count = 0; count < 5; count++) {
@@ -151,28 +151,28 @@ test('backups are compressed, and count as before', async (context) => {
 
 /** The daemon's logger with a file that rotates, and the numbers of the lines that are in all its files. */
 function rotatingLogger(context: TestContext, maxSizeBytes: number) {
-  const folder = temporaryFolder(context);
-  const path = join(folder, 'etcd.log');
+  const directory = temporaryDirectory(context);
+  const path = join(directory, 'etcd.log');
   const rotation = { ...BASE, maxSizeBytes };
   const config = { level: 'info', format: 'json', outputs: [path], rotation } as const;
   const logger = createLogger(config, 'test/log');
   const indexes = (): number[] =>
-    readdirSync(folder)
-      .flatMap((name) => readFileSync(join(folder, name), 'utf8').trim().split('\n'))
+    readdirSync(directory)
+      .flatMap((name) => readFileSync(join(directory, name), 'utf8').trim().split('\n'))
       .filter(Boolean)
       .map((line) => (JSON.parse(line) as { index: number }).index)
       .sort((a, b) => a - b);
-  return { folder, logger, indexes };
+  return { directory, logger, indexes };
 }
 
 test('the daemon’s log goes on over rotations without losing a line', async (context) => {
-  const { folder, logger, indexes } = rotatingLogger(context, 20_000);
+  const { directory, logger, indexes } = rotatingLogger(context, 20_000);
   for (let index = 0; index < 2000; index++) {
     logger.info('line', { index });
     if (index % 100 === 0) await new Promise((resolve) => setImmediate(resolve));
   }
   await logger.close();
-  assert.ok(readdirSync(folder).length > 2);
+  assert.ok(readdirSync(directory).length > 2);
   assert.deepEqual(
     indexes(),
     Array.from({ length: 2000 }, (_, index) => index),
@@ -191,11 +191,11 @@ test('a log that is closed just after a rotation keeps its last lines', async (c
 });
 
 test('a log is closed without waiting long for old files that are being compressed', async (context) => {
-  const folder = temporaryFolder(context);
+  const directory = temporaryDirectory(context);
   // Reading a pipe waits for a writer, as a hanging disk does.
-  const old = join(folder, 'etcd-2026-01-02T03-04-05.678.log');
+  const old = join(directory, 'etcd-2026-01-02T03-04-05.678.log');
   execFileSync('mkfifo', [old]);
-  const path = join(folder, 'etcd.log');
+  const path = join(directory, 'etcd.log');
   const rotation = { ...BASE, compress: true };
   const logger = createLogger({ level: 'info', format: 'json', outputs: [path], rotation }, 'test');
   logger.info('first');
@@ -203,7 +203,7 @@ test('a log is closed without waiting long for old files that are being compress
   logger.info('last');
   const isClosed = logger.close().then(() => true);
   const isInTime = await Promise.race([isClosed, delay(10_000, false, { ref: false })]);
-  const names = readdirSync(folder);
+  const names = readdirSync(directory);
   closeSync(openSync(old, 'r+'));
   assert.ok(isInTime);
   assert.match(readFileSync(path, 'utf8'), /"msg":"last"/);

@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import test from 'node:test';
 import { Auth, KV, Lease, Watch } from '../../src/proto/generated/etcdserverpb.js';
 import { runCommand } from '../support/command.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { EtcdClient } from '../support/etcd-client.js';
-import { temporaryFolder } from '../support/folders.js';
 import { GrpcError } from '../support/grpc.js';
 import { startMember } from '../support/member.js';
 import { requireOwnEtcdctl } from './tls-client.js';
@@ -22,7 +22,7 @@ const TALKATIVE = [
 ];
 
 test('passwords, tokens, keys and values are not in the log, at any level', async (t) => {
-  const logFile = join(temporaryFolder(t), 'log');
+  const logFile = join(temporaryDirectory(t), 'log');
   const flags = [...TALKATIVE, `--log-outputs=stderr,${logFile}`];
   const member = await startMember(t, { flags });
   const client = new EtcdClient(member.clientAddress);
@@ -62,11 +62,11 @@ test('passwords, tokens, keys and values are not in the log, at any level', asyn
 });
 
 test('nor are they once users count, and no file has a password', async (t) => {
-  const folder = temporaryFolder(t);
-  const logFile = join(folder, 'log');
-  const dataFolder = join(folder, 'data');
+  const directory = temporaryDirectory(t);
+  const logFile = join(directory, 'log');
+  const dataDirectory = join(directory, 'data');
   const flags = [...TALKATIVE, '--bcrypt-cost=4', `--log-outputs=stderr,${logFile}`];
-  const member = await startMember(t, { flags, dataFolder });
+  const member = await startMember(t, { flags, dataDirectory });
   const client = new EtcdClient(member.clientAddress);
   t.after(() => client.close());
   const { methods } = Auth;
@@ -96,7 +96,7 @@ test('nor are they once users count, and no file has a password', async (t) => {
   const log = readFileSync(logFile, 'utf8');
   assert.ok(log.includes('invalid authentication was requested'));
   for (const secret of [SECRET, token]) assert.equal(log.includes(secret), false);
-  const files = readdirSync(dataFolder, { recursive: true, withFileTypes: true });
+  const files = readdirSync(dataDirectory, { recursive: true, withFileTypes: true });
   for (const file of files.filter((entry) => entry.isFile())) {
     const path = join(file.parentPath, file.name);
     assert.equal(readFileSync(path).includes(SECRET), false, path);

@@ -12,9 +12,9 @@ async function logged(
   changes: Partial<LoggingConfig>,
   use: (logger: ReturnType<typeof createLogger>) => void,
 ): Promise<string> {
-  const folder = mkdtempSync(join(tmpdir(), 'kvorum-log-'));
-  t.after(() => rmSync(folder, { recursive: true, force: true }));
-  const file = join(folder, 'log');
+  const directory = mkdtempSync(join(tmpdir(), 'kvorum-log-'));
+  t.after(() => rmSync(directory, { recursive: true, force: true }));
+  const file = join(directory, 'log');
   const config = { level: 'info', format: 'json', outputs: [file], rotation: undefined } as const;
   const logger = createLogger({ ...config, ...changes }, 'test/log');
   use(logger);

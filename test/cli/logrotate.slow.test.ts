@@ -7,14 +7,14 @@ import { gzipSync } from 'node:zlib';
 import { searchAuditLogs } from '../../src/cli/etcdctl/commands/audit-logs.js';
 import { openOutput } from '../../src/logging/log.js';
 import { RotatingFile } from '../../src/logging/rotating-file.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { waitUntil } from '../support/wait.js';
 
 const read = (path: string): string => (fs.existsSync(path) ? fs.readFileSync(path, 'utf8') : '');
 
 async function openLog(t: TestContext) {
-  const folder = temporaryFolder(t);
-  const path = join(folder, 'audit.log');
+  const directory = temporaryDirectory(t);
+  const path = join(directory, 'audit.log');
   const failures: string[] = [];
   const output = openOutput(path, undefined, (reason) => failures.push(reason), 0o600);
   t.after(() => output.close());
@@ -27,7 +27,7 @@ async function openLog(t: TestContext) {
       return read(path) !== '';
     });
   await writeUntilSeen();
-  return { folder, path, failures, output, lines, writeUntilSeen };
+  return { directory, path, failures, output, lines, writeUntilSeen };
 }
 
 test('a log that is renamed goes on under its name, and loses no line', async (t) => {
@@ -41,11 +41,11 @@ test('a log that is renamed goes on under its name, and loses no line', async (t
   assert.equal([`${path}.2`, `${path}.1`, path].map(read).join(''), lines.join(''));
 });
 
-test('a log whose folder is deleted says so, and returns with the folder', async (t) => {
-  const { folder, path, failures, writeUntilSeen } = await openLog(t);
-  fs.rmSync(folder, { recursive: true });
+test('a log whose directory is deleted says so, and returns with the directory', async (t) => {
+  const { directory, path, failures, writeUntilSeen } = await openLog(t);
+  fs.rmSync(directory, { recursive: true });
   assert.match(await waitUntil('a failure', () => failures[0]), /ENOENT/);
-  fs.mkdirSync(folder);
+  fs.mkdirSync(directory);
   await writeUntilSeen();
   assert.equal(fs.statSync(path).mode & 0o777, 0o600);
 });
@@ -58,7 +58,7 @@ test('a log that is emptied has no hole', async (t) => {
 });
 
 test('what another program has taken away does not count for the rotation', (t) => {
-  const path = join(temporaryFolder(t), 'etcd.log');
+  const path = join(temporaryDirectory(t), 'etcd.log');
   fs.writeFileSync(path, '123456789\n');
   const limits = { maxSizeBytes: 10, maxAgeDays: 0, maxBackups: 0 };
   const stream = { write() {}, reopen: () => assert.fail('the file was rotated') };
@@ -69,7 +69,7 @@ test('what another program has taken away does not count for the rotation', (t) 
 });
 
 test("history finds authors in logrotate's files", async (t) => {
-  const path = join(temporaryFolder(t), 'audit.log');
+  const path = join(temporaryDirectory(t), 'audit.log');
   const versions = ['', '.1', '.2.gz', '.10.gz', '-20261217'].map((ending, age) => {
     const revision = 9 - age;
     const line = JSON.stringify({ client: 'c', revision, changes: [{ put: 'k' }] });

@@ -4,10 +4,10 @@ import { connect } from 'node:net';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Cleanup } from '../support/cleanup.js';
-import { makeTemporaryFolder, removeFolder } from '../support/folders.js';
+import { makeTemporaryDirectory, removeDirectory } from '../support/directories.js';
 import { freePorts } from '../support/ports.js';
 
-/** The folder above `src` and `test` of this build. */
+/** The directory above `src` and `test` of this build. */
 export const BUILD_ROOT = join(import.meta.dirname, '..', '..');
 
 /** A command line that runs one of our own programs out of this build. */
@@ -44,11 +44,11 @@ export async function startMember(
   flags: readonly string[],
 ): Promise<RunningMember> {
   const binary = process.env.KVORUM_ETCD_BINARY;
-  const folder = makeTemporaryFolder();
+  const directory = makeTemporaryDirectory();
   const [clientPort = 0, peerPort, metricsPort] = await freePorts(3);
   const adapted = flags
     .filter((flag) => !/^--(?:listen-peer|listen-metrics|listen-client|advertise)-/.test(flag))
-    .map((flag) => flag.replace('<DIR>', folder))
+    .map((flag) => flag.replace('<DIR>', directory))
     .concat([
       `--listen-client-urls=http://127.0.0.1:${clientPort}`,
       `--advertise-client-urls=http://127.0.0.1:${clientPort}`,
@@ -65,7 +65,7 @@ export async function startMember(
       child.kill('SIGTERM');
       await once(child, 'exit');
     }
-    removeFolder(folder);
+    removeDirectory(directory);
   });
   await readiness(child);
   await accepting(clientPort);

@@ -4,11 +4,11 @@ import { mkdirSync, realpathSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { ownCommand } from '../../src/cli/own-command.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 
 /** A machine with these programs, and Node.js in /usr/bin. */
 function machine(t: TestContext, ...programs: string[]) {
-  const root = realpathSync(temporaryFolder(t));
+  const root = realpathSync(temporaryDirectory(t));
   for (const path of ['usr/bin/node', ...programs]) {
     mkdirSync(dirname(join(root, path)), { recursive: true });
     writeFileSync(join(root, path), '', { mode: 0o755 });

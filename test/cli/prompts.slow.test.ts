@@ -4,14 +4,14 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { runCommand } from '../support/command.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { startMember } from '../support/member.js';
 import { requireProgram } from '../support/programs.js';
 import { repositoryRoot } from '../support/repository.js';
 import { TerminalRun } from '../support/terminal.js';
 
 test('a question does not land in a redirected file', async (t) => {
-  const cwd = temporaryFolder(t);
+  const cwd = temporaryDirectory(t);
   writeFileSync(join(cwd, 'password'), 'sesame\n');
   const flags = [`--initial-root-password-file=${join(cwd, 'password')}`, '--bcrypt-cost=4'];
   const member = await startMember(t, { flags });

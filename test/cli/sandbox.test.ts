@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { type Config, loadConfig } from '../../src/config/index.js';
 import { Sandbox } from '../../src/daemon/sandbox.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 
 const MOUNTS = `
 1 0 8:1 / / ro,relatime - ext4 /dev/sda1 rw
@@ -53,7 +53,7 @@ test('what the service can use gets no advice', async () => {
 });
 
 test('a link counts as the place to which it leads', async (t) => {
-  const link = join(temporaryFolder(t), 'link');
+  const link = join(temporaryDirectory(t), 'link');
   symlinkSync('/home/a', link);
   assert.match(await adviceWith(`--wal-dir=${link}/wal`), /^\/home\/a\/wal is hidden/);
 });

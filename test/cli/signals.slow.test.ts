@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { RunningCommand } from '../support/command.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { preloading, startMember } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
 import { repositoryRoot } from '../support/repository.js';
@@ -22,11 +22,11 @@ const HARMLESS = [
 ] as const;
 
 test('members, proxies and standbys outlive what etcd outlives under nohup', async (t) => {
-  const backupUrl = pathToFileURL(temporaryFolder(t)).href;
+  const backupUrl = pathToFileURL(temporaryDirectory(t)).href;
   const member = await startMember(t, { flags: [`--backup-url=${backupUrl}`] });
   const [port] = await freePorts(1);
   const proxy = ['start', `--endpoints=${member.clientAddress}`, `--listen-addr=127.0.0.1:${port}`];
-  const follow = () => ['backup', 'follow', backupUrl, `--data-dir=${temporaryFolder(t)}`];
+  const follow = () => ['backup', 'follow', backupUrl, `--data-dir=${temporaryDirectory(t)}`];
   const programs = [
     ['etcd', ['gateway', ...proxy], 'ready to proxy', /received signal/],
     ['etcd', ['grpc-proxy', ...proxy], 'started gRPC proxy', /received signal/],

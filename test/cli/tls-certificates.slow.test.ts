@@ -20,7 +20,7 @@ import {
 import { answers } from '../compat/tls/judges.js';
 import { hex, keysOf, pem } from '../compat/tls/mint.js';
 import { runCommand } from '../support/command.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { startMember } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
 import { exchange, PLAIN, start } from '../transport/tls-server.js';
@@ -41,10 +41,10 @@ function issue(t: TestContext, change: (plan: Plan) => void = () => {}, name = '
   const plan = planOf(name);
   change(plan);
   const { cert, key, trusted } = formOf('', plan);
-  const folder = temporaryFolder(t);
+  const directory = temporaryDirectory(t);
   const write = (file: string, text: string): string => {
-    writeFileSync(join(folder, file), text);
-    return join(folder, file);
+    writeFileSync(join(directory, file), text);
+    return join(directory, file);
   };
   return {
     certFile: write('own.crt', cert),
@@ -122,7 +122,7 @@ test('the gRPC client of proxy and discovery accepts such a server, and refuses 
 
 test('etcdctl names the file that is broken, and no other', async (t) => {
   const good = issue(t);
-  const broken = join(temporaryFolder(t), 'broken');
+  const broken = join(temporaryDirectory(t), 'broken');
   const complaint = async (flag: keyof typeof good, content: string): Promise<string> => {
     writeFileSync(broken, content);
     const files = { ...good, [flag]: broken };
@@ -195,11 +195,11 @@ test('authorities that name each other as issuers do not hold a member up', asyn
   assert.equal(await answers(Number(new URL(endpoint).port), form), true);
 });
 
-test('the system trusts the authorities in the folders of SSL_CERT_DIR', async (t) => {
+test('the system trusts the authorities in the directories of SSL_CERT_DIR', async (t) => {
   const files = issue(t);
   const { endpoint } = await serve(t, files);
   const args = [...etcdctlArguments({ endpoint, files }), 'put', 'k', 'v'];
-  const environment = { SSL_CERT_DIR: `${temporaryFolder(t)}/absent:${dirname(files.caFile)}` };
+  const environment = { SSL_CERT_DIR: `${temporaryDirectory(t)}/absent:${dirname(files.caFile)}` };
   const { stdout, stderr } = await runCommand(etcdctl, args, { environment });
   assert.equal(stdout, 'OK\n', stderr);
 });

@@ -40,9 +40,9 @@ export function requireOwnEtcdctl(): string {
 
 /** The etcdctl of the release that KVORUM_ETCD_RELEASE names. */
 export function requireNewEtcdctl(t: TestContext): string | undefined {
-  const folder = process.env.KVORUM_ETCD_RELEASE;
-  if (folder !== undefined) return join(folder, 'etcdctl');
-  t.skip('KVORUM_ETCD_RELEASE names no folder with an etcdctl, 3.6 or later');
+  const directory = process.env.KVORUM_ETCD_RELEASE;
+  if (directory !== undefined) return join(directory, 'etcdctl');
+  t.skip('KVORUM_ETCD_RELEASE names no directory with an etcdctl, 3.6 or later');
   return undefined;
 }
 

@@ -8,9 +8,9 @@ import { tlsSettings } from '../../src/cli/etcdctl/tls.js';
 import { loadConfig, StartError } from '../../src/config/index.js';
 import { startServer } from '../../src/embed/index.js';
 import { secured } from '../../src/transport/tls/dialer.js';
-import { CertificateAuthority, requireOpenssl } from '../support/certificates.js';
+import { requireOpenssl, TestCa } from '../support/certificates.js';
 import { type CommandResult, runCommand } from '../support/command.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { startMember } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
 import { requireProgram } from '../support/programs.js';
@@ -19,18 +19,18 @@ import { PLAIN, start } from '../transport/tls-server.js';
 import { BUILD_ROOT } from './member.js';
 import { etcdctlArguments, requireOwnEtcdctl, requireTools, runEtcdctl } from './tls-client.js';
 
-for (const carrier of ['native', 'grpc-js']) {
-  test(`the ${carrier} carrier works behind TLS, also on sockets of the file system`, async (t) => {
+for (const transport of ['native', 'grpc-js']) {
+  test(`the ${transport} transport works behind TLS, also on sockets of the file system`, async (t) => {
     const etcdctl = requireTools(t);
     if (etcdctl === undefined) return;
-    const authority = CertificateAuthority.create(t);
+    const authority = TestCa.create(t);
     const { certFile, keyFile } = authority.issue('server');
     const [port = 0] = await freePorts(1);
-    const socket = join(temporaryFolder(t), 'client.sock');
+    const socket = join(temporaryDirectory(t), 'client.sock');
     const urls = `https://127.0.0.1:${port},http://127.0.0.1:${port},unixs://${socket}`;
     await startMember(t, {
       flags: [
-        `--experimental-grpc-transport=${carrier}`,
+        `--experimental-grpc-transport=${transport}`,
         `--listen-client-urls=${urls}`,
         `--advertise-client-urls=${urls}`,
         `--cert-file=${certFile}`,
@@ -49,7 +49,7 @@ for (const carrier of ['native', 'grpc-js']) {
     const sockets = { endpoint: `unixs://${socket}`, caFile, skipsVerification: true };
     const plain = { endpoint: `http://127.0.0.1:${port}` };
     // With a path for :authority, as Go sends it, Node's own HTTP/2 refuses the call: native only.
-    const clients = carrier === 'native' ? [secure, plain, sockets] : [secure, plain];
+    const clients = transport === 'native' ? [secure, plain, sockets] : [secure, plain];
     for (const client of clients) {
       const got = await runEtcdctl(etcdctl, client, 'get', 'k', '--print-value-only');
       assert.ok(got.stdout === `${large}\n`, `${client.endpoint}: ${got.stderr}`);
@@ -74,7 +74,7 @@ test('regular expressions that were used before TLS was loaded can be used after
 
 test('our etcdctl trusts whom the system trusts, whatever options Node has', async (t) => {
   if (!requireOpenssl(t)) return;
-  const authority = CertificateAuthority.create(t);
+  const authority = TestCa.create(t);
   const { certFile, keyFile } = authority.issue('server');
   const [port = 0] = await freePorts(1);
   const url = `https://127.0.0.1:${port}`;
@@ -99,13 +99,13 @@ test('our etcdctl trusts whom the system trusts, whatever options Node has', asy
     assert.match(await health({ NODE_OPTIONS, SSL_CERT_FILE: caFile }), /is healthy/);
     assert.match(await health({ NODE_OPTIONS, NODE_EXTRA_CA_CERTS: caFile }), /is healthy/);
   }
-  const { caFile: other } = CertificateAuthority.create(t);
+  const { caFile: other } = TestCa.create(t);
   assert.match(await health({ SSL_CERT_FILE: other }), /unhealthy/);
 });
 
 test('our etcdctl trusts an authority without the one that vouches for it', async (t) => {
   if (!requireOpenssl(t)) return;
-  const [department] = CertificateAuthority.create(t).createIntermediate(t, 'department');
+  const [department] = TestCa.create(t).createIntermediate(t, 'department');
   const { certFile, keyFile } = department.issue('server');
   const [port = 0] = await freePorts(1);
   const url = `https://127.0.0.1:${port}`;
@@ -122,7 +122,7 @@ test('our etcdctl trusts an authority without the one that vouches for it', asyn
 
 test('our etcdctl goes by the names in a certificate as Go does', async (t) => {
   if (!requireOpenssl(t)) return;
-  const authority = CertificateAuthority.create(t);
+  const authority = TestCa.create(t);
   const files = authority.issue('server', { names: ['DNS:*.etcd'] });
   const { port } = await start(t, { ...PLAIN, ...files });
   const dial = async (serverName: string): Promise<void> => {
@@ -144,7 +144,7 @@ test('curl and openssl find the versions, ciphers and protocols that the flags s
   if (!requireOpenssl(t)) return;
   const curl = requireProgram(t, 'curl');
   if (curl === undefined) return;
-  const authority = CertificateAuthority.create(t);
+  const authority = TestCa.create(t);
   const { certFile, keyFile } = authority.issue('server');
   const [port = 0] = await freePorts(1);
   const url = `https://127.0.0.1:${port}`;
@@ -195,7 +195,7 @@ test('--auto-tls makes a certificate that clients can be told to trust, and keep
     `--initial-cluster=default=${peerUrl}`,
   ];
   const member = await startMember(t, { flags });
-  const file = (side: string): string => join(member.dataFolder, 'fixtures', side, 'cert.pem');
+  const file = (side: string): string => join(member.dataDirectory, 'fixtures', side, 'cert.pem');
   const made = readFileSync(file('client'));
   assert.ok(existsSync(file('peer')));
   const health = (): Promise<CommandResult> =>
@@ -209,10 +209,10 @@ test('--auto-tls makes a certificate that clients can be told to trust, and keep
 
 test('what does not fit is told at the start, and nothing is changed', async (t) => {
   if (!requireOpenssl(t)) return;
-  const authority = CertificateAuthority.create(t);
+  const authority = TestCa.create(t);
   const { certFile, keyFile } = authority.issue('server');
   const other = authority.issue('other');
-  const garbage = join(authority.folder, 'garbage');
+  const garbage = join(authority.directory, 'garbage');
   writeFileSync(garbage, 'nothing of use\n');
   const [peerPort = 0] = await freePorts(1);
   const secure = [
@@ -261,14 +261,14 @@ test('what does not fit is told at the start, and nothing is changed', async (t)
     ],
     [[...secure, ...pair, '--cipher-suites=x'], 'unexpected TLS cipher suite "x"'],
   ];
-  const dataFolder = join(temporaryFolder(t), 'data');
+  const dataDirectory = join(temporaryDirectory(t), 'data');
   for (const [flags, error] of cases) {
-    const failure = await startFailure([`--data-dir=${dataFolder}`, ...flags]);
+    const failure = await startFailure([`--data-dir=${dataDirectory}`, ...flags]);
     assert.equal(failure.exitCode, 1);
     const line = { level: 'fatal', message: 'discovery failed', fields: { error } };
     assert.deepEqual(failure.report, { line });
   }
-  assert.equal(existsSync(dataFolder), false);
+  assert.equal(existsSync(dataDirectory), false);
 });
 
 /** How a start with these flags fails, up to the point where the program would say so and exit. */
@@ -286,7 +286,7 @@ async function startFailure(flags: readonly string[]): Promise<StartError> {
 
 test('odd combinations are told, and start', async (t) => {
   if (!requireOpenssl(t)) return;
-  const authority = CertificateAuthority.create(t);
+  const authority = TestCa.create(t);
   const { certFile, keyFile } = authority.issue('server', { endsInHours: -1 });
   const member = await startMember(t, {
     flags: [`--cert-file=${certFile}`, `--key-file=${keyFile}`, '--client-cert-auth', '--auto-tls'],

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { pipeline } from 'node:stream';
 import test from 'node:test';
 import { runCommand } from '../support/command.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { startMember } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
 import { RELEASES, startNode } from './kubeadm-node.js';
@@ -25,7 +25,7 @@ test('a plain call to a TLS port says so at once', async (t) => {
   const advice = `${first} requires TLS: use https://${first} with --cacert, and --cert and --key`;
   for (const line of [
     ...['get a', 'put a b', 'watch a', 'lease keep-alive 1', 'lock a', 'get a --user=a:b'],
-    ...['endpoint health', 'endpoint status', `snapshot save ${join(temporaryFolder(t), 'db')}`],
+    ...['endpoint health', 'endpoint status', `snapshot save ${join(temporaryDirectory(t), 'db')}`],
   ]) {
     const { stderr, exitCode } = await etcdctl(first, line);
     assert.ok(exitCode !== 0 && exitCode !== null && stderr.includes(advice), `${line}: ${stderr}`);

@@ -18,7 +18,7 @@ const CORRUPT = 2;
 function openBackend(member: ClusterMember): Promise<Backend> {
   return Backend.open(
     {
-      path: join(member.dataFolder, 'member', 'backend'),
+      path: join(member.dataDirectory, 'member', 'backend'),
       batchIntervalMs: 100,
       batchLimit: 1000,
     },
@@ -161,7 +161,7 @@ test('a downgrade takes the cluster one version down, and its end up again', asy
   // An etcd 3.6 that joins must not be sent the entries with the higher version.
   const hasCutLog = (member: ClusterMember, times: number) =>
     waitUntil(`cut ${times} of the log of ${member.name}`, async () => {
-      const files = readdirSync(join(member.dataFolder, 'member', 'snap'));
+      const files = readdirSync(join(member.dataDirectory, 'member', 'snap'));
       return files.filter((file) => file.endsWith('.snap')).length >= times;
     });
   for (const member of cluster.members) await hasCutLog(member, 1);

@@ -8,9 +8,9 @@ import { type Config, loadConfig } from '../../src/config/index.js';
 import { discoverCluster, type Resolver, systemResolver } from '../../src/discovery/index.js';
 import { startServer } from '../../src/embed/index.js';
 import { Cluster as ClusterService } from '../../src/proto/generated/etcdserverpb.js';
-import { CertificateAuthority, requireOpenssl } from '../support/certificates.js';
+import { requireOpenssl, TestCa } from '../support/certificates.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { EtcdClient } from '../support/etcd-client.js';
-import { temporaryFolder } from '../support/folders.js';
 import { Member, startMember } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
 import { missingProgramNotice, oracleServer } from '../support/programs.js';
@@ -18,16 +18,16 @@ import { DnsServer } from './support/dns-server.js';
 
 const REGISTRY = '/_etcd/registry';
 
-/** A member that is not running yet, with ports and a folder of its own. */
+/** A member that is not running yet, with ports and a directory of its own. */
 async function newMember(
   context: TestContext,
   name: string,
   flags: readonly string[],
 ): Promise<Member> {
   const [clientPort = 0, peerPort = 0] = await freePorts(2);
-  const dataFolder = join(temporaryFolder(context), 'data');
+  const dataDirectory = join(temporaryDirectory(context), 'data');
   const all = ['--initial-cluster=', ...flags];
-  const member = new Member({ name, clientPort, peerPort, dataFolder, flags: all });
+  const member = new Member({ name, clientPort, peerPort, dataDirectory, flags: all });
   context.after(async () => {
     await member.kill();
   });
@@ -170,7 +170,7 @@ test('a registry behind TLS may have no name but its address', async (t) => {
 
 /** The flags that lead to a registry whose certificate has this name. */
 async function startSecureRegistry(t: TestContext, name: string): Promise<string[]> {
-  const authority = CertificateAuthority.create(t);
+  const authority = TestCa.create(t);
   const { certFile, keyFile } = authority.issue('registry', { names: [name] });
   const [port = 0] = await freePorts(1);
   const url = `https://127.0.0.1:${port}`;
@@ -192,7 +192,7 @@ async function configOf(flags: readonly string[]): Promise<Config> {
   return request.config;
 }
 
-/** What discovery makes of these flags, in a folder without data. */
+/** What discovery makes of these flags, in a directory without data. */
 async function discover(flags: readonly string[], resolver = systemResolver): Promise<Config> {
   const config = await configOf(['--data-dir=/nonexistent', ...flags]);
   return await discoverCluster(config, { clock: systemClock, logger: silentLogger, resolver });
@@ -264,7 +264,7 @@ test('three members find together through DNS', async (t) => {
       const clientUrl = `http://127.0.0.1:${ports[3 + index]}`;
       const config = await configOf([
         `--name=m${index}`,
-        `--data-dir=${join(temporaryFolder(t), 'data')}`,
+        `--data-dir=${join(temporaryDirectory(t), 'data')}`,
         `--listen-client-urls=${clientUrl}`,
         `--advertise-client-urls=${clientUrl}`,
         `--listen-peer-urls=http://127.0.0.1:${peerPort}`,

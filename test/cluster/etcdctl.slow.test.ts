@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { runCommand } from '../support/command.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { Member } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
 import { requireProgram } from '../support/programs.js';
@@ -65,7 +65,7 @@ test('members are added, promoted, moved and removed by stock etcdctl', async (c
   const initialCluster = /ETCD_INITIAL_CLUSTER="([^"]*)"/.exec(added)?.[1] ?? '';
   fourth = new Member({
     name: 'four',
-    dataFolder: join(temporaryFolder(context), 'four'),
+    dataDirectory: join(temporaryDirectory(context), 'four'),
     ...{ clientPort, peerPort },
     flags: [`--initial-cluster=${initialCluster}`, '--initial-cluster-state=existing'],
   });
@@ -88,7 +88,7 @@ test('members are added, promoted, moved and removed by stock etcdctl', async (c
   );
 
   // A backup of it has everything.
-  const file = join(temporaryFolder(context), 'backup.db');
+  const file = join(temporaryDirectory(context), 'backup.db');
   await patiently('--endpoints', `127.0.0.1:${clientPort}`, 'snapshot', 'save', file);
   assert.match(await patiently('snapshot', 'status', file), /^[0-9a-f]+, 2, /);
 

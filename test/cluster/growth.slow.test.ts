@@ -44,8 +44,8 @@ async function write(client: EtcdClient, megabytes: number, prefix: (mb: number)
   }
 }
 
-async function deleteAndCompact(client: EtcdClient, folder: string) {
-  const range = { key: Buffer.from(`${folder}/`), rangeEnd: Buffer.from(`${folder}0`) };
+async function deleteAndCompact(client: EtcdClient, directory: string) {
+  const range = { key: Buffer.from(`${directory}/`), rangeEnd: Buffer.from(`${directory}0`) };
   await client.call(KV.methods.deleteRange, range, PATIENT);
   const { header } = await client.range('nothing');
   await client.call(
@@ -57,10 +57,10 @@ async function deleteAndCompact(client: EtcdClient, folder: string) {
 
 const status = (client: EtcdClient) => client.call(Maintenance.methods.status, {}, PATIENT);
 
-function storeBytesOnDisk({ dataFolder }: Member): number {
-  const folder = join(dataFolder, 'member', 'backend');
-  const sizeOf = (name: string) => statSync(join(folder, name), { throwIfNoEntry: false })?.size;
-  return readdirSync(folder).reduce((sum, name) => sum + (sizeOf(name) ?? 0), 0);
+function storeBytesOnDisk({ dataDirectory }: Member): number {
+  const directory = join(dataDirectory, 'member', 'backend');
+  const sizeOf = (name: string) => statSync(join(directory, name), { throwIfNoEntry: false })?.size;
+  return readdirSync(directory).reduce((sum, name) => sum + (sizeOf(name) ?? 0), 0);
 }
 
 test('what is deleted and compacted does not count against the quota', async (context) => {

@@ -46,8 +46,8 @@ function untilAccepted(member: ClusterMember) {
   return waitUntil('a login', () => logIn(member, PASSWORD).then(Boolean, () => false));
 }
 
-function filesWithPasswords({ dataFolder }: ClusterMember): string[] {
-  return readdirSync(dataFolder, { recursive: true, withFileTypes: true })
+function filesWithPasswords({ dataDirectory }: ClusterMember): string[] {
+  return readdirSync(dataDirectory, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile())
     .map((entry) => join(entry.parentPath, entry.name))
     .filter((path) => {

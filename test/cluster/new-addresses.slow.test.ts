@@ -2,23 +2,23 @@ import assert from 'node:assert/strict';
 import { cpSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
-import { CertificateAuthority, requireOpenssl } from '../support/certificates.js';
+import { requireOpenssl, TestCa } from '../support/certificates.js';
 import { runCommand } from '../support/command.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { Member } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
 import { repositoryRoot } from '../support/repository.js';
 import { waitUntil } from '../support/wait.js';
 
-/** Addresses for the members a and b, whose data is in `folder`. */
-async function site(t: TestContext, folder: string, origin = 'http://127.0.0.1') {
+/** Addresses for the members a and b, whose data is in `directory`. */
+async function site(t: TestContext, directory: string, origin = 'http://127.0.0.1') {
   const ports = await freePorts(4);
   const urlOf = (index: number): string => `${origin}:${ports[index]}`;
   const member = (index: number, name: string, flags: string[]): Member => {
     const made = new Member({
       ...{
         name,
-        dataFolder: join(folder, name),
+        dataDirectory: join(directory, name),
         peerPort: ports[index] ?? 0,
         clientPort: ports[index + 2] ?? 0,
       },
@@ -57,24 +57,24 @@ async function etcdctl({ clientUrl }: Member, line: string): Promise<string> {
 }
 
 test('a copy at new addresses leaves the original its members, its witness and its backup', async (t) => {
-  const [folder, copy] = [temporaryFolder(t), temporaryFolder(t)];
-  const [here, there] = [await site(t, folder), await site(t, copy)];
+  const [directory, copy] = [temporaryDirectory(t), temporaryDirectory(t)];
+  const [here, there] = [await site(t, directory), await site(t, copy)];
   const flags = [
     `--initial-cluster=${here.list}`,
-    `--witness-url=file://${temporaryFolder(t)}`,
-    `--backup-url=file://${temporaryFolder(t)}`,
+    `--witness-url=file://${temporaryDirectory(t)}`,
+    `--backup-url=file://${temporaryDirectory(t)}`,
   ];
   const first = here.members(...flags);
   await start(first);
   await untilLogged(first[0], /"witness":"ready"/);
   await etcdctl(first[0], 'put old 1');
   await kill(first);
-  cpSync(folder, copy, { recursive: true });
+  cpSync(directory, copy, { recursive: true });
   const original = here.members(...flags);
   await start(original);
   const members = await etcdctl(original[0], 'member list');
 
-  await assert.rejects(there.members(...flags)[0].start(), /this folder is a copy of member/);
+  await assert.rejects(there.members(...flags)[0].start(), /this directory is a copy of member/);
   const moving = [...flags, `--new-addresses=${there.list}`];
   const refusal = String(
     await there
@@ -83,7 +83,7 @@ test('a copy at new addresses leaves the original its members, its witness and i
       .catch((error) => error),
   );
   const word = /--new-addresses-backup=keep-\w+/.exec(refusal)?.[0] ?? assert.fail(refusal);
-  const copies = there.members(...moving, `--backup-url=file://${temporaryFolder(t)}`, word);
+  const copies = there.members(...moving, `--backup-url=file://${temporaryDirectory(t)}`, word);
   await start(copies);
   await etcdctl(copies[0], 'put of-copy 1');
   await etcdctl(original[0], 'put of-original 1');
@@ -103,11 +103,11 @@ test('a copy at new addresses leaves the original its members, its witness and i
 
 test('with users and TLS, the members wait for certificates that have the new address', async (t) => {
   if (!requireOpenssl(t)) return;
-  const folder = temporaryFolder(t);
-  const authority = CertificateAuthority.create(t);
+  const directory = temporaryDirectory(t);
+  const authority = TestCa.create(t);
   const { certFile, keyFile } = authority.issue('peer');
-  const here = await site(t, folder, 'https://127.0.0.1');
-  const there = await site(t, folder, 'https://127.0.0.2');
+  const here = await site(t, directory, 'https://127.0.0.1');
+  const there = await site(t, directory, 'https://127.0.0.2');
   const flags = [
     ...[`--peer-cert-file=${certFile}`, `--peer-key-file=${keyFile}`, '--peer-client-cert-auth'],
     ...[`--peer-trusted-ca-file=${authority.caFile}`, '--bcrypt-cost=4'],

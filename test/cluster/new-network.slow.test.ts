@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import test from 'node:test';
 import type { RunningCommand } from '../support/command.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { LanMachine, UNLESS_NAMESPACES } from '../support/lan.js';
 import { repositoryRoot } from '../support/repository.js';
 
@@ -15,7 +15,7 @@ const listOf = (net: string): string => NUMBERS.map((n) => `m${n}=http://${net}.
 test('three machines are killed under load, get new addresses, and have every acknowledged write', {
   skip: UNLESS_NAMESPACES,
 }, async (t) => {
-  const folder = temporaryFolder(t);
+  const directory = temporaryDirectory(t);
   const lan = await LanMachine.createSwitch(t);
   const machines = await Promise.all(
     NUMBERS.map(async (n) => ({ n, place: await lan.addMachine() })),
@@ -26,7 +26,7 @@ test('three machines are killed under load, get new addresses, and have every ac
     }
     const members = machines.map(({ n, place }) =>
       place.launch(
-        ...[...node('bin/etcd'), `--name=m${n}`, `--data-dir=${folder}/m${n}`],
+        ...[...node('bin/etcd'), `--name=m${n}`, `--data-dir=${directory}/m${n}`],
         ...['listen', 'advertise'].map((use) => `--${use}-client-urls=http://${net}.${n}:2379`),
         ...['listen', 'initial-advertise'].map(
           (use) => `--${use}-peer-urls=http://${net}.${n}:2380`,

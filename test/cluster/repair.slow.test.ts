@@ -28,20 +28,20 @@ const repairsOf = (member: ClusterMember) =>
 async function startBank(context: TestContext, flags: string[] = []): Promise<Cluster> {
   const cluster = await Cluster.start(context, { size: 3, flags: [...FLAGS, ...flags] });
   await fillBank((await cluster.waitForLeader()).client);
-  for (const { dataFolder } of cluster.members) {
-    await waitUntil('a table', () => tablesWithBalance(dataFolder).length > 0);
+  for (const { dataDirectory } of cluster.members) {
+    await waitUntil('a table', () => tablesWithBalance(dataDirectory).length > 0);
   }
   await Promise.all(cluster.members.map(untilMerged));
   return cluster;
 }
 
 /** A merge that is under way would replace the table that a test is about to damage. */
-async function untilMerged({ dataFolder }: ClusterMember): Promise<void> {
-  const folder = backendOf(dataFolder);
+async function untilMerged({ dataDirectory }: ClusterMember): Promise<void> {
+  const directory = backendOf(dataDirectory);
   const tables = (): string =>
-    readdirSync(folder)
+    readdirSync(directory)
       .filter((name) => name.endsWith('.ldb'))
-      .map((name) => `${name} ${statSync(join(folder, name), { throwIfNoEntry: false })?.size}`)
+      .map((name) => `${name} ${statSync(join(directory, name), { throwIfNoEntry: false })?.size}`)
       .join();
   await waitUntil('the end of merges', async () => {
     const before = tables();
@@ -69,9 +69,9 @@ async function assertAllSame(cluster: Cluster): Promise<void> {
 }
 
 /** Gives a stopped member another balance, with a right checksum. */
-async function forgeBalance({ dataFolder }: ClusterMember, digit: string): Promise<void> {
+async function forgeBalance({ dataDirectory }: ClusterMember, digit: string): Promise<void> {
   const backend = await Backend.open(
-    { path: backendOf(dataFolder) },
+    { path: backendOf(dataDirectory) },
     { clock: systemClock, logger: silentLogger },
   );
   for await (const batch of backend.scan('key')) {
@@ -102,7 +102,7 @@ test('a leader and a follower meet damage under writes, and serve again without 
   const leader = await cluster.waitForLeader();
   for (const victim of [leader, cluster.others(leader)[0] as ClusterMember]) {
     const { pid } = victim;
-    DAMAGES['a changed byte'](victim.dataFolder);
+    DAMAGES['a changed byte'](victim.dataDirectory);
     const startMs = performance.now();
     if (victim !== leader) {
       // This member has to decide from the damaged value.
@@ -139,14 +139,14 @@ test('each kind of damage at rest is repaired by the next start', {
   const victim = await cluster.follower();
   for (const [name, damage] of Object.entries(DAMAGES)) {
     await victim.stop();
-    damage(victim.dataFolder);
+    damage(victim.dataDirectory);
     await (await cluster.waitForLeader(cluster.others(victim))).client.put('missed', name);
     await victim.start();
     await waitForBalance(victim);
     assert.equal(await repairsOf(victim), 1, name);
     assert.equal((await victim.client.get('missed'))?.value.toString(), name);
   }
-  const names = readdirSync(join(victim.dataFolder, 'member'));
+  const names = readdirSync(join(victim.dataDirectory, 'member'));
   assert.deepEqual(names.filter((name) => name.startsWith('backend')).sort(), [
     'backend',
     'backend.damaged',
@@ -160,10 +160,10 @@ test('while the others are away a damaged member says so, can be stopped, and wa
   const cluster = await startBank(context);
   const victim = await cluster.follower();
   await victim.stop();
-  await dropOldLog(victim.dataFolder);
+  await dropOldLog(victim.dataDirectory);
   await victim.start();
   for (const other of cluster.others(victim)) await other.kill();
-  DAMAGES['a changed byte'](victim.dataFolder);
+  DAMAGES['a changed byte'](victim.dataDirectory);
   await assert.rejects(
     victim.client.call(KV.methods.range, { key: Buffer.from('account'), serializable: true }),
   );
@@ -219,8 +219,8 @@ test('a member with a damaged log refuses to start, and tells the command that r
   await victim.client.put('account', BALANCE);
   await victim.client.put('other', '');
   await victim.stop();
-  const folder = join(victim.dataFolder, 'member', 'wal');
-  const path = join(folder, readdirSync(folder).find((name) => name.endsWith('.wal')) ?? '');
+  const directory = join(victim.dataDirectory, 'member', 'wal');
+  const path = join(directory, readdirSync(directory).find((name) => name.endsWith('.wal')) ?? '');
   const bytes = readFileSync(path);
   bytes.write('9', bytes.indexOf(BALANCE) + 8);
   writeFileSync(path, bytes);
@@ -233,9 +233,9 @@ test('the last member of a cluster does not wait for those that were removed', a
   const last = await cluster.waitForLeader();
   await cluster.remove(await cluster.follower());
   await fillBank(last.client);
-  await waitUntil('a table', () => tablesWithBalance(last.dataFolder).length > 0);
+  await waitUntil('a table', () => tablesWithBalance(last.dataDirectory).length > 0);
   await last.stop();
-  await dropOldLog(last.dataFolder);
-  DAMAGES['a changed byte'](last.dataFolder);
+  await dropOldLog(last.dataDirectory);
+  DAMAGES['a changed byte'](last.dataDirectory);
   await assert.rejects(last.start(), /a cluster of one is restored with/);
 });

@@ -9,8 +9,8 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { Maintenance } from '../../src/proto/generated/etcdserverpb.js';
 import { Dice } from '../durability/support/dice.js';
 import { RunningCommand } from '../support/command.js';
+import { removeDirectory } from '../support/directories.js';
 import { EtcdClient } from '../support/etcd-client.js';
-import { removeFolder } from '../support/folders.js';
 import { type Member, startMember } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
 import { repositoryRoot } from '../support/repository.js';
@@ -98,7 +98,7 @@ test(`${ROUNDS} machines are lost under load and replaced, and no write with the
     const [lost, asked] = [members[place], members[(place + 1) % members.length]];
     assert.ok(lost !== undefined && asked !== undefined);
     await lost.kill();
-    removeFolder(lost.dataFolder);
+    removeDirectory(lost.dataDirectory);
     members[place] = await replace(context, lost, asked);
   }
   isOver = true;

@@ -72,14 +72,14 @@ async function killWhileInstalling(run: ClusterRun, member: ClusterMember): Prom
 
 /** Databases that are being received or put in place. */
 function unfinishedFilesOf(member: ClusterMember): string[] {
-  const folder = join(member.dataFolder, 'member');
-  return [...readdirSync(folder), ...readdirSync(join(folder, 'snap'))].filter((name) =>
+  const directory = join(member.dataDirectory, 'member');
+  return [...readdirSync(directory), ...readdirSync(join(directory, 'snap'))].filter((name) =>
     /\.snap\.db$|^tmp\d+$|^backend[-.]/.test(name),
   );
 }
 
 /** Names of the snapshot files. */
 function snapshotsOf(member: ClusterMember): string[] {
-  const names = readdirSync(join(member.dataFolder, 'member', 'snap'));
+  const names = readdirSync(join(member.dataDirectory, 'member', 'snap'));
   return names.filter((name) => name.endsWith('.snap'));
 }

@@ -6,8 +6,8 @@ import { systemClock } from '../../src/base/clock.js';
 import { silentLogger } from '../../src/base/logger.js';
 import { Cluster as ClusterService, Maintenance } from '../../src/proto/generated/etcdserverpb.js';
 import { restoreSnapshot } from '../../src/recovery/restore/index.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { EtcdClient } from '../support/etcd-client.js';
-import { temporaryFolder } from '../support/folders.js';
 import { startMember } from '../support/member.js';
 import { sampled, UNLESS_FULL } from '../support/size.js';
 import { waitUntil } from '../support/wait.js';
@@ -32,12 +32,12 @@ for (const size of sampled([3, 5], 2)) {
 }
 
 test('a member that was started before its --initial-cluster was set says that it is alone', async (context) => {
-  const dataFolder = join(temporaryFolder(context), 'data');
-  const early = await startMember(context, { dataFolder });
+  const dataDirectory = join(temporaryDirectory(context), 'data');
+  const early = await startMember(context, { dataDirectory });
   assert.doesNotMatch(early.output, /is a cluster of its own/);
   await early.stop();
   const flags = ['--initial-cluster=default=http://127.0.0.1:1,other=http://127.0.0.1:2'];
-  const { output } = await startMember(context, { dataFolder, flags });
+  const { output } = await startMember(context, { dataDirectory, flags });
   assert.match(output, /is a cluster of its own and does not join the others in --initial-cluster/);
 });
 
@@ -47,7 +47,7 @@ test('a member whose data is gone is not let in with its old flags, but told the
   const cluster = await Cluster.start(context, { size: 3 });
   const lost = await cluster.follower();
   await lost.kill();
-  rmSync(lost.dataFolder, { recursive: true });
+  rmSync(lost.dataDirectory, { recursive: true });
   const members = cluster.members.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join();
   const id = lost.id.toString(16);
   for (const state of ['new', 'existing'] as const) {
@@ -67,7 +67,7 @@ test('a member whose data is gone does not help to elect one that lacks writes',
   // All lose power, and one of the two that have the write gets a new disk.
   await one.kill();
   await other.kill();
-  rmSync(other.dataFolder, { recursive: true });
+  rmSync(other.dataDirectory, { recursive: true });
   const members = cluster.members.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join();
   other.create(members, 'new');
   const refused = assert.rejects(
@@ -86,7 +86,7 @@ test('a member whose data is gone does not help to elect one that lacks writes',
   await one.start();
   await Promise.all([returning, refused]);
   assert.equal((await stale.client.get('key'))?.value.toString(), 'acknowledged');
-  // The data folder that it has created does not keep it from joining again, whatever has changed meanwhile.
+  // The data directory that it has created does not keep it from joining again, whatever has changed meanwhile.
   await cluster.remove(other);
   const another = await cluster.add('another');
   const added = { peerUrls: [other.peerUrl] };
@@ -103,7 +103,7 @@ test('a member that has begun anew alone stops when the others of its old cluste
   const first = await cluster.waitForLeader();
   const others = [await cluster.add('second'), await cluster.add('third')];
   for (const member of cluster.members) await member.kill();
-  rmSync(first.dataFolder, { recursive: true });
+  rmSync(first.dataDirectory, { recursive: true });
   // Its first settings name nobody whom it could ask.
   first.create(`${first.name}=${first.peerUrl}`, 'new');
   await first.start();
@@ -124,7 +124,7 @@ test('a member that was not restored gets the restored data from the others', as
   const { client } = await cluster.waitForLeader();
   await client.put('key', 'value');
   const parts = await client.collect(Maintenance.methods.snapshot, {});
-  const snapshotPath = join(temporaryFolder(context), 'snapshot.db');
+  const snapshotPath = join(temporaryDirectory(context), 'snapshot.db');
   writeFileSync(snapshotPath, Buffer.concat(parts.map(({ blob }) => blob)));
   for (const member of cluster.members) await member.kill();
   const initialMembers = cluster.members.map(({ name, peerUrl }) => ({
@@ -135,7 +135,7 @@ test('a member that was not restored gets the restored data from the others', as
   const [forgotten, ...others] = cluster.members;
   assert.ok(forgotten !== undefined);
   for (const member of cluster.members) {
-    const { name, dataFolder: dataDir } = member;
+    const { name, dataDirectory: dataDir } = member;
     rmSync(dataDir, { recursive: true });
     member.create(members, 'new');
     if (member === forgotten) continue;
@@ -157,10 +157,10 @@ test('--force-new-cluster is refused while the others have a quorum, and works w
   const [first, ...others] = cluster.members;
   assert.ok(first !== undefined);
   await first.stop();
-  const { name, dataFolder, peerUrl } = first;
+  const { name, dataDirectory, peerUrl } = first;
   const forced = () =>
     startMember(context, {
-      ...{ name, dataFolder, peerPort: Number(new URL(peerUrl).port) },
+      ...{ name, dataDirectory, peerPort: Number(new URL(peerUrl).port) },
       flags: ['--force-new-cluster'],
     });
   await assert.rejects(forced(), /2 of the 2 other members answer.*remove --force-new-cluster/);

@@ -5,9 +5,9 @@ import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { KV, Maintenance } from '../../src/proto/generated/etcdserverpb.js';
-import type { CertificateAuthority, CertificateFiles } from '../support/certificates.js';
+import type { CertificateFiles, TestCa } from '../support/certificates.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { EtcdClient } from '../support/etcd-client.js';
-import { temporaryFolder } from '../support/folders.js';
 import { Member } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
 import { PATIENCE_MS } from '../support/wait.js';
@@ -22,12 +22,12 @@ interface SecureMember {
   readonly client: EtcdClient;
   /** As the authority keeps them; the member uses copies. */
   readonly files: CertificateFiles;
-  install(authority: CertificateAuthority): void;
+  install(authority: TestCa): void;
 }
 
 export async function startMembers(
   t: TestContext,
-  authority: CertificateAuthority | undefined,
+  authority: TestCa | undefined,
   flags: readonly string[] = [],
   environment: Readonly<Record<string, string>> = {},
 ): Promise<SecureMember[]> {
@@ -39,7 +39,7 @@ export async function startMembers(
 /** Three members of one --initial-cluster that do not run yet; their peer URLs are https. */
 export async function createMembers(
   t: TestContext,
-  authority: CertificateAuthority | undefined,
+  authority: TestCa | undefined,
   flags: readonly string[] = [],
   environment: Readonly<Record<string, string>> = {},
 ): Promise<SecureMember[]> {
@@ -47,9 +47,9 @@ export async function createMembers(
   const url = (index: number): string => `https://127.0.0.1:${ports[NAMES.length + index]}`;
   const initial = NAMES.map((name, index) => `${name}=${url(index)}`).join();
   return NAMES.map((name, index) => {
-    const folder = temporaryFolder(t);
-    const place = (file: string): string => join(folder, file);
-    const install = (from: CertificateAuthority): CertificateFiles => {
+    const directory = temporaryDirectory(t);
+    const place = (file: string): string => join(directory, file);
+    const install = (from: TestCa): CertificateFiles => {
       const files = from.issue(name);
       copyFileSync(files.certFile, place('peer.crt'));
       copyFileSync(files.keyFile, place('peer.key'));
@@ -60,7 +60,7 @@ export async function createMembers(
     const clientPort = ports[index] ?? 0;
     const process = new Member({
       name,
-      dataFolder: place('data'),
+      dataDirectory: place('data'),
       clientPort,
       peerPort: ports[NAMES.length + index] ?? 0,
       environment,

@@ -1,7 +1,7 @@
 /** Whom a whole cluster lets in. test/transport checks these rules on single connections. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { CertificateAuthority, requireOpenssl } from '../support/certificates.js';
+import { requireOpenssl, TestCa } from '../support/certificates.js';
 import {
   createMembers,
   expectReplication,
@@ -13,7 +13,7 @@ import {
 
 test('without a file of authorities, members trust those of the system', async (t) => {
   if (!requireOpenssl(t)) return;
-  const authority = CertificateAuthority.create(t);
+  const authority = TestCa.create(t);
   const environment = { SSL_CERT_FILE: authority.caFile };
   const flags = ['--peer-trusted-ca-file='];
   await expectReplication(await startMembers(t, authority, flags, environment));
@@ -21,11 +21,11 @@ test('without a file of authorities, members trust those of the system', async (
 
 test('a member with a foreign certificate stays alone, and the others say why', async (t) => {
   if (!requireOpenssl(t)) return;
-  const authority = CertificateAuthority.create(t);
+  const authority = TestCa.create(t);
   const members = await createMembers(t, authority);
   const [first, second, third] = members;
   assert.ok(first !== undefined && second !== undefined && third !== undefined);
-  third.install(CertificateAuthority.create(t, 'foreign'));
+  third.install(TestCa.create(t, 'foreign'));
   const outcast = third.process.start().catch(() => {});
   t.after(() => outcast);
   await Promise.all([first.process.start(), second.process.start()]);
@@ -41,7 +41,7 @@ test('a member with a foreign certificate stays alone, and the others say why', 
 
 test('a revoked member is cut off from the next connection on, and knows why', async (t) => {
   if (!requireOpenssl(t)) return;
-  const authority = CertificateAuthority.create(t);
+  const authority = TestCa.create(t);
   const crl = authority.revocationList('DER');
   const members = await startMembers(t, authority, [`--peer-crl-file=${crl}`]);
   const [first, , third] = members;
@@ -58,7 +58,7 @@ test('a revoked member is cut off from the next connection on, and knows why', a
 
 test('members are told by their common names', async (t) => {
   if (!requireOpenssl(t)) return;
-  const authority = CertificateAuthority.create(t);
+  const authority = TestCa.create(t);
   await expectReplication(
     await startMembers(t, authority, [`--peer-cert-allowed-cn=${NAMES.join()}`]),
   );
@@ -66,7 +66,7 @@ test('members are told by their common names', async (t) => {
 
 test('a member with a name that is not allowed learns why it stays alone', async (t) => {
   if (!requireOpenssl(t)) return;
-  const authority = CertificateAuthority.create(t);
+  const authority = TestCa.create(t);
   const [first, second, refused] = await createMembers(t, authority, [
     `--peer-cert-allowed-cn=${NAMES.slice(0, 2).join()}`,
   ]);

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { KV, Maintenance } from '../../src/proto/generated/etcdserverpb.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { waitUntil } from '../support/wait.js';
 import { Cluster } from './support/cluster.js';
 
@@ -25,7 +25,7 @@ test('a quota that is set at one member holds at all, for what was written throu
 });
 
 test('a follower writes the backup, and all members tell how far behind it is', async (context) => {
-  const flags = [`--backup-url=file://${temporaryFolder(context)}`];
+  const flags = [`--backup-url=file://${temporaryDirectory(context)}`];
   const cluster = await Cluster.start(context, { size: 3, flags });
   const writtenBytes = (): Promise<number[]> =>
     Promise.all(

@@ -5,7 +5,7 @@ import { setTimeout } from 'node:timers/promises';
 import { seededRandom } from '../../src/base/random.js';
 import { GrpcClient, GrpcError } from '../support/grpc.js';
 import { type Member, startMember } from '../support/member.js';
-import { carrierUnderTest } from '../support/programs.js';
+import { transportUnderTest } from '../support/programs.js';
 import { testDataPath } from '../support/repository.js';
 import { isLong, sized } from '../support/size.js';
 import { PATIENCE_MS, waitUntil } from '../support/wait.js';
@@ -152,7 +152,7 @@ async function replay(context: TestContext, kills: (lines: TraceLine[]) => Set<n
 
 const title = `a real API server's traffic (${basename(TRACE_PATH)}) gets the recorded answers`;
 /** Kills are about the store; what carries the calls is tried without them. */
-const isKilled = carrierUnderTest() === 'native';
+const isKilled = transportUnderTest() === 'native';
 
 if (!isKilled || isLong) test(title, (context) => replay(context, () => new Set()));
 

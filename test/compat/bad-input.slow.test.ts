@@ -14,7 +14,7 @@ import { CleanupList } from '../support/cleanup.js';
 import { EtcdClient } from '../support/etcd-client.js';
 import { GrpcError } from '../support/grpc.js';
 import { type Member, startMember } from '../support/member.js';
-import { carrierUnderTest } from '../support/programs.js';
+import { transportUnderTest } from '../support/programs.js';
 import { sized } from '../support/size.js';
 import {
   closedWithin,
@@ -38,7 +38,7 @@ const NOISE_WAIT_MS = 200;
 const STREAMS = sized({ quick: 3000, full: 10_000 });
 
 /** The reference has texts of its own for what never reaches a handler; the codes are the same. */
-const isReference = carrierUnderTest() === 'grpc-js';
+const isReference = transportUnderTest() === 'grpc-js';
 
 const putRequest = (key: string, sizeBytes: number): Buffer =>
   KV.methods.put.request.encode({ key: Buffer.from(key), value: Buffer.alloc(sizeBytes, 'v') });
@@ -200,7 +200,7 @@ suite('bad input', () => {
   });
 
   // The reference sends GOAWAY, but it is Node that leaves the connection open then.
-  const framing = isReference ? { skip: 'framing is not ours with the reference carrier' } : {};
+  const framing = isReference ? { skip: 'framing is not ours with the reference transport' } : {};
   test('HTTP/2 frames that break the rules end the connection', framing, async () => {
     const frame = (type: number, flags: number, streamId: number, payload: Buffer): Buffer => {
       const head = Buffer.alloc(9);

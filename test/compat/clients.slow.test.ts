@@ -8,9 +8,9 @@ import { connect as connectHttp2 } from 'node:http2';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { KV } from '../../src/proto/generated/etcdserverpb.js';
-import { CertificateAuthority, requireOpenssl } from '../support/certificates.js';
+import { requireOpenssl, TestCa } from '../support/certificates.js';
 import { runCommand } from '../support/command.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { GrpcClient } from '../support/grpc.js';
 import { startMember } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
@@ -32,7 +32,7 @@ interface Endpoint {
 
 /** A member that has the key, behind plaintext and TLS. */
 async function start(t: TestContext): Promise<Endpoint[]> {
-  const authority = CertificateAuthority.create(t);
+  const authority = TestCa.create(t);
   const { certFile, keyFile } = authority.issue('server');
   const [port = 0] = await freePorts(1);
   const address = `127.0.0.1:${port}`;
@@ -48,7 +48,7 @@ async function start(t: TestContext): Promise<Endpoint[]> {
   const client = new GrpcClient(address);
   await client.unary(put.path, put.request.encode({ key: KEY, value: VALUE }));
   client.close();
-  const body = join(temporaryFolder(t), 'body');
+  const body = join(temporaryDirectory(t), 'body');
   writeFileSync(body, grpcFrame(range.request.encode({ key: KEY })));
   const { caFile } = authority;
   return ['http', 'https'].map((scheme) => ({

@@ -6,7 +6,7 @@ import { type ClientRequest, request as httpRequest, type IncomingMessage } from
 import { connect, type SecureClientSessionOptions } from 'node:http2';
 import { request as httpsRequest } from 'node:https';
 import { after, before, suite, test } from 'node:test';
-import { CertificateAuthority, requireOpenssl } from '../support/certificates.js';
+import { requireOpenssl, TestCa } from '../support/certificates.js';
 import { CleanupList } from '../support/cleanup.js';
 import { EtcdClient } from '../support/etcd-client.js';
 import { type Member, startMember } from '../support/member.js';
@@ -182,7 +182,7 @@ test('without --enable-grpc-gateway there is none', async (context) => {
 
 test('behind TLS, the common name of a certificate is the user', async (context) => {
   if (!requireOpenssl(context)) return;
-  const authority = CertificateAuthority.create(context);
+  const authority = TestCa.create(context);
   const own = authority.issue('member');
   const [port = 0] = await freePorts(1);
   const url = `https://127.0.0.1:${port}`;

@@ -8,8 +8,8 @@ import { jwtSigning } from '../../src/auth/index.js';
 import { JwtTokens } from '../../src/auth/tokens/jwt-tokens.js';
 import { systemClock } from '../../src/base/clock.js';
 import { Auth } from '../../src/proto/generated/etcdserverpb.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { EtcdClient } from '../support/etcd-client.js';
-import { temporaryFolder } from '../support/folders.js';
 import { startMember } from '../support/member.js';
 import { etcdVersion, missingProgramNotice, oracleServer } from '../support/programs.js';
 
@@ -39,8 +39,11 @@ for (const [method, makeKeys] of Object.entries(KEYS)) {
       privateKey: Buffer.from(pair.privateKey.export({ type: 'pkcs8', format: 'pem' })),
       publicKey: Buffer.from(pair.publicKey.export({ type: 'spki', format: 'pem' })),
     };
-    const folder = temporaryFolder(context);
-    const files = { private: join(folder, 'private.pem'), public: join(folder, 'public.pem') };
+    const directory = temporaryDirectory(context);
+    const files = {
+      private: join(directory, 'private.pem'),
+      public: join(directory, 'public.pem'),
+    };
     writeFileSync(files.private, pem.privateKey);
     writeFileSync(files.public, pem.publicKey);
     const options = `sign-method=${method},priv-key=${files.private},pub-key=${files.public}`;

@@ -5,20 +5,20 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { Permission_Type as Type } from '../../src/proto/generated/authpb.js';
 import { Auth, KV, Maintenance } from '../../src/proto/generated/etcdserverpb.js';
-import { CertificateAuthority, requireOpenssl } from '../support/certificates.js';
+import { requireOpenssl, TestCa } from '../support/certificates.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { EtcdClient, prefixEnd } from '../support/etcd-client.js';
-import { temporaryFolder } from '../support/folders.js';
 import { Member } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
 
 /** A member that knows its clients by their certificates, and makes connections for them. */
 async function startWithCertificates(t: TestContext) {
-  const authority = CertificateAuthority.create(t);
+  const authority = TestCa.create(t);
   const { certFile, keyFile } = authority.issue('server');
   const [clientPort = 0, peerPort = 0] = await freePorts(2);
   const address = `127.0.0.1:${clientPort}`;
   const member = new Member({
-    ...{ clientPort, peerPort, dataFolder: join(temporaryFolder(t), 'data') },
+    ...{ clientPort, peerPort, dataDirectory: join(temporaryDirectory(t), 'data') },
     flags: [
       ...['--client-cert-auth', `--trusted-ca-file=${authority.caFile}`],
       ...[`--cert-file=${certFile}`, `--key-file=${keyFile}`],

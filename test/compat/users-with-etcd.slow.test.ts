@@ -23,8 +23,8 @@ import { requireNewRelease } from '../storage/bolt/etcd-release.js';
 import { readContent } from '../storage/bolt/support.js';
 import type { Cleanup } from '../support/cleanup.js';
 import { runCommand } from '../support/command.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { EtcdClient } from '../support/etcd-client.js';
-import { temporaryFolder } from '../support/folders.js';
 import { type GrpcCallOptions, GrpcError } from '../support/grpc.js';
 import { startMember } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
@@ -313,20 +313,20 @@ test('a leader’s snapshot brings users, who can log in at once', async (contex
   assert.ok((await other.get('b', await login({ client: other }, 'root'))) !== undefined);
 });
 
-/** Starts a member on a snapshot of another one, which `restore` makes a data folder of. */
+/** Starts a member on a snapshot of another one, which `restore` makes a data directory of. */
 async function movedTo(
   context: TestContext,
   from: EtcdClient,
   program: Program,
-  restore: (file: string, dataFolder: string) => Promise<void>,
+  restore: (file: string, dataDirectory: string) => Promise<void>,
 ): Promise<EtcdClient> {
-  const folder = temporaryFolder(context);
-  const [file, dataFolder] = [join(folder, 'saved.db'), join(folder, 'data')];
+  const directory = temporaryDirectory(context);
+  const [file, dataDirectory] = [join(directory, 'saved.db'), join(directory, 'data')];
   const options = await login({ client: from }, 'root');
   const messages = await from.collect(Maintenance.methods.snapshot, {}, options);
   writeFileSync(file, Buffer.concat(messages.map(({ blob }) => blob)));
-  await restore(file, dataFolder);
-  const member = await startMember(context, { program, dataFolder });
+  await restore(file, dataDirectory);
+  const member = await startMember(context, { program, dataDirectory });
   const client = new EtcdClient(member.clientAddress);
   context.after(() => client.close());
   return client;
@@ -341,13 +341,13 @@ test('users move with a snapshot to an etcd, and back', async (context) => {
   await enable({ client }, new Dice(SEED));
   const there = await movedTo(context, client, release.etcd, release.restore);
   const etcdutl = join(repositoryRoot, 'bin', 'etcdutl');
-  const back = await movedTo(context, there, serverUnderTest(), async (file, dataFolder) => {
+  const back = await movedTo(context, there, serverUnderTest(), async (file, dataDirectory) => {
     const restored = await runCommand(etcdutl, [
       'snapshot',
       'restore',
       file,
       '--data-dir',
-      dataFolder,
+      dataDirectory,
     ]);
     assert.equal(restored.exitCode, 0, restored.stderr);
   });

@@ -6,7 +6,7 @@ import { parsePasswordFile } from '../../src/auth/index.js';
 import { readKey } from '../../src/backup/index.js';
 import { checkEnvironment } from '../../src/cli/etcdctl/environment.js';
 import { loadConfig } from '../../src/config/index.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 
 const KEY = 'c0ffee00'.repeat(8);
 
@@ -85,7 +85,7 @@ test('a secret in the wrong variable is not logged, and the right one is named',
 });
 
 test("a backup's key may be saved by any editor, and is not shown if given in place of its file", async (t) => {
-  const path = join(temporaryFolder(t), 'key');
+  const path = join(temporaryDirectory(t), 'key');
   for (const encoding of ['utf8', 'utf16le'] as const) {
     writeFileSync(path, `\ufeff${KEY}\r\n`, encoding);
     assert.equal((await readKey(path)).toString('hex'), KEY);

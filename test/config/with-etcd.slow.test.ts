@@ -12,8 +12,8 @@ import { systemClock } from '../../src/base/clock.js';
 import { silentLogger } from '../../src/base/logger.js';
 import { defaultConfig, loadConfig, StartError } from '../../src/config/index.js';
 import { verifyFounder } from '../../src/discovery/own-urls.js';
+import { temporaryDirectory } from '../support/directories.js';
 import fc from '../support/fast-check.js';
-import { temporaryFolder } from '../support/folders.js';
 import { etcdVersion, missingProgramNotice, oracleServer, programAt } from '../support/programs.js';
 import { sized } from '../support/size.js';
 import { configurationFile, url, urlLists } from './forms.js';
@@ -22,9 +22,9 @@ const FORMS = sized({ quick: 15, full: 60, long: 1500 });
 const etcd = oracleServer()?.command ?? '';
 const options = { skip: etcd === '' && missingProgramNotice('etcd') };
 
-/** Runs programs in a folder in which the default data directory cannot be created. */
+/** Runs programs in a directory in which the default data directory cannot be created. */
 function judgeIn(t: TestContext) {
-  const cwd = temporaryFolder(t);
+  const cwd = temporaryDirectory(t);
   writeFileSync(join(cwd, 'default.etcd'), '');
   const errorOf = (program: string, ...args: string[]): string => {
     const { stderr } = spawnSync(program, args, { cwd, env: {}, encoding: 'utf8' });

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import test from 'node:test';
 import { loadConfig } from '../../src/config/index.js';
 import { openWitness } from '../../src/embed/witness.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 
 async function urlOf(argv: readonly string[], variables: Record<string, string> = {}) {
   const request = await loadConfig(argv, variables);
@@ -12,7 +12,7 @@ async function urlOf(argv: readonly string[], variables: Record<string, string> 
 }
 
 test('the witness is named by a flag, a variable or the file', async (t) => {
-  const file = join(temporaryFolder(t), 'etcd.yaml');
+  const file = join(temporaryDirectory(t), 'etcd.yaml');
   writeFileSync(file, 'witness-url: file:///c\n');
   assert.equal(await urlOf([]), '');
   assert.equal(await urlOf(['--witness-url=s3://a']), 's3://a');

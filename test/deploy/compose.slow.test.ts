@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import test from 'node:test';
 import { parse } from 'yaml';
 import { type RunningCommand, runCommand } from '../support/command.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { LanMachine, UNLESS_NAMESPACES } from '../support/lan.js';
 import { requireProgram } from '../support/programs.js';
 import { repositoryRoot } from '../support/repository.js';
@@ -40,15 +40,15 @@ test('docker-compose finds no fault with the file', async (t) => {
 test('its steps start three healthy members, each with only its own key', {
   skip: UNLESS_NAMESPACES,
 }, async (t) => {
-  const folder = temporaryFolder(t);
+  const directory = temporaryDirectory(t);
   const host = await LanMachine.createSwitch(t);
   await host.setAddress('192.0.2.254');
-  const onHost = (script: string): string[] => ['env', '-C', folder, PATH, 'sh', '-ec', script];
+  const onHost = (script: string): string[] => ['env', '-C', directory, PATH, 'sh', '-ec', script];
   const steps = TEXT.match(/(?<=^# {3}).*/gm)?.join('\n') ?? '';
   const [before = '', after = ''] = steps.split('docker compose up -d');
   await host.run(...onHost(before));
 
-  const hosts = join(folder, 'hosts');
+  const hosts = join(directory, 'hosts');
   writeFileSync(hosts, SERVICES.map(([name], index) => `${addressOf(index)} ${name}\n`).join(''));
   const up = async ([name, service]: [string, Service], index: number): Promise<RunningCommand> => {
     const container = await host.addMachine();
@@ -59,10 +59,10 @@ test('its steps start three healthy members, each with only its own key', {
       mounts.map(([source]) => source),
       [name, `./certs/${name}`],
     );
-    mkdirSync(join(folder, name));
+    mkdirSync(join(directory, name));
     const mounted = (word: string): string =>
       mounts.reduce(
-        (text, [source = '', target = '']) => text.replace(target, join(folder, source)),
+        (text, [source = '', target = '']) => text.replace(target, join(directory, source)),
         word,
       );
     const variables = Object.entries(service.environment).map((pair) => pair.join('='));

@@ -7,7 +7,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { KV } from '../../src/proto/generated/etcdserverpb.js';
 import { Cluster } from '../cluster/support/cluster.js';
 import { RunningCommand } from '../support/command.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { freePorts } from '../support/ports.js';
 import { requireProgram } from '../support/programs.js';
 import { repositoryRoot } from '../support/repository.js';
@@ -30,14 +30,14 @@ async function startPrometheus(
   program: string,
   targets: readonly string[],
 ): Promise<(expression: string) => Promise<boolean>> {
-  const folder = temporaryFolder(context);
+  const directory = temporaryDirectory(context);
   const job = { job_name: 'etcd', static_configs: [{ targets }] };
   const config = { global: { scrape_interval: '1s' }, scrape_configs: [job] };
-  writeFileSync(join(folder, 'prometheus.yml'), JSON.stringify(config));
+  writeFileSync(join(directory, 'prometheus.yml'), JSON.stringify(config));
   const [port] = await freePorts(1);
   const prometheus = new RunningCommand(program, [
-    `--config.file=${join(folder, 'prometheus.yml')}`,
-    `--storage.tsdb.path=${join(folder, 'data')}`,
+    `--config.file=${join(directory, 'prometheus.yml')}`,
+    `--storage.tsdb.path=${join(directory, 'data')}`,
     `--web.listen-address=127.0.0.1:${port}`,
   ]);
   context.after(async () => {

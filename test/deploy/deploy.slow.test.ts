@@ -8,7 +8,7 @@ import { MEMBER_COMMON_NAME } from '../../src/cli/certs/holders.js';
 import { filesOf } from '../../src/cli/certs/plan.js';
 import { loadConfig, verifyBootstrap } from '../../src/config/index.js';
 import { runCommand } from '../support/command.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { requireProgram } from '../support/programs.js';
 import { repositoryRoot } from '../support/repository.js';
 
@@ -24,11 +24,11 @@ function settingsOfMaster(unit: string): Record<string, string> {
 test('systemd finds no fault with the unit', async (t) => {
   const analyze = requireProgram(t, 'systemd-analyze');
   if (analyze === undefined) return;
-  const folder = temporaryFolder(t);
+  const directory = temporaryDirectory(t);
   // The program has to be there; on this machine it is not installed.
   const program = join(repositoryRoot, 'bin', 'etcd');
   const installed = (text: string): string => text.replaceAll('/usr/local/bin/etcd', program);
-  const unit = join(folder, 'etcd.service');
+  const unit = join(directory, 'etcd.service');
   const verify = async (): Promise<void> => {
     const { exitCode, stdout, stderr } = await runCommand(analyze, ['verify', unit]);
     assert.deepEqual({ exitCode, stdout, stderr }, { exitCode: 0, stdout: '', stderr: '' });
@@ -51,7 +51,7 @@ test('the boot does not wait for the unit, but a shutdown does', () => {
 test('the unit passes DAEMON_ARGS on, and a member warns of one that does not', async (t) => {
   assert.match(deployed('etcd.service'), /^ExecStart=\S+ \$DAEMON_ARGS$/m);
   // A file as data directory ends the start before it listens.
-  const file = join(temporaryFolder(t), 'file');
+  const file = join(temporaryDirectory(t), 'file');
   writeFileSync(file, '');
   const environment = { DAEMON_ARGS: '--name=a', ETCD_DATA_DIR: file };
   const logWith = async (...flags: string[]): Promise<string> => {
@@ -87,8 +87,8 @@ test('the example of three masters is a configuration that starts, closed on bot
 
 test('the audit log of the guide is where the unit lets the service write', () => {
   const guide = readFileSync(join(repositoryRoot, 'docs', 'security.md'), 'utf8');
-  const [, folder] = /--audit-log=\/var\/log\/(\w+)\//.exec(guide) ?? [];
-  assert.match(deployed('etcd.service'), new RegExp(`^LogsDirectory=${folder}$`, 'm'));
+  const [, directory] = /--audit-log=\/var\/log\/(\w+)\//.exec(guide) ?? [];
+  assert.match(deployed('etcd.service'), new RegExp(`^LogsDirectory=${directory}$`, 'm'));
 });
 
 test('the static pod is what kubeadm makes of its configuration', async () => {

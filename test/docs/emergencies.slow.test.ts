@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { untilSaved } from '../backup/saved.js';
 import type { Cleanup } from '../support/cleanup.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { freePorts } from '../support/ports.js';
 import { findOnPath, missingProgramNotice } from '../support/programs.js';
 import { repositoryRoot } from '../support/repository.js';
@@ -15,7 +15,7 @@ import { examplesOf, type Step } from './examples.js';
 import { assertOneCluster, type Host, MOMENT, recipe, UNDER_SYSTEMD } from './recipes.js';
 import { Shell } from './shell.js';
 
-const FOLDERS = [
+const DIRECTORIES = [
   ...['etc/default', 'mnt/backups/etcd', 'mnt/var/lib/etcd', 'programs'],
   ...['var/lib/etcd', 'var/log/etcd'],
 ];
@@ -68,18 +68,18 @@ interface Machine extends Host {
 }
 
 async function createMachine(cleanup: Cleanup, name = 'master1'): Promise<Machine> {
-  const root = temporaryFolder(cleanup);
-  for (const folder of FOLDERS) mkdirSync(join(root, folder), { recursive: true });
-  const programFolder = join(root, 'programs');
+  const root = temporaryDirectory(cleanup);
+  for (const directory of DIRECTORIES) mkdirSync(join(root, directory), { recursive: true });
+  const programDirectory = join(root, 'programs');
   for (const [program, script] of Object.entries(PROGRAMS)) {
-    writeFileSync(join(programFolder, program), `#!/bin/bash\n${script}\n`, { mode: 0o755 });
+    writeFileSync(join(programDirectory, program), `#!/bin/bash\n${script}\n`, { mode: 0o755 });
   }
   const free = await freePorts(PORTS.length);
   const translate = (text: string): string =>
     text
       .replace(/\b23(?:79|80|81)\b/g, (port) => `${free[PORTS.indexOf(port)]}`)
-      .replace(/\/(?:etc|mnt|var)\//g, (folder) => root + folder);
-  const shell = new Shell(cleanup, { folder: root, programFolder, translate });
+      .replace(/\/(?:etc|mnt|var)\//g, (directory) => root + directory);
+  const shell = new Shell(cleanup, { directory: root, programDirectory, translate });
   return {
     ...{ name, root, translate, shell, peerUrl: translate('http://127.0.0.1:2380') },
     async attempt(script) {

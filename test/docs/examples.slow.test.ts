@@ -1,9 +1,9 @@
-/** README and guide, run to the letter: every command, line by line, in a folder that looks like a clone. */
+/** README and guide, run to the letter: every command, line by line, in a directory that looks like a clone. */
 import { existsSync, readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import type { Cleanup } from '../support/cleanup.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { freePorts } from '../support/ports.js';
 import { findOnPath, missingProgramNotice } from '../support/programs.js';
 import { repositoryRoot } from '../support/repository.js';
@@ -16,15 +16,15 @@ const PARTS = ['bin', 'dist', 'node_modules', 'package.json', 'deploy'];
 /** What the documents say; the tests have other ports, since these may be taken. */
 const PORTS = [2379, 2380, 2381, 2382, 2389, 2390];
 
-/** A shell in a folder that looks like a clone. */
+/** A shell in a directory that looks like a clone. */
 async function shellInClone(cleanup: Cleanup): Promise<Shell> {
-  const folder = temporaryFolder(cleanup);
-  for (const part of PARTS) symlinkSync(join(repositoryRoot, part), join(folder, part));
+  const directory = temporaryDirectory(cleanup);
+  for (const part of PARTS) symlinkSync(join(repositoryRoot, part), join(directory, part));
   const free = await freePorts(PORTS.length);
   const ports = new Map(PORTS.map((port, i) => [`${port}`, `${free[i]}`]));
   const translate = (text: string): string =>
     text.replace(/\b23(?:79|80|81|82|89|90)\b/g, (port) => ports.get(port) ?? port);
-  return new Shell(cleanup, { folder, translate });
+  return new Shell(cleanup, { directory, translate });
 }
 
 function obstacleTo({ obstacle, steps }: Example): string | false {

@@ -7,11 +7,12 @@ import { repositoryRoot } from '../support/repository.js';
 const read = (path: string): string => readFileSync(join(repositoryRoot, path), 'utf8');
 const withoutCode = (text: string): string => text.replace(/^ *```.*?^ *```/gms, '');
 
-const filesIn = (...folders: string[]): string[] =>
-  folders.flatMap((folder) =>
-    readdirSync(join(repositoryRoot, folder), { recursive: folder !== '.', encoding: 'utf8' }).map(
-      (name) => join(folder, name),
-    ),
+const filesIn = (...directories: string[]): string[] =>
+  directories.flatMap((directory) =>
+    readdirSync(join(repositoryRoot, directory), {
+      recursive: directory !== '.',
+      encoding: 'utf8',
+    }).map((name) => join(directory, name)),
   );
 
 const pages = filesIn('.', 'bench', 'deploy', 'docs', 'proto', 'test').filter((path) =>

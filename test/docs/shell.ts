@@ -14,9 +14,9 @@ const TIMEOUT_MS = 60_000;
 
 export interface ShellOptions {
   /** Where the lines are run. */
-  readonly folder: string;
-  /** A folder with programs that come before all others. */
-  readonly programFolder?: string;
+  readonly directory: string;
+  /** A directory with programs that come before all others. */
+  readonly programDirectory?: string;
   /** Replaces what the documents name but the tests have elsewhere, such as ports. */
   readonly translate: (text: string) => string;
 }
@@ -24,25 +24,29 @@ export interface ShellOptions {
 /** A shell that lives as long as a document. */
 export class Shell {
   readonly #bash: ChildProcessWithoutNullStreams;
-  readonly #folder: string;
+  readonly #directory: string;
   readonly #translate: (text: string) => string;
   #output = '';
   #count = 0;
 
-  constructor(cleanup: Cleanup, { folder, programFolder = '', translate }: ShellOptions) {
-    this.#folder = folder;
+  constructor(cleanup: Cleanup, { directory, programDirectory = '', translate }: ShellOptions) {
+    this.#directory = directory;
     this.#translate = translate;
-    const programFolders = [programFolder, join(repositoryRoot, 'bin'), process.env.PATH ?? ''];
+    const programDirectories = [
+      programDirectory,
+      join(repositoryRoot, 'bin'),
+      process.env.PATH ?? '',
+    ];
     const environment = {
-      PATH: programFolders.filter((path) => path !== '').join(delimiter),
-      HOME: folder,
+      PATH: programDirectories.filter((path) => path !== '').join(delimiter),
+      HOME: directory,
       ETCDCTL_ENDPOINTS: translate('http://127.0.0.1:2379'),
       // A server that was started on the line before may still be on its way.
       ETCDCTL_COMMAND_TIMEOUT: `${TIMEOUT_MS}ms`,
     };
     // A group of its own, so that whatever it has started can be ended with it.
     this.#bash = spawn('bash', ['--noprofile', '--norc'], {
-      cwd: folder,
+      cwd: directory,
       env: environment,
       detached: true,
     });
@@ -58,7 +62,7 @@ export class Shell {
 
   /** Saves a program where the next lines are run. */
   save({ name, text }: NonNullable<Example['file']>): void {
-    writeFileSync(join(this.#folder, name), this.#translate(text));
+    writeFileSync(join(this.#directory, name), this.#translate(text));
   }
 
   /** Runs a line and checks its exit code and what it promises. */

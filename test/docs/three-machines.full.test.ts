@@ -9,7 +9,7 @@ import { printedCommands } from '../cli/certs/run.js';
 import { Workshop } from '../package/clone.js';
 import { SETTINGS } from '../package/release-scripts.js';
 import type { RunningCommand } from '../support/command.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { LanMachine, UNLESS_NAMESPACES } from '../support/lan.js';
 import { requireProgram } from '../support/programs.js';
 import { repositoryRoot } from '../support/repository.js';
@@ -26,23 +26,23 @@ async function unpackArchive(t: TestContext): Promise<string> {
   Object.assign(shop.environment, SETTINGS, { npm_config_offline: 'true', KVORUM_COMMIT: GIT_SHA });
   const main = join(repositoryRoot, 'scripts/release/main.mjs');
   await shop.run(
-    shop.folder,
+    shop.directory,
     process.execPath,
     main,
-    '--folder=.',
+    '--directory=.',
     'packages',
     'archive',
     '--fast',
   );
-  const archive = readdirSync(shop.folder).find((name) => name.endsWith('.tar.gz')) ?? '';
-  await shop.run(shop.folder, 'tar', '-zxf', archive);
-  return join(shop.folder, archive.replace(/\.tar\.gz$/, ''));
+  const archive = readdirSync(shop.directory).find((name) => name.endsWith('.tar.gz')) ?? '';
+  await shop.run(shop.directory, 'tar', '-zxf', archive);
+  return join(shop.directory, archive.replace(/\.tar\.gz$/, ''));
 }
 
 test('a first hour on three machines', { skip: UNLESS_NAMESPACES }, async (t) => {
   if (['rsync', 'curl'].some((name) => requireProgram(t, name) === undefined)) return;
   const programs = await unpackArchive(t);
-  const homes = temporaryFolder(t);
+  const homes = temporaryDirectory(t);
   writeFileSync(join(homes, 'ssh'), SSH, { mode: 0o755 });
   const shell = (n: number, script: string): string[] => [
     ...['env', '-i', '-C', join(homes, `10.0.0.${n}`), `PATH=${programs}:/usr/bin:/bin`],

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Maintenance } from '../../src/proto/generated/etcdserverpb.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { EtcdClient } from '../support/etcd-client.js';
-import { temporaryFolder } from '../support/folders.js';
 import type { Member } from '../support/member.js';
 import { memberOn } from './support/members.js';
 
@@ -14,13 +14,13 @@ const WRITES = 5200;
 const CUT_AT_EVERY_CHANCE = ['--snapshot-count=1', '--snapshot-catchup-entries=1'];
 
 test('a log that was cut at its very last entry is started from', async (context) => {
-  const folder = join(temporaryFolder(context), 'data');
-  const filled = await memberOn(context, folder);
+  const directory = join(temporaryDirectory(context), 'data');
+  const filled = await memberOn(context, directory);
   await filled.start();
   await fill(filled);
   await filled.stop();
 
-  const member = await memberOn(context, folder, CUT_AT_EVERY_CHANCE);
+  const member = await memberOn(context, directory, CUT_AT_EVERY_CHANCE);
   await member.start();
   const revision = await writeUntilCutAtTheEnd(member);
   await member.kill();
@@ -28,7 +28,7 @@ test('a log that was cut at its very last entry is started from', async (context
   const client = new EtcdClient(member.clientAddress);
   assert.equal(await client.put('after', 'the cut'), revision + 1);
   client.close();
-  // Before its folder goes.
+  // Before its directory goes.
   await member.kill();
 });
 

@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { Maintenance } from '../../src/proto/generated/etcdserverpb.js';
 import { runCommand } from '../support/command.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { EtcdClient } from '../support/etcd-client.js';
-import { temporaryFolder } from '../support/folders.js';
 import { startMember } from '../support/member.js';
 import { repositoryRoot } from '../support/repository.js';
 import { UNLESS_FULL } from '../support/size.js';
@@ -38,7 +38,7 @@ async function startBank(context: TestContext, flags: string[], megabytes?: numb
   const client = new EtcdClient(member.clientAddress);
   context.after(() => client.close());
   await fillBank(client, megabytes);
-  await waitUntil('a table', () => tablesWithBalance(member.dataFolder).length > 0);
+  await waitUntil('a table', () => tablesWithBalance(member.dataDirectory).length > 0);
   return { member, client };
 }
 
@@ -46,7 +46,7 @@ async function startBank(context: TestContext, flags: string[], megabytes?: numb
 async function startOldBank(context: TestContext, flags: string[]) {
   const { member } = await startBank(context, flags);
   await member.stop();
-  await dropOldLog(member.dataFolder);
+  await dropOldLog(member.dataDirectory);
   await member.start();
   const client = new EtcdClient(member.clientAddress);
   context.after(() => client.close());
@@ -54,17 +54,17 @@ async function startOldBank(context: TestContext, flags: string[]) {
 }
 
 test('verify names the file and the key, and so does a start, with the command that restores', async (context) => {
-  const backupFolder = join(temporaryFolder(context), 'backup');
-  mkdirSync(backupFolder);
-  const backupUrl = `file://${backupFolder}`;
+  const backupDirectory = join(temporaryDirectory(context), 'backup');
+  mkdirSync(backupDirectory);
+  const backupUrl = `file://${backupDirectory}`;
   const { member, client } = await startBank(context, [...FLAGS, `--backup-url=${backupUrl}`]);
   const bases = () => metricOf(member.clientAddress, 'kvorum_backup_last_base_timestamp_seconds');
   await waitUntil('a base of the backup', async () => (await bases()) > 0);
   await member.stop();
-  assert.match((await verify(member.dataFolder)).stdout, /^No damage found in \d+ table/);
+  assert.match((await verify(member.dataDirectory)).stdout, /^No damage found in \d+ table/);
 
-  const copy = join(temporaryFolder(context), 'copy');
-  cpSync(member.dataFolder, copy, { recursive: true });
+  const copy = join(temporaryDirectory(context), 'copy');
+  cpSync(member.dataDirectory, copy, { recursive: true });
   DAMAGES['a missing table'](copy);
   assert.match(
     (await verify(copy)).stderr,
@@ -72,15 +72,15 @@ test('verify names the file and the key, and so does a start, with the command t
   );
   assert.match((await verify(join(copy, 'member'))).stderr, /is not the data directory/);
 
-  DAMAGES['a changed byte'](member.dataFolder);
-  const { exitCode, stderr } = await verify(member.dataFolder);
+  DAMAGES['a changed byte'](member.dataDirectory);
+  const { exitCode, stderr } = await verify(member.dataDirectory);
   assert.equal(exitCode, 1);
   assert.match(stderr, NAMED);
   // With its whole log or its backup, it would repair itself.
-  await dropOldLog(member.dataFolder);
-  renameSync(backupFolder, `${backupFolder}.away`);
+  await dropOldLog(member.dataDirectory);
+  renameSync(backupDirectory, `${backupDirectory}.away`);
   await assert.rejects(member.start(), NAMED);
-  renameSync(`${backupFolder}.away`, backupFolder);
+  renameSync(`${backupDirectory}.away`, backupDirectory);
   const command = /restored with: (test .*?etcdutl backup restore [^"]*)/.exec(member.output)?.[1];
   const path = `PATH=${join(repositoryRoot, 'bin')}:$PATH`;
   const restored = await runCommand('sh', ['-c', `${path}; ${command}`]);
@@ -96,7 +96,7 @@ test('verify names the file and the key, and so does a start, with the command t
 
 test('a read of a damaged record fails, and the member ends and stays down', async (context) => {
   const { member, client } = await startOldBank(context, FLAGS);
-  DAMAGES['a changed byte'](member.dataFolder);
+  DAMAGES['a changed byte'](member.dataDirectory);
   await assert.rejects(client.get('account'), { code: 14 });
   assert.equal((await member.waitForExit()).code, 1);
   assert.match(member.output, NAMED);
@@ -109,14 +109,14 @@ test('the scrub finds what nobody reads', async (context) => {
     'a pass',
     async () => (await metricOf(member.clientAddress, 'kvorum_scrub_passes_total')) > 0,
   );
-  DAMAGES['a changed byte'](member.dataFolder);
+  DAMAGES['a changed byte'](member.dataDirectory);
   await member.waitForExit();
   assert.match(member.output, NAMED);
 });
 
 test('a defragmentation does not hide damage', { skip: UNLESS_FULL }, async (context) => {
   const { member, client } = await startOldBank(context, FLAGS);
-  DAMAGES['a changed byte'](member.dataFolder);
+  DAMAGES['a changed byte'](member.dataDirectory);
   await assert.rejects(client.call(Maintenance.methods.defragment, {}));
   await member.waitForExit();
   await assert.rejects(member.start(), NAMED);
@@ -124,14 +124,14 @@ test('a defragmentation does not hide damage', { skip: UNLESS_FULL }, async (con
 
 test('a member whose log is still complete builds its store again', async (context) => {
   const { member, client } = await startBank(context, FLAGS);
-  DAMAGES['a changed byte'](member.dataFolder);
+  DAMAGES['a changed byte'](member.dataDirectory);
   await waitUntil('the balance', async () => {
     const kv = await client.get('account').catch(() => undefined);
     if (kv !== undefined) assert.equal(kv.value.toString(), BALANCE);
     return kv !== undefined;
   });
   assert.equal(await metricOf(member.clientAddress, 'kvorum_store_repairs_total'), 1);
-  rmSync(`${backendOf(member.dataFolder)}.damaged`, { recursive: true });
+  rmSync(`${backendOf(member.dataDirectory)}.damaged`, { recursive: true });
 });
 
 test('a large store with a zeroed page does not end its process for ever', {
@@ -141,8 +141,8 @@ test('a large store with a zeroed page does not end its process for ever', {
   const checkpoints = () => metricOf(member.clientAddress, 'kvorum_index_checkpoints_total');
   await waitUntil('a checkpoint', async () => (await checkpoints()) > 0);
   await member.stop();
-  await dropOldLog(member.dataFolder);
-  DAMAGES['a zeroed page'](member.dataFolder);
+  await dropOldLog(member.dataDirectory);
+  DAMAGES['a zeroed page'](member.dataDirectory);
   // LevelDB may end the process by a signal when it reads that page.
   await assert.rejects(async () => {
     for (let starts = 0; starts < 4; starts++) {

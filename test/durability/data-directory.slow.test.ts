@@ -14,14 +14,23 @@ import { join } from 'node:path';
 import { after, before, describe, type TestContext, test } from 'node:test';
 import { CleanupList } from '../support/cleanup.js';
 import { defragmentFully } from '../support/defragment.js';
+import {
+  makeTemporaryDirectory,
+  removeDirectory,
+  temporaryDirectory,
+} from '../support/directories.js';
 import { EtcdClient } from '../support/etcd-client.js';
-import { makeTemporaryFolder, removeFolder, temporaryFolder } from '../support/folders.js';
 import { type Member, startMember } from '../support/member.js';
 import { missingProgramNotice, oracleServer } from '../support/programs.js';
 import { seed } from '../support/seed.js';
 import { sampled } from '../support/size.js';
 import { dropOldLog } from './support/damage.js';
-import { backendFolder, copyDataFolder, snapFolder, walFolder } from './support/data-folder.js';
+import {
+  backendDirectory,
+  copyDataDirectory,
+  snapDirectory,
+  walDirectory,
+} from './support/data-directory.js';
 import { Dice } from './support/dice.js';
 import { countKnownContent, type KnownWrite, writeKnownContent } from './support/known-content.js';
 import { memberOn } from './support/members.js';
@@ -30,7 +39,7 @@ import { refusalOf, startOutcome } from './support/start-outcome.js';
 const WRITES = 150;
 
 interface Content {
-  readonly folder: string;
+  readonly dir: string;
   readonly writes: readonly KnownWrite[];
 }
 
@@ -42,12 +51,12 @@ async function makeContent(
   flags: readonly string[],
   finish: (member: Member) => Promise<void> = async () => {},
 ): Promise<Content> {
-  const folder = join(temporaryFolder(suite), 'data');
-  const member = await startMember(suite, { dataFolder: folder, flags });
+  const dir = join(temporaryDirectory(suite), 'data');
+  const member = await startMember(suite, { dataDirectory: dir, flags });
   const writes = await writeKnownContent(member.clientAddress, WRITES, new Dice(seed));
   await finish(member);
   await member.kill();
-  return { folder, writes };
+  return { dir, writes };
 }
 
 /** Moves what is in LevelDB's log into its tables. */
@@ -61,26 +70,26 @@ async function defragment(member: Member): Promise<void> {
 async function memberOnChanged(
   context: TestContext,
   content: Content,
-  change: (folder: string) => void,
+  change: (dir: string) => void,
 ): Promise<Member> {
-  const folder = join(temporaryFolder(context), 'data');
-  copyDataFolder(content.folder, folder);
-  change(folder);
-  return memberOn(context, folder);
+  const dir = join(temporaryDirectory(context), 'data');
+  copyDataDirectory(content.dir, dir);
+  change(dir);
+  return memberOn(context, dir);
 }
 
 /** Does something to each file of the backend whose name matches. */
-function forFiles(folder: string, pattern: RegExp, change: (path: string) => void): void {
-  for (const path of backendFiles(folder, pattern)) change(path);
+function forFiles(dir: string, pattern: RegExp, change: (path: string) => void): void {
+  for (const path of backendFiles(dir, pattern)) change(path);
 }
 
-function backendFiles(folder: string, pattern: RegExp): string[] {
-  const names = readdirSync(backendFolder(folder)).filter((name) => pattern.test(name));
+function backendFiles(dir: string, pattern: RegExp): string[] {
+  const names = readdirSync(backendDirectory(dir)).filter((name) => pattern.test(name));
   assert.ok(names.length > 0, `no ${pattern} in the backend`);
-  return names.sort().map((name) => join(backendFolder(folder), name));
+  return names.sort().map((name) => join(backendDirectory(dir), name));
 }
 
-const removeBackend = (folder: string): void => rmSync(backendFolder(folder), { recursive: true });
+const removeBackend = (dir: string): void => rmSync(backendDirectory(dir), { recursive: true });
 
 function cutFile(path: string, share: number): void {
   truncateSync(path, Math.floor(readFileSync(path).length * share));
@@ -102,7 +111,7 @@ describe(`a backend that is damaged or gone (seed ${seed})`, () => {
   before(async () => {
     wholeLog = await makeContent([]);
     cutLog = await makeContent(['--snapshot-count=40', '--snapshot-catchup-entries=5'], defragment);
-    await dropOldLog(cutLog.folder);
+    await dropOldLog(cutLog.dir);
   });
 
   test('the log alone brings everything back', async (context) => {
@@ -113,8 +122,8 @@ describe(`a backend that is damaged or gone (seed ${seed})`, () => {
 
   for (const share of [0, 0.3, 0.99]) {
     test(`LevelDB's log cut at ${share}: the write-ahead log makes up for it`, async (context) => {
-      const member = await memberOnChanged(context, wholeLog, (folder) => {
-        forFiles(folder, /\.log$/, (path) => cutFile(path, share));
+      const member = await memberOnChanged(context, wholeLog, (dir) => {
+        forFiles(dir, /\.log$/, (path) => cutFile(path, share));
       });
       await member.start();
       assert.equal(await countKnownContent(member, wholeLog.writes), WRITES);
@@ -123,8 +132,8 @@ describe(`a backend that is damaged or gone (seed ${seed})`, () => {
 
   for (const share of [0.1, 0.5, 0.98]) {
     test(`a flipped bit in LevelDB's log at ${share}: all is served, or nothing`, (context) =>
-      servesAllOrNothing(context, wholeLog, (folder) => {
-        forFiles(folder, /\.log$/, (path) => flipBit(path, share));
+      servesAllOrNothing(context, wholeLog, (dir) => {
+        forFiles(dir, /\.log$/, (path) => flipBit(path, share));
       }));
   }
 
@@ -135,25 +144,24 @@ describe(`a backend that is damaged or gone (seed ${seed})`, () => {
   });
 
   test('without the log, the backend is not served', async (context) => {
-    const member = await memberOnChanged(context, cutLog, (folder) =>
-      rmSync(walFolder(folder), { recursive: true }),
+    const member = await memberOnChanged(context, cutLog, (dir) =>
+      rmSync(walDirectory(dir), { recursive: true }),
     );
     await requireRefused(member, /missing/);
     await requireRefused(member, /missing/);
   });
 
-  const damages: Readonly<Record<string, (folder: string) => void>> = {
-    'CURRENT removed': (folder) => rmSync(join(backendFolder(folder), 'CURRENT')),
-    'an empty CURRENT': (folder) => writeFileSync(join(backendFolder(folder), 'CURRENT'), ''),
-    'the manifest removed': (folder) => forFiles(folder, /^MANIFEST/, (path) => rmSync(path)),
-    'the manifest cut': (folder) => forFiles(folder, /^MANIFEST/, (path) => cutFile(path, 0.5)),
-    'a bit of the manifest flipped': (folder) =>
-      forFiles(folder, /^MANIFEST/, (path) => flipBit(path, 0.5)),
-    'the tables removed': (folder) => forFiles(folder, /\.ldb$/, (path) => rmSync(path)),
-    'the tables cut': (folder) => forFiles(folder, /\.ldb$/, (path) => cutFile(path, 0.5)),
-    'a bit of the tables flipped': (folder) =>
-      forFiles(folder, /\.ldb$/, (path) => flipBit(path, 0.4)),
-    "LevelDB's logs removed": (folder) => forFiles(folder, /\.log$/, (path) => rmSync(path)),
+  const damages: Readonly<Record<string, (dir: string) => void>> = {
+    'CURRENT removed': (dir) => rmSync(join(backendDirectory(dir), 'CURRENT')),
+    'an empty CURRENT': (dir) => writeFileSync(join(backendDirectory(dir), 'CURRENT'), ''),
+    'the manifest removed': (dir) => forFiles(dir, /^MANIFEST/, (path) => rmSync(path)),
+    'the manifest cut': (dir) => forFiles(dir, /^MANIFEST/, (path) => cutFile(path, 0.5)),
+    'a bit of the manifest flipped': (dir) =>
+      forFiles(dir, /^MANIFEST/, (path) => flipBit(path, 0.5)),
+    'the tables removed': (dir) => forFiles(dir, /\.ldb$/, (path) => rmSync(path)),
+    'the tables cut': (dir) => forFiles(dir, /\.ldb$/, (path) => cutFile(path, 0.5)),
+    'a bit of the tables flipped': (dir) => forFiles(dir, /\.ldb$/, (path) => flipBit(path, 0.4)),
+    "LevelDB's logs removed": (dir) => forFiles(dir, /\.log$/, (path) => rmSync(path)),
   };
   for (const [name, damage] of sampled(Object.entries(damages), 5)) {
     test(`${name}: all is served, or nothing`, (context) =>
@@ -164,14 +172,14 @@ describe(`a backend that is damaged or gone (seed ${seed})`, () => {
 async function servesAllOrNothing(
   context: TestContext,
   content: Content,
-  damage: (folder: string) => void,
+  damage: (dir: string) => void,
 ): Promise<void> {
   const member = await memberOnChanged(context, content, damage);
   const outcome = await startOutcome(member);
   if (outcome === 'serves') {
     assert.equal(await countKnownContent(member, content.writes), WRITES);
   } else {
-    assert.ok(outcome.refusal.includes(member.dataFolder), `no file named: ${outcome.refusal}`);
+    assert.ok(outcome.refusal.includes(member.dataDirectory), `no file named: ${outcome.refusal}`);
     context.diagnostic(`refused: ${outcome.refusal}`);
   }
 }
@@ -180,14 +188,14 @@ async function requireRefused(member: Member, reason: RegExp): Promise<void> {
   const outcome = await startOutcome(member);
   assert.ok(outcome !== 'serves', 'the member serves');
   assert.match(outcome.refusal, reason);
-  assert.ok(outcome.refusal.includes(member.dataFolder), `no file named: ${outcome.refusal}`);
+  assert.ok(outcome.refusal.includes(member.dataDirectory), `no file named: ${outcome.refusal}`);
 }
 
 describe(`a data directory that cannot be used (seed ${seed})`, () => {
   test('one in use is refused, and its user is not disturbed', async (context) => {
     const first = await startMember(context);
     const writes = await writeKnownContent(first.clientAddress, 10, new Dice(seed));
-    const second = await memberOn(context, first.dataFolder);
+    const second = await memberOn(context, first.dataDirectory);
     await requireRefused(second, /in use/);
     assert.equal(await countKnownContent(first, writes), 10);
     await first.kill();
@@ -196,13 +204,13 @@ describe(`a data directory that cannot be used (seed ${seed})`, () => {
   });
 
   test('one of a real etcd is refused, and stays as it is', async (context) => {
-    const folder = join(temporaryFolder(context), 'data');
-    mkdirSync(snapFolder(folder), { recursive: true, mode: 0o700 });
-    mkdirSync(walFolder(folder), { mode: 0o700 });
-    writeFileSync(join(snapFolder(folder), 'db'), 'a database');
-    writeFileSync(join(walFolder(folder), '0000000000000000-0000000000000000.wal'), 'a log');
-    await requireRefused(await memberOn(context, folder), /snap\/db/);
-    const names = readdirSync(join(folder, 'member'), { recursive: true });
+    const dir = join(temporaryDirectory(context), 'data');
+    mkdirSync(snapDirectory(dir), { recursive: true, mode: 0o700 });
+    mkdirSync(walDirectory(dir), { mode: 0o700 });
+    writeFileSync(join(snapDirectory(dir), 'db'), 'a database');
+    writeFileSync(join(walDirectory(dir), '0000000000000000-0000000000000000.wal'), 'a log');
+    await requireRefused(await memberOn(context, dir), /snap\/db/);
+    const names = readdirSync(join(dir, 'member'), { recursive: true });
     assert.equal(names.length, 4, `${names}`);
   });
 
@@ -213,9 +221,9 @@ describe(`a data directory that cannot be used (seed ${seed})`, () => {
     const writes = await writeKnownContent(own.clientAddress, WRITES, new Dice(seed));
     await own.kill();
     // With the marker, no etcd starts.
-    rmSync(join(snapFolder(own.dataFolder), 'db'));
+    rmSync(join(snapDirectory(own.dataDirectory), 'db'));
     // Older releases than kvorum's do not know all of its log: they end, and leave their database.
-    const strange = await memberOn(context, own.dataFolder, [], etcd);
+    const strange = await memberOn(context, own.dataDirectory, [], etcd);
     const served = await strange.start().then(
       () => true,
       () => false,
@@ -223,17 +231,17 @@ describe(`a data directory that cannot be used (seed ${seed})`, () => {
     if (served) {
       const dice = new Dice(seed);
       writes.push(...(await writeKnownContent(strange.clientAddress, 10, dice, WRITES + 1)));
-      await requireRefused(await memberOn(context, own.dataFolder), /used by a running etcd/);
+      await requireRefused(await memberOn(context, own.dataDirectory), /used by a running etcd/);
     }
     await strange.stop();
     await own.start();
-    assert.ok(own.output.includes(join(snapFolder(own.dataFolder), 'db')), own.output);
+    assert.ok(own.output.includes(join(snapDirectory(own.dataDirectory), 'db')), own.output);
     assert.equal(await countKnownContent(own, writes), writes.length);
     context.diagnostic(`${etcd.label} ${served ? 'served' : 'did not serve'}`);
   });
 
   test('one that cannot be written is refused', async (context) => {
-    const parent = unwritableFolder(context);
+    const parent = unwritableDirectory(context);
     if (parent === undefined) return;
     const outcome = await startOutcome(await memberOn(context, join(parent, 'data')));
     assert.ok(outcome !== 'serves');
@@ -242,7 +250,7 @@ describe(`a data directory that cannot be used (seed ${seed})`, () => {
   });
 
   test('one with a content that can only be read is refused', async (context) => {
-    const parent = mountedFolder(context, 'size=100m');
+    const parent = mountedDirectory(context, 'size=100m');
     if (parent === undefined) return;
     const member = await memberOn(context, join(parent, 'data'));
     await member.start();
@@ -259,8 +267,8 @@ describe(`a data directory that cannot be used (seed ${seed})`, () => {
   });
 
   test('a file in its place is refused', async (context) => {
-    const path = join(temporaryFolder(context), 'data');
-    writeFileSync(path, 'not a folder');
+    const path = join(temporaryDirectory(context), 'data');
+    writeFileSync(path, 'not a directory');
     const outcome = await startOutcome(await memberOn(context, path));
     assert.ok(outcome !== 'serves');
     assert.ok(outcome.refusal.includes(path), outcome.refusal);
@@ -277,7 +285,7 @@ describe(`a disk that fills up (seed ${seed})`, () => {
   }
 
   test('before the first start is through: the member says so', async (context) => {
-    const parent = mountedFolder(context, 'size=8k');
+    const parent = mountedDirectory(context, 'size=8k');
     if (parent === undefined) return;
     const outcome = await startOutcome(await memberOn(context, join(parent, 'data')));
     assert.ok(outcome !== 'serves');
@@ -286,7 +294,7 @@ describe(`a disk that fills up (seed ${seed})`, () => {
 });
 
 async function fillUp(context: TestContext, sizeMib: number): Promise<void> {
-  const parent = mountedFolder(context, `size=${sizeMib}m`);
+  const parent = mountedDirectory(context, `size=${sizeMib}m`);
   if (parent === undefined) return;
   const member = await memberOn(context, join(parent, 'data'));
   await member.start();
@@ -334,32 +342,32 @@ async function putUntilRefused(member: Member, sizeMib: number): Promise<string[
   return acknowledged;
 }
 
-/** A folder that nobody may write; undefined after the test was skipped where there is no way. */
-function unwritableFolder(context: TestContext): string | undefined {
+/** A directory that nobody may write; undefined after the test was skipped where there is no way. */
+function unwritableDirectory(context: TestContext): string | undefined {
   // For root there are no permissions, but there are mounts.
-  if (process.getuid?.() === 0) return mountedFolder(context, 'ro,size=1m');
-  const folder = temporaryFolder(context);
-  chmodSync(folder, 0o500);
-  return folder;
+  if (process.getuid?.() === 0) return mountedDirectory(context, 'ro,size=1m');
+  const dir = temporaryDirectory(context);
+  chmodSync(dir, 0o500);
+  return dir;
 }
 
 /** A small file system of its own; undefined after the test was skipped where that is not allowed. */
-function mountedFolder(context: TestContext, options: string): string | undefined {
-  const folder = makeTemporaryFolder();
+function mountedDirectory(context: TestContext, options: string): string | undefined {
+  const dir = makeTemporaryDirectory();
   try {
-    execFileSync('mount', ['-t', 'tmpfs', '-o', options, 'tmpfs', folder], { stdio: 'pipe' });
+    execFileSync('mount', ['-t', 'tmpfs', '-o', options, 'tmpfs', dir], { stdio: 'pipe' });
   } catch (error) {
-    removeFolder(folder);
+    removeDirectory(dir);
     context.skip(`mounting a tmpfs is not permitted here: ${String(error).split('\n')[0]}`);
     return undefined;
   }
   context.after(() => {
-    execFileSync('umount', ['--lazy', folder], { stdio: 'pipe' });
-    removeFolder(folder);
+    execFileSync('umount', ['--lazy', dir], { stdio: 'pipe' });
+    removeDirectory(dir);
   });
-  return folder;
+  return dir;
 }
 
-function remount(folder: string, options: string): void {
-  execFileSync('mount', ['-o', `remount,${options}`, folder], { stdio: 'pipe' });
+function remount(dir: string, options: string): void {
+  execFileSync('mount', ['-o', `remount,${options}`, dir], { stdio: 'pipe' });
 }

@@ -8,19 +8,19 @@ import { dirname, join } from 'node:path';
 import { after, before, describe, type TestContext, test } from 'node:test';
 import { syncMarkPath } from '../../src/storage/wal/index.js';
 import { CleanupList } from '../support/cleanup.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { EtcdClient } from '../support/etcd-client.js';
-import { temporaryFolder } from '../support/folders.js';
 import { type Member, startMember } from '../support/member.js';
 import { seed } from '../support/seed.js';
 import { isLong, sampled } from '../support/size.js';
 import {
-  backendFolder,
-  copyDataFolder,
+  backendDirectory,
+  copyDataDirectory,
   type Frame,
   framesOf,
   lastWalFile,
-  walFolder,
-} from './support/data-folder.js';
+  walDirectory,
+} from './support/data-directory.js';
 import { Dice } from './support/dice.js';
 import { countKnownContent, type KnownWrite, writeKnownContent } from './support/known-content.js';
 import { memberOn } from './support/members.js';
@@ -35,7 +35,7 @@ const LAGGING_BACKEND = ['--backend-batch-interval=1h', '--backend-batch-limit=1
 
 /** A data directory with known content. */
 interface Content {
-  readonly folder: string;
+  readonly directory: string;
   readonly writes: readonly KnownWrite[];
   /** The log file up to its last record. */
   readonly bytes: Buffer;
@@ -49,13 +49,13 @@ const suite = new CleanupList();
 after(() => suite.run());
 
 async function makeContent(flags: readonly string[], end: 'kill' | 'stop'): Promise<Content> {
-  const folder = join(temporaryFolder(suite), 'data');
-  const member = await startMember(suite, { dataFolder: folder, flags });
+  const directory = join(temporaryDirectory(suite), 'data');
+  const member = await startMember(suite, { dataDirectory: directory, flags });
   const writes = await writeKnownContent(member.clientAddress, WRITES, new Dice(seed));
   await member[end]();
-  const bytes = readFileSync(lastWalFile(folder));
+  const bytes = readFileSync(lastWalFile(directory));
   const frames = framesOf(bytes);
-  return { folder, writes, bytes: bytes.subarray(0, frames.at(-1)?.end ?? 0), frames };
+  return { directory, writes, bytes: bytes.subarray(0, frames.at(-1)?.end ?? 0), frames };
 }
 
 /** How many writes lie before an offset of the log, wholly. */
@@ -186,23 +186,27 @@ describe(`a damaged log (again with KVORUM_TEST_SEED=${seed})`, () => {
   }
 
   test('a log that lost synced writes is refused until its mark is deleted', async (context) => {
-    const folder = join(temporaryFolder(context), 'data');
-    copyDataFolder(inBackend.folder, folder);
-    rmSync(backendFolder(folder), { recursive: true });
-    const offset = cut(lastWalFile(folder), inBackend, someFrame(inBackend, new Dice(seed)).start);
-    const member = await memberOn(context, folder);
+    const directory = join(temporaryDirectory(context), 'data');
+    copyDataDirectory(inBackend.directory, directory);
+    rmSync(backendDirectory(directory), { recursive: true });
+    const offset = cut(
+      lastWalFile(directory),
+      inBackend,
+      someFrame(inBackend, new Dice(seed)).start,
+    );
+    const member = await memberOn(context, directory);
     await assert.rejects(member.start(), /the end of the log is missing/);
-    rmSync(syncMarkPath(walFolder(folder)));
+    rmSync(syncMarkPath(walDirectory(directory)));
     await member.start();
     await verifyServed(member, inBackend, writesBefore(inBackend, offset));
   });
 
   test('a log without segments is not begun anew beside an empty backend', async (context) => {
-    const folder = join(temporaryFolder(context), 'data');
-    copyDataFolder(inBackend.folder, folder);
-    for (const path of [backendFolder(folder), lastWalFile(folder)])
+    const directory = join(temporaryDirectory(context), 'data');
+    copyDataDirectory(inBackend.directory, directory);
+    for (const path of [backendDirectory(directory), lastWalFile(directory)])
       rmSync(path, { recursive: true });
-    const member = await memberOn(context, folder);
+    const member = await memberOn(context, directory);
     await assert.rejects(member.start(), /the files of the log are missing/);
   });
 
@@ -238,10 +242,10 @@ async function startDamaged(
   damage: Damage,
   dice: Dice,
 ): Promise<DamagedStart> {
-  const folder = join(temporaryFolder(context), 'data');
-  copyDataFolder(content.folder, folder);
-  const offset = damage(lastWalFile(folder), content, dice);
-  const member = await memberOn(context, folder);
+  const directory = join(temporaryDirectory(context), 'data');
+  copyDataDirectory(content.directory, directory);
+  const offset = damage(lastWalFile(directory), content, dice);
+  const member = await memberOn(context, directory);
   const outcome = await startOutcome(member);
   return { outcome, member, durable: writesBefore(content, offset) };
 }
@@ -265,5 +269,5 @@ async function verifyGoesOn(member: Member, content: Content): Promise<void> {
 
 function requireNamesLog(outcome: StartOutcome, member: Member): void {
   assert.ok(outcome !== 'serves', 'the member serves');
-  assert.ok(outcome.refusal.includes(member.dataFolder), `no file is named: ${outcome.refusal}`);
+  assert.ok(outcome.refusal.includes(member.dataDirectory), `no file is named: ${outcome.refusal}`);
 }

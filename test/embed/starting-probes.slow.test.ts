@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { describe, it } from 'node:test';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { Member } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
 
@@ -20,16 +20,16 @@ describe('probes at the client port', () => {
   it('are told that a starting member is alive and not ready; other requests wait for it', async (test) => {
     const [metricsPort = 0, ...ports] = await freePorts(5);
     const [clientPort = 0, peerPort = 0, otherClientPort = 0, otherPeerPort = 0] = ports;
-    const folder = temporaryFolder(test);
+    const directory = temporaryDirectory(test);
     const cluster = `a=http://127.0.0.1:${peerPort},b=http://127.0.0.1:${otherPeerPort}`;
     const metricsUrl = `http://127.0.0.1:${metricsPort}`;
     const flags = [`--initial-cluster=${cluster}`];
     const first = new Member({
-      ...{ name: 'a', dataFolder: join(folder, 'a'), clientPort, peerPort },
+      ...{ name: 'a', dataDirectory: join(directory, 'a'), clientPort, peerPort },
       flags: [...flags, `--listen-metrics-urls=${metricsUrl}`],
     });
     const other = new Member({
-      ...{ name: 'b', dataFolder: join(folder, 'b'), flags },
+      ...{ name: 'b', dataDirectory: join(directory, 'b'), flags },
       ...{ clientPort: otherClientPort, peerPort: otherPeerPort },
     });
     test.after(() => Promise.all([first.kill(), other.kill()]));

@@ -5,8 +5,8 @@ import { backgroundClock, type Clock } from '../../src/base/clock.js';
 import { loadConfig } from '../../src/config/index.js';
 import { startServer } from '../../src/embed/index.js';
 import { Auth, KV, Lease } from '../../src/proto/generated/etcdserverpb.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { EtcdClient } from '../support/etcd-client.js';
-import { temporaryFolder } from '../support/folders.js';
 import { freePorts } from '../support/ports.js';
 import { turns } from '../support/wait.js';
 
@@ -29,11 +29,11 @@ function trackingClock(pending: Set<Error>): Clock {
 
 test('members with a witness, a backup, leases, watches and users leave no timer when they stop', async (t) => {
   const urls = (await freePorts(4)).map((port) => `http://127.0.0.1:${port}`);
-  const share = pathToFileURL(temporaryFolder(t)).href;
+  const share = pathToFileURL(temporaryDirectory(t)).href;
   const start = async (at: number) => {
     const request = await loadConfig(
       [
-        ...[`--name=m${at}`, `--data-dir=${temporaryFolder(t)}`, '--bcrypt-cost=4'],
+        ...[`--name=m${at}`, `--data-dir=${temporaryDirectory(t)}`, '--bcrypt-cost=4'],
         ...[`--listen-peer-urls=${urls[at]}`, `--initial-advertise-peer-urls=${urls[at]}`],
         ...[`--listen-client-urls=${urls[at + 2]}`, `--advertise-client-urls=${urls[at + 2]}`],
         ...[`--initial-cluster=m0=${urls[0]},m1=${urls[1]}`, '--auto-compaction-retention=1h'],

@@ -4,7 +4,7 @@ import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import type { Report } from '../../src/findings/index.js';
-import { CertificateAuthority, requireOpenssl } from '../support/certificates.js';
+import { requireOpenssl, TestCa } from '../support/certificates.js';
 import { startMember } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
 
@@ -14,14 +14,14 @@ const endOf = (file: string): number =>
 
 test('certificates that end', async (t) => {
   if (!requireOpenssl(t)) return;
-  const root = CertificateAuthority.create(t);
+  const root = TestCa.create(t);
   const authorityFor = (name: string, count: number) =>
     root.createIntermediate(t, name, days(count))[0];
   const authority = authorityFor('issuer', 400);
   const client = authority.issue('client', days(31));
   const peer = authority.issue('peer', days(90));
-  const bundle = join(root.folder, 'bundle.crt');
-  const trust = (...all: CertificateAuthority[]): void =>
+  const bundle = join(root.directory, 'bundle.crt');
+  const trust = (...all: TestCa[]): void =>
     writeFileSync(bundle, Buffer.concat(all.map(({ caFile }) => readFileSync(caFile))));
   trust(authority);
   const [metricsPort, peerPort] = await freePorts(2);

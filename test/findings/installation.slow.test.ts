@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { KVORUM_VERSION } from '../../src/base/version.js';
 import { Auth, KV } from '../../src/proto/generated/etcdserverpb.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { EtcdClient } from '../support/etcd-client.js';
-import { temporaryFolder } from '../support/folders.js';
 import { startMember } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
 import { programAt } from '../support/programs.js';
@@ -15,7 +15,7 @@ import { waitUntil } from '../support/wait.js';
 import { httpText } from '../witness/pair.js';
 
 function install(t: TestContext, ...parts: string[]): string {
-  const home = join(temporaryFolder(t), 'kvorum');
+  const home = join(temporaryDirectory(t), 'kvorum');
   for (const part of ['bin', 'package.json', 'dist/programs', ...parts])
     cpSync(join(repositoryRoot, part), join(home, part), { recursive: true });
   symlinkSync(join(repositoryRoot, 'node_modules'), join(home, 'node_modules'));
@@ -85,7 +85,7 @@ test('a member that loads files later reports that they are of another version',
 });
 
 test('a member reports that its working directory is deleted', async (t) => {
-  const directory = join(temporaryFolder(t), 'unpacked');
+  const directory = join(temporaryDirectory(t), 'unpacked');
   mkdirSync(directory);
   const program = [process.execPath, join(repositoryRoot, 'bin', 'etcd')];
   const leadingArguments = ['-c', 'cd "$0" && exec "$@"', directory, ...program];

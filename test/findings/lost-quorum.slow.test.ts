@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { CertificateAuthority, requireOpenssl } from '../support/certificates.js';
+import { requireOpenssl, TestCa } from '../support/certificates.js';
 import { runCommand } from '../support/command.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { Member } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
 import { repositoryRoot } from '../support/repository.js';
@@ -14,7 +14,7 @@ const VARIABLE = /^(ETCD_FORCE_NEW_CLUSTER_ONCE)=(.*)$/m;
 const FLAG = /^--force-new-cluster-once=.*$/m;
 
 /** Members that do not run yet. With a CA, their client ports want a certificate, as under kubeadm. */
-async function machines(t: TestContext, count: number, ca?: CertificateAuthority) {
+async function machines(t: TestContext, count: number, ca?: TestCa) {
   const ports = await freePorts(2 * count);
   const initial = ports.slice(count).map((port, at) => `m${at + 1}=http://127.0.0.1:${port}`);
   const files = ca?.issue('member');
@@ -32,7 +32,7 @@ async function machines(t: TestContext, count: number, ca?: CertificateAuthority
     const environment: Record<string, string> = {};
     const member = new Member({
       ...{ name: `m${at + 1}`, clientPort, peerPort: ports[count + at] ?? 0, flags, environment },
-      ...{ dataFolder: join(temporaryFolder(t), 'data'), readyTimeoutMs: 300_000 },
+      ...{ dataDirectory: join(temporaryDirectory(t), 'data'), readyTimeoutMs: 300_000 },
     });
     t.after(async () => void (await member.kill()));
     const program = join(repositoryRoot, 'bin', 'kvorum');
@@ -88,7 +88,7 @@ test('each of two survivors of five names the one with the last write, which is 
 
 test('with certificates and users, a survivor gives the same setting after its restart', async (t) => {
   if (!requireOpenssl(t)) return;
-  const all = await machines(t, 2, CertificateAuthority.create(t));
+  const all = await machines(t, 2, TestCa.create(t));
   const [survivor, lost] = all;
   assert.ok(survivor && lost);
   const metricsUrl = `http://127.0.0.1:${await freePorts(1)}`;

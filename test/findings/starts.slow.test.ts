@@ -5,7 +5,7 @@ import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { runCommand } from '../support/command.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { Member } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
 import { repositoryRoot } from '../support/repository.js';
@@ -34,7 +34,7 @@ async function machines(t: TestContext, count: number, flags: string[], environm
   return ports.slice(0, count).map((clientPort, at) => {
     const member = new Member({
       ...{ name: `m${at + 1}`, clientPort, peerPort: ports[count + at] ?? 0, flags, environment },
-      ...{ dataFolder: join(temporaryFolder(t), 'data'), readyTimeoutMs: 300_000 },
+      ...{ dataDirectory: join(temporaryDirectory(t), 'data'), readyTimeoutMs: 300_000 },
     });
     t.after(async () => void (await member.kill()));
     return member;

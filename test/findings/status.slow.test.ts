@@ -15,8 +15,8 @@ import {
 import { Inspect } from '../../src/proto/generated/kvorumpb.js';
 import { Cluster } from '../cluster/support/cluster.js';
 import { runCommand } from '../support/command.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { EtcdClient } from '../support/etcd-client.js';
-import { temporaryFolder } from '../support/folders.js';
 import { startMember } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
 import { programAt, requireProgram } from '../support/programs.js';
@@ -211,7 +211,7 @@ test('a notice is shown, but fails no check and is in no metric', async (t) => {
 });
 
 test("the backup's state is shown", async (t) => {
-  const member = await startMember(t, { flags: [`--backup-url=file://${temporaryFolder(t)}`] });
+  const member = await startMember(t, { flags: [`--backup-url=file://${temporaryDirectory(t)}`] });
   const state = /^Backup: up to date; last full backup \S+Z$/m;
   await waitUntil('a full backup', async () => state.test((await status(member)).stdout));
   const [{ Name, Release, Backup }] = JSON.parse((await status(member, '-w', 'json')).stdout);

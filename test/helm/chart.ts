@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { parseAllDocuments } from 'yaml';
 import type { Cleanup } from '../support/cleanup.js';
 import { type CommandResult, runCommand } from '../support/command.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { findOnPath } from '../support/programs.js';
 import { repositoryRoot } from '../support/repository.js';
 
@@ -93,7 +93,7 @@ export function helm(
 ): Promise<CommandResult> {
   const program = findOnPath('helm');
   assert.ok(program, 'helm is not on PATH (package kubernetes-helm of conda-forge)');
-  const home = temporaryFolder(cleanup);
+  const home = temporaryDirectory(cleanup);
   const environment = {
     ...{ HELM_CACHE_HOME: home, HELM_CONFIG_HOME: home, HELM_DATA_HOME: home },
     ...{ HELM_NAMESPACE: 'default', KUBECONFIG: kubeconfigFile ?? join(home, 'none') },

@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { get } from 'node:https';
 import { test } from 'node:test';
 import { startS3Server } from '../backup/s3-server.js';
-import { CertificateAuthority } from '../support/certificates.js';
+import { TestCa } from '../support/certificates.js';
 import { EtcdClient } from '../support/etcd-client.js';
 import { breathe, sampled, sized, UNLESS_FULL } from '../support/size.js';
 import { waitUntil } from '../support/wait.js';
@@ -45,7 +45,7 @@ async function loseAll(pods: readonly Pod[]): Promise<void> {
 
 test('three pods with mutual TLS, users and an encrypted backup in S3', async (t) => {
   const s3 = (await startS3Server(t)) ?? assert.fail('there is no S3 server');
-  const authority = CertificateAuthority.create(t);
+  const authority = TestCa.create(t);
   const tls = tlsSecret(authority, 'root');
   const values = {
     tls: { secretName: 'tls' },
@@ -220,7 +220,7 @@ test('a pod that must restore ends with an error if there is no backup', async (
 });
 
 test('a release grows, shrinks, and grows again on its old volumes', async (t) => {
-  const tls = tlsSecret(CertificateAuthority.create(t), 'root');
+  const tls = tlsSecret(TestCa.create(t), 'root');
   const pods = await podsOf(t, { members: 1, tls: { secretName: 'tls' } }, { tls });
   const first = pods[0] ?? assert.fail();
   await bringUp(pods);

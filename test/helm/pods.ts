@@ -3,10 +3,10 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import type { CertificateAuthority } from '../support/certificates.js';
+import type { TestCa } from '../support/certificates.js';
 import type { Cleanup } from '../support/cleanup.js';
 import { type CommandResult, runCommand } from '../support/command.js';
-import { makeTemporaryFolder, removeFolder } from '../support/folders.js';
+import { makeTemporaryDirectory, removeDirectory } from '../support/directories.js';
 import { freePorts } from '../support/ports.js';
 import { repositoryRoot } from '../support/repository.js';
 import { waitUntil } from '../support/wait.js';
@@ -21,7 +21,7 @@ const KEPT_OUTPUT_CHARACTERS = 6000;
 const READY_TIMEOUT_MS = 180_000;
 
 /** The Secret that the chart's README asks for, also valid for the pods' addresses. */
-export function tlsSecret(authority: CertificateAuthority, commonName: string) {
+export function tlsSecret(authority: TestCa, commonName: string) {
   const names = [`DNS:*.${DOMAIN}`, ...[0, 1, 2].map((ordinal) => `IP:${addressOf(ordinal)}`)];
   const { certFile, keyFile } = authority.issue(commonName, { names });
   const read = (path: string): string => readFileSync(path, 'utf8');
@@ -35,15 +35,15 @@ interface Surroundings {
   readonly values: object;
   readonly pods: Pod[];
   readonly secrets: Secrets;
-  /** Holds a folder for each volume. */
-  readonly folder: string;
+  /** Holds a directory for each volume. */
+  readonly directory: string;
   /** The ports that replace those of the container, by their names. */
   readonly ports: ReadonlyMap<string, number>;
 }
 
 /**
  * A pod of the chart as a process. Its command line is the rendered one, with a loopback address
- * behind each host name, free ports, and a folder for each volume.
+ * behind each host name, free ports, and a directory for each volume.
  */
 export class Pod {
   readonly name: string;
@@ -95,7 +95,7 @@ export class Pod {
 
   async loseVolume(): Promise<void> {
     await this.kill();
-    removeFolder(this.#folderOf('data'));
+    removeDirectory(this.#directoryOf('data'));
   }
 
   async passes(probe: 'startupProbe' | 'livenessProbe' | 'readinessProbe'): Promise<boolean> {
@@ -161,26 +161,26 @@ export class Pod {
       result = result.replace(port, `:${this.#surroundings.ports.get(name)}`);
     }
     for (const { name, mountPath } of this.#container.volumeMounts) {
-      // The folders of the others are there.
+      // The directories of the others are there.
       if (mountPath === '/tmp') continue;
       const path = new RegExp(`(?<=^|=|file://)${mountPath}(?=/|$)`);
-      result = result.replace(path, () => this.#folderOf(name));
+      result = result.replace(path, () => this.#directoryOf(name));
     }
     return result;
   }
 
   /** Creates it if necessary. */
-  #folderOf(volumeName: string): string {
-    const { statefulSet, secrets, folder: parent } = this.#surroundings;
+  #directoryOf(volumeName: string): string {
+    const { statefulSet, secrets, directory: parent } = this.#surroundings;
     const volume = statefulSet.spec.template.spec.volumes?.find(({ name }) => name === volumeName);
     const claim = volume?.persistentVolumeClaim?.claimName ?? `${volumeName}-${this.name}`;
-    const folder = join(parent, claim);
-    if (mkdirSync(folder, { recursive: true }) === undefined) return folder;
-    if (volume?.secret === undefined) mkdirSync(join(folder, 'lost+found'));
+    const directory = join(parent, claim);
+    if (mkdirSync(directory, { recursive: true }) === undefined) return directory;
+    if (volume?.secret === undefined) mkdirSync(join(directory, 'lost+found'));
     for (const [key, value] of Object.entries(secrets[volume?.secret?.secretName ?? ''] ?? {})) {
-      writeFileSync(join(folder, key), value);
+      writeFileSync(join(directory, key), value);
     }
-    return folder;
+    return directory;
   }
 }
 
@@ -201,12 +201,12 @@ export async function podsOf(cleanup: Cleanup, values: object, secrets: Secrets 
     pods,
     secrets,
     ports,
-    folder: makeTemporaryFolder(),
+    directory: makeTemporaryDirectory(),
   };
   while (pods.length < statefulSet.spec.replicas) pods.push(new Pod(pods.length, surroundings));
   cleanup.after(async () => {
     await Promise.all(pods.map((pod) => pod.kill()));
-    removeFolder(surroundings.folder);
+    removeDirectory(surroundings.directory);
   });
   return pods;
 }

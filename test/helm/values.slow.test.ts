@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import { parse, parseAllDocuments } from 'yaml';
 import { loadConfig } from '../../src/config/index.js';
 import { runCommand } from '../support/command.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { requireProgram } from '../support/programs.js';
 import { repositoryRoot } from '../support/repository.js';
 import { CHART, EVERYTHING, helm, IMAGE, render } from './chart.js';
@@ -70,7 +70,7 @@ test('a registry may have a port, and a tag a digest', async (t) => {
 });
 
 test('the values of chart 0.1 alone, as after --reuse-values, give the same objects', async (t) => {
-  const chart = temporaryFolder(t);
+  const chart = temporaryDirectory(t);
   cpSync(CHART, chart, { recursive: true });
   cpSync(join(repositoryRoot, 'test/helm/values-0.1.yaml'), join(chart, 'values.yaml'));
   const values = { auth: { rootPasswordSecretName: 'root', jwtSecretName: 'jwt' } };
@@ -112,7 +112,7 @@ test("cert-manager writes the pods' Secret, for the names that members check", a
 });
 
 test('a parent chart', async (t) => {
-  const parent = temporaryFolder(t);
+  const parent = temporaryDirectory(t);
   cpSync(CHART, join(parent, 'charts/kvorum'), { recursive: true });
   const dependencies = ['one', 'two'].map((alias) => ({ name: 'kvorum', version: '*', alias }));
   writeFileSync(
@@ -329,12 +329,12 @@ test("the chart's alerts fire for findings of its own job, and when no member an
     ],
     promql_expr_test: [firing('3m', 'kvorumFinding'), firing('12m', 'kvorumNoMemberAnswers')],
   };
-  const folder = temporaryFolder(t);
-  writeFileSync(join(folder, 'rules.yml'), JSON.stringify(find('PrometheusRule').spec));
+  const directory = temporaryDirectory(t);
+  writeFileSync(join(directory, 'rules.yml'), JSON.stringify(find('PrometheusRule').spec));
   writeFileSync(
-    join(folder, 'test.yml'),
+    join(directory, 'test.yml'),
     JSON.stringify({ rule_files: ['rules.yml'], tests: [scenario] }),
   );
-  const result = await runCommand(promtool, ['test', 'rules', join(folder, 'test.yml')]);
+  const result = await runCommand(promtool, ['test', 'rules', join(directory, 'test.yml')]);
   assert.equal(result.exitCode, 0, result.stdout + result.stderr);
 });

@@ -4,13 +4,13 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { parse } from 'yaml';
 import { runCommand } from '../support/command.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { startMember } from '../support/member.js';
 import { requireProgram } from '../support/programs.js';
 import { repositoryRoot } from '../support/repository.js';
 
-const folder = join(repositoryRoot, 'deploy', 'prometheus');
-const file = (name: string): string => join(folder, name);
+const directory = join(repositoryRoot, 'deploy', 'prometheus');
+const file = (name: string): string => join(directory, name);
 
 interface Rules {
   readonly groups: readonly { readonly rules: readonly { alert: string; expr: string }[] }[];
@@ -30,7 +30,7 @@ test('promtool takes the alert rules and the configuration, and the rules’ own
 });
 
 test('every series that a rule looks at is served', async (context) => {
-  const flags = ['--metrics=extensive', `--witness-url=file://${temporaryFolder(context)}`];
+  const flags = ['--metrics=extensive', `--witness-url=file://${temporaryDirectory(context)}`];
   const member = await startMember(context, { flags });
   const text = await (await fetch(`${member.clientUrl}/metrics`)).text();
   const families = new Set([...text.matchAll(/^# TYPE (\S+) /gm)].map((found) => found[1]));

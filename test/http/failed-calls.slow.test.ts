@@ -5,14 +5,14 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { GrpcCode } from '../../src/base/errors.js';
 import { RpcCalls } from '../../src/http/metrics/rpc-calls.js';
 import { ErrorCode, FrameType } from '../../src/transport/http2/protocol.js';
-import { createHttp2Carrier, type Http2Limits } from '../../src/transport/index.js';
+import { createHttp2Transport, type Http2Limits } from '../../src/transport/index.js';
 import { Cluster } from '../cluster/support/cluster.js';
 import { scopeOf } from '../support/cleanup.js';
 import { RawClient, requestWith, setting, uint32 } from '../transport/http2/raw-client.js';
 import {
-  CARRIER_OPTIONS,
   listenFor,
   strictLogger,
+  TRANSPORT_OPTIONS,
   testMethods,
   Witness,
 } from '../transport/http2/service.js';
@@ -24,10 +24,10 @@ async function serveCounted(context: TestContext, limits: Partial<Http2Limits> =
     { measuresLatency: false, warningDurationMs: 60_000 },
     { clock: scopeOf(context), logger: strictLogger },
   );
-  const options = { ...CARRIER_OPTIONS, limits };
+  const options = { ...TRANSPORT_OPTIONS, limits };
   const dependencies = { logger: strictLogger };
-  const carrier = createHttp2Carrier(options, calls.count(testMethods(witness)), dependencies);
-  const port = await listenFor(carrier, context);
+  const transport = createHttp2Transport(options, calls.count(testMethods(witness)), dependencies);
+  const port = await listenFor(transport, context);
   const statuses = (name: string): Record<string, number> => {
     const { handled = [] } = calls.methods.find(({ method }) => method === name) ?? {};
     const codes = Object.entries(GrpcCode).filter(([, code]) => handled[code] !== 0);

@@ -7,7 +7,7 @@ import { type TestContext, test } from 'node:test';
 import { silentLogger } from '../../src/base/logger.js';
 import { MemberHttp } from '../../src/http/index.js';
 import { AlarmType, type KvorumServer } from '../../src/server/index.js';
-import { CertificateAuthority, requireOpenssl } from '../support/certificates.js';
+import { requireOpenssl, TestCa } from '../support/certificates.js';
 import { scopeOf } from '../support/cleanup.js';
 import { startMember } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
@@ -139,7 +139,7 @@ test('alarms: a full store stays ready, a corrupt one does not', async (context)
 
 test('metrics over https: with the clients’ certificate, and only with that', async (context) => {
   if (!requireOpenssl(context)) return;
-  const authority = CertificateAuthority.create(context);
+  const authority = TestCa.create(context);
   const { certFile, keyFile } = authority.issue('server');
   const [metricsPort = 0] = await freePorts(1);
   const flags = [`--listen-metrics-urls=https://127.0.0.1:${metricsPort}`];

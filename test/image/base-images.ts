@@ -1,4 +1,4 @@
-/** Root folders that stand for the images which a Dockerfile begins with. */
+/** Root directories that stand for the images which a Dockerfile begins with. */
 import {
   chmodSync,
   copyFileSync,
@@ -12,7 +12,7 @@ import {
 } from 'node:fs';
 import { basename, join } from 'node:path';
 import { repositoryRoot } from '../support/repository.js';
-import { npmFolder, packageMirror, run } from './host.js';
+import { npmDirectory, packageMirror, run } from './host.js';
 
 /** What the slim images of Debian leave out too, or nobody misses. */
 const LEFT_OUT = ['var/cache/apt', 'var/lib/apt/lists', 'usr/share/doc', 'usr/share/man'];
@@ -32,12 +32,12 @@ const librariesOfNode = (): string[] =>
   run('ldd', [process.execPath]).match(/(?<==> )\/\S+/g) ?? [];
 
 export class BaseImages {
-  readonly #folder: string;
+  readonly #directory: string;
 
-  /** Base systems are kept in `folder`, and used again if they are there. */
-  constructor(folder: string) {
-    this.#folder = folder;
-    mkdirSync(folder, { recursive: true });
+  /** Base systems are kept in `directory`, and used again if they are there. */
+  constructor(directory: string) {
+    this.#directory = directory;
+    mkdirSync(directory, { recursive: true });
   }
 
   /**
@@ -88,14 +88,14 @@ export class BaseImages {
       const library = librariesOfNode().find((path) => /^(\/usr)?\/lib.*\/libatomic/.test(path));
       if (library !== undefined) copyFileSync(library, join(root, library));
       mkdirSync(join(local, 'lib', 'node_modules'), { recursive: true });
-      copyTree(npmFolder(), join(local, 'lib', 'node_modules', 'npm'));
+      copyTree(npmDirectory(), join(local, 'lib', 'node_modules', 'npm'));
       symlinkSync('../lib/node_modules/npm/bin/npm-cli.js', join(local, 'bin', 'npm'));
     });
   }
 
   /** A root that is made only if it is not there, and is there only once it is complete. */
   #once(name: string, make: (root: string) => void): string {
-    const root = join(this.#folder, name);
+    const root = join(this.#directory, name);
     if (existsSync(root)) return root;
     const unfinished = `${root}.unfinished-${process.pid}`;
     try {
@@ -109,7 +109,7 @@ export class BaseImages {
   }
 }
 
-/** Copies a folder with owners, modes, links and device files, to a path where nothing is. */
+/** Copies a directory with owners, modes, links and device files, to a path where nothing is. */
 export function copyTree(from: string, to: string): void {
   run('cp', ['--archive', '--reflink=auto', '--no-target-directory', from, to]);
 }

@@ -1,4 +1,4 @@
-/** Builds an image as its Dockerfile says, with folders for images and chroot for containers. */
+/** Builds an image as its Dockerfile says, with directories for images and chroot for containers. */
 import { cpSync, mkdirSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { basename, join, relative } from 'node:path';
 import { type BaseImages, copyTree, NODE_VERSION } from './base-images.js';
@@ -7,10 +7,10 @@ import { type NetworkSettings, run } from './host.js';
 import { parseIgnoreFile } from './ignore-file.js';
 
 export interface BuildOptions {
-  /** The folder with the Dockerfile, the .dockerignore, and what is to be built. */
+  /** The directory with the Dockerfile, the .dockerignore, and what is to be built. */
   readonly context: string;
   /** Where the stages grow. */
-  readonly workFolder: string;
+  readonly workDirectory: string;
   readonly commit: string;
   readonly network: NetworkSettings;
 }
@@ -25,7 +25,7 @@ export interface Image {
   readonly root: string;
   readonly baseRoot: string;
   readonly command: readonly string[];
-  readonly workingFolder: string;
+  readonly workingDirectory: string;
   readonly environment: Readonly<Record<string, string>>;
 }
 
@@ -33,7 +33,7 @@ export interface Image {
 export const IMAGE_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
 
 export function buildImage(options: BuildOptions, dependencies: BuildDependencies): Image {
-  const { context, workFolder } = options;
+  const { context, workDirectory } = options;
   const isIgnored = parseIgnoreFile(readFileSync(join(context, '.dockerignore'), 'utf8'));
   const stages = parseDockerfile(readFileSync(join(context, 'Dockerfile'), 'utf8'), {
     NODE_VERSION,
@@ -42,7 +42,7 @@ export function buildImage(options: BuildOptions, dependencies: BuildDependencie
   const built = new Map<string, string>();
   let image: Image | undefined;
   for (const [index, stage] of stages.entries()) {
-    const root = join(workFolder, `stage-${index}`);
+    const root = join(workDirectory, `stage-${index}`);
     image = new StageBuild(stage, root, options, { ...dependencies, isIgnored, built }).build();
     built.set(stage.name ?? `${index}`, root);
   }
@@ -61,7 +61,7 @@ class StageBuild {
   readonly #options: BuildOptions;
   readonly #dependencies: StageDependencies;
   readonly #environment: Record<string, string> = { PATH: IMAGE_PATH };
-  #workingFolder = '/';
+  #workingDirectory = '/';
   #command: readonly string[] = [];
 
   constructor(stage: Stage, root: string, options: BuildOptions, dependencies: StageDependencies) {
@@ -81,7 +81,7 @@ class StageBuild {
       root: this.#root,
       baseRoot,
       command: this.#command,
-      workingFolder: this.#workingFolder,
+      workingDirectory: this.#workingDirectory,
       environment: this.#environment,
     };
   }
@@ -96,8 +96,8 @@ class StageBuild {
         this.#copy(instruction);
         return;
       case 'workdir':
-        this.#workingFolder = this.#absolute(instruction.path);
-        mkdirSync(join(this.#root, this.#workingFolder), { recursive: true });
+        this.#workingDirectory = this.#absolute(instruction.path);
+        mkdirSync(join(this.#root, this.#workingDirectory), { recursive: true });
         return;
       case 'command':
         this.#command = instruction.words;
@@ -113,7 +113,7 @@ class StageBuild {
 
   /** In a mount namespace of its own, so that nothing of the machine stays behind in the root. */
   #run(script: string): void {
-    const { variables, authoritiesFile } = this.#options.network;
+    const { variables, caBundleFile } = this.#options.network;
     const environment = { HOME: '/root', ...variables, ...this.#environment };
     const trusted = '/run/build-authorities.crt';
     const trust = { NODE_EXTRA_CA_CERTS: trusted, npm_config_cafile: trusted };
@@ -125,24 +125,25 @@ class StageBuild {
       if [ -n "$2" ]; then cp "$2" "$1${trusted}"; fi
       root=$1; shift 2
       exec chroot "$root" "$@"`;
-    const all = { ...environment, ...(authoritiesFile === undefined ? {} : trust) };
+    const all = { ...environment, ...(caBundleFile === undefined ? {} : trust) };
     run('unshare', [
       ...['--mount', '--pid', '--fork', '--kill-child'],
-      ...['/bin/sh', '-c', setUp, 'sh', this.#root, authoritiesFile ?? ''],
+      ...['/bin/sh', '-c', setUp, 'sh', this.#root, caBundleFile ?? ''],
       ...['/usr/bin/env', '-i', ...Object.entries(all).map(([name, value]) => `${name}=${value}`)],
-      ...['/bin/sh', '-c', `cd ${this.#workingFolder} && ${script}`],
+      ...['/bin/sh', '-c', `cd ${this.#workingDirectory} && ${script}`],
     ]);
   }
 
-  /** A folder's content goes into the target; several sources need a target that ends with a slash. */
+  /** A directory's content goes into the target; several sources need a target that ends with a slash. */
   #copy({ from, sources, target }: Copy): void {
     const fromRoot = from === undefined ? undefined : this.#dependencies.built.get(from);
     if (from !== undefined && fromRoot === undefined) throw new Error(`there is no stage ${from}`);
-    const isFolder = target.endsWith('/') || sources.length > 1;
+    const isDirectory = target.endsWith('/') || sources.length > 1;
     const place = join(this.#root, this.#absolute(target));
     for (const source of sources) {
       const path = join(fromRoot ?? this.#options.context, source);
-      const into = isFolder && !statSync(path).isDirectory() ? join(place, basename(path)) : place;
+      const into =
+        isDirectory && !statSync(path).isDirectory() ? join(place, basename(path)) : place;
       if (fromRoot === undefined) this.#copyFromContext(path, into);
       else cpSync(path, into, { recursive: true, verbatimSymlinks: true });
     }
@@ -162,7 +163,7 @@ class StageBuild {
   }
 
   #absolute(path: string): string {
-    return path.startsWith('/') ? path : join(this.#workingFolder, path, '/');
+    return path.startsWith('/') ? path : join(this.#workingDirectory, path, '/');
   }
 }
 
@@ -174,5 +175,6 @@ export function sizeOf(root: string): { readonly files: number; readonly compres
   return { files: Number.parseInt(files, 10), compressed: Number.parseInt(compressed, 10) };
 }
 
-/** The names in a folder of an image. */
-export const list = (root: string, folder: string): string[] => readdirSync(join(root, folder));
+/** The names in a directory of an image. */
+export const list = (root: string, directory: string): string[] =>
+  readdirSync(join(root, directory));

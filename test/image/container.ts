@@ -9,7 +9,7 @@ export interface ContainerOptions {
   readonly command: readonly string[];
   /** The user it runs as; nobody in the image's /etc/passwd needs to have this id. */
   readonly userId: number;
-  /** Folders of the machine, by where they are in the container. */
+  /** Directories of the machine, by where they are in the container. */
   readonly mounts: readonly Mount[];
   /** An address that the network namespace has beside 127.0.0.1. */
   readonly address: string;
@@ -17,7 +17,7 @@ export interface ContainerOptions {
 
 export interface Mount {
   readonly path: string;
-  readonly folder: string;
+  readonly directory: string;
   readonly isReadOnly: boolean;
 }
 
@@ -66,7 +66,7 @@ export class Container {
       ...[...NAMESPACES, '--fork', '--kill-child=KILL'],
       ...['/bin/sh', '-c', SET_UP, 'sh', image.root, address],
       ...mounts.map(
-        ({ folder, path, isReadOnly }) => `${folder}:${path}:${isReadOnly ? 'ro' : 'rw'}`,
+        ({ directory, path, isReadOnly }) => `${directory}:${path}:${isReadOnly ? 'ro' : 'rw'}`,
       ),
       ...['--', ...this.#withoutPrivileges(command)],
     ]);
@@ -133,7 +133,7 @@ export class Container {
     return [
       ...['/usr/bin/setpriv', `--reuid=${userId}`, `--regid=${userId}`, '--clear-groups'],
       ...['--inh-caps=-all', '--ambient-caps=-all', '--bounding-set=-all', '--no-new-privs'],
-      ...['/usr/bin/env', '-i', `--chdir=${image.workingFolder}`],
+      ...['/usr/bin/env', '-i', `--chdir=${image.workingDirectory}`],
       ...Object.entries(image.environment).map(([name, value]) => `${name}=${value}`),
       ...command,
     ];

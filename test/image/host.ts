@@ -26,14 +26,14 @@ export function packageMirror(suite: string): string {
 }
 
 /** Where npm itself lies on this machine. */
-export function npmFolder(): string {
+export function npmDirectory(): string {
   return `${npm('root', '--global')}/npm`;
 }
 
 /** How builds reach the network: variables, and the file of authorities that they need with it. */
 export interface NetworkSettings {
   readonly variables: Readonly<Record<string, string>>;
-  readonly authoritiesFile: string | undefined;
+  readonly caBundleFile: string | undefined;
 }
 
 const NPM_SETTINGS = ['registry', 'proxy', 'https-proxy', 'noproxy', 'strict-ssl'];
@@ -54,7 +54,7 @@ export function networkSettings(): NetworkSettings {
     if (value !== undefined) variables[name] = value;
   }
   const files = [npm('config', 'get', 'cafile'), process.env.NODE_EXTRA_CA_CERTS ?? ''];
-  return { variables, authoritiesFile: files.find((path) => existsSync(path)) };
+  return { variables, caBundleFile: files.find((path) => existsSync(path)) };
 }
 
 const isSet = (value: string): boolean => !['', 'null', 'undefined'].includes(value);

@@ -4,7 +4,7 @@ interface Rule {
 }
 
 /**
- * What a `.dockerignore` keeps out of the build context. The last line that fits a path, or a folder
+ * What a `.dockerignore` keeps out of the build context. The last line that fits a path, or a directory
  * above it, decides; a line with `!` takes it back in.
  */
 export function parseIgnoreFile(text: string): (path: string) => boolean {
@@ -16,7 +16,7 @@ export function parseIgnoreFile(text: string): (path: string) => boolean {
   return (path) => {
     let isIgnored = false;
     for (const { pattern, takesBack } of rules) {
-      if (withFoldersAbove(path).some((each) => pattern.test(each))) isIgnored = !takesBack;
+      if (withDirectoriesAbove(path).some((each) => pattern.test(each))) isIgnored = !takesBack;
     }
     return isIgnored;
   };
@@ -35,7 +35,7 @@ function parseRule(line: string): Rule {
   return { pattern: new RegExp(`^${source}$`), takesBack };
 }
 
-function withFoldersAbove(path: string): string[] {
+function withDirectoriesAbove(path: string): string[] {
   const parts = path.split('/');
   return parts.map((_, index) => parts.slice(0, index + 1).join('/'));
 }

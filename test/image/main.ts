@@ -1,9 +1,9 @@
 /**
  * The image, proved on a machine without Docker: the steps of the Dockerfile are carried out in root
- * folders made by debootstrap, then the result runs as kubeadm's static pod, without any privilege.
+ * directories made by debootstrap, then the result runs as kubeadm's static pod, without any privilege.
  *
  *   npm run test:image                        needs root, and Debian's debootstrap
- *   npm run test:image -- --base <folder>     keeps the base systems there for the next time
+ *   npm run test:image -- --base <directory>     keeps the base systems there for the next time
  */
 import assert from 'node:assert/strict';
 import { chmodSync, chownSync, copyFileSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
@@ -12,8 +12,8 @@ import test, { type TestContext } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { parse } from 'yaml';
 import { untilSaved } from '../backup/saved.js';
-import { CertificateAuthority } from '../support/certificates.js';
-import { temporaryFolder } from '../support/folders.js';
+import { TestCa } from '../support/certificates.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { findOnPath } from '../support/programs.js';
 import { repositoryRoot } from '../support/repository.js';
 import { BaseImages, imageObstacles } from './base-images.js';
@@ -62,34 +62,34 @@ const ofKubeadm129 = (command: readonly string[]): string[] =>
       .replace('--watch-progress', '--experimental-watch-progress'),
   );
 
-/** The folder of the certificates as kubeadm fills it, readable for the pod's user. */
+/** The directory of the certificates as kubeadm fills it, readable for the pod's user. */
 function makePki(context: TestContext, { address, name }: Pod): Mount {
-  const folder = temporaryFolder(context);
-  const authority = CertificateAuthority.create(context);
+  const directory = temporaryDirectory(context);
+  const authority = TestCa.create(context);
   const names = ['localhost', name].map((host) => `DNS:${host}`);
   names.push(...['127.0.0.1', '::1', address].map((ip) => `IP:${ip}`));
-  copyFileSync(authority.caFile, join(folder, 'ca.crt'));
+  copyFileSync(authority.caFile, join(directory, 'ca.crt'));
   const issue = (file: string, options: { names: string[]; usages?: string }): void => {
     const { certFile, keyFile } = authority.issue(file, options);
-    copyFileSync(certFile, join(folder, `${file}.crt`));
-    copyFileSync(keyFile, join(folder, `${file}.key`));
-    chownSync(join(folder, `${file}.key`), USER_ID, USER_ID);
-    chmodSync(join(folder, `${file}.key`), 0o400);
+    copyFileSync(certFile, join(directory, `${file}.crt`));
+    copyFileSync(keyFile, join(directory, `${file}.key`));
+    chownSync(join(directory, `${file}.key`), USER_ID, USER_ID);
+    chmodSync(join(directory, `${file}.key`), 0o400);
   };
   issue('server', { names });
   issue('peer', { names });
   issue('healthcheck-client', { names: [], usages: 'clientAuth' });
-  chmodSync(folder, 0o755);
-  return { path: PKI, folder, isReadOnly: true };
+  chmodSync(directory, 0o755);
+  return { path: PKI, directory, isReadOnly: true };
 }
 
-function makeDataFolder(context: TestContext, userId: number): Mount {
-  const folder = join(temporaryFolder(context), 'etcd');
-  mkdirSync(folder, { mode: 0o700 });
-  chownSync(folder, userId, userId);
-  // The folder above is this test's own, and the pod has to get through it.
-  chmodSync(join(folder, '..'), 0o755);
-  return { path: DATA, folder, isReadOnly: false };
+function makeDataDirectory(context: TestContext, userId: number): Mount {
+  const directory = join(temporaryDirectory(context), 'etcd');
+  mkdirSync(directory, { mode: 0o700 });
+  chownSync(directory, userId, userId);
+  // The directory above is this test's own, and the pod has to get through it.
+  chmodSync(join(directory, '..'), 0o755);
+  return { path: DATA, directory, isReadOnly: false };
 }
 
 const CREDENTIALS = [
@@ -108,9 +108,9 @@ function obstacle(): string | undefined {
 function build(context: TestContext): Image {
   const at = process.argv.indexOf('--base');
   const given = at < 0 ? undefined : process.argv[at + 1];
-  const baseImages = new BaseImages(given ?? temporaryFolder(context));
+  const baseImages = new BaseImages(given ?? temporaryDirectory(context));
   const network = networkSettings();
-  const options = { context: repositoryRoot, workFolder: temporaryFolder(context), network };
+  const options = { context: repositoryRoot, workDirectory: temporaryDirectory(context), network };
   return buildImage(
     { ...options, commit: COMMIT },
     { baseImages, report: (line) => context.diagnostic(line) },
@@ -149,7 +149,7 @@ test('the image', { skip: obstacle() ?? false }, async (context) => {
   }
 
   await context.test('runs its own command as any user, and leaves as process 1', async (t) => {
-    const data = makeDataFolder(t, OTHER_USER_ID);
+    const data = makeDataDirectory(t, OTHER_USER_ID);
     const { command } = image;
     const options = { image, command, userId: OTHER_USER_ID, mounts: [data], address: pod.address };
     const container = new Container(t, options);
@@ -179,18 +179,18 @@ test('the image', { skip: obstacle() ?? false }, async (context) => {
     const { exitCode, stderr } = await container.stop();
     assert.equal(exitCode, 0);
     assert.match(stderr, /"closed etcd server"/);
-    assert.deepEqual(readdirSync(data.folder), ['default.etcd']);
+    assert.deepEqual(readdirSync(data.directory), ['default.etcd']);
   });
 
   await context.test(
     'restores a backup onto a new volume, as an init container does',
     async (t) => {
       const [data, saved, volume] = [DATA, '/backup', '/data'].map((path) => ({
-        ...makeDataFolder(t, USER_ID),
+        ...makeDataDirectory(t, USER_ID),
         path,
       }));
       assert.ok(data !== undefined && saved !== undefined && volume !== undefined);
-      mkdirSync(join(volume.folder, 'lost+found'), { mode: 0o700 });
+      mkdirSync(join(volume.directory, 'lost+found'), { mode: 0o700 });
       const options = {
         image,
         userId: USER_ID,
@@ -203,7 +203,7 @@ test('the image', { skip: obstacle() ?? false }, async (context) => {
       });
       await first.waitForError('ready to serve client requests');
       assert.equal((await first.execute('etcdctl', 'put', 'a', 'saved')).stdout, 'OK\n');
-      await untilSaved(pathToFileURL(saved.folder).href, 2);
+      await untilSaved(pathToFileURL(saved.directory).href, 2);
       const restored = await first.execute(
         'etcdutl',
         'backup',
@@ -225,7 +225,7 @@ async function runPod(
   pod: Pod,
   command: readonly string[],
 ): Promise<void> {
-  const data = makeDataFolder(t, USER_ID);
+  const data = makeDataDirectory(t, USER_ID);
   const mounts = [data, makePki(t, pod)];
   const { address } = pod;
   const container = new Container(t, { image, command, userId: USER_ID, mounts, address });
@@ -259,5 +259,5 @@ async function runPod(
 
   const { exitCode } = await container.stop();
   assert.equal(exitCode, 0);
-  assert.deepEqual(readdirSync(data.folder), ['member']);
+  assert.deepEqual(readdirSync(data.directory), ['member']);
 }

@@ -19,7 +19,7 @@ const rowsOf = (path: string, separator: string): string[][] =>
     .split('\n')
     .map((line) => line.split(separator));
 
-/** The folders of this process's cgroups; none on a machine with only cgroup v2. */
+/** The directories of this process's cgroups; none on a machine with only cgroup v2. */
 export function ownCgroups(): string[] {
   const own = rowsOf('/proc/self/cgroup', ':');
   return rowsOf('/proc/mounts', ' ').flatMap(([, mountPoint = '', type, options = '']) => {
@@ -31,30 +31,30 @@ export function ownCgroups(): string[] {
   });
 }
 
-/** Returns their folders. */
+/** Returns their directories. */
 export function makeCgroups(name: string): string[] {
   return ownCgroups().map((parent) => {
-    const folder = join(parent, name);
-    mkdirSync(folder);
+    const directory = join(parent, name);
+    mkdirSync(directory);
     // A new cpuset has no processors and no memory.
     for (const file of ['cpuset.cpus', 'cpuset.mems']) {
-      if (!existsSync(join(folder, file))) continue;
-      writeFileSync(join(folder, file), readFileSync(join(parent, file)));
+      if (!existsSync(join(directory, file))) continue;
+      writeFileSync(join(directory, file), readFileSync(join(parent, file)));
     }
-    const shares = join(folder, 'cpu.shares');
+    const shares = join(directory, 'cpu.shares');
     if (existsSync(shares)) writeFileSync(shares, `${CPU_SHARES}`);
-    return folder;
+    return directory;
   });
 }
 
 /** Removes a cgroup with all below it, as soon as their processes have ended. */
-export async function removeCgroup(folder: string): Promise<void> {
-  for (const entry of readdirSync(folder, { withFileTypes: true })) {
-    if (entry.isDirectory()) await removeCgroup(join(folder, entry.name));
+export async function removeCgroup(directory: string): Promise<void> {
+  for (const entry of readdirSync(directory, { withFileTypes: true })) {
+    if (entry.isDirectory()) await removeCgroup(join(directory, entry.name));
   }
-  await waitUntil(`the processes of ${folder} to end`, () => {
+  await waitUntil(`the processes of ${directory} to end`, () => {
     try {
-      rmdirSync(folder);
+      rmdirSync(directory);
       return true;
     } catch (error) {
       if (hasCode(error, 'EBUSY')) return false;

@@ -6,7 +6,7 @@ import { IMAGE_PATH } from '../image/build.js';
 import { networkSettings, run } from '../image/host.js';
 import { kubernetesProgram } from '../kubernetes/support/daemon.js';
 import type { Cleanup } from '../support/cleanup.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { repositoryRoot } from '../support/repository.js';
 
 /** Where kubeadm looks for its own images, etcd's among them. */
@@ -32,18 +32,18 @@ export function stockImage(component: 'etcd' | 'pause'): string {
   return image;
 }
 
-/** Each method returns the path of an archive. All but kvorum's are kept in a folder and reused. */
+/** Each method returns the path of an archive. All but kvorum's are kept in a directory and reused. */
 export class Images {
-  readonly #folder: string;
+  readonly #directory: string;
   readonly #scratch: string;
   readonly #bases: BaseImages;
 
-  constructor(cleanup: Cleanup, folder: string) {
+  constructor(cleanup: Cleanup, directory: string) {
     // The base images depend on the Node that runs this.
-    this.#folder = join(folder, `images-${process.version}`);
-    mkdirSync(this.#folder, { recursive: true });
-    this.#bases = new BaseImages(folder);
-    this.#scratch = temporaryFolder(cleanup);
+    this.#directory = join(directory, `images-${process.version}`);
+    mkdirSync(this.#directory, { recursive: true });
+    this.#bases = new BaseImages(directory);
+    this.#scratch = temporaryDirectory(cleanup);
   }
 
   /** The control plane, and the image that keeps the namespaces of a pod. */
@@ -68,7 +68,7 @@ export class Images {
   kvorum(name: string, context = repositoryRoot): string {
     this.#needBase(DEBIAN);
     this.#needBase(NODE);
-    const { variables, authoritiesFile } = networkSettings();
+    const { variables, caBundleFile } = networkSettings();
     const settings = Object.entries(variables).flatMap(([variable, value]) => {
       const [, key] = /^npm_config_(.*)/.exec(variable) ?? [];
       return key === undefined ? [] : [`${key.replaceAll('_', '-')}=${value}`];
@@ -78,9 +78,9 @@ export class Images {
       `--build-arg=NODE_VERSION=${NODE_VERSION}`,
       `--volume=${npmrc}:/root/.npmrc:ro`,
     ];
-    if (authoritiesFile !== undefined) {
+    if (caBundleFile !== undefined) {
       settings.push(`cafile=${TRUSTED_FILE}`);
-      options.push(`--volume=${authoritiesFile}:${TRUSTED_FILE}:ro`);
+      options.push(`--volume=${caBundleFile}:${TRUSTED_FILE}:ro`);
     }
     writeFileSync(npmrc, settings.join('\n'));
     return this.#export(name, [...options, context]);
@@ -93,7 +93,7 @@ export class Images {
 
   /** Where the archive of an image is, if it has been built. */
   archiveOf(name: string): string {
-    return join(this.#folder, `${name.replace(/[/:]/g, '_')}.tar`);
+    return join(this.#directory, `${name.replace(/[/:]/g, '_')}.tar`);
   }
 
   #once(name: string, dockerfile: string, files: readonly string[]): string {
@@ -133,7 +133,7 @@ export class Images {
 
   /** In a mount namespace, so that its mounts and its caches in /var/lib end with it. */
   #buildah(...words: string[]): string {
-    const storage = join(this.#folder, 'buildah');
+    const storage = join(this.#directory, 'buildah');
     return run('unshare', [
       ...['--mount', 'sh', '-c', 'mount -t tmpfs tmpfs /var/lib && exec "$@"', 'sh'],
       ...['env', `TMPDIR=${this.#scratch}`, 'buildah', '--storage-driver=overlay'],

@@ -3,7 +3,7 @@
  * docs/kubernetes.md and docs/emergencies.md. docs/testing.md lists what it needs.
  *
  *   npm run test:kubeadm
- *   npm run test:kubeadm -- --base <folder>   keeps base images there, not in ~/.cache/kvorum-images
+ *   npm run test:kubeadm -- --base <directory>   keeps base images there, not in ~/.cache/kvorum-images
  *   npm run test:kubeadm -- --same-image      uses kvorum's image of the last run
  */
 import assert from 'node:assert/strict';
@@ -40,7 +40,7 @@ const { values: options } = parseArgs({
 const release = process.env.KVORUM_ETCD_RELEASE ?? '';
 const obstacles = [
   ...nodeObstacles(),
-  ...(release === '' ? ['KVORUM_ETCD_RELEASE names no folder with an etcd, 3.6 or later'] : []),
+  ...(release === '' ? ['KVORUM_ETCD_RELEASE names no directory with an etcd, 3.6 or later'] : []),
 ];
 if (obstacles.length > 0) throw new Error(`this test cannot run here: ${obstacles.join('; ')}`);
 
@@ -143,7 +143,7 @@ describe('a cluster that began with etcd', () => {
   before(() => startCluster({}));
   after(() => cleanup.run());
 
-  test('kvorum takes over in the same folder', async () => {
+  test('kvorum takes over in the same directory', async () => {
     await untilEtcdRuns(stockImage('etcd'));
     await leaveMark('1-etcd', []);
     await configureEtcd(fieldsOfGuide(SWITCH));

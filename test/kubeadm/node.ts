@@ -10,7 +10,7 @@ import { run } from '../image/host.js';
 import { kubernetesProgram } from '../kubernetes/support/daemon.js';
 import type { Cleanup } from '../support/cleanup.js';
 import { type CommandResult, RunningCommand, runCommand } from '../support/command.js';
-import { makeTemporaryFolder, removeFolder } from '../support/folders.js';
+import { makeTemporaryDirectory, removeDirectory } from '../support/directories.js';
 import { findOnPath } from '../support/programs.js';
 import { repositoryRoot } from '../support/repository.js';
 import { makeCgroups, ownCgroups, removeCgroup } from './cgroups.js';
@@ -71,19 +71,23 @@ export function nodeObstacles(): string[] {
 export class KubernetesNode {
   readonly name: string;
   readonly address: string;
-  readonly #folder: string;
+  readonly #directory: string;
   readonly #process: RunningCommand;
 
-  private constructor({ name, address }: NodeIdentity, folder: string, cgroups: readonly string[]) {
+  private constructor(
+    { name, address }: NodeIdentity,
+    directory: string,
+    cgroups: readonly string[],
+  ) {
     this.name = name;
     this.address = address;
-    this.#folder = folder;
+    this.#directory = directory;
     const enter = cgroups.map((cgroup) => `echo $$ > '${cgroup}/cgroup.procs' &&`).join(' ');
     this.#process = new RunningCommand('sh', [
       ...['-c', `${enter} exec "$@"`, 'sh', ...CLEAN_ENVIRONMENT],
       ...['unshare', ...NAMESPACES, '--mount-proc', '--fork', '--kill-child'],
       join(repositoryRoot, 'test', 'kubeadm', 'node', 'init.sh'),
-      ...[folder, name, address, ...KUBERNETES_PROGRAMS.map(kubernetesProgram)],
+      ...[directory, name, address, ...KUBERNETES_PROGRAMS.map(kubernetesProgram)],
     ]);
   }
 
@@ -93,14 +97,14 @@ export class KubernetesNode {
     archives: readonly string[],
     identity: NodeIdentity = { name: NODE_NAME, address: NODE_ADDRESS },
   ): Promise<KubernetesNode> {
-    const folder = makeTemporaryFolder();
+    const directory = makeTemporaryDirectory();
     const cgroups = makeCgroups(`kvorum-node-${randomUUID()}`);
-    const node = new KubernetesNode(identity, folder, cgroups);
+    const node = new KubernetesNode(identity, directory, cgroups);
     cleanup.after(async () => {
       // With the first process of the namespace, all others end.
       node.#process.signal('SIGKILL');
       for (const cgroup of cgroups) await removeCgroup(cgroup);
-      removeFolder(folder);
+      removeDirectory(directory);
     });
     await node.#process.waitForOutput('the node is up', PATIENCE_MS);
     await node.until('test -S /run/containerd/containerd.sock && ctr version');
@@ -206,7 +210,7 @@ export class KubernetesNode {
   }
 
   #failure(script: string, { stdout, stderr }: CommandResult): Error {
-    const path = join(this.#folder, 'var', 'log', 'kubelet.log');
+    const path = join(this.#directory, 'var', 'log', 'kubelet.log');
     const log = readFileSync(path, 'utf8').slice(-SHOWN_LOG_CHARACTERS);
     return new Error(`${script} failed:\n${stdout}${stderr}\nThe kubelet's log ends with:\n${log}`);
   }

@@ -6,9 +6,9 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { untilSaved } from '../backup/saved.js';
-import { CertificateAuthority } from '../support/certificates.js';
+import { TestCa } from '../support/certificates.js';
 import { CleanupList } from '../support/cleanup.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { UNLESS_FULL } from '../support/size.js';
 import { waitUntil } from '../support/wait.js';
 import { type ApiServer, startApiServer, startControllerManager } from './support/api-server.js';
@@ -20,14 +20,14 @@ const NAMESPACES = '/api/v1/namespaces';
 const DEPLOYMENTS = '/apis/apps/v1/namespaces/default/deployments';
 
 const cleanup = new CleanupList();
-const backupUrl = `file://${temporaryFolder(cleanup)}`;
+const backupUrl = `file://${temporaryDirectory(cleanup)}`;
 let store: Store;
 let eventStore: Store;
 let server: ApiServer;
 let client: KubernetesClient;
 
 async function startControlPlane(): Promise<void> {
-  const authority = CertificateAuthority.create(cleanup);
+  const authority = TestCa.create(cleanup);
   store = await Store.start(cleanup, authority, ['m1', 'm2', 'm3'], [`--backup-url=${backupUrl}`]);
   eventStore = await Store.start(cleanup, authority, ['events']);
   const { certFile, keyFile } = authority.issue('api', { names: [], usages: 'clientAuth' });
@@ -284,7 +284,7 @@ describe('a control plane', () => {
   test('after a restore, the running API server and controllers go on from the snapshot', async (t) => {
     const maps = `${await newNamespace('restored')}/configmaps`;
     const saved = await client.create(maps, { metadata: { name: 'saved' } });
-    const snapshotFile = join(temporaryFolder(t), 'snapshot.db');
+    const snapshotFile = join(temporaryDirectory(t), 'snapshot.db');
     succeeded(await store.etcdctl(['snapshot', 'save', snapshotFile]));
     await client.call('DELETE', `${maps}/saved`);
     const lost = await client.create(maps, { metadata: { name: 'lost' } });

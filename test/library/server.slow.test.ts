@@ -9,8 +9,8 @@ import { startServer } from '../../src/library/index.js';
 import { Auth, Cluster, Lease } from '../../src/proto/generated/etcdserverpb.js';
 import type { Cleanup } from '../support/cleanup.js';
 import { runCommand } from '../support/command.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { EtcdClient } from '../support/etcd-client.js';
-import { temporaryFolder } from '../support/folders.js';
 import { repositoryRoot } from '../support/repository.js';
 
 function connect(cleanup: Cleanup, url: string): EtcdClient {
@@ -74,8 +74,8 @@ test('what a test left behind does not come up in the history either', async (t)
   assert.deepEqual(watch.events, []);
 });
 
-test('a server with a folder of its own keeps its data and its port', async (t) => {
-  const dataDir = temporaryFolder(t);
+test('a server with a directory of its own keeps its data and its port', async (t) => {
+  const dataDir = temporaryDirectory(t);
   const first = await startServer({ dataDir });
   await connect(t, first.url).put('a', '1');
   await first.stop();
@@ -87,8 +87,8 @@ test('a server with a folder of its own keeps its data and its port', async (t) 
 });
 
 test('a second server on the same data is refused, and other programs still are', async (t) => {
-  const folder = temporaryFolder(t);
-  const dataDir = join(folder, 'data');
+  const directory = temporaryDirectory(t);
+  const dataDir = join(directory, 'data');
   await using etcd = await startServer({ dataDir });
   const client = connect(t, etcd.url);
   await client.put('a', '1');
@@ -97,7 +97,7 @@ test('a second server on the same data is refused, and other programs still are'
   const { exitCode, stderr } = await runCommand(join(repositoryRoot, 'bin', 'etcdutl'), command);
   assert.notEqual(exitCode, 0);
   assert.match(stderr, /is in use by another process/);
-  const otherName = join(folder, 'link');
+  const otherName = join(directory, 'link');
   symlinkSync(dataDir, otherName);
   await assert.rejects(startServer({ dataDir: otherName }), /is in use by this process/);
   await client.put('a', '2');
@@ -121,10 +121,10 @@ test('flags are checked, and refused in the words of the command line', async ()
 });
 
 test('a start that fails says why, and leaves nothing behind', async (t) => {
-  // Other tests have folders in the usual place.
+  // Other tests have directories in the usual place.
   const { TMPDIR } = process.env;
-  const folder = temporaryFolder(t);
-  process.env.TMPDIR = folder;
+  const directory = temporaryDirectory(t);
+  process.env.TMPDIR = directory;
   t.after(() => {
     if (TMPDIR === undefined) delete process.env.TMPDIR;
     else process.env.TMPDIR = TMPDIR;
@@ -134,7 +134,7 @@ test('a start that fails says why, and leaves nothing behind', async (t) => {
   await new Promise((resolve) => other.once('listening', resolve));
   const { port } = other.address() as { port: number };
   await assert.rejects(startServer({ port }), { code: 'EADDRINUSE' });
-  assert.deepEqual(readdirSync(folder), []);
+  assert.deepEqual(readdirSync(directory), []);
 });
 
 test('timers that a test puts in the place of the real ones do not stop it', async (t) => {

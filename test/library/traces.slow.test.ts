@@ -9,7 +9,7 @@ import { silentLogger } from '../../src/base/logger.js';
 import { startServer } from '../../src/embed/index.js';
 import { FREE_URL, settingsOf } from '../../src/library/settings.js';
 import { runCommand } from '../support/command.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { repositoryRoot } from '../support/repository.js';
 import { sized } from '../support/size.js';
 
@@ -21,21 +21,21 @@ const ROUNDS = sized({ quick: 1, full: 7 });
 interface Run {
   /** What the program wrote, as JSON. */
   readonly output: unknown;
-  /** What is in the folder for temporary files after it. */
+  /** What is in the directory for temporary files after it. */
   readonly files: readonly string[];
 }
 
 /** Runs a program that has `startServer` and `startCluster`, until it ends by itself. */
 async function run(t: TestContext, program: string, flags: readonly string[] = []): Promise<Run> {
-  const folder = temporaryFolder(t);
+  const directory = temporaryDirectory(t);
   const text = `import { startCluster, startServer } from '${LIBRARY}';\n${program}`;
   const { exitCode, stdout, stderr } = await runCommand(
     process.execPath,
     [...flags, '--input-type=module', '--eval', text],
-    { environment: { TMPDIR: folder }, timeoutMs: 60_000 },
+    { environment: { TMPDIR: directory }, timeoutMs: 60_000 },
   );
   assert.deepEqual({ exitCode, stderr }, { exitCode: 0, stderr: '' });
-  return { output: stdout === '' ? undefined : JSON.parse(stdout), files: readdirSync(folder) };
+  return { output: stdout === '' ? undefined : JSON.parse(stdout), files: readdirSync(directory) };
 }
 
 test('servers that nobody stops do not keep the process, and go with it', async (t) => {
@@ -76,7 +76,7 @@ test('no timer of the start outlives a stop, and keeps the store in memory', asy
     setInterval: tracked('setInterval'),
   };
   const flags = {
-    'data-dir': temporaryFolder(t),
+    'data-dir': temporaryDirectory(t),
     'listen-client-urls': FREE_URL,
     'listen-peer-urls': FREE_URL,
     'unsafe-no-fsync': true,

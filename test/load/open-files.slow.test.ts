@@ -9,8 +9,8 @@ import { Maintenance, SnapshotRequest } from '../../src/proto/generated/etcdserv
 import { Cluster } from '../cluster/support/cluster.js';
 import { runCommand } from '../support/command.js';
 import { defragmentFully } from '../support/defragment.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { EtcdClient } from '../support/etcd-client.js';
-import { temporaryFolder } from '../support/folders.js';
 import { type Member, startMember } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
 import { type Program, requireProgram, serverUnderTest } from '../support/programs.js';
@@ -142,8 +142,8 @@ test('a limit that leaves nothing for connections is told at the start', async (
   const prlimit = requireProgram(context, PRLIMIT);
   if (prlimit === undefined) return;
   const { command, leadingArguments } = serverUnderTest();
-  const folder = join(temporaryFolder(context), 'data');
-  const args = [...leadingArguments, `--data-dir=${folder}`];
+  const directory = join(temporaryDirectory(context), 'data');
+  const args = [...leadingArguments, `--data-dir=${directory}`];
   const { exitCode, stderr } = await runCommand(prlimit, ['--nofile=150:150', command, ...args]);
   assert.equal(exitCode, 1);
   const last = JSON.parse(stderr.trim().split('\n').at(-1) ?? '');

@@ -9,9 +9,9 @@ import { startServer } from '../../src/embed/index.js';
 import { FREE_URL, settingsOf } from '../../src/library/settings.js';
 import { GuardedServer } from '../../src/start/index.js';
 import { CleanupList } from '../support/cleanup.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { EtcdClient } from '../support/etcd-client.js';
 import { FaultPoints } from '../support/fault-points.js';
-import { temporaryFolder } from '../support/folders.js';
 import { sized } from '../support/size.js';
 import { turns } from '../support/wait.js';
 import { fillStore, watchOneKey } from './support/fill.js';
@@ -35,7 +35,7 @@ let points: FaultPoints;
 before(async () => {
   points = await FaultPoints.in(['mvcc', 'server/kv', 'server/apply', 'api']);
   const flags = {
-    'data-dir': temporaryFolder(cleanup),
+    'data-dir': temporaryDirectory(cleanup),
     'listen-client-urls': FREE_URL,
     'listen-peer-urls': FREE_URL,
     // How long a request may take follows the election timeout.

@@ -15,9 +15,9 @@ import { silentLogger } from '../../src/base/logger.js';
 import { seededRandom } from '../../src/base/random.js';
 import { Backend } from '../../src/storage/backend/index.js';
 import { type Disk, nodeDisk } from '../../src/storage/disk.js';
-import { copyDataFolder, copyLiveFolder } from '../durability/support/data-folder.js';
+import { copyDataDirectory, copyLiveDirectory } from '../durability/support/data-directory.js';
 import { ObservedDisk } from '../storage/support/observed-disk.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { turns, until } from '../support/wait.js';
 import { bucketOf, keyBucket, randomOperations, transact } from './history.js';
 import { Model, type ModelOperation } from './model.js';
@@ -107,7 +107,7 @@ async function start(
 
 /** A closed store with some history, and a checkpoint of all of it. */
 async function checkpointedStore(t: TestContext, seed = 1) {
-  const path = join(temporaryFolder(t), 'store');
+  const path = join(temporaryDirectory(t), 'store');
   const model = new Model();
   const first = await start(path, model, NEVER);
   const random = seededRandom(seed);
@@ -133,7 +133,7 @@ test('a start reads only the records after the checkpoint', async (t) => {
 });
 
 test('a checkpoint is right though keys come, change and go while it is written', async (t) => {
-  const path = join(temporaryFolder(t), 'store');
+  const path = join(temporaryDirectory(t), 'store');
   // The model is too slow for so much. A start that reads all records is the judge.
   const model = Object.assign(new Model(), { transact: () => [], compact: () => 0 });
   const random = seededRandom(2);
@@ -151,7 +151,7 @@ test('a checkpoint is right though keys come, change and go while it is written'
       writing.write(put(name(), BigInt(random.below(3))), put('3hot'), remove(name()));
   }
   await writing.stop();
-  copyDataFolder(path, `${path}-whole`);
+  copyDataDirectory(path, `${path}-whole`);
   rmSync(fileIn(`${path}-whole`));
   const runs = [await start(path, model, NEVER), await start(`${path}-whole`, model, NEVER)];
   const [tail = 0, all = 0] = runs.map(({ reads }) => reads.atStart);
@@ -170,7 +170,7 @@ test('a checkpoint is right though keys come, change and go while it is written'
 
 /** A store that is about to write a checkpoint, whose blocks are counted and take no time on disk. */
 async function countingBlocks(t: TestContext) {
-  const live = await start(join(temporaryFolder(t), 'store'), new Model(), 1 << 20);
+  const live = await start(join(temporaryDirectory(t), 'store'), new Model(), 1 << 20);
   const seen = { blocks: 0 };
   t.mock.method(live.backend.checkpoint, 'write', async (blocks: AsyncIterable<Buffer>) => {
     for await (const _ of blocks) seen.blocks++;
@@ -232,7 +232,7 @@ test('a compaction reads nothing, and a checkpoint from before it learns what it
 });
 
 test('a deleted key that returns with a lease during a checkpoint is attached once', async (t) => {
-  const path = join(temporaryFolder(t), 'store');
+  const path = join(temporaryDirectory(t), 'store');
   const model = new Model();
   const filling = await start(path, model, NEVER);
   filling.write(...Array.from({ length: 40 }, (_, n) => put(`k${n}`)));
@@ -316,7 +316,7 @@ async function readsAfterCrashes(t: TestContext, checkpointDueBytes: number): Pr
     if (!isRecording) return;
     for (const kind of ['killed', 'without-power']) {
       copies.push(`${path}-${copies.length}-${kind}`);
-      copyLiveFolder(path, copies.at(-1) ?? '');
+      copyLiveDirectory(path, copies.at(-1) ?? '');
     }
     disk.losePower(path, copies.at(-1) ?? '');
   });

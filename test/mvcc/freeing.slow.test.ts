@@ -14,8 +14,8 @@ import { KV, Maintenance } from '../../src/proto/generated/etcdserverpb.js';
 import { Backend, packFiles, recordsOf, unpackFiles } from '../../src/storage/backend/index.js';
 import { StoreRemains } from '../../src/storage/backend/store-remains.js';
 import { nodeDisk } from '../../src/storage/disk.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { EtcdClient } from '../support/etcd-client.js';
-import { temporaryFolder } from '../support/folders.js';
 import { startMember } from '../support/member.js';
 import { missingProgramNotice, oracleServer } from '../support/programs.js';
 import { sized } from '../support/size.js';
@@ -30,7 +30,7 @@ const openBackend = (path: string) => Backend.open({ path }, dependencies);
 /** A store on LevelDB, its twin, and the entries that a restart applies again. */
 class Subject {
   readonly model = new Model();
-  readonly #folder: string;
+  readonly #directory: string;
   readonly #options: MvccOptions;
   readonly #log: ((store: MvccStore) => unknown)[] = [];
   #paths = 0;
@@ -39,13 +39,13 @@ class Subject {
   store!: MvccStore;
 
   constructor(context: TestContext, options: MvccOptions) {
-    this.#folder = temporaryFolder(context);
+    this.#directory = temporaryDirectory(context);
     this.#options = options;
     this.path = this.newPath();
   }
 
   newPath(): string {
-    return join(this.#folder, String(this.#paths++));
+    return join(this.#directory, String(this.#paths++));
   }
 
   async open(path = this.path): Promise<void> {

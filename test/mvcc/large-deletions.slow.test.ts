@@ -5,7 +5,7 @@ import { systemClock } from '../../src/base/clock.js';
 import { silentLogger } from '../../src/base/logger.js';
 import { encodeRevisionKey } from '../../src/mvcc/revision-key.js';
 import { Backend, Bucket } from '../../src/storage/backend/index.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { until } from '../support/wait.js';
 import { transact } from './history.js';
 import { Model, type ModelOperation } from './model.js';
@@ -23,7 +23,7 @@ const MIXED = [put('0'), remove('c', 'd'), put('a5'), remove('b1001'), remove('a
 
 async function filledStore(t: TestContext, cacheSizeBytes: number) {
   const dependencies = { clock: systemClock, logger: silentLogger };
-  const backend = await Backend.open({ path: temporaryFolder(t) }, dependencies);
+  const backend = await Backend.open({ path: temporaryDirectory(t) }, dependencies);
   const leases = new LeaseTable();
   const store = await openStore(backend, { cacheSizeBytes }, { leases });
   const model = new Model();

@@ -8,7 +8,7 @@ import { silentLogger } from '../../src/base/logger.js';
 import { seededRandom } from '../../src/base/random.js';
 import { MvccStore } from '../../src/mvcc/index.js';
 import { Backend } from '../../src/storage/backend/index.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { turns, until } from '../support/wait.js';
 import { bucketOf, keyBucket, randomOperations, transact } from './history.js';
 import { Model } from './model.js';
@@ -29,7 +29,7 @@ function openBackend(path: string): Promise<Backend> {
 }
 
 test('a history on LevelDB reads the same before and after a restart', async (t) => {
-  const path = temporaryFolder(t);
+  const path = temporaryDirectory(t);
   const options = { cacheSizeBytes: 0, sliceWork: 50, compactionBatchLimit: 100 };
   const model = new Model();
   let backend = await openBackend(path);
@@ -66,7 +66,7 @@ test('a history on LevelDB reads the same before and after a restart', async (t)
 });
 
 test('a compaction that cannot read a table does not bring deleted keys back', async (t) => {
-  const path = temporaryFolder(t);
+  const path = temporaryDirectory(t);
   const options = { compactionBatchLimit: 100 };
   const open = async () => {
     const backend = await openBackend(path);

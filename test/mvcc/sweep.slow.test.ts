@@ -12,8 +12,8 @@ import { SweepPacer } from '../../src/mvcc/compaction/sweep-pacer.js';
 import { MvccStore } from '../../src/mvcc/index.js';
 import { encodeRevisionKey } from '../../src/mvcc/revision-key.js';
 import { Backend } from '../../src/storage/backend/index.js';
+import { temporaryDirectory } from '../support/directories.js';
 import fc from '../support/fast-check.js';
-import { temporaryFolder } from '../support/folders.js';
 import { refuseThreads } from '../support/threads.js';
 import { turns, until } from '../support/wait.js';
 import { bucketOf, keyBucket, randomOperations, transact } from './history.js';
@@ -23,7 +23,7 @@ import { LeaseTable, ManualClock, openStore, put } from './support.js';
 const IN_THREAD = 0;
 const HERE = Number.POSITIVE_INFINITY;
 
-async function openBackend(test: TestContext, path = temporaryFolder(test)): Promise<Backend> {
+async function openBackend(test: TestContext, path = temporaryDirectory(test)): Promise<Backend> {
   const backend = await Backend.open({ path }, { clock: systemClock, logger: silentLogger });
   test.after(() => backend.close().catch(() => {}));
   return backend;
@@ -184,7 +184,7 @@ describe('a sweep on LevelDB', () => {
   });
 
   it('is interrupted by closing, thread and all, and goes on at the next start', async (test) => {
-    const path = temporaryFolder(test);
+    const path = temporaryDirectory(test);
     let backend = await openBackend(test, path);
     const options = { compactionThreadFromRecords: IN_THREAD, compactionBatchLimit: 1 };
     // Each piece of a quarter of a megabyte takes seconds at this pace.
@@ -222,7 +222,7 @@ describe('a sweep on LevelDB', () => {
   });
 
   it('fails on a damaged table, and removes nothing behind the damage', async (test) => {
-    const path = temporaryFolder(test);
+    const path = temporaryDirectory(test);
     const backend = await openBackend(test, path);
     const errors: unknown[] = [];
     const logger = {

@@ -5,7 +5,7 @@ import { cpSync, existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { Cleanup } from '../support/cleanup.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { startMember } from '../support/member.js';
 import { repositoryRoot } from '../support/repository.js';
 
@@ -26,15 +26,15 @@ export interface Output {
 
 /** A user's machine: a home for clones and projects, and a cache of npm that starts empty. */
 export class Workshop {
-  readonly folder: string;
+  readonly directory: string;
   readonly environment: NodeJS.ProcessEnv;
 
   constructor(cleanup: Cleanup) {
-    this.folder = temporaryFolder(cleanup);
+    this.directory = temporaryDirectory(cleanup);
     const inherited = Object.entries(process.env).filter(([name]) => !INHERITED.test(name));
     this.environment = {
       ...Object.fromEntries(inherited),
-      npm_config_cache: join(this.folder, 'cache'),
+      npm_config_cache: join(this.directory, 'cache'),
       npm_config_prefer_offline: 'true',
       npm_config_audit: 'false',
       npm_config_fund: 'false',
@@ -44,7 +44,7 @@ export class Workshop {
     this.environment.NODE_EXTRA_CA_CERTS ??= process.env.KVORUM_TEST_EXTRA_CA_CERTS;
   }
 
-  /** Runs a program in a folder. Rejects, with its output, if it fails. */
+  /** Runs a program in a directory. Rejects, with its output, if it fails. */
   run(cwd: string, program: string, ...args: string[]): Promise<Output> {
     return promisify(execFile)(program, args, {
       cwd,
@@ -56,38 +56,38 @@ export class Workshop {
 
   /** The sorted names in a package. */
   async entriesOf(file: string): Promise<string[]> {
-    return (await this.run(this.folder, 'tar', '-tzf', file)).stdout.trim().split('\n').sort();
+    return (await this.run(this.directory, 'tar', '-tzf', file)).stdout.trim().split('\n').sort();
   }
 
-  /** A new folder with a package.json. */
+  /** A new directory with a package.json. */
   project(name: string): string {
-    const folder = join(this.folder, name);
-    mkdirSync(folder);
-    writeFileSync(join(folder, 'package.json'), JSON.stringify({ name, private: true }));
-    return folder;
+    const directory = join(this.directory, name);
+    mkdirSync(directory);
+    writeFileSync(join(directory, 'package.json'), JSON.stringify({ name, private: true }));
+    return directory;
   }
 
   /** A repository with the files of this one, as they are now, and nothing that git ignores. */
   async clone(): Promise<string> {
-    const folder = join(this.folder, 'clone');
-    mkdirSync(folder);
-    await this.run(folder, 'git', 'init', '--quiet');
+    const directory = join(this.directory, 'clone');
+    mkdirSync(directory);
+    await this.run(directory, 'git', 'init', '--quiet');
     const list = ['ls-files', '-z', '--others', '--exclude-standard'];
-    const { stdout } = await this.run(folder, 'git', `--work-tree=${repositoryRoot}`, ...list);
+    const { stdout } = await this.run(directory, 'git', `--work-tree=${repositoryRoot}`, ...list);
     for (const path of stdout.split('\0').filter((name) => name !== '')) {
-      cpSync(join(repositoryRoot, path), join(folder, path));
+      cpSync(join(repositoryRoot, path), join(directory, path));
     }
-    await this.commit(folder);
-    assert.ok(!existsSync(join(folder, 'dist')));
-    return folder;
+    await this.commit(directory);
+    assert.ok(!existsSync(join(directory, 'dist')));
+    return directory;
   }
 
   /** Commits all files of a repository; resolves to the hash. */
-  async commit(folder: string): Promise<string> {
+  async commit(directory: string): Promise<string> {
     const author = ['-c', 'user.name=test', '-c', 'user.email=test@example.com'];
-    await this.run(folder, 'git', 'add', '--all');
+    await this.run(directory, 'git', 'add', '--all');
     await this.run(
-      folder,
+      directory,
       'git',
       ...author,
       'commit',
@@ -96,39 +96,39 @@ export class Workshop {
       '-m',
       'All',
     );
-    return (await this.run(folder, 'git', 'rev-parse', 'HEAD')).stdout.trim();
+    return (await this.run(directory, 'git', 'rev-parse', 'HEAD')).stdout.trim();
   }
 
   /** This `etcd` names the newest commit of the clone. */
   async assertCommit(etcd: string): Promise<void> {
-    const head = await this.run(join(this.folder, 'clone'), 'git', 'rev-parse', 'HEAD');
-    const { stdout } = await this.run(this.folder, etcd, '--version');
+    const head = await this.run(join(this.directory, 'clone'), 'git', 'rev-parse', 'HEAD');
+    const { stdout } = await this.run(this.directory, etcd, '--version');
     assert.equal(/^Git SHA: (.+)/m.exec(stdout)?.[1], head.stdout.slice(0, 7));
   }
 
   /** Installs into a project; resolves to the path of `kvorum`. */
   async installLocally(spec: string, ...flags: string[]): Promise<Output & { program: string }> {
-    const folder = this.project('local');
-    const output = await this.run(folder, 'npm', 'install', spec, ...flags);
-    return { ...output, program: join(folder, 'node_modules', '.bin', 'kvorum') };
+    const directory = this.project('local');
+    const output = await this.run(directory, 'npm', 'install', spec, ...flags);
+    return { ...output, program: join(directory, 'node_modules', '.bin', 'kvorum') };
   }
 
   /** Installs with a prefix of this workshop, and tries the result. */
   async tryGlobally(cleanup: Cleanup, spec: string, prefix = 'global', name = 'kvorum') {
-    const folder = join(this.folder, prefix);
-    await this.run(this.folder, 'npm', 'install', '--global', `--prefix=${folder}`, spec);
-    await this.tryProgram(cleanup, join(folder, 'bin', 'kvorum'));
-    await this.tryLibrary(join(folder, 'lib'), name);
+    const directory = join(this.directory, prefix);
+    await this.run(this.directory, 'npm', 'install', '--global', `--prefix=${directory}`, spec);
+    await this.tryProgram(cleanup, join(directory, 'bin', 'kvorum'));
+    await this.tryLibrary(join(directory, 'lib'), name);
   }
 
   /** Lets npx install and run the program, and tries what it has installed. */
   async tryNpx(cleanup: Cleanup, spec: string): Promise<void> {
-    const { stdout } = await this.run(this.folder, 'npx', '--yes', spec, 'version');
+    const { stdout } = await this.run(this.directory, 'npx', '--yes', spec, 'version');
     assert.match(stdout, /^kvorum \d/);
-    const cache = join(this.folder, 'cache', '_npx');
-    const folder = join(cache, ...readdirSync(cache));
-    await this.tryProgram(cleanup, join(folder, 'node_modules', '.bin', 'kvorum'));
-    await this.tryLibrary(folder);
+    const cache = join(this.directory, 'cache', '_npx');
+    const directory = join(cache, ...readdirSync(cache));
+    await this.tryProgram(cleanup, join(directory, 'node_modules', '.bin', 'kvorum'));
+    await this.tryLibrary(directory);
   }
 
   /** The installed program serves a put and a get, which it also sends. */
@@ -136,17 +136,17 @@ export class Workshop {
     const program = { command, leadingArguments: [], label: command };
     const member = await startMember(cleanup, { program });
     const kvorum = (...args: string[]) =>
-      this.run(this.folder, command, ...args, `--endpoints=${member.clientUrl}`);
+      this.run(this.directory, command, ...args, `--endpoints=${member.clientUrl}`);
     assert.deepEqual(await kvorum('put', 'greeting', 'hello'), { stdout: 'OK\n', stderr: '' });
     assert.deepEqual(await kvorum('get', 'greeting'), { stdout: 'greeting\nhello\n', stderr: '' });
     await member.stop();
     // The AWS SDK is outside the bundles. This refusal comes after it is loaded, without a call.
-    const listing = this.run(this.folder, command, 'backup', 'list', 's3://bucket?key');
+    const listing = this.run(this.directory, command, 'backup', 'list', 's3://bucket?key');
     await assert.rejects(listing, /credentials belong in AWS_ACCESS_KEY_ID/);
   }
 
-  /** `startServer()` serves a put and a get in a program that lies in `folder`. */
-  async tryLibrary(folder: string, name = 'kvorum'): Promise<void> {
+  /** `startServer()` serves a put and a get in a program that lies in `directory`. */
+  async tryLibrary(directory: string, name = 'kvorum'): Promise<void> {
     const text = `
       import { startServer } from '${name}';
       const { url } = await startServer();
@@ -156,8 +156,8 @@ export class Workshop {
       await call('put', { key: btoa('greeting'), value: btoa('hello') });
       console.log(atob((await call('range', { key: btoa('greeting') })).kvs[0].value));
     `;
-    writeFileSync(join(folder, 'greeting.mjs'), text);
-    const output = await this.run(folder, process.execPath, 'greeting.mjs');
+    writeFileSync(join(directory, 'greeting.mjs'), text);
+    const output = await this.run(directory, process.execPath, 'greeting.mjs');
     assert.deepEqual(output, { stdout: 'hello\n', stderr: '' });
   }
 }

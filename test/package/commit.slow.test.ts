@@ -9,12 +9,13 @@ test('a build finds its commit in a clone, a source archive or a variable', asyn
   const shop = new Workshop(t);
   const question =
     "import('./scripts/commit.mjs').then((m) => console.log(String(m.commitOf('.'))))";
-  const commitIn = async (folder: string): Promise<string> =>
-    (await shop.run(folder, process.execPath, '--eval', question)).stdout.trim();
+  const commitIn = async (directory: string): Promise<string> =>
+    (await shop.run(directory, process.execPath, '--eval', question)).stdout.trim();
   const clone = shop.project('clone');
   const vendored = join(clone, 'vendored');
   for (const path of ['.gitattributes', 'scripts/commit.mjs']) {
-    for (const folder of [clone, vendored]) cpSync(join(repositoryRoot, path), join(folder, path));
+    for (const directory of [clone, vendored])
+      cpSync(join(repositoryRoot, path), join(directory, path));
   }
   await shop.run(clone, 'git', 'init');
   const commit = await shop.commit(clone);
@@ -22,8 +23,8 @@ test('a build finds its commit in a clone, a source archive or a variable', asyn
   assert.equal(await commitIn(vendored), 'undefined');
 
   await shop.run(clone, 'git', 'archive', '--prefix=source/', '--output=../source.tar', 'HEAD');
-  await shop.run(shop.folder, 'tar', '-xf', 'source.tar');
-  assert.equal(await commitIn(join(shop.folder, 'source')), commit);
+  await shop.run(shop.directory, 'tar', '-xf', 'source.tar');
+  assert.equal(await commitIn(join(shop.directory, 'source')), commit);
 
   shop.environment.KVORUM_COMMIT = '0123abc';
   assert.equal(await commitIn(clone), '0123abc');

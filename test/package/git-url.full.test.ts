@@ -12,7 +12,7 @@ test('a repository that was never built installs by its URL', async (t) => {
     const { program } = await shop.installLocally(url);
     await shop.tryProgram(t, program);
     await shop.assertCommit(join(program, '..', 'etcd'));
-    await shop.tryLibrary(join(shop.folder, 'local'));
+    await shop.tryLibrary(join(shop.directory, 'local'));
   });
   await t.test('globally', (t) => shop.tryGlobally(t, url));
   await t.test('with npx', (t) => shop.tryNpx(t, url));

@@ -31,11 +31,11 @@ test('a clone that was never built becomes a package', async (t) => {
   assert.equal(changes.stdout, '');
 
   await t.test('a release packs the same files as npm', async () => {
-    await npm('run', 'release', '--', 'packages', '--fast', `--folder=${shop.folder}`);
+    await npm('run', 'release', '--', 'packages', '--fast', `--directory=${shop.directory}`);
     // npm drops the changelogs of some dependencies.
     const filesOf = async (file: string) =>
       (await shop.entriesOf(file)).filter((name) => !/node_modules\/.*\/CHANGELOG\.md$/.test(name));
-    assert.deepEqual(await filesOf(join(shop.folder, stdout.trim())), await filesOf(archive));
+    assert.deepEqual(await filesOf(join(shop.directory, stdout.trim())), await filesOf(archive));
   });
 
   await t.test('what is built is not built again', async () => {
@@ -52,7 +52,7 @@ test('a clone that was never built becomes a package', async (t) => {
 
   await t.test('the advice of the demo works under npx', async (t) => {
     if (requireProgram(t, 'script') === undefined) return;
-    const demo = await startDemo(t, join(shop.folder, 'local'), 'npx --offline kvorum');
+    const demo = await startDemo(t, join(shop.directory, 'local'), 'npx --offline kvorum');
     assert.match(demo.terminal.screen, /^ {2}npx kvorum put/m);
     await demo.followAdvice();
     // The exit code is npm's, and npm does not wait for the demo.
@@ -73,7 +73,7 @@ test('a clone that was never built becomes a package', async (t) => {
 
   await t.test('the clone and its package name their commit', async () => {
     await shop.assertCommit(join(clone, 'bin', 'etcd'));
-    await shop.assertCommit(join(shop.folder, 'local', 'node_modules', '.bin', 'etcd'));
+    await shop.assertCommit(join(shop.directory, 'local', 'node_modules', '.bin', 'etcd'));
   });
 
   await t.test('a new commit of the same sources is built again', async () => {
@@ -106,18 +106,18 @@ async function tryOtherManagers(t: TestContext, shop: Workshop, archive: string)
   const registry = `--registry=${await setting('registry')}`;
   const authorities = await setting('cafile');
   if (existsSync(authorities)) shop.environment.NODE_EXTRA_CA_CERTS = authorities;
-  const store = join(shop.folder, 'store');
+  const store = join(shop.directory, 'store');
   const managers = {
     pnpm: [`--store-dir=${store}`, `--cache-dir=${store}`],
-    yarn: [`--cache-folder=${store}`, '--non-interactive'],
+    yarn: [`--cache-directory=${store}`, '--non-interactive'],
   };
   for (const [name, flags] of Object.entries(managers)) {
     await t.test(`${name} installs it`, async (t) => {
-      const folder = shop.project(`with-${name}`);
+      const directory = shop.project(`with-${name}`);
       const manager = join(tools, 'node_modules', '.bin', name);
-      await shop.run(folder, manager, 'add', `file:${archive}`, registry, ...flags);
-      await shop.tryProgram(t, join(folder, 'node_modules', '.bin', 'kvorum'));
-      await shop.tryLibrary(folder);
+      await shop.run(directory, manager, 'add', `file:${archive}`, registry, ...flags);
+      await shop.tryProgram(t, join(directory, 'node_modules', '.bin', 'kvorum'));
+      await shop.tryLibrary(directory);
     });
   }
 }

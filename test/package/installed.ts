@@ -64,30 +64,33 @@ const VITEST = `
 `;
 
 /** Checks TypeScript as its strictest users do, types of packages included. */
-async function checkTypes(folder: string, files: Readonly<Record<string, string>>): Promise<void> {
-  for (const [name, text] of Object.entries(files)) writeFileSync(join(folder, name), text);
+async function checkTypes(
+  directory: string,
+  files: Readonly<Record<string, string>>,
+): Promise<void> {
+  for (const [name, text] of Object.entries(files)) writeFileSync(join(directory, name), text);
   const packages = join(repositoryRoot, 'node_modules');
-  mkdirSync(join(folder, 'node_modules/@types'), { recursive: true });
+  mkdirSync(join(directory, 'node_modules/@types'), { recursive: true });
   for (const name of ['@types/node', 'etcd3']) {
-    symlinkSync(join(packages, name), join(folder, 'node_modules', name));
+    symlinkSync(join(packages, name), join(directory, 'node_modules', name));
   }
   const compilerOptions = { strict: true, noEmit: true, module: 'nodenext', types: ['node'] };
   const config = { compilerOptions, files: Object.keys(files) };
-  writeFileSync(join(folder, 'tsconfig.json'), JSON.stringify(config));
+  writeFileSync(join(directory, 'tsconfig.json'), JSON.stringify(config));
   const { exitCode, stdout } = await runCommand(
     process.execPath,
-    [join(packages, 'typescript/bin/tsc'), '--project', folder],
+    [join(packages, 'typescript/bin/tsc'), '--project', directory],
     { timeoutMs: TIMEOUT_MS },
   );
   assert.deepEqual({ exitCode, stdout }, { exitCode: 0, stdout: '' });
 }
 
-async function tryPrograms(t: TestContext, folder: string): Promise<void> {
+async function tryPrograms(t: TestContext, directory: string): Promise<void> {
   await t.test('programs use it, as ES modules and as CommonJS', async () => {
     const outputs: Record<string, string> = {};
     for (const [name, text] of Object.entries(PROGRAMS)) {
-      writeFileSync(join(folder, name), text);
-      const { stdout, stderr } = await runCommand(process.execPath, [join(folder, name)]);
+      writeFileSync(join(directory, name), text);
+      const { stdout, stderr } = await runCommand(process.execPath, [join(directory, name)]);
       outputs[name] = stdout + stderr;
     }
     const healthy = '{"health":"true","reason":""}\n'.repeat(2);
@@ -103,7 +106,7 @@ async function tryPrograms(t: TestContext, folder: string): Promise<void> {
     const examples = examplesOf(guide).flatMap(({ file }) => file ?? []);
     const typed = examples.filter(({ name }) => name.endsWith('.ts'));
     assert.equal(typed.length, 1);
-    await checkTypes(folder, {
+    await checkTypes(directory, {
       ...Object.fromEntries(typed.map(({ name, text }) => [name, text])),
       'vitest.d.ts': VITEST,
       'modern.mts': TYPED,
@@ -114,22 +117,22 @@ async function tryPrograms(t: TestContext, folder: string): Promise<void> {
 
 /** Installs `kvorum` into the project `local`, and uses its programs, library and types. */
 export async function tryOffline(t: TestContext, shop: Workshop, archive: string): Promise<void> {
-  const offline = ['--offline', `--cache=${join(shop.folder, 'empty')}`, '--loglevel=warn'];
+  const offline = ['--offline', `--cache=${join(shop.directory, 'empty')}`, '--loglevel=warn'];
   const { program, stderr } = await shop.installLocally(archive, ...offline);
   assert.equal(stderr.replace(FOREIGN_WARNING, ''), '');
-  const folder = join(shop.folder, 'local');
-  const programs = readdirSync(join(folder, 'node_modules', '.bin'));
+  const directory = join(shop.directory, 'local');
+  const programs = readdirSync(join(directory, 'node_modules', '.bin'));
   assert.deepEqual(programs, ['etcd', 'etcdctl', 'etcdutl', 'kvorum']);
-  const version = await shop.run(folder, 'node_modules/.bin/etcdctl', 'version');
+  const version = await shop.run(directory, 'node_modules/.bin/etcdctl', 'version');
   assert.match(version.stdout, /^etcdctl version/);
   await shop.tryProgram(t, program);
-  await shop.tryLibrary(folder);
-  await tryPrograms(t, folder);
+  await shop.tryLibrary(directory);
+  await tryPrograms(t, directory);
 }
 
 /** Installs `kvorum-alone` globally, where another etcdctl is. */
 export async function tryAlone(t: TestContext, shop: Workshop, archive: string): Promise<void> {
-  const bin = join(shop.folder, 'shared', 'bin');
+  const bin = join(shop.directory, 'shared', 'bin');
   mkdirSync(bin, { recursive: true });
   writeFileSync(join(bin, 'etcdctl'), 'the real one');
   await shop.tryGlobally(t, archive, 'shared', 'kvorum-alone');

@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { RunningCommand } from '../support/command.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { requireProgram } from '../support/programs.js';
 import { MockRegistries } from './mock-registries.js';
 import { COMMIT, makeChart, mockBuild, programs, publish } from './release-scripts.js';
@@ -17,7 +17,7 @@ test('npm and helm publish once, and a second attempt fetches what is public', a
   t.after(() => registry.signal('SIGKILL'));
   await registry.waitForOutput('\n');
   const host = `127.0.0.1:${registry.output.trim()}`;
-  const home = temporaryFolder(t);
+  const home = temporaryDirectory(t);
   const npmrc = `registry=http://${host}/\n//${host}/:_authToken=test\nnoproxy=127.0.0.1\n`;
   writeFileSync(join(home, '.npmrc'), npmrc);
   const options = { cwd: home, env: { PATH: process.env.PATH, HOME: home } };
@@ -42,7 +42,7 @@ test('npm and helm publish once, and a second attempt fetches what is public', a
       join(home, 'package.json'),
       JSON.stringify({ name, version: first.version, gitHead: COMMIT, files: [] }),
     );
-    run(['npm', 'pack', `--pack-destination=${first.folder}`]);
+    run(['npm', 'pack', `--pack-destination=${first.directory}`]);
   }
   await publish(first, { ...programs, run });
   const second = mockBuild(t, settings);

@@ -80,12 +80,16 @@ test('wrong settings or a missing image are refused before any command', async (
 });
 
 test('without --yes, publish only prints its commands', async (t) => {
-  const { folder, version } = mockBuild(t);
-  const args = [join(repositoryRoot, 'scripts/release/main.mjs'), 'publish', `--folder=${folder}`];
+  const { directory, version } = mockBuild(t);
+  const args = [
+    join(repositoryRoot, 'scripts/release/main.mjs'),
+    'publish',
+    `--directory=${directory}`,
+  ];
   // No program can be found, so none can publish.
   const environment = {
     ...SETTINGS,
-    PATH: folder,
+    PATH: directory,
     KVORUM_COMMIT: COMMIT,
     GITHUB_REF_NAME: `v${version}`,
   };

@@ -3,11 +3,11 @@ import { writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Cleanup } from '../support/cleanup.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { repositoryRoot } from '../support/repository.js';
 
 export interface Release {
-  readonly folder: string;
+  readonly directory: string;
   readonly version: string;
   readonly isPrerelease: boolean;
   readonly commit: string;
@@ -30,7 +30,7 @@ export const makeImage: Step = (await load('image')).makeImage;
 export const makeChart: Step = (await load('chart')).makeChart;
 export const programs: Programs = (await load('programs')).programs;
 const files: {
-  readRelease(folder: string, environment: object): Release;
+  readRelease(directory: string, environment: object): Release;
   downloadsOf(release: Release): string[];
 } = await load('release');
 
@@ -46,12 +46,12 @@ export const COMMIT = '0123abcd';
 
 /** A release with a line of text for each file. As in real builds, their bytes differ each time. */
 export function mockBuild(cleanup: Cleanup, settings: object = {}): Release {
-  const release = files.readRelease(temporaryFolder(cleanup), { ...SETTINGS, ...settings });
+  const release = files.readRelease(temporaryDirectory(cleanup), { ...SETTINGS, ...settings });
   for (const path of [
     ...files.downloadsOf(release),
     ...['amd64', 'arm64'].map(release.imageFile),
   ]) {
-    writeFileSync(path, `${basename(path)} of ${release.folder}`);
+    writeFileSync(path, `${basename(path)} of ${release.directory}`);
   }
   return { ...release, commit: COMMIT };
 }

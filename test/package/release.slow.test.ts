@@ -6,7 +6,7 @@ import { type TestContext, test } from 'node:test';
 import { GIT_SHA, KVORUM_VERSION } from '../../src/base/version.js';
 import { startDemo } from '../cli/demo-run.js';
 import { startApiServer } from '../kubernetes/support/api-server.js';
-import { CertificateAuthority } from '../support/certificates.js';
+import { TestCa } from '../support/certificates.js';
 import { runCommand } from '../support/command.js';
 import { startMember } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
@@ -28,14 +28,14 @@ test('the files of a release', async (t) => {
   const shop = new Workshop(t);
   Object.assign(shop.environment, SETTINGS, { npm_config_offline: 'true', KVORUM_COMMIT: GIT_SHA });
   const output = async (program: string, ...args: string[]): Promise<string> =>
-    (await shop.run(shop.folder, program, ...args)).stdout;
+    (await shop.run(shop.directory, program, ...args)).stdout;
   const main = join(repositoryRoot, 'scripts/release/main.mjs');
-  const release = (...args: string[]) => output(process.execPath, main, '--folder=.', ...args);
-  const packed = (name: string): string => join(shop.folder, `${name}-${KVORUM_VERSION}.tgz`);
+  const release = (...args: string[]) => output(process.execPath, main, '--directory=.', ...args);
+  const packed = (name: string): string => join(shop.directory, `${name}-${KVORUM_VERSION}.tgz`);
   const manifestOf = async (name: string) =>
     JSON.parse(await output('tar', '--occurrence', '-xzOf', packed(name), 'package/package.json'));
 
-  const ofAnother = ['KVORUM_COMMIT=1234567', process.execPath, main, '--folder=.', 'packages'];
+  const ofAnother = ['KVORUM_COMMIT=1234567', process.execPath, main, '--directory=.', 'packages'];
   await assert.rejects(output('env', ...ofAnother), /of another commit/);
 
   const before = changeTimesMs();
@@ -47,7 +47,7 @@ test('the files of a release', async (t) => {
   );
 
   await t.test(
-    'kvorum-alone has the same files, no entries for folders, and one program',
+    'kvorum-alone has the same files, no entries for directories, and one program',
     async () => {
       const entries = await shop.entriesOf(packed('kvorum-alone'));
       assert.deepEqual(
@@ -77,18 +77,18 @@ test('the files of a release', async (t) => {
     assert.match(await output('sha256sum', '--check', 'SHA256SUMS'), /^(?:\S+: OK\n){4}$/);
   });
 
-  mkdirSync(join(shop.folder, 'my programs'));
+  mkdirSync(join(shop.directory, 'my programs'));
   await output('tar', '-zxf', `${ARCHIVE}.tar.gz`, '-C', 'my programs');
-  const top = join(shop.folder, 'my programs', ARCHIVE);
+  const top = join(shop.directory, 'my programs', ARCHIVE);
 
   await t.test('the archive has the licences', () => {
     assert.match(readFileSync(join(top, 'LICENSE'), 'utf8'), /Apache License/);
     assert.match(readFileSync(join(top, 'lib/node/LICENSE'), 'utf8'), /Node\.js is licensed/);
   });
 
-  await t.test('its programs start in their folder, by the PATH and through links', async () => {
-    symlinkSync(join('my programs', ARCHIVE, 'etcd'), join(shop.folder, 'a link'));
-    symlinkSync(join(shop.folder, 'a link'), join(shop.folder, 'second'));
+  await t.test('its programs start in their directory, by the PATH and through links', async () => {
+    symlinkSync(join('my programs', ARCHIVE, 'etcd'), join(shop.directory, 'a link'));
+    symlinkSync(join(shop.directory, 'a link'), join(shop.directory, 'second'));
     for (const start of ['./etcd', 'PATH=$PWD; cd /; etcd', '../../second', '/bin/sh etcd']) {
       const args = ['-c', `cd "$0"; ${start} --version`, top];
       const { stdout, stderr } = await runCommand('/bin/sh', args, WITHOUT_NODE);
@@ -98,14 +98,14 @@ test('the files of a release', async (t) => {
 
   await t.test('the advice of its demo works without Node.js on the PATH', async (t) => {
     if (requireProgram(t, 'script') === undefined) return;
-    const demo = await startDemo(t, shop.folder, `'my programs/${ARCHIVE}/kvorum'`, '/nowhere');
+    const demo = await startDemo(t, shop.directory, `'my programs/${ARCHIVE}/kvorum'`, '/nowhere');
     await demo.followAdvice();
     await demo.end();
   });
 
   await t.test('a program that was copied out of it says what it lacks', async () => {
-    cpSync(join(top, 'etcdctl'), join(shop.folder, 'etcdctl'));
-    await assert.rejects(output('./etcdctl', 'version'), /needs the folder lib\/ .*ln -s/);
+    cpSync(join(top, 'etcdctl'), join(shop.directory, 'etcdctl'));
+    await assert.rejects(output('./etcdctl', 'version'), /needs the directory lib\/ .*ln -s/);
   });
 
   await t.test(
@@ -114,13 +114,13 @@ test('the files of a release', async (t) => {
   );
 });
 
-test('pack:alone writes no entries for folders', async (t) => {
+test('pack:alone writes no entries for directories', async (t) => {
   const shop = new Workshop(t);
-  cpSync(join(repositoryRoot, 'package.json'), join(shop.folder, 'package/package.json'));
-  cpSync(join(repositoryRoot, 'bin/kvorum'), join(shop.folder, 'package/bin/kvorum'));
-  await shop.run(shop.folder, 'tar', '-czf', 'whole.tgz', 'package');
+  cpSync(join(repositoryRoot, 'package.json'), join(shop.directory, 'package/package.json'));
+  cpSync(join(repositoryRoot, 'bin/kvorum'), join(shop.directory, 'package/bin/kvorum'));
+  await shop.run(shop.directory, 'tar', '-czf', 'whole.tgz', 'package');
   const script = join(repositoryRoot, 'scripts/pack-alone.mjs');
-  const { stdout } = await shop.run(shop.folder, process.execPath, script, 'whole.tgz');
+  const { stdout } = await shop.run(shop.directory, process.execPath, script, 'whole.tgz');
   assert.deepEqual(await shop.entriesOf(stdout.trim()), [
     'package/bin/kvorum',
     'package/package.json',
@@ -129,7 +129,7 @@ test('pack:alone writes no entries for folders', async (t) => {
 
 async function serveApiServer(t: TestContext, top: string): Promise<void> {
   if (requireProgram(t, 'kube-apiserver') === undefined) return;
-  const authority = CertificateAuthority.create(t);
+  const authority = TestCa.create(t);
   const { caFile } = authority;
   const own = authority.issue('server');
   const { certFile, keyFile } = authority.issue('api', { names: [], usages: 'clientAuth' });

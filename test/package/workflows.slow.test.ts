@@ -7,12 +7,12 @@ import { runCommand } from '../support/command.js';
 import { requireProgram } from '../support/programs.js';
 import { repositoryRoot } from '../support/repository.js';
 
-const FOLDER = join(repositoryRoot, '.github', 'workflows');
+const DIRECTORY = join(repositoryRoot, '.github', 'workflows');
 
 test('actionlint finds nothing in the workflows', async (t) => {
   const actionlint = requireProgram(t, 'actionlint');
   if (actionlint === undefined) return;
-  const files = readdirSync(FOLDER).map((name) => join(FOLDER, name));
+  const files = readdirSync(DIRECTORY).map((name) => join(DIRECTORY, name));
   assert.deepEqual(await runCommand(actionlint, files), { stdout: '', stderr: '', exitCode: 0 });
 });
 

@@ -25,8 +25,8 @@ export interface StateStore {
   readonly client: CertificateFiles;
 }
 
-/** The folder with the programs of the newest PostgreSQL here; undefined if there is none. */
-export function postgresFolder(): string | undefined {
+/** The directory with the programs of the newest PostgreSQL here; undefined if there is none. */
+export function postgresDirectory(): string | undefined {
   if (!existsSync(PROGRAMS)) return undefined;
   const version = readdirSync(PROGRAMS)
     .sort((a, b) => Number(a) - Number(b))
@@ -44,8 +44,8 @@ function databaseUser(): { uid: number; gid: number } | undefined {
 
 export interface DatabaseNodeOptions {
   readonly name: string;
-  /** An empty folder that the node may have. */
-  readonly folder: string;
+  /** An empty directory that the node may have. */
+  readonly directory: string;
   readonly ports: { readonly database: number; readonly status: number };
   readonly store: StateStore;
 }
@@ -62,10 +62,10 @@ export class DatabaseNode {
   constructor(options: DatabaseNodeOptions, cleanup: Cleanup) {
     this.name = options.name;
     this.#options = options;
-    this.#configFile = join(options.folder, 'patroni.yml');
-    mkdirSync(options.folder, { recursive: true, mode: 0o700 });
+    this.#configFile = join(options.directory, 'patroni.yml');
+    mkdirSync(options.directory, { recursive: true, mode: 0o700 });
     const copy = (file: string, name: string): string => {
-      const own = join(options.folder, name);
+      const own = join(options.directory, name);
       copyFileSync(file, own);
       return own;
     };
@@ -76,8 +76,8 @@ export class DatabaseNode {
     };
     writeFileSync(this.#configFile, stringify({ ...configuration(options), etcd3 }));
     this.#handOver(
-      options.folder,
-      ...readdirSync(options.folder).map((name) => join(options.folder, name)),
+      options.directory,
+      ...readdirSync(options.directory).map((name) => join(options.directory, name)),
     );
     cleanup.after(() => this.kill());
   }
@@ -90,7 +90,7 @@ export class DatabaseNode {
   start(): void {
     const patroni = spawn('patroni', [this.#configFile], {
       ...this.#user,
-      cwd: this.#options.folder,
+      cwd: this.#options.directory,
       stdio: ['ignore', 'pipe', 'pipe'],
     });
     this.#patroni = patroni;
@@ -114,7 +114,7 @@ export class DatabaseNode {
       patroni.kill('SIGKILL');
       await once(patroni, 'exit');
     }
-    const pidFile = join(this.#options.folder, 'data', 'postmaster.pid');
+    const pidFile = join(this.#options.directory, 'data', 'postmaster.pid');
     if (!existsSync(pidFile)) return;
     const pid = Number(readFileSync(pidFile, 'utf8').split('\n')[0]);
     try {
@@ -149,7 +149,7 @@ export class DatabaseNode {
   }
 }
 
-function configuration({ name, folder, ports }: DatabaseNodeOptions): object {
+function configuration({ name, directory, ports }: DatabaseNodeOptions): object {
   const database = `${HOST}:${ports.database}`;
   const status = `${HOST}:${ports.status}`;
   return {
@@ -164,14 +164,14 @@ function configuration({ name, folder, ports }: DatabaseNodeOptions): object {
     postgresql: {
       listen: database,
       connect_address: database,
-      data_dir: join(folder, 'data'),
-      bin_dir: postgresFolder(),
-      pgpass: join(folder, 'pgpass'),
+      data_dir: join(directory, 'data'),
+      bin_dir: postgresDirectory(),
+      pgpass: join(directory, 'pgpass'),
       authentication: {
         superuser: { username: 'postgres', password: 'postgres' },
         replication: { username: 'replicator', password: 'replicator' },
       },
-      parameters: { unix_socket_directories: folder },
+      parameters: { unix_socket_directories: directory },
       pg_hba: ['host all all 127.0.0.1/32 trust', 'host replication all 127.0.0.1/32 trust'],
     },
   };

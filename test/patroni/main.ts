@@ -14,12 +14,12 @@ import { request as httpsRequest } from 'node:https';
 import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { CertificateAuthority, type CertificateFiles } from '../support/certificates.js';
-import { temporaryFolder } from '../support/folders.js';
+import { type CertificateFiles, TestCa } from '../support/certificates.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { Member } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
 import { findOnPath } from '../support/programs.js';
-import { DatabaseNode, postgresFolder } from './database-node.js';
+import { DatabaseNode, postgresDirectory } from './database-node.js';
 
 const MEMBER_COUNT = 3;
 const PATRONI_KEYS = { key: '/service/', rangeEnd: '/service0' };
@@ -29,18 +29,18 @@ const base64 = (text: string): string => Buffer.from(text).toString('base64');
 /** Three members behind TLS that ask their clients for certificates. */
 class StateCluster {
   readonly members: readonly Member[];
-  readonly authority: CertificateAuthority;
+  readonly authority: TestCa;
   readonly #root: CertificateFiles;
 
-  private constructor(members: readonly Member[], authority: CertificateAuthority) {
+  private constructor(members: readonly Member[], authority: TestCa) {
     this.members = members;
     this.authority = authority;
     this.#root = authority.issue('root');
   }
 
   static async start(context: TestContext): Promise<StateCluster> {
-    const folder = temporaryFolder(context);
-    const authority = CertificateAuthority.create(context);
+    const directory = temporaryDirectory(context);
+    const authority = TestCa.create(context);
     const { certFile, keyFile } = authority.issue('member');
     const ports = await freePorts(2 * MEMBER_COUNT);
     const places = Array.from({ length: MEMBER_COUNT }, (_, index) => ({
@@ -56,7 +56,7 @@ class StateCluster {
         ...[`--cert-file=${certFile}`, `--key-file=${keyFile}`, '--client-cert-auth'],
         ...[`--trusted-ca-file=${authority.caFile}`, `--initial-cluster=${initialCluster}`],
       ];
-      return new Member({ ...place, dataFolder: join(folder, place.name), flags });
+      return new Member({ ...place, dataDirectory: join(directory, place.name), flags });
     });
     for (const member of members) {
       context.after(async () => {
@@ -129,7 +129,7 @@ async function eventually(
 }
 
 const missing = ['patroni', 'psql', 'openssl'].filter((name) => findOnPath(name) === undefined);
-if (postgresFolder() === undefined) missing.push('postgres');
+if (postgresDirectory() === undefined) missing.push('postgres');
 const skip =
   missing.length > 0 &&
   `apt-get install patroni postgresql python3-idna openssl (missing: ${missing.join()})`;
@@ -140,12 +140,12 @@ test('Patroni keeps a primary, whoever is killed', { skip, timeout: 600_000 }, a
   const { authority, members } = cluster;
   const hosts = members.map(({ clientAddress }) => clientAddress);
   const store = { hosts, caFile: authority.caFile, client: authority.issue('patroni') };
-  const folder = temporaryFolder(context);
-  chmodSync(folder, 0o755);
+  const directory = temporaryDirectory(context);
+  chmodSync(directory, 0o755);
   const ports = await freePorts(4);
   const nodes = ['pg1', 'pg2'].map((name, index) => {
     const own = { database: ports[2 * index] ?? 0, status: ports[2 * index + 1] ?? 0 };
-    return new DatabaseNode({ name, folder: join(folder, name), ports: own, store }, context);
+    return new DatabaseNode({ name, directory: join(directory, name), ports: own, store }, context);
   });
   const [first, second] = nodes;
   assert.ok(first !== undefined && second !== undefined);

@@ -7,7 +7,7 @@ import { type TestContext, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { processTerminal, runEtcdctl } from '../../src/cli/etcdctl.js';
 import { runCommand } from '../support/command.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { type Member, startMember } from '../support/member.js';
 import { repositoryRoot, testDataPath } from '../support/repository.js';
 import { COMMITS } from './project.js';
@@ -55,9 +55,13 @@ async function assertAnswers(member: Member, { login, answers, compacted }: Reco
 }
 
 /** All answers are the same, also after a write and a restart. */
-async function assertWhole(t: TestContext, dataFolder: string, recorded: Recorded): Promise<void> {
-  assert.ok(existsSync(join(dataFolder, 'member')));
-  const member = await startMember(t, { dataFolder });
+async function assertWhole(
+  t: TestContext,
+  dataDirectory: string,
+  recorded: Recorded,
+): Promise<void> {
+  assert.ok(existsSync(join(dataDirectory, 'member')));
+  const member = await startMember(t, { dataDirectory });
   await assertAnswers(member, recorded);
   const { header } = JSON.parse(await etcdctl(member, recorded.login, 'put new yes -w json'));
   assert.equal(header.revision, recorded.revision + 1);
@@ -68,29 +72,29 @@ async function assertWhole(t: TestContext, dataFolder: string, recorded: Recorde
 }
 
 /** Stored peer URLs are sockets in the working directory. */
-function workIn(t: TestContext, folder: string): void {
+function workIn(t: TestContext, dir: string): void {
   const before = process.cwd();
-  process.chdir(folder);
+  process.chdir(dir);
   t.after(() => process.chdir(before));
 }
 
 /** The stored witness lets `a` serve alone; then `b` gets the write that it has missed. */
-async function assertPair(t: TestContext, folder: string, recorded: Recorded): Promise<void> {
-  workIn(t, folder);
+async function assertPair(t: TestContext, dir: string, recorded: Recorded): Promise<void> {
+  workIn(t, dir);
   for (const name of ['a', 'b']) {
     const flags = [
       `--listen-peer-urls=unix://${name}:1`,
-      `--witness-url=${pathToFileURL(join(folder, 'witness'))}`,
+      `--witness-url=${pathToFileURL(join(dir, 'witness'))}`,
     ];
-    const member = await startMember(t, { name, dataFolder: join(folder, name), flags });
+    const member = await startMember(t, { name, dataDirectory: join(dir, name), flags });
     assert.equal(await etcdctl(member, recorded.login, 'get alone'), 'alone\nyes\n');
     await assertAnswers(member, recorded);
   }
 }
 
 /** Both start with the flags of their move, which is not made again. Then they move once more. */
-async function assertMoved(t: TestContext, folder: string, recorded: Recorded): Promise<void> {
-  workIn(t, folder);
+async function assertMoved(t: TestContext, dir: string, recorded: Recorded): Promise<void> {
+  workIn(t, dir);
   for (const port of [2, 3]) {
     const start = (name: string): Promise<Member> => {
       const flags = [
@@ -99,7 +103,7 @@ async function assertMoved(t: TestContext, folder: string, recorded: Recorded): 
         '--initial-cluster=a=unix://a:1,b=unix://b:1',
         `--new-addresses=a=unix://a:${port},b=unix://b:${port}`,
       ];
-      return startMember(t, { name, dataFolder: join(folder, name), flags });
+      return startMember(t, { name, dataDirectory: join(dir, name), flags });
     };
     const members = await Promise.all(['a', 'b'].map(start));
     for (const member of members) {
@@ -130,9 +134,9 @@ async function etcdutl(...args: string[]): Promise<void> {
 
 for (const commit of COMMITS) {
   test(`what ${commit} has stored opens whole`, async (t) => {
-    const folder = temporaryFolder(t);
-    const at = (name: string): string => join(folder, name);
-    execFileSync('tar', ['-xzf', testDataPath('promises', commit, 'data.tar.gz'), '-C', folder]);
+    const dir = temporaryDirectory(t);
+    const at = (name: string): string => join(dir, name);
+    execFileSync('tar', ['-xzf', testDataPath('promises', commit, 'data.tar.gz'), '-C', dir]);
     const recorded: Recorded = JSON.parse(readFileSync(at('answers.json'), 'utf8'));
     assert.ok(Object.keys(recorded.answers).length > 15);
 
@@ -164,7 +168,7 @@ for (const commit of COMMITS) {
     });
     // The second has neither standbys nor witnesses.
     if (commit === COMMITS[1]) return;
-    await t.test('the folder of a standby, which catches up and is promoted', async (t) => {
+    await t.test('the directory of a standby, which catches up and is promoted', async (t) => {
       await etcdutl(
         ...['backup', 'promote', pathToFileURL(at('backup')).href, '--bump-revision=0'],
         ...[`--backup-encryption-key-file=${at('backup.key')}`, `--data-dir=${at('standby')}`],

@@ -27,23 +27,23 @@ const MAX_DEPTH = 5;
 const WHOLE = 1;
 
 export function listExports(cleanup: Cleanup): string[] {
-  const folder = projectWithPackage(cleanup);
+  const directory = projectWithPackage(cleanup);
   const imports = [
     ...[...ENTRIES, ...PATHS].map((name, index) => ({ name, label: name, file: `${index}.mts` })),
     { name: 'kvorum', label: 'require(kvorum)', file: 'common.cts' },
   ];
   const start = "import * as all from '";
-  for (const { name, file } of imports) writeFileSync(join(folder, file), `${start}${name}';`);
+  for (const { name, file } of imports) writeFileSync(join(directory, file), `${start}${name}';`);
   const config = { compilerOptions: COMPILER_OPTIONS, files: imports.map(({ file }) => file) };
-  const configFile = join(folder, 'tsconfig.json');
+  const configFile = join(directory, 'tsconfig.json');
   writeFileSync(configFile, JSON.stringify(config));
-  const api = new API({ cwd: folder });
+  const api = new API({ cwd: directory });
   cleanup.after(() => api.close());
   const checker = api.updateSnapshot({ openProjects: [configFile] }).getProjects()[0]?.checker;
   if (checker === undefined) throw new Error('the compiler has not opened the project');
   return imports.flatMap(({ label, file }) => {
-    const module = checker.getSymbolAtPosition(join(folder, file), start.length);
-    const all = checker.getTypeAtPosition(join(folder, file), start.indexOf('all'));
+    const module = checker.getSymbolAtPosition(join(directory, file), start.length);
+    const all = checker.getTypeAtPosition(join(directory, file), start.indexOf('all'));
     if (module === undefined || all === undefined) return [];
     // With `export =`, the values are the properties of one object.
     const symbols = [...checker.getExportsOfModule(module), ...checker.getPropertiesOfType(all)];

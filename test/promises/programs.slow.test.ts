@@ -14,19 +14,19 @@ const COMPILER = join(repositoryRoot, 'node_modules/typescript/bin/tsc');
 
 for (const commit of COMMITS) {
   test(`the programs written for ${commit} compile and run`, async (t) => {
-    const folder = projectWithPackage(t);
-    cpSync(testDataPath('promises', commit, 'programs'), folder, { recursive: true });
-    const programs = readdirSync(folder).filter((name) => name.startsWith('main-'));
+    const directory = projectWithPackage(t);
+    cpSync(testDataPath('promises', commit, 'programs'), directory, { recursive: true });
+    const programs = readdirSync(directory).filter((name) => name.startsWith('main-'));
     const files = programs.filter((name) => name.endsWith('ts'));
     const config = { compilerOptions: COMPILER_OPTIONS, files };
-    writeFileSync(join(folder, 'tsconfig.json'), JSON.stringify(config));
+    writeFileSync(join(directory, 'tsconfig.json'), JSON.stringify(config));
     const options = { timeoutMs: TIMEOUT_MS };
-    const compiled = await runCommand(process.execPath, [COMPILER, '-p', folder], options);
+    const compiled = await runCommand(process.execPath, [COMPILER, '-p', directory], options);
     assert.deepEqual(compiled, { stdout: '', stderr: '', exitCode: 0 });
 
     for (const name of programs) {
       const args = [name.replace(/ts$/, 'js')];
-      const where = { cwd: folder, timeout: TIMEOUT_MS };
+      const where = { cwd: directory, timeout: TIMEOUT_MS };
       const { stdout } = await promisify(execFile)(process.execPath, args, where);
       assert.equal(stdout, 'hello\n', name);
     }

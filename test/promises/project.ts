@@ -1,7 +1,7 @@
 import { mkdirSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Cleanup } from '../support/cleanup.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { repositoryRoot } from '../support/repository.js';
 
 /** The commits whose programs and data lie in test/data/promises. */
@@ -19,14 +19,14 @@ export const COMPILER_OPTIONS = {
   types: ['node'],
 };
 
-/** The folder of a user's project that has `kvorum`, `etcd3` and the types of Node.js. */
+/** The directory of a user's project that has `kvorum`, `etcd3` and the types of Node.js. */
 export function projectWithPackage(cleanup: Cleanup): string {
-  const folder = temporaryFolder(cleanup);
-  const packages = join(folder, 'node_modules');
+  const directory = temporaryDirectory(cleanup);
+  const packages = join(directory, 'node_modules');
   mkdirSync(join(packages, '@types'), { recursive: true });
   symlinkSync(packageRoot, join(packages, 'kvorum'));
   for (const name of ['@types/node', 'etcd3']) {
     symlinkSync(join(repositoryRoot, 'node_modules', name), join(packages, name));
   }
-  return folder;
+  return directory;
 }

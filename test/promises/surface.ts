@@ -7,7 +7,7 @@ import { type Command, type CommandEntry, commandsOf } from '../../src/cli/frame
 import { localProgram } from '../../src/cli/kvorum-commands.js';
 import type { Cleanup } from '../support/cleanup.js';
 import { runCommand } from '../support/command.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { GrpcClient, GrpcError } from '../support/grpc.js';
 import { startMember } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
@@ -149,9 +149,9 @@ async function listAbbreviations(): Promise<string[]> {
   return lines;
 }
 
-/** The texts of the files below a folder of the package whose names end so. */
-export function textsIn(folder: string, ending: string): string[] {
-  const path = join(packageRoot, folder);
+/** The texts of the files below a directory of the package whose names end so. */
+export function textsIn(directory: string, ending: string): string[] {
+  const path = join(packageRoot, directory);
   if (!existsSync(path)) return [];
   return readdirSync(path, { recursive: true, encoding: 'utf8' })
     .filter((name) => name.endsWith(ending))
@@ -164,8 +164,8 @@ async function listServed(cleanup: Cleanup, serverFlags: readonly string[]): Pro
   const pageUrl = `http://127.0.0.1:${pagePort}`;
   const flags = [
     ...['--metrics=extensive', '--enable-pprof', `--listen-ui-urls=${pageUrl}`],
-    `--backup-url=${pathToFileURL(temporaryFolder(cleanup))}`,
-    `--witness-url=${pathToFileURL(temporaryFolder(cleanup))}`,
+    `--backup-url=${pathToFileURL(temporaryDirectory(cleanup))}`,
+    `--witness-url=${pathToFileURL(temporaryDirectory(cleanup))}`,
   ].filter((flag) => serverFlags.includes(`flag etcd ${flag.split('=')[0]}`));
   const program = programAt(join(packageRoot, 'bin', 'etcd'));
   const member = await startMember(cleanup, { program, flags });

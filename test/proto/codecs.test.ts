@@ -16,11 +16,11 @@ import { ProtoWriter, WireError } from '../../src/proto/wire.js';
 import fc from '../support/fast-check.js';
 import { repositoryRoot } from '../support/repository.js';
 
-const protoFolder = join(repositoryRoot, 'proto');
+const protoDirectory = join(repositoryRoot, 'proto');
 const root = new protobuf.Root();
-root.resolvePath = (_origin, target) => join(protoFolder, target);
+root.resolvePath = (_origin, target) => join(protoDirectory, target);
 root.loadSync(
-  readdirSync(protoFolder, { recursive: true })
+  readdirSync(protoDirectory, { recursive: true })
     .map(String)
     .filter((name) => name.endsWith('.proto')),
   { keepCase: true },

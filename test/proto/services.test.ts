@@ -18,7 +18,7 @@ import { Lock } from '../../src/proto/generated/v3lockpb.js';
 import { declaredMethods } from '../../src/transport/grpc-js-services.js';
 import { repositoryRoot } from '../support/repository.js';
 
-const protoFolder = join(repositoryRoot, 'proto');
+const protoDirectory = join(repositoryRoot, 'proto');
 const FILES = [
   'etcdserverpb/rpc.proto',
   'v3lockpb/v3lock.proto',
@@ -28,7 +28,7 @@ const FILES = [
 ];
 
 describe('the generated services', () => {
-  const loaded = loadSync(FILES, { includeDirs: [protoFolder], keepCase: true });
+  const loaded = loadSync(FILES, { includeDirs: [protoDirectory], keepCase: true });
 
   const etcdServices = [KV, Watch, Lease, Cluster, Maintenance, Auth, Lock, Election, Health];
   for (const service of [...etcdServices, Inspect]) {

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { CertificateAuthority, requireOpenssl } from '../support/certificates.js';
+import { requireOpenssl, TestCa } from '../support/certificates.js';
 import { type CommandResult, RunningCommand, runCommand } from '../support/command.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { startMember } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
 import { requireProgram } from '../support/programs.js';
@@ -33,7 +33,7 @@ async function useBothProxies(t: TestContext, client: string): Promise<void> {
 
 test('the gRPC proxy speaks TLS to both sides', { timeout: 120_000 }, async (t) => {
   if (!requireOpenssl(t)) return;
-  const authority = CertificateAuthority.create(t);
+  const authority = TestCa.create(t);
   const { caFile } = authority;
   const server = authority.issue('server');
   const client = authority.issue('client');
@@ -116,7 +116,7 @@ async function useEverything(
   await expect(['lock', 'l', 'echo', 'locked'], 'locked\n');
   await expect(['member', 'list'], /started/);
   await expect(['del', 'k'], '1\n');
-  const file = join(temporaryFolder(t), 'snapshot.db');
+  const file = join(temporaryDirectory(t), 'snapshot.db');
   const saved = await run(['snapshot', 'save', file]);
   assert.equal(saved.exitCode, 0, saved.stderr);
 }

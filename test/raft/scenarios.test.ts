@@ -3,7 +3,7 @@
  * their output is written anew; read the difference before you commit it.
  *
  * KVORUM_RAFT_TESTDATA adds the scenario files of etcd-io/raft, an independent statement of how
- * such a core behaves. It names a folder with any of the sub-folders in OUTSIDE_KINDS.
+ * such a core behaves. It names a directory with any of the sub-directories in OUTSIDE_KINDS.
  */
 import assert from 'node:assert/strict';
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -26,10 +26,10 @@ const OUTSIDE_KINDS: Readonly<Record<string, () => Runner>> = {
   testdata: interactionRunner,
 };
 
-function scenarioFiles(folder: string): string[] {
-  if (!existsSync(folder)) return [];
-  const names = readdirSync(folder).filter((name) => name.endsWith('.txt'));
-  return names.sort().map((name) => join(folder, name));
+function scenarioFiles(directory: string): string[] {
+  if (!existsSync(directory)) return [];
+  const names = readdirSync(directory).filter((name) => name.endsWith('.txt'));
+  return names.sort().map((name) => join(directory, name));
 }
 
 function runFile(path: string, runner: Runner): void {

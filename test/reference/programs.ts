@@ -4,7 +4,7 @@ import { pathToFileURL } from 'node:url';
 import { flagsIn, type HelpPage, helpPages, outputOf } from '../promises/surface.js';
 import type { Cleanup } from '../support/cleanup.js';
 import { RunningCommand } from '../support/command.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { startMember } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
 import { repositoryRoot } from '../support/repository.js';
@@ -40,7 +40,7 @@ async function commands(): Promise<string> {
 }
 
 async function metrics(cleanup: Cleanup): Promise<string> {
-  const backupUrl = pathToFileURL(temporaryFolder(cleanup));
+  const backupUrl = pathToFileURL(temporaryDirectory(cleanup));
   const flags = ['--metrics=extensive', `--backup-url=${backupUrl}`, `--witness-url=${backupUrl}`];
   const member = await startMember(cleanup, { flags });
   const [port] = await freePorts(1);

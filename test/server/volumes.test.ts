@@ -1,4 +1,4 @@
-/** The folders of a member are mount points, below a folder that it can only pass through. */
+/** The directories of a member are mount points, below a directory that it can only pass through. */
 import assert from 'node:assert/strict';
 import { mkdirSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -7,11 +7,11 @@ import { checkRestoreTargets } from '../../src/recovery/directory/new-member.js'
 import { openMemberData } from '../../src/start/index.js';
 import { nodeDisk } from '../../src/storage/disk.js';
 import { ObservedDisk } from '../storage/support/observed-disk.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { closeMember, memberDependencies, memberOptions } from './snapshots/support.js';
 
 test('a member founds its cluster on two new volumes, also at the second attempt', async (t) => {
-  const parent = temporaryFolder(t);
+  const parent = temporaryDirectory(t);
   const [dataDir, walDir] = [join(parent, 'data'), join(parent, 'log')];
   const volumes = [dataDir, walDir];
   for (const volume of volumes) mkdirSync(join(volume, 'lost+found'), { recursive: true });
@@ -36,7 +36,7 @@ test('a member founds its cluster on two new volumes, also at the second attempt
 });
 
 test('a restore takes a volume for the log that is mounted in the data directory', async (t) => {
-  const dataDir = temporaryFolder(t);
+  const dataDir = temporaryDirectory(t);
   const walDir = join(dataDir, 'log');
   mkdirSync(join(walDir, 'lost+found'), { recursive: true });
   await checkRestoreTargets(dataDir, walDir, nodeDisk);

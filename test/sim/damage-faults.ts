@@ -12,7 +12,7 @@ function ofStore(kind: StoreDamage, weight: number): Fault {
     weight,
     strike(machine, simulation, dice) {
       if (!simulation.canLose(machine) || !machine.hasServed) return;
-      if (kind === 'folder' || dice.chance(40)) {
+      if (kind === 'directory' || dice.chance(40)) {
         machine.kill();
         startLater(simulation, dice, machine);
       }
@@ -59,7 +59,7 @@ export const DAMAGE_FAULTS = {
   'a bit of its store turns over': ofStore('bit', 2),
   'a page of its store is zeroed': ofStore('page', 1),
   'a table of its store is cut or missing': ofStore('file', 1),
-  'its store is gone': ofStore('folder', 1),
+  'its store is gone': ofStore('directory', 1),
   // Only in its theme: after a compaction or an upgrade, nothing but a read or a comparison finds it.
   'a merge loses records of its store': ofStore('records', 0),
 } satisfies Readonly<Record<string, Fault>>;

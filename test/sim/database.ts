@@ -19,7 +19,7 @@ import type { CheckProgress, RecordVisitor } from '../../src/storage/backend/lev
 import { prefixedRange, type SnapshotPosition } from '../../src/storage/backend/scan.js';
 import { fileOf, type StoreFile } from '../../src/storage/backend/store-files.js';
 import type { SimDisk } from './disk.js';
-import { type Node, type SimFolder, systemError } from './files.js';
+import { type Node, type SimDirectory, systemError } from './files.js';
 import type { Life } from './life.js';
 import { type Change, lowerBound, type RecordsView, StoredRecords } from './stored-records.js';
 
@@ -95,28 +95,28 @@ function visitRange(
   }
 }
 
-/** Opens the database that a folder of a simulated disk has. */
+/** Opens the database that a directory of a simulated disk has. */
 export function openSimDatabase(disk: SimDisk, life: Life): OpenDatabase {
   return async ({ path }) => {
-    const folder = disk.folder(path);
-    if (folder.lockedBy?.isAlive) throw new BackendLockedError(`backend: ${path} is in use`);
-    folder.records ??= recordsOfFile(disk.find(`${path}/${RECORDS_FILE}`));
-    if (folder.records.hasLostFile) throw new BackendCorruptError('backend: a table is missing');
-    folder.lockedBy = life;
-    return new SimDatabase(folder, folder.records, disk, life);
+    const directory = disk.directory(path);
+    if (directory.lockedBy?.isAlive) throw new BackendLockedError(`backend: ${path} is in use`);
+    directory.records ??= recordsOfFile(disk.find(`${path}/${RECORDS_FILE}`));
+    if (directory.records.hasLostFile) throw new BackendCorruptError('backend: a table is missing');
+    directory.lockedBy = life;
+    return new SimDatabase(directory, directory.records, disk, life);
   };
 }
 
 /** What LevelDB is to the backend, in memory: batches are whole, and durable once they are synced. */
 class SimDatabase implements Database {
-  readonly #folder: SimFolder;
+  readonly #directory: SimDirectory;
   readonly #records: StoredRecords;
   readonly #disk: SimDisk;
   readonly #life: Life;
   #keyVisits = 0;
 
-  constructor(folder: SimFolder, records: StoredRecords, disk: SimDisk, life: Life) {
-    this.#folder = folder;
+  constructor(directory: SimDirectory, records: StoredRecords, disk: SimDisk, life: Life) {
+    this.#directory = directory;
     this.#records = records;
     this.#disk = disk;
     this.#life = life;
@@ -251,6 +251,6 @@ class SimDatabase implements Database {
   }
 
   async close(): Promise<void> {
-    if (this.#folder.lockedBy === this.#life) this.#folder.lockedBy = undefined;
+    if (this.#directory.lockedBy === this.#life) this.#directory.lockedBy = undefined;
   }
 }

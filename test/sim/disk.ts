@@ -3,7 +3,7 @@ import type { DatabaseDisk, OpenDatabase } from '../../src/storage/backend/datab
 import type { DiskCallback, DiskFile, OpenMode } from '../../src/storage/disk.js';
 import type { Dice } from '../durability/support/dice.js';
 import { openSimDatabase } from './database.js';
-import { type Node, SimFile, SimFolder, systemError } from './files.js';
+import { type Node, SimDirectory, SimFile, systemError } from './files.js';
 import type { Life } from './life.js';
 import type { StoredRecords } from './stored-records.js';
 
@@ -17,7 +17,7 @@ export interface Strike {
 
 /** A machine's disk. It outlives processes, and a loss of power in part. */
 export class SimDisk {
-  readonly root = new SimFolder();
+  readonly root = new SimDirectory();
   readonly #dice: Dice;
   readonly #loadMs: number;
   /** How long a write or sync takes at most, in ms. */
@@ -136,15 +136,15 @@ export class SimDisk {
     life.later((durationMs * this.#dice.below(100)) / 100, strike.run);
   }
 
-  /** The records of the database in a folder; undefined if there is none. */
+  /** The records of the database in a directory; undefined if there is none. */
   databaseOf(path: string): StoredRecords | undefined {
     const node = this.find(path);
-    return node?.kind === 'folder' ? node.records : undefined;
+    return node?.kind === 'directory' ? node.records : undefined;
   }
 
-  /** A file or folder is gone for good. */
+  /** A file or directory is gone for good. */
   lose(path: string): void {
-    const parent = this.folder(path.slice(0, path.lastIndexOf('/')));
+    const parent = this.directory(path.slice(0, path.lastIndexOf('/')));
     parent.change((entries) => entries.delete(path.slice(path.lastIndexOf('/') + 1)));
     parent.sync();
   }
@@ -154,14 +154,14 @@ export class SimDisk {
     let node: Node | undefined = this.root;
     for (const name of path.split('/')) {
       if (name === '') continue;
-      node = node?.kind === 'folder' ? node.get(name) : undefined;
+      node = node?.kind === 'directory' ? node.get(name) : undefined;
     }
     return node;
   }
 
-  folder(path: string): SimFolder {
+  directory(path: string): SimDirectory {
     const node = this.find(path);
-    if (node?.kind !== 'folder') throw systemError('ENOENT', path);
+    if (node?.kind !== 'directory') throw systemError('ENOENT', path);
     return node;
   }
 
@@ -226,12 +226,12 @@ export class ProcessDisk implements DatabaseDisk {
   }
 
   async readDirectory(path: string): Promise<string[]> {
-    return this.#disk.folder(path).names;
+    return this.#disk.directory(path).names;
   }
 
   async makeDirectory(path: string): Promise<void> {
-    if (this.#disk.find(path)?.kind === 'folder') return;
-    await this.#change(dirname(path), (entries) => entries.set(basename(path), new SimFolder()));
+    if (this.#disk.find(path)?.kind === 'directory') return;
+    await this.#change(dirname(path), (entries) => entries.set(basename(path), new SimDirectory()));
   }
 
   async link(): Promise<void> {
@@ -242,10 +242,10 @@ export class ProcessDisk implements DatabaseDisk {
     await this.#change(dirname(from), (entries) => {
       const node = entries.get(basename(from));
       if (node === undefined) throw systemError('ENOENT', from);
-      const target = this.#disk.folder(dirname(to));
+      const target = this.#disk.directory(dirname(to));
       entries.delete(basename(from));
       if (dirname(from) === dirname(to)) entries.set(basename(to), node);
-      // A loss of power can undo the change of either folder alone.
+      // A loss of power can undo the change of either directory alone.
       else target.change((others) => others.set(basename(to), node));
     });
   }
@@ -261,11 +261,11 @@ export class ProcessDisk implements DatabaseDisk {
   }
 
   async syncDirectory(path: string): Promise<void> {
-    await this.#disk.carryOut(this.#life, () => this.#disk.folder(path).sync());
+    await this.#disk.carryOut(this.#life, () => this.#disk.directory(path).sync());
   }
 
-  async #change(folder: string, change: (entries: Map<string, Node>) => void): Promise<void> {
-    const action = (): void => this.#disk.folder(folder).change(change);
+  async #change(directory: string, change: (entries: Map<string, Node>) => void): Promise<void> {
+    const action = (): void => this.#disk.directory(directory).change(change);
     await this.#disk.carryOut(this.#life, action, action, true);
   }
 }

@@ -19,9 +19,9 @@ export async function turnIntoEtcd(
   dice: Dice,
 ): Promise<void> {
   const { disk, backendPath } = machine;
-  const snapFolder = disk.find('/data/member/snap');
-  const memberFolder = disk.find('/data/member');
-  if (snapFolder?.kind !== 'folder' || memberFolder?.kind !== 'folder') return;
+  const snapDirectory = disk.find('/data/member/snap');
+  const memberDirectory = disk.find('/data/member');
+  if (snapDirectory?.kind !== 'directory' || memberDirectory?.kind !== 'directory') return;
   if (disk.databaseOf(backendPath) === undefined) return;
   const life = new Life(machine.clock, scheduler);
   const file = new SimFile();
@@ -37,13 +37,13 @@ export async function turnIntoEtcd(
   } finally {
     life.end();
   }
-  if (dice.chance(50)) damageNewest(snapFolder.names, (name) => snapFolder.get(name));
-  snapFolder.change((entries) => entries.set('db', file));
-  snapFolder.sync();
-  memberFolder.change((entries) => {
-    for (const name of memberFolder.names) if (name.startsWith('backend')) entries.delete(name);
+  if (dice.chance(50)) damageNewest(snapDirectory.names, (name) => snapDirectory.get(name));
+  snapDirectory.change((entries) => entries.set('db', file));
+  snapDirectory.sync();
+  memberDirectory.change((entries) => {
+    for (const name of memberDirectory.names) if (name.startsWith('backend')) entries.delete(name);
   });
-  memberFolder.sync();
+  memberDirectory.sync();
 }
 
 function damageNewest(names: readonly string[], find: (name: string) => unknown): void {

@@ -9,8 +9,8 @@ import type { SimMachine } from './member.js';
 
 export type FileDamage = 'bit' | 'page' | 'cut' | 'missing';
 
-const WAL_FOLDER = '/data/member/wal';
-const MARK_PATH = syncMarkPath(WAL_FOLDER);
+const WAL_DIRECTORY = '/data/member/wal';
+const MARK_PATH = syncMarkPath(WAL_DIRECTORY);
 
 export function damageFile(machine: SimMachine, kind: FileDamage, dice: Dice): void {
   const { disk } = machine;
@@ -50,16 +50,16 @@ function pickOffset(file: SimFile, dice: Dice): number {
  * To tell the two apart would take a second sync for each write.
  */
 function looksTorn(disk: SimDisk, path: string, from: number): boolean {
-  if (dirname(path) !== WAL_FOLDER) return false;
+  if (dirname(path) !== WAL_DIRECTORY) return false;
   // It is about to become the newest segment.
   if (path.endsWith('.tmp')) return true;
-  const segment = parseSegmentName(WAL_FOLDER, basename(path));
+  const segment = parseSegmentName(WAL_DIRECTORY, basename(path));
   if (segment === undefined) return false;
   const markFile = disk.find(MARK_PATH);
   if (markFile?.kind !== 'file') return true;
   // No later loss of power takes this mark back.
   markFile.sync();
-  disk.folder(WAL_FOLDER).sync();
+  disk.directory(WAL_DIRECTORY).sync();
   const mark = SyncMark.decode(bytesOf(markFile, 0));
   const firstLost = bytesOf(disk.file(path), from).findIndex((byte) => byte !== 0);
   if (mark === undefined) return true;

@@ -1,11 +1,11 @@
-/** What a simulated disk holds: files and folders that know what a loss of power would leave of them. */
+/** What a simulated disk holds: files and directories that know what a loss of power would leave of them. */
 import type { Dice } from '../durability/support/dice.js';
 import type { StoredRecords } from './stored-records.js';
 
 export const PAGE_BYTES = 4096;
 export const SECTOR_BYTES = 512;
 
-export type Node = SimFile | SimFolder;
+export type Node = SimFile | SimDirectory;
 
 export function systemError(code: string, path: string): Error {
   return Object.assign(new Error(`${code}: ${path}`), { code });
@@ -151,10 +151,10 @@ export class SimFile {
   }
 }
 
-/** A folder; names that are made, changed or removed are durable once it was synced, and in this order. */
-export class SimFolder {
-  readonly kind = 'folder';
-  /** The records of a database that has this folder. */
+/** A directory; names that are made, changed or removed are durable once it was synced, and in this order. */
+export class SimDirectory {
+  readonly kind = 'directory';
+  /** The records of a database that has this directory. */
   records: StoredRecords | undefined;
   /** The process that has that database open. */
   lockedBy: { readonly isAlive: boolean } | undefined;
@@ -188,10 +188,10 @@ export class SimFolder {
     for (const node of this.#entries.values()) node.losePower(dice);
   }
 
-  copyTo(copy: SimFolder): SimFolder {
+  copyTo(copy: SimDirectory): SimDirectory {
     copy.records = this.records?.copy();
     for (const [name, node] of this.#entries)
-      copy.#entries.set(name, node.kind === 'file' ? node.copy() : node.copyTo(new SimFolder()));
+      copy.#entries.set(name, node.kind === 'file' ? node.copy() : node.copyTo(new SimDirectory()));
     return copy;
   }
 
@@ -199,7 +199,7 @@ export class SimFolder {
   *paths(path: string): Generator<string> {
     for (const name of this.names) {
       const node = this.get(name);
-      if (node?.kind === 'folder') yield* node.paths(`${path}/${name}`);
+      if (node?.kind === 'directory') yield* node.paths(`${path}/${name}`);
       else yield `${path}/${name}`;
     }
   }

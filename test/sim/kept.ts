@@ -8,17 +8,18 @@ import { repositoryRoot } from '../support/repository.js';
 import type { Outcome } from './run.js';
 import type { Scenario } from './scenario.js';
 
-const FOLDER = join(repositoryRoot, 'test', 'data', 'sim', 'scenarios');
+const DIRECTORY = join(repositoryRoot, 'test', 'data', 'sim', 'scenarios');
 
 export interface Kept {
   readonly seed: number;
   readonly scenario: Scenario;
 }
 
-export const keptNames = (): string[] => readdirSync(FOLDER).map((file) => basename(file, '.json'));
+export const keptNames = (): string[] =>
+  readdirSync(DIRECTORY).map((file) => basename(file, '.json'));
 
 export function readKept(name: string): Kept {
-  return JSON.parse(readFileSync(join(FOLDER, `${name}.json`), 'utf8'));
+  return JSON.parse(readFileSync(join(DIRECTORY, `${name}.json`), 'utf8'));
 }
 
 export function textToKeep(seed: number, { simulation, script }: Outcome): string {
@@ -28,5 +29,5 @@ export function textToKeep(seed: number, { simulation, script }: Outcome): strin
 
 /** @throws if the name is taken. */
 export function keep(name: string, seed: number, outcome: Outcome): void {
-  writeFileSync(join(FOLDER, `${name}.json`), textToKeep(seed, outcome), { flag: 'wx' });
+  writeFileSync(join(DIRECTORY, `${name}.json`), textToKeep(seed, outcome), { flag: 'wx' });
 }

@@ -1,7 +1,7 @@
 import { dirname } from 'node:path';
 import { createRpcService, type RpcService } from '../../src/api/index.js';
 import { Backup } from '../../src/backup/index.js';
-import { backendFolder, METADATA_FOLDER } from '../../src/base/layout.js';
+import { backendDirectory, METADATA_DIRECTORY } from '../../src/base/layout.js';
 import type { Logger } from '../../src/base/logger.js';
 import { silentLogger } from '../../src/base/logger.js';
 import { movedLists } from '../../src/base/new-addresses.js';
@@ -143,7 +143,7 @@ export class SimMachine {
 
   /** Where its member has its store. */
   get backendPath(): string {
-    return backendFolder(DATA_DIR);
+    return backendDirectory(DATA_DIR);
   }
 
   /** The flags of its next process. */
@@ -178,14 +178,14 @@ export class SimMachine {
     if (!this.mayRepair) return false;
     const hasNote = this.disk.find(`${this.backendPath}/DAMAGED`) !== undefined;
     const isLost = this.isRepairing || hasNote;
-    const parts = [this.backendPath, `${this.backendPath}/${METADATA_FOLDER}`];
+    const parts = [this.backendPath, `${this.backendPath}/${METADATA_DIRECTORY}`];
     return isLost || parts.some((path) => this.disk.databaseOf(path)?.isDamaged === true);
   }
 
   /** Snapshots of leaders that its disk has beside its store. */
   get stagedSnapshots(): readonly string[] {
-    const folder = this.disk.folder(dirname(this.backendPath));
-    return folder.names.filter((name) => name.startsWith('backend-'));
+    const directory = this.disk.directory(dirname(this.backendPath));
+    return directory.names.filter((name) => name.startsWith('backend-'));
   }
 
   /** Names the life of its process. */

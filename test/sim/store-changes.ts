@@ -1,5 +1,5 @@
 /** What happens to a member's store behind its back. */
-import { METADATA_FOLDER } from '../../src/base/layout.js';
+import { METADATA_DIRECTORY } from '../../src/base/layout.js';
 import {
   BUCKET_PREFIXES,
   DELETED_PREFIX,
@@ -13,7 +13,7 @@ import type { Dice } from '../durability/support/dice.js';
 import type { SimMachine } from './member.js';
 import type { Change, StoredRecords } from './stored-records.js';
 
-export type StoreDamage = 'bit' | 'page' | 'file' | 'folder' | 'records';
+export type StoreDamage = 'bit' | 'page' | 'file' | 'directory' | 'records';
 
 const local = (name: string): string => `${String.fromCharCode(LOCAL_PREFIX)}${name}`;
 const isRevision = (key: string): boolean => key.charCodeAt(0) === BUCKET_PREFIXES.key;
@@ -28,10 +28,10 @@ export function damageStore(
 ): void {
   const records = machine.disk.databaseOf(path);
   if (records === undefined) return;
-  const metadata = machine.disk.databaseOf(`${path}/${METADATA_FOLDER}`);
+  const metadata = machine.disk.databaseOf(`${path}/${METADATA_DIRECTORY}`);
   const either = (dice.chance(25) ? metadata : undefined) ?? records;
   machine.mayRepair = true;
-  if (kind === 'folder') {
+  if (kind === 'directory') {
     machine.disk.lose(path);
     machine.lacksStore = true;
   } else if (kind === 'file') either.hasLostFile = true;
@@ -65,12 +65,12 @@ function loseRevision(records: StoredRecords, dice: Dice): void {
 export function toEarlierFormat(machine: SimMachine, dice: Dice): void {
   const { disk, backendPath } = machine;
   const records = disk.databaseOf(backendPath);
-  const metadata = disk.databaseOf(`${backendPath}/${METADATA_FOLDER}`);
+  const metadata = disk.databaseOf(`${backendPath}/${METADATA_DIRECTORY}`);
   const format = records?.get(local('format'))?.readUInt32BE(4);
   if (!records || !metadata || format !== 3 || machine.hasDamagedStore) return;
   records.apply(joined(records, metadata));
   records.sync();
-  disk.lose(`${backendPath}/${METADATA_FOLDER}`);
+  disk.lose(`${backendPath}/${METADATA_DIRECTORY}`);
   if (dice.chance(40)) return;
   const { values } = records.view();
   const bare = (value: Buffer): Buffer =>

@@ -9,7 +9,7 @@ import { nodeDisk } from '../../src/storage/disk.js';
 import { syncMarkPath } from '../../src/storage/wal/index.js';
 import { connect, untilHealth, untilSaved } from '../backup/saved.js';
 import { runCommand } from '../support/command.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { type Member, startMember } from '../support/member.js';
 import { repositoryRoot } from '../support/repository.js';
 
@@ -21,7 +21,7 @@ const type = (command: string) =>
 
 async function adviceWithoutLog(member: Member, pattern: RegExp): Promise<string> {
   await member.stop();
-  rmSync(join(member.dataFolder, 'member', 'wal'), { recursive: true });
+  rmSync(join(member.dataDirectory, 'member', 'wal'), { recursive: true });
   await assert.rejects(member.start(), /its log is missing/);
   return [...member.output.matchAll(pattern)].at(-1)?.slice(1).join(' && ') ?? assert.fail();
 }
@@ -35,10 +35,10 @@ for (const [wal, hasLog] of [
   ['my data/member/wal', true],
 ] as const) {
   test(`files are set aside again and again with --wal-dir=${wal}, log: ${hasLog}`, async (context) => {
-    const root = temporaryFolder(context);
+    const root = temporaryDirectory(context);
     const dataDir = join(root, 'my data');
     const walDir = wal === '' ? '' : join(root, wal);
-    const walFolder = walDir || join(dataDir, 'member', 'wal');
+    const walDirectory = walDir || join(dataDir, 'member', 'wal');
     const initialMembers = ['a', 'b'].map((name) => ({ name, peerUrls: [] }));
     const options = {
       initialMembers,
@@ -50,9 +50,9 @@ for (const [wal, hasLog] of [
     };
     for (const unixMs of [1000, 2000, 3000]) {
       mkdirSync(join(dataDir, 'member', 'backend'), { recursive: true });
-      mkdirSync(walFolder, { recursive: true });
-      if (hasLog) writeFileSync(join(walFolder, '0000000000000000-0000000000000000.wal'), '');
-      writeFileSync(syncMarkPath(walFolder), '');
+      mkdirSync(walDirectory, { recursive: true });
+      if (hasLog) writeFileSync(join(walDirectory, '0000000000000000-0000000000000000.wal'), '');
+      writeFileSync(syncMarkPath(walDirectory), '');
       const advice = replaceAdvice(options, { hasLog, unixMs });
       const moved = await runCommand('sh', ['-c', advice.slice(advice.indexOf('mv '))]);
       assert.equal(moved.exitCode, 0, moved.stderr);
@@ -69,12 +69,12 @@ for (const [wal, hasLog] of [
 
 test('a member without its log goes on by the printed command, and not empty after one that fails', async (context) => {
   const member = await startMember(context, {
-    dataFolder: join(temporaryFolder(context), 'my data'),
+    dataDirectory: join(temporaryDirectory(context), 'my data'),
   });
   const etcdctl = (words: string) => type(`etcdctl --endpoints=${member.clientUrl} ${words}`);
   await etcdctl('put key value');
-  for (const left of ['fixtures', 'initial-restore']) mkdirSync(join(member.dataFolder, left));
-  writeFileSync(join(member.dataFolder, 'audit.log'), '');
+  for (const left of ['fixtures', 'initial-restore']) mkdirSync(join(member.dataDirectory, left));
+  writeFileSync(join(member.dataDirectory, 'audit.log'), '');
   const salvaged = await type(await adviceWithoutLog(member, SALVAGE));
   assert.equal(salvaged.exitCode, 0, salvaged.stderr);
   await member.start();
@@ -89,7 +89,7 @@ test('an order without an occasion is refused with an example', async (context) 
 });
 
 test('a printed restore that has failed can be typed again, with the option that it names', async (context) => {
-  const flags = [`--backup-url=file://${temporaryFolder(context)}`];
+  const flags = [`--backup-url=file://${temporaryDirectory(context)}`];
   const [member, other] = [
     await startMember(context, { flags }),
     await startMember(context, { flags }),
@@ -107,13 +107,13 @@ test('a printed restore that has failed can be typed again, with the option that
 
 for (const isUnrelated of [false, true]) {
   test(`the printed salvage keeps a member's line of the backup, unrelated: ${isUnrelated}`, async (context) => {
-    const url = `file://${temporaryFolder(context)}`;
+    const url = `file://${temporaryDirectory(context)}`;
     const member = await startMember(context, { flags: [`--backup-url=${url}`] });
     const save = async () => untilSaved(url, await connect(context, member).put('key', ''));
     await save();
     if (isUnrelated) {
       await member.stop();
-      rmSync(member.dataFolder, { recursive: true });
+      rmSync(member.dataDirectory, { recursive: true });
       await member.start();
       await connect(context, member).put('other', '');
       await save();

@@ -9,7 +9,7 @@ import { s3Error, startRelay } from '../backup/s3-relay.js';
 import { sdkAt, startS3Server } from '../backup/s3-server.js';
 import type { Cleanup } from '../support/cleanup.js';
 import { runCommand } from '../support/command.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { type Member, startMember } from '../support/member.js';
 import { repositoryRoot } from '../support/repository.js';
 import { waitUntil } from '../support/wait.js';
@@ -18,7 +18,7 @@ const DATA = join(repositoryRoot, 'test/data/etcd-data');
 const saved = (path: string): Buffer => gunzipSync(readFileSync(join(DATA, `${path}.gz`)));
 
 function fileWith(t: Cleanup, content: string | Buffer): string {
-  const path = join(temporaryFolder(t), 'file');
+  const path = join(temporaryDirectory(t), 'file');
   writeFileSync(path, content, { mode: 0o400 });
   return path;
 }
@@ -42,7 +42,7 @@ async function assertKeysOf(version: string, member: Member, flags = ''): Promis
 test('a closed member with JWT has probes and a backup, and its password can be reset', async (t) => {
   const { privateKey } = generateKeyPairSync('rsa', { modulusLength: 2048 });
   const key = fileWith(t, privateKey.export({ type: 'pkcs1', format: 'pem' }));
-  const url = `file://${temporaryFolder(t)}`;
+  const url = `file://${temporaryDirectory(t)}`;
   const jwt = `--auth-token=jwt,priv-key=${key},sign-method=RS256,ttl=10m`;
   const member = await startMember(t, {
     flags: [closing(t), jwt, `--backup-url=${url}`, '--log-level=debug'],
@@ -56,7 +56,7 @@ test('a closed member with JWT has probes and a backup, and its password can be 
   assert.equal(await ask(member, '--user=root:sesame put a b'), 'OK\n');
   for (const path of ['health', 'livez', 'readyz', 'metrics'])
     assert.equal((await fetch(`${member.clientUrl}/${path}`)).status, 200, path);
-  const reset = ['reset-root-password', `--data-dir=${member.dataFolder}`, '--password-file=-'];
+  const reset = ['reset-root-password', `--data-dir=${member.dataDirectory}`, '--password-file=-'];
   assert.match(await kvorum(reset, '\n'), /the password is empty/);
   assert.match(await kvorum([...reset, 'barley']), /takes no arguments/);
   assert.equal(await kvorum(reset, 'barley\n'), 'Password updated\n');
@@ -67,7 +67,7 @@ test('a closed member with JWT has probes and a backup, and its password can be 
   assert.doesNotMatch(await kvorum(['backup', 'verify', '--restore', url]), /Error/);
   assert.doesNotMatch(member.output, /sesame|barley|\$2a\$/);
 
-  const file = join(temporaryFolder(t), 'saved.db');
+  const file = join(temporaryDirectory(t), 'saved.db');
   await ask(member, `--user=root:barley snapshot save ${file}`);
   const copy = await startMember(t, {
     flags: [closing(t), `--initial-restore-url=file://${file}`],
@@ -79,8 +79,8 @@ test('a closed member with JWT has probes and a backup, and its password can be 
 });
 
 test('a password file that cannot be used founds nothing', async (t) => {
-  const dataFolder = temporaryFolder(t);
-  const start = (flag: string) => startMember(t, { dataFolder, flags: [flag] });
+  const dataDirectory = temporaryDirectory(t);
+  const start = (flag: string) => startMember(t, { dataDirectory, flags: [flag] });
   await assert.rejects(
     start('--initial-root-password-file=/no/such/file'),
     /password-file: ENOENT/,
@@ -101,9 +101,9 @@ test("a cluster begins closed with etcd's snapshot or database", async (t) => {
 
 test('a file that is no whole snapshot is refused, even if it is optional', async (t) => {
   const whole = saved('3.7.1/snapshot.db');
-  const dataFolder = temporaryFolder(t);
+  const dataDirectory = temporaryDirectory(t);
   const start = (path: string, flag = '--initial-restore-optional') =>
-    startMember(t, { dataFolder, flags: [`--initial-restore-url=file://${path}`, flag] });
+    startMember(t, { dataDirectory, flags: [`--initial-restore-url=file://${path}`, flag] });
   for (const end of [0, 16_384, -1])
     await assert.rejects(start(fileWith(t, whole.subarray(0, end))), /not a whole|cut off/);
   await assert.rejects(

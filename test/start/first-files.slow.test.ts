@@ -93,7 +93,7 @@ test('a member that restarts or rejoins needs neither file', async () => {
 test('a lost store is not rebuilt from the log without its users', async () => {
   const cluster = await restart(closed({ server: { snapshotCount: 1000 } }));
   cluster.a.kill();
-  damageStore(cluster.a, 'folder', cluster.dice);
+  damageStore(cluster.a, 'directory', cluster.dice);
   assert.ok(hasPassword(await restart(cluster), 'first'));
 });
 

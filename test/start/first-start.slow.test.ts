@@ -49,10 +49,10 @@ function restoring(
   const backup = { choices: 0, restores: 0, isEmpty };
   const restorerOf = (disk: Disk, life: Life): Restorer => ({
     allowsEmpty: async () => backup.isEmpty,
-    async restore(folder, origin = String(backup.choices++ % 2)) {
+    async restore(directory, origin = String(backup.choices++ % 2)) {
       backup.restores++;
       const { name } = cluster.machines.find(({ process }) => process === life) ?? assert.fail();
-      await restoreInto(folder, name, Number(origin), disk, life);
+      await restoreInto(directory, name, Number(origin), disk, life);
       return origin;
     },
   });
@@ -74,7 +74,7 @@ test('all members restore the state that the first one has chosen', async () => 
   cluster.startAll();
   await assertAllHave(cluster, ['kept']);
   assert.deepEqual([backup.choices, backup.restores], [1, 3]);
-  assert.deepEqual(cluster.a.disk.folder('/data').names, ['member']);
+  assert.deepEqual(cluster.a.disk.directory('/data').names, ['member']);
 });
 
 test('a forgotten --force-new-cluster does not split a restored cluster', async () => {

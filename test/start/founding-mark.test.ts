@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import type { InitialMember, ServerOptions } from '../../src/server/options.js';
 import { openMemberData } from '../../src/start/index.js';
 import { closeMember, memberDependencies, memberOptions } from '../server/snapshots/support.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 
 const members = (...names: string[]): InitialMember[] =>
   names.map((name, position) => ({ name, peerUrls: [`http://127.0.0.1:${position + 1}`] }));
@@ -17,7 +17,7 @@ async function begin(options: ServerOptions) {
 }
 
 test('a founder that has not taken part begins anew with the settings of its next start', async (context) => {
-  const options = memberOptions(temporaryFolder(context));
+  const options = memberOptions(temporaryDirectory(context));
   const three = { ...options, initialMembers: members('one', 'two', 'three') };
   const first = await begin(three);
   assert.deepEqual(await begin(three), first);
@@ -27,7 +27,7 @@ test('a founder that has not taken part begins anew with the settings of its nex
 });
 
 test('a founder that has not taken part does not found a cluster alone if its settings are gone', async (context) => {
-  const options = memberOptions(temporaryFolder(context));
+  const options = memberOptions(temporaryDirectory(context));
   const three = { ...options, initialMembers: members('one', 'two', 'three') };
   const first = await begin(three);
   const alone = { ...options, initialMembers: members('one') };

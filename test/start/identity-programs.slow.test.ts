@@ -11,7 +11,7 @@ import { createMessage, MessageType } from '../../src/raft/index.js';
 import { connect } from '../backup/saved.js';
 import { CLUSTER_ID, TestMember } from '../peer/support/test-member.js';
 import { runCommand } from '../support/command.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { Member } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
 import { repositoryRoot } from '../support/repository.js';
@@ -61,14 +61,14 @@ for (const status of [403, 410]) {
 }
 
 test('an old member beside a restore with its token stops, and both ways on work as printed', async (context) => {
-  const root = temporaryFolder(context);
+  const root = temporaryDirectory(context);
   const ports = await freePorts(6);
   const names = ['a', 'b', 'c'];
   const list = names.map((name, at) => `${name}=http://127.0.0.1:${ports[3 + at]}`).join();
   const flags = [`--initial-cluster=${list}`, '--strict-reconfig-check=false'];
   const members = names.map((name, at) => {
     const [clientPort = 0, peerPort = 0] = [ports[at], ports[3 + at]];
-    return new Member({ name, dataFolder: join(root, name), clientPort, peerPort, flags });
+    return new Member({ name, dataDirectory: join(root, name), clientPort, peerPort, flags });
   });
   const [a, b, c] = members as [Member, Member, Member];
   const stopAll = () => Promise.all(members.map((member) => member.kill()));
@@ -79,10 +79,10 @@ test('an old member beside a restore with its token stops, and both ways on work
     await type(`etcdctl --endpoints=${c.clientUrl} snapshot save ${root}/good.db`);
     await client.put('key', 'accident');
     await stopAll();
-    for (const { name, dataFolder, peerUrl } of [a, b]) {
-      rmSync(dataFolder, { recursive: true });
+    for (const { name, dataDirectory, peerUrl } of [a, b]) {
+      rmSync(dataDirectory, { recursive: true });
       const member = `--name=${name} --initial-cluster=${list} --initial-advertise-peer-urls=${peerUrl}`;
-      await type(`etcdutl snapshot restore ${root}/good.db --data-dir=${dataFolder} ${member}`);
+      await type(`etcdutl snapshot restore ${root}/good.db --data-dir=${dataDirectory} ${member}`);
     }
     await Promise.all([a.start(), b.start()]);
     const starts = (): number => c.output.split('restarting local member').length - 1;

@@ -7,8 +7,8 @@ import { gzipSync } from 'node:zlib';
 import { chainsOf, openStorage, readCatalog, readKey } from '../../src/backup/index.js';
 import { systemClock } from '../../src/base/clock.js';
 import type { Cleanup } from '../support/cleanup.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { EtcdClient } from '../support/etcd-client.js';
-import { temporaryFolder } from '../support/folders.js';
 import { startMember } from '../support/member.js';
 import { waitUntil } from '../support/wait.js';
 
@@ -48,7 +48,7 @@ async function keysAfter(t: Cleanup, url: string, ...more: readonly string[]): P
 }
 
 test('a first start restores the chosen time and cluster', async (t) => {
-  const url = `file://${temporaryFolder(t)}`;
+  const url = `file://${temporaryDirectory(t)}`;
   const { times } = await save(t, url, ['a', 'b']);
   assert.deepEqual(await keysAfter(t, url), ['a', 'b']);
   assert.deepEqual(await keysAfter(t, url, `--initial-restore-at=${times[0]}`), ['a']);
@@ -58,9 +58,9 @@ test('a first start restores the chosen time and cluster', async (t) => {
 });
 
 test('a backup that cannot be read is not taken for none', async (t) => {
-  const folder = temporaryFolder(t);
-  const url = `file://${folder}`;
-  const keyFile = join(temporaryFolder(t), 'key');
+  const directory = temporaryDirectory(t);
+  const url = `file://${directory}`;
+  const keyFile = join(temporaryDirectory(t), 'key');
   writeFileSync(keyFile, randomBytes(32).toString('hex'));
   await save(t, url, ['a'], keyFile);
   const optional = '--initial-restore-optional';
@@ -69,7 +69,7 @@ test('a backup that cannot be read is not taken for none', async (t) => {
 });
 
 test('a member that finds no backup says that it begins empty', async (t) => {
-  const url = `file://${temporaryFolder(t)}`;
+  const url = `file://${temporaryDirectory(t)}`;
   const flags = [`--initial-restore-url=${url}`, '--initial-restore-optional'];
   const { output } = await startMember(t, { flags, readyTimeoutMs });
   const warnings = output.split('\n').filter((line) => line.includes('begins empty'));
@@ -78,17 +78,17 @@ test('a member that finds no backup says that it begins empty', async (t) => {
 });
 
 test('a directory with files that may hold data is not taken for empty', async (t) => {
-  const folder = temporaryFolder(t);
-  const start = () => keysAfter(t, `file://${folder}`, '--initial-restore-optional');
-  for (const name of ['lost+found', 'daily']) mkdirSync(join(folder, name));
-  for (const name of ['lost+found/#12', '.DS_Store']) writeFileSync(join(folder, name), '\0');
-  writeFileSync(join(folder, 'README'), 'Backups of etcd.\n');
-  writeFileSync(join(folder, 'witness.000000000000001'), '{}');
+  const directory = temporaryDirectory(t);
+  const start = () => keysAfter(t, `file://${directory}`, '--initial-restore-optional');
+  for (const name of ['lost+found', 'daily']) mkdirSync(join(directory, name));
+  for (const name of ['lost+found/#12', '.DS_Store']) writeFileSync(join(directory, name), '\0');
+  writeFileSync(join(directory, 'README'), 'Backups of etcd.\n');
+  writeFileSync(join(directory, 'witness.000000000000001'), '{}');
   const others = { 'daily/etcd.db.gz': gzipSync('etcd'), export: '{"kvorum_export":1}\n' };
   for (const [name, content] of Object.entries(others)) {
-    writeFileSync(join(folder, name), content);
+    writeFileSync(join(directory, name), content);
     await assert.rejects(start(), new RegExp(`other files, such as ${name}`));
-    rmSync(join(folder, name));
+    rmSync(join(directory, name));
   }
   assert.deepEqual(await start(), []);
 });

@@ -181,7 +181,7 @@ test('a store that has not survived the journey is repaired from the only other 
   const cluster = await SimCluster.serving({ names: ['a', 'b'], server: { snapshotCount: 10 } });
   for (let key = 0; key < 40; key++) await cluster.put(`${key}`);
   readdress(cluster.machines, PAIR);
-  damageStore(cluster.b, 'folder', cluster.dice);
+  damageStore(cluster.b, 'directory', cluster.dice);
   await expectAt(cluster, PAIR);
   assert.ok(cluster.plans.includes('b: repair-from-peer'));
 });
@@ -420,7 +420,7 @@ test('an order to force that has no effect does not let a copy pose as its origi
   const copy = new SimMachine({ name: 'a', clockRate: 1, server }, world);
   copy.address = server;
   copy.disk = twin.a.disk;
-  await expectRefusal(cluster, copy, /this folder is a copy/);
+  await expectRefusal(cluster, copy, /this directory is a copy/);
 });
 
 test('a member that has not arrived has no old client URL, and its id counts as used', async () => {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import type {
-  FolderFacts,
+  DirectoryFacts,
   MoveAnswer,
   PeerFacts,
   StartFlags,
@@ -18,9 +18,9 @@ interface Changes {
   progress?: Partial<StartProgress>;
 }
 
-function plan(folder: object, { flags, around, progress }: Changes = {}): Plan {
+function plan(directory: object, { flags, around, progress }: Changes = {}): Plan {
   return planStart(
-    folder as FolderFacts,
+    directory as DirectoryFacts,
     {
       name: 'b',
       founders: ['a', 'b', 'c'],
@@ -84,7 +84,7 @@ function check(facts: Case, table: string, decide: (given: Case) => Plan): void 
 
 const EITHER = 'no yes';
 
-test('a folder that cannot be opened as it is', () => {
+test('a directory that cannot be opened as it is', () => {
   check(
     {
       kind: 'etcd standby unfinished locked broken-log',

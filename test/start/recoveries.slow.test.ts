@@ -309,7 +309,7 @@ test('a member without its log replaces itself, but only beside a quorum', async
   await cluster.untilWhole();
   assert.notEqual(c.server?.memberId, oldId);
   assert.deepEqual(await cluster.keysAt(c), ['kept']);
-  assert.deepEqual(c.disk.folder('/data').names.toSorted(), ['member', 'member.damaged-log']);
+  assert.deepEqual(c.disk.directory('/data').names.toSorted(), ['member', 'member.damaged-log']);
 });
 
 test('the restores that a founder prints keep the id of its cluster, and so its backup', async () => {

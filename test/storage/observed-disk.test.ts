@@ -4,12 +4,12 @@ import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { writeBlocks } from '../../src/storage/write-blocks.js';
-import { copyLiveFolder } from '../durability/support/data-folder.js';
-import { temporaryFolder } from '../support/folders.js';
+import { copyLiveDirectory } from '../durability/support/data-directory.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { ObservedDisk } from './support/observed-disk.js';
 
-test('a synced log outlives a loss of power just after its folder was renamed', async (t) => {
-  const [live, copy] = [temporaryFolder(t), temporaryFolder(t)];
+test('a synced log outlives a loss of power just after its directory was renamed', async (t) => {
+  const [live, copy] = [temporaryDirectory(t), temporaryDirectory(t)];
   const disk = new ObservedDisk(() => {});
   mkdirSync(join(live, 'staged'));
   const file = await disk.open(join(live, 'staged', '000010.log'), 'create');
@@ -17,7 +17,7 @@ test('a synced log outlives a loss of power just after its folder was renamed', 
   const renaming = disk.rename(join(live, 'staged'), join(live, 'backend'));
   // The event loop must not turn: the rename is done, and nobody has been told.
   while (!existsSync(join(live, 'backend')));
-  copyLiveFolder(live, copy);
+  copyLiveDirectory(live, copy);
   disk.losePower(live, copy);
   await renaming;
   assert.equal(readFileSync(join(copy, 'backend', '000010.log'), 'utf8'), 'records');

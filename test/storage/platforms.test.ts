@@ -7,7 +7,7 @@ import { systemClock } from '../../src/base/clock.js';
 import { silentLogger } from '../../src/base/logger.js';
 import { type Disk, diskOf, nodeDisk, promised } from '../../src/storage/disk.js';
 import { createWal } from '../../src/storage/wal/index.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 
 /** How many descriptors of this process lead to a path, or below it. */
 function descriptorsOf(path: string): number {
@@ -23,7 +23,7 @@ function descriptorsOf(path: string): number {
 test('only Linux writes through a second descriptor, with O_DSYNC', async (t) => {
   const descriptors: Record<string, number> = {};
   for (const platform of ['linux', 'darwin', 'win32'] as const) {
-    const path = join(temporaryFolder(t), 'log');
+    const path = join(temporaryDirectory(t), 'log');
     const file = await diskOf(platform).open(path, 'create', { writesThrough: true });
     await promised((done) => file.writeThrough(Buffer.from('entry'), 5, 0, done));
     descriptors[platform] = descriptorsOf(path);
@@ -33,8 +33,8 @@ test('only Linux writes through a second descriptor, with O_DSYNC', async (t) =>
   assert.deepEqual(descriptors, { linux: 2, darwin: 1, win32: 1 });
 });
 
-test('on Windows a folder is not opened to sync it', async (t) => {
-  const absent = join(temporaryFolder(t), 'absent');
+test('on Windows a directory is not opened to sync it', async (t) => {
+  const absent = join(temporaryDirectory(t), 'absent');
   await diskOf('win32').syncDirectory(absent);
   await assert.rejects(diskOf('darwin').syncDirectory(absent), /ENOENT/);
 });
@@ -48,7 +48,7 @@ test('a new log is renamed while nothing in it is open, as Windows demands', asy
       return nodeDisk.rename(from, to);
     },
   };
-  const directory = join(temporaryFolder(t), 'wal');
+  const directory = join(temporaryDirectory(t), 'wal');
   const tools = { disk, clock: systemClock, logger: silentLogger };
   await (await createWal({ directory }, tools, Buffer.from('metadata'))).close();
   assert.deepEqual(openAtRenames, [0]);

@@ -4,7 +4,7 @@ import { rmSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import WebSocket from 'ws';
 import type { Cleanup } from './cleanup.js';
-import { makeTemporaryFolder } from './folders.js';
+import { makeTemporaryDirectory } from './directories.js';
 import { PATIENCE_MS } from './wait.js';
 
 const LOOK_INTERVAL_MS = 50;
@@ -40,20 +40,20 @@ export class Tab {
 
   /** Opens an empty tab in a browser that ends with `cleanup`. */
   static async open(cleanup: Cleanup, chromium: string): Promise<Tab> {
-    const folder = makeTemporaryFolder();
+    const directory = makeTemporaryDirectory();
     const browser = spawn(
       chromium,
       [
         ...['--headless=new', '--no-sandbox', '--disable-gpu', '--disable-dev-shm-usage'],
         ...['--no-first-run', '--disable-background-networking', '--remote-debugging-port=0'],
-        `--user-data-dir=${folder}`,
+        `--user-data-dir=${directory}`,
         'about:blank',
       ],
       { stdio: ['ignore', 'ignore', 'pipe'] },
     );
     cleanup.after(async () => {
       if (browser.exitCode === null && browser.kill('SIGTERM')) await once(browser, 'exit');
-      await removeProfile(folder);
+      await removeProfile(directory);
     });
     const socket = new WebSocket(await addressOf(browser));
     await once(socket, 'open');
@@ -174,10 +174,10 @@ function addressOf(browser: ChildProcess): Promise<string> {
  * The browser's helpers may write a moment longer. The retries of `rmSync` do not help: they do not remove files that came
  * after the first attempt.
  */
-async function removeProfile(folder: string): Promise<void> {
+async function removeProfile(directory: string): Promise<void> {
   for (let attempt = 1; ; attempt++) {
     try {
-      rmSync(folder, { recursive: true, force: true });
+      rmSync(directory, { recursive: true, force: true });
       return;
     } catch (error) {
       if (attempt === 100) throw error;

@@ -3,7 +3,7 @@ import { appendFileSync, copyFileSync, mkdirSync, readFileSync, writeFileSync } 
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import type { Cleanup } from './cleanup.js';
-import { temporaryFolder } from './folders.js';
+import { temporaryDirectory } from './directories.js';
 import { requireProgram } from './programs.js';
 
 /** Paths of a certificate and its key. */
@@ -28,25 +28,25 @@ const HOUR_MS = 3_600_000;
 
 /**
  * An authority that issues and revokes certificates with the `openssl` program, as an administrator
- * would. Its files lie in a temporary folder.
+ * would. Its files lie in a temporary directory.
  */
-export class CertificateAuthority {
-  readonly folder: string;
+export class TestCa {
+  readonly directory: string;
   readonly caFile: string;
   readonly #configFile: string;
   /** The own certificate, if another authority vouches for it: it follows those that are issued. */
   readonly #chain: string;
 
-  private constructor(folder: string, chain = '') {
-    this.folder = folder;
+  private constructor(directory: string, chain = '') {
+    this.directory = directory;
     this.#chain = chain;
-    this.caFile = join(folder, 'ca.crt');
-    this.#configFile = join(folder, 'ca.cnf');
+    this.caFile = join(directory, 'ca.crt');
+    this.#configFile = join(directory, 'ca.cnf');
   }
 
   /** A new authority. The program `openssl` has to be there: see {@link requireOpenssl}. */
-  static create(cleanup: Cleanup, commonName = 'etcd-ca'): CertificateAuthority {
-    const authority = new CertificateAuthority(temporaryFolder(cleanup));
+  static create(cleanup: Cleanup, commonName = 'etcd-ca'): TestCa {
+    const authority = new TestCa(temporaryDirectory(cleanup));
     authority.#setUp(commonName);
     return authority;
   }
@@ -56,15 +56,15 @@ export class CertificateAuthority {
     cleanup: Cleanup,
     commonName: string,
     { usages, endsInHours = 24 }: Pick<IssueOptions, 'usages' | 'endsInHours'> = {},
-  ): [CertificateAuthority, CertificateFiles] {
+  ): [TestCa, CertificateFiles] {
     const extensions = ['basicConstraints=critical,CA:TRUE', 'keyUsage=keyCertSign,cRLSign'];
     if (usages !== undefined) extensions.push(`extendedKeyUsage=${usages}`);
     const files = this.#sign(commonName, extensions, endsInHours);
-    const folder = temporaryFolder(cleanup);
-    copyFileSync(files.certFile, join(folder, 'ca.crt'));
-    copyFileSync(files.keyFile, join(folder, 'ca.key'));
+    const directory = temporaryDirectory(cleanup);
+    copyFileSync(files.certFile, join(directory, 'ca.crt'));
+    copyFileSync(files.keyFile, join(directory, 'ca.key'));
     const chain = readFileSync(files.certFile, 'utf8') + this.#chain;
-    const authority = new CertificateAuthority(folder, chain);
+    const authority = new TestCa(directory, chain);
     authority.#setUpFiles();
     return [authority, files];
   }
@@ -89,15 +89,15 @@ export class CertificateAuthority {
       const even = hex.padStart(hex.length + (hex.length % 2), '0').toUpperCase();
       return `R\t491231235959Z\t250101000000Z\t${even}\tunknown\t/CN=lost\n`;
     });
-    appendFileSync(join(this.folder, 'index.txt'), rows.join(''));
+    appendFileSync(join(this.directory, 'index.txt'), rows.join(''));
   }
 
   /** The list of the revoked certificates. */
   revocationList(form: 'PEM' | 'DER' = 'PEM'): string {
-    const pem = join(this.folder, 'crl.pem');
+    const pem = join(this.directory, 'crl.pem');
     this.#ca('-gencrl', '-crldays', '1', '-out', pem);
     if (form === 'PEM') return pem;
-    const der = join(this.folder, 'crl.der');
+    const der = join(this.directory, 'crl.der');
     openssl('crl', '-in', pem, '-outform', 'DER', '-out', der);
     return der;
   }
@@ -108,7 +108,7 @@ export class CertificateAuthority {
     endsInHours: number,
     subject = `/CN=${name}`,
   ): CertificateFiles {
-    const file = (suffix: string): string => join(this.folder, `${name}.${suffix}`);
+    const file = (suffix: string): string => join(this.directory, `${name}.${suffix}`);
     const [certFile, keyFile] = [file('crt'), file('key')];
     writeFileSync(file('ext'), extensions.join('\n'));
     openssl('req', '-new', ...newKey(keyFile), '-subj', subject, '-out', file('csr'));
@@ -123,7 +123,7 @@ export class CertificateAuthority {
   }
 
   #setUp(commonName: string): void {
-    const keyFile = join(this.folder, 'ca.key');
+    const keyFile = join(this.directory, 'ca.key');
     this.#setUpFiles();
     const extensions = [
       ...['-addext', 'basicConstraints=critical,CA:TRUE'],
@@ -134,9 +134,9 @@ export class CertificateAuthority {
   }
 
   #setUpFiles(): void {
-    mkdirSync(join(this.folder, 'issued'));
-    writeFileSync(join(this.folder, 'index.txt'), '');
-    writeFileSync(this.#configFile, configuration(this.folder));
+    mkdirSync(join(this.directory, 'issued'));
+    writeFileSync(join(this.directory, 'index.txt'), '');
+    writeFileSync(this.#configFile, configuration(this.directory));
   }
 
   #ca(...args: readonly string[]): void {
@@ -163,15 +163,15 @@ function opensslTime(inHours: number): string {
   return `${text.replace(/[-:T]|\..*$/g, '')}Z`;
 }
 
-function configuration(folder: string): string {
+function configuration(directory: string): string {
   return `
 [ca]
 default_ca = here
 [here]
-database = ${folder}/index.txt
-new_certs_dir = ${folder}/issued
-certificate = ${folder}/ca.crt
-private_key = ${folder}/ca.key
+database = ${directory}/index.txt
+new_certs_dir = ${directory}/issued
+certificate = ${directory}/ca.crt
+private_key = ${directory}/ca.key
 default_md = sha256
 rand_serial = yes
 policy = any

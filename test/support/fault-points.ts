@@ -14,7 +14,7 @@ const PROGRAMS = /-thread\.js$/;
 type Method = (this: unknown, ...values: unknown[]) => unknown;
 
 /**
- * Every method and getter of every class in some folders of the source is a point where an exception can be
+ * Every method and getter of every class in some directories of the source is a point where an exception can be
  * thrown. Nobody lists them: a class that is written tomorrow has its points as well.
  */
 export class FaultPoints {
@@ -29,11 +29,11 @@ export class FaultPoints {
   /** Only these count, if it is not empty. */
   private only = '';
 
-  static async in(folders: readonly string[]): Promise<FaultPoints> {
+  static async in(directories: readonly string[]): Promise<FaultPoints> {
     const points = new FaultPoints();
     const classes = new Set<{ readonly prototype: object; readonly name: string }>();
-    for (const folder of folders) {
-      for (const file of modulesBelow(join(SOURCE, folder))) {
+    for (const directory of directories) {
+      for (const file of modulesBelow(join(SOURCE, directory))) {
         const exported: Record<string, unknown> = await import(pathToFileURL(file).href);
         for (const value of Object.values(exported)) if (isClass(value)) classes.add(value);
       }
@@ -114,9 +114,9 @@ export class FaultPoints {
   }
 }
 
-function* modulesBelow(folder: string): Generator<string> {
-  for (const entry of readdirSync(folder, { withFileTypes: true })) {
-    const path = join(folder, entry.name);
+function* modulesBelow(directory: string): Generator<string> {
+  for (const entry of readdirSync(directory, { withFileTypes: true })) {
+    const path = join(directory, entry.name);
     if (entry.isDirectory()) yield* modulesBelow(path);
     else if (entry.name.endsWith('.js') && !PROGRAMS.test(entry.name)) yield path;
   }

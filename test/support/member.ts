@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { join } from 'node:path';
 import type { Cleanup } from './cleanup.js';
-import { makeTemporaryFolder, removeFolder } from './folders.js';
+import { makeTemporaryDirectory, removeDirectory } from './directories.js';
 import { freePorts } from './ports.js';
 import { type Program, serverUnderTest } from './programs.js';
 import { PATIENCE_MS } from './wait.js';
@@ -11,8 +11,8 @@ export interface MemberOptions {
   program?: Program;
   /** Member name; default `default`. */
   name?: string;
-  /** Default: a new temporary folder, removed at the end. */
-  dataFolder?: string;
+  /** Default: a new temporary directory, removed at the end. */
+  dataDirectory?: string;
   clientPort?: number;
   peerPort?: number;
   /** More flags, e.g. `['--max-txn-ops=8']`; these come last and so win. */
@@ -36,12 +36,12 @@ export interface ExitStatus {
 
 /**
  * One member process on 127.0.0.1. It can be stopped, killed and started again on the same ports and
- * data folder. Only this process is ever signalled, by its pid.
+ * data directory. Only this process is ever signalled, by its pid.
  */
 export class Member {
   readonly name: string;
   readonly program: Program;
-  readonly dataFolder: string;
+  readonly dataDirectory: string;
   readonly clientPort: number;
   readonly peerPort: number;
   private readonly flags: readonly string[];
@@ -53,12 +53,12 @@ export class Member {
 
   /** Use `startMember`; this only records where and how the process will run. */
   constructor(
-    options: Required<Pick<MemberOptions, 'dataFolder' | 'clientPort' | 'peerPort'>> &
+    options: Required<Pick<MemberOptions, 'dataDirectory' | 'clientPort' | 'peerPort'>> &
       MemberOptions,
   ) {
     this.name = options.name ?? 'default';
     this.program = options.program ?? serverUnderTest();
-    this.dataFolder = options.dataFolder;
+    this.dataDirectory = options.dataDirectory;
     this.clientPort = options.clientPort;
     this.peerPort = options.peerPort;
     this.flags = options.flags ?? [];
@@ -150,7 +150,7 @@ export class Member {
   private arguments(): string[] {
     return [
       `--name=${this.name}`,
-      `--data-dir=${this.dataFolder}`,
+      `--data-dir=${this.dataDirectory}`,
       `--listen-client-urls=${this.clientUrl}`,
       `--advertise-client-urls=${this.clientUrl}`,
       `--listen-peer-urls=${this.peerUrl}`,
@@ -189,21 +189,21 @@ export class Member {
 
 /**
  * Starts one member on 127.0.0.1 with ports from the system and waits until it serves. It is killed
- * and its data folder removed when `cleanup` ends.
+ * and its data directory removed when `cleanup` ends.
  */
 export async function startMember(cleanup: Cleanup, options: MemberOptions = {}): Promise<Member> {
   const [freeClientPort = 0, freePeerPort = 0] = await freePorts(2);
-  const ownFolder = options.dataFolder === undefined ? makeTemporaryFolder() : undefined;
+  const ownDirectory = options.dataDirectory === undefined ? makeTemporaryDirectory() : undefined;
   const member = new Member({
     ...options,
-    dataFolder: options.dataFolder ?? join(ownFolder ?? '', 'data'),
+    dataDirectory: options.dataDirectory ?? join(ownDirectory ?? '', 'data'),
     clientPort: options.clientPort ?? freeClientPort,
     peerPort: options.peerPort ?? freePeerPort,
   });
   // One step, since the order in which a cleanup runs its steps is its own matter.
   cleanup.after(async () => {
     await member.kill();
-    if (ownFolder !== undefined) removeFolder(ownFolder);
+    if (ownDirectory !== undefined) removeDirectory(ownDirectory);
   });
   await member.start();
   return member;

@@ -32,13 +32,13 @@ const PACKAGES: Readonly<Record<string, string>> = {
 
 /** The path of an executable on PATH, or undefined. */
 export function findOnPath(name: string): string | undefined {
-  for (const folder of (process.env.PATH ?? '').split(delimiter)) {
-    const path = join(folder, name);
+  for (const directory of (process.env.PATH ?? '').split(delimiter)) {
+    const path = join(directory, name);
     try {
       accessSync(path, constants.X_OK);
       return path;
     } catch {
-      // Not in this folder.
+      // Not in this directory.
     }
   }
   return undefined;
@@ -61,14 +61,14 @@ export function missingProgramNotice(name: string): string {
 
 /**
  * The server under test: `KVORUM_SERVER` (an etcd executable or a JavaScript file), or else this
- * project's bin/etcd, whose gRPC is then carried as {@link carrierUnderTest} says.
+ * project's bin/etcd, whose gRPC is then carried as {@link transportUnderTest} says.
  */
 export function serverUnderTest(): Program {
   const given = process.env.KVORUM_SERVER;
   if (given !== undefined) return programAt(given);
   const own = programAt(join(repositoryRoot, 'bin', 'etcd'));
-  if (carrierUnderTest() === 'native') return own;
-  const flag = `--experimental-grpc-transport=${carrierUnderTest()}`;
+  if (transportUnderTest() === 'native') return own;
+  const flag = `--experimental-grpc-transport=${transportUnderTest()}`;
   return {
     ...own,
     leadingArguments: [...own.leadingArguments, flag],
@@ -77,7 +77,7 @@ export function serverUnderTest(): Program {
 }
 
 /** What carries the gRPC of the server under test: `KVORUM_TEST_TRANSPORT`, or else our own. */
-export function carrierUnderTest(): 'native' | 'grpc-js' {
+export function transportUnderTest(): 'native' | 'grpc-js' {
   const given = process.env.KVORUM_TEST_TRANSPORT ?? 'native';
   if (given === 'native' || given === 'grpc-js') return given;
   throw new Error(`KVORUM_TEST_TRANSPORT is ${given}, which is neither native nor grpc-js`);

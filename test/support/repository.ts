@@ -3,16 +3,16 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 function findRepositoryRoot(): string {
-  let folder = dirname(fileURLToPath(import.meta.url));
-  while (!existsSync(join(folder, 'package.json'))) {
-    const parent = dirname(folder);
-    if (parent === folder) throw new Error('no package.json above the test support files');
-    folder = parent;
+  let directory = dirname(fileURLToPath(import.meta.url));
+  while (!existsSync(join(directory, 'package.json'))) {
+    const parent = dirname(directory);
+    if (parent === directory) throw new Error('no package.json above the test support files');
+    directory = parent;
   }
-  return folder;
+  return directory;
 }
 
-/** The folder with package.json, wherever the compiled tests lie below it. */
+/** The directory with package.json, wherever the compiled tests lie below it. */
 export const repositoryRoot = findRepositoryRoot();
 
 /** The path of a file below test/data, which the compiler does not copy. */

@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { runCommand } from './command.js';
-import { temporaryFolder } from './folders.js';
+import { temporaryDirectory } from './directories.js';
 import { repositoryRoot } from './repository.js';
 
 const PASS = "test('good', () => {});";
@@ -35,7 +35,7 @@ const CASES = [
 
 for (const [what, program, expectedCode, expectedText] of CASES) {
   test(`the runner ends with ${expectedCode} after a file that ${what}`, async (t) => {
-    const file = join(temporaryFolder(t), 'one.test.js');
+    const file = join(temporaryDirectory(t), 'one.test.js');
     writeFileSync(file, `const { test } = require('node:test'); ${program}`);
     const runner = join(repositoryRoot, 'scripts', 'run-tests.mjs');
     const { exitCode, stdout } = await runCommand(process.execPath, [runner, file]);

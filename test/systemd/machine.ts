@@ -7,7 +7,7 @@ import { run } from '../image/host.js';
 import { removeCgroup } from '../kubeadm/cgroups.js';
 import type { Cleanup } from '../support/cleanup.js';
 import { type CommandResult, RunningCommand, runCommand } from '../support/command.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { repositoryRoot } from '../support/repository.js';
 import { waitUntil } from '../support/wait.js';
 
@@ -16,7 +16,7 @@ const CLEAN_ENVIRONMENT = ['env', '-i', `PATH=${IMAGE_PATH}`, 'HOME=/root'];
 /** Enough for npm to install the package on a busy machine. */
 const COMMAND_TIMEOUT_S = 900;
 
-/** The folder of this process's cgroup in the hierarchy of cgroup v2, if that is mounted. */
+/** The directory of this process's cgroup in the hierarchy of cgroup v2, if that is mounted. */
 export function ownCgroup(): string | undefined {
   const [, mountPoint] = /^\S+ (\S+) cgroup2 /m.exec(readFileSync('/proc/mounts', 'utf8')) ?? [];
   const [, path = ''] = /^0::(.*)/m.exec(readFileSync('/proc/self/cgroup', 'utf8')) ?? [];
@@ -33,7 +33,7 @@ export class Machine {
   /** It is off until {@link boot}, and is removed when `cleanup` ends. */
   constructor(cleanup: Cleanup, root: string, name: string) {
     this.name = name;
-    this.#initArguments = [root, temporaryFolder(cleanup), name];
+    this.#initArguments = [root, temporaryDirectory(cleanup), name];
     cleanup.after(() => this.cutPower());
   }
 

@@ -3,7 +3,7 @@
  * docs/testing.md lists what it needs.
  *
  *   npm run test:systemd
- *   npm run test:systemd -- --base <folder>   keeps base images there, not in ~/.cache/kvorum-images
+ *   npm run test:systemd -- --base <directory>   keeps base images there, not in ~/.cache/kvorum-images
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -14,7 +14,7 @@ import { parseArgs } from 'node:util';
 import { examplesOf } from '../docs/examples.js';
 import { assertOneCluster, type Host, recipeIn, UNDER_SYSTEMD } from '../docs/recipes.js';
 import { CleanupList } from '../support/cleanup.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { findOnPath } from '../support/programs.js';
 import { repositoryRoot } from '../support/repository.js';
 import { Machine, ownCgroup } from './machine.js';
@@ -35,7 +35,7 @@ const cleanup = new CleanupList();
 for (const signal of ['SIGINT', 'SIGTERM']) {
   process.once(signal, () => void cleanup.run().finally(() => process.exit(1)));
 }
-const root = join(temporaryFolder(cleanup), 'root');
+const root = join(temporaryDirectory(cleanup), 'root');
 before(() => makeRoot(options.base ?? join(homedir(), '.cache', 'kvorum-images'), root));
 after(() => cleanup.run());
 
@@ -107,7 +107,7 @@ describe('a fresh machine', () => {
     await machine.until(`[ $(${show('ActiveState')}) = inactive ]`);
   });
 
-  /** A setting, its folder, and a command that succeeds once the member uses it. */
+  /** A setting, its directory, and a command that succeeds once the member uses it. */
   const ELSEWHERE = [
     ['DATA_DIR=/srv/data', '/srv/data', 'ls member'],
     ['DATA_DIR=/home/anna/data', '/home/anna/data', 'ls member'],
@@ -119,7 +119,7 @@ describe('a fresh machine', () => {
     ['LISTEN_METRICS_URLS=unix:///run/etcd/metrics', '/run/etcd', 'test -S metrics'],
     ['CONFIG_FILE=/home/anna/etcd.yaml', '/var/lib/etcd/configured', 'ls member'],
   ];
-  for (const [setting, folder, check] of ELSEWHERE) {
+  for (const [setting, directory, check] of ELSEWHERE) {
     test(`ETCD_${setting} works after the printed advice`, async () => {
       await machine.run(`systemctl stop etcd; systemctl reset-failed; rm -rf /var/lib/etcd/*
         ${write('/home/anna/etcd.yaml', ['data-dir: /var/lib/etcd/configured'])}
@@ -129,9 +129,9 @@ describe('a fresh machine', () => {
       await machine.until(lastAdvice);
       const { advice } = JSON.parse(await machine.run(lastAdvice));
       const lines = [...advice.matchAll(/`(\[Service\]|\w+=.*?)`/g)].map(([, line]) => line);
-      await machine.run(`systemctl stop etcd; install -d -o etcd ${folder}\n${edit(...lines)}
+      await machine.run(`systemctl stop etcd; install -d -o etcd ${directory}\n${edit(...lines)}
         systemctl start etcd; kvorum put greeting hello`);
-      await machine.until(`cd ${folder}; ${check}`);
+      await machine.until(`cd ${directory}; ${check}`);
       const log = await machine.run(`journalctl _SYSTEMD_INVOCATION_ID=$(${show('InvocationID')})`);
       assert.doesNotMatch(log, /"advice"/);
     });

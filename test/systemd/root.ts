@@ -17,8 +17,8 @@ const INSTALL = `
   : > /etc/resolv.conf`;
 
 /** Makes a Debian with systemd and this Node.js at `root`. kvorum's package lies in its /root. */
-export function makeRoot(baseFolder: string, root: string): void {
-  copyTree(new BaseImages(baseFolder).root(`node:${NODE_VERSION}-bookworm-slim`), root);
+export function makeRoot(baseDirectory: string, root: string): void {
+  copyTree(new BaseImages(baseDirectory).root(`node:${NODE_VERSION}-bookworm-slim`), root);
   for (const path of ['/etc/resolv.conf', '/etc/hosts']) copyFileSync(path, join(root, path));
   mkdirSync(join(root, 'var/cache/apt/archives/partial'), { recursive: true });
   run('unshare', ['--mount', '--pid', '--fork', 'chroot', root, 'sh', '-ec', INSTALL]);

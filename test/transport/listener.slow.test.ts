@@ -8,7 +8,7 @@ import { type TestContext, test } from 'node:test';
 import { silentLogger } from '../../src/base/logger.js';
 import { ConnectionLimit } from '../../src/transport/connection-limit.js';
 import { type ListenAddress, listen } from '../../src/transport/listener.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { until } from '../support/wait.js';
 
 const LOOPBACK: ListenAddress = { kind: 'tcp', address: '127.0.0.1', port: 0 };
@@ -88,7 +88,7 @@ test('the system asks a silent client whether it still exists', async (t) => {
 });
 
 test('a Unix socket that a killed process has left does not prevent the next start', async (t) => {
-  const path = join(temporaryFolder(t), 'socket');
+  const path = join(temporaryDirectory(t), 'socket');
   const leave = `require('net').createServer().listen(${JSON.stringify(path)}, () => process.kill(process.pid, 'SIGKILL'))`;
   assert.throws(() => execFileSync(process.execPath, ['-e', leave]));
   assert.ok(existsSync(path));
@@ -100,7 +100,7 @@ test('a Unix socket that a killed process has left does not prevent the next sta
 });
 
 test('a file in the place of a Unix socket is not removed', async (t) => {
-  const path = join(temporaryFolder(t), 'notes');
+  const path = join(temporaryDirectory(t), 'notes');
   writeFileSync(path, 'important');
   await assert.rejects(start(t, { kind: 'unix', path }), { code: 'EADDRINUSE' });
   assert.equal(readFileSync(path, 'utf8'), 'important');

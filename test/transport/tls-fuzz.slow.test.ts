@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { systemClock } from '../../src/base/clock.js';
-import { Authorities } from '../../src/transport/tls/authorities.js';
+import { CaPool } from '../../src/transport/tls/ca-pool.js';
 import { ifWellFormed, parseX509, readCertificate } from '../../src/transport/tls/certificate.js';
 import { DerReader, Tag } from '../../src/transport/tls/der.js';
 import { TlsError } from '../../src/transport/tls/errors.js';
@@ -110,11 +110,7 @@ function fuzzRound(): void {
     if (dice.below(3) === 0) dice.pick(traits).change(dice.pick(plan.chain), plan);
   }
   const [sent, trusted] = [[plan.leaf, ...plan.sent].map(mint), plan.trusted.map(mint)];
-  const verifier = new Verifier(
-    new Authorities(trusted),
-    dice.pick(['client', 'server']),
-    systemClock,
-  );
+  const verifier = new Verifier(new CaPool(trusted), dice.pick(['client', 'server']), systemClock);
   feed('chain', [...sent, ...trusted], () => verifier.judge(sent));
   for (let count = 0; count < DAMAGES_PER_ROUND; count++) {
     fuzzReaders(dice.pick([...sent, ...trusted]));

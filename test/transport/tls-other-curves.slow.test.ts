@@ -42,8 +42,8 @@ async function listen(t: TestContext, server: Server): Promise<number> {
   return (server.address() as AddressInfo).port;
 }
 
-for (const carrier of [[], ['--experimental-grpc-transport=grpc-js']]) {
-  test(`client, peer and metrics ports refuse other curves, and go on ${carrier}`, async (t) => {
+for (const transport of [[], ['--experimental-grpc-transport=grpc-js']]) {
+  test(`client, peer and metrics ports refuse other curves, and go on ${transport}`, async (t) => {
     const { certFile, keyFile, caFile } = writeForm(t, {
       ...OURS,
       trusted: OURS.trusted + ROOT.trusted,
@@ -56,7 +56,7 @@ for (const carrier of [[], ['--experimental-grpc-transport=grpc-js']]) {
       `--${side}trusted-ca-file=${caFile}`,
     ]);
     flags.push(`--listen-client-urls=${client}`, `--advertise-client-urls=${client}`);
-    flags.push(`--listen-peer-urls=${peer}`, `--listen-metrics-urls=${metrics}`, ...carrier);
+    flags.push(`--listen-peer-urls=${peer}`, `--listen-metrics-urls=${metrics}`, ...transport);
     await startMember(t, { flags });
     for (const port of ports) {
       const path = port === ports[2] ? '/livez' : '/version';

@@ -9,7 +9,7 @@ import test, { type TestContext } from 'node:test';
 import type { TLSSocket } from 'node:tls';
 import { systemClock } from '../../src/base/clock.js';
 import { silentLogger } from '../../src/base/logger.js';
-import { readAuthorities } from '../../src/transport/tls/authorities.js';
+import { readCaPool } from '../../src/transport/tls/ca-pool.js';
 import { asBuffer, certificateLibrary } from '../../src/transport/tls/certificate-library.js';
 import { TlsConnector } from '../../src/transport/tls/connector.js';
 import { TlsError } from '../../src/transport/tls/errors.js';
@@ -17,12 +17,8 @@ import { certificateNames, checkServerName } from '../../src/transport/tls/names
 import { Reloading } from '../../src/transport/tls/reloading.js';
 import { readRevocationList } from '../../src/transport/tls/revocation-list.js';
 import { selfSignedCertificate, selfSignedFiles } from '../../src/transport/tls/self-signed.js';
-import {
-  CertificateAuthority,
-  type CertificateFiles,
-  requireOpenssl,
-} from '../support/certificates.js';
-import { temporaryFolder } from '../support/folders.js';
+import { type CertificateFiles, requireOpenssl, TestCa } from '../support/certificates.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { ManualClock } from '../support/manual-clock.js';
 import { dialWith, PLAIN } from './tls-server.js';
 
@@ -50,25 +46,25 @@ test('a self-made certificate is for its hosts, vouches for itself, and has a ke
 });
 
 test('self-made certificates are made once, and their key is private', (t) => {
-  const folder = join(temporaryFolder(t), 'fixtures', 'client');
+  const directory = join(temporaryDirectory(t), 'fixtures', 'client');
   const make = () =>
-    selfSignedFiles({ folder, hosts: ['localhost:1'], validityYears: 2 }, DEPENDENCIES);
+    selfSignedFiles({ directory, hosts: ['localhost:1'], validityYears: 2 }, DEPENDENCIES);
   const files = make();
   const before = readFileSync(files.certFile, 'utf8');
   const years = (Date.parse(new X509Certificate(before).validTo) - Date.now()) / YEAR_MS;
   assert.ok(years > 1.99 && years <= 2, `${years}`);
   assert.equal(statSync(files.keyFile).mode & 0o777, 0o600);
-  assert.equal(statSync(folder).mode & 0o777, 0o700);
+  assert.equal(statSync(directory).mode & 0o777, 0o700);
   assert.deepEqual(make(), files);
   assert.equal(readFileSync(files.certFile, 'utf8'), before);
-  const never = { folder: join(folder, 'x'), hosts: [], validityYears: 0 };
+  const never = { directory: join(directory, 'x'), hosts: [], validityYears: 0 };
   assert.throws(() => selfSignedFiles(never, DEPENDENCIES), {
     message: 'selfSignedCertValidity is invalid,it should be greater than 0',
   });
 });
 
 test('files are loaded when they change and once more a little later, also if they are from the future', (t) => {
-  const path = join(temporaryFolder(t), 'certificate');
+  const path = join(temporaryDirectory(t), 'certificate');
   writeFileSync(path, 'first');
   // This clock says 1970.
   const clock = new ManualClock();
@@ -89,15 +85,15 @@ test('files are loaded when they change and once more a little later, also if th
 
 test('an authority counts also if a space follows the first line of its certificate', (t) => {
   if (!requireOpenssl(t)) return;
-  const [first, second] = [CertificateAuthority.create(t), CertificateAuthority.create(t)];
+  const [first, second] = [TestCa.create(t), TestCa.create(t)];
   const text = readFileSync(first.caFile, 'utf8').replace('-----\n', '----- \n');
   writeFileSync(first.caFile, text + readFileSync(second.caFile, 'utf8'));
-  assert.equal(readAuthorities(first.caFile).forHandshakes.length, 2);
+  assert.equal(readCaPool(first.caFile).forHandshakes.length, 2);
 });
 
 test('an authority without its issuer is trusted only while it is valid, also for a known server', async (t) => {
   if (!requireOpenssl(t)) return;
-  const [department] = CertificateAuthority.create(t).createIntermediate(t, 'department');
+  const [department] = TestCa.create(t).createIntermediate(t, 'department');
   const port = await serve(t, department.issue('member', { endsInHours: 48 }));
   let hours = 0;
   const clock = { ...systemClock, unixMs: () => Date.now() + hours * 3_600_000 };
@@ -113,7 +109,7 @@ test('an authority without its issuer is trusted only while it is valid, also fo
 
 test('a damaged revocation list is refused, never half read', (t) => {
   if (!requireOpenssl(t)) return;
-  const authority = CertificateAuthority.create(t);
+  const authority = TestCa.create(t);
   const revoked = [authority.issue('a'), authority.issue('b')];
   for (const files of revoked) authority.revoke(files);
   const path = authority.revocationList('DER');
@@ -130,14 +126,14 @@ test('a damaged revocation list is refused, never half read', (t) => {
 
 test('an authority that has revoked nobody has an empty list', (t) => {
   if (!requireOpenssl(t)) return;
-  const authority = CertificateAuthority.create(t);
+  const authority = TestCa.create(t);
   assert.equal(readRevocationList(authority.revocationList('PEM')).size, 0);
   assert.equal(readRevocationList(authority.revocationList('DER')).size, 0);
 });
 
 test('a revocation list may be long', (t) => {
   if (!requireOpenssl(t)) return;
-  const authority = CertificateAuthority.create(t);
+  const authority = TestCa.create(t);
   const serials = Array.from({ length: 5000 }, (_, index) => index + 1);
   authority.revokeSerials(serials);
   for (const form of ['PEM', 'DER'] as const) {
@@ -150,7 +146,7 @@ test('a revocation list may be long', (t) => {
 
 test('a revocation list need not say when the next one comes', (t) => {
   if (!requireOpenssl(t)) return;
-  const authority = CertificateAuthority.create(t);
+  const authority = TestCa.create(t);
   authority.revokeSerials([7, 200]);
   const path = authority.revocationList('DER');
   const { AsnConvert, x509 } = certificateLibrary();
@@ -162,7 +158,7 @@ test('a revocation list need not say when the next one comes', (t) => {
 
 test('a member is who its URL says, by its alternative names alone', async (t) => {
   if (!requireOpenssl(t)) return;
-  const authority = CertificateAuthority.create(t);
+  const authority = TestCa.create(t);
   const options = { ...PLAIN, ...authority.issue('own'), trustedCaFile: authority.caFile };
   const connector = new TlsConnector(options, DEPENDENCIES);
   const cases: [string[], string | undefined, string][] = [
@@ -191,7 +187,7 @@ test('a member is who its URL says, by its alternative names alone', async (t) =
 
 test('a certificate is for those hosts for which it is in Go', (t) => {
   if (!requireOpenssl(t)) return;
-  const authority = CertificateAuthority.create(t);
+  const authority = TestCa.create(t);
   const cases: [string, string[], string[]][] = [
     ['DNS:*.etcd', ['etcd-0.etcd', 'ETCD_0.etcd', 'etcd-0.etcd.'], ['etcd', '.etcd', 'a.b.etcd']],
     ['DNS:*.my_net', ['m1.my_net'], ['my_net', 'm1.my_net..']],
@@ -213,7 +209,7 @@ test('a certificate is for those hosts for which it is in Go', (t) => {
 
 test('a server is told its name without a final dot, and no address', async (t) => {
   if (!requireOpenssl(t)) return;
-  const { certFile, keyFile } = CertificateAuthority.create(t).issue('member');
+  const { certFile, keyFile } = TestCa.create(t).issue('member');
   const server = createHttpsServer({ cert: readFileSync(certFile), key: readFileSync(keyFile) });
   t.after(() => server.close());
   await once(server.listen(0, '127.0.0.1'), 'listening');
@@ -229,8 +225,8 @@ test('a server is told its name without a final dot, and no address', async (t) 
 
 test('an outgoing connection shows the client certificate, and trusts only what it is told', async (t) => {
   if (!requireOpenssl(t)) return;
-  const authority = CertificateAuthority.create(t);
-  const stranger = CertificateAuthority.create(t, 'stranger');
+  const authority = TestCa.create(t);
+  const stranger = TestCa.create(t, 'stranger');
   const own = authority.issue('own');
   const client = authority.issue('client');
   const options = {
@@ -264,11 +260,7 @@ test('an outgoing connection shows the client certificate, and trusts only what 
 });
 
 /** Another member, which says whose certificate it was shown; returns its port. */
-async function serve(
-  t: TestContext,
-  files: CertificateFiles,
-  demanding?: CertificateAuthority,
-): Promise<number> {
+async function serve(t: TestContext, files: CertificateFiles, demanding?: TestCa): Promise<number> {
   const server = createHttpsServer({
     cert: readFileSync(files.certFile),
     key: readFileSync(files.keyFile),

@@ -27,7 +27,7 @@ import {
 } from '../compat/tls/certificate-forms.js';
 import { answers, speaksTo } from '../compat/tls/judges.js';
 import { der, hex, integer, keysOf, nameOf, sequence, TRUE } from '../compat/tls/mint.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { startMember } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
 import { exchange, PLAIN, start } from './tls-server.js';
@@ -56,10 +56,10 @@ const BORROWER = {
 };
 
 function filesOf(t: TestContext, trusted = OURS.trusted) {
-  const folder = temporaryFolder(t);
+  const directory = temporaryDirectory(t);
   const write = (name: string, content: string | Buffer): string => {
-    writeFileSync(join(folder, name), content);
-    return join(folder, name);
+    writeFileSync(join(directory, name), content);
+    return join(directory, name);
   };
   const [certFile, keyFile] = [write('own.crt', OURS.cert), write('own.key', OURS.key)];
   const trustedCaFile = write('ca.crt', trusted);

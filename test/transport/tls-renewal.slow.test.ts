@@ -6,8 +6,8 @@ import test from 'node:test';
 import { systemClock } from '../../src/base/clock.js';
 import { TlsConnector } from '../../src/transport/tls/connector.js';
 import { Reloading } from '../../src/transport/tls/reloading.js';
-import { CertificateAuthority, requireOpenssl } from '../support/certificates.js';
-import { temporaryFolder } from '../support/folders.js';
+import { requireOpenssl, TestCa } from '../support/certificates.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { ManualClock } from '../support/manual-clock.js';
 import {
   dial,
@@ -24,22 +24,22 @@ import {
 
 test('renewed certificates, keys and authorities are taken up; open connections stay', async (t) => {
   if (!requireOpenssl(t)) return;
-  const folder = temporaryFolder(t);
-  const place = (name: string): string => join(folder, name);
-  const install = (authority: CertificateAuthority): void => {
+  const dir = temporaryDirectory(t);
+  const place = (name: string): string => join(dir, name);
+  const install = (authority: TestCa): void => {
     const { certFile, keyFile } = authority.issue('server');
     copyFileSync(certFile, place('server.crt'));
     copyFileSync(keyFile, place('server.key'));
     copyFileSync(authority.caFile, place('ca.crt'));
   };
-  const former = CertificateAuthority.create(t, 'former');
+  const former = TestCa.create(t, 'former');
   install(former);
   const files = { certFile: place('server.crt'), keyFile: place('server.key') };
   const { server, port } = await start(t, { ...PLAIN, ...files, trustedCaFile: place('ca.crt') });
   const held = await dial(t, port, trusting(former, former.issue('client')));
   assert.equal(await echo(held), 'hello');
 
-  const latter = CertificateAuthority.create(t, 'latter');
+  const latter = TestCa.create(t, 'latter');
   install(latter);
   assert.equal(await exchange(t, port, trusting(latter, latter.issue('client'))), 'hello');
   // Whom only the former authority knows is a stranger now.
@@ -64,12 +64,12 @@ test('renewed certificates, keys and authorities are taken up; open connections 
 
 test('a damaged file does not hold up the renewal of the others', async (t) => {
   if (!requireOpenssl(t)) return;
-  const authority = CertificateAuthority.create(t);
+  const authority = TestCa.create(t);
   const revoked = authority.issue('revoked');
   authority.revoke(revoked);
   const tls = {
     ...serverOptions(authority),
-    trustedCaFile: join(temporaryFolder(t), 'ca.crt'),
+    trustedCaFile: join(temporaryDirectory(t), 'ca.crt'),
     revocationListFile: authority.revocationList(),
   };
   copyFileSync(authority.caFile, tls.trustedCaFile);
@@ -103,12 +103,12 @@ test('a damaged file does not hold up the renewal of the others', async (t) => {
 
 test('a member shows others its renewed certificate, also if the file of authorities is gone', async (t) => {
   if (!requireOpenssl(t)) return;
-  const authority = CertificateAuthority.create(t);
+  const authority = TestCa.create(t);
   const { port } = await start(t, { ...serverOptions(authority), trustedCaFile: authority.caFile });
   const tls = {
     ...PLAIN,
     ...authority.issue('member'),
-    trustedCaFile: join(temporaryFolder(t), 'ca.crt'),
+    trustedCaFile: join(temporaryDirectory(t), 'ca.crt'),
   };
   copyFileSync(authority.caFile, tls.trustedCaFile);
   const connector = new TlsConnector(tls, { clock: systemClock, logger: new LogLines() });
@@ -120,7 +120,7 @@ test('a member shows others its renewed certificate, also if the file of authori
 });
 
 test('a file that stays damaged is complained of every hour', (t) => {
-  const path = join(temporaryFolder(t), 'certificate');
+  const path = join(temporaryDirectory(t), 'certificate');
   writeFileSync(path, 'good');
   const clock = new ManualClock();
   const logger = new LogLines();

@@ -10,7 +10,7 @@ import { TlsAcceptor, type TlsAcceptorOptions } from '../../src/transport/tls/ac
 import type { NameService } from '../../src/transport/tls/certificate-rules.js';
 import { type Dialer, secured } from '../../src/transport/tls/dialer.js';
 import type { TlsOptions } from '../../src/transport/tls/options.js';
-import { CertificateAuthority, type CertificateFiles } from '../support/certificates.js';
+import { type CertificateFiles, TestCa } from '../support/certificates.js';
 
 /** Options that are not set. */
 export const PLAIN: TlsOptions = {
@@ -72,7 +72,7 @@ export class LogLines implements Logger {
   }
 }
 
-export function serverOptions(authority: CertificateAuthority): TlsOptions {
+export function serverOptions(authority: TestCa): TlsOptions {
   return { ...PLAIN, ...authority.issue('server') };
 }
 
@@ -82,7 +82,7 @@ export const pair = ({ certFile, keyFile }: CertificateFiles) => ({
 });
 
 /** What a client is told: whom to trust, and what to show. */
-export function trusting(authority: CertificateAuthority, files?: CertificateFiles) {
+export function trusting(authority: TestCa, files?: CertificateFiles) {
   return { ca: readFileSync(authority.caFile), ...(files === undefined ? {} : pair(files)) };
 }
 
@@ -141,7 +141,7 @@ export async function setUp(
   options: Partial<TlsOptions> = {},
   listening: { takesPlaintext?: boolean } = {},
 ) {
-  const authority = CertificateAuthority.create(t);
+  const authority = TestCa.create(t);
   const tls = { ...serverOptions(authority), trustedCaFile: authority.caFile, ...options };
   const started = await start(t, tls, listening);
   return { ...started, authority, client: trusting(authority, authority.issue('client')) };

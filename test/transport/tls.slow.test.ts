@@ -11,11 +11,7 @@ import { ConnectionLimit } from '../../src/transport/connection-limit.js';
 import type { NameService } from '../../src/transport/tls/certificate-rules.js';
 import { TlsConnector } from '../../src/transport/tls/connector.js';
 import type { TlsOptions } from '../../src/transport/tls/options.js';
-import {
-  CertificateAuthority,
-  type CertificateFiles,
-  requireOpenssl,
-} from '../support/certificates.js';
+import { type CertificateFiles, requireOpenssl, TestCa } from '../support/certificates.js';
 import {
   acceptor,
   dial,
@@ -61,7 +57,7 @@ test('who speaks plaintext to a TLS port is turned away, and the reverse', async
 
 test('who does not finish the handshake is not waited for', async (t) => {
   if (!requireOpenssl(t)) return;
-  const tls = serverOptions(CertificateAuthority.create(t));
+  const tls = serverOptions(TestCa.create(t));
   const { server, port } = await start(t, tls, {}, { handshakeTimeoutMs: 50 });
   const silent = plain(t, port);
   const closed = new Promise((resolve) => silent.once('close', resolve));
@@ -72,7 +68,7 @@ test('who does not finish the handshake is not waited for', async (t) => {
 
 test('who does not finish the handshake makes room for others, who then stay', async (t) => {
   if (!requireOpenssl(t)) return;
-  const authority = CertificateAuthority.create(t);
+  const authority = TestCa.create(t);
   const limit = new ConnectionLimit(2, { replacesSilent: true });
   const { server, port } = await start(t, serverOptions(authority), { limit });
   const first = await dial(t, port, trusting(authority));
@@ -115,7 +111,7 @@ test('a file of authorities alone demands certificates', async (t) => {
   await assert.rejects(exchange(t, port, { ca }), /certificate required/);
   assert.equal((await server.line()).error, "tls: client didn't provide a certificate");
 
-  const foreign = CertificateAuthority.create(t, 'another');
+  const foreign = TestCa.create(t, 'another');
   await assert.rejects(exchange(t, port, { ...pair(foreign.issue('client')), ca }));
   const failure = 'tls: failed to verify certificate: x509:';
   assert.equal((await server.line()).error, `${failure} certificate signed by unknown authority`);
@@ -139,7 +135,7 @@ test('a file of authorities alone demands certificates', async (t) => {
 for (const form of ['PEM', 'DER'] as const) {
   test(`who is on the revocation list (${form}) stays out, also once it is replaced`, async (t) => {
     if (!requireOpenssl(t)) return;
-    const authority = CertificateAuthority.create(t);
+    const authority = TestCa.create(t);
     const first = authority.issue('first');
     const second = authority.issue('second');
     authority.revoke(first);
@@ -163,7 +159,7 @@ for (const form of ['PEM', 'DER'] as const) {
 
 test('a revoked authority takes those for which it vouches with it', async (t) => {
   if (!requireOpenssl(t)) return;
-  const root = CertificateAuthority.create(t);
+  const root = TestCa.create(t);
   const [department, files] = root.createIntermediate(t, 'department');
   const options = {
     ...serverOptions(root),
@@ -181,7 +177,7 @@ test('a revoked authority takes those for which it vouches with it', async (t) =
 
 test('an authority is trusted without the one that vouches for it', async (t) => {
   if (!requireOpenssl(t)) return;
-  const root = CertificateAuthority.create(t);
+  const root = TestCa.create(t);
   const [department] = root.createIntermediate(t, 'department');
   const options = { ...serverOptions(root), trustedCaFile: department.caFile };
   const { server, port } = await start(t, options);
@@ -193,10 +189,10 @@ test('an authority is trusted without the one that vouches for it', async (t) =>
 
 test('an authority counts also if the one that has issued its certificate has expired', async (t) => {
   if (!requireOpenssl(t)) return;
-  const root = CertificateAuthority.create(t);
+  const root = TestCa.create(t);
   const [old] = root.createIntermediate(t, 'old', { endsInHours: -1 });
   const [department] = old.createIntermediate(t, 'department');
-  const both = join(department.folder, 'both.crt');
+  const both = join(department.directory, 'both.crt');
   writeFileSync(both, readFileSync(department.caFile, 'utf8') + readFileSync(old.caFile, 'utf8'));
   const { port } = await start(t, { ...serverOptions(root), trustedCaFile: both });
   const { ca } = trusting(root);
@@ -206,12 +202,12 @@ test('an authority counts also if the one that has issued its certificate has ex
 
 test('an authority that has expired, or that is for servers only, vouches for no client', async (t) => {
   if (!requireOpenssl(t)) return;
-  const root = CertificateAuthority.create(t);
+  const root = TestCa.create(t);
   const { ca } = trusting(root);
   for (const options of [{ endsInHours: -1 }, { usages: 'serverAuth' }]) {
     const [department] = root.createIntermediate(t, 'department', options);
     const client = { ...pair(department.issue('client')), ca };
-    const both = join(department.folder, 'both.crt');
+    const both = join(department.directory, 'both.crt');
     writeFileSync(
       both,
       readFileSync(department.caFile, 'utf8') + readFileSync(root.caFile, 'utf8'),
@@ -225,7 +221,7 @@ test('an authority that has expired, or that is for servers only, vouches for no
 
 test('only allowed common names or hosts are let in', async (t) => {
   if (!requireOpenssl(t)) return;
-  const authority = CertificateAuthority.create(t);
+  const authority = TestCa.create(t);
   const alice = authority.issue('alice', { names: ['DNS:*.example.com', 'IP:10.1.2.3'] });
   const bob = authority.issue('bob', { names: [] });
   const base = { ...serverOptions(authority), trustedCaFile: authority.caFile };
@@ -251,7 +247,7 @@ test('only allowed common names or hosts are let in', async (t) => {
 
 test('a peer has to come from where its certificate says', async (t) => {
   if (!requireOpenssl(t)) return;
-  const authority = CertificateAuthority.create(t);
+  const authority = TestCa.create(t);
   const tls = { ...serverOptions(authority), trustedCaFile: authority.caFile };
   const names: NameService = {
     reverse: async () => ['gateway.example.com.'],
@@ -290,7 +286,7 @@ test('a peer has to come from where its certificate says', async (t) => {
 
 test('a server whose certificate is refused for its name logs it as if Go had refused it', async (t) => {
   if (!requireOpenssl(t)) return;
-  const authority = CertificateAuthority.create(t);
+  const authority = TestCa.create(t);
   for (const minVersion of ['TLSv1.2', 'TLSv1.3'] as const) {
     const tls = { ...serverOptions(authority), trustedCaFile: authority.caFile, minVersion };
     const { server, port } = await start(t, tls, {}, { endpoint: 'peer' });
@@ -329,7 +325,7 @@ test('a client that comes back shows its certificate again', async (t) => {
 
 test('an expired certificate of our own is served, with a warning', async (t) => {
   if (!requireOpenssl(t)) return;
-  const authority = CertificateAuthority.create(t);
+  const authority = TestCa.create(t);
   const expired = authority.issue('server', { endsInHours: -1 });
   const { server } = await start(t, { ...PLAIN, ...expired });
   const { message } = await server.line();
@@ -338,7 +334,7 @@ test('an expired certificate of our own is served, with a warning', async (t) =>
 
 test('versions and cipher suites are those of the flags', async (t) => {
   if (!requireOpenssl(t)) return;
-  const authority = CertificateAuthority.create(t);
+  const authority = TestCa.create(t);
   const ca = trusting(authority).ca;
   const suites = ['TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305'];
   const chosen = await start(t, { ...serverOptions(authority), cipherSuites: suites });
@@ -412,18 +408,18 @@ test('who offers h2 and HTTP/1.1 may want gRPC or plain HTTP/2: the first reques
 
 test('files that do not serve are refused at once, in the words of etcd', (t) => {
   if (!requireOpenssl(t)) return;
-  const authority = CertificateAuthority.create(t);
+  const authority = TestCa.create(t);
   const good = authority.issue('server');
   const other = authority.issue('other');
-  const garbage = join(authority.folder, 'garbage');
+  const garbage = join(authority.directory, 'garbage');
   writeFileSync(garbage, 'no certificate\n');
   const { certFile, keyFile } = good;
-  const absent = join(authority.folder, 'absent');
+  const absent = join(authority.directory, 'absent');
   const cases: [Partial<TlsOptions>, string][] = [
     [{ certFile }, `KeyFile and CertFile must both be present[key: , cert: ${certFile}]`],
     [{ keyFile }, `KeyFile and CertFile must both be present[key: ${keyFile}, cert: ]`],
     [{ certFile: absent, keyFile }, `open ${absent}: no such file or directory`],
-    [{ certFile: authority.folder, keyFile }, `read ${authority.folder}: is a directory`],
+    [{ certFile: authority.directory, keyFile }, `read ${authority.directory}: is a directory`],
     [
       { certFile: garbage, keyFile },
       `tls: failed to find any PEM data in certificate input (${garbage})`,

@@ -6,7 +6,7 @@ import { pathToFileURL } from 'node:url';
 import { KV } from '../../src/proto/generated/etcdserverpb.js';
 import { Cluster } from '../cluster/support/cluster.js';
 import { Tab } from '../support/browser.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { freePorts } from '../support/ports.js';
 import { requireProgram } from '../support/programs.js';
 import { waitUntil } from '../support/wait.js';
@@ -17,7 +17,7 @@ test('the page on a good and a bad day', async (t) => {
   const chromium = requireProgram(t, 'chromium');
   if (chromium === undefined) return;
   // Its name comes back in the detail of a finding.
-  const folder = join(temporaryFolder(t), '<b>backup');
+  const folder = join(temporaryDirectory(t), '<b>backup');
   mkdirSync(folder);
   const backup = `--backup-url=${pathToFileURL(folder)}`;
   const page = `http://127.0.0.1:${(await freePorts(1))[0]}`;

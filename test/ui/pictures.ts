@@ -2,7 +2,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Look, Tab } from '../support/browser.js';
 
-/** A folder for pictures of the views, as README and guide have them; without it none are made. */
+/** A directory for pictures of the views, as README and guide have them; without it none are made. */
 export const PICTURES = process.env.KVORUM_TEST_PICTURES;
 
 export const DESKTOP: Look = { width: 1200, height: 720, scheme: 'light' };

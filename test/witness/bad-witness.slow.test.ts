@@ -11,29 +11,29 @@ import { openRecords } from '../../src/backup/index.js';
 import { listen } from '../backup/s3-relay.js';
 import { NO_CREDENTIALS } from '../backup/s3-server.js';
 import { Cluster } from '../cluster/support/cluster.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { startMember } from '../support/member.js';
 import { waitUntil } from '../support/wait.js';
 import { httpText, pairAt, serverWith, untilReady, untilState } from './pair.js';
 
 test('a witness that is missing, emptied or shared is noticed, and stops nobody', async (t) => {
-  const folder = join(temporaryFolder(t), 'witness');
-  const url = pathToFileURL(folder).href;
+  const directory = join(temporaryDirectory(t), 'witness');
+  const url = pathToFileURL(directory).href;
   const { records } = await openRecords(url);
   const stored = async () => JSON.parse((await records.read('witness'))?.bytes.toString() ?? '{}');
   const cluster = await Cluster.start(t, pairAt(url));
 
-  await t.test('the folder is not created; once it is there, it is used', async () => {
+  await t.test('the directory is not created; once it is there, it is used', async () => {
     const leader = await cluster.waitForLeader();
     await untilState(leader, 'unusable', /does not exist: create it, or mount/);
     await leader.client.put('key', 'value');
-    mkdirSync(folder);
+    mkdirSync(directory);
     await untilReady(cluster);
   });
 
   await t.test('an emptied witness is set up anew', async () => {
     const { epoch } = await stored();
-    for (const name of readdirSync(folder)) rmSync(join(folder, name));
+    for (const name of readdirSync(directory)) rmSync(join(directory, name));
     await waitUntil('a new record', async () => (await stored()).epoch > epoch);
     await untilReady(cluster);
   });
@@ -77,11 +77,11 @@ test('a service that ignores conditions is refused at the start', async (t) => {
 });
 
 test('a share that hangs leaves the log its threads', async (t) => {
-  const folder = temporaryFolder(t);
+  const directory = temporaryDirectory(t);
   // Opening a named pipe blocks a thread, as a hung share does. One more would be the last.
-  execFileSync('mkfifo', [join(folder, 'witness.000000000000001')]);
+  execFileSync('mkfifo', [join(directory, 'witness.000000000000001')]);
   const cluster = await Cluster.start(t, {
-    ...pairAt(pathToFileURL(folder).href),
+    ...pairAt(pathToFileURL(directory).href),
     program: serverWith({ UV_THREADPOOL_SIZE: '2' }),
   });
   for (const member of cluster.members) {

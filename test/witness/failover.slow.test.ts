@@ -11,7 +11,7 @@ import { repositoryRoot } from '../support/repository.js';
 import { isLong, UNLESS_FULL } from '../support/size.js';
 import { waitUntil } from '../support/wait.js';
 import {
-  folderUrl,
+  directoryUrl,
   httpText,
   metricOf,
   pairAt,
@@ -57,13 +57,13 @@ test('with a bucket as witness, either member is killed and no write is lost', a
 });
 
 test(
-  'with a folder as witness, either member freezes and serves nothing stale',
+  'with a directory as witness, either member freezes and serves nothing stale',
   { skip: UNLESS_FULL },
-  (t) => loseInTurn(t, folderUrl(t), {}, 'pause'),
+  (t) => loseInTurn(t, directoryUrl(t), {}, 'pause'),
 );
 
 test('a member runs alone and is lost too', async (t) => {
-  const url = folderUrl(t);
+  const url = directoryUrl(t);
   const ports = await freePorts(2);
   const memberFlags = ports.map((port) => [
     `--witness-url=${url}`,

@@ -3,12 +3,12 @@ import { Cluster } from '../cluster/support/cluster.js';
 import { Tab } from '../support/browser.js';
 import { freePorts } from '../support/ports.js';
 import { requireProgram } from '../support/programs.js';
-import { folderUrl, untilReady, untilState } from './pair.js';
+import { directoryUrl, untilReady, untilState } from './pair.js';
 
 test('the page says when a member runs alone', async (t) => {
   const chromium = requireProgram(t, 'chromium');
   if (chromium === undefined) return;
-  const url = folderUrl(t);
+  const url = directoryUrl(t);
   const pages = (await freePorts(2)).map((port) => `http://127.0.0.1:${port}`);
   const memberFlags = pages.map((page) => [`--witness-url=${url}`, `--listen-ui-urls=${page}`]);
   const cluster = await Cluster.start(t, { size: 2, memberFlags });

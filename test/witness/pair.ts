@@ -5,14 +5,15 @@ import type { WitnessStatus } from '../../src/server/index.js';
 import type { Cluster, ClusterOptions } from '../cluster/support/cluster.js';
 import type { ClusterMember } from '../cluster/support/cluster-member.js';
 import type { Cleanup } from '../support/cleanup.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { type Program, serverUnderTest } from '../support/programs.js';
 import { waitUntil } from '../support/wait.js';
 
 /** Whoever serves `/readyz` and `/metrics`. */
 type Monitored = Pick<ClusterMember, 'clientAddress'>;
 
-export const folderUrl = (cleanup: Cleanup): string => pathToFileURL(temporaryFolder(cleanup)).href;
+export const directoryUrl = (cleanup: Cleanup): string =>
+  pathToFileURL(temporaryDirectory(cleanup)).href;
 
 /** The server under test, with more variables in its environment. */
 export function serverWith(variables: Readonly<Record<string, string>>): Program {

@@ -6,10 +6,10 @@ import { Cluster } from '../cluster/support/cluster.js';
 import { ClusterRun } from '../cluster/support/run.js';
 import { missingProgramNotice, oracleServer, serverUnderTest } from '../support/programs.js';
 import { UNLESS_FULL } from '../support/size.js';
-import { folderUrl, httpText, pairAt, rereadFlags, untilReady, untilState } from './pair.js';
+import { directoryUrl, httpText, pairAt, rereadFlags, untilReady, untilState } from './pair.js';
 
 test('rolling restarts switch the witness on and off', async (t) => {
-  const flag = `--witness-url=${folderUrl(t)}`;
+  const flag = `--witness-url=${directoryUrl(t)}`;
   const memberFlags: string[][] = [[], []];
   const run = await ClusterRun.start(t, { size: 2, memberFlags });
   const { cluster } = run;
@@ -42,7 +42,7 @@ test('a cluster grows to three, and uses its witness again when it has two', {
   skip: UNLESS_FULL,
 }, async (t) => {
   // Without the check, a member can be added before the others have been connected for 5 s.
-  const run = await ClusterRun.start(t, pairAt(folderUrl(t), '--strict-reconfig-check=false'));
+  const run = await ClusterRun.start(t, pairAt(directoryUrl(t), '--strict-reconfig-check=false'));
   const { cluster } = run;
   const { follower } = await untilReady(cluster);
   const third = await cluster.add('m3', { isLearner: true });
@@ -56,7 +56,7 @@ test('a cluster grows to three, and uses its witness again when it has two', {
 });
 
 test('a member that runs alone replaces the one that is lost for good', async (t) => {
-  const cluster = await Cluster.start(t, pairAt(folderUrl(t)));
+  const cluster = await Cluster.start(t, pairAt(directoryUrl(t)));
   const { leader, follower } = await untilReady(cluster);
   await leader.kill();
   await untilState(follower, 'alone');
@@ -74,7 +74,7 @@ for (const [leader, name] of ['kvorum', 'etcd'].entries()) {
   test(`beside an etcd, the witness is not used, if ${name} leads`, async (t) => {
     const etcd = oracleServer();
     if (etcd === undefined) return t.skip(missingProgramNotice('etcd'));
-    const url = folderUrl(t);
+    const url = directoryUrl(t);
     const cluster = await Cluster.start(t, {
       size: 2,
       leader,

@@ -58,8 +58,8 @@ export class EncryptedStorage implements BackupStorage {
     this.#key = key;
   }
 
-  async *list(folder: string, after = ''): AsyncGenerator<string> {
-    for await (const name of this.#storage.list(folder, after === '' ? '' : after + SUFFIX)) {
+  async *list(directory: string, after = ''): AsyncGenerator<string> {
+    for await (const name of this.#storage.list(directory, after === '' ? '' : after + SUFFIX)) {
       if (name.endsWith(SUFFIX)) yield name.slice(0, -SUFFIX.length);
     }
   }

@@ -3,9 +3,9 @@ import { errorText } from '../../base/errors.js';
 import { systemRandom } from '../../base/random.js';
 import { nodeDisk } from '../../storage/disk.js';
 import { BackupError } from '../errors.js';
+import { DirectoryStorage } from './directory.js';
+import { DirectoryRecords } from './directory-records.js';
 import { EncryptedStorage } from './encrypted.js';
-import { FolderStorage } from './folder.js';
-import { FolderRecords } from './folder-records.js';
 import type { ConditionalRecords } from './records.js';
 import type { BackupStorage } from './storage.js';
 
@@ -40,12 +40,12 @@ export async function openRecords(
 ): Promise<OpenRecords> {
   if (protocolOf(url) === 's3:') return openS3(url, variables);
   const root = directoryOf(url, 'a witness');
-  return { records: new FolderRecords(root, { disk: nodeDisk, random: systemRandom }) };
+  return { records: new DirectoryRecords(root, { disk: nodeDisk, random: systemRandom }) };
 }
 
 async function openPlain(url: string, variables: NodeJS.ProcessEnv): Promise<BackupStorage> {
   if (protocolOf(url) === 's3:') return openS3(url, variables);
-  return new FolderStorage(url, directoryOf(url, 'a backup'), nodeDisk);
+  return new DirectoryStorage(url, directoryOf(url, 'a backup'), nodeDisk);
 }
 
 const protocolOf = (url: string): string => (URL.canParse(url) ? new URL(url).protocol : '');
@@ -69,7 +69,7 @@ export function directoryOf(url: string, purpose: string): string {
     return fileURLToPath(url);
   } catch (error) {
     const { host, pathname } = new URL(url);
-    const advice = host === '' ? '' : `; a folder has three slashes: file:///${host}${pathname}`;
+    const advice = host === '' ? '' : `; a directory has three slashes: file:///${host}${pathname}`;
     throw new BackupError(`${JSON.stringify(url)}: ${errorText(error)}${advice}`);
   }
 }

@@ -16,7 +16,7 @@ export type Replacement =
   | { readonly outcome: 'conflict' };
 
 /**
- * Small records in a bucket or folder, which are replaced by compare-and-swap. They are not
+ * Small records in a bucket or directory, which are replaced by compare-and-swap. They are not
  * encrypted. Each call makes one attempt, and rejects at once when its signal is aborted.
  */
 export interface ConditionalRecords {

@@ -14,7 +14,7 @@ const GZIP_MAGIC = Buffer.from([0x1f, 0x8b]);
 const READ_BYTES = 1 << 20;
 
 export interface BucketObject {
-  readonly folder: Pick<BackupStorage, 'read' | 'listAll'>;
+  readonly directory: Pick<BackupStorage, 'read' | 'listAll'>;
   readonly name: string;
 }
 
@@ -41,7 +41,7 @@ export async function sourceFileAt(
   if (posix.basename(pathname) === '') return undefined;
   parsed.pathname = posix.dirname(pathname);
   return {
-    folder: await openStorage(parsed.href),
+    directory: await openStorage(parsed.href),
     name: querystring.unescape(posix.basename(pathname)),
   };
 }
@@ -55,7 +55,7 @@ export async function plainPathOf(file: SourceFile, disk: Disk): Promise<string 
 
 /** Downloads and unpacks a file. */
 export async function copyPlain(file: SourceFile, path: string, disk: Disk): Promise<void> {
-  const blocks = typeof file === 'string' ? blocksOf(file, disk) : file.folder.read(file.name);
+  const blocks = typeof file === 'string' ? blocksOf(file, disk) : file.directory.read(file.name);
   const copy = await disk.open(path, 'create');
   await writeBlocks(copy, unpacked(blocks)).finally(() => copy.close());
 }

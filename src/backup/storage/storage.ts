@@ -9,8 +9,8 @@ export interface BackupStorage {
   readonly url: string;
   /** Undefined if this kind of storage has none. */
   readonly records?: ConditionalRecords | undefined;
-  /** Names in `folder` and its subfolders, ascending, starting after `after`. */
-  list(folder: string, after?: string): AsyncIterable<string>;
+  /** Names in `directory` and its subdirectories, ascending, starting after `after`. */
+  list(directory: string, after?: string): AsyncIterable<string>;
   /** All names that begin with `start`, also outside the layout of a backup. Undefined with encryption. */
   listAll?(start: string): AsyncIterable<string>;
   /** Writes a file, which appears only when it is complete. Replaces an existing file. */

@@ -19,7 +19,7 @@ import { join } from 'node:path';
 import { goQuote } from '../../base/go/text.js';
 import { invariant } from '../../base/invariant.js';
 import { shellLine } from '../../base/shell-line.js';
-import { readAuthorityFile, readKeyPair, readPrivateKey } from '../../transport/index.js';
+import { readCaFile, readKeyPair, readPrivateKey } from '../../transport/index.js';
 import { Ca, endOf, hostsOf, subjectOf, type Term } from './ca.js';
 import { type Holder, MEMBER_COMMON_NAME } from './holders.js';
 import type { Write } from './writes.js';
@@ -133,7 +133,7 @@ export class Plan {
   }
 
   #certificateOf(name: string): X509Certificate {
-    const [certificate] = readAuthorityFile(filesOf(this.#directory, name).certFile);
+    const [certificate] = readCaFile(filesOf(this.#directory, name).certFile);
     invariant(certificate !== undefined, 'a file without certificates is refused');
     return certificate;
   }

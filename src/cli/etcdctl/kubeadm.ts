@@ -2,13 +2,13 @@ import { accessSync, constants } from 'node:fs';
 import type { OptionValues } from '../framework/options.js';
 import type { TlsSettings } from './grpc/tls-socket.js';
 
-const FOLDER = '/etc/kubernetes/pki/etcd';
+const DIRECTORY = '/etc/kubernetes/pki/etcd';
 
 /** The client certificate that kubeadm puts into the pod of etcd. */
 const FILES = {
-  caFile: `${FOLDER}/ca.crt`,
-  certFile: `${FOLDER}/healthcheck-client.crt`,
-  keyFile: `${FOLDER}/healthcheck-client.key`,
+  caFile: `${DIRECTORY}/ca.crt`,
+  certFile: `${DIRECTORY}/healthcheck-client.crt`,
+  keyFile: `${DIRECTORY}/healthcheck-client.key`,
 };
 
 /** Whoever sets one of these has chosen a server or an identity, and gets no other. */

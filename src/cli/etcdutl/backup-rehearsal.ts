@@ -10,7 +10,7 @@ import { type OpenBackup, timeText } from './backup-parts.js';
 import type { UtlContext } from './context.js';
 
 /**
- * Restores the newest state of each cluster in a temporary folder, for `backup verify --restore`.
+ * Restores the newest state of each cluster in a temporary directory, for `backup verify --restore`.
  * @throws BackupError
  */
 export async function rehearse(
@@ -22,7 +22,7 @@ export async function rehearse(
     const histories = all.filter((history) => history.cluster === cluster);
     const dataDir = await mkdtemp(join(tempDir || tmpdir(), 'kvorum-rehearsal-'));
     const remove = (): void => rmSync(dataDir, { recursive: true, force: true, maxRetries: 3 });
-    // The folder has the whole store, without encryption.
+    // The directory has the whole store, without encryption.
     const stopListening = terminal.onInterrupt?.(() => {
       remove();
       process.exit(EXIT.interrupted);

@@ -177,7 +177,7 @@ const verify: Command<UtlContext> = {
       'restore',
       "also restore the newest state, and compare it with the member's hash",
     ),
-    textOption('temp-dir', '', "where --restore puts its files; by default the system's folder"),
+    textOption('temp-dir', '', "where --restore puts its files; by default the system's directory"),
   ],
   run: onBackup(async (opened, context, { options }) => {
     const { terminal } = context;

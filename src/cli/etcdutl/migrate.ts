@@ -21,15 +21,15 @@ import { mustExist } from './snapshot.js';
 type Task = (context: UtlContext, invocation: Invocation) => Promise<void>;
 
 /** `.` and `..` are no names to which a suffix can be added. */
-function folderBeside(dataDir: string): string {
+function directoryBeside(dataDir: string): string {
   const named = /(^|\/)\.{0,2}\/*$/.test(dataDir) ? resolve(dataDir) : dataDir;
   return `${named.replace(/\/+$/, '')}-for-etcd`;
 }
 
 /** In a container, often nothing but the data directory can be written. */
-function isUnwritable(error: unknown, folder: string): error is Error {
+function isUnwritable(error: unknown, directory: string): error is Error {
   const isRefusal = ['EROFS', 'EACCES', 'EPERM', 'ENOTDIR'].some((code) => hasCode(error, code));
-  return isRefusal && String(error).includes(folder);
+  return isRefusal && String(error).includes(directory);
 }
 
 /** Writes a data directory for etcd. */
@@ -38,7 +38,7 @@ async function returnToEtcdData(
   { options }: Invocation,
 ): Promise<void> {
   const dataDir = options.text('data-dir');
-  const outputDir = options.text('output-dir') || folderBeside(dataDir);
+  const outputDir = options.text('output-dir') || directoryBeside(dataDir);
   const progress = new ProgressBar(terminal, 'Writing the database');
   try {
     const request = {
@@ -114,7 +114,7 @@ export const migrate: Command<UtlContext> = {
   summary: 'Checks the data of etcd before kvorum uses it, and converts data back for etcd',
   options: [
     textOption('data-dir', '', 'data directory of a member that is not running'),
-    textOption('wal-dir', '', 'folder of its log, if not in the data directory'),
+    textOption('wal-dir', '', 'directory of its log, if not in the data directory'),
     booleanOption('check', 'check whether kvorum can start on the data, without changing it'),
     textOption(
       'to',

@@ -19,7 +19,7 @@ export async function forOwnerOf<T>(dataDir: string, work: () => Promise<T>): Pr
     return await work();
   } finally {
     const owner = await otherOwnerOf(dataDir);
-    if (owner !== undefined) await give(layoutOf(dataDir).memberFolder, owner);
+    if (owner !== undefined) await give(layoutOf(dataDir).memberDirectory, owner);
   }
 }
 
@@ -31,32 +31,32 @@ export async function forOwnersOf<T>(
 ): Promise<T> {
   const handOver = prepareHandOver(dataDir, walDir, logger);
   const result = await restore();
-  await handOver(layoutOf(dataDir).memberFolder);
+  await handOver(layoutOf(dataDir).memberDirectory);
   if (walDir !== '') await handOver(walDir);
   return result;
 }
 
 /**
- * Returns a function that gives a folder and its content to the owner of the data directory.
- * `named` is a folder that the user has chosen: if it exists already, it keeps its own owner.
+ * Returns a function that gives a directory and its content to the owner of the data directory.
+ * `named` is a directory that the user has chosen: if it exists already, it keeps its own owner.
  */
 export function prepareHandOver(
   dataDir: string,
   named: string,
   logger: Logger,
-): (folder: string) => Promise<void> {
+): (directory: string) => Promise<void> {
   const kept = existsSync(named) ? named : undefined;
-  return async (folder) => {
+  return async (directory) => {
     const owner = await otherOwnerOf(dataDir);
     if (owner === undefined) return;
-    if (folder !== kept) return await give(folder, owner);
-    if ((await lstat(folder)).isDirectory()) await giveContent(folder, owner);
-    if ((await stat(folder)).uid === owner.uid) return;
+    if (directory !== kept) return await give(directory, owner);
+    if ((await lstat(directory)).isDirectory()) await giveContent(directory, owner);
+    if ((await stat(directory)).uid === owner.uid) return;
     logger.warn(
-      'this folder has another owner than the data directory, and the member must write to it',
+      'this directory has another owner than the data directory, and the member must write to it',
       {
-        path: folder,
-        advice: `chown ${owner.uid}:${owner.gid} ${folder}`,
+        path: directory,
+        advice: `chown ${owner.uid}:${owner.gid} ${directory}`,
       },
     );
   };
@@ -77,8 +77,8 @@ async function give(path: string, owner: Owner): Promise<void> {
   if (found.isDirectory()) await giveContent(path, owner);
 }
 
-async function giveContent(folder: string, owner: Owner): Promise<void> {
-  for (const name of await readdir(folder)) {
-    if (name !== LOST_AND_FOUND) await give(join(folder, name), owner);
+async function giveContent(directory: string, owner: Owner): Promise<void> {
+  for (const name of await readdir(directory)) {
+    if (name !== LOST_AND_FOUND) await give(join(directory, name), owner);
   }
 }

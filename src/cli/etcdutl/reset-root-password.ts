@@ -33,7 +33,7 @@ export const reset: Command<UtlContext> = {
     try {
       const content = path === '-' ? (terminal.stdin ?? []) : createReadStream(path);
       const password = await readPassword(content);
-      const handOver = prepareHandOver(layoutOf(dataDir).memberFolder, '', logger);
+      const handOver = prepareHandOver(layoutOf(dataDir).memberDirectory, '', logger);
       const timeoutMs = options.duration('timeout');
       await resetRootPassword(
         { dataDir, password, bcryptCost: BCRYPT_COST, timeoutMs, handOver },

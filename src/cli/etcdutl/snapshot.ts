@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { systemClock } from '../../base/clock.js';
 import { restoreSnapshot, snapshotStatus } from '../../recovery/restore/index.js';
 import { memberBehind } from '../../recovery/restore/snapshot-file.js';
-import { restoreMemberFolder, salvageSnapshot } from '../../recovery/salvage/index.js';
+import { restoreMemberDirectory, salvageSnapshot } from '../../recovery/salvage/index.js';
 import { nodeDisk } from '../../storage/disk.js';
 import { UsageError } from '../framework/arguments.js';
 import type { Command, CommandGroup, Invocation } from '../framework/command.js';
@@ -58,8 +58,8 @@ async function runRestore(
   const name = options.text('name');
   const members = await initialMembers(invocation, logger);
   const skipHashCheck = options.boolean('skip-hash-check');
-  const folder = skipHashCheck ? await memberBehind(snapshotPath, nodeDisk) : undefined;
-  if (folder === undefined) mustExist(snapshotPath, 'open');
+  const dir = skipHashCheck ? await memberBehind(snapshotPath, nodeDisk) : undefined;
+  if (dir === undefined) mustExist(snapshotPath, 'open');
   const progress = new ProgressBar(terminal, 'Restoring the snapshot');
   const onProgress = (copiedBytes: number, fileBytes: number): void =>
     progress.show(copiedBytes, fileBytes);
@@ -76,9 +76,9 @@ async function runRestore(
   const tools = { disk: nodeDisk, clock: systemClock, logger };
   try {
     await forOwnersOf(request, logger, () =>
-      folder === undefined
+      dir === undefined
         ? restoreSnapshot(request, { ...tools, onProgress })
-        : restoreMemberFolder(folder, request, tools),
+        : restoreMemberDirectory(dir, request, tools),
     );
   } finally {
     progress.finish();
@@ -121,7 +121,7 @@ const salvage: Command<UtlContext> = {
   isAddition: true,
   options: [
     textOption('data-dir', '', 'of a member or a standby, or a copy of it; it is only read'),
-    textOption('wal-dir', '', 'folder of the log, if not in the data directory'),
+    textOption('wal-dir', '', 'directory of the log, if not in the data directory'),
     booleanOption('skip-gaps', 'also apply the entries of the log that follow lost ones'),
   ],
   async run({ terminal, logger }, invocation) {

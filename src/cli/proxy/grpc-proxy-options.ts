@@ -63,7 +63,7 @@ const CLIENTS: readonly OptionSpec[] = [
     '1',
     'years for which a self-signed certificate is valid',
   ),
-  textOption('data-dir', 'default.proxy', 'folder of the self-signed certificate'),
+  textOption('data-dir', 'default.proxy', 'directory of the self-signed certificate'),
   listOption('listen-cipher-suites', '', 'TLS 1.2 cipher suites, by their Go names'),
   textOption('tls-min-version', 'TLS1.2', 'lowest TLS version: TLS1.2 or TLS1.3'),
   textOption('tls-max-version', '', 'highest TLS version: TLS1.2 or TLS1.3'),

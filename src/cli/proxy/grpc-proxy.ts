@@ -93,7 +93,7 @@ async function startGrpcProxy(options: OptionValues, logger: Logger): Promise<Gr
       metrics,
       tls,
       maxConnections: Math.max(1, maxOpenFiles() - RESERVED_FILES),
-      carrier: {
+      transport: {
         maxReceiveBytes: maxSendBytes + RECEIVE_MARGIN_BYTES,
         maxConcurrentStreams: options.integer('max-concurrent-streams'),
         keepaliveMinTimeMs: options.duration('grpc-keepalive-min-time'),

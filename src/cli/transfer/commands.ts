@@ -103,7 +103,7 @@ export const importKeys: Command = {
 async function* chunksOf(name: string): AsyncGenerator<Buffer> {
   const file = isUrl(name) && !existsSync(name) ? await sourceFileAt(name, 'a file') : name;
   if (file === undefined) throw new Error(`${name} names no file`);
-  if (typeof file !== 'string') return yield* file.folder.read(file.name);
+  if (typeof file !== 'string') return yield* file.directory.read(file.name);
   try {
     yield* (await open(file)).createReadStream();
   } catch (error) {

@@ -69,11 +69,11 @@ function read(name: string): string {
 }
 
 function countOpenFiles(): number | undefined {
-  const folder = '/proc/self/fd';
+  const directory = '/proc/self/fd';
   try {
     // Since Linux 6.2, the size of this directory is the number of open files. Listing 18,000 of them has taken
     // 0.3 s on a busy machine, and itself opens one.
-    return statSync(folder).size || readdirSync(folder).length - 1;
+    return statSync(directory).size || readdirSync(directory).length - 1;
   } catch {
     return undefined;
   }

@@ -281,11 +281,11 @@ export class Compactor {
     const records = job.revision - job.previous + kept.firstPuts.length + kept.others.length / 2;
     const owner = this.ownerOf(job, records);
     const isForThread = job.mayUseThread && records >= this.options.threadFromRecords;
-    const folder = isForThread ? await store.writeTables?.() : undefined;
+    const directory = isForThread ? await store.writeTables?.() : undefined;
     this.checkStopped();
-    const hash = await (folder === undefined
+    const hash = await (directory === undefined
       ? sweepInMainThread(job, kept, this.options, store, owner)
-      : sweepInThread(job, kept, this.options, folder, owner));
+      : sweepInThread(job, kept, this.options, directory, owner));
     return job.hashed ? () => hashes.remember(hash, anyKept) : undefined;
   }
 

@@ -1,12 +1,12 @@
 /** The messages between a sweep thread and its owner. */
-import type { TableFolder } from '../../storage/backend/index.js';
+import type { TableDirectory } from '../../storage/backend/index.js';
 import type { KeyValueHash } from '../types.js';
 import type { RevisionLists } from './kept-revisions.js';
 import type { SweepBounds } from './sweep.js';
 
 /** The data with which the thread starts. */
 export interface SweepTask extends SweepBounds {
-  readonly folder: TableFolder;
+  readonly directory: TableDirectory;
   readonly kept: RevisionLists;
   /** How many records are processed between two pauses, and how long a pause is. */
   readonly batchLimit: number;

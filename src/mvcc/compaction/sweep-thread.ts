@@ -6,7 +6,7 @@ import { readlinkSync } from 'node:fs';
 import { setPriority } from 'node:os';
 import { setTimeout } from 'node:timers/promises';
 import { parentPort, workerData } from 'node:worker_threads';
-import { visitFolder } from '../../storage/backend/table-reader.js';
+import { visitDirectory } from '../../storage/backend/table-reader.js';
 import { encodeMainRevision } from '../revision-key.js';
 import { KeptRevisions } from './kept-revisions.js';
 import { Sweep } from './sweep.js';
@@ -22,7 +22,8 @@ const PRIORITY = 10;
 
 if (parentPort === null) throw new Error('mvcc: this file must run in a worker thread');
 const owner = parentPort;
-const { folder, previous, revision, kept, batchLimit, sleepIntervalMs } = workerData as SweepTask;
+const { directory, previous, revision, kept, batchLimit, sleepIntervalMs } =
+  workerData as SweepTask;
 
 function post(message: SweepMessage, transfer: ArrayBuffer[]): void {
   owner.postMessage(message, transfer);
@@ -45,8 +46,8 @@ async function run(): Promise<void> {
   const sweep = new Sweep({ previous, revision }, new KeptRevisions(kept));
   const removals = new RemovalList();
   let lookedAt = 0;
-  await visitFolder(
-    folder,
+  await visitDirectory(
+    directory,
     { lt: encodeMainRevision(revision + 1) },
     (key, source, start, end) => {
       lookedAt++;

@@ -1,5 +1,5 @@
 import { startThread } from '../../base/threads.js';
-import type { TableFolder } from '../../storage/backend/index.js';
+import type { TableDirectory } from '../../storage/backend/index.js';
 import type { KeyValueHash } from '../types.js';
 import type { RevisionLists } from './kept-revisions.js';
 import type { SweepBounds, SweepOwner, SweepPace } from './sweep.js';
@@ -19,19 +19,19 @@ const REMOVALS_PER_TURN = 1000;
 
 /**
  * Removes old records with the help of a thread that reads and hashes them. With a million revisions, the
- * main thread then works for 1.0 s instead of 4.7 s. `folder` contains the table files. Rejects if the thread
+ * main thread then works for 1.0 s instead of 4.7 s. `directory` contains the table files. Rejects if the thread
  * fails, and with any error of the owner.
  */
 export function sweepInThread(
   bounds: SweepBounds,
   kept: RevisionLists,
   pace: SweepPace,
-  folder: TableFolder,
+  directory: TableDirectory,
   owner: SweepOwner,
 ): Promise<KeyValueHash> {
   const { previous, revision } = bounds;
   const { batchLimit, sleepIntervalMs } = pace;
-  const task: SweepTask = { previous, revision, kept, folder, batchLimit, sleepIntervalMs };
+  const task: SweepTask = { previous, revision, kept, directory, batchLimit, sleepIntervalMs };
   const worker = startThread(THREAD, {
     workerData: task,
     transferList: [kept.firstPuts.buffer, kept.others.buffer],

@@ -1,4 +1,4 @@
-import { folderOf } from '../../base/folder-of.js';
+import { childPrefixOf } from '../../base/prefix-of.js';
 import type { KeyEntry } from '../key-index/key-entry.js';
 import type { KeySpace } from '../key-space.js';
 import type { Slice, Steps } from '../slice.js';
@@ -96,7 +96,7 @@ export function* browse(space: KeySpace, options: BrowseOptions, slice: Slice): 
       const keys = countLive(space, intervals, '', slice);
       return { revision: space.revision, prefix, entries, next: entry?.key ?? '', keys };
     }
-    const folder = folderOf(entry.key, prefix, delimiter);
+    const folder = childPrefixOf(entry.key, prefix, delimiter);
     if (folder === undefined) entries.push({ key: summaryOf(entry) });
     else entries.push({ folder, keys: countLive(space, intervals, folder, slice) });
     namesBytes += (folder ?? entry.key).length;

@@ -1,4 +1,4 @@
-import { folderOf } from '../../base/folder-of.js';
+import { childPrefixOf } from '../../base/prefix-of.js';
 import { NUMBERS_PER_ROW, ROWS_PER_CHUNK } from '../key-index/key-rows.js';
 import type { KeyTree } from '../key-index/key-tree.js';
 import type { LeafNode } from '../key-index/key-tree-nodes.js';
@@ -97,7 +97,7 @@ class KeyOrderCount {
     const key = leaf.keyAt(index);
     if (this.#current.isKey || !key.startsWith(this.#current.name)) {
       this.close();
-      const folder = folderOf(key, this.#prefix, this.#delimiter);
+      const folder = childPrefixOf(key, this.#prefix, this.#delimiter);
       this.#slice.countLookups(LOOKUPS_PER_FOLDER);
       this.#current = this.#result.open(folder ?? key, folder === undefined);
     }

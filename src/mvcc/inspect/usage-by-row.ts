@@ -1,4 +1,4 @@
-import { folderOf } from '../../base/folder-of.js';
+import { childPrefixOf } from '../../base/prefix-of.js';
 import type { KeyRows } from '../key-index/key-rows.js';
 import type { Slice, Steps } from '../slice.js';
 import type { FolderUsage, UsageResult } from './usage-result.js';
@@ -31,7 +31,7 @@ export function* countByRow(
   const enter = (row: number): FolderUsage => {
     if (last !== undefined && rows.startsWith(row, last.name)) return last;
     const key = rows.keyOf(row);
-    const name = folderOf(key, prefix, delimiter);
+    const name = childPrefixOf(key, prefix, delimiter);
     if (name === undefined) return result.open(key, true);
     slice.countLookups(LOOKUPS_PER_FOLDER);
     last = folders.get(name);

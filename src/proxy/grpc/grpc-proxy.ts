@@ -9,11 +9,11 @@ import { createHttp1Server, createPlainHttp2Server } from '../../embed/http-serv
 import { RpcCalls } from '../../http/metrics/rpc-calls.js';
 import { declaredMethods } from '../../transport/grpc-js-services.js';
 import {
-  type Carrier,
   type ConnectionHandlers,
   ConnectionLimit,
-  createHttp2Carrier,
-  type Http2CarrierOptions,
+  createHttp2Transport,
+  type GrpcTransport,
+  type Http2TransportOptions,
   type Listener,
   listen,
   type RpcMethod,
@@ -43,7 +43,7 @@ export interface GrpcProxyOptions {
   readonly metrics: ListeningAddress | undefined;
   /** TLS settings for clients; undefined: no TLS. */
   readonly tls: TlsOptions | undefined;
-  readonly carrier: Http2CarrierOptions;
+  readonly transport: Http2TransportOptions;
   readonly maxConnections: number;
   readonly upstream: UpstreamOptions;
   /** The prefix added to all keys of clients; empty: none. */
@@ -72,7 +72,7 @@ export class GrpcProxy {
   readonly #upstream: Upstream;
   readonly #members: ProxyMembers;
   readonly #calls: RpcCalls;
-  readonly #carrier: Carrier;
+  readonly #transport: GrpcTransport;
   readonly #http1: Server;
   readonly #plainHttp2: Http2Server;
   readonly #options: GrpcProxyOptions;
@@ -100,7 +100,7 @@ export class GrpcProxy {
     const own = [this.#members.method(), watches.method()];
     const methods = withPrecedence(allMethods(own, upstream, namespace, options.isOrdered));
     const counted = this.#calls.count(methods);
-    this.#carrier = createHttp2Carrier(options.carrier, counted, { logger, clock });
+    this.#transport = createHttp2Transport(options.transport, counted, { logger, clock });
     const handler = proxyHttp({ upstream, watches, calls: this.#calls, clock, logger });
     this.#http1 = createHttp1Server({ handler });
     this.#plainHttp2 = createPlainHttp2Server({ handler });
@@ -117,7 +117,7 @@ export class GrpcProxy {
     const http1 = (socket: Socket): void => void this.#http1.emit('connection', socket);
     const plainHttp2 = (socket: Socket): void => void this.#plainHttp2.emit('connection', socket);
     const http2 = (socket: Socket, canReconnect?: boolean): void =>
-      this.#carrier.accept(socket, undefined, canReconnect);
+      this.#transport.accept(socket, undefined, canReconnect);
     try {
       await this.#listen(address, tls, { http1, http2, plainHttp2 });
       if (metrics !== undefined) {
@@ -134,7 +134,7 @@ export class GrpcProxy {
   }
 
   async stop(): Promise<void> {
-    await this.#carrier.drain(DRAIN_TIMEOUT_MS, () => this.#calls.hasPendingCalls);
+    await this.#transport.drain(DRAIN_TIMEOUT_MS, () => this.#calls.hasPendingCalls);
     this.#http1.closeAllConnections();
     this.#http1.close();
     await Promise.all(this.#listeners.map((listener) => listener.close()));

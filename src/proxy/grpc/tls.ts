@@ -1,5 +1,5 @@
 import type { Clock } from '../../base/clock.js';
-import { certificateFolder } from '../../base/layout.js';
+import { certificateDirectory } from '../../base/layout.js';
 import type { Logger } from '../../base/logger.js';
 import {
   commonName,
@@ -76,9 +76,9 @@ export function servingTls(
     return { ...common, certFile, keyFile, trustedCaFile };
   }
   if (!settings.autoTls) return undefined;
-  const folder = certificateFolder(settings.dataDir, 'proxy');
+  const directory = certificateDirectory(settings.dataDir, 'proxy');
   const { host, validityYears } = settings;
-  const files = selfSignedFiles({ folder, hosts: [host], validityYears }, dependencies);
+  const files = selfSignedFiles({ directory, hosts: [host], validityYears }, dependencies);
   return { ...common, ...files, isSelfSigned: true };
 }
 

@@ -8,7 +8,7 @@ import {
   readNewestHash,
   type StoreHash,
 } from '../../backup/index.js';
-import { backendFolder } from '../../base/layout.js';
+import { backendDirectory } from '../../base/layout.js';
 import { Replay, type ReplayDependencies } from './replay.js';
 import { type ReplayObserver, restoreBackup } from './restore-backup.js';
 
@@ -18,7 +18,7 @@ const MEMBER = { name: 'rehearsal', peerUrls: ['http://localhost:2380'] };
 export interface RehearsalOptions {
   /** Those of one cluster. */
   readonly histories: readonly History[];
-  /** An empty folder for the restored member. The caller removes it. */
+  /** An empty directory for the restored member. The caller removes it. */
   readonly dataDir: string;
 }
 
@@ -53,7 +53,7 @@ export async function rehearseRestore(
     },
     dependencies,
   );
-  const restored = await Replay.open(backendFolder(dataDir), dependencies);
+  const restored = await Replay.open(backendDirectory(dataDir), dependencies);
   try {
     observer.checkRestored(await restored.hash());
   } finally {

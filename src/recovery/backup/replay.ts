@@ -34,7 +34,7 @@ export interface ReplayDependencies {
  * a member, so the result is the same.
  *
  * ```ts
- * const replay = await Replay.open(backendFolder, dependencies);
+ * const replay = await Replay.open(backendDirectory, dependencies);
  * for (const entry of entries) await replay.apply(entry);
  * await replay.sync();
  * ```
@@ -75,7 +75,7 @@ export class Replay {
     );
   }
 
-  /** Opens the backend in a folder. */
+  /** Opens the backend in a directory. */
   static async open(
     path: string,
     dependencies: ReplayDependencies,

@@ -20,10 +20,10 @@ export const restoredIndex = ({ members }: Founding): number => members.length +
  *
  * A member that was started without restoring it has founded the same cluster, with the same first entries. Without the
  * empty one, it would only be sent what follows, and serve its empty store. And a log of the old cluster, which may be left
- * in another folder, has an entry of a later term in its place, and is refused.
+ * in another directory, has an entry of a later term in its place, and is refused.
  */
 export async function writeFoundingLog(
-  walFolder: string,
+  walDirectory: string,
   cluster: Founding,
   dependencies: {
     readonly disk: Disk;
@@ -38,7 +38,7 @@ export async function writeFoundingLog(
   const ids = members.map(({ id }) => id);
   const commit = restoredIndex(cluster);
   const wal = await createWal(
-    { directory: walFolder },
+    { directory: walDirectory },
     { disk, clock, logger },
     encodeMetadata(cluster.memberId, cluster.clusterId),
   );

@@ -4,19 +4,19 @@ import {
   DAMAGED_MEMBER,
   INITIAL_RESTORE,
   layoutOf,
-  MEMBER_FOLDER,
+  MEMBER_DIRECTORY,
   type MemberLayout,
   memberLayoutOf,
-  STANDBY_FOLDER,
+  STANDBY_DIRECTORY,
   UNFINISHED_FOR_ETCD,
   UNFINISHED_MEMBER,
 } from '../../base/layout.js';
 import { shellLine } from '../../base/shell-line.js';
 import { RestoreError } from '../../server/errors.js';
 import type { Disk } from '../../storage/disk.js';
-import { makeFolder } from '../../storage/make-folder.js';
+import { makeDurableDirectory } from '../../storage/make-directory.js';
 
-/** A new ext4 file system has this folder. */
+/** A new ext4 file system has this directory. */
 export const LOST_AND_FOUND = 'lost+found';
 
 /** Where a member's data goes. */
@@ -37,12 +37,12 @@ export async function isVacant(targets: Targets, disk: Disk): Promise<boolean> {
   if (isForEtcd && names.includes(UNFINISHED_MEMBER)) remains.push(UNFINISHED_FOR_ETCD);
   // With this, the operator has chosen the directory. It may also hold an audit log or a saved snapshot.
   if (names.includes(UNFINISHED_MEMBER)) {
-    const ofMembers = [MEMBER_FOLDER, STANDBY_FOLDER, UNFINISHED_FOR_ETCD];
+    const ofMembers = [MEMBER_DIRECTORY, STANDBY_DIRECTORY, UNFINISHED_FOR_ETCD];
     remains.push(...names.filter((name) => !ofMembers.includes(name)));
   }
   // The volume of the log may be mounted in this one.
   const logName = walDir === '' ? undefined : relative(dataDir, walDir).split(sep)[0];
-  if (logName !== undefined && logName !== MEMBER_FOLDER) remains.push(logName);
+  if (logName !== undefined && logName !== MEMBER_DIRECTORY) remains.push(logName);
   return names.every((name) => remains.includes(name) || name.startsWith(DAMAGED_MEMBER));
 }
 
@@ -65,7 +65,7 @@ async function vacatingAdvice(dataDir: string, disk: Disk): Promise<string> {
   const [only, ...others] = names.filter(
     (name) => name !== UNFINISHED_MEMBER && !name.startsWith(DAMAGED_MEMBER),
   );
-  if (others.length > 0 || (only !== MEMBER_FOLDER && only !== STANDBY_FOLDER)) return '';
+  if (others.length > 0 || (only !== MEMBER_DIRECTORY && only !== STANDBY_DIRECTORY)) return '';
   let number = 1;
   while (names.includes(DAMAGED_MEMBER + number)) number++;
   const move = shellLine('mv', join(dataDir, only), join(dataDir, DAMAGED_MEMBER + number));
@@ -73,11 +73,11 @@ async function vacatingAdvice(dataDir: string, disk: Disk): Promise<string> {
 }
 
 /**
- * The folder `member` of a data directory while a command writes it. Nothing is written outside the
+ * The directory `member` of a data directory while a command writes it. Nothing is written outside the
  * targets, because each may be a volume in a container whose root is read-only.
  *
  * 1. `member.part` is created in the data directory. While it exists, no member starts there.
- * 2. The command fills it, and the folder of the log if that is elsewhere.
+ * 2. The command fills it, and the directory of the log if that is elsewhere.
  * 3. One rename makes it `member`.
  *
  * For etcd, `member.part` stays empty, and {@link UNFINISHED_FOR_ETCD} is filled and renamed.
@@ -87,16 +87,16 @@ async function vacatingAdvice(dataDir: string, disk: Disk): Promise<string> {
  */
 export class NewMember {
   /** Becomes `member`. */
-  readonly folder: string;
-  /** The paths in that folder. */
+  readonly directory: string;
+  /** The paths in that directory. */
   readonly layout: MemberLayout;
   readonly #targets: Targets;
   readonly #disk: Disk;
   #undoLog: (() => Promise<void>) | undefined;
 
-  private constructor(folder: string, targets: Targets, disk: Disk) {
-    this.folder = folder;
-    this.layout = memberLayoutOf(folder);
+  private constructor(directory: string, targets: Targets, disk: Disk) {
+    this.directory = directory;
+    this.layout = memberLayoutOf(directory);
     this.#targets = targets;
     this.#disk = disk;
   }
@@ -108,40 +108,40 @@ export class NewMember {
     fill: (member: NewMember) => Promise<T>,
   ): Promise<T> {
     const { dataDir } = targets;
-    const folder = join(dataDir, targets.isForEtcd ? UNFINISHED_FOR_ETCD : UNFINISHED_MEMBER);
+    const directory = join(dataDir, targets.isForEtcd ? UNFINISHED_FOR_ETCD : UNFINISHED_MEMBER);
     const isNew = !(await disk.exists(dataDir));
     const marker = join(dataDir, UNFINISHED_MEMBER);
     const wasInterrupted = await disk.exists(marker);
-    await makeFolder(marker, disk);
+    await makeDurableDirectory(marker, disk);
     let result: T;
     try {
-      if (folder !== marker) await makeFolder(folder, disk);
-      await empty(folder, disk);
-      result = await NewMember.complete(folder, targets, disk, fill);
+      if (directory !== marker) await makeDurableDirectory(directory, disk);
+      await empty(directory, disk);
+      result = await NewMember.complete(directory, targets, disk, fill);
     } catch (error) {
-      if (wasInterrupted) await empty(folder, disk);
-      else for (const path of new Set([folder, marker])) await disk.removeTree(path);
+      if (wasInterrupted) await empty(directory, disk);
+      else for (const path of new Set([directory, marker])) await disk.removeTree(path);
       // A server may have been started there meanwhile, so do not delete its data.
       if (isNew && (await disk.readDirectory(dataDir)).length === 0) await disk.removeTree(dataDir);
       throw error;
     }
-    if (folder !== marker) await disk.removeTree(marker);
+    if (directory !== marker) await disk.removeTree(marker);
     return result;
   }
 
-  /** Steps 2 and 3 for a folder within the data directory. If `fill` fails, the folder stays. */
+  /** Steps 2 and 3 for a directory within the data directory. If `fill` fails, the directory stays. */
   static async complete<T>(
-    folder: string,
+    directory: string,
     targets: Targets,
     disk: Disk,
     fill: (member: NewMember) => Promise<T>,
   ): Promise<T> {
-    const member = new NewMember(folder, targets, disk);
+    const member = new NewMember(directory, targets, disk);
     let result: T;
     try {
       result = await fill(member);
-      await disk.syncDirectory(folder);
-      await disk.rename(folder, layoutOf(targets.dataDir).memberFolder);
+      await disk.syncDirectory(directory);
+      await disk.rename(directory, layoutOf(targets.dataDir).memberDirectory);
     } catch (error) {
       await member.#undoLog?.();
       throw error;
@@ -151,16 +151,16 @@ export class NewMember {
   }
 
   /**
-   * Returns the folder for the log.
+   * Returns the directory for the log.
    * @throws RestoreError if a member has been started with it meanwhile
    */
-  async claimWalFolder(): Promise<string> {
+  async claimWalDirectory(): Promise<string> {
     const { walDir } = this.#targets;
     const disk = this.#disk;
-    if (walDir === '') return this.layout.walFolder;
+    if (walDir === '') return this.layout.walDirectory;
     await checkWalDir(walDir, disk, false);
     const isNew = !(await disk.exists(walDir));
-    await makeFolder(walDir, disk);
+    await makeDurableDirectory(walDir, disk);
     this.#undoLog = () => (isNew ? disk.removeTree(walDir) : empty(walDir, disk));
     return walDir;
   }
@@ -174,11 +174,11 @@ async function checkWalDir(walDir: string, disk: Disk, wasInterrupted: boolean):
   throw new RestoreError(`wal-dir ${JSON.stringify(walDir)} exists${advice}`);
 }
 
-async function contentOf(folder: string, disk: Disk): Promise<string[]> {
-  if (!(await disk.exists(folder))) return [];
-  return (await disk.readDirectory(folder)).filter((name) => name !== LOST_AND_FOUND);
+async function contentOf(directory: string, disk: Disk): Promise<string[]> {
+  if (!(await disk.exists(directory))) return [];
+  return (await disk.readDirectory(directory)).filter((name) => name !== LOST_AND_FOUND);
 }
 
-async function empty(folder: string, disk: Disk): Promise<void> {
-  for (const name of await contentOf(folder, disk)) await disk.removeTree(join(folder, name));
+async function empty(directory: string, disk: Disk): Promise<void> {
+  for (const name of await contentOf(directory, disk)) await disk.removeTree(join(directory, name));
 }

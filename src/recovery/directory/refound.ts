@@ -51,7 +51,7 @@ export async function refoundStore(
 ): Promise<void> {
   const { cluster, revision, revisionBump } = options;
   const { disk, logger } = dependencies;
-  const { backendPath, snapFolder, walFolder } = member.layout;
+  const { backendPath, snapDirectory, walDirectory } = member.layout;
   const raised = encodeMainRevision(revision + revisionBump);
   if (revisionBump > 0) {
     logger.info('bumping latest revision', {
@@ -72,14 +72,14 @@ export async function refoundStore(
     backend.closeEntry(restoredIndex(cluster), FOUNDING_TERM);
     return backend.getSync(Bucket.cluster, CLUSTER_VERSION_KEY)?.toString();
   });
-  for (const left of [snapFolder, walFolder]) await disk.removeTree(left);
-  const snapshotter = new Snapshotter({ directory: snapFolder }, { disk, logger });
+  for (const left of [snapDirectory, walDirectory]) await disk.removeTree(left);
+  const snapshotter = new Snapshotter({ directory: snapDirectory }, { disk, logger });
   await snapshotter.prepare();
-  await writeMarker(snapFolder, disk);
+  await writeMarker(snapDirectory, disk);
   // The snapshot of an empty store must not displace a backup either.
   if (revision > EMPTY_REVISION) await writeSmallFile(disk, member.layout.descentFile, RESTORED);
   const tools = { ...dependencies, snapshotter, clusterVersion };
-  await writeFoundingLog(await member.claimWalFolder(), cluster, tools);
+  await writeFoundingLog(await member.claimWalDirectory(), cluster, tools);
   for (const { id, peerUrls } of cluster.members) {
     logger.info('added member', { 'member-id': formatId(id), 'peer-urls': peerUrls });
   }

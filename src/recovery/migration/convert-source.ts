@@ -9,19 +9,25 @@ import type { Source } from './source.js';
 
 const PROGRESS_INTERVAL_MS = 2000;
 
-/** Writes a new backend to `folder`, which is durable and closed afterwards. */
+/** Writes a new backend to `directory`, which is durable and closed afterwards. */
 export async function convertSource(
   { path, facts, term, members }: Source,
-  folder: string,
+  directory: string,
   { disk, clock, logger }: Pick<ConvertDependencies, 'disk' | 'clock' | 'logger'>,
 ): Promise<void> {
   const startMs = clock.nowMs();
   logger.info('converting the database of an etcd', { path });
   const position = { index: facts.index, term, confState: confStateOf(members) };
   const onProgress = logProgress(clock, logger);
-  await convertDatabase(path, folder, position, { disk, clock, logger, checkRecord, onProgress });
+  await convertDatabase(path, directory, position, {
+    disk,
+    clock,
+    logger,
+    checkRecord,
+    onProgress,
+  });
   if (members !== facts.members) {
-    const backend = await Backend.open({ path: folder }, { disk, clock, logger });
+    const backend = await Backend.open({ path: directory }, { disk, clock, logger });
     try {
       writeMembers(backend, facts.members, members, logger);
       await backend.sync();
@@ -29,7 +35,7 @@ export async function convertSource(
       await backend.close();
     }
   }
-  await disk.syncDirectory(folder);
+  await disk.syncDirectory(directory);
   logger.info('converted the database of an etcd', {
     path,
     'took-ms': Math.round(clock.nowMs() - startMs),

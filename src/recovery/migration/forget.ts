@@ -1,5 +1,5 @@
 import type { Clock } from '../../base/clock.js';
-import { backendFolder, layoutOf } from '../../base/layout.js';
+import { backendDirectory, layoutOf } from '../../base/layout.js';
 import type { Logger } from '../../base/logger.js';
 import { retiredDatabase } from '../../server/etcd-rollback.js';
 import { findEtcdDatabase, tryToWriteMarker } from '../../server/member-marker.js';
@@ -39,29 +39,29 @@ export async function forgetEtcd(
   dependencies: ForgetDependencies,
 ): Promise<Forgotten> {
   const { disk } = dependencies;
-  const { snapFolder, walFolder } = layoutOf(dataDir, walDir);
-  const path = (await findEtcdDatabase(snapFolder, disk)) ?? retiredDatabase(snapFolder);
+  const { snapDirectory, walDirectory } = layoutOf(dataDir, walDir);
+  const path = (await findEtcdDatabase(snapDirectory, disk)) ?? retiredDatabase(snapDirectory);
   if (!(await disk.exists(path))) {
-    throw new MigrationRefusedError(`there is no database of etcd in ${snapFolder}`);
+    throw new MigrationRefusedError(`there is no database of etcd in ${snapDirectory}`);
   }
   if (await disk.isLocked(path))
     throw new MigrationRefusedError(`${path} is used by a running etcd`);
-  if (path !== retiredDatabase(snapFolder)) {
-    await refuseIfNeeded(path, walFolder, backendFolder(dataDir), dependencies);
-  } else if (!(await disk.exists(backendFolder(dataDir)))) {
+  if (path !== retiredDatabase(snapDirectory)) {
+    await refuseIfNeeded(path, walDirectory, backendDirectory(dataDir), dependencies);
+  } else if (!(await disk.exists(backendDirectory(dataDir)))) {
     throw new MigrationRefusedError(`${path} is outdated, but the only database of this member`);
   }
   const sizeBytes = await disk.fileSizeBytes(path);
   await disk.remove(path);
-  await disk.syncDirectory(snapFolder);
-  await tryToWriteMarker(snapFolder, dependencies);
+  await disk.syncDirectory(snapDirectory);
+  await tryToWriteMarker(snapDirectory, dependencies);
   return { path, sizeBytes };
 }
 
 /** The program that ran last has truncated the log, so the old data of the other one is no longer usable. */
 async function refuseIfNeeded(
   path: string,
-  walFolder: string,
+  walDirectory: string,
   backendPath: string,
   dependencies: ForgetDependencies,
 ): Promise<void> {
@@ -71,16 +71,16 @@ async function refuseIfNeeded(
       `${path} is the only data of this member: start kvorum first, which converts it`,
     );
   }
-  await refuseWithoutLog(walFolder, disk);
+  await refuseWithoutLog(walDirectory, disk);
   try {
-    if (!(await isBehindOwnLog(backendPath, walFolder, dependencies))) return;
+    if (!(await isBehindOwnLog(backendPath, walDirectory, dependencies))) return;
     throw new MigrationRefusedError(
       `${path} is newer than the data of kvorum: start kvorum first, which converts it`,
     );
   } catch (error) {
     if (!(error instanceof BackendLockedError)) throw error;
     const { index } = await readDatabaseFacts(disk, path);
-    if (index < (await newestSnapshotEntry(disk, walFolder)).index) return;
+    if (index < (await newestSnapshotEntry(disk, walDirectory)).index) return;
     throw new MigrationRefusedError(
       'kvorum is running here, and etcd could still start with this data: stop kvorum first',
     );
@@ -90,12 +90,12 @@ async function refuseIfNeeded(
 /** Whether etcd has run here since and has truncated the log. */
 async function isBehindOwnLog(
   backendPath: string,
-  walFolder: string,
+  walDirectory: string,
   dependencies: ForgetDependencies,
 ): Promise<boolean> {
   const backend = await Backend.open({ path: backendPath }, dependencies);
   try {
-    return 'beginsAfter' in (await readOwnLog(walFolder, backend, dependencies.disk));
+    return 'beginsAfter' in (await readOwnLog(walDirectory, backend, dependencies.disk));
   } finally {
     await backend.close();
   }

@@ -1,5 +1,5 @@
 import type { Clock } from '../../base/clock.js';
-import { backendFolder, layoutOf } from '../../base/layout.js';
+import { backendDirectory, layoutOf } from '../../base/layout.js';
 import { silentLogger } from '../../base/logger.js';
 import { CorruptStoreError, type KeyValueHash } from '../../mvcc/index.js';
 import { findEtcdDatabase } from '../../server/member-marker.js';
@@ -108,15 +108,15 @@ async function examineDirectory(
   { dataDir, walDir }: { readonly dataDir: string; readonly walDir: string },
   disk: Disk,
 ): Promise<Examined> {
-  const { snapFolder, walFolder } = layoutOf(dataDir, walDir);
-  const etcdDatabase = await findEtcdDatabase(snapFolder, disk);
+  const { snapDirectory, walDirectory } = layoutOf(dataDir, walDir);
+  const etcdDatabase = await findEtcdDatabase(snapDirectory, disk);
   if (etcdDatabase === undefined) {
     throw new MigrationRefusedError(`${dataDir} contains no data of etcd`);
   }
-  if (await disk.exists(backendFolder(dataDir))) {
+  if (await disk.exists(backendDirectory(dataDir))) {
     throw new MigrationRefusedError(`kvorum has already converted the data in ${dataDir}`);
   }
-  const segments = await listSegments(disk, walFolder).catch(() => []);
+  const segments = await listSegments(disk, walDirectory).catch(() => []);
   for (const path of [etcdDatabase, ...segments.map((segment) => segment.path)]) {
     if (!(await isLocked(path))) continue;
     throw new MigrationRefusedError(
@@ -126,11 +126,11 @@ async function examineDirectory(
   // The Snapshotter renames damaged files; prevent that here.
   const reading: Disk = { ...disk, rename: async () => {} };
   const snapshotter = new Snapshotter(
-    { directory: snapFolder },
+    { directory: snapDirectory },
     { disk: reading, logger: silentLogger },
   );
   try {
-    const source = await findSource({ etcdDatabase, walFolder }, { disk: reading, snapshotter });
+    const source = await findSource({ etcdDatabase, walDirectory }, { disk: reading, snapshotter });
     if (source !== undefined) {
       const { memberId, facts, members } = source;
       // The log decides: see forgetRemovals in ../snapshots/convert.ts.

@@ -11,18 +11,18 @@ export type OwnLog = LogContent | { readonly beginsAfter: number };
  * Reads the log that continues from a member's backend. If etcd has run here since and has truncated the log,
  * returns only the entry after which it begins.
  *
- * @throws MigrationRefusedError if the folder contains no log, or another one: the member may use --wal-dir
+ * @throws MigrationRefusedError if the directory contains no log, or another one: the member may use --wal-dir
  */
 export async function readOwnLog(
-  walFolder: string,
+  walDirectory: string,
   backend: Pick<Backend, 'consistentIndex' | 'consistentTerm'>,
   disk: Disk,
 ): Promise<OwnLog> {
-  await refuseWithoutLog(walFolder, disk);
+  await refuseWithoutLog(walDirectory, disk);
   const { consistentIndex } = backend;
-  const start = await startingSnapshot(disk, walFolder, consistentIndex);
+  const start = await startingSnapshot(disk, walDirectory, consistentIndex);
   if (start.index > consistentIndex) return { beginsAfter: start.index };
-  const log = await readLog(disk, walFolder, start);
+  const log = await readLog(disk, walDirectory, start);
   const mismatch = logMismatch(backend, {
     snapshotIndex: start.index,
     lastIndex: start.index + log.entries.length,
@@ -30,15 +30,15 @@ export async function readOwnLog(
   });
   if (mismatch === undefined) return log;
   throw new MigrationRefusedError(
-    `kvorum's data ends at entry ${consistentIndex}, but the log ${walFolder} ${mismatch}. ` +
-      'Set --wal-dir to the folder of the log',
+    `kvorum's data ends at entry ${consistentIndex}, but the log ${walDirectory} ${mismatch}. ` +
+      'Set --wal-dir to the directory of the log',
   );
 }
 
-/** @throws MigrationRefusedError if the folder contains no log */
-export async function refuseWithoutLog(walFolder: string, disk: Disk): Promise<void> {
-  if (await walExists(disk, walFolder)) return;
+/** @throws MigrationRefusedError if the directory contains no log */
+export async function refuseWithoutLog(walDirectory: string, disk: Disk): Promise<void> {
+  if (await walExists(disk, walDirectory)) return;
   throw new MigrationRefusedError(
-    `the log is not in ${walFolder}: set --wal-dir to the folder of the log`,
+    `the log is not in ${walDirectory}: set --wal-dir to the directory of the log`,
   );
 }

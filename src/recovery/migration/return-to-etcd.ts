@@ -1,15 +1,15 @@
 import { dirname, join } from 'node:path';
 import type { Clock } from '../../base/clock.js';
-import { backendFolder, DATABASE, layoutOf, memberLayoutOf } from '../../base/layout.js';
+import { backendDirectory, DATABASE, layoutOf, memberLayoutOf } from '../../base/layout.js';
 import type { Logger } from '../../base/logger.js';
 import { formatId } from '../../membership/index.js';
 import { decodeMetadata } from '../../server/replication/log-metadata.js';
 import { DatabaseSnapshot } from '../../server/snapshots/database-snapshot.js';
 import { membershipOf } from '../../server/snapshots/frozen-membership.js';
-import { recoverStagedBackend, StagingFolder } from '../../server/snapshots/index.js';
+import { recoverStagedBackend, StagingDirectory } from '../../server/snapshots/index.js';
 import { Backend, Bucket, type FrozenState, recordsOf } from '../../storage/backend/index.js';
 import { type Disk, promised } from '../../storage/disk.js';
-import { makeFolder } from '../../storage/make-folder.js';
+import { makeDurableDirectory } from '../../storage/make-directory.js';
 import { Snapshotter } from '../../storage/snap/index.js';
 import { createWal, type LogContent } from '../../storage/wal/index.js';
 import { writeBlocks } from '../../storage/write-blocks.js';
@@ -22,7 +22,7 @@ import { parseTargetVersion, StateAtVersion } from './target-version.js';
 export interface ReturnOptions {
   /** The data directory of a kvorum member that is not running. */
   readonly dataDir: string;
-  /** The folder of the log; empty: `member/wal` in the data directory. */
+  /** The directory of the log; empty: `member/wal` in the data directory. */
   readonly walDir: string;
   /** The new data directory; must be empty or not exist. */
   readonly outputDir: string;
@@ -62,16 +62,16 @@ export async function returnToEtcd(
 ): Promise<Returned> {
   const { dataDir, outputDir } = options;
   const { disk, clock, logger } = dependencies;
-  const path = backendFolder(dataDir);
-  const { walFolder } = layoutOf(dataDir, options.walDir);
+  const path = backendDirectory(dataDir);
+  const { walDirectory } = layoutOf(dataDir, options.walDir);
   if (!(await disk.exists(dirname(path))) || !(await hasOwnData(path, disk))) {
     throw new MigrationRefusedError(`${dataDir} contains no data of kvorum`);
   }
   await checkOutput(outputDir, disk);
-  await completeInstallation(options.dataDir, walFolder, dependencies);
+  await completeInstallation(options.dataDir, walDirectory, dependencies);
   const backend = await Backend.open({ path }, { disk, clock, logger: logger.child('storage') });
   try {
-    const log = await readRest(walFolder, backend, disk);
+    const log = await readRest(walDirectory, backend, disk);
     const { memberId } = decodeMetadata(log.metadata);
     const state = await stateToWrite(await backend.freeze(), log, options.targetVersion);
     const database = await DatabaseSnapshot.of(state);
@@ -101,23 +101,23 @@ async function checkOutput(outputDir: string, disk: Disk): Promise<void> {
 /** Installs a leader's snapshot that the member has received but not installed yet, like a start does. */
 async function completeInstallation(
   dataDir: string,
-  walFolder: string,
+  walDirectory: string,
   { disk, clock, logger }: ReturnDependencies,
 ): Promise<void> {
-  const { memberFolder: member, snapFolder } = layoutOf(dataDir);
-  const snapshotter = new Snapshotter({ directory: snapFolder }, { disk, logger });
-  const staging = new StagingFolder(member, disk);
-  const options = { walFolder, backendPath: backendFolder(dataDir) };
+  const { memberDirectory: member, snapDirectory } = layoutOf(dataDir);
+  const snapshotter = new Snapshotter({ directory: snapDirectory }, { disk, logger });
+  const staging = new StagingDirectory(member, disk);
+  const options = { walDirectory, backendPath: backendDirectory(dataDir) };
   await recoverStagedBackend(options, { staging, snapshotter, disk, clock, logger });
 }
 
 /** Reads the log, without the entries that the backend contains. */
-async function readRest(walFolder: string, backend: Backend, disk: Disk): Promise<LogContent> {
+async function readRest(walDirectory: string, backend: Backend, disk: Disk): Promise<LogContent> {
   const { consistentIndex } = backend;
-  const log = await readOwnLog(walFolder, backend, disk);
+  const log = await readOwnLog(walDirectory, backend, disk);
   if ('beginsAfter' in log) {
     throw new MigrationRefusedError(
-      `the log ${walFolder} begins after entry ${log.beginsAfter}, but kvorum's data ends at entry ${consistentIndex}: ` +
+      `the log ${walDirectory} begins after entry ${log.beginsAfter}, but kvorum's data ends at entry ${consistentIndex}: ` +
         'etcd has run here since, and its data is complete',
     );
   }
@@ -169,12 +169,12 @@ async function build(
   dependencies: ReturnDependencies,
 ): Promise<void> {
   const { disk } = dependencies;
-  await NewMember.build(targetsAt(outputDir), disk, async ({ folder }) => {
-    const { snapFolder } = memberLayoutOf(folder);
-    await makeFolder(snapFolder, disk);
-    await writeDatabase(join(snapFolder, DATABASE), database, dependencies);
-    await writeLog(folder, database, log, dependencies);
-    await disk.syncDirectory(snapFolder);
+  await NewMember.build(targetsAt(outputDir), disk, async ({ directory: dir }) => {
+    const { snapDirectory } = memberLayoutOf(dir);
+    await makeDurableDirectory(snapDirectory, disk);
+    await writeDatabase(join(snapDirectory, DATABASE), database, dependencies);
+    await writeLog(dir, database, log, dependencies);
+    await disk.syncDirectory(snapDirectory);
   });
 }
 
@@ -195,18 +195,18 @@ async function writeDatabase(
 
 /** Writes a log that starts where the database ends. */
 async function writeLog(
-  memberFolder: string,
+  memberDirectory: string,
   database: DatabaseSnapshot,
   { metadata, hardState, entries }: LogContent,
   { disk, clock, logger }: ReturnDependencies,
 ): Promise<void> {
   const { consistentIndex: index, term } = database;
   const { confState, v2Store } = await database.membership();
-  const { walFolder: directory, snapFolder } = memberLayoutOf(memberFolder);
+  const { walDirectory: directory, snapDirectory } = memberLayoutOf(memberDirectory);
   const wal = await createWal({ directory }, { disk, clock, logger }, metadata);
   try {
     if (index > 0) {
-      const snapshotter = new Snapshotter({ directory: snapFolder }, { disk, logger });
+      const snapshotter = new Snapshotter({ directory: snapDirectory }, { disk, logger });
       await snapshotter.save({ index, term, confState, data: v2Store });
       await promised((done) => wal.saveSnapshot({ index, term, confState }, done));
     }

@@ -23,7 +23,7 @@ export class RefusedDataError extends Error {
 export interface DataOfEtcd {
   /** `<data-dir>/member/snap/db`. */
   readonly etcdDatabase: string;
-  readonly walFolder: string;
+  readonly walDirectory: string;
 }
 
 export interface SourceDependencies {
@@ -48,20 +48,20 @@ export interface Source {
  * MembershipDamageError or WalError if the files are inconsistent.
  */
 export async function findSource(
-  { etcdDatabase, walFolder }: DataOfEtcd,
+  { etcdDatabase, walDirectory }: DataOfEtcd,
   { disk, snapshotter }: SourceDependencies,
 ): Promise<Source | undefined> {
   let path = etcdDatabase;
   let facts = await readDatabaseFacts(disk, path);
   refuseUnknownRelease(facts);
-  if (!(await walExists(disk, walFolder))) {
+  if (!(await walExists(disk, walDirectory))) {
     // etcd was killed during its very first start.
     if (facts.index === 0) return undefined;
     throw new RefusedDataError(
-      `is a database of etcd, but its log is not in ${walFolder}: set --wal-dir to the folder that it used`,
+      `is a database of etcd, but its log is not in ${walDirectory}: set --wal-dir to the directory that it used`,
     );
   }
-  const newest = await newestSnapshotEntry(disk, walFolder);
+  const newest = await newestSnapshotEntry(disk, walDirectory);
   const received = snapshotter.databasePath(newest.index);
   if (facts.index < newest.index && (await disk.exists(received))) {
     path = received;
@@ -70,32 +70,32 @@ export async function findSource(
   }
   if (facts.index === 0 && newest.index === 0) return undefined;
   const { index } = facts;
-  const start = await startingSnapshot(disk, walFolder, index);
+  const start = await startingSnapshot(disk, walDirectory, index);
   if (start.index > index) {
     throw new RefusedDataError(
-      `contains the state after entry ${index}, but the log ${walFolder} begins after entry ${start.index}`,
+      `contains the state after entry ${index}, but the log ${walDirectory} begins after entry ${start.index}`,
     );
   }
-  const state = await stateInLog(facts, walFolder, start, { disk, snapshotter });
+  const state = await stateInLog(facts, walDirectory, start, { disk, snapshotter });
   return { path, facts, ...state };
 }
 
 /** The part of a database's state that only the log contains. */
 async function stateInLog(
   facts: DatabaseFacts,
-  walFolder: string,
+  walDirectory: string,
   start: WalSnapshot,
   { disk, snapshotter }: SourceDependencies,
 ): Promise<Pick<Source, 'term' | 'memberId' | 'members'>> {
   const { index } = facts;
-  const log = await readLog(disk, walFolder, start);
+  const log = await readLog(disk, walDirectory, start);
   const entries = log.entries.map(asEntry);
   const applied = entries.slice(0, index - start.index);
   const later = entries.slice(applied.length);
   const term = applied.at(-1)?.term ?? start.term;
   if (start.index + applied.length < index || (facts.term !== 0 && facts.term !== term)) {
     throw new RefusedDataError(
-      `contains the state after entry ${index} of term ${facts.term}, which is not in the log ${walFolder}`,
+      `contains the state after entry ${index} of term ${facts.term}, which is not in the log ${walDirectory}`,
     );
   }
   const file = start.index === 0 ? undefined : await snapshotter.loadNewest([start]);

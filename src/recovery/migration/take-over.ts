@@ -89,11 +89,11 @@ async function install(
   dependencies: TakeOverDependencies,
 ): Promise<void> {
   const { disk, random, step = () => {} } = dependencies;
-  const memberFolder = dirname(backendPath);
+  const memberDirectory = dirname(backendPath);
   step('data checked');
   // Use a random name, so that another process that starts here at the same time never uses an incomplete
   // backend.
-  const part = join(memberFolder, `${PART_PREFIX}${random.bytes(4).toString('hex')}`);
+  const part = join(memberDirectory, `${PART_PREFIX}${random.bytes(4).toString('hex')}`);
   try {
     await convertSource(source, part, dependencies);
     step('backend written');
@@ -103,9 +103,9 @@ async function install(
     else await moveIntoPlace(disk, backendPath, part);
   } catch (error) {
     await disk.removeTree(part);
-    throw (await fullDiskError(source, memberFolder, error, disk)) ?? error;
+    throw (await fullDiskError(source, memberDirectory, error, disk)) ?? error;
   }
-  await disk.syncDirectory(memberFolder);
+  await disk.syncDirectory(memberDirectory);
   step('backend in place');
   await removeReplaced(disk, backendPath);
 }
@@ -116,12 +116,12 @@ async function install(
  */
 async function fullDiskError(
   { path }: Source,
-  memberFolder: string,
+  memberDirectory: string,
   cause: unknown,
   disk: Disk,
 ): Promise<DataDirectoryError | undefined> {
   const neededBytes = await disk.fileSizeBytes(path);
-  const freeBytes = await disk.freeBytes(memberFolder);
+  const freeBytes = await disk.freeBytes(memberDirectory);
   if (isDataError(cause) || freeBytes >= neededBytes) return undefined;
   return new DataDirectoryError(
     `${path} could not be converted: ${notEnoughSpace(freeBytes, neededBytes)}. Nothing was changed: free disk space, or start ` +
@@ -159,22 +159,22 @@ export async function hasOwnData(backendPath: string, disk: Disk): Promise<boole
  */
 export async function isBehindLog(
   ownIndex: number,
-  walFolder: string,
+  walDirectory: string,
   disk: Disk,
 ): Promise<boolean> {
-  if (!(await walExists(disk, walFolder))) return false;
-  return (await startingSnapshot(disk, walFolder, ownIndex)).index > ownIndex;
+  if (!(await walExists(disk, walDirectory))) return false;
+  return (await startingSnapshot(disk, walDirectory, ownIndex)).index > ownIndex;
 }
 
 /** Removes the remains of interrupted conversions. Throws BackendLockedError if one is in progress. */
 async function removeParts(
-  memberFolder: string,
+  memberDirectory: string,
   dependencies: TakeOverDependencies,
 ): Promise<void> {
   const { disk } = dependencies;
-  for (const name of await disk.readDirectory(memberFolder)) {
+  for (const name of await disk.readDirectory(memberDirectory)) {
     if (!name.startsWith(PART_PREFIX)) continue;
-    const path = join(memberFolder, name);
+    const path = join(memberDirectory, name);
     await consistentIndexOf(path, dependencies).catch((error: unknown) => {
       if (error instanceof BackendLockedError) throw error;
     });

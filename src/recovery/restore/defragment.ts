@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { type Clock, sleep } from '../../base/clock.js';
-import { backendFolder } from '../../base/layout.js';
+import { backendDirectory } from '../../base/layout.js';
 import type { Logger } from '../../base/logger.js';
 import { RestoreError } from '../../server/errors.js';
 import { Backend, BackendLockedError } from '../../storage/backend/index.js';
@@ -21,7 +21,7 @@ export async function defragmentOffline(
   { dataDir, lockTimeoutMs }: OfflineDefragmentOptions,
   dependencies: { readonly clock: Clock; readonly logger: Logger },
 ): Promise<void> {
-  const path = backendFolder(dataDir);
+  const path = backendDirectory(dataDir);
   if (!existsSync(path)) throw new RestoreError(`stat ${path}: no such file or directory`);
   const { clock, logger } = dependencies;
   const startMs = clock.nowMs();

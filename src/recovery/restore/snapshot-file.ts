@@ -98,36 +98,36 @@ export class SnapshotFile {
   }
 }
 
-export const salvageCommand = (folder: string): string =>
-  shellLine('etcdutl', 'snapshot', 'salvage', 'salvaged.db', `--data-dir=${folder}`);
+export const salvageCommand = (directory: string): string =>
+  shellLine('etcdutl', 'snapshot', 'salvage', 'salvaged.db', `--data-dir=${directory}`);
 
 /**
  * Scripts for etcd take `member/snap/db` for a member's data, which kvorum keeps elsewhere. Returns the
- * member's folder if `path` is such a file.
+ * member's directory if `path` is such a file.
  */
 export async function memberBehind(
   path: string,
   disk: Pick<Disk, 'open' | 'exists'>,
 ): Promise<string | undefined> {
-  const { memberFolder, snapFolder, backendPath } = memberLayoutOf(resolve(path, '../..'));
-  if (resolve(path) !== join(snapFolder, DATABASE)) return undefined;
+  const { memberDirectory, snapDirectory, backendPath } = memberLayoutOf(resolve(path, '../..'));
+  if (resolve(path) !== join(snapDirectory, DATABASE)) return undefined;
   return (await disk.exists(backendPath)) || (await isMarker(path, disk))
-    ? memberFolder
+    ? memberDirectory
     : undefined;
 }
 
 async function refuseStandIn(path: string, disk: Pick<Disk, 'open' | 'exists'>): Promise<void> {
-  const folder = await memberBehind(path, disk);
+  const directory = await memberBehind(path, disk);
   const advice =
-    folder === undefined
+    directory === undefined
       ? `With the member's data directory as DIR, run: ${salvageCommand('DIR')}`
-      : `For a snapshot of its current data, run: ${salvageCommand(folder)}`;
+      : `For a snapshot of its current data, run: ${salvageCommand(directory)}`;
   if (await isMarker(path, disk)) {
     throw new RestoreError(`${path} only marks a member of kvorum, and has no data. ${advice}`);
   }
-  if (folder === undefined) return;
+  if (directory === undefined) return;
   throw new RestoreError(
     `${path} lacks what kvorum has written since it took this member over. ` +
-      `To use the file as etcd left it, copy it to another folder. ${advice}`,
+      `To use the file as etcd left it, copy it to another directory. ${advice}`,
   );
 }

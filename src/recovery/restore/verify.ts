@@ -1,4 +1,4 @@
-import { backendFolder } from '../../base/layout.js';
+import { backendDirectory } from '../../base/layout.js';
 import { RestoreError } from '../../server/errors.js';
 import {
   assertNoDamageNoted,
@@ -12,7 +12,7 @@ import { nodeDisk } from '../../storage/disk.js';
  * @throws RestoreError if there is no store, BackendCorruptError
  */
 export async function* verifyStore(dataDir: string): AsyncGenerator<CheckProgress> {
-  const path = backendFolder(dataDir);
+  const path = backendDirectory(dataDir);
   if (!(await nodeDisk.exists(path))) {
     throw new RestoreError(`${dataDir} is not the data directory of a kvorum: ${path} is missing`);
   }

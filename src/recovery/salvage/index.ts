@@ -14,7 +14,7 @@ import { salvageCommand } from '../restore/snapshot-file.js';
 import { Salvage, type Salvaged, type SalvageOptions } from './salvage.js';
 
 /**
- * Writes what is readable in a member's folder as a snapshot file. The file appears when it is complete.
+ * Writes what is readable in a member's directory as a snapshot file. The file appears when it is complete.
  * @throws RestoreError, or the disk's error
  */
 export async function salvageSnapshot(
@@ -60,11 +60,11 @@ async function* snapshotOf(backend: Backend): AsyncGenerator<Buffer> {
 }
 
 /**
- * Restores a member's folder like a snapshot file.
+ * Restores a member's directory like a snapshot file.
  * @throws RestoreError if it has no state that the cluster has had
  */
-export async function restoreMemberFolder(
-  memberFolder: string,
+export async function restoreMemberDirectory(
+  memberDirectory: string,
   options: RestoreOptions,
   dependencies: ReplayDependencies,
 ): Promise<void> {
@@ -72,23 +72,23 @@ export async function restoreMemberFolder(
   const cluster = foundingOf(options);
   await checkRestoreTargets(options.dataDir, options.walDir, disk);
   const salvage = await Salvage.open(
-    { dataDir: memberFolder, walDir: '', skipsGaps: false },
+    { dataDir: memberDirectory, walDir: '', skipsGaps: false },
     dependencies,
   );
   await NewMember.build(options, disk, async (member) => {
-    const work = join(member.folder, 'salvaging');
+    const work = join(member.directory, 'salvaging');
     const salvaged = await salvage.run(work).catch((error: unknown) => {
       if (!(error instanceof RestoreError)) throw error;
     });
     if (!salvaged?.isExact) {
       throw new RestoreError(
-        `${memberFolder} has lost data. To save what is readable, run: ${salvageCommand(memberFolder)}`,
+        `${memberDirectory} has lost data. To save what is readable, run: ${salvageCommand(memberDirectory)}`,
       );
     }
     const { backendPath, revision, notes } = salvaged;
     for (const note of notes)
       logger.warn(
-        note.replace('add --skip-gaps', `run: ${salvageCommand(memberFolder)} --skip-gaps`),
+        note.replace('add --skip-gaps', `run: ${salvageCommand(memberDirectory)} --skip-gaps`),
       );
     await disk.rename(backendPath, member.layout.backendPath);
     await disk.removeTree(work);

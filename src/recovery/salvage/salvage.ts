@@ -43,7 +43,7 @@ export interface Salvaged {
 type Filler = (path: string) => Promise<boolean>;
 
 /**
- * Makes a new store of what is readable in a member's folder, which it only reads.
+ * Makes a new store of what is readable in a member's directory, which it only reads.
  *
  * 1. The log is applied to each whole state there is: the store up to its first damage, all its files, the
  *    database of an etcd, the empty store. The first that reaches the newest readable record is the result.
@@ -69,25 +69,25 @@ export class Salvage {
     this.#log = log;
   }
 
-  /** @throws RestoreError if the folder is not a member's */
+  /** @throws RestoreError if the directory is not a member's */
   static async open(options: SalvageOptions, dependencies: ReplayDependencies): Promise<Salvage> {
     const source = await findRemains(options, dependencies);
     return new Salvage(
       options,
       dependencies,
       source,
-      await LogRemains.read(dependencies.disk, source.walFolder),
+      await LogRemains.read(dependencies.disk, source.walDirectory),
     );
   }
 
-  /** The result lies in `workFolder`, which the caller removes. @throws RestoreError if nothing is readable */
-  async run(workFolder: string): Promise<Salvaged> {
+  /** The result lies in `workDirectory`, which the caller removes. @throws RestoreError if nothing is readable */
+  async run(workDirectory: string): Promise<Salvaged> {
     const { disk } = this.#dependencies;
     const survey = this.#remains(false);
     await survey.read();
     let best: Salvaged | undefined;
     for (const [number, fill] of this.#fillers().entries()) {
-      const path = join(workFolder, String(number));
+      const path = join(workDirectory, String(number));
       const made = (await fill(path)) ? await this.#applyLog(path, 'up to a gap') : undefined;
       if (made === undefined || made.index <= (best?.index ?? 0)) {
         await disk.removeTree(path);
@@ -98,7 +98,7 @@ export class Salvage {
       if (made.index >= survey.index && made.revision >= survey.revision)
         return this.#finish(made, survey);
     }
-    const patched = await this.#patch(join(workFolder, 'patched'), best, false);
+    const patched = await this.#patch(join(workDirectory, 'patched'), best, false);
     if (patched.revision >= survey.revision) return this.#finish(patched, survey);
     await disk.removeTree(patched.backendPath);
     return this.#finish(await this.#patch(patched.backendPath, best, true), survey);
@@ -120,7 +120,7 @@ export class Salvage {
     const ofEtcd =
       (name: string): Filler =>
       (path) =>
-        convertDatabase(join(this.#source.snapFolder, name), path, {}, dependencies).then(
+        convertDatabase(join(this.#source.snapDirectory, name), path, {}, dependencies).then(
           () => true,
           (error: unknown) => {
             if (error instanceof BoltCorruptError || isUnreadable(error)) return false;
@@ -203,7 +203,7 @@ export class Salvage {
 
   async #finish(made: Salvaged, survey: StoreRemains): Promise<Salvaged> {
     const { lastIndex } = this.#log;
-    const { memberFolder } = this.#source;
+    const { memberDirectory } = this.#source;
     const notes = [...made.notes];
     let result = made;
     if (made.index < lastIndex && this.#options.skipsGaps) {
@@ -221,7 +221,7 @@ export class Salvage {
         result.index < lastIndex
           ? ': to apply what the log has after its gap, add --skip-gaps'
           : '';
-      throw new RestoreError(`no key can be read in ${memberFolder}${advice}`);
+      throw new RestoreError(`no key can be read in ${memberDirectory}${advice}`);
     }
     if (!result.isExact) {
       await changeStore(result.backendPath, this.#dependencies, (backend) => {
@@ -239,7 +239,7 @@ export class Salvage {
 
   async #sourceNotes({ index }: Salvaged, survey: StoreRemains): Promise<string[]> {
     const { lastIndex, commit, isCutShort, damagedFiles } = this.#log;
-    const { backendPath, walFolder, others } = this.#source;
+    const { backendPath, walDirectory, others } = this.#source;
     const notes = [...survey.damagedFiles, ...damagedFiles].map(
       (path) => `${path} is damaged or incomplete`,
     );
@@ -247,7 +247,7 @@ export class Salvage {
       notes.push(`the member had found damage: ${errorText(error)}`);
     });
     if (lastIndex === 0)
-      notes.push(`there is no log in ${walFolder}: the last writes may be missing`);
+      notes.push(`there is no log in ${walDirectory}: the last writes may be missing`);
     else if (isCutShort || lastIndex < Math.max(index, commit)) {
       notes.push('the end of the log is lost: the last writes may be missing');
     } else if (index > Math.max(commit, survey.index)) {
@@ -257,7 +257,7 @@ export class Salvage {
     }
     return [
       ...notes,
-      ...others.map((folder) => `to read ${folder} instead, name it in --data-dir`),
+      ...others.map((directory) => `to read ${directory} instead, name it in --data-dir`),
     ];
   }
 }

@@ -9,12 +9,12 @@ import { StandbyDirectory } from '../backup/standby/directory.js';
 import { LOST_AND_FOUND, type Targets } from '../directory/new-member.js';
 
 export interface SalvageSource extends MemberLayout {
-  /** Further folders with data of a member, which are not read. */
+  /** Further directories with data of a member, which are not read. */
   readonly others: readonly string[];
 }
 
 /**
- * Finds the store and the log in a data directory, a standby, a member's folder of any name, or a backend.
+ * Finds the store and the log in a data directory, a standby, a member's directory of any name, or a backend.
  * @throws RestoreError if there is neither
  */
 export async function findRemains(
@@ -31,16 +31,16 @@ export async function findRemains(
     names.length === 0
       ? []
       : [...(await standby.listStores()), (await standby.readState())?.store ?? []].flat();
-  const folders = new Set([
-    layoutOf(dataDir).memberFolder,
-    ...stores.reverse().map((store) => join(standby.folder, store)),
+  const directories = new Set([
+    layoutOf(dataDir).memberDirectory,
+    ...stores.reverse().map((store) => join(standby.directory, store)),
     ...names
       .filter((name) => name.startsWith(DAMAGED_MEMBER))
       .reverse()
       .map((name) => join(dataDir, name)),
   ]);
   const found: MemberLayout[] = [];
-  for (const folder of folders) found.push(...(await dataIn(folder, disk)));
+  for (const directory of directories) found.push(...(await dataIn(directory, disk)));
   if (found.length === 0) found.push(...(await dataIn(dataDir, disk)));
   if (found.length === 0 && walDir !== '' && (await walExists(disk, walDir)))
     found.push(layoutOf(dataDir));
@@ -50,8 +50,8 @@ export async function findRemains(
   return {
     ...first,
     backendPath,
-    walFolder: walDir || first.walFolder,
-    others: [...unused, ...others.map(({ memberFolder }) => memberFolder)],
+    walDirectory: walDir || first.walDirectory,
+    others: [...unused, ...others.map(({ memberDirectory }) => memberDirectory)],
   };
 }
 
@@ -67,22 +67,22 @@ async function storesOf(
 }
 
 /** A person may have moved the log of `--wal-dir` here. */
-async function dataIn(folder: string, disk: Disk): Promise<MemberLayout[]> {
-  const layout = memberLayoutOf(folder);
-  const inside = (await namesIn(folder, disk))
+async function dataIn(directory: string, disk: Disk): Promise<MemberLayout[]> {
+  const layout = memberLayoutOf(directory);
+  const inside = (await namesIn(directory, disk))
     .filter((name) => name !== LOST_AND_FOUND)
-    .map((name) => join(folder, name));
+    .map((name) => join(directory, name));
   const store = [layout.backendPath, layout.damagedBackend].find((path) => inside.includes(path));
-  for (const walFolder of [layout.walFolder, folder, ...inside]) {
-    const hasLog = (await namesIn(walFolder, disk)).some((name) => name.endsWith('.wal'));
-    if (hasLog) return [{ ...layout, walFolder }];
+  for (const walDirectory of [layout.walDirectory, directory, ...inside]) {
+    const hasLog = (await namesIn(walDirectory, disk)).some((name) => name.endsWith('.wal'));
+    if (hasLog) return [{ ...layout, walDirectory }];
   }
-  const hasSnapshots = (await namesIn(layout.snapFolder, disk)).length > 0;
+  const hasSnapshots = (await namesIn(layout.snapDirectory, disk)).length > 0;
   return store !== undefined || hasSnapshots ? [layout] : [];
 }
 
-function namesIn(folder: string, disk: Disk): Promise<string[]> {
-  return disk.readDirectory(folder).catch((error: unknown) => {
+function namesIn(directory: string, disk: Disk): Promise<string[]> {
+  return disk.readDirectory(directory).catch((error: unknown) => {
     if (hasCode(error, 'ENOENT') || hasCode(error, 'ENOTDIR')) return [];
     throw error;
   });

@@ -56,14 +56,14 @@ const isBucketName = (name: string): name is BucketName =>
   BUCKET_NAMES.some((known) => known === name);
 
 /**
- * Converts the bbolt file `databasePath` to a new backend in `folder`, which is durable and closed
+ * Converts the bbolt file `databasePath` to a new backend in `directory`, which is durable and closed
  * afterwards. Processes about a page at a time, so other work can continue. Throws BoltCorruptError,
  * SnapshotRefusedError if the file does not have the `expected` state, or the disk's errors; the content of
- * `folder` is unusable then.
+ * `directory` is unusable then.
  */
 export async function convertDatabase(
   databasePath: string,
-  folder: string,
+  directory: string,
   expected: Partial<ExpectedPosition>,
   dependencies: ConvertDependencies,
 ): Promise<void> {
@@ -73,7 +73,7 @@ export async function convertDatabase(
     const bolt = await BoltFile.open(file);
     const backend = await Backend.open(
       {
-        path: folder,
+        path: directory,
         cacheSizeBytes: CACHE_BYTES,
         batchLimit: BATCH_LIMIT,
         maxUnflushedBytes: MAX_UNFLUSHED_BYTES,

@@ -102,19 +102,19 @@ export async function sniffFiles(
 }
 
 /**
- * Makes a new backend in `folder` of the stream of a {@link FileSnapshot}. It is durable and closed
+ * Makes a new backend in `directory` of the stream of a {@link FileSnapshot}. It is durable and closed
  * afterwards.
- * @throws SnapshotRefusedError, BackendError or the disk's errors; `folder` is unusable then
+ * @throws SnapshotRefusedError, BackendError or the disk's errors; `directory` is unusable then
  */
 export async function stageFiles(
   stream: AsyncIterable<Buffer>,
-  folder: string,
+  directory: string,
   { index, term, confState }: ExpectedPosition,
   { disk, clock, logger }: ConvertDependencies,
 ): Promise<void> {
-  await disk.makeDirectory(folder);
-  await unpackFiles(stream, folder, { disk, clock });
-  const backend = await Backend.open({ path: folder }, { clock, logger, disk });
+  await disk.makeDirectory(directory);
+  await unpackFiles(stream, directory, { disk, clock });
+  const backend = await Backend.open({ path: directory }, { clock, logger, disk });
   try {
     if (backend.consistentIndex !== index) {
       throw new SnapshotRefusedError(

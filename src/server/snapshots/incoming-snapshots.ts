@@ -7,11 +7,11 @@ import type { RaftDriver } from '../replication/raft-driver.js';
 import { convertDatabase, type ExpectedPosition } from './convert.js';
 import { SnapshotRefusedError } from './errors.js';
 import { sniffFiles, stageFiles } from './file-snapshot.js';
-import type { StagingFolder } from './staging.js';
+import type { StagingDirectory } from './staging.js';
 
 export interface IncomingSnapshotOptions {
   /** `<data-dir>/member/snap`. */
-  readonly snapFolder: string;
+  readonly snapDirectory: string;
   /** Larger databases are refused (default: no limit except the disk). */
   readonly maxDatabaseBytes?: number;
 }
@@ -26,7 +26,7 @@ const MAX_AWAITED = 2;
 export type IncomingStep = 'body stored' | 'backend written' | 'backend staged';
 
 export interface IncomingSnapshotDependencies {
-  readonly staging: StagingFolder;
+  readonly staging: StagingDirectory;
   readonly disk: Disk;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -37,7 +37,7 @@ export interface IncomingSnapshotDependencies {
 
 /**
  * Receives the databases of a leader's snapshots. Each one becomes a complete, durable backend in the
- * staging folder before Raft learns about the snapshot: a kvorum's files as they are, a bbolt file by conversion. That file is temporary and needs no
+ * staging directory before Raft learns about the snapshot: a kvorum's files as they are, a bbolt file by conversion. That file is temporary and needs no
  * sync: after a crash during the conversion, the leader sends the snapshot again.
  */
 export class IncomingSnapshots {
@@ -130,7 +130,7 @@ export class IncomingSnapshots {
     const { index } = expected;
     const { staging, disk, clock, logger, step = () => {} } = this.#dependencies;
     const { signal } = this.#stopping;
-    const bodyPath = join(this.#options.snapFolder, `tmp-${index.toString(16)}.snap.db`);
+    const bodyPath = join(this.#options.snapDirectory, `tmp-${index.toString(16)}.snap.db`);
     await this.#makeRoom(index);
     try {
       const startMs = clock.nowMs();

@@ -30,5 +30,5 @@ export {
   type RecoveryOptions,
   recoverStagedBackend,
 } from './recovery.js';
-export { StagingFolder } from './staging.js';
+export { StagingDirectory } from './staging.js';
 export { type SnapshotCounts, SnapshotTraffic } from './traffic.js';

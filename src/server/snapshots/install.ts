@@ -6,13 +6,13 @@ import type { Snapshotter } from '../../storage/snap/index.js';
 import type { LogTruncator } from '../replication/log-truncator.js';
 import { type MemberState, reloadState } from '../state/state.js';
 import { SnapshotRefusedError } from './errors.js';
-import type { StagingFolder } from './staging.js';
+import type { StagingDirectory } from './staging.js';
 
 /** The steps of an installation. Each is reported when it is done. */
 export type InstallStep = 'snap file saved' | 'log record durable' | ReplaceStep | 'state reloaded';
 
 export interface SnapshotInstallerDependencies {
-  readonly staging: StagingFolder;
+  readonly staging: StagingDirectory;
   readonly snapshotter: Snapshotter;
   readonly state: MemberState;
   readonly clock: Clock;

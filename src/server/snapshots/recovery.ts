@@ -17,16 +17,16 @@ import {
   walExists,
 } from '../../storage/wal/index.js';
 import { convertDatabase } from './convert.js';
-import type { StagingFolder } from './staging.js';
+import type { StagingDirectory } from './staging.js';
 
 export interface RecoveryOptions {
-  readonly walFolder: string;
+  readonly walDirectory: string;
   /** The path of the live backend, which must not be open. */
   readonly backendPath: string;
 }
 
 export interface RecoveryDependencies {
-  readonly staging: StagingFolder;
+  readonly staging: StagingDirectory;
   readonly snapshotter: Snapshotter;
   readonly disk: Disk;
   readonly clock: Clock;
@@ -37,7 +37,7 @@ export interface RecoveryDependencies {
 /**
  * Completes the installation of a snapshot at the start, if a crash has interrupted it. This is the case if
  * the log starts at a snapshot that the backend has not reached, and the backend for exactly that snapshot is
- * staged, or its database is in the snap folder, where etcd puts it. Also removes the files of other
+ * staged, or its database is in the snap directory, where etcd puts it. Also removes the files of other
  * interrupted work. Otherwise nothing changes. Throws the errors of opening or converting a database.
  */
 export async function recoverStagedBackend(
@@ -45,7 +45,7 @@ export async function recoverStagedBackend(
   dependencies: RecoveryDependencies,
 ): Promise<void> {
   const { staging, snapshotter, disk, logger, step } = dependencies;
-  const { walFolder, backendPath } = options;
+  const { walDirectory, backendPath } = options;
   const staged = await staging.indexes();
   const received = await snapshotter.databaseIndexes();
   const hasLeftovers =
@@ -60,7 +60,7 @@ export async function recoverStagedBackend(
   await staging.removeParts();
   await snapshotter.prepare();
   const consistentIndex = await consistentIndexOf(backendPath, dependencies);
-  const newest = await newestSnapshot(disk, walFolder);
+  const newest = await newestSnapshot(disk, walDirectory);
   const { index } = newest;
   const isAvailable = staged.includes(index) || received.includes(index);
   if (isAvailable && consistentIndex < index) {
@@ -74,9 +74,9 @@ export async function recoverStagedBackend(
 }
 
 /** The snapshot from which a start reads the log. */
-async function newestSnapshot(disk: Disk, walFolder: string): Promise<WalSnapshot> {
-  if (!(await walExists(disk, walFolder))) return NO_SNAPSHOT;
-  return newestSnapshotEntry(disk, walFolder);
+async function newestSnapshot(disk: Disk, walDirectory: string): Promise<WalSnapshot> {
+  if (!(await walExists(disk, walDirectory))) return NO_SNAPSHOT;
+  return newestSnapshotEntry(disk, walDirectory);
 }
 
 /** The consistent index of the backend at `path`; 0 if there is none. */

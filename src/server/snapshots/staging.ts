@@ -12,19 +12,19 @@ const hex16 = (index: number): string => index.toString(16).padStart(16, '0');
  * complete state after that entry, durable and ready to be installed. While it is being written, it has the
  * suffix `.part`.
  */
-export class StagingFolder {
-  readonly #folder: string;
+export class StagingDirectory {
+  readonly #directory: string;
   readonly #disk: Disk;
 
-  /** `memberFolder` is `<data-dir>/member`, which must exist. */
-  constructor(memberFolder: string, disk: Disk) {
-    this.#folder = memberFolder;
+  /** `memberDirectory` is `<data-dir>/member`, which must exist. */
+  constructor(memberDirectory: string, disk: Disk) {
+    this.#directory = memberDirectory;
     this.#disk = disk;
   }
 
   /** The path of the finished backend for an index, whether it exists or not. */
   finishedPath(index: number): string {
-    return join(this.#folder, `backend-${hex16(index)}`);
+    return join(this.#directory, `backend-${hex16(index)}`);
   }
 
   /** The path during writing. */
@@ -40,12 +40,12 @@ export class StagingFolder {
   async finish(index: number): Promise<void> {
     await this.#disk.syncDirectory(this.partPath(index));
     await this.#disk.rename(this.partPath(index), this.finishedPath(index));
-    await this.#disk.syncDirectory(this.#folder);
+    await this.#disk.syncDirectory(this.#directory);
   }
 
   /** Indexes of the finished backends, ascending. */
   async indexes(): Promise<number[]> {
-    const names = await this.#disk.readDirectory(this.#folder);
+    const names = await this.#disk.readDirectory(this.#directory);
     return names.flatMap((name) => {
       const digits = STAGED_NAME.exec(name)?.[1];
       return digits === undefined ? [] : [Number.parseInt(digits, 16)];
@@ -66,11 +66,12 @@ export class StagingFolder {
 
   /** Removes incomplete backends. None may be in use. */
   async removeParts(): Promise<void> {
-    for (const name of await this.#parts()) await this.#disk.removeTree(join(this.#folder, name));
+    for (const name of await this.#parts())
+      await this.#disk.removeTree(join(this.#directory, name));
   }
 
   async #parts(): Promise<string[]> {
-    const names = await this.#disk.readDirectory(this.#folder);
+    const names = await this.#disk.readDirectory(this.#directory);
     return names.filter((name) => PART_NAME.test(name));
   }
 }

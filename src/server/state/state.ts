@@ -6,7 +6,7 @@ import {
   enabledRecord,
   type Tokens,
 } from '../../auth/index.js';
-import { backendFolder } from '../../base/layout.js';
+import { backendDirectory } from '../../base/layout.js';
 import { Lessor } from '../../lease/index.js';
 import { Cluster, SIZE_KEY } from '../../membership/index.js';
 import { MvccStore } from '../../mvcc/index.js';
@@ -53,7 +53,7 @@ export function openBackend(
 ): Promise<Backend> {
   return Backend.open(
     {
-      path: backendFolder(options.dataDir),
+      path: backendDirectory(options.dataDir),
       batchIntervalMs: options.backendBatchIntervalMs,
       batchLimit: options.backendBatchLimit,
     },

@@ -87,7 +87,7 @@ async function lastSharedIndex(
     }
     const saved = entries.filter(({ index }) => index >= first && index <= last);
     const limitBytes = entriesSizeBytes(saved);
-    const own = (await readEntries(disk, layout.walFolder, { first, last, limitBytes })) ?? [];
+    const own = (await readEntries(disk, layout.walDirectory, { first, last, limitBytes })) ?? [];
     const isOwn = ({ term, data }: Entry, position: number): boolean =>
       own[position]?.term === term && Buffer.compare(own[position].data, data) === 0;
     if (!saved.every(isOwn)) break;

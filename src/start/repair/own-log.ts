@@ -33,9 +33,9 @@ export interface OwnLog extends Identity, LogHistory {
 
 /** Throws the log's typed errors. */
 export async function readOwnLog({ options, layout, disk, snapshotter }: Start): Promise<OwnLog> {
-  const snapshot = await newestSnapshotEntry(disk, layout.walFolder);
-  const reach = await readLogReach(disk, layout.walFolder);
-  const { metadata, hardState, entries } = await readLog(disk, layout.walFolder, snapshot);
+  const snapshot = await newestSnapshotEntry(disk, layout.walDirectory);
+  const reach = await readLogReach(disk, layout.walDirectory);
+  const { metadata, hardState, entries } = await readLog(disk, layout.walDirectory, snapshot);
   const ids = decodeMetadata(metadata);
   const terms = [snapshot, ...entries].map(({ term }) => term);
   const file = await snapshotter.loadNewest();
@@ -68,7 +68,7 @@ export async function readOwnLog({ options, layout, disk, snapshotter }: Start):
     snapshot,
     term: hardState.term,
     mayMove: moved !== undefined,
-    isShort: (await startingSnapshot(disk, layout.walFolder, 0)).index === 0,
+    isShort: (await startingSnapshot(disk, layout.walDirectory, 0)).index === 0,
     // A replay does not follow Raft's configuration, so it ends where that is known.
     reachIndex: confState === undefined ? snapshot.index : Math.min(reach.index, snapshot.index),
     committedIndex: isAlone ? snapshot.index + entries.length : hardState.commit,

@@ -9,7 +9,7 @@ import { saveConfState } from '../../server/raft-node.js';
 import { asEntry } from '../../server/replication/log-metadata.js';
 import { consistentIndexOf } from '../../server/snapshots/recovery.js';
 import { Backend, BackendCorruptError } from '../../storage/backend/index.js';
-import { makeFolder } from '../../storage/make-folder.js';
+import { makeDurableDirectory } from '../../storage/make-directory.js';
 import { readEntries, WalDirectoryError, WalError } from '../../storage/wal/index.js';
 import type { Start } from '../context.js';
 import type { PlanFailure, RepairKind } from '../facts.js';
@@ -59,15 +59,18 @@ export class StoreRepair {
     if (hasStore) await disk.removeTree(damagedBackend);
     const copy = await this.#makeCopy(kind);
     if ('isFinal' in copy) {
-      await disk.removeTree(layout.scratchFolder);
+      await disk.removeTree(layout.scratchDirectory);
       repairs?.signal.throwIfAborted();
       progress.failures[kind] = copy;
       return false;
     }
-    await disk.rename(backendPath, hasStore ? damagedBackend : join(layout.scratchFolder, 'empty'));
-    await disk.syncDirectory(layout.memberFolder);
+    await disk.rename(
+      backendPath,
+      hasStore ? damagedBackend : join(layout.scratchDirectory, 'empty'),
+    );
+    await disk.syncDirectory(layout.memberDirectory);
     await disk.rename(copy.path, backendPath);
-    await disk.syncDirectory(layout.memberFolder);
+    await disk.syncDirectory(layout.memberDirectory);
     logger.warn('repaired the store', {
       damage: this.#damage.message,
       source: copy.source,
@@ -83,9 +86,9 @@ export class StoreRepair {
   async #makeCopy(kind: RepairKind): Promise<StoreCopy | PlanFailure> {
     const start = this.#start;
     const { layout, disk, backup } = start;
-    await disk.removeTree(layout.scratchFolder);
-    const path = memberLayoutOf(layout.scratchFolder).backendPath;
-    await makeFolder(path, disk);
+    await disk.removeTree(layout.scratchDirectory);
+    const path = memberLayoutOf(layout.scratchDirectory).backendPath;
+    await makeDurableDirectory(path, disk);
     let copy: StoreCopy | PlanFailure = { path, source: 'its own log' };
     if (kind === 'repair-from-peer') copy = await copyFromPeer(this.#log, this.#slowUrls, start);
     if ('isFinal' in copy) return copy;
@@ -119,7 +122,7 @@ export class StoreRepair {
       invariant(replay.index >= this.#log.reachIndex, 'the log continues the copy');
       while (replay.index < last) {
         const range = { first: replay.index + 1, last, limitBytes: REPLAYED_BYTES };
-        const entries = await readEntries(disk, layout.walFolder, range);
+        const entries = await readEntries(disk, layout.walDirectory, range);
         if (entries === undefined)
           throw new WalDirectoryError(`wal: entry ${range.first} cannot be read`);
         await apply(entries.map(asEntry));

@@ -9,7 +9,7 @@ import { ownCopy } from '../../base/free-buffer.js';
 import type { Logger } from '../../base/logger.js';
 import type { Disk } from '../disk.js';
 import { nodeDisk, promised } from '../disk.js';
-import { makeFolder } from '../make-folder.js';
+import { makeDurableDirectory } from '../make-directory.js';
 import { addChecksums } from './add-checksums.js';
 import type { BucketName } from './buckets.js';
 import { BUCKET_PREFIXES, CONSISTENT_INDEX_KEY, LOCAL_PREFIX, TERM_KEY } from './buckets.js';
@@ -34,7 +34,7 @@ import type { ScanRange } from './scan.js';
 import { type BackendView, PrefixedKeys, prefixedRange } from './scan.js';
 import { KeyBucketSpace } from './size.js';
 import type { SplitDatabase } from './split-database.js';
-import type { TableFolder } from './table-reader.js';
+import type { TableDirectory } from './table-reader.js';
 import type { RecordRun } from './write-buffer.js';
 
 export type { BackendOptions };
@@ -127,7 +127,7 @@ export class Backend {
    */
   static async open(options: BackendOptions, dependencies: BackendDependencies): Promise<Backend> {
     const { disk = nodeDisk, logger, clock } = dependencies;
-    await makeFolder(options.path, disk);
+    await makeDurableDirectory(options.path, disk);
     const database = await openDatabase(options, { disk, logger, clock });
     try {
       const backend = new Backend(options, dependencies, database);
@@ -382,10 +382,10 @@ export class Backend {
   }
 
   /**
-   * Writes the key bucket to table files, where other threads can read it with `visitFolder`. The result is
+   * Writes the key bucket to table files, where other threads can read it with `visitDirectory`. The result is
    * valid until the store is replaced or closed.
    */
-  async writeTables(): Promise<TableFolder | undefined> {
+  async writeTables(): Promise<TableDirectory | undefined> {
     await this.#replacing;
     await promised((done) => this.#store.queue.whenFlushed(done));
     return await this.#store.database.writeTables();
@@ -508,15 +508,15 @@ export class Backend {
   }
 
   /**
-   * Replaces all content with the store in `folder`, which must be closed, durable and on the same file
+   * Replaces all content with the store in `directory`, which must be closed, durable and on the same file
    * system. Data that is not flushed is discarded, and open views and scans end with BackendReplacedError.
    * Until the promise resolves, puts, deletes and `getSync` throw that error too, while scans and flushes
    * wait. After a crash at any {@link ReplaceStep}, `moveIntoPlace` can complete the replacement. If this
    * rejects, the backend has failed.
    */
-  replace(folder: string, step: (name: ReplaceStep) => void = () => {}): Promise<void> {
+  replace(directory: string, step: (name: ReplaceStep) => void = () => {}): Promise<void> {
     this.#assertOpen();
-    this.#replacing = this.#replaceBy(folder, step)
+    this.#replacing = this.#replaceBy(directory, step)
       .catch((error: unknown) => {
         throw this.#fail(error);
       })
@@ -526,12 +526,12 @@ export class Backend {
     return this.#replacing;
   }
 
-  async #replaceBy(folder: string, step: (name: ReplaceStep) => void): Promise<void> {
+  async #replaceBy(directory: string, step: (name: ReplaceStep) => void): Promise<void> {
     const reason = new BackendReplacedError('backend: the store is being replaced by a snapshot');
     await this.#store.queue.discard(reason);
     await this.#store.views.endAll(reason);
     await this.#store.database.close();
-    await moveIntoPlace(this.#disk, this.#path, folder, step);
+    await moveIntoPlace(this.#disk, this.#path, directory, step);
     const dependencies = { disk: this.#disk, logger: this.#logger, clock: this.#clock };
     this.#store = this.#storeOn(await openDatabase(this.#options, dependencies));
     await this.#store.size.refresh(0);

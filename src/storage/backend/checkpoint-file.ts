@@ -7,7 +7,7 @@ import { BackendCorruptError } from './errors.js';
 import { decodeNumber, encodeNumber } from './numbers.js';
 import { contentOf, type StoreFile } from './store-files.js';
 
-/** In the store's folder, where LevelDB ignores it. */
+/** In the store's directory, where LevelDB ignores it. */
 export const CHECKPOINT_NAME = 'index.checkpoint';
 /** Before each block: its length, and the CRC-32C of all blocks up to its end. */
 const FRAME_BYTES = 8;
@@ -49,8 +49,8 @@ export class CheckpointFile {
   readonly #store: CheckpointOwner;
   readonly #local: LocalRecords;
 
-  constructor(folder: string, { disk, store, local }: CheckpointFileDependencies) {
-    this.#path = join(folder, CHECKPOINT_NAME);
+  constructor(directory: string, { disk, store, local }: CheckpointFileDependencies) {
+    this.#path = join(directory, CHECKPOINT_NAME);
     this.#disk = disk;
     this.#store = store;
     this.#local = local;

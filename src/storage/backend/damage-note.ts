@@ -8,32 +8,32 @@ import { BackendCorruptError, RecordDamagedError } from './errors.js';
 
 const MAX_NOTE_BYTES = 4096;
 
-export async function noteDamage(disk: Disk, folder: string, damage: Error): Promise<void> {
-  const file = await disk.open(join(folder, DAMAGE_NOTE), 'create');
+export async function noteDamage(disk: Disk, directory: string, damage: Error): Promise<void> {
+  const file = await disk.open(join(directory, DAMAGE_NOTE), 'create');
   const text = Buffer.from(damage.message).subarray(0, MAX_NOTE_BYTES);
   await writeBlocks(file, [text]).finally(() => file.close());
-  await disk.syncDirectory(folder);
+  await disk.syncDirectory(directory);
 }
 
 /** A record's table tells more than the record: the file, and the keys. */
 export async function noteWithItsTable(
   disk: Disk,
-  folder: string,
+  directory: string,
   damage: BackendCorruptError,
   database: Pick<CheckedDatabase, 'checkTables'>,
 ): Promise<void> {
-  await noteDamage(disk, folder, damage);
+  await noteDamage(disk, directory, damage);
   if (!(damage instanceof RecordDamagedError)) return;
   try {
     for await (const _ of database.checkTables({ gte: damage.key, lt: damage.key }));
   } catch (error) {
-    if (error instanceof BackendCorruptError) await noteDamage(disk, folder, error);
+    if (error instanceof BackendCorruptError) await noteDamage(disk, directory, error);
   }
 }
 
 /** @throws BackendCorruptError if damage was noted */
-export async function assertNoDamageNoted(disk: Disk, folder: string): Promise<void> {
-  const note = join(folder, DAMAGE_NOTE);
+export async function assertNoDamageNoted(disk: Disk, directory: string): Promise<void> {
+  const note = join(directory, DAMAGE_NOTE);
   if (!(await disk.exists(note))) return;
   const text = Buffer.from(await readWholeFile(disk, note, MAX_NOTE_BYTES)).toString();
   throw new BackendCorruptError(`${text.trim() || 'backend: damaged'} (noted in ${note})`);

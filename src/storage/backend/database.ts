@@ -50,7 +50,7 @@ export interface Database extends KeyValueStore {
    * @throws BackendCorruptError
    */
   checkTables(range?: StoreRange): AsyncIterable<CheckProgress>;
-  /** Writes everything to table files; returns their folder. Undefined for a database without files. */
+  /** Writes everything to table files; returns their directory. Undefined for a database without files. */
   writeTables(): Promise<string | undefined>;
   /** Does the same, and then merges the tables that reach into a range, while reads and writes continue. */
   beginMerge(range: StoreRange): Promise<Merge>;

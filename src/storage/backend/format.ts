@@ -1,8 +1,8 @@
 import { join } from 'node:path';
-import { METADATA_FOLDER } from '../../base/layout.js';
+import { METADATA_DIRECTORY } from '../../base/layout.js';
 import { KVORUM_VERSION } from '../../base/version.js';
 import type { Disk } from '../disk.js';
-import { makeFolder } from '../make-folder.js';
+import { makeDurableDirectory } from '../make-directory.js';
 import {
   BUCKET_PREFIXES,
   FORMAT_KEY,
@@ -52,7 +52,7 @@ type Pair = [key: Buffer, value: Buffer];
 
 export interface FormatDependencies extends SplitDependencies {
   readonly disk: Disk;
-  /** Opens or creates the database in a folder. */
+  /** Opens or creates the database in a directory. */
   open(path: string): Promise<Database>;
 }
 
@@ -68,8 +68,8 @@ export async function openInFormat(
   let metadata: Database | undefined;
   try {
     const format = await formatOf(path, revisions);
-    const metadataPath = join(path, METADATA_FOLDER);
-    if (format < DATA_FORMAT) await makeFolder(metadataPath, disk);
+    const metadataPath = join(path, METADATA_DIRECTORY);
+    if (format < DATA_FORMAT) await makeDurableDirectory(metadataPath, disk);
     else if (!(await disk.exists(metadataPath))) {
       throw new BackendCorruptError(`backend: ${metadataPath} is missing`);
     }

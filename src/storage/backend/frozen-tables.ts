@@ -28,8 +28,8 @@ import {
 import { prefixedRange, type SnapshotPosition } from './scan.js';
 import { contentOf, fileOf, type StoreFile } from './store-files.js';
 
-/** The folders of links begin with this name; LevelDB ignores them. */
-const FOLDER_PREFIX = 'frozen-';
+/** The directories of links begin with this name; LevelDB ignores them. */
+const DIRECTORY_PREFIX = 'frozen-';
 /** How often the links are created anew because LevelDB has merged tables meanwhile. */
 const MAX_ATTEMPTS = 100;
 const LINKS_AT_ONCE = 32;
@@ -95,7 +95,7 @@ export class FrozenTables implements FrozenFiles {
     deleted = DeletedKeys.NONE,
   ): Promise<FrozenTables | undefined> {
     const { disk } = manifest;
-    const path = join(manifest.path, `${FOLDER_PREFIX}${number}`);
+    const path = join(manifest.path, `${DIRECTORY_PREFIX}${number}`);
     await disk.makeDirectory(path);
     try {
       const files = await linkTables(manifest, path);
@@ -110,7 +110,9 @@ export class FrozenTables implements FrozenFiles {
 
   /** Removes the links that an earlier process has left. */
   static async removeLeft({ disk, path }: Pick<ManifestReader, 'disk' | 'path'>): Promise<void> {
-    const left = (await disk.readDirectory(path)).filter((name) => name.startsWith(FOLDER_PREFIX));
+    const left = (await disk.readDirectory(path)).filter((name) =>
+      name.startsWith(DIRECTORY_PREFIX),
+    );
     for (const name of left) await removeLinks(disk, join(path, name));
   }
 
@@ -171,12 +173,15 @@ export class FrozenTables implements FrozenFiles {
 }
 
 /** What cannot be removed now only takes space, and the next start tries it again. */
-async function removeLinks(disk: Disk, folder: string): Promise<void> {
-  await disk.removeTree(folder).catch(() => {});
+async function removeLinks(disk: Disk, directory: string): Promise<void> {
+  await disk.removeTree(directory).catch(() => {});
 }
 
-/** Links all current tables into a folder. Returns undefined if that is not possible there. */
-async function linkTables(manifest: ManifestReader, folder: string): Promise<Manifest | undefined> {
+/** Links all current tables into a directory. Returns undefined if that is not possible there. */
+async function linkTables(
+  manifest: ManifestReader,
+  directory: string,
+): Promise<Manifest | undefined> {
   const linked = new Set<string>();
   for (let attempt = 0; ; attempt++) {
     const files = await manifest.read();
@@ -187,7 +192,7 @@ async function linkTables(manifest: ManifestReader, folder: string): Promise<Man
       for (let at = 0; at < missing.length; at += LINKS_AT_ONCE) {
         const group = missing.slice(at, at + LINKS_AT_ONCE);
         const links = group.map(async (name) => {
-          await manifest.disk.link(join(manifest.path, name), join(folder, name));
+          await manifest.disk.link(join(manifest.path, name), join(directory, name));
           linked.add(name);
         });
         // Wait for all of them, also if one fails.

@@ -33,5 +33,5 @@ export { hasReplaced, moveIntoPlace, type ReplaceStep, removeReplaced } from './
 export type { BackendView, ScanRange, SnapshotPosition } from './scan.js';
 export type { SpaceRegion } from './size.js';
 export { FILES_MAGIC, packFiles, type StoreFile, unpackFiles } from './store-files.js';
-export { checkStore, type TableFolder } from './table-reader.js';
+export { checkStore, type TableDirectory } from './table-reader.js';
 export type { RecordRun } from './write-buffer.js';

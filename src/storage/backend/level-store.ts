@@ -2,7 +2,7 @@
 
 import { Level } from 'level';
 import { errorText } from '../../base/errors.js';
-import { reserveFolder } from '../file-locks.js';
+import { reserveDirectory } from '../file-locks.js';
 import { type DatabaseOptions, MAX_TABLE_BYTES } from './database.js';
 import { BackendCorruptError, BackendError, BackendLockedError } from './errors.js';
 import type { StoreRange, StoreView } from './key-value-store.js';
@@ -109,7 +109,7 @@ export async function assertUnlocked(path: string): Promise<void> {
  * process could write to the open database.
  */
 async function reserve(path: string): Promise<() => void> {
-  const release = await reserveFolder(path);
+  const release = await reserveDirectory(path);
   if (release !== undefined) return release;
   throw new BackendLockedError(`backend: ${path} is in use by this process`);
 }

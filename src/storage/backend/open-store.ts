@@ -13,7 +13,7 @@ import { Views } from './views.js';
 import { WriteQueue, type WriteQueueDependencies } from './write-queue.js';
 
 export interface BackendOptions {
-  /** The folder of LevelDB; created if missing. */
+  /** The directory of LevelDB; created if missing. */
   readonly path: string;
   /** Maximum time that a record waits in the buffer (default 100). */
   readonly batchIntervalMs?: number;
@@ -60,18 +60,18 @@ export async function openDatabase(
   const { disk } = dependencies;
   await assertNoDamageNoted(disk, path);
   const open = hasDatabases(disk) ? disk.openDatabase : openLevelDatabase;
-  const optionsOf = (folder: string): DatabaseOptions =>
-    folder === path
+  const optionsOf = (directory: string): DatabaseOptions =>
+    directory === path
       ? { path, cacheSizeBytes, memtableBytes: MEMTABLE_BYTES }
       : {
-          path: folder,
+          path: directory,
           cacheSizeBytes: METADATA_MEMORY_BYTES,
           memtableBytes: METADATA_MEMORY_BYTES,
         };
   return await openInFormat(path, {
     ...dependencies,
     limits: commitLimitsOf(options),
-    open: (folder) => open(optionsOf(folder), dependencies),
+    open: (directory) => open(optionsOf(directory), dependencies),
   });
 }
 

@@ -3,7 +3,7 @@ import { dirname } from 'node:path';
 import type { Disk } from '../disk.js';
 
 /** The path of the old store between the two renames and until it is removed. */
-export const replacedFolder = (path: string): string => `${path}.replaced`;
+export const replacedDirectory = (path: string): string => `${path}.replaced`;
 
 /**
  * The steps of a replacement. Each is reported when it is done. After a crash at any step, either the old
@@ -12,22 +12,22 @@ export const replacedFolder = (path: string): string => `${path}.replaced`;
 export type ReplaceStep = 'old store set aside' | 'new store in place' | 'replacement durable';
 
 /**
- * Renames the closed store at `path`, if it exists, and moves the closed, durable store at `folder` to its
- * place. After a crash, calling this again completes the replacement, as long as `folder` still exists.
+ * Renames the closed store at `path`, if it exists, and moves the closed, durable store at `directory` to its
+ * place. After a crash, calling this again completes the replacement, as long as `directory` still exists.
  * {@link removeReplaced} deletes the old store.
  */
 export async function moveIntoPlace(
   disk: Disk,
   path: string,
-  folder: string,
+  directory: string,
   step: (name: ReplaceStep) => void = () => {},
 ): Promise<void> {
   if (await disk.exists(path)) {
     await removeReplaced(disk, path);
-    await disk.rename(path, replacedFolder(path));
+    await disk.rename(path, replacedDirectory(path));
   }
   step('old store set aside');
-  await disk.rename(folder, path);
+  await disk.rename(directory, path);
   step('new store in place');
   await disk.syncDirectory(dirname(path));
   step('replacement durable');
@@ -35,10 +35,10 @@ export async function moveIntoPlace(
 
 /** Deletes the old store of a replacement, if there is one. */
 export function removeReplaced(disk: Disk, path: string): Promise<void> {
-  return disk.removeTree(replacedFolder(path));
+  return disk.removeTree(replacedDirectory(path));
 }
 
 /** Whether there is an old store for {@link removeReplaced}. */
 export function hasReplaced(disk: Disk, path: string): Promise<boolean> {
-  return disk.exists(replacedFolder(path));
+  return disk.exists(replacedDirectory(path));
 }

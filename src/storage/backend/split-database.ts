@@ -16,7 +16,7 @@ import type { KeyValueStore, StoreBatch, StoreRange, StoreView } from './key-val
 import { type CheckProgress, compareKeys, type RecordVisitor } from './leveldb/index.js';
 import { prefixedRange, type SnapshotPosition } from './scan.js';
 import { joinFrozen, withChanges, withoutDeleted } from './split-views.js';
-import type { TableFolder } from './table-reader.js';
+import type { TableDirectory } from './table-reader.js';
 
 const KEY_PREFIX = BUCKET_PREFIXES.key;
 const KEY_BUCKET = prefixedRange('key');
@@ -358,8 +358,8 @@ export class SplitDatabase implements KeyValueStore {
     this.#merges++;
   }
 
-  /** Writes the revisions to table files, for `visitFolder`. Undefined for a database without files. */
-  writeTables(): Promise<TableFolder | undefined> {
+  /** Writes the revisions to table files, for `visitDirectory`. Undefined for a database without files. */
+  writeTables(): Promise<TableDirectory | undefined> {
     return this.#alone(async () => {
       const path = await this.revisions.writeTables();
       return path === undefined ? undefined : { path, deleted: this.#deleted.chunks };

@@ -1,5 +1,5 @@
 /** What readers see of the two parts of a {@link SplitDatabase}. */
-import { METADATA_FOLDER } from '../../base/layout.js';
+import { METADATA_DIRECTORY } from '../../base/layout.js';
 import type { DeletedKeys } from './deleted-keys.js';
 import type { FrozenFiles } from './frozen-state.js';
 import type { StoreView } from './key-value-store.js';
@@ -80,11 +80,11 @@ export function joinFrozen(revisions: FrozenFiles, metadata: FrozenFiles): Froze
     visit: (bucket, visit, needsOnlySizes) =>
       (bucket === 'key' ? revisions : metadata).visit(bucket, visit, needsOnlySizes),
     get files() {
-      const inFolder = metadata.files.map((file) => ({
+      const inDirectory = metadata.files.map((file) => ({
         ...file,
-        name: `${METADATA_FOLDER}/${file.name}`,
+        name: `${METADATA_DIRECTORY}/${file.name}`,
       }));
-      return [...revisions.files, ...inFolder];
+      return [...revisions.files, ...inDirectory];
     },
     onClosed() {},
     end: (reason) => endBoth((part) => part.end(reason)),

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { METADATA_FOLDER } from '../../base/layout.js';
+import { METADATA_DIRECTORY } from '../../base/layout.js';
 import type { Backend } from './backend.js';
 import {
   BUCKET_NAMES,
@@ -39,7 +39,7 @@ interface Verified extends FoundWrite {
 }
 
 /**
- * The records that can still be read in the folder of a backend. The totals that each batch stores
+ * The records that can still be read in the directory of a backend. The totals that each batch stores
  * (`checked-database.ts`) tell whether they are all of one state. An object is read once.
  */
 export class StoreRemains {
@@ -74,7 +74,7 @@ export class StoreRemains {
   }
 
   get #metadataPath(): string {
-    return join(this.#path, METADATA_FOLDER);
+    return join(this.#path, METADATA_DIRECTORY);
   }
 
   get #hasGap(): boolean {

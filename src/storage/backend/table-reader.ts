@@ -1,13 +1,13 @@
 /** Reads a store from its table files, without LevelDB: in another thread or process than the backend's. */
 import { join } from 'node:path';
-import { METADATA_FOLDER } from '../../base/layout.js';
+import { METADATA_DIRECTORY } from '../../base/layout.js';
 import { type Disk, nodeDisk } from '../disk.js';
 import { BUCKET_PREFIXES, FIRST_SPLIT_FORMAT, FORMAT_KEY } from './buckets.js';
 import { DeletedKeys } from './deleted-keys.js';
 import { RecordDamagedError } from './errors.js';
 import {
   type CheckProgress,
-  checkFolder,
+  checkDirectory,
   type RecordVisitor,
   visitTables,
 } from './leveldb/index.js';
@@ -16,7 +16,7 @@ import { HEADER_BYTES, isBare, RecordChecksums } from './record-checksum.js';
 import { prefixedRange, type ScanRange } from './scan.js';
 
 /** The tables of the key bucket. It can be passed to another thread. */
-export interface TableFolder {
+export interface TableDirectory {
   readonly path: string;
   /** The chunks of {@link DeletedKeys}. */
   readonly deleted: readonly Uint8Array[];
@@ -24,12 +24,12 @@ export interface TableFolder {
 
 /**
  * Visits the records of a range of the key bucket, in ascending order. They include everything
- * that was written before `Backend.writeTables` returned the folder, unless it was deleted meanwhile. After
+ * that was written before `Backend.writeTables` returned the directory, unless it was deleted meanwhile. After
  * each quarter of a megabyte it awaits `rest`, which can end the iteration with an error. Throws
  * BackendCorruptError.
  */
-export async function visitFolder(
-  { path, deleted }: TableFolder,
+export async function visitDirectory(
+  { path, deleted }: TableDirectory,
   range: ScanRange,
   visit: RecordVisitor,
   rest: () => Promise<void>,
@@ -52,12 +52,12 @@ export async function visitFolder(
  * @throws BackendCorruptError
  */
 export async function* checkStore(disk: Disk, path: string): AsyncGenerator<CheckProgress> {
-  const metadataPath = join(path, METADATA_FOLDER);
+  const metadataPath = join(path, METADATA_DIRECTORY);
   let format = 0;
-  yield* checkFolder(disk, path);
+  yield* checkDirectory(disk, path);
   const bounds = { from: FORMAT_KEY, below: Buffer.concat([FORMAT_KEY, Buffer.alloc(1)]) };
   await visitTables(disk, path, bounds, (_key, source, start) => {
     format = decodeNumber(source.subarray(start, start + 8));
   });
-  if (format >= FIRST_SPLIT_FORMAT) for await (const _ of checkFolder(disk, metadataPath));
+  if (format >= FIRST_SPLIT_FORMAT) for await (const _ of checkDirectory(disk, metadataPath));
 }

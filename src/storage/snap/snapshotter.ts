@@ -1,10 +1,10 @@
-/** Manages the snapshot files in a member's `snap` folder. */
+/** Manages the snapshot files in a member's `snap` directory. */
 import { join } from 'node:path';
 import type { Clock } from '../../base/clock.js';
 import type { Logger } from '../../base/logger.js';
 import type { Disk } from '../disk.js';
 import { promised, readWholeFile } from '../disk.js';
-import { makeFolder } from '../make-folder.js';
+import { makeDurableDirectory } from '../make-directory.js';
 import { SnapFileError } from './errors.js';
 import type { RaftSnapshot } from './snap-file.js';
 import { decodeSnapFile, encodeSnapFile } from './snap-file.js';
@@ -63,9 +63,9 @@ export class Snapshotter {
     this.#nowMs = () => clock?.nowMs() ?? 0;
   }
 
-  /** Creates the folder and removes the remains of interrupted writes. Call it once at the start. */
+  /** Creates the directory and removes the remains of interrupted writes. Call it once at the start. */
   async prepare(): Promise<void> {
-    await makeFolder(this.#directory, this.#disk);
+    await makeDurableDirectory(this.#directory, this.#disk);
     for (const name of await this.#parts()) await this.#disk.remove(join(this.#directory, name));
   }
 
@@ -82,7 +82,7 @@ export class Snapshotter {
 
   /**
    * Stores a snapshot durably under its final name, `<term>-<index>.snap`, or not at all: it is written and
-   * synced under another name, then renamed, and the folder is synced. A snapshot without data needs no file,
+   * synced under another name, then renamed, and the directory is synced. A snapshot without data needs no file,
    * because these files are only used to read the members from them.
    */
   async save(snapshot: RaftSnapshot): Promise<void> {

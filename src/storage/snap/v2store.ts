@@ -37,11 +37,11 @@ export function encodeV2Store(membership: V2Membership): Buffer {
   let index = 0;
   for (const member of [...membership.members].sort((a, b) => (a.id < b.id ? -1 : 1))) {
     index++;
-    const folder = addDirectory(addDirectory(cluster, 'members', index), hex(member.id), index);
-    addFile(folder, 'raftAttributes', index, raftAttributes(member));
+    const dir = addDirectory(addDirectory(cluster, 'members', index), hex(member.id), index);
+    addFile(dir, 'raftAttributes', index, raftAttributes(member));
     if (member.clientUrls.length === 0) continue;
     index++;
-    addFile(folder, 'attributes', index, attributes(member));
+    addFile(dir, 'attributes', index, attributes(member));
   }
   for (const id of membership.removedIds) {
     index++;

@@ -2,7 +2,7 @@
 import { dirname, join } from 'node:path';
 import type { Disk, DiskFile } from '../disk.js';
 import { hasCode, promised } from '../disk.js';
-import { makeFolder } from '../make-folder.js';
+import { makeDurableDirectory } from '../make-directory.js';
 import { EMPTY_HARD_STATE } from '../raft-codec.js';
 import { WalDirectoryError, WalTornError } from './errors.js';
 import type { LogContent } from './read-log.js';
@@ -17,8 +17,8 @@ import { SEGMENT_SIZE_BYTES, Wal } from './wal.js';
 import type { WalSnapshot } from './wal-snapshot.js';
 import { encodeWalSnapshot } from './wal-snapshot.js';
 
-/** Errors of syncing a folder that is closed to us or read-only, where we have created nothing. */
-const FOREIGN_FOLDER = ['EACCES', 'EPERM', 'EROFS', 'EINVAL'];
+/** Errors of syncing a directory that is closed to us or read-only, where we have created nothing. */
+const FOREIGN_DIRECTORY = ['EACCES', 'EPERM', 'EROFS', 'EINVAL'];
 
 /** An open log and its content from the snapshot on. */
 export interface OpenedWal extends LogContent {
@@ -40,12 +40,12 @@ export async function createWal(
   if (await walExists(disk, directory)) {
     throw new WalDirectoryError(`wal: ${directory} already holds a log`);
   }
-  // A folder that exists may be a mount point, which cannot be replaced: only the file is renamed.
+  // A directory that exists may be a mount point, which cannot be replaced: only the file is renamed.
   const isInPlace = await disk.exists(directory);
-  const folder = isInPlace ? directory : `${directory}.tmp`;
-  if (!isInPlace) await disk.removeTree(folder);
-  await makeFolder(folder, disk);
-  await removeSyncMark(disk, folder);
+  const dir = isInPlace ? directory : `${directory}.tmp`;
+  if (!isInPlace) await disk.removeTree(dir);
+  await makeDurableDirectory(dir, disk);
+  await removeSyncMark(disk, dir);
 
   const encoder = new RecordEncoder(0, new Uint8Array(0));
   encoder.writeCrc();
@@ -55,18 +55,18 @@ export async function createWal(
   const head = encoder.takeBuffer(new Uint8Array(0));
 
   const segment = makeSegment(directory, 0, 0);
-  const path = isInPlace ? join(folder, '0.tmp') : makeSegment(folder, 0, 0).path;
+  const path = isInPlace ? join(dir, '0.tmp') : makeSegment(dir, 0, 0).path;
   const file = await disk.open(path, 'create');
   try {
     await file.truncate(Math.max(options.segmentSizeBytes ?? SEGMENT_SIZE_BYTES, offset));
     await promised((done) => file.write(head, offset, 0, done));
     await promised((done) => file.sync(done));
   } finally {
-    // Windows does not rename a folder in which a file is open.
+    // Windows does not rename a directory in which a file is open.
     await file.close();
   }
-  await disk.syncDirectory(folder);
-  const [from, to] = isInPlace ? [path, segment.path] : [folder, directory];
+  await disk.syncDirectory(dir);
+  const [from, to] = isInPlace ? [path, segment.path] : [dir, directory];
   await disk.rename(from, to);
   await syncParent(to, dependencies);
   return new Wal(options, dependencies, {
@@ -81,7 +81,7 @@ export async function createWal(
   });
 }
 
-/** Removes a log. Its folder stays, because it may be a mount point or contain other files. */
+/** Removes a log. Its directory stays, because it may be a mount point or contain other files. */
 export async function removeWal(disk: Disk, directory: string): Promise<void> {
   await removeSyncMark(disk, directory);
   for (const { path } of (await listSegments(disk, directory)).reverse()) await disk.remove(path);
@@ -148,7 +148,7 @@ export async function openWal(
     await disk.syncDirectory(directory);
     // The process that created the log may have ended before its name was durable.
     await disk.syncDirectory(dirname(directory)).catch((error: unknown) => {
-      if (!FOREIGN_FOLDER.some((code) => hasCode(error, code))) throw error;
+      if (!FOREIGN_DIRECTORY.some((code) => hasCode(error, code))) throw error;
     });
   } catch (error) {
     await file.close();

@@ -32,7 +32,7 @@ const UNSYNCED_DELAY_MS = 100;
 const SLOW_SYNC_MS = 1000;
 
 export interface WalOptions {
-  /** The folder of the segments, by default `<data-dir>/member/wal` in etcd. */
+  /** The directory of the segments, by default `<data-dir>/member/wal` in etcd. */
   readonly directory: string;
   /** The next segment starts after the append that reaches this size (default 64,000,000). */
   readonly segmentSizeBytes?: number;
@@ -357,7 +357,7 @@ export class Wal {
     } else this.#writeAndSync(chunk, startMs, complete);
   }
 
-  /** The guard looks while the disk writes. A log that is closing may have lost its folder to a clean-up. */
+  /** The guard looks while the disk writes. A log that is closing may have lost its directory to a clean-up. */
   #guarded(nowMs: number, done: DiskCallback): DiskCallback {
     if (this.#closing !== undefined) return done;
     const checking = this.#guard?.checkIfDue(this.#file, this.#fileSegment.path, nowMs);

@@ -26,7 +26,7 @@ import { checkTlsOptions, requiresClientCertificates, type TlsOptions } from './
 import { Reloading } from './reloading.js';
 import { type RevokedSerials, readRevocationList } from './revocation-list.js';
 import { guardSocket, leafOf } from './sent-certificates.js';
-import { readSystemAuthorities } from './system-authorities.js';
+import { readSystemCaPool } from './system-cas.js';
 import { Verifier } from './verifier.js';
 
 export interface TlsAcceptorOptions {
@@ -152,7 +152,7 @@ export class TlsAcceptor {
     const { tls } = this.#options;
     const secureContext = createSecureContext(serverContext(tls, credentials));
     if (!requiresClientCertificates(tls)) return { secureContext, verifier: undefined };
-    const authorities = credentials.authorities ?? readSystemAuthorities();
+    const authorities = credentials.authorities ?? readSystemCaPool();
     return { secureContext, verifier: new Verifier(authorities, 'client', this.#clock, this.#log) };
   }
 

@@ -1,7 +1,7 @@
 import type { X509Certificate } from 'node:crypto';
 import type { Clock } from '../../base/clock.js';
 import { silentLogger } from '../../base/logger.js';
-import { readAuthorityFile } from './authorities.js';
+import { readCaFile } from './ca-pool.js';
 import { readKeyPair } from './key-pair.js';
 import type { TlsOptions } from './options.js';
 import { Reloading } from './reloading.js';
@@ -42,7 +42,7 @@ export class CertificateEnds {
       if (path === '') return [];
       const flag = isPeer ? `peer-${name}` : name;
       const load = (): Dated[] =>
-        datesOf(keyFile ? readKeyPair(path, keyFile).chain : readAuthorityFile(path));
+        datesOf(keyFile ? readKeyPair(path, keyFile).chain : readCaFile(path));
       const options = { paths: keyFile ? [path, keyFile] : [path], load, label: flag };
       const content = new Reloading(options, { clock, logger: silentLogger });
       return [{ flag, path, content, isVerified: !(isPeer && tls.isSelfSigned) }];

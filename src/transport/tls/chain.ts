@@ -1,4 +1,4 @@
-import type { Authorities } from './authorities.js';
+import type { CaPool } from './ca-pool.js';
 import type { Certificate } from './certificate.js';
 import { TlsError } from './errors.js';
 import { nameViolation } from './name-constraints.js';
@@ -21,7 +21,7 @@ export interface ChainRequest {
   readonly leaf: Certificate;
   /** The certificates that came with the leaf, in any order. They are not trusted. */
   readonly intermediates: readonly Certificate[];
-  readonly authorities: Pick<Authorities, 'named' | 'flawOf'>;
+  readonly authorities: Pick<CaPool, 'named' | 'flawOf'>;
   readonly role: Role;
   readonly unixMs: number;
 }
@@ -77,7 +77,7 @@ class ChainSearch {
     for (const issuer of intermediates) {
       if (issuer.subject !== top.issuer || !this.#hasIssued(issuer, chain, top)) continue;
       // A certificate of version 1 cannot say that it is an authority, so it has to be trusted.
-      const found = issuer.isAuthority === true && this.extend([...chain, issuer], issuer);
+      const found = issuer.isCa === true && this.extend([...chain, issuer], issuer);
       if (found) return found;
     }
     return undefined;
@@ -116,8 +116,8 @@ function flawOf(certificate: Certificate, unixMs: number): string | undefined {
 }
 
 function signatureFlawOf(issuer: Certificate, issued: Certificate): string | undefined {
-  const { isAuthority = issuer.version < 3, maySignCertificates = true, key } = issuer;
-  if (!isAuthority || !maySignCertificates) return 'its issuer may not sign certificates';
+  const { isCa = issuer.version < 3, maySignCertificates = true, key } = issuer;
+  if (!isCa || !maySignCertificates) return 'its issuer may not sign certificates';
   if (key === undefined) return 'its issuer has an unsupported type or size of key';
   if (!issued.hasSecureSignature) return 'its signature has an insecure or unsupported algorithm';
   return issued.x509.verify(key) ? undefined : 'it was signed with another key';

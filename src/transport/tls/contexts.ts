@@ -1,6 +1,6 @@
 import { constants } from 'node:crypto';
 import { createSecureContext, type SecureContextOptions } from 'node:tls';
-import { type Authorities, readAuthorities } from './authorities.js';
+import { type CaPool, readCaPool } from './ca-pool.js';
 import { opensslCiphers } from './cipher-suites.js';
 import { TlsError } from './errors.js';
 import { type KeyPair, readKeyPair } from './key-pair.js';
@@ -22,7 +22,7 @@ export function checkCiphers(tls: TlsOptions): void {
 /** The content of the files for handshakes. Undefined: there is no such file. */
 export interface Credentials {
   readonly keyPair: KeyPair | undefined;
-  readonly authorities: Authorities | undefined;
+  readonly authorities: CaPool | undefined;
 }
 
 /** The settings that both sides use. */
@@ -85,7 +85,7 @@ export interface ReloadingContextOptions<Context> {
  */
 export class ReloadingContext<Context> {
   readonly #keyPair: Reloading<KeyPair> | undefined;
-  readonly #authorities: Reloading<Authorities> | undefined;
+  readonly #authorities: Reloading<CaPool> | undefined;
   readonly #create: (credentials: Credentials) => Context;
   #credentials: Credentials;
   #context: Context;
@@ -100,7 +100,7 @@ export class ReloadingContext<Context> {
     }
     const { trustedCaFile } = tls;
     if (trustedCaFile !== '') {
-      const load = (): Authorities => readAuthorities(trustedCaFile);
+      const load = (): CaPool => readCaPool(trustedCaFile);
       this.#authorities = new Reloading({ paths: [trustedCaFile], load, label }, dependencies);
     }
     this.#create = create;

@@ -8,13 +8,13 @@ import {
 } from 'node:tls';
 import { type Clock, systemClock } from '../../base/clock.js';
 import { asError } from '../../base/errors.js';
-import { type Authorities, readAuthorities } from './authorities.js';
+import { type CaPool, readCaPool } from './ca-pool.js';
 import { TlsError } from './errors.js';
 import { readTlsFile } from './files.js';
 import { readKeyPair } from './key-pair.js';
 import { checkServerName, indicatedName } from './names.js';
 import { guardSocket } from './sent-certificates.js';
-import { readSystemAuthorities } from './system-authorities.js';
+import { readSystemCaPool } from './system-cas.js';
 import type { WarningLog } from './tolerated-flaws.js';
 import { Verifier } from './verifier.js';
 
@@ -80,14 +80,14 @@ export function secured(socket: TLSSocket): Promise<TLSSocket> {
 
 /** Without authorities, those of the system count. They are read when a server has answered. */
 export function verifierOfServers(
-  authorities: Authorities | undefined,
+  authorities: CaPool | undefined,
   clock: Clock,
   log?: WarningLog,
 ): Pick<Verifier, 'verify'> {
   let verifier: Verifier | undefined;
   return {
     verify(socket, check) {
-      verifier ??= new Verifier(authorities ?? readSystemAuthorities(), 'server', clock, log);
+      verifier ??= new Verifier(authorities ?? readSystemCaPool(), 'server', clock, log);
       return verifier.verify(socket, check);
     },
   };
@@ -124,9 +124,9 @@ export function readTlsClient(files: ClientFiles): TlsClient {
 }
 
 /** If nothing is verified, the file only has to exist: scripts pass `/dev/null`. */
-function readTrusted(caFile: string, skipsVerification: boolean): Authorities | undefined {
+function readTrusted(caFile: string, skipsVerification: boolean): CaPool | undefined {
   try {
-    return readAuthorities(caFile);
+    return readCaPool(caFile);
   } catch (error) {
     if (!skipsVerification) throw error;
     readTlsFile(caFile);

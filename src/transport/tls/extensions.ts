@@ -16,7 +16,7 @@ export interface GeneralName {
  * identifiers are in hex. Undefined: the certificate does not say it.
  */
 export interface Extensions {
-  isAuthority?: boolean;
+  isCa?: boolean;
   /** How many authorities may follow below this one. */
   maxPathLength?: number | undefined;
   /** The only key usage that counts. */
@@ -58,11 +58,11 @@ const READERS: Readonly<Record<string, Reader>> = {
   },
   '551d13': (value) => {
     const fields = value.read(Tag.sequence);
-    const isAuthority = readFlag(fields);
-    if (fields.nextTag !== Tag.integer) return { isAuthority };
+    const isCa = readFlag(fields);
+    if (fields.nextTag !== Tag.integer) return { isCa };
     const maxPathLength = fields.readNumber();
     if (maxPathLength < 0) throw new RangeError('negative path length');
-    return { isAuthority, maxPathLength };
+    return { isCa, maxPathLength };
   },
   '551d1e': readNameConstraints,
   // Where revocation lists are published; nobody fetches them.

@@ -4,7 +4,7 @@ export {
   type TlsAcceptorOptions,
   verifiedCertificate,
 } from './acceptor.js';
-export { readAuthorityFile } from './authorities.js';
+export { readCaFile } from './ca-pool.js';
 export { type CertificateEnd, CertificateEnds } from './certificate-ends.js';
 export { TlsConnector, type TlsConnectorDependencies } from './connector.js';
 export { type Dialer, readTlsClient, type TlsClient, tlsDialer } from './dialer.js';
@@ -21,4 +21,4 @@ export {
   signCertificate,
   type Validity,
 } from './signing.js';
-export { systemAuthorities } from './system-authorities.js';
+export { systemCas } from './system-cas.js';

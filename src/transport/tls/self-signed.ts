@@ -8,8 +8,8 @@ import { TlsError } from './errors.js';
 import { type CertificateRequest, signCertificate } from './signing.js';
 
 export interface SelfSignedOptions {
-  /** The folder of `cert.pem` and `key.pem`, which are created if they do not exist. */
-  readonly folder: string;
+  /** The directory of `cert.pem` and `key.pem`, which are created if they do not exist. */
+  readonly directory: string;
   /** `host:port`, as in URLs. */
   readonly hosts: readonly string[];
   readonly validityYears: number;
@@ -36,8 +36,8 @@ export function selfSignedFiles(
     logger.warn('cannot generate cert', { error });
     throw new TlsError(error);
   }
-  const certFile = resolve(join(options.folder, 'cert.pem'));
-  const keyFile = resolve(join(options.folder, 'key.pem'));
+  const certFile = resolve(join(options.directory, 'cert.pem'));
+  const keyFile = resolve(join(options.directory, 'key.pem'));
   if (existsSync(certFile) && existsSync(keyFile)) return { certFile, keyFile };
   const notBeforeMs = clock.unixMs();
   const notAfterMs = notBeforeMs + options.validityYears * YEAR_MS;
@@ -46,7 +46,7 @@ export function selfSignedFiles(
   });
   const { cert, key } = selfSignedCertificate(options.hosts, notBeforeMs, notAfterMs);
   try {
-    mkdirSync(options.folder, { recursive: true, mode: 0o700 });
+    mkdirSync(options.directory, { recursive: true, mode: 0o700 });
     // Write each file completely or not at all: the next start would treat incomplete files as valid.
     writeWhole(keyFile, key, 0o600);
     logger.info('created key file', { path: keyFile });

@@ -80,7 +80,7 @@ export function guardSocket(socket: TLSSocket): TLSSocket {
 export class SentCertificates {
   readonly #clock: Pick<Clock, 'nowMs'>;
   readonly #byLeaf = new Map<string, Certificates>();
-  readonly #byAuthority = new Map<string, readonly Certificates[]>();
+  readonly #byCa = new Map<string, readonly Certificates[]>();
   /** Of this hour. Limited by `LOST_BYTES_PER_HOUR`, and beyond it by `MAX_REMEMBERED`. */
   readonly #refusals = new Map<string, { readonly atMs: number; readonly issuers: Certificates }>();
   #lostBytes = 0;
@@ -98,8 +98,8 @@ export class SentCertificates {
     // OpenSSL's opinion admits nobody, but it changes when issuers are missing or have expired.
     const objection = socket.ssl?.verifyError?.();
     const leafKey = `${objection?.code} ${keyOf([leaf])}`;
-    const authorityKey = `${objection?.code} ${certificateFields(leaf).issuer.hex}`;
-    for (const issuers of this.#remembered(leafKey, authorityKey)) {
+    const caKey = `${objection?.code} ${certificateFields(leaf).issuer.hex}`;
+    for (const issuers of this.#remembered(leafKey, caKey)) {
       for (const verdict of ifWellFormed(() => judge([leaf, ...issuers]))) return verdict;
     }
     const refusal = this.#refusals.get(leafKey);
@@ -113,7 +113,7 @@ export class SentCertificates {
     if (lostBytes === 0) return judge([leaf, ...issuers]);
     try {
       const verdict = judge([leaf, ...issuers]);
-      this.#remember(leafKey, authorityKey, issuers);
+      this.#remember(leafKey, caKey, issuers);
       return verdict;
     } catch (error) {
       this.#lostBytes += lostBytes;
@@ -132,21 +132,21 @@ export class SentCertificates {
     this.#refusals.clear();
   }
 
-  *#remembered(leafKey: string, authorityKey: string): Generator<Certificates> {
+  *#remembered(leafKey: string, caKey: string): Generator<Certificates> {
     const own = this.#byLeaf.get(leafKey);
     if (own !== undefined) yield own;
     const isAtLimit = this.#isSpent || this.#byLeaf.size >= MAX_REMEMBERED;
-    if (isAtLimit) yield* this.#byAuthority.get(authorityKey) ?? [];
+    if (isAtLimit) yield* this.#byCa.get(caKey) ?? [];
   }
 
-  #remember(leafKey: string, authorityKey: string, issuers: Certificates): void {
-    const chains = this.#byAuthority.get(authorityKey) ?? [];
+  #remember(leafKey: string, caKey: string, issuers: Certificates): void {
+    const chains = this.#byCa.get(caKey) ?? [];
     const key = keyOf(issuers);
     const same = chains.find((chain) => keyOf(chain) === key);
     if (this.#byLeaf.size < MAX_REMEMBERED) this.#byLeaf.set(leafKey, same ?? issuers);
     if (same !== undefined) return;
-    if (this.#byAuthority.size >= MAX_REMEMBERED) this.#byAuthority.clear();
-    this.#byAuthority.set(authorityKey, [issuers, ...chains].slice(0, MAX_CHAINS_PER_NAME));
+    if (this.#byCa.size >= MAX_REMEMBERED) this.#byCa.clear();
+    this.#byCa.set(caKey, [issuers, ...chains].slice(0, MAX_CHAINS_PER_NAME));
   }
 }
 

@@ -2,7 +2,7 @@
 import { createHash, type KeyObject, randomBytes, sign, X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import type { Extension, Name, TBSCertificate } from '@peculiar/asn1-x509';
-import { Authorities } from './authorities.js';
+import { CaPool } from './ca-pool.js';
 import { readCertificate } from './certificate.js';
 import { asArrayBuffer, asBuffer, certificateLibrary } from './certificate-library.js';
 import { findChain, type Role } from './chain.js';
@@ -86,7 +86,7 @@ export function checkIssued(
   role: Role,
   unixMs: number,
 ): void {
-  const [leaf, authorities] = [readCertificate(certificate.raw), new Authorities([ca.raw])];
+  const [leaf, authorities] = [readCertificate(certificate.raw), new CaPool([ca.raw])];
   findChain({ leaf, intermediates: [], authorities, role, unixMs });
 }
 

@@ -1,6 +1,6 @@
 import type { X509Certificate } from 'node:crypto';
 import type { Clock } from '../../base/clock.js';
-import type { Authorities } from './authorities.js';
+import type { CaPool } from './ca-pool.js';
 import { readCertificate } from './certificate.js';
 import { findChain, type Role } from './chain.js';
 import { TlsError } from './errors.js';
@@ -22,7 +22,7 @@ export interface Verified {
 
 /** Verifies the certificates that the other side has shown in a handshake. */
 export class Verifier {
-  readonly #authorities: Authorities;
+  readonly #authorities: CaPool;
   readonly #role: Role;
   readonly #clock: Pick<Clock, 'unixMs'>;
   readonly #log: WarningLog | undefined;
@@ -30,7 +30,7 @@ export class Verifier {
   readonly #known = new Map<string, Verified>();
 
   constructor(
-    authorities: Authorities,
+    authorities: CaPool,
     role: Role,
     clock: Pick<Clock, 'unixMs' | 'nowMs'>,
     log?: WarningLog,

@@ -6,14 +6,14 @@ import { type CertsContext, certs } from '../../../src/cli/certs/command.js';
 import { ProgramRun } from '../../../src/cli/framework/program.js';
 import type { Cleanup } from '../../support/cleanup.js';
 import type { CommandResult } from '../../support/command.js';
-import { temporaryFolder } from '../../support/folders.js';
+import { temporaryDirectory } from '../../support/directories.js';
 
 /** A directory that does not exist yet, and `kvorum certs` on it, in this process. */
 export class Certs {
   readonly directory: string;
 
   constructor(cleanup: Cleanup, name = 'certs') {
-    this.directory = join(temporaryFolder(cleanup), name);
+    this.directory = join(temporaryDirectory(cleanup), name);
   }
 
   async attempt(...words: string[]): Promise<CommandResult> {

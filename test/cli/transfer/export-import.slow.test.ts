@@ -9,7 +9,7 @@ import { Cluster, HistoryState } from '../../../src/cli/transfer/cluster.js';
 import { EMPTY, keysIn, rangeOfPrefix } from '../../../src/cli/transfer/state.js';
 import { KV } from '../../../src/proto/generated/etcdserverpb.js';
 import { runCommand } from '../../support/command.js';
-import { temporaryFolder } from '../../support/folders.js';
+import { temporaryDirectory } from '../../support/directories.js';
 import { programAt, requireProgram } from '../../support/programs.js';
 import { numbered, type Store, startStore } from './support.js';
 
@@ -37,7 +37,7 @@ it('any bytes go to etcd, and come back by export, by its etcdctl and from its s
   await etcd.kvorum('import -', await ours.kvorum('export --prefix='));
   assert.deepEqual(await bytesIn(etcd), wanted);
 
-  const snapshot = join(temporaryFolder(t), 'etcd.db');
+  const snapshot = join(temporaryDirectory(t), 'etcd.db');
   await etcd.kvorum(`snapshot save ${snapshot}`);
   const get = [
     `--endpoints=${etcd.member.clientUrl}`,

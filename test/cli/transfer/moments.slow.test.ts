@@ -7,14 +7,14 @@ import { Inspect } from '../../../src/proto/generated/kvorumpb.js';
 import { untilSaved } from '../../backup/saved.js';
 import { CleanupList } from '../../support/cleanup.js';
 import { runCommand } from '../../support/command.js';
-import { temporaryFolder } from '../../support/folders.js';
+import { temporaryDirectory } from '../../support/directories.js';
 import { repositoryRoot } from '../../support/repository.js';
 import { waitUntil } from '../../support/wait.js';
 import { numbered, type Store, startStore } from './support.js';
 
 describe('an undo', () => {
   const cleanup = new CleanupList();
-  const backup = temporaryFolder(cleanup);
+  const backup = temporaryDirectory(cleanup);
   let store: Store;
   before(async () => {
     store = await startStore(cleanup, { flags: [`--backup-url=file://${backup}`] });
@@ -75,7 +75,7 @@ describe('an undo', () => {
         assert.match(lines, new RegExp(`"${values[at]}"`));
       }
     }
-    const restore = `kvorum backup restore ${backup} --data-dir=${temporaryFolder(t)}/data`;
+    const restore = `kvorum backup restore ${backup} --data-dir=${temporaryDirectory(t)}/data`;
     const restored = await shell(`${restore} --at '${times[1]}'`);
     assert.match(restored.stdout, new RegExp(`holds revision ${(await store.revision()) - 1},`));
     assert.match((await shell(`${restore} --at ''`)).stderr, /--at takes a time/);

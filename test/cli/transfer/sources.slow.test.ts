@@ -8,14 +8,18 @@ import { gzipSync } from 'node:zlib';
 import { sdkAt, startS3Server } from '../../backup/s3-server.js';
 import { untilSaved } from '../../backup/saved.js';
 import { runCommand } from '../../support/command.js';
-import { temporaryFolder } from '../../support/folders.js';
+import { temporaryDirectory } from '../../support/directories.js';
 import { repositoryRoot } from '../../support/repository.js';
 import { startStore } from './support.js';
 
 it('a snapshot, a backup and an export are told by their content', async (t) => {
   const variables = await startS3Server(t);
   if (variables === undefined) return;
-  const [folder, backup, scratch] = [temporaryFolder(t), temporaryFolder(t), temporaryFolder(t)];
+  const [directory, backup, scratch] = [
+    temporaryDirectory(t),
+    temporaryDirectory(t),
+    temporaryDirectory(t),
+  ];
   const store = await startStore(t, { flags: [`--backup-url=file://${backup}`] });
   await untilSaved(`file://${backup}`, await store.put({ '/shop/apples': '3' }));
   const environment = { ...variables, PATH: process.env.PATH ?? '', TMPDIR: scratch };
@@ -28,15 +32,15 @@ it('a snapshot, a backup and an export are told by their content', async (t) => 
   /** A compressed copy on the disk, and one in the bucket. */
   async function save(name: string, content: Buffer): Promise<[string, string]> {
     const Body = gzipSync(content);
-    writeFileSync(join(folder, name), Body);
+    writeFileSync(join(directory, name), Body);
     await sdkAt(variables?.AWS_ENDPOINT_URL ?? '').putObject({
       Bucket: 'backups',
       Key: name,
       Body,
     });
-    return [join(folder, name), `s3://backups/${name}`];
+    return [join(directory, name), `s3://backups/${name}`];
   }
-  const plain = join(folder, 'plain');
+  const plain = join(directory, 'plain');
   await store.kvorum(`snapshot save ${plain}`);
   const [packed, object] = await save('night ly', readFileSync(plain));
   const [status, hash] = [await kvorum('snapshot', 'status', plain), await kvorum('hashkv', plain)];
@@ -50,7 +54,7 @@ it('a snapshot, a backup and an export are told by their content', async (t) => 
   }
   assert.equal(await kvorum('hashkv', packed), hash);
   assert.match(
-    await kvorum('snapshot', 'restore', object, `--data-dir=${folder}/data`),
+    await kvorum('snapshot', 'restore', object, `--data-dir=${directory}/data`),
     /restored snapshot/,
   );
   const restored = await startStore(t, { flags: [`--initial-restore-url=${packed}`] });
@@ -59,7 +63,7 @@ it('a snapshot, a backup and an export are told by their content', async (t) => 
   const [, advice = ''] =
     /is a backup.*: etcdutl (.*)/.exec(await kvorum('snapshot', 'restore', backup)) ?? [];
   assert.match(await kvorum(...advice.split(' ')), /^ *FROM.*\n.*-2 /);
-  assert.match(await kvorum('backup', 'list', join(folder, 'none')), /no such file/);
+  assert.match(await kvorum('backup', 'list', join(directory, 'none')), /no such file/);
   assert.match(await kvorum('snapshot', 'status', 's3://backups/none'), /no snapshot file at/);
 
   const lines = await save('lines', Buffer.from(await store.kvorum('export --prefix=')));

@@ -10,16 +10,16 @@ import { Inspect } from '../../../src/proto/generated/kvorumpb.js';
 import { untilSaved } from '../../backup/saved.js';
 import { CleanupList } from '../../support/cleanup.js';
 import { RunningCommand } from '../../support/command.js';
+import { temporaryDirectory } from '../../support/directories.js';
 import { prefixEnd } from '../../support/etcd-client.js';
-import { temporaryFolder } from '../../support/folders.js';
 import { repositoryRoot } from '../../support/repository.js';
 import { waitUntil } from '../../support/wait.js';
 import { numbered, type Store, startStore } from './support.js';
 
 describe('undo', () => {
   const cleanup = new CleanupList();
-  const backupUrl = `file://${temporaryFolder(cleanup)}`;
-  const keyFile = join(temporaryFolder(cleanup), 'key');
+  const backupUrl = `file://${temporaryDirectory(cleanup)}`;
+  const keyFile = join(temporaryDirectory(cleanup), 'key');
   const keyFlag = `--backup-encryption-key-file=${keyFile}`;
   let store: Store;
   before(async () => {
@@ -114,15 +114,15 @@ describe('undo', () => {
       return (await store.client.call(Inspect.methods.revisionAt, { unixMs })).revision === then;
     });
     const at = `--at=${new Date(unixMs).toISOString()}`;
-    const folder = temporaryFolder(t);
-    const from = `--from=${backupUrl} ${keyFlag} --temp-dir=${folder}`;
+    const dir = temporaryDirectory(t);
+    const from = `--from=${backupUrl} ${keyFlag} --temp-dir=${dir}`;
     for (const moment of [at, `${at} ${from}`, `--rev=${then} ${from}`]) {
       await store.client.delete('/d/a');
       await store.kvorum(`undo --prefix=/d/ --yes ${moment}`);
       assert.deepEqual(await store.content('/d/'), { '/d/a': 'good' });
       await compact();
     }
-    assert.deepEqual(readdirSync(folder), []);
+    assert.deepEqual(readdirSync(dir), []);
     await store.refuses(`undo --prefix=/d/ ${at}`, /has been compacted. Name the backup/);
     await store.refuses(`undo --prefix=/d/ ${at} --from=${backupUrl}`, /is encrypted/);
     const other = await startStore(t);
@@ -135,7 +135,7 @@ describe('undo', () => {
   it('reads any revision of a snapshot file, unless that is damaged', async (t) => {
     const first = await store.put({ '/e/a': 'first' });
     await store.put({ '/e/a': 'second', '/e/b': 'second' });
-    const file = join(temporaryFolder(t), 'snapshot.db');
+    const file = join(temporaryDirectory(t), 'snapshot.db');
     await store.kvorum(`snapshot save ${file}`);
     const shown = await store.put({ '/e/a': 'bad' });
     await store.put({ '/e/b': 'later' });
@@ -149,7 +149,7 @@ describe('undo', () => {
     await other.put({ '/e/own': '' });
     await other.refuses(`${undo} --delete-newer`, /is not this cluster's past: it lacks \/e\/own/);
     await store.refuses(
-      `undo --prefix=/e/ --from=${store.member.dataFolder}`,
+      `undo --prefix=/e/ --from=${store.member.dataDirectory}`,
       /is a data directory/,
     );
     await store.refuses(`${undo} --rev=${shown}`, /has only the revisions/);
@@ -171,8 +171,8 @@ describe('undo', () => {
       return results.some(({ status }) => status === 'rejected');
     });
     const start = await store.revision();
-    const folder = temporaryFolder(t);
-    const undo = `undo --prefix=/f/ --rev=${then} --yes --delete-newer --temp-dir=${folder}`;
+    const dir = temporaryDirectory(t);
+    const undo = `undo --prefix=/f/ --rev=${then} --yes --delete-newer --temp-dir=${dir}`;
     const killed = new RunningCommand(join(repositoryRoot, 'bin/kvorum'), [
       `--endpoints=${store.member.clientUrl}`,
       ...undo.split(' '),
@@ -181,7 +181,7 @@ describe('undo', () => {
     await waitUntil('its first write', async () => (await store.revision()) > start);
     killed.signal('SIGKILL');
     const [advice] = /--unchanged-since=\d+/.exec((await killed.end()).stderr) ?? [];
-    assert.deepEqual(readdirSync(folder), []);
+    assert.deepEqual(readdirSync(dir), []);
     await store.kvorum('quota set /f/ --writes=1000/s');
     await store.kvorum(`${undo} ${advice}`);
     assert.deepEqual(await store.content('/f/'), keys);

@@ -11,7 +11,7 @@ export interface ClusterMemberOptions {
   readonly name: string;
   readonly program: Program;
   /** Below it lies the data directory; it need not exist. */
-  readonly folder: string;
+  readonly directory: string;
   readonly flags: readonly string[];
   readonly ports: {
     readonly client: number;
@@ -45,17 +45,17 @@ export class ClusterMember {
     this.peerUrl = `http://127.0.0.1:${options.ports.advertisedPeer}`;
     this.clientAddress = `127.0.0.1:${options.ports.client}`;
     this.client = new EtcdClient(this.clientAddress);
-    this.disk = new FaultyDisk(options.folder);
+    this.disk = new FaultyDisk(options.directory);
   }
 
   /** Settles with which cluster the process will be started; it does not run yet. */
   create(initialCluster: string, state: 'new' | 'existing'): void {
-    const { folder, ports, program, flags, name } = this.options;
-    mkdirSync(folder, { recursive: true });
+    const { directory, ports, program, flags, name } = this.options;
+    mkdirSync(directory, { recursive: true });
     this.process = new Member({
       name,
       program,
-      dataFolder: join(folder, 'data'),
+      dataDirectory: join(directory, 'data'),
       clientPort: ports.client,
       peerPort: ports.peer,
       environment: this.disk.environmentFor(program),
@@ -98,8 +98,8 @@ export class ClusterMember {
     return this.process?.isRunning === true && !this.isPaused;
   }
 
-  get dataFolder(): string {
-    return this.member.dataFolder;
+  get dataDirectory(): string {
+    return this.member.dataDirectory;
   }
 
   /** The last lines that the process wrote. */

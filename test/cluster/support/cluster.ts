@@ -8,8 +8,8 @@ import {
   type StatusResponse,
 } from '../../../src/proto/generated/etcdserverpb.js';
 import type { Cleanup } from '../../support/cleanup.js';
+import { makeTemporaryDirectory, removeDirectory } from '../../support/directories.js';
 import type { EtcdClient } from '../../support/etcd-client.js';
-import { makeTemporaryFolder, removeFolder } from '../../support/folders.js';
 import { GrpcError } from '../../support/grpc.js';
 import { freePorts } from '../../support/ports.js';
 import { type Program, serverUnderTest } from '../../support/programs.js';
@@ -58,7 +58,7 @@ const RECONFIGURATION_WAIT_MS = 40_000;
 export class Cluster {
   readonly network: PeerNetwork | undefined;
   readonly program: Program;
-  private readonly folder = makeTemporaryFolder();
+  private readonly directory = makeTemporaryDirectory();
   private readonly flags: readonly string[];
   /** Also those that were removed: their processes must be ended as well. */
   private readonly everyone: ClusterMember[] = [];
@@ -243,7 +243,7 @@ export class Cluster {
     const member = new ClusterMember({
       name,
       program: options.program ?? this.program,
-      folder: join(this.folder, `${count}-${name}`),
+      directory: join(this.directory, `${count}-${name}`),
       flags: options.flags ?? this.flags,
       ports: { client: clientPort, peer: peerPort, advertisedPeer: advertisedPort },
     });
@@ -261,7 +261,7 @@ export class Cluster {
   private async end(): Promise<void> {
     await Promise.all(this.everyone.map((member) => member.end()));
     this.network?.close();
-    removeFolder(this.folder);
+    removeDirectory(this.directory);
   }
 }
 

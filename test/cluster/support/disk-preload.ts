@@ -16,7 +16,7 @@ type Open = (path: unknown, ...rest: unknown[]) => void;
 
 const delayFile = process.env.KVORUM_TEST_DISK_DELAY_FILE ?? '';
 const hangFifo = process.env.KVORUM_TEST_DISK_HANG_FIFO ?? '';
-/** A segment of the log, under its name or before it or its folder has one. */
+/** A segment of the log, under its name or before it or its directory has one. */
 const LOG_FILE = /\/wal(\.tmp)?\/[^/]+\.(wal|tmp)$/;
 const logDescriptors = new Set<number>();
 const systemOpen = fs.open as Open;

@@ -21,10 +21,10 @@ export class FaultyDisk {
   private readonly hangFifo: string;
   private stutter: NodeJS.Timeout | undefined;
 
-  /** Files in `folder`, which belongs to one member, switch the disk. */
-  constructor(folder: string) {
-    this.delayFile = join(folder, 'disk-delay-ms');
-    this.hangFifo = join(folder, 'disk-hangs');
+  /** Files in `directory`, which belongs to one member, switch the disk. */
+  constructor(directory: string) {
+    this.delayFile = join(directory, 'disk-delay-ms');
+    this.hangFifo = join(directory, 'disk-hangs');
   }
 
   /** Environment variables with which the member must be started. */

@@ -41,9 +41,11 @@ function readTable(): Promise<string> {
 }
 
 function holdsSocket(pid: number, inode: string): boolean {
-  const folder = `/proc/${pid}/fd`;
+  const directory = `/proc/${pid}/fd`;
   try {
-    return readdirSync(folder).some((name) => target(`${folder}/${name}`) === `socket:[${inode}]`);
+    return readdirSync(directory).some(
+      (name) => target(`${directory}/${name}`) === `socket:[${inode}]`,
+    );
   } catch {
     // The process has ended.
     return false;

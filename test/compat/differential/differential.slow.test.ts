@@ -4,12 +4,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import {
-  carrierUnderTest,
   type Program as Executable,
   etcdVersion,
   missingProgramNotice,
   oracleServer,
   serverUnderTest,
+  transportUnderTest,
 } from '../../support/programs.js';
 import { sized } from '../../support/size.js';
 import { generateProgram, type Theme, themesFor } from './generate.js';
@@ -19,10 +19,10 @@ import type { Program } from './program.js';
 import { type Finding, runOnFreshPair, shrink } from './shrink.js';
 
 const FIRST_SEED = Number(process.env.KVORUM_TEST_SEED ?? '1');
-/** Over the reference carrier the same answers are asked for again: fewer programs show a difference in it. */
+/** Over the reference transport the same answers are asked for again: fewer programs show a difference in it. */
 const USUAL_PROGRAMS = sized({
   quick: '32',
-  full: carrierUnderTest() === 'native' ? '240' : '80',
+  full: transportUnderTest() === 'native' ? '240' : '80',
   long: '2500',
 });
 const PROGRAMS = Number(process.env.KVORUM_DIFFERENTIAL_PROGRAMS ?? USUAL_PROGRAMS);

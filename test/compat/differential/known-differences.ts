@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { carrierUnderTest } from '../../support/programs.js';
+import { transportUnderTest } from '../../support/programs.js';
 import type { Step, StepResult } from './program.js';
 import type { Plain, PlainValue } from './schema.js';
 
@@ -108,16 +108,16 @@ export function isKnownDifference(
   tested: StepResult,
   expected: StepResult,
 ): boolean {
-  if (carrierUnderTest() === 'grpc-js' && isReferenceText(tested, expected)) return true;
+  if (transportUnderTest() === 'grpc-js' && isReferenceText(tested, expected)) return true;
   if (isOlder(versions[0]) === isOlder(versions[1])) return false;
   const [older, newer] = isOlder(versions[0]) ? [tested, expected] : [expected, tested];
   return KNOWN_DIFFERENCES.some((one) => one.explains(step, older, newer));
 }
 
-/** What the reference carrier itself says of methods that nobody has registered. */
+/** What the reference transport itself says of methods that nobody has registered. */
 const REFERENCE_TEXT = /^The server does not implement the method /;
 
-/** Whether two errors differ in nothing but the reference carrier's own text. */
+/** Whether two errors differ in nothing but the reference transport's own text. */
 function isReferenceText(tested: StepResult, expected: StepResult): boolean {
   const wanted = expected.error as Plain | undefined;
   return (

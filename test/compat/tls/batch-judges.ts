@@ -1,7 +1,7 @@
 /** Asks etcd's programs or ours about a batch of recorded-forms.ts, with real handshakes. */
 import { createSecureContext } from 'node:tls';
 import { CleanupList } from '../../support/cleanup.js';
-import { temporaryFolder } from '../../support/folders.js';
+import { temporaryDirectory } from '../../support/directories.js';
 import { startMember } from '../../support/member.js';
 import { freePorts } from '../../support/ports.js';
 import type { Program } from '../../support/programs.js';
@@ -21,7 +21,7 @@ export async function askPrograms(
     const trusted = [OWN, ...forms].map((form) => form.trusted).join('');
     const { certFile, keyFile, caFile } = writeForm(cleanup, { ...OWN, trusted });
     // Among the system's authorities Go skips an unreadable one; with a flag, etcd would not start.
-    const environment = { SSL_CERT_FILE: caFile, SSL_CERT_DIR: temporaryFolder(cleanup) };
+    const environment = { SSL_CERT_FILE: caFile, SSL_CERT_DIR: temporaryDirectory(cleanup) };
     const [port = 0] = await freePorts(1);
     const url = `https://127.0.0.1:${port}`;
     const flags = [`--listen-client-urls=${url}`, `--advertise-client-urls=${url}`];

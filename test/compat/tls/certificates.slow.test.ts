@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
 import { requireOwnEtcdctl } from '../../cli/tls-client.js';
-import { temporaryFolder } from '../../support/folders.js';
+import { temporaryDirectory } from '../../support/directories.js';
 import { startMember } from '../../support/member.js';
 import { freePorts } from '../../support/ports.js';
 import { type Program, serverUnderTest } from '../../support/programs.js';
@@ -23,7 +23,7 @@ type Judge = (forms: readonly Form[], caFile: string) => Promise<boolean[]>;
 
 async function compare(t: TestContext, oracle: Oracle, theirs: Judge, ours: Judge): Promise<void> {
   const dice = new Dice(`${seed} ${t.name}`);
-  const caFile = join(temporaryFolder(t), 'ca.crt');
+  const caFile = join(temporaryDirectory(t), 'ca.crt');
   const differences: string[] = [];
   let accepted = 0;
   for (let round = 0; round < ROUNDS; round++) {
@@ -45,8 +45,8 @@ async function compare(t: TestContext, oracle: Oracle, theirs: Judge, ours: Judg
 }
 
 function server(t: TestContext, program: Program): Judge {
-  const folder = temporaryFolder(t);
-  const [certFile, keyFile] = [join(folder, 'own.crt'), join(folder, 'own.key')];
+  const directory = temporaryDirectory(t);
+  const [certFile, keyFile] = [join(directory, 'own.crt'), join(directory, 'own.key')];
   writeFileSync(certFile, OWN.cert);
   writeFileSync(keyFile, OWN.key);
   return async (forms, caFile) => {

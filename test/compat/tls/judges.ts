@@ -7,7 +7,7 @@ import { dirname, join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { connect, createServer, type TlsOptions } from 'node:tls';
 import type { Cleanup } from '../../support/cleanup.js';
-import { temporaryFolder } from '../../support/folders.js';
+import { temporaryDirectory } from '../../support/directories.js';
 import { oracleServer, type Program, requireProgram } from '../../support/programs.js';
 import type { Form } from './certificate-forms.js';
 
@@ -31,10 +31,10 @@ export function requireOracle(t: TestContext): Oracle | undefined {
 }
 
 export function writeForm(cleanup: Cleanup, { cert, key, trusted }: Form) {
-  const folder = temporaryFolder(cleanup);
+  const directory = temporaryDirectory(cleanup);
   const write = (name: string, text: string): string => {
-    writeFileSync(join(folder, name), text);
-    return join(folder, name);
+    writeFileSync(join(directory, name), text);
+    return join(directory, name);
   };
   return {
     certFile: write('own.crt', cert),

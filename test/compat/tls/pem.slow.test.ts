@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'node:test';
 import { requireOwnEtcdctl } from '../../cli/tls-client.js';
-import { temporaryFolder } from '../../support/folders.js';
+import { temporaryDirectory } from '../../support/directories.js';
 import { seed } from '../../support/seed.js';
 import { sized } from '../../support/size.js';
 import { formOf, planOf } from './certificate-forms.js';
@@ -94,7 +94,7 @@ test('files of certificates and keys are read in the layouts that etcd reads, an
   const oracle = requireOracle(t);
   if (oracle === undefined) return;
   const dice = new Dice(`${seed} pem`);
-  const folder = temporaryFolder(t);
+  const directory = temporaryDirectory(t);
   const differences: string[] = [];
   let accepted = 0;
   let count = 0;
@@ -103,8 +103,8 @@ test('files of certificates and keys are read in the layouts that etcd reads, an
   for (; count < FORMS || (isOneSided() && count < 10 * FORMS); count++) {
     const { title, files, server } = randomFiles(dice);
     const flags = Object.entries(files).map(([flag, text]) => {
-      writeFileSync(join(folder, flag), text);
-      return `--${flag}=${join(folder, flag)}`;
+      writeFileSync(join(directory, flag), text);
+      return `--${flag}=${join(directory, flag)}`;
     });
     const [[expected], [actual]] = await Promise.all([
       speaksTo(oracle.etcdctl, flags, [server]),

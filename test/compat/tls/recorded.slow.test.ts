@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import test from 'node:test';
 import { systemClock } from '../../../src/base/clock.js';
-import { Authorities } from '../../../src/transport/tls/authorities.js';
+import { CaPool } from '../../../src/transport/tls/ca-pool.js';
 import type { Role } from '../../../src/transport/tls/chain.js';
 import { TlsError } from '../../../src/transport/tls/errors.js';
 import { isForHost } from '../../../src/transport/tls/names.js';
@@ -73,7 +73,7 @@ async function compare(
 function verdictOf({ cert, trusted }: Form, role: Role, log?: WarningLog): string {
   const decode = (text: string): Buffer[] => pemBlocks(Buffer.from(text)).map(({ der }) => der);
   try {
-    const { leaf } = new Verifier(new Authorities(decode(trusted)), role, systemClock, log).judge(
+    const { leaf } = new Verifier(new CaPool(decode(trusted)), role, systemClock, log).judge(
       decode(cert),
     );
     return role === 'client' || isForHost(leaf, '127.0.0.1') ? 'y' : 'n';

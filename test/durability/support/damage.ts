@@ -94,8 +94,8 @@ export async function metricOf(clientAddress: string, name: string): Promise<num
 }
 
 /** Lets the log of a stopped member begin at its newest snapshot, as after hundreds of megabytes of writes. */
-export async function dropOldLog(dataFolder: string): Promise<void> {
-  const directory = join(dataFolder, 'member', 'wal');
+export async function dropOldLog(dataDirectory: string): Promise<void> {
+  const directory = join(dataDirectory, 'member', 'wal');
   const snapshot = await newestSnapshotEntry(nodeDisk, directory);
   const { metadata, hardState, entries } = await readLog(nodeDisk, directory, snapshot);
   await removeWal(nodeDisk, directory);

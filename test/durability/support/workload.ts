@@ -128,15 +128,15 @@ export class Workload {
    */
   private async ownKeys(worker: number, client: EtcdClient): Promise<void> {
     const { dice } = this.dependencies;
-    const folder = `own/${worker}/`;
+    const directory = `own/${worker}/`;
     if (dice.chance(60)) {
       const parts = dice
         .distinct(dice.between(1, 4), OWN_KEYS)
-        .map((key): Part => ({ kind: 'put', key: folder + key, lease: this.someLease() }));
+        .map((key): Part => ({ kind: 'put', key: directory + key, lease: this.someLease() }));
       return this.write(client, parts, dice.between(1, 100));
     }
     const isWhole = dice.chance(30);
-    const key = isWhole ? folder : folder + dice.below(OWN_KEYS);
+    const key = isWhole ? directory : directory + dice.below(OWN_KEYS);
     const end = isWhole ? `own/${worker}0` : '';
     return this.write(client, [{ kind: 'delete', key, end }], 0);
   }

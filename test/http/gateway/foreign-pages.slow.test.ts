@@ -7,8 +7,8 @@ import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { test } from 'node:test';
 import { WebSocket } from 'ws';
-import { CertificateAuthority, requireOpenssl } from '../../support/certificates.js';
-import { temporaryFolder } from '../../support/folders.js';
+import { requireOpenssl, TestCa } from '../../support/certificates.js';
+import { temporaryDirectory } from '../../support/directories.js';
 import { startMember } from '../../support/member.js';
 import { freePorts } from '../../support/ports.js';
 
@@ -33,7 +33,7 @@ async function ask(
 
 test('only pages that are trusted act as the user whom the certificate names', async (context) => {
   if (!requireOpenssl(context)) return;
-  const authority = CertificateAuthority.create(context);
+  const authority = TestCa.create(context);
   const { certFile, keyFile } = authority.issue('root');
   const [clientPort = 0, peerPort = 0] = await freePorts(2);
   const address = `127.0.0.1:${clientPort}`;
@@ -43,7 +43,11 @@ test('only pages that are trusted act as the user whom the certificate names', a
     ...[`--cert-file=${certFile}`, `--key-file=${keyFile}`, '--client-cert-auth'],
     `--trusted-ca-file=${authority.caFile}`,
   ];
-  const options = { clientPort, peerPort, dataFolder: join(temporaryFolder(context), 'data') };
+  const options = {
+    clientPort,
+    peerPort,
+    dataDirectory: join(temporaryDirectory(context), 'data'),
+  };
   const [ca, cert, key] = [authority.caFile, certFile, keyFile].map((file) => readFileSync(file));
   const browser = { ca, cert, key, allowHTTP1: true } as SecureClientSessionOptions;
   const member = await startMember(context, { ...options, flags });

@@ -1,9 +1,9 @@
 import { generateKeyPairSync, randomUUID } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { CertificateAuthority } from '../../support/certificates.js';
+import { TestCa } from '../../support/certificates.js';
 import type { Cleanup } from '../../support/cleanup.js';
-import { temporaryFolder } from '../../support/folders.js';
+import { temporaryDirectory } from '../../support/directories.js';
 import { startMember } from '../../support/member.js';
 import { freePorts } from '../../support/ports.js';
 import { KubernetesClient } from './client.js';
@@ -44,12 +44,12 @@ export async function startApiServer(
   const [port = 0] = await freePorts(1);
   const url = `https://127.0.0.1:${port}`;
   const token = randomUUID();
-  const authority = CertificateAuthority.create(cleanup, 'kubernetes');
+  const authority = TestCa.create(cleanup, 'kubernetes');
   const { certFile, keyFile } = authority.issue('kube-apiserver');
-  const folder = temporaryFolder(cleanup);
+  const directory = temporaryDirectory(cleanup);
   const write = (name: string, content: string): string => {
-    writeFileSync(join(folder, name), content, { mode: 0o600 });
-    return join(folder, name);
+    writeFileSync(join(directory, name), content, { mode: 0o600 });
+    return join(directory, name);
   };
   const signingKeyFile = write('service-accounts.key', newSigningKey());
   const daemon = new Daemon('kube-apiserver', [
@@ -88,8 +88,8 @@ export async function startControllerManager(
     '--secure-port=0',
     // With an election, it ends when a busy machine delays the renewal of its lease.
     '--leader-elect=false',
-    // It creates this folder, by default in /usr.
-    `--flex-volume-plugin-dir=${temporaryFolder(cleanup)}`,
+    // It creates this directory, by default in /usr.
+    `--flex-volume-plugin-dir=${temporaryDirectory(cleanup)}`,
   ]);
   cleanup.after(() => daemon.kill());
   await daemon.start(() => daemon.output.includes('Caches are synced'));

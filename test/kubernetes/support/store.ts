@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
-import type { CertificateAuthority } from '../../support/certificates.js';
+import type { TestCa } from '../../support/certificates.js';
 import type { Cleanup } from '../../support/cleanup.js';
 import { type CommandResult, runCommand } from '../../support/command.js';
-import { makeTemporaryFolder, removeFolder } from '../../support/folders.js';
+import { makeTemporaryDirectory, removeDirectory } from '../../support/directories.js';
 import { Member } from '../../support/member.js';
 import { freePorts } from '../../support/ports.js';
 import { repositoryRoot } from '../../support/repository.js';
@@ -19,7 +19,7 @@ export class Store {
   readonly members: readonly Member[];
   readonly #credentials: readonly string[];
 
-  private constructor(members: readonly Member[], authority: CertificateAuthority) {
+  private constructor(members: readonly Member[], authority: TestCa) {
     this.members = members;
     const { certFile, keyFile } = authority.issue('admin', { names: [], usages: 'clientAuth' });
     this.#credentials = [`--cacert=${authority.caFile}`, `--cert=${certFile}`, `--key=${keyFile}`];
@@ -28,15 +28,15 @@ export class Store {
   /** Starts it; it is killed and removed when `cleanup` ends. */
   static async start(
     cleanup: Cleanup,
-    authority: CertificateAuthority,
+    authority: TestCa,
     names: readonly string[],
     moreFlags: readonly string[] = [],
   ): Promise<Store> {
-    const folder = makeTemporaryFolder();
+    const directory = makeTemporaryDirectory();
     const places = [];
     for (const name of names) {
       const [clientPort = 0, peerPort = 0] = await freePorts(2);
-      places.push({ name, clientPort, peerPort, dataFolder: join(folder, name) });
+      places.push({ name, clientPort, peerPort, dataDirectory: join(directory, name) });
     }
     const cluster = initialCluster(places);
     const members = places.map((place) => {
@@ -61,7 +61,7 @@ export class Store {
     });
     cleanup.after(async () => {
       await Promise.all(members.map((member) => member.kill()));
-      removeFolder(folder);
+      removeDirectory(directory);
     });
     await Promise.all(members.map((member) => member.start()));
     return new Store(members, authority);
@@ -105,10 +105,10 @@ export class Store {
   /** Loses all members with their data, and starts them from a snapshot as the guide says. */
   async restore(snapshotFile: string): Promise<void> {
     await Promise.all(this.members.map((member) => member.kill()));
-    for (const { name, dataFolder, peerPort } of this.members) {
-      removeFolder(dataFolder);
+    for (const { name, dataDirectory, peerPort } of this.members) {
+      removeDirectory(dataDirectory);
       const restored = await run('etcdutl', [
-        ...['snapshot', 'restore', snapshotFile, `--data-dir=${dataFolder}`, `--name=${name}`],
+        ...['snapshot', 'restore', snapshotFile, `--data-dir=${dataDirectory}`, `--name=${name}`],
         `--initial-cluster=${initialCluster(this.members)}`,
         `--initial-advertise-peer-urls=${secure(peerPort)}`,
         ...['--bump-revision=1000000000', '--mark-compacted'],

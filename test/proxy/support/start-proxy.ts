@@ -2,7 +2,7 @@ import { systemClock } from '../../../src/base/clock.js';
 import { silentLogger } from '../../../src/base/logger.js';
 import { GrpcProxy, type GrpcProxyOptions } from '../../../src/proxy/grpc/grpc-proxy.js';
 import { memberTls } from '../../../src/proxy/grpc/tls.js';
-import type { Http2CarrierOptions } from '../../../src/transport/index.js';
+import type { Http2TransportOptions } from '../../../src/transport/index.js';
 import type { Cleanup } from '../../support/cleanup.js';
 
 const NO_FILES = { certFile: '', keyFile: '', trustedCaFile: '', skipVerify: false };
@@ -10,7 +10,7 @@ const NO_FILES = { certFile: '', keyFile: '', trustedCaFile: '', skipVerify: fal
 /** What differs from the defaults of the command line. */
 export type ProxyOptions = Partial<Omit<GrpcProxyOptions, 'upstream'>> &
   Pick<GrpcProxyOptions['upstream'], 'maxCalls'> &
-  Pick<Http2CarrierOptions, 'limits'>;
+  Pick<Http2TransportOptions, 'limits'>;
 
 /** A gRPC proxy in this process, in front of the members at these addresses. */
 export async function startProxy(
@@ -24,7 +24,7 @@ export async function startProxy(
       metrics: undefined,
       tls: undefined,
       maxConnections: 10_000,
-      carrier: {
+      transport: {
         maxReceiveBytes: 8 * 1024 * 1024,
         maxConcurrentStreams: 2 ** 32 - 1,
         keepaliveMinTimeMs: 5000,

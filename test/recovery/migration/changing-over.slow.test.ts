@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { Dice } from '../../durability/support/dice.js';
-import { removeFolder, temporaryFolder } from '../../support/folders.js';
+import { removeDirectory, temporaryDirectory } from '../../support/directories.js';
 import { type Member, startMember } from '../../support/member.js';
 import type { Program } from '../../support/programs.js';
 import { isLong } from '../../support/size.js';
@@ -48,40 +48,40 @@ function randomLoad(dice: Dice): typeof USUAL_LOAD {
 /** A data directory that etcd and this member share in turns. */
 class SharedDirectory {
   readonly #test: TestContext;
-  readonly #folder: string;
+  readonly #directory: string;
   readonly #etcd: Program | undefined;
   #path: string;
 
   constructor(test: TestContext, etcd: Program | undefined) {
     this.#test = test;
-    this.#folder = temporaryFolder(test);
-    this.#path = join(this.#folder, 'data');
+    this.#directory = temporaryDirectory(test);
+    this.#path = join(this.#directory, 'data');
     this.#etcd = etcd;
   }
 
-  startEtcd(dataFolder = this.#path): Promise<Member> {
+  startEtcd(dataDirectory = this.#path): Promise<Member> {
     const program = this.#etcd && { program: this.#etcd };
-    const options = { dataFolder, flags: ETCD_FLAGS, readyTimeoutMs: TIMEOUT_MS };
+    const options = { dataDirectory, flags: ETCD_FLAGS, readyTimeoutMs: TIMEOUT_MS };
     return startMember(this.#test, { ...program, ...options });
   }
 
   startOwn(): Promise<Member> {
-    return startMember(this.#test, { dataFolder: this.#path, readyTimeoutMs: TIMEOUT_MS });
+    return startMember(this.#test, { dataDirectory: this.#path, readyTimeoutMs: TIMEOUT_MS });
   }
 
   /** What etcd says after a start of its own, which leaves no trace here. */
   async askEtcd(): Promise<Holdings> {
-    const copy = join(this.#folder, 'copy');
+    const copy = join(this.#directory, 'copy');
     copyData(this.#path, copy);
     const held = await holdingsAfter(await this.startEtcd(copy));
-    removeFolder(copy);
+    removeDirectory(copy);
     return held;
   }
 
   /** Etcd gets a directory of its own. */
   async part(): Promise<void> {
     const written = await migrate(this.#path);
-    removeFolder(this.#path);
+    removeDirectory(this.#path);
     this.#path = written;
   }
 }

@@ -1,6 +1,6 @@
 /**
  * A cluster of three etcds becomes one of this member's kind and one of etcds again: one after the other is stopped, and
- * the other program starts on its folder. Clients notice nothing but restarts: a member that ends sends them elsewhere,
+ * the other program starts on its directory. Clients notice nothing but restarts: a member that ends sends them elsewhere,
  * and what a follower has just passed on to an etcd that leads and ends is answered after seven seconds only, as always.
  */
 import assert from 'node:assert/strict';
@@ -15,8 +15,8 @@ import {
 } from '../../../src/proto/generated/etcdserverpb.js';
 import { returnToEtcd } from '../../../src/recovery/migration/index.js';
 import { nodeDisk } from '../../../src/storage/disk.js';
+import { temporaryDirectory } from '../../support/directories.js';
 import type { EtcdClient } from '../../support/etcd-client.js';
-import { temporaryFolder } from '../../support/folders.js';
 import { GrpcError } from '../../support/grpc.js';
 import { Member, type MemberOptions } from '../../support/member.js';
 import { freePorts } from '../../support/ports.js';
@@ -33,12 +33,12 @@ const UNAVAILABLE = 14;
 /** Releases that start in a cluster of this one, perhaps after a downgrade. */
 const WITHIN_REACH = ['3.6', '3.7', '3.8'];
 
-type Place = Required<Pick<MemberOptions, 'name' | 'dataFolder' | 'clientPort' | 'peerPort'>>;
+type Place = Required<Pick<MemberOptions, 'name' | 'dataDirectory' | 'clientPort' | 'peerPort'>>;
 
-async function placesIn(folder: string): Promise<Place[]> {
+async function placesIn(directory: string): Promise<Place[]> {
   const ports = await freePorts(2 * NAMES.length);
   return NAMES.map((name, at) => ({
-    ...{ name, dataFolder: join(folder, name) },
+    ...{ name, dataDirectory: join(directory, name) },
     ...{ clientPort: ports[2 * at] ?? 0, peerPort: ports[2 * at + 1] ?? 0 },
   }));
 }
@@ -150,7 +150,7 @@ class WrittenCluster {
     program: Program,
     ...more: string[]
   ): Promise<WrittenCluster> {
-    const places = await placesIn(temporaryFolder(test));
+    const places = await placesIn(temporaryDirectory(test));
     const cluster = places.map((place) => `${place.name}=http://127.0.0.1:${place.peerPort}`);
     const flags = [`--initial-cluster=${cluster}`, ...more];
     const members = places.map((place) => new Member({ ...place, program, flags }));
@@ -161,15 +161,15 @@ class WrittenCluster {
     return new WrittenCluster(test, places, members, flags);
   }
 
-  /** Stops one member after the other, and starts another program on its folder, or on the one that `prepare` makes. */
+  /** Stops one member after the other, and starts another program on its directory, or on the one that `prepare` makes. */
   async change(
     next: Program,
-    prepare = async (dataFolder: string): Promise<string> => dataFolder,
+    prepare = async (dataDirectory: string): Promise<string> => dataDirectory,
   ): Promise<void> {
     for (const [at, place] of this.#places.entries()) {
       await this.#members[at]?.stop();
-      const dataFolder = await prepare(place.dataFolder);
-      const member = new Member({ ...place, dataFolder, program: next, flags: this.#flags });
+      const dataDirectory = await prepare(place.dataDirectory);
+      const member = new Member({ ...place, dataDirectory, program: next, flags: this.#flags });
       this.#members[at] = member;
       await member.start();
       const before = this.#writers.map(([, { written }]) => written);

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Auth, Cluster } from '../../../src/proto/generated/etcdserverpb.js';
-import { temporaryFolder } from '../../support/folders.js';
+import { temporaryDirectory } from '../../support/directories.js';
 import { type Member, type MemberOptions, startMember } from '../../support/member.js';
 import { missingProgramNotice, oracleServer } from '../../support/programs.js';
 import { UNLESS_FULL } from '../../support/size.js';
@@ -23,42 +23,42 @@ describe('etcd and this member in turns', { skip }, () => {
   it('etcd has cut the log behind this member’s backend and removed what lay before', {
     skip: UNLESS_FULL,
   }, async (test) => {
-    const dataFolder = join(temporaryFolder(test), 'data');
+    const dataDirectory = join(temporaryDirectory(test), 'data');
     const flags = ['--snapshot-count=10', '--max-wals=1', '--max-request-bytes=3000000'];
-    await put(test, await startEtcd(test, { dataFolder }), 'first', 'of etcd');
-    await put(test, await startMember(test, { dataFolder }), 'second', 'of kvorum');
+    await put(test, await startEtcd(test, { dataDirectory }), 'first', 'of etcd');
+    await put(test, await startMember(test, { dataDirectory }), 'second', 'of kvorum');
 
-    const busy = await startEtcd(test, { dataFolder, flags });
+    const busy = await startEtcd(test, { dataDirectory, flags });
     await fillSegment(test, busy);
     await busy.kill();
-    const walFolder = join(dataFolder, 'member', 'wal');
-    const [oldest = ''] = segmentsOf(walFolder);
+    const walDirectory = join(dataDirectory, 'member', 'wal');
+    const [oldest = ''] = segmentsOf(walDirectory);
     // A start removes old segments.
-    const cut = await startEtcd(test, { dataFolder, flags });
-    while (segmentsOf(walFolder).includes(oldest)) await delay(20);
+    const cut = await startEtcd(test, { dataDirectory, flags });
+    while (segmentsOf(walDirectory).includes(oldest)) await delay(20);
     const held = await holdingsAfter(cut);
 
-    const own = await startMember(test, { dataFolder });
+    const own = await startMember(test, { dataDirectory });
     assert.match(own.output, /converted the database of an etcd/);
     assert.deepEqual(await holdingsOf(own.clientAddress), held);
     await clientOf(test, own.clientAddress).put('third', 'of kvorum');
     const heldLater = await holdingsAfter(own);
-    assert.deepEqual(readdirSync(join(dataFolder, 'member')).sort(), ['backend', 'snap', 'wal']);
-    assert.deepEqual(await holdingsAfter(await startEtcd(test, { dataFolder })), heldLater);
-    assert.deepEqual(await holdingsAfter(await startMember(test, { dataFolder })), heldLater);
+    assert.deepEqual(readdirSync(join(dataDirectory, 'member')).sort(), ['backend', 'snap', 'wal']);
+    assert.deepEqual(await holdingsAfter(await startEtcd(test, { dataDirectory })), heldLater);
+    assert.deepEqual(await holdingsAfter(await startMember(test, { dataDirectory })), heldLater);
   });
 
   it('what etcd has answered stays when this member makes a new cluster', async (test) => {
-    const dataFolder = join(temporaryFolder(test), 'data');
-    const first = await startEtcd(test, { dataFolder });
+    const dataDirectory = join(temporaryDirectory(test), 'data');
+    const first = await startEtcd(test, { dataDirectory });
     // Another member, which is lost.
     await clientOf(test, first.clientAddress).call(Cluster.methods.memberAdd, {
       peerUrls: ['http://127.0.0.1:9'],
       isLearner: true,
     });
     await put(test, first, 'first', 'of etcd');
-    await put(test, await startMember(test, { dataFolder }), 'second', 'of kvorum');
-    const last = await startEtcd(test, { dataFolder });
+    await put(test, await startMember(test, { dataDirectory }), 'second', 'of kvorum');
+    const last = await startEtcd(test, { dataDirectory });
     const client = clientOf(test, last.clientAddress);
     // That its last entry is committed etcd tells its log only with the next one.
     const revision = await client.put('last', 'of etcd');
@@ -66,27 +66,27 @@ describe('etcd and this member in turns', { skip }, () => {
     await delay(3 * ETCD_COMMIT_MS);
     await last.kill();
 
-    const forced = await startMember(test, { dataFolder, flags: ['--force-new-cluster'] });
+    const forced = await startMember(test, { dataDirectory, flags: ['--force-new-cluster'] });
     const held = await holdingsAfter(forced);
     assert.deepEqual([held.revision, held.members.length], [revision, 1]);
     // Both go on from there.
-    const back = await startEtcd(test, { dataFolder });
+    const back = await startEtcd(test, { dataDirectory });
     assert.deepEqual(await holdingsAfter(back), held);
   });
 
   it('a new etcd comes back that was killed before it wrote its database', async (test) => {
-    const dataFolder = join(temporaryFolder(test), 'data');
-    const first = await startEtcd(test, { dataFolder });
+    const dataDirectory = join(temporaryDirectory(test), 'data');
+    const first = await startEtcd(test, { dataDirectory });
     await clientOf(test, first.clientAddress).put('first', 'of etcd');
     await first.kill();
-    const held = await holdingsAfter(await startMember(test, { dataFolder }));
-    assert.deepEqual(await holdingsAfter(await startEtcd(test, { dataFolder })), held);
+    const held = await holdingsAfter(await startMember(test, { dataDirectory }));
+    assert.deepEqual(await holdingsAfter(await startEtcd(test, { dataDirectory })), held);
   });
 
   it('passwords that were set at this member hold at etcd', async (test) => {
-    const dataFolder = join(temporaryFolder(test), 'data');
-    await put(test, await startEtcd(test, { dataFolder }), 'first', 'of etcd');
-    const own = await startMember(test, { dataFolder });
+    const dataDirectory = join(temporaryDirectory(test), 'data');
+    await put(test, await startEtcd(test, { dataDirectory }), 'first', 'of etcd');
+    const own = await startMember(test, { dataDirectory });
     const users = clientOf(test, own.clientAddress);
     await users.call(Auth.methods.userAdd, { name: 'root', password: 'of root' });
     await users.call(Auth.methods.roleAdd, { name: 'root' });
@@ -96,7 +96,7 @@ describe('etcd and this member in turns', { skip }, () => {
     await users.call(Auth.methods.authEnable, {});
     await own.kill();
 
-    const back = await startEtcd(test, { dataFolder });
+    const back = await startEtcd(test, { dataDirectory });
     const client = clientOf(test, back.clientAddress);
     const logsIn = (name: string, password: string): Promise<boolean> =>
       client.call(Auth.methods.authenticate, { name, password }).then(
@@ -134,7 +134,7 @@ async function fillSegment(test: TestContext, member: Member): Promise<void> {
   }
 }
 
-const segmentsOf = (walFolder: string): string[] =>
-  readdirSync(walFolder)
+const segmentsOf = (walDirectory: string): string[] =>
+  readdirSync(walDirectory)
     .filter((name) => name.endsWith('.wal'))
     .sort();

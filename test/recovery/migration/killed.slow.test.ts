@@ -12,7 +12,7 @@ import { ownProgram } from '../../cli/member.js';
 import { Dice } from '../../durability/support/dice.js';
 import { type Cleanup, CleanupList } from '../../support/cleanup.js';
 import { RunningCommand } from '../../support/command.js';
-import { removeFolder, temporaryFolder } from '../../support/folders.js';
+import { removeDirectory, temporaryDirectory } from '../../support/directories.js';
 import { Member, startMember } from '../../support/member.js';
 import { freePorts } from '../../support/ports.js';
 import { missingProgramNotice, oracleServer } from '../../support/programs.js';
@@ -29,32 +29,32 @@ const etcd = oracleServer();
 const skip = etcd === undefined && missingProgramNotice('etcd');
 const { file, arguments: leading } = ownProgram('etcdutl');
 
-const startOwn = (cleanup: Cleanup, dataFolder: string): Promise<Member> =>
-  startMember(cleanup, { dataFolder, readyTimeoutMs: TIMEOUT_MS });
-const startEtcd = (cleanup: Cleanup, dataFolder: string): Promise<Member> =>
+const startOwn = (cleanup: Cleanup, dataDirectory: string): Promise<Member> =>
+  startMember(cleanup, { dataDirectory, readyTimeoutMs: TIMEOUT_MS });
+const startEtcd = (cleanup: Cleanup, dataDirectory: string): Promise<Member> =>
   startMember(cleanup, {
-    ...{ dataFolder, readyTimeoutMs: TIMEOUT_MS },
+    ...{ dataDirectory, readyTimeoutMs: TIMEOUT_MS },
     ...(etcd && { program: etcd }),
   });
 
 describe(`a killed conversion (again with KVORUM_TEST_SEED=${seed})`, { skip }, () => {
   const cleanup = new CleanupList();
   const dice = new Dice(seed);
-  let folder = '';
+  let dir = '';
   let ofEtcd = '';
   let held: Holdings;
 
   /** A directory as etcd left it, for a test to change. */
   const copyOfEtcd = (): string => {
-    const copy = join(folder, 'copy');
-    removeFolder(copy);
+    const copy = join(dir, 'copy');
+    removeDirectory(copy);
     copyData(ofEtcd, copy);
     return copy;
   };
 
   before(async () => {
-    folder = temporaryFolder(cleanup);
-    ofEtcd = join(folder, 'of-etcd');
+    dir = temporaryDirectory(cleanup);
+    ofEtcd = join(dir, 'of-etcd');
     const first = await startEtcd(cleanup, ofEtcd);
     await fill(first, KEYS);
     await killAtWork(first, dice, { calls: 300, largePerMille: 0 });
@@ -66,51 +66,59 @@ describe(`a killed conversion (again with KVORUM_TEST_SEED=${seed})`, { skip }, 
     const wholeMs = await cpuMsOfStart(copyOfEtcd(), Number.POSITIVE_INFINITY);
     let early = 0;
     for (let kill = 1; early < KILLS; kill++) {
-      const dataFolder = copyOfEtcd();
-      await cpuMsOfStart(dataFolder, dice.below(wholeMs));
-      if (!isConverted(dataFolder)) early++;
+      const dataDirectory = copyOfEtcd();
+      await cpuMsOfStart(dataDirectory, dice.below(wholeMs));
+      if (!isConverted(dataDirectory)) early++;
       // Whoever comes first finds what the kill has left.
       const starts = dice.chance(50) ? [startOwn, startEtcd] : [startEtcd, startOwn];
       for (const start of starts) {
-        assert.deepEqual(await holdingsAfter(await start(test, dataFolder)), held, `kill ${kill}`);
+        assert.deepEqual(
+          await holdingsAfter(await start(test, dataDirectory)),
+          held,
+          `kill ${kill}`,
+        );
       }
     }
   });
 
   it(`on the way back leaves everything to kvorum, and the next ends, ${KILLS} times`, async (test) => {
-    const dataFolder = copyOfEtcd();
-    await (await startOwn(test, dataFolder)).stop();
-    const output = `${dataFolder}-for-etcd`;
-    const command = [...leading, 'migrate', `--data-dir=${dataFolder}`, '--to=etcd'];
+    const dataDirectory = copyOfEtcd();
+    await (await startOwn(test, dataDirectory)).stop();
+    const output = `${dataDirectory}-for-etcd`;
+    const command = [...leading, 'migrate', `--data-dir=${dataDirectory}`, '--to=etcd'];
     const wholeMs = await cpuMsOfReturn(command, output, Number.POSITIVE_INFINITY);
-    removeFolder(output);
+    removeDirectory(output);
     let early = 0;
     for (let kill = 1; early < KILLS; kill++) {
       await cpuMsOfReturn(command, output, dice.below(wholeMs));
-      assert.deepEqual(await holdingsAfter(await startOwn(test, dataFolder)), held, `kill ${kill}`);
+      assert.deepEqual(
+        await holdingsAfter(await startOwn(test, dataDirectory)),
+        held,
+        `kill ${kill}`,
+      );
       if (!hasReturned(output)) {
         early++;
-        await migrate(dataFolder);
+        await migrate(dataDirectory);
       }
       assert.deepEqual(await holdingsAfter(await startEtcd(test, output)), held, `kill ${kill}`);
-      removeFolder(output);
+      removeDirectory(output);
     }
   });
 });
 
 /** Whether the result is in place. A later kill does not meet the conversion any more, so it does not count. */
-const isConverted = (dataFolder: string): boolean =>
-  existsSync(join(dataFolder, 'member', 'backend'));
+const isConverted = (dataDirectory: string): boolean =>
+  existsSync(join(dataDirectory, 'member', 'backend'));
 const hasReturned = (output: string): boolean => existsSync(join(output, 'member'));
 
 /** Starts this member and kills it so far into the conversion. Resolves to how far it came, at most to its end. */
-async function cpuMsOfStart(dataFolder: string, killAtMs: number): Promise<number> {
+async function cpuMsOfStart(dataDirectory: string, killAtMs: number): Promise<number> {
   const [clientPort = 0, peerPort = 0] = await freePorts(2);
-  const member = new Member({ dataFolder, clientPort, peerPort, readyTimeoutMs: TIMEOUT_MS });
+  const member = new Member({ dataDirectory, clientPort, peerPort, readyTimeoutMs: TIMEOUT_MS });
   const started = member.start().catch(() => {});
   const usedMs = await useProcessor(() => member.pid, {
     hasBegun: () => member.output.includes('converting the database of an etcd'),
-    hasEnded: () => isConverted(dataFolder),
+    hasEnded: () => isConverted(dataDirectory),
     untilMs: killAtMs,
   });
   await member.kill();

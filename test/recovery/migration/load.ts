@@ -118,7 +118,9 @@ async function callSomething(
   const isLarge = random.below(1000) < largePerMille;
   const name = `name-${random.below(10)}`;
   // What fills the log need not fill the store as well.
-  const key = Buffer.from(isLarge ? 'large' : `/folder-${random.below(5)}/key-${random.below(50)}`);
+  const key = Buffer.from(
+    isLarge ? 'large' : `/directory-${random.below(5)}/key-${random.below(50)}`,
+  );
   const value = isLarge ? Buffer.alloc(LARGE_BYTES, 1) : random.bytes(1 + random.below(300));
   const id = BigInt(1 + random.below(20));
   const kind = random.below(100);

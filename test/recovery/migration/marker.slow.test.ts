@@ -11,8 +11,8 @@ import { nodeDisk } from '../../../src/storage/disk.js';
 import { etcdutl } from '../../backup/saved.js';
 import { closeMember, openMember } from '../../server/snapshots/support.js';
 import { runCommand } from '../../support/command.js';
+import { temporaryDirectory } from '../../support/directories.js';
 import { EtcdClient } from '../../support/etcd-client.js';
-import { temporaryFolder } from '../../support/folders.js';
 import { startMember } from '../../support/member.js';
 import { oracleServer } from '../../support/programs.js';
 import { until } from '../../support/wait.js';
@@ -20,18 +20,18 @@ import { unpackRecorded } from './support.js';
 
 const TOOLS = { disk: nodeDisk, clock: systemClock, logger: silentLogger };
 const databaseIn = (dataDir: string): string => join(dataDir, 'member', 'snap', 'db');
-const newPath = (t: TestContext): string => join(temporaryFolder(t), 'new');
+const newPath = (t: TestContext): string => join(temporaryDirectory(t), 'new');
 const restore = (file: string, target: string) =>
   etcdutl('snapshot', 'restore', file, '--skip-hash-check', `--data-dir=${target}`);
 
 test('a member has the file, and no etcd starts or restores from it', async (t) => {
   const program = oracleServer() ?? assert.fail('etcd is not on PATH (package etcd-server)');
   const member = await startMember(t);
-  const { dataFolder } = member;
-  const path = databaseIn(dataFolder);
+  const { dataDirectory } = member;
+  const path = databaseIn(dataDirectory);
   assert.ok(await isMarker(path, nodeDisk));
   await member.stop();
-  await assert.rejects(startMember(t, { program, dataFolder }), /invalid database/);
+  await assert.rejects(startMember(t, { program, dataDirectory }), /invalid database/);
   const stock = await runCommand(join(dirname(program.command), 'etcdctl'), [
     ...['snapshot', 'restore', path, '--skip-hash-check', `--data-dir=${newPath(t)}`],
   ]);
@@ -43,7 +43,7 @@ test('a member has the file, and no etcd starts or restores from it', async (t) 
   assert.equal(own.exitCode, 1);
   assert.match(own.stderr, /only marks a member of kvorum.*etcdutl snapshot salvage/);
   assert.ok(!existsSync(target));
-  const check = checkMigration({ dataDir: dataFolder, walDir: '' }, TOOLS);
+  const check = checkMigration({ dataDir: dataDirectory, walDir: '' }, TOOLS);
   await assert.rejects(check, /contains no data of etcd/);
   await member.start();
   assert.doesNotMatch(member.output, /database of (an )?etcd/);
@@ -76,7 +76,7 @@ test('when the log is cut, the marker takes the place of that database', async (
   const path = databaseIn(dataDir);
   const aside = `${path}.etcd`;
   const before = readFileSync(path);
-  const member = await startMember(t, { dataFolder: dataDir, flags: ['--snapshot-count=5'] });
+  const member = await startMember(t, { dataDirectory: dataDir, flags: ['--snapshot-count=5'] });
   const client = new EtcdClient(member.clientAddress);
   t.after(() => client.close());
   for (let count = 0; count < 10; count++) await client.put('key', 'value');

@@ -14,7 +14,7 @@ import { BackendLockedError } from '../../../src/storage/backend/index.js';
 import { nodeDisk, promised } from '../../../src/storage/disk.js';
 import { createWal, readLog, startingSnapshot } from '../../../src/storage/wal/index.js';
 import { closeMember, openMember } from '../../server/snapshots/support.js';
-import { temporaryFolder } from '../../support/folders.js';
+import { temporaryDirectory } from '../../support/directories.js';
 import { type Expected, filesOf, replaceIn, unpackRecorded } from './support.js';
 
 const TOOLS = { disk: nodeDisk, clock: systemClock, logger: silentLogger };
@@ -27,7 +27,7 @@ function goBack(dataDir: string, outputDir: string, targetVersion?: string) {
 
 /** A recorded directory that this member has taken over, and ended. */
 async function takenOver(test: TestContext): Promise<{ dataDir: string; expected: Expected }> {
-  const dataDir = join(temporaryFolder(test), 'data');
+  const dataDir = join(temporaryDirectory(test), 'data');
   const expected = unpackRecorded('3.7.1', dataDir);
   await closeMember(await openMember(dataDir));
   return { dataDir, expected };
@@ -44,7 +44,7 @@ async function assertHoldsAll(dataDir: string, expected: Expected): Promise<void
 
 describe('a rehearsal', () => {
   it('tells what a start would find, and changes nothing', async (test) => {
-    const dataDir = join(temporaryFolder(test), 'data');
+    const dataDir = join(temporaryDirectory(test), 'data');
     const expected = unpackRecorded('3.7.1', dataDir);
     const before = filesOf(dataDir);
     const found = await checkMigration({ dataDir, walDir: '' }, TOOLS);
@@ -67,7 +67,7 @@ describe('a rehearsal', () => {
   });
 
   it('tells why kvorum would not start, and changes nothing', async (test) => {
-    const dataDir = join(temporaryFolder(test), 'data');
+    const dataDir = join(temporaryDirectory(test), 'data');
     unpackRecorded('3.7.1', dataDir);
     const snap = join(dataDir, 'member', 'snap');
     for (const name of readdirSync(snap)) {
@@ -101,7 +101,7 @@ async function giveLogTo(memberId: bigint, dataDir: string, appliedIndex: number
 
 describe('a member that was removed from its cluster', () => {
   it('starts nowhere, which is said beforehand', async (test) => {
-    const dataDir = join(temporaryFolder(test), 'data');
+    const dataDir = join(temporaryDirectory(test), 'data');
     unpackRecorded('3.7.1', dataDir);
     const database = join(dataDir, 'member', 'snap', 'db');
     const { index, removedIds } = await readDatabaseFacts(nodeDisk, database);
@@ -109,13 +109,13 @@ describe('a member that was removed from its cluster', () => {
     const reason = /this member was removed from its cluster, .* add it again/;
     await assert.rejects(checkMigration({ dataDir, walDir: '' }, TOOLS), reason);
     await assert.rejects(openMember(dataDir), /permanently removed from the cluster/);
-    const output = join(temporaryFolder(test), 'output');
+    const output = join(temporaryDirectory(test), 'output');
     await assert.rejects(goBack(dataDir, output), reason);
     assert.ok(!existsSync(output));
   });
 
   it('and is back after a restore by etcd 3.4, which keeps the removed ids, starts', async (test) => {
-    const dataDir = join(temporaryFolder(test), 'data');
+    const dataDir = join(temporaryDirectory(test), 'data');
     const { memberId } = unpackRecorded('3.4.23', dataDir);
     const database = join(dataDir, 'member', 'snap', 'db');
     const { removedIds } = await readDatabaseFacts(nodeDisk, database);
@@ -125,14 +125,14 @@ describe('a member that was removed from its cluster', () => {
     const data = await openMember(dataDir);
     assert.deepEqual(data.state.cluster.removedIds(), []);
     await closeMember(data);
-    await goBack(dataDir, join(temporaryFolder(test), 'output'));
+    await goBack(dataDir, join(temporaryDirectory(test), 'output'));
   });
 });
 
 describe('the way back to etcd', () => {
   it('leads to a directory of the same member with the same data', async (test) => {
     const { dataDir, expected } = await takenOver(test);
-    const output = join(temporaryFolder(test), 'output');
+    const output = join(temporaryDirectory(test), 'output');
     // What an attempt leaves that was killed.
     cpSync(join(dataDir, 'member', 'snap'), join(output, 'member.part', 'snap'), {
       recursive: true,
@@ -147,7 +147,7 @@ describe('the way back to etcd', () => {
 
   it('leads to an earlier release if that is asked for', async (test) => {
     const { dataDir, expected } = await takenOver(test);
-    const output = join(temporaryFolder(test), 'output');
+    const output = join(temporaryDirectory(test), 'output');
     const { clusterVersion } = await goBack(dataDir, output, '3.5');
     assert.equal(clusterVersion, '3.5.0');
     await assertHoldsAll(output, expected);
@@ -155,7 +155,7 @@ describe('the way back to etcd', () => {
 
   it('is refused with the reason, and writes nothing', async (test) => {
     const { dataDir } = await takenOver(test);
-    const output = join(temporaryFolder(test), 'output');
+    const output = join(temporaryDirectory(test), 'output');
     await assert.rejects(goBack(dataDir, output, '3.3'), /version 3\.3 is not one of 3\.4 to 3\./);
     await assert.rejects(goBack(dataDir, output, 'new'), /"new" is not a version like "3\.6"/);
     await assert.rejects(goBack(output, output), /contains no data of kvorum/);
@@ -169,7 +169,7 @@ describe('the way back to etcd', () => {
   });
 });
 
-describe('with the log in another folder, which --wal-dir names', () => {
+describe('with the log in another directory, which --wal-dir names', () => {
   /** The member's own log is elsewhere, and a log of another member, or an old copy, is in its place. */
   async function withOtherLog(test: TestContext): Promise<string> {
     const { dataDir } = await takenOver(test);
@@ -182,7 +182,7 @@ describe('with the log in another folder, which --wal-dir names', () => {
 
   it('nothing is made of another log', async (test) => {
     const dataDir = await withOtherLog(test);
-    const output = join(temporaryFolder(test), 'output');
+    const output = join(temporaryDirectory(test), 'output');
     await assert.rejects(goBack(dataDir, output), /ends at entry 0: .* Set --wal-dir/);
     assert.ok(!existsSync(output));
     await assert.rejects(forget(dataDir), /ends at entry 0: .* Set --wal-dir/);

@@ -17,8 +17,8 @@ import {
   Maintenance,
 } from '../../../src/proto/generated/etcdserverpb.js';
 import { CleanupList } from '../../support/cleanup.js';
+import { temporaryDirectory } from '../../support/directories.js';
 import { EtcdClient } from '../../support/etcd-client.js';
-import { temporaryFolder } from '../../support/folders.js';
 import { startMember } from '../../support/member.js';
 import { etcdVersion, programAt } from '../../support/programs.js';
 import { testDataPath } from '../../support/repository.js';
@@ -104,13 +104,13 @@ async function describeMember(client: EtcdClient): Promise<Expected> {
 }
 
 /** Gzipped, and without what is only reserved. */
-function save(dataFolder: string, target: string): void {
-  for (const folder of ['wal', 'snap']) {
-    const source = join(dataFolder, 'member', folder);
-    const saved = join(target, 'data-dir', 'member', folder);
+function save(dataDirectory: string, target: string): void {
+  for (const directory of ['wal', 'snap']) {
+    const source = join(dataDirectory, 'member', directory);
+    const saved = join(target, 'data-dir', 'member', directory);
     mkdirSync(saved, { recursive: true });
     for (const name of readdirSync(source).filter((file) => !file.endsWith('.tmp'))) {
-      const bytes = withoutFreeRoom(readFileSync(join(source, name)), folder);
+      const bytes = withoutFreeRoom(readFileSync(join(source, name)), directory);
       writeFileSync(join(saved, `${name}.gz`), gzipSync(bytes, { level: 9 }));
     }
   }
@@ -120,9 +120,9 @@ async function record(path: string): Promise<void> {
   const program = programAt(path);
   const cleanup = new CleanupList();
   try {
-    const dataFolder = join(temporaryFolder(cleanup), 'data');
+    const dataDirectory = join(temporaryDirectory(cleanup), 'data');
     const member = await startMember(cleanup, {
-      ...{ program, dataFolder, name: 'm1', flags: ['--snapshot-count=20'] },
+      ...{ program, dataDirectory, name: 'm1', flags: ['--snapshot-count=20'] },
     });
     const client = new EtcdClient(member.clientAddress);
     cleanup.after(() => client.close());
@@ -133,7 +133,7 @@ async function record(path: string): Promise<void> {
     const expected = await describeMember(client);
     await member.kill();
     const target = testDataPath('etcd-data', etcdVersion(program));
-    save(dataFolder, target);
+    save(dataDirectory, target);
     writeFileSync(join(target, 'expected.json'), `${JSON.stringify(expected, undefined, 1)}\n`);
     process.stdout.write(`${target}\n`);
   } finally {

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { describe, it } from 'node:test';
 import { Auth, Maintenance } from '../../../src/proto/generated/etcdserverpb.js';
-import { temporaryFolder } from '../../support/folders.js';
+import { temporaryDirectory } from '../../support/directories.js';
 import { startMember } from '../../support/member.js';
 import {
   clientOf,
@@ -17,9 +17,9 @@ import {
 for (const release of RECORDED) {
   describe(`on the data directory of etcd ${release}`, () => {
     it('a member is who that etcd was, and holds what it held', async (test) => {
-      const dataFolder = join(temporaryFolder(test), 'data');
-      const expected = unpackRecorded(release, dataFolder);
-      const member = await startMember(test, { dataFolder });
+      const dataDirectory = join(temporaryDirectory(test), 'data');
+      const expected = unpackRecorded(release, dataDirectory);
+      const member = await startMember(test, { dataDirectory });
       const client = clientOf(test, member.clientAddress);
 
       for (const { revision, hash, compactRevision } of expected.hashKV) {

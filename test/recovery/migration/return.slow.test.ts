@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { API_VERSION } from '../../../src/base/version.js';
 import { Dice } from '../../durability/support/dice.js';
-import { temporaryFolder } from '../../support/folders.js';
+import { temporaryDirectory } from '../../support/directories.js';
 import { type Member, startMember } from '../../support/member.js';
 import { etcdVersion, type Program } from '../../support/programs.js';
 import { killAtWork } from './load.js';
@@ -26,9 +26,9 @@ import {
 const LOAD = { calls: 500, largePerMille: 10 };
 const flags = ['--snapshot-count=200', '--max-request-bytes=3000000'];
 
-function start(test: TestContext, dataFolder: string, program?: Program): Promise<Member> {
+function start(test: TestContext, dataDirectory: string, program?: Program): Promise<Member> {
   return startMember(test, {
-    ...{ dataFolder, flags, readyTimeoutMs: TIMEOUT_MS },
+    ...{ dataDirectory, flags, readyTimeoutMs: TIMEOUT_MS },
     ...(program && { program }),
   });
 }
@@ -45,22 +45,22 @@ for (const { name, program, skip } of etcdReleases()) {
     for (let seed = FIRST_SEED; seed < FIRST_SEED + DIRECTORIES; seed++) {
       it(`everything goes with it (KVORUM_TEST_SEED=${seed})`, async (test) => {
         if (program === undefined) return;
-        const dataFolder = join(temporaryFolder(test), 'data');
+        const dataDirectory = join(temporaryDirectory(test), 'data');
         const dice = new Dice(seed);
-        const answered = await killAtWork(await start(test, dataFolder), dice, LOAD);
+        const answered = await killAtWork(await start(test, dataDirectory), dice, LOAD);
         // It has to end properly before another version can be chosen.
-        const last = await start(test, dataFolder);
+        const last = await start(test, dataDirectory);
         const held = await holdingsOf(last.clientAddress);
         await last.stop();
         assert.ok(held.revision >= answered, `${held.revision} is below ${answered}`);
 
-        const output = await migrate(dataFolder, ...targetFlags(program));
+        const output = await migrate(dataDirectory, ...targetFlags(program));
         const etcd = await start(test, output, program);
         assert.deepEqual(await holdingsOf(etcd.clientAddress), held);
         const later = await killAtWork(etcd, dice, LOAD);
         const again = await holdingsAfter(await start(test, output));
         assert.ok(again.revision >= later, `${again.revision} is below ${later}`);
-        assert.deepEqual(await holdingsAfter(await start(test, dataFolder)), held);
+        assert.deepEqual(await holdingsAfter(await start(test, dataDirectory)), held);
       });
     }
   });

@@ -58,15 +58,15 @@ export interface Expected {
 /** Files that were unpacked before: a segment takes a fifth of a second. */
 const unpacked = new Map<string, Buffer>();
 
-/** Makes the recorded data directory of a release at `dataFolder`, as that etcd left it. */
-export function unpackRecorded(release: Recorded, dataFolder: string): Expected {
-  cpSync(testDataPath('etcd-data', release, 'data-dir'), dataFolder, { recursive: true });
-  for (const folder of ['wal', 'snap']) {
-    const path = join(dataFolder, 'member', folder);
+/** Makes the recorded data directory of a release at `dataDirectory`, as that etcd left it. */
+export function unpackRecorded(release: Recorded, dataDirectory: string): Expected {
+  cpSync(testDataPath('etcd-data', release, 'data-dir'), dataDirectory, { recursive: true });
+  for (const directory of ['wal', 'snap']) {
+    const path = join(dataDirectory, 'member', directory);
     for (const name of readdirSync(path)) {
       const file = join(path, name);
       const key = `${release}/${name}`;
-      const bytes = unpacked.get(key) ?? withoutFreeRoom(gunzipSync(readFileSync(file)), folder);
+      const bytes = unpacked.get(key) ?? withoutFreeRoom(gunzipSync(readFileSync(file)), directory);
       unpacked.set(key, bytes);
       writeFileSync(file.slice(0, -'.gz'.length), bytes);
       rmSync(file);
@@ -75,9 +75,9 @@ export function unpackRecorded(release: Recorded, dataFolder: string): Expected 
   return JSON.parse(readFileSync(testDataPath('etcd-data', release, 'expected.json'), 'utf8'));
 }
 
-/** Every file below a folder with a hash of what is in it. */
-export function filesOf(folder: string): string[] {
-  return readdirSync(folder, { recursive: true, withFileTypes: true })
+/** Every file below a directory with a hash of what is in it. */
+export function filesOf(directory: string): string[] {
+  return readdirSync(directory, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile())
     .map((entry) => {
       const path = join(entry.parentPath, entry.name);
@@ -89,8 +89,8 @@ export function filesOf(folder: string): string[] {
 const BLOCK = Buffer.alloc(1 << 16);
 
 /** Without the room that etcd keeps free behind a segment's records: 64 MB take their time to be copied. */
-export function withoutFreeRoom(segment: Buffer, folder: string): Buffer {
-  if (folder !== 'wal') return segment;
+export function withoutFreeRoom(segment: Buffer, directory: string): Buffer {
+  if (directory !== 'wal') return segment;
   let end = segment.length;
   while (end > BLOCK.length && BLOCK.equals(segment.subarray(end - BLOCK.length, end))) {
     end -= BLOCK.length;
@@ -100,13 +100,13 @@ export function withoutFreeRoom(segment: Buffer, folder: string): Buffer {
 
 /** Copies what etcd has in a data directory, while nobody runs there. */
 export function copyData(source: string, target: string): void {
-  for (const folder of ['snap', 'wal']) {
-    const from = join(source, 'member', folder);
-    const to = join(target, 'member', folder);
+  for (const directory of ['snap', 'wal']) {
+    const from = join(source, 'member', directory);
+    const to = join(target, 'member', directory);
     mkdirSync(to, { recursive: true });
     for (const name of readdirSync(from)) {
       if (name.endsWith('.tmp')) continue;
-      writeFileSync(join(to, name), withoutFreeRoom(readFileSync(join(from, name)), folder));
+      writeFileSync(join(to, name), withoutFreeRoom(readFileSync(join(from, name)), directory));
     }
   }
 }
@@ -133,7 +133,7 @@ export interface EtcdToTest {
   readonly skip: string | false;
 }
 
-/** Debian's etcd, or that of KVORUM_ETCD_ORACLE, and that in the folder of KVORUM_ETCD_RELEASE. */
+/** Debian's etcd, or that of KVORUM_ETCD_ORACLE, and that in the directory of KVORUM_ETCD_RELEASE. */
 export function etcdReleases(): EtcdToTest[] {
   const program = oracleServer();
   const release = process.env.KVORUM_ETCD_RELEASE;
@@ -148,11 +148,17 @@ export function etcdReleases(): EtcdToTest[] {
 const etcdutl = ownProgram('etcdutl');
 
 /** Has this project's etcdutl write a data directory for etcd; returns its path. */
-export async function migrate(dataFolder: string, ...flags: string[]): Promise<string> {
-  const args = [...etcdutl.arguments, 'migrate', `--data-dir=${dataFolder}`, '--to=etcd', ...flags];
+export async function migrate(dataDirectory: string, ...flags: string[]): Promise<string> {
+  const args = [
+    ...etcdutl.arguments,
+    'migrate',
+    `--data-dir=${dataDirectory}`,
+    '--to=etcd',
+    ...flags,
+  ];
   const { exitCode, stderr } = await runCommand(etcdutl.file, args, { timeoutMs: TIMEOUT_MS });
   assert.equal(exitCode, 0, stderr);
-  return `${dataFolder}-for-etcd`;
+  return `${dataDirectory}-for-etcd`;
 }
 
 /** What a member holds, which is killed then. */

@@ -17,7 +17,7 @@ import { writeMeta } from '../../../src/storage/bolt/meta.js';
 import { type Disk, nodeDisk } from '../../../src/storage/disk.js';
 import { Snapshotter } from '../../../src/storage/snap/index.js';
 import { closeMember, foundMember, openMember } from '../../server/snapshots/support.js';
-import { temporaryFolder } from '../../support/folders.js';
+import { temporaryDirectory } from '../../support/directories.js';
 import { type Expected, filesOf, type Recorded, replaceIn, unpackRecorded } from './support.js';
 
 interface Unpacked {
@@ -28,7 +28,7 @@ interface Unpacked {
 }
 
 function unpack(test: TestContext, release: Recorded = '3.7.1'): Unpacked {
-  const dataDir = join(temporaryFolder(test), 'data');
+  const dataDir = join(temporaryDirectory(test), 'data');
   const expected = unpackRecorded(release, dataDir);
   return { dataDir, database: join(dataDir, 'member', 'snap', 'db'), expected };
 }
@@ -46,7 +46,7 @@ function takeOver(
   return takeOverEtcdData(
     {
       etcdDatabase: join(member, 'snap', 'db'),
-      walFolder: join(member, 'wal'),
+      walDirectory: join(member, 'wal'),
       backendPath: join(member, 'backend'),
     },
     { disk, clock: systemClock, logger: silentLogger, random: systemRandom, snapshotter, step },
@@ -66,12 +66,12 @@ async function assertHoldsAll(dataDir: string, expected: Expected): Promise<void
 describe('the data of an etcd', () => {
   it('is whole for both after a crash at any step, and etcd’s files are untouched', async (test) => {
     const { dataDir, expected } = unpack(test);
-    const folder = temporaryFolder(test);
+    const dir = temporaryDirectory(test);
     const before = filesOf(dataDir);
     const steps: TakeOverStep[] = [];
     // What the files hold at a moment is what a process leaves that is killed then.
     const step = (name: TakeOverStep): void => {
-      cpSync(dataDir, join(folder, name), { recursive: true });
+      cpSync(dataDir, join(dir, name), { recursive: true });
       steps.push(name);
     };
     await takeOver(dataDir, step);
@@ -79,8 +79,8 @@ describe('the data of an etcd', () => {
     assert.deepEqual(ofEtcd, before);
     assert.deepEqual(steps, ['data checked', 'backend written', 'backend in place']);
     for (const name of steps) {
-      await assertHoldsAll(join(folder, name), expected);
-      assert.deepEqual(readdirSync(join(folder, name, 'member')), ['backend', 'snap', 'wal']);
+      await assertHoldsAll(join(dir, name), expected);
+      assert.deepEqual(readdirSync(join(dir, name, 'member')), ['backend', 'snap', 'wal']);
     }
   });
 
@@ -117,7 +117,7 @@ describe('the data of an etcd', () => {
 
   it('is no way back if it is not of this log', async (test) => {
     const { database } = unpack(test);
-    const dataDir = join(temporaryFolder(test), 'own');
+    const dataDir = join(temporaryDirectory(test), 'own');
     await foundMember(dataDir);
     cpSync(database, join(dataDir, 'member', 'snap', 'db'));
     const data = await openMember(dataDir);

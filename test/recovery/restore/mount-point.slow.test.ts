@@ -16,8 +16,8 @@ import { etcdutl, untilSaved } from '../../backup/saved.js';
 import { ObservedDisk } from '../../storage/support/observed-disk.js';
 import { type Cleanup, CleanupList } from '../../support/cleanup.js';
 import { RunningCommand, runCommand } from '../../support/command.js';
+import { temporaryDirectory } from '../../support/directories.js';
 import { EtcdClient } from '../../support/etcd-client.js';
-import { temporaryFolder } from '../../support/folders.js';
 import { startMember } from '../../support/member.js';
 import { freePorts } from '../../support/ports.js';
 import { oracleServer } from '../../support/programs.js';
@@ -30,7 +30,7 @@ const FOUNDING = {
 };
 
 const shared = new CleanupList();
-const sources = temporaryFolder(shared);
+const sources = temporaryDirectory(shared);
 const stoppedMember = join(sources, 'data');
 const snapshotPath = join(sources, 'snapshot.db');
 const backupUrl = pathToFileURL(join(sources, 'backup')).href;
@@ -61,7 +61,7 @@ const forEtcd: Command = (outputDir, disk) =>
 async function makeSources(): Promise<void> {
   mkdirSync(join(sources, 'backup'));
   const flags = [`--backup-url=${backupUrl}`];
-  const member = await startMember(shared, { dataFolder: stoppedMember, flags });
+  const member = await startMember(shared, { dataDirectory: stoppedMember, flags });
   const client = new EtcdClient(member.clientAddress);
   await untilSaved(backupUrl, await client.put('key', 'saved'));
   client.close();
@@ -71,7 +71,7 @@ async function makeSources(): Promise<void> {
 }
 
 function newVolume(cleanup: Cleanup): string {
-  const volume = join(temporaryFolder(cleanup), 'volume');
+  const volume = join(temporaryDirectory(cleanup), 'volume');
   mkdirSync(join(volume, LOST), { recursive: true });
   return volume;
 }
@@ -90,8 +90,8 @@ function readOnlyAround(volumes: readonly string[], beforeChange = (): void => {
   });
 }
 
-async function savedValue(cleanup: Cleanup, dataFolder: string, ...flags: string[]) {
-  const member = await startMember(cleanup, { dataFolder, flags });
+async function savedValue(cleanup: Cleanup, dataDirectory: string, ...flags: string[]) {
+  const member = await startMember(cleanup, { dataDirectory, flags });
   const get = [`--endpoints=${member.clientUrl}`, 'get', 'key', '--print-value-only'];
   return (await runCommand(join(repositoryRoot, 'bin', 'etcdctl'), get)).stdout;
 }
@@ -176,7 +176,7 @@ test('the first log of a member goes on a new volume, whose files stay', async (
 
 test('etcd starts no member on what a killed migrate leaves', async (t) => {
   const { command } = oracleServer() ?? assert.fail('etcd is not on PATH (package etcd-server)');
-  const [volume, left] = [newVolume(t), temporaryFolder(t)];
+  const [volume, left] = [newVolume(t), temporaryDirectory(t)];
   const copyOnce = (operation: string): void => {
     if (!/^create .*\/db$/.test(operation)) return;
     cpSync(volume, left, { recursive: true });

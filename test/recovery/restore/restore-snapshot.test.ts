@@ -14,16 +14,16 @@ import { foundingOf } from '../../../src/server/state/founding.js';
 import { Backend, Bucket } from '../../../src/storage/backend/index.js';
 import { nodeDisk } from '../../../src/storage/disk.js';
 import { writeBlocks } from '../../../src/storage/write-blocks.js';
-import { temporaryFolder } from '../../support/folders.js';
+import { temporaryDirectory } from '../../support/directories.js';
 import { repositoryRoot } from '../../support/repository.js';
 
 const SNAPSHOT = join(repositoryRoot, 'test/data/etcd-data/3.7.1/snapshot.db.gz');
 
 test('a restore that fails leaves alone what a server has begun there meanwhile', async (t) => {
-  const folder = temporaryFolder(t);
-  const snapshotPath = join(folder, 'snapshot.db');
+  const directory = temporaryDirectory(t);
+  const snapshotPath = join(directory, 'snapshot.db');
   writeFileSync(snapshotPath, gunzipSync(readFileSync(SNAPSHOT)));
-  const dataDir = join(folder, 'data');
+  const dataDir = join(directory, 'data');
   const startServer = (): void => {
     mkdirSync(join(dataDir, 'member'), { recursive: true });
     writeFileSync(join(dataDir, 'member', 'log'), 'acknowledged');
@@ -40,8 +40,8 @@ test('a restore that fails leaves alone what a server has begun there meanwhile'
 });
 
 test('who runs an interrupted restore again is told what to do with its log', async (t) => {
-  const folder = temporaryFolder(t);
-  const [dataDir, walDir] = [join(folder, 'data'), join(folder, 'log')];
+  const directory = temporaryDirectory(t);
+  const [dataDir, walDir] = [join(directory, 'data'), join(directory, 'log')];
   mkdirSync(walDir);
   writeFileSync(join(walDir, '0000000000000000-0000000000000000.wal'), '');
   const check = () => checkRestoreTargets(dataDir, walDir, nodeDisk);
@@ -51,7 +51,7 @@ test('who runs an interrupted restore again is told what to do with its log', as
 });
 
 test('a restored cluster does not wait for members of the old one to have room again', async (t) => {
-  const folder = temporaryFolder(t);
+  const directory = temporaryDirectory(t);
   const tools = { disk: nodeDisk, clock: systemClock, logger: silentLogger };
   const alarmKeys = async (path: string, alarms: readonly bigint[] = []): Promise<bigint[]> => {
     const backend = await Backend.open({ path }, tools);
@@ -62,7 +62,7 @@ test('a restored cluster does not wait for members of the old one to have room a
     if (alarms.length > 0) {
       backend.closeEntry(5, 1);
       const database = await DatabaseSnapshot.open(backend);
-      const file = await nodeDisk.open(join(folder, 'snapshot.db'), 'create');
+      const file = await nodeDisk.open(join(directory, 'snapshot.db'), 'create');
       await writeBlocks(file, database.blocks());
       await file.close();
       await database.close();
@@ -77,9 +77,9 @@ test('a restored cluster does not wait for members of the old one to have room a
   const initialMembers = [{ name: 'a', peerUrls: ['http://localhost:2380'] }];
   const founding = { name: 'a', initialMembers, initialClusterToken: 'restored' };
   const { memberId } = foundingOf(founding);
-  assert.equal((await alarmKeys(join(folder, 'old'), [7n, memberId])).length, 2);
-  const dataDir = join(folder, 'data');
-  const snapshotPath = join(folder, 'snapshot.db');
+  assert.equal((await alarmKeys(join(directory, 'old'), [7n, memberId])).length, 2);
+  const dataDir = join(directory, 'data');
+  const snapshotPath = join(directory, 'snapshot.db');
   const options = { ...founding, snapshotPath, dataDir, walDir: '', revisionBump: 0 };
   await restoreSnapshot({ ...options, skipHashCheck: true }, tools);
   assert.deepEqual(await alarmKeys(join(dataDir, 'member', 'backend')), [memberId]);

@@ -18,7 +18,7 @@ import { runEtcdutl } from '../../../src/cli/etcdutl.js';
 import { KV } from '../../../src/proto/generated/etcdserverpb.js';
 import { hashKvOfFile, snapshotStatus } from '../../../src/recovery/restore/index.js';
 import { connect } from '../../backup/saved.js';
-import { temporaryFolder } from '../../support/folders.js';
+import { temporaryDirectory } from '../../support/directories.js';
 import { startMember } from '../../support/member.js';
 import { sized } from '../../support/size.js';
 
@@ -34,9 +34,9 @@ async function etcdutl(...argv: string[]): Promise<string> {
   return text;
 }
 
-const filesIn = (folder: string, suffix = ''): string[] =>
-  readdirSync(folder, { recursive: true, encoding: 'utf8' })
-    .map((name) => join(folder, name))
+const filesIn = (directory: string, suffix = ''): string[] =>
+  readdirSync(directory, { recursive: true, encoding: 'utf8' })
+    .map((name) => join(directory, name))
     .filter((path) => path.endsWith(suffix) && statSync(path).isFile());
 
 type Damage = (dataDir: string) => void;
@@ -71,7 +71,7 @@ const interruptRepair: Damage = (dataDir) => {
 };
 
 function copyOf(t: TestContext, dataDir: string, damages: readonly Damage[] = []): string {
-  const copy = temporaryFolder(t);
+  const copy = temporaryDirectory(t);
   cpSync(dataDir, copy, { recursive: true });
   // The rest of a segment is zeros.
   for (const path of filesIn(copy, '.wal')) truncateSync(path, 1 << 16);
@@ -82,7 +82,7 @@ function copyOf(t: TestContext, dataDir: string, damages: readonly Damage[] = []
 async function salvage(t: TestContext, dataDir: string, ...flags: string[]) {
   const content = () => filesIn(dataDir).map((path) => [path, readFileSync(path)]);
   const before = content();
-  const file = join(temporaryFolder(t), 'salvaged.db');
+  const file = join(temporaryDirectory(t), 'salvaged.db');
   const text = await etcdutl('snapshot', 'salvage', file, `--data-dir=${dataDir}`, ...flags);
   assert.deepEqual(content(), before);
   assert.ok(!existsSync(`${file}.salvaging`));
@@ -155,9 +155,9 @@ test('a salvage saves what is readable', async (t) => {
     }
     await client.put(`key ${key}`, textOf(key));
   }
-  const running = copyOf(t, member.dataFolder);
+  const running = copyOf(t, member.dataDirectory);
   await member.stop();
-  const whole = copyOf(t, member.dataFolder);
+  const whole = copyOf(t, member.dataDirectory);
   const restore = (from: string, to: string, ...flags: string[]) =>
     etcdutl('snapshot', 'restore', from, `--data-dir=${to}`, ...flags);
 
@@ -210,22 +210,26 @@ test('a salvage saves what is readable', async (t) => {
   });
 
   await t.test('for a restore of member/snap/db, unless keys would be missing', async () => {
-    const dataFolder = temporaryFolder(t);
+    const dataDirectory = temporaryDirectory(t);
     const restoreAfter = (...damages: Damage[]) =>
-      restore(join(copyOf(t, whole, damages), 'member/snap/db'), dataFolder, '--skip-hash-check');
+      restore(
+        join(copyOf(t, whole, damages), 'member/snap/db'),
+        dataDirectory,
+        '--skip-hash-check',
+      );
     assert.match(
       await restoreAfter(lose('.wal'), spoil('.ldb', 5)),
       /run: etcdutl snapshot salvage/,
     );
     await restoreAfter(spoil('.wal', 5));
-    const restored = await startMember(t, { dataFolder });
+    const restored = await startMember(t, { dataDirectory });
     const next = connect(t, restored);
     assert.equal((await next.range('key')).kvs.length, KEYS);
     await next.put('later', 'word');
     await restored.stop();
     // Its log begins with entry 1, but not with an empty store.
     assert.match(
-      (await salvage(t, copyOf(t, dataFolder, [loseStore]))).text,
+      (await salvage(t, copyOf(t, dataDirectory, [loseStore]))).text,
       /Error: no key.*--skip-gaps/,
     );
   });

@@ -4,13 +4,13 @@ import { join } from 'node:path';
 import test from 'node:test';
 import { openMemberData } from '../../../src/start/index.js';
 import { closeMember, memberDependencies, memberOptions } from '../../server/snapshots/support.js';
-import { temporaryFolder } from '../../support/folders.js';
+import { temporaryDirectory } from '../../support/directories.js';
 
 const open = (dataDir: string) =>
   openMemberData(memberOptions(dataDir), memberDependencies()).then(closeMember);
 
 test('a member does not start without data after an interrupted restore', async (context) => {
-  const dataDir = join(temporaryFolder(context), 'data');
+  const dataDir = join(temporaryDirectory(context), 'data');
   const prepare = () => open(dataDir);
   for (const left of [`${dataDir}.restoring`, join(dataDir, 'member.part')]) {
     mkdirSync(left, { recursive: true });
@@ -24,7 +24,7 @@ test('a member does not start without data after an interrupted restore', async 
 });
 
 test('a member does not start on a standby, and names the command that promotes it', async (t) => {
-  const dataDir = temporaryFolder(t);
+  const dataDir = temporaryDirectory(t);
   for (const name of ['member.part', 'standby']) mkdirSync(join(dataDir, name));
   await assert.rejects(
     open(dataDir),

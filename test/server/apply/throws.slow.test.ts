@@ -9,8 +9,8 @@ import { basename, join } from 'node:path';
 import { before, describe, it, type TestContext } from 'node:test';
 import { decodeInternalRequest, RequestKind } from '../../../src/proto/internal-request.js';
 import { EntryType } from '../../../src/raft/index.js';
+import { temporaryDirectoryInMemory } from '../../support/directories.js';
 import { FaultPoints, InjectedFault } from '../../support/fault-points.js';
-import { temporaryFolderInMemory } from '../../support/folders.js';
 import { sized } from '../../support/size.js';
 import { AppliedMember, type AppliedMemberOptions, type Digest } from './applied-member.js';
 import { COMMANDS, type Command, deleteOf, PAIRS, PRELUDE, putOf, revokeOf } from './entries.js';
@@ -44,17 +44,17 @@ async function replay(member: AppliedMember, log: readonly Command[]): Promise<v
 }
 
 async function openAndReplay(
-  folder: string,
+  directory: string,
   log: readonly Command[],
   options?: AppliedMemberOptions,
 ): Promise<AppliedMember> {
-  const member = await AppliedMember.open(folder, options);
+  const member = await AppliedMember.open(directory, options);
   await replay(member, log);
   return member;
 }
 
-async function digestOf(folder: string, log: readonly Command[]): Promise<Digest> {
-  const member = await openAndReplay(folder, log);
+async function digestOf(directory: string, log: readonly Command[]): Promise<Digest> {
+  const member = await openAndReplay(directory, log);
   try {
     return await member.digest();
   } finally {
@@ -62,11 +62,11 @@ async function digestOf(folder: string, log: readonly Command[]): Promise<Digest
   }
 }
 
-/** The same for folders with the same files. LevelDB never reads its `LOG`, which tells times. */
-function fingerprintOf(folder: string): string {
+/** The same for directories with the same files. LevelDB never reads its `LOG`, which tells times. */
+function fingerprintOf(directory: string): string {
   const hash = createHash('sha256');
-  for (const name of readdirSync(folder, { recursive: true, encoding: 'utf8' }).sort()) {
-    const path = join(folder, name);
+  for (const name of readdirSync(directory, { recursive: true, encoding: 'utf8' }).sort()) {
+    const path = join(directory, name);
     const isRead = statSync(path).isFile() && !basename(name).startsWith('LOG');
     const content = isRead ? readFileSync(path) : Buffer.alloc(0);
     hash.update(`${name} ${content.length}\n`).update(content);
@@ -81,13 +81,13 @@ interface Trouble extends AppliedMemberOptions {
 
 /** Applies all commands but the last. Returns copies of that state, and the state after the last one. */
 async function prepare(test: TestContext, commands: readonly Command[]) {
-  const folder = temporaryFolderInMemory(test);
-  const template = join(folder, 'template');
+  const directory = temporaryDirectoryInMemory(test);
+  const template = join(directory, 'template');
   const log = [...PRELUDE, ...commands];
   await (await openAndReplay(template, log.slice(0, -1))).close();
   const copy = (to: string): string => {
-    cpSync(template, join(folder, to), { recursive: true });
-    return join(folder, to);
+    cpSync(template, join(directory, to), { recursive: true });
+    return join(directory, to);
   };
   return { log, copy, expected: await digestOf(copy('good'), log) };
 }
@@ -197,11 +197,11 @@ async function forEachPoint(
 }
 
 async function listPoints(
-  folder: string,
+  directory: string,
   log: readonly Command[],
   trouble: Trouble,
 ): Promise<string[]> {
-  const member = await openAndReplay(folder, log.slice(0, -1), trouble);
+  const member = await openAndReplay(directory, log.slice(0, -1), trouble);
   member.watchAll();
   const names = points.list(() => void member.loop.apply(lastOf(log)), trouble.only);
   await member.close();
@@ -210,12 +210,12 @@ async function listPoints(
 
 /** Applies the last entry with an exception at a point, and ends the member. Returns the point's name. */
 async function applyWithFault(
-  folder: string,
+  directory: string,
   log: readonly Command[],
   point: number,
   trouble: Trouble,
 ): Promise<string> {
-  const member = await openAndReplay(folder, log.slice(0, -1), trouble);
+  const member = await openAndReplay(directory, log.slice(0, -1), trouble);
   member.watchAll();
   let name = '';
   try {

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { readInTurns } from '../../mvcc/support.js';
-import { temporaryFolder } from '../../support/folders.js';
+import { temporaryDirectory } from '../../support/directories.js';
 import { AppliedMember } from './applied-member.js';
 import { type Command, deleteOf, grantOf, putOf, revokeOf } from './entries.js';
 
@@ -12,8 +12,8 @@ const keyOf = (number: number): string => `k${String(number).padStart(6, '0')}`;
 
 /** A member with many keys, all attached to lease 9. */
 async function createMember(test: TestContext) {
-  const folder = join(temporaryFolder(test), 'data');
-  const member = await AppliedMember.open(folder);
+  const directory = join(temporaryDirectory(test), 'data');
+  const member = await AppliedMember.open(directory);
   let index = 0;
   const entryOf = (command: Command) => ({ ...command, index: ++index, term: 1 });
   await member.apply(entryOf(grantOf(9n)));
@@ -21,7 +21,7 @@ async function createMember(test: TestContext) {
     await member.apply(entryOf(putOf(keyOf(number), 'value', { lease: 9n })));
   }
   await member.state.backend.flush();
-  return { folder, member, entryOf };
+  return { directory, member, entryOf };
 }
 
 const everything = { start: '\0', end: '\0', countOnly: true };
@@ -59,14 +59,14 @@ for (const [name, command] of Object.entries({
     });
 
     it('leaves nothing behind if the member ends in the middle of it', async (test) => {
-      const { folder, member, entryOf } = await createMember(test);
+      const { directory, member, entryOf } = await createMember(test);
       const entry = entryOf(command);
       const applying = assert.rejects(member.apply(entry), { name: 'StoppedError' });
       await member.close();
       await applying;
       assert.throws(() => member.state.store.range(everything));
 
-      const again = await AppliedMember.open(folder);
+      const again = await AppliedMember.open(directory);
       assert.ok(again.state.backend.consistentIndex < entry.index);
       assert.equal(again.state.store.range(everything).count, KEYS);
       await again.apply(entry);
@@ -78,7 +78,7 @@ for (const [name, command] of Object.entries({
 
 describe('a compaction', () => {
   it('waits with its removals while an entry is being applied', async (test) => {
-    const { folder, member, entryOf } = await createMember(test);
+    const { directory, member, entryOf } = await createMember(test);
     const { store } = member.state;
     await member.apply(entryOf(putOf(keyOf(0), 'newer')));
     const compacted = store.compact(store.revision);
@@ -86,7 +86,7 @@ describe('a compaction', () => {
     assert.equal(await compacted, 'finished');
     const digest = await member.digest();
     await member.close();
-    const again = await AppliedMember.open(folder);
+    const again = await AppliedMember.open(directory);
     assert.deepEqual(await again.digest(), digest);
     await again.close();
   });

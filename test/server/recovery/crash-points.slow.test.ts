@@ -8,8 +8,8 @@ import { join } from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { type Entry, EntryType } from '../../../src/raft/index.js';
 import { DatabaseSnapshot } from '../../../src/server/snapshots/database-snapshot.js';
-import { copyDataFolder } from '../../durability/support/data-folder.js';
-import { makeTemporaryFolder, removeFolder } from '../../support/folders.js';
+import { copyDataDirectory } from '../../durability/support/data-directory.js';
+import { makeTemporaryDirectory, removeDirectory } from '../../support/directories.js';
 import { isFull, isLong } from '../../support/size.js';
 import { until } from '../../support/wait.js';
 import { Follower, type FollowerOptions, type Leader, putEntry } from './follower.js';
@@ -33,15 +33,15 @@ const puts = (first: number, last: number, term: number, value?: string): Entry[
   Array.from({ length: last - first + 1 }, (_, at) => putEntry(first + at, term, value));
 
 describe('a member that ends between any two writes', () => {
-  const folder = makeTemporaryFolder();
-  after(() => removeFolder(folder));
+  const directory = makeTemporaryDirectory();
+  after(() => removeDirectory(directory));
   /** By index of the last applied entry. */
   const expected = new Map<number, State>();
   let log: readonly Entry[] = [];
   let moments: readonly Moment[] = [];
 
   before(async () => {
-    const never = await Follower.open(join(folder, 'never'));
+    const never = await Follower.open(join(directory, 'never'));
     await until(() => never.appliedIndex === 3);
     const founding = never.data.log.storage.entries(1, 4, Number.MAX_SAFE_INTEGER) ?? [];
     const common = [...founding, empty(4, 2), ...puts(5, 12, 2)];
@@ -59,7 +59,7 @@ describe('a member that ends between any two writes', () => {
   });
 
   async function live(first: Leader, second: Leader, database: Buffer): Promise<Moment[]> {
-    const recorded = new Moments(join(folder, 'live'));
+    const recorded = new Moments(join(directory, 'live'));
     const follower = await recorded.open(CUTTING);
     await until(() => follower.appliedIndex === 3);
     await follower.append(first, 3, 8, 3);
@@ -83,14 +83,14 @@ describe('a member that ends between any two writes', () => {
     await once.append(third, once.replica.driver.committedIndex, LAST_INDEX, LAST_INDEX);
     recorded.add('the end');
     await once.stop();
-    removeFolder(dataDir);
+    removeDirectory(dataDir);
     for (const next of recorded.all) {
       const twice = await Follower.open(next.killed, options);
       await requireSound(twice, next);
       await twice.append(third, twice.replica.driver.committedIndex, LAST_INDEX, LAST_INDEX);
       assert.deepEqual(await stateOf(twice), expected.get(LAST_INDEX), next.operation);
       await twice.stop();
-      for (const path of [next.killed, next.withoutPower]) removeFolder(path);
+      for (const path of [next.killed, next.withoutPower]) removeDirectory(path);
     }
   }
 
@@ -104,7 +104,7 @@ describe('a member that ends between any two writes', () => {
     assert.deepEqual(await stateOf(follower), expected.get(follower.appliedIndex));
   }
 
-  for (const [way, what, folderOf, options] of [
+  for (const [way, what, directoryOf, options] of [
     [0, 'by a kill', ({ killed }: Moment) => killed, LAGGING],
     [1, 'by a loss of power', ({ withoutPower }: Moment) => withoutPower, LAGGING],
     [2, 'by a kill, and then cuts its log', ({ killed }: Moment) => killed, CUTTING],
@@ -116,8 +116,8 @@ describe('a member that ends between any two writes', () => {
       const work = async (): Promise<void> => {
         for (let next = left.pop(); next !== undefined; next = left.pop()) {
           const [number, moment] = next;
-          const dataDir = join(folder, `copy-${number}`);
-          copyDataFolder(folderOf(moment), dataDir);
+          const dataDir = join(directory, `copy-${number}`);
+          copyDataDirectory(directoryOf(moment), dataDir);
           await goOn(dataDir, moment, options).catch((error: unknown) => {
             failed.push(`${number}, before "${moment.operation}": ${String(error)}`);
           });

@@ -19,7 +19,7 @@ import { membersAfter } from '../../../src/server/state/log-membership.js';
 import { forceNewCluster } from '../../../src/start/force-new-cluster.js';
 import { LEAST_LEAP } from '../../../src/start/identity.js';
 import { createWal, nodeDisk, openWal } from '../../../src/storage/wal/index.js';
-import { temporaryFolder } from '../../support/folders.js';
+import { temporaryDirectory } from '../../support/directories.js';
 
 const MEMBERS = { ...EMPTY_CONF_STATE, voters: [1n, 2n, 3n] };
 const APPLIED = { index: 0, term: 0, confState: undefined };
@@ -38,11 +38,8 @@ function removal(index: number, nodeId: bigint): Entry {
 }
 
 /** Forces a new cluster with member 1 of three, whose log has entries behind those that it knows as committed. */
-async function forcedStorage(
-  folder: string,
-  uncommitted: readonly Entry[],
-): Promise<MemoryStorage> {
-  const wal = await createWal({ directory: join(folder, 'wal') }, DEPENDENCIES, Buffer.alloc(4));
+async function forcedStorage(dir: string, uncommitted: readonly Entry[]): Promise<MemoryStorage> {
+  const wal = await createWal({ directory: join(dir, 'wal') }, DEPENDENCIES, Buffer.alloc(4));
   const storage = new MemoryStorage();
   const entries = [write(1), write(2), write(COMMITTED), ...uncommitted];
   const hardState = { term: 2, vote: 2n, commit: COMMITTED };
@@ -63,7 +60,7 @@ const entriesOf = (storage: MemoryStorage): Entry[] => [
 ];
 
 test('a forced new cluster keeps writes that were acknowledged before the survivor heard that they are committed', async (context) => {
-  const storage = await forcedStorage(temporaryFolder(context), [write(4), write(5)]);
+  const storage = await forcedStorage(temporaryDirectory(context), [write(4), write(5)]);
   const entries = entriesOf(storage);
   assert.deepEqual(entries.slice(0, 5), [1, 2, 3, 4, 5].map(write));
   assert.deepEqual([...membersAfter(MEMBERS, entries).keys()], [1n]);
@@ -71,25 +68,22 @@ test('a forced new cluster keeps writes that were acknowledged before the surviv
 });
 
 test('a forced new cluster knows that the others are removed, if its log ends with that', async (context) => {
-  const folder = temporaryFolder(context);
-  const storage = await forcedStorage(folder, [removal(4, 2n), removal(5, 3n)]);
+  const dir = temporaryDirectory(context);
+  const storage = await forcedStorage(dir, [removal(4, 2n), removal(5, 3n)]);
   assert.equal(storage.lastIndex(), 5);
   assert.equal(storage.initialState().hardState.commit, 5);
 });
 
 test('a forced new cluster forgets that somebody wanted to remove the survivor', async (context) => {
-  const storage = await forcedStorage(temporaryFolder(context), [write(4), removal(5, 1n)]);
+  const storage = await forcedStorage(temporaryDirectory(context), [write(4), removal(5, 1n)]);
   assert.deepEqual([...membersAfter(MEMBERS, entriesOf(storage)).keys()], [1n]);
   assert.equal(storage.initialState().hardState.commit, storage.lastIndex());
 });
 
 test('a forced new cluster starts again after a power loss that kept an entry of a new term, but not the hard state', async (context) => {
-  const folder = temporaryFolder(context);
-  const storage = await forcedStorage(folder, [{ ...write(4), term: 3 }]);
-  const { wal, entries, hardState } = await openWal(
-    { directory: join(folder, 'wal') },
-    DEPENDENCIES,
-  );
+  const dir = temporaryDirectory(context);
+  const storage = await forcedStorage(dir, [{ ...write(4), term: 3 }]);
+  const { wal, entries, hardState } = await openWal({ directory: join(dir, 'wal') }, DEPENDENCIES);
   await wal.close();
   assert.deepEqual(
     entries.map(({ term }) => term),

@@ -1,5 +1,5 @@
 import { test } from 'node:test';
-import { temporaryFolder } from '../../support/folders.js';
+import { temporaryDirectory } from '../../support/directories.js';
 import { turns, until } from '../../support/wait.js';
 import { dataDirectoryIn, etcdDatabase } from '../snapshots/support.js';
 import { Follower, putEntry } from './follower.js';
@@ -7,7 +7,7 @@ import { Follower, putEntry } from './follower.js';
 test('the snapshot of a former leader does not stay on the disk', {
   timeout: 30_000,
 }, async (context) => {
-  const follower = await Follower.open(dataDirectoryIn(temporaryFolder(context)));
+  const follower = await Follower.open(dataDirectoryIn(temporaryDirectory(context)));
   await until(() => follower.appliedIndex === 3);
   const founding = follower.data.log.storage.entries(1, 4, Number.MAX_SAFE_INTEGER) ?? [];
   await follower.append({ term: 3, log: [...founding, putEntry(4, 3)] }, 3, 4, 4);

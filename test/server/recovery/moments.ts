@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs';
-import { copyLiveFolder } from '../../durability/support/data-folder.js';
+import { copyLiveDirectory } from '../../durability/support/data-directory.js';
 import { ObservedDisk } from '../../storage/support/observed-disk.js';
 import { Follower, type FollowerOptions } from './follower.js';
 
@@ -40,8 +40,8 @@ export class Moments {
     if (!existsSync(this.#dataDir)) return;
     const copy = `${this.#dataDir}-${this.all.length}`;
     const [killed, withoutPower] = [`${copy}-killed`, `${copy}-without-power`];
-    copyLiveFolder(this.#dataDir, killed);
-    copyLiveFolder(this.#dataDir, withoutPower);
+    copyLiveDirectory(this.#dataDir, killed);
+    copyLiveDirectory(this.#dataDir, withoutPower);
     this.#disk.losePower(this.#dataDir, withoutPower);
     const confirmed = this.#follower?.confirmed ?? { index: 0, term: 0 };
     this.all.push({ operation, killed, withoutPower, confirmed });

@@ -4,18 +4,18 @@ import { test } from 'node:test';
 import { encodeMetadata } from '../../../src/server/replication/log-metadata.js';
 import { openMemberData } from '../../../src/start/index.js';
 import { createWal, nodeDisk } from '../../../src/storage/wal/index.js';
-import { makeTemporaryFolder, removeFolder } from '../../support/folders.js';
+import { makeTemporaryDirectory, removeDirectory } from '../../support/directories.js';
 import { closeMember, memberDependencies, memberOptions } from '../snapshots/support.js';
 
 test('a founding member that comes late, votes and ends before it hears of any entry keeps its vote', async (context) => {
-  const folder = makeTemporaryFolder();
-  context.after(() => removeFolder(folder));
+  const dir = makeTemporaryDirectory();
+  context.after(() => removeDirectory(dir));
   const dependencies = memberDependencies();
-  const founded = await openMemberData(memberOptions(join(folder, 'founded')), dependencies);
+  const founded = await openMemberData(memberOptions(join(dir, 'founded')), dependencies);
   const { memberId, clusterId } = founded.log;
   await closeMember(founded);
 
-  const dataDir = join(folder, 'late');
+  const dataDir = join(dir, 'late');
   const directory = join(dataDir, 'member', 'wal');
   const metadata = encodeMetadata(memberId, clusterId);
   const wal = await createWal({ directory }, { disk: nodeDisk, ...dependencies }, metadata);

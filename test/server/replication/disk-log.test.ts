@@ -8,11 +8,11 @@ import { DiskLog } from '../../../src/server/replication/disk-log.js';
 import { promised } from '../../../src/storage/disk.js';
 import { createWal, listSegments, nodeDisk } from '../../../src/storage/wal/index.js';
 import { scopeOf } from '../../support/cleanup.js';
-import { temporaryFolder } from '../../support/folders.js';
+import { temporaryDirectory } from '../../support/directories.js';
 import { until } from '../../support/wait.js';
 
 async function createLog(t: TestContext, segmentSizeBytes: number, dataBytes: number) {
-  const directory = join(temporaryFolder(t), 'wal');
+  const directory = join(temporaryDirectory(t), 'wal');
   const tools = { disk: nodeDisk, clock: scopeOf(t), logger: silentLogger };
   const options = { directory, segmentSizeBytes, unsafeNoSync: true };
   const wal = await createWal(options, { ...tools, onFailure: assert.ifError }, Buffer.alloc(4));

@@ -3,7 +3,7 @@ import { type TestContext, test } from 'node:test';
 import type { PeerHandlers, PeerNetwork } from '../../../src/peer/index.js';
 import { createMessage, type Message, MessageType } from '../../../src/raft/index.js';
 import { GuardedServer } from '../../../src/start/index.js';
-import { temporaryFolder } from '../../support/folders.js';
+import { temporaryDirectory } from '../../support/directories.js';
 import { until } from '../../support/wait.js';
 import { memberDependencies, memberOptions } from '../snapshots/support.js';
 
@@ -19,7 +19,7 @@ async function openLoneMember(context: TestContext) {
       return dependencies.network.createTransport(options, needed);
     },
   };
-  const options = { ...memberOptions(temporaryFolder(context)), tickMs: 10 };
+  const options = { ...memberOptions(temporaryDirectory(context)), tickMs: 10 };
   const server = await GuardedServer.open(options, { ...dependencies, network });
   const hear = (from: bigint, fields: Pick<Message, 'type' | 'term'>): void =>
     handlers?.receive([createMessage({ ...fields, from, to: server.memberId })]);

@@ -18,7 +18,7 @@ import {
 import { type DriverOwner, RaftDriver } from '../../../src/server/replication/raft-driver.js';
 import { createWal, nodeDisk } from '../../../src/storage/wal/index.js';
 import type { Cleanup } from '../../support/cleanup.js';
-import { temporaryFolder } from '../../support/folders.js';
+import { temporaryDirectory } from '../../support/directories.js';
 import { turns, until } from '../../support/wait.js';
 
 /** A backend that has room when the test says so. */
@@ -47,7 +47,7 @@ async function createDriver(
   const failed = (error: Error): never => assert.fail(error);
   const tools = { clock: systemClock, logger: silentLogger };
   const wal = await createWal(
-    { directory: join(temporaryFolder(cleanup), 'wal') },
+    { directory: join(temporaryDirectory(cleanup), 'wal') },
     { disk: nodeDisk, ...tools, onFailure: failed },
     Buffer.alloc(4),
   );

@@ -12,7 +12,11 @@ import type { MemberData } from '../../../src/server/member-data.js';
 import { openMemberData } from '../../../src/start/index.js';
 import { Backend, BackendLockedError } from '../../../src/storage/backend/index.js';
 import { type Disk, nodeDisk } from '../../../src/storage/disk.js';
-import { makeTemporaryFolder, removeFolder, temporaryFolder } from '../../support/folders.js';
+import {
+  makeTemporaryDirectory,
+  removeDirectory,
+  temporaryDirectory,
+} from '../../support/directories.js';
 import { sampled } from '../../support/size.js';
 import {
   type CrashStep,
@@ -74,13 +78,13 @@ async function assertNewState({ state, log }: MemberData): Promise<void> {
 }
 
 describe('a member that is killed while it takes a snapshot', () => {
-  const founded = makeTemporaryFolder();
+  const founded = makeTemporaryDirectory();
   before(() => foundMember(dataDirectoryIn(founded)));
-  after(() => removeFolder(founded));
+  after(() => removeDirectory(founded));
 
   for (const step of sampled(BEFORE_THE_RECORD, 4)) {
     it(`has its old state after "${step}", and can take the snapshot again`, async (test) => {
-      const dataDir = dataDirectoryIn(temporaryFolder(test));
+      const dataDir = dataDirectoryIn(temporaryDirectory(test));
       cpSync(dataDirectoryIn(founded), dataDir, { recursive: true });
       await runUntilKilled(dataDir, step);
       const data = await openMember(dataDir);
@@ -98,7 +102,7 @@ describe('a member that is killed while it takes a snapshot', () => {
 
   for (const step of sampled(AFTER_THE_RECORD, 3)) {
     it(`has the new state after "${step}"`, async (test) => {
-      const dataDir = dataDirectoryIn(temporaryFolder(test));
+      const dataDir = dataDirectoryIn(temporaryDirectory(test));
       cpSync(dataDirectoryIn(founded), dataDir, { recursive: true });
       await runUntilKilled(dataDir, step);
       const data = await openMember(dataDir);
@@ -109,7 +113,7 @@ describe('a member that is killed while it takes a snapshot', () => {
   }
 
   it('removes what it had received before it opens its store: it may have filled the disk', async (test) => {
-    const dataDir = dataDirectoryIn(temporaryFolder(test));
+    const dataDir = dataDirectoryIn(temporaryDirectory(test));
     cpSync(dataDirectoryIn(founded), dataDir, { recursive: true });
     const received = join(dataDir, 'member', 'snap', 'tmp-0000000000000100.snap.db');
     writeFileSync(received, 'a part');
@@ -126,7 +130,7 @@ describe('a member that is killed while it takes a snapshot', () => {
   });
 
   it('is left alone by a second process on its data directory', async (test) => {
-    const dataDir = dataDirectoryIn(temporaryFolder(test));
+    const dataDir = dataDirectoryIn(temporaryDirectory(test));
     cpSync(dataDirectoryIn(founded), dataDir, { recursive: true });
     const running = await openMember(dataDir);
     const staging = ['backend-00000000000000ff', 'backend-0000000000000100.part'];
@@ -138,7 +142,7 @@ describe('a member that is killed while it takes a snapshot', () => {
   });
 
   it('does not start on a backend that belongs to another log', async (test) => {
-    const dataDir = dataDirectoryIn(temporaryFolder(test));
+    const dataDir = dataDirectoryIn(temporaryDirectory(test));
     cpSync(dataDirectoryIn(founded), dataDir, { recursive: true });
     const path = join(dataDir, 'member', 'backend');
     const backend = await Backend.open({ path }, { clock: systemClock, logger: silentLogger });
@@ -147,12 +151,12 @@ describe('a member that is killed while it takes a snapshot', () => {
     await assert.rejects(openMember(dataDir), /member\/wal has this entry with term 1, not 7/);
   });
 
-  it('starts from a database that lies in the snap folder, as etcd leaves it', async (test) => {
-    const dataDir = dataDirectoryIn(temporaryFolder(test));
+  it('starts from a database that lies in the snap directory, as etcd leaves it', async (test) => {
+    const dataDir = dataDirectoryIn(temporaryDirectory(test));
     cpSync(dataDirectoryIn(founded), dataDir, { recursive: true });
     await runUntilKilled(dataDir, 'log record durable');
     const staged = `backend-${database.index.toString(16).padStart(16, '0')}`;
-    removeFolder(join(dataDir, 'member', staged));
+    removeDirectory(join(dataDir, 'member', staged));
     const data = openMember(dataDir);
     await assert.rejects(data, /a part of the data is missing.*etcdutl snapshot restore/);
     // An etcd may have gone on with the log, and have it: but this one is of another cluster.

@@ -7,11 +7,11 @@ import { systemClock } from '../../../src/base/clock.js';
 import { silentLogger } from '../../../src/base/logger.js';
 import { DatabaseSnapshot } from '../../../src/server/snapshots/index.js';
 import { Backend, BackendCorruptError } from '../../../src/storage/backend/index.js';
-import { temporaryFolder } from '../../support/folders.js';
+import { temporaryDirectory } from '../../support/directories.js';
 
 /** Flips a bit in a frozen table, `offset` bytes from the start of a value in its middle. */
 async function freezeDamaged(context: TestContext, offset: number) {
-  const path = join(temporaryFolder(context), 'backend');
+  const path = join(temporaryDirectory(context), 'backend');
   const backend = await Backend.open({ path }, { clock: systemClock, logger: silentLogger });
   context.after(() => backend.close().catch(() => {}));
   for (let at = 0; at < 9; at++)

@@ -7,10 +7,10 @@ import { type TestContext, test } from 'node:test';
 import { systemClock } from '../../../src/base/clock.js';
 import { silentLogger } from '../../../src/base/logger.js';
 import { FileSnapshot } from '../../../src/server/snapshots/file-snapshot.js';
-import { IncomingSnapshots, StagingFolder } from '../../../src/server/snapshots/index.js';
+import { IncomingSnapshots, StagingDirectory } from '../../../src/server/snapshots/index.js';
 import { Backend, Bucket, FILES_MAGIC } from '../../../src/storage/backend/index.js';
 import { nodeDisk } from '../../../src/storage/disk.js';
-import { temporaryFolder } from '../../support/folders.js';
+import { temporaryDirectory } from '../../support/directories.js';
 import { streamOf } from './support.js';
 
 const ENTRIES = 60;
@@ -27,7 +27,7 @@ async function contentOf(backend: Backend): Promise<[Buffer, Buffer][]> {
 
 /** A store of several tables, in which later ones replace and remove records of earlier ones. */
 async function sendStore(context: TestContext) {
-  const backend = await openBackend(join(temporaryFolder(context), 'backend'));
+  const backend = await openBackend(join(temporaryDirectory(context), 'backend'));
   context.after(() => backend.close());
   for (let index = 1; index <= ENTRIES; index++) {
     backend.put(Bucket.key, Buffer.from(`k${index % 25}`), randomBytes(700));
@@ -48,16 +48,16 @@ async function sendStore(context: TestContext) {
 }
 
 function createReceiver(context: TestContext) {
-  const folder = temporaryFolder(context);
-  const snapFolder = join(folder, 'snap');
-  mkdirSync(snapFolder);
-  const staging = new StagingFolder(folder, nodeDisk);
+  const directory = temporaryDirectory(context);
+  const snapDirectory = join(directory, 'snap');
+  mkdirSync(snapDirectory);
+  const staging = new StagingDirectory(directory, nodeDisk);
   const driver = { awaitsSnapshot: () => false };
   const dependencies = { staging, disk: nodeDisk, clock: systemClock, logger: silentLogger };
-  const incoming = new IncomingSnapshots({ snapFolder }, { ...dependencies, driver });
+  const incoming = new IncomingSnapshots({ snapDirectory }, { ...dependencies, driver });
   return {
     take: (bytes: Buffer, position = POSITION) => incoming.save(position, streamOf(bytes, 5000)),
-    leftovers: () => [...readdirSync(folder), ...readdirSync(snapFolder)],
+    leftovers: () => [...readdirSync(directory), ...readdirSync(snapDirectory)],
     async content() {
       const backend = await openBackend(staging.finishedPath(ENTRIES));
       return contentOf(backend).finally(() => backend.close());
@@ -97,7 +97,7 @@ test('files with any byte changed are refused and leave nothing, or hold the sam
   assert.ok(refused > 0.9 * places.length, `${refused} of ${places.length}`);
 });
 
-test('files that are cut off, too many, of another entry or named to leave the folder are refused', async (context) => {
+test('files that are cut off, too many, of another entry or named to leave the directory are refused', async (context) => {
   const { bytes, expected } = await sendStore(context);
   const receiver = createReceiver(context);
   for (const length of [FILES_MAGIC.length, 40, bytes.length >> 1, bytes.length - 1]) {

@@ -10,7 +10,7 @@ import { DatabaseSnapshot } from '../../../src/server/snapshots/database-snapsho
 import {
   IncomingSnapshots,
   SnapshotRefusedError,
-  StagingFolder,
+  StagingDirectory,
 } from '../../../src/server/snapshots/index.js';
 import { Backend, BUCKET_NAMES } from '../../../src/storage/backend/index.js';
 import { BoltCorruptError } from '../../../src/storage/bolt/index.js';
@@ -18,14 +18,14 @@ import { type Disk, nodeDisk } from '../../../src/storage/disk.js';
 import { openStore } from '../../mvcc/support.js';
 import { applyEntry, findInconsistency } from '../../storage/backend/entries.js';
 import { readContent } from '../../storage/bolt/support.js';
-import { temporaryFolder } from '../../support/folders.js';
+import { temporaryDirectory } from '../../support/directories.js';
 import { etcdDatabase, streamOf } from './support.js';
 
 interface Receiver {
   incoming: IncomingSnapshots;
-  staging: StagingFolder;
-  folder: string;
-  /** The entries of the member's folder and its snap folder. */
+  staging: StagingDirectory;
+  directory: string;
+  /** The entries of the member's directory and its snap directory. */
   content: () => string[];
 }
 
@@ -37,19 +37,19 @@ interface ReceiverOptions {
 
 function createReceiver(test: TestContext, options: ReceiverOptions = {}): Receiver {
   const { maxDatabaseBytes, disk = nodeDisk, isAwaited = () => false } = options;
-  const folder = temporaryFolder(test);
-  const snapFolder = join(folder, 'snap');
-  mkdirSync(snapFolder);
-  const staging = new StagingFolder(folder, disk);
+  const directory = temporaryDirectory(test);
+  const snapDirectory = join(directory, 'snap');
+  mkdirSync(snapDirectory);
+  const staging = new StagingDirectory(directory, disk);
   const incoming = new IncomingSnapshots(
-    maxDatabaseBytes === undefined ? { snapFolder } : { snapFolder, maxDatabaseBytes },
+    maxDatabaseBytes === undefined ? { snapDirectory } : { snapDirectory, maxDatabaseBytes },
     {
       ...{ staging, disk, clock: systemClock, logger: silentLogger },
       driver: { awaitsSnapshot: isAwaited },
     },
   );
-  const content = (): string[] => [...readdirSync(folder), ...readdirSync(snapFolder)].sort();
-  return { incoming, staging, folder, content };
+  const content = (): string[] => [...readdirSync(directory), ...readdirSync(snapDirectory)].sort();
+  return { incoming, staging, directory, content };
 }
 
 /** A disk whose second write to a file, or every rename, fails. */
@@ -187,8 +187,8 @@ describe('databases on their way in', () => {
   });
 
   it('take no more disk than that of two, whatever is never installed', async (test) => {
-    const { incoming, staging, folder } = createReceiver(test);
-    const source = await openBackend(join(folder, 'source'));
+    const { incoming, staging, directory } = createReceiver(test);
+    const source = await openBackend(join(directory, 'source'));
     test.after(() => source.close());
     for (let index = 1; index <= 5; index++) {
       applyEntry(source, index);
@@ -202,8 +202,8 @@ describe('databases on their way in', () => {
   it('leave alone what is to be installed, and are refused while that is two of them', async (test) => {
     let awaitedUpTo = 2;
     const isAwaited = (index: number): boolean => index <= awaitedUpTo;
-    const { incoming, staging, folder } = createReceiver(test, { isAwaited });
-    const source = await openBackend(join(folder, 'source'));
+    const { incoming, staging, directory } = createReceiver(test, { isAwaited });
+    const source = await openBackend(join(directory, 'source'));
     test.after(() => source.close());
     const save = async (index: number): Promise<void> => {
       while (source.consistentIndex < index) applyEntry(source, source.consistentIndex + 1);
@@ -272,8 +272,8 @@ describe('databases on their way in', () => {
   });
 
   it('do not hold up the event loop', async (test) => {
-    const { incoming, staging, folder } = createReceiver(test);
-    const source = await openBackend(join(folder, 'source'));
+    const { incoming, staging, directory } = createReceiver(test);
+    const source = await openBackend(join(directory, 'source'));
     for (let index = 1; index <= 40_000; index++) {
       applyEntry(source, index);
       if (source.isFull) await source.whenNotFull();

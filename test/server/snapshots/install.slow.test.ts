@@ -11,7 +11,7 @@ import { SnapshotInstaller, SnapshotRefusedError } from '../../../src/server/sna
 import { AlarmType } from '../../../src/server/state/alarms.js';
 import { parseConfState } from '../../../src/server/state/conf-state.js';
 import { watchRequest } from '../../mvcc/support.js';
-import { temporaryFolder } from '../../support/folders.js';
+import { temporaryDirectory } from '../../support/directories.js';
 import { until } from '../../support/wait.js';
 import {
   closeMember,
@@ -49,7 +49,7 @@ const database = etcdDatabase('3.7.1');
 const ALL = { start: '', end: '\0' };
 
 async function openOldMember(test: TestContext): Promise<MemberData & { dataDir: string }> {
-  const dataDir = dataDirectoryIn(temporaryFolder(test));
+  const dataDir = dataDirectoryIn(temporaryDirectory(test));
   await foundMember(dataDir);
   return { ...(await openMember(dataDir)), dataDir };
 }

@@ -15,7 +15,7 @@ import { LogTruncator } from '../../../src/server/replication/log-truncator.js';
 import { Snapshotter } from '../../../src/storage/snap/index.js';
 import { createWal, nodeDisk } from '../../../src/storage/wal/index.js';
 import { scopeOf } from '../../support/cleanup.js';
-import { temporaryFolder } from '../../support/folders.js';
+import { temporaryDirectory } from '../../support/directories.js';
 
 const conf = (...voters: bigint[]): ConfState => ({ ...EMPTY_CONF_STATE, voters });
 
@@ -41,12 +41,12 @@ async function restartTruncator(
   test: TestContext,
   { entries, truncatedIndex = 0, appliedIndex = 0 }: Earlier,
 ) {
-  const folder = temporaryFolder(test);
-  const snapFolder = join(folder, 'snap');
-  mkdirSync(snapFolder);
+  const dir = temporaryDirectory(test);
+  const snapDirectory = join(dir, 'snap');
+  mkdirSync(snapDirectory);
   const failed = (error: Error): never => assert.fail(error);
   const wal = await createWal(
-    { directory: join(folder, 'wal') },
+    { directory: join(dir, 'wal') },
     { disk: nodeDisk, clock: systemClock, logger: silentLogger, onFailure: failed },
     Buffer.alloc(4),
   );
@@ -61,7 +61,7 @@ async function restartTruncator(
       ...{ wal, storage, scope: scopeOf(test), logger: silentLogger, failed },
       syncBackend: async () => {},
       snapshotter: new Snapshotter(
-        { directory: snapFolder },
+        { directory: snapDirectory },
         { disk: nodeDisk, logger: silentLogger },
       ),
       membership: () => ({ members: [], removedIds: [] }),
@@ -72,7 +72,7 @@ async function restartTruncator(
     { truncatedIndex, appliedIndex },
   );
   test.after(() => truncator.whenEnded());
-  return { storage, truncator, held, raft, files: () => readdirSync(snapFolder) };
+  return { storage, truncator, held, raft, files: () => readdirSync(snapDirectory) };
 }
 
 describe('applied entries', () => {

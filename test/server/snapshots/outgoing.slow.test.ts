@@ -11,12 +11,12 @@ import {
   IncomingSnapshots,
   LogHolds,
   OutgoingSnapshots,
-  StagingFolder,
+  StagingDirectory,
 } from '../../../src/server/snapshots/index.js';
 import { Backend } from '../../../src/storage/backend/index.js';
 import { nodeDisk } from '../../../src/storage/disk.js';
 import { openStore } from '../../mvcc/support.js';
-import { temporaryFolder } from '../../support/folders.js';
+import { temporaryDirectory } from '../../support/directories.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { turns, until } from '../../support/wait.js';
 import { etcdDatabase, streamOf } from './support.js';
@@ -31,12 +31,12 @@ const open = (path: string): Promise<Backend> =>
 
 /** A backend that holds the database of the etcd member. */
 async function etcdBackend(test: TestContext): Promise<Backend> {
-  const folder = temporaryFolder(test);
-  const snapFolder = join(folder, 'snap');
-  mkdirSync(snapFolder);
-  const staging = new StagingFolder(folder, nodeDisk);
+  const directory = temporaryDirectory(test);
+  const snapDirectory = join(directory, 'snap');
+  mkdirSync(snapDirectory);
+  const staging = new StagingDirectory(directory, nodeDisk);
   const incoming = new IncomingSnapshots(
-    { snapFolder },
+    { snapDirectory },
     { staging, disk: nodeDisk, clock: systemClock, logger: silentLogger, driver: IDLE_DRIVER },
   );
   await incoming.save(database, streamOf(database.bytes));
@@ -105,11 +105,11 @@ describe('a snapshot on its way out', () => {
     assert.equal(snapshot.message.term, 9);
     assert.ok(Buffer.from(data).includes(`/0/members/${MEMBER.toString(16)}`));
 
-    const folder = temporaryFolder(test);
-    mkdirSync(join(folder, 'snap'));
-    const staging = new StagingFolder(folder, nodeDisk);
+    const directory = temporaryDirectory(test);
+    mkdirSync(join(directory, 'snap'));
+    const staging = new StagingDirectory(directory, nodeDisk);
     const receiver = new IncomingSnapshots(
-      { snapFolder: join(folder, 'snap') },
+      { snapDirectory: join(directory, 'snap') },
       { staging, disk: nodeDisk, clock: systemClock, logger: silentLogger, driver: IDLE_DRIVER },
     );
     // What comes after is not in it.

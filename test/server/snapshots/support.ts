@@ -168,10 +168,10 @@ export async function takeSnapshot(
   step: (name: CrashStep) => void = () => {},
   switched: () => void = () => {},
 ): Promise<void> {
-  const { state, staging, snapFolder, snapshotter, log } = data;
+  const { state, staging, snapDirectory, snapshotter, log } = data;
   const common = { staging, clock: systemClock, logger: silentLogger, step };
   const driver = { awaitsSnapshot: () => false };
-  const incoming = new IncomingSnapshots({ snapFolder }, { ...common, disk: nodeDisk, driver });
+  const incoming = new IncomingSnapshots({ snapDirectory }, { ...common, disk: nodeDisk, driver });
   const snapshot = snapshotAt(database);
   const { index, term } = snapshot.metadata;
   await incoming.save(snapshot.metadata, streamOf(database.bytes));
@@ -205,6 +205,6 @@ export async function leftoversOf(dataDir: string): Promise<{ member: string[]; 
   };
 }
 
-export function dataDirectoryIn(folder: string): string {
-  return join(folder, 'data');
+export function dataDirectoryIn(directory: string): string {
+  return join(directory, 'data');
 }

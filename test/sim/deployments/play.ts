@@ -320,7 +320,7 @@ class Emergency {
     const site = this.#site;
     for (const machine of site.machines) {
       if (machine === serving || (await this.#writer.write(machine))) continue;
-      const hasLog = machine.disk.find(layoutOf(DATA_DIR).walFolder) !== undefined;
+      const hasLog = machine.disk.find(layoutOf(DATA_DIR).walDirectory) !== undefined;
       const isUp = site.running.includes(machine) && !machine.isDisabled;
       const { initialClusterState, initialMembers } = machine.options;
       const hasOldList =

@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import { DAMAGED_MEMBER, layoutOf, UNFINISHED_MEMBER } from '../../../src/base/layout.js';
 import { Cluster } from '../../../src/proto/generated/etcdserverpb.js';
-import { makeFolder } from '../../../src/storage/make-folder.js';
+import { makeDurableDirectory } from '../../../src/storage/make-directory.js';
 import { SimClient } from '../client.js';
 import { DATA_DIR, type SimMachine } from '../member.js';
 import type { SimBucket } from '../recovery/bucket.js';
@@ -66,7 +66,7 @@ export class Recipes {
     const guard = join(DATA_DIR, UNFINISHED_MEMBER);
     for (const machine of restored) {
       const addGuard = () =>
-        machine.runCommand('backup restore', ({ disk }) => makeFolder(guard, disk));
+        machine.runCommand('backup restore', ({ disk }) => makeDurableDirectory(guard, disk));
       await this.#step(`creates ${guard} on ${machine.name}`, addGuard, machine);
     }
     for (const machine of restored)
@@ -142,7 +142,7 @@ export class Recipes {
     );
     // It may have joined at a reboot, and then its data is the right one.
     const hasJoined =
-      machine.disk.find(layoutOf(DATA_DIR).walFolder) !== undefined &&
+      machine.disk.find(layoutOf(DATA_DIR).walDirectory) !== undefined &&
       this.#hasStarted(machine, at);
     if (!hasJoined)
       await this.#step(
@@ -160,11 +160,11 @@ export class Recipes {
   }
 
   async #moveAside(machine: SimMachine): Promise<void> {
-    const { memberFolder } = layoutOf(DATA_DIR);
+    const { memberDirectory } = layoutOf(DATA_DIR);
     const aside = join(DATA_DIR, `${DAMAGED_MEMBER}${++this.#copies}`);
     await machine.runCommand('backup restore', async ({ disk }) => {
-      if (!(await disk.exists(memberFolder))) return;
-      await disk.rename(memberFolder, aside);
+      if (!(await disk.exists(memberDirectory))) return;
+      await disk.rename(memberDirectory, aside);
       await disk.syncDirectory(DATA_DIR);
     });
     machine.hasServed = false;

@@ -14,7 +14,7 @@ import { SplitDatabase } from '../../../src/storage/backend/split-database.js';
 import { WriteQueue } from '../../../src/storage/backend/write-queue.js';
 import { Wal } from '../../../src/storage/wal/index.js';
 import { SyncMark } from '../../../src/storage/wal/sync-mark.js';
-import { SimFile, SimFolder } from '../files.js';
+import { SimDirectory, SimFile } from '../files.js';
 import { StoredRecords } from '../stored-records.js';
 import { CUT_OFF, DAMAGE, DAMAGED_FILES, POWER_CUTS, SNAPSHOTS } from '../themes.js';
 import { all, instead, methodOf, type PlantedBug } from './plant.js';
@@ -80,7 +80,7 @@ export const STORAGE_BUGS: Readonly<Record<string, PlantedBug>> = {
     bias: POWER_CUTS,
   },
   'new names are not synced': {
-    plant: instead(SimFolder.prototype, 'sync', { value() {} }),
+    plant: instead(SimDirectory.prototype, 'sync', { value() {} }),
     bias: POWER_CUTS,
   },
   'the log is cut before the backend is synced': {

@@ -110,8 +110,8 @@ export class SimBucket {
     const list = (): Promise<string[]> => call(() => this.names);
     return {
       url: BUCKET_URL,
-      async *list(folder, after = '') {
-        const prefix = folder === '' ? '' : `${folder}/`;
+      async *list(directory, after = '') {
+        const prefix = directory === '' ? '' : `${directory}/`;
         yield* (await list()).filter((name) => name.startsWith(prefix) && name > after);
       },
       async *read(name) {

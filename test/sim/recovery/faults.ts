@@ -8,7 +8,7 @@ import { damageStore } from '../store-changes.js';
 import { resetPassword } from './first-files.js';
 
 const STANDBY_PATH = '/data/standby';
-const STORE_DAMAGE = ['bit', 'page', 'file', 'folder'] as const;
+const STORE_DAMAGE = ['bit', 'page', 'file', 'directory'] as const;
 const FILE_DAMAGE = ['bit', 'page', 'cut', 'missing'] as const;
 /** Longer than a start waits for an answer. */
 const SILENCE_MS = [3000, 15_000] as const;
@@ -43,7 +43,7 @@ const loseDisk: Strike = (machine, simulation, dice) => loseDisks([machine], sim
 const harmStore: Strike = (machine, simulation, dice) => {
   if (!machine.hasServed || machine.isInCare) return;
   const kind = dice.pick(STORE_DAMAGE) ?? 'bit';
-  if (kind === 'folder') {
+  if (kind === 'directory') {
     machine.kill();
     startLater(simulation, dice, machine);
   }
@@ -158,12 +158,12 @@ export const RECOVERY_FAULTS = {
   }),
   'a standby loses its disk': ofStandby((standby) => standby.loseDisk()),
   'the store of a standby is damaged': ofStandby((standby, _, dice) => {
-    const folder = standby.disk.find(STANDBY_PATH);
+    const directory = standby.disk.find(STANDBY_PATH);
     const store =
-      folder?.kind === 'folder' && folder.names.find((name) => name.startsWith('store-'));
+      directory?.kind === 'directory' && directory.names.find((name) => name.startsWith('store-'));
     if (!store || standby.plan !== 'backup follow') return;
     const kind = dice.pick(STORE_DAMAGE) ?? 'bit';
-    if (kind === 'folder' || dice.chance(50)) standby.kill();
+    if (kind === 'directory' || dice.chance(50)) standby.kill();
     damageStore(standby, kind, dice, `${STANDBY_PATH}/${store}/backend`);
   }),
   "root's password is reset": special((machine, _, dice) => {

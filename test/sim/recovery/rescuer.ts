@@ -375,7 +375,7 @@ export class Rescuer {
 /** The end of the printed salvage. */
 function copyDescent(from: SimDisk | undefined, to: SimDisk): void {
   const file = from?.find('/data/member/descent');
-  if (file) to.folder('/data/member').change((entries) => entries.set('descent', file));
+  if (file) to.directory('/data/member').change((entries) => entries.set('descent', file));
 }
 
 const refusesData = (machine: SimMachine): boolean =>

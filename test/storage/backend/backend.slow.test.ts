@@ -26,8 +26,8 @@ import { HEADER_BYTES } from '../../../src/storage/backend/record-checksum.js';
 import { BackendView } from '../../../src/storage/backend/scan.js';
 import { WriteQueue } from '../../../src/storage/backend/write-queue.js';
 import { nodeDisk } from '../../../src/storage/disk.js';
+import { temporaryDirectory } from '../../support/directories.js';
 import fc from '../../support/fast-check.js';
-import { temporaryFolder } from '../../support/folders.js';
 import { sized } from '../../support/size.js';
 import { toFormat2 } from './earlier-format.js';
 import { applyEntry, findInconsistency, revisionKey } from './entries.js';
@@ -43,7 +43,7 @@ async function openStore(
   test: TestContext,
   options: Partial<BackendOptions> = {},
 ): Promise<{ path: string; backend: Backend }> {
-  const path = join(temporaryFolder(test), 'backend');
+  const path = join(temporaryDirectory(test), 'backend');
   const backend = await openAt(path, options);
   test.after(() => backend.close());
   return { path, backend };
@@ -145,7 +145,7 @@ describe('the store', () => {
   });
 
   it('behaves as a map for any program of puts, deletes, flushes and restarts', async (test) => {
-    const folder = temporaryFolder(test);
+    const directory = temporaryDirectory(test);
     const keys = fc.constantFrom('a', 'b', 'c', 'd');
     const step = fc.oneof(
       fc.record({ kind: fc.constant('put'), key: keys, value: fc.string({ maxLength: 5 }) }),
@@ -159,7 +159,7 @@ describe('the store', () => {
     let run = 0;
     await fc.assert(
       fc.asyncProperty(fc.array(step, { maxLength: 40 }), async (steps) => {
-        const path = join(folder, String(run++));
+        const path = join(directory, String(run++));
         let backend = await openAt(path, { batchIntervalMs: 1, batchLimit: 3 });
         const model = new Map<string, string>();
         let index = 0;
@@ -254,7 +254,7 @@ describe('sizes', () => {
       ...(await nodeDisk.readDirectory(path)),
       ...removed,
     ];
-    const path = join(temporaryFolder(test), 'backend');
+    const path = join(temporaryDirectory(test), 'backend');
     const disk = { ...nodeDisk, readDirectory };
     const backend = await Backend.open({ path }, { ...dependencies, disk });
     test.after(() => backend.close());
@@ -312,7 +312,7 @@ describe('sizes', () => {
   });
 
   it('a store can be filled on a disk that reports no free space', async (test) => {
-    const path = join(temporaryFolder(test), 'backend');
+    const path = join(temporaryDirectory(test), 'backend');
     const disk = { ...nodeDisk, freeBytes: async () => 0 };
     const backend = await Backend.open({ path }, { ...dependencies, disk });
     test.after(() => backend.close());
@@ -411,7 +411,7 @@ describe('errors', () => {
     test.mock.method(Level.prototype, 'open', async () => {
       throw new Error('Database failed to open', { cause });
     });
-    await assert.rejects(openLevel({ path: temporaryFolder(test), cacheSizeBytes: 0 }), {
+    await assert.rejects(openLevel({ path: temporaryDirectory(test), cacheSizeBytes: 0 }), {
       name: 'BackendLockedError',
       message: /cannot lock files.*No locks available/,
     });
@@ -428,7 +428,7 @@ describe('errors', () => {
   });
 
   it('a failed write ends the queue: told once, all who wait are answered', async (test) => {
-    const path = join(temporaryFolder(test), 'queue');
+    const path = join(temporaryDirectory(test), 'queue');
     const database = await openLevel({ path, cacheSizeBytes: 1 << 20 });
     const failure = new Error('the store failed');
     let failures = 0;

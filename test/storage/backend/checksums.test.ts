@@ -17,7 +17,7 @@ import {
 import { type LevelStore, openLevel } from '../../../src/storage/backend/level-store.js';
 import { encodeNumber } from '../../../src/storage/backend/numbers.js';
 import { hasChecksum, RecordChecksums } from '../../../src/storage/backend/record-checksum.js';
-import { temporaryFolder } from '../../support/folders.js';
+import { temporaryDirectory } from '../../support/directories.js';
 
 const open = (path: string) => Backend.open({ path }, { clock: systemClock, logger: silentLogger });
 const stored = (bucket: BucketName, key: Buffer) =>
@@ -40,7 +40,7 @@ async function changedStore(
   change: (store: LevelStore) => Promise<void>,
   part = '',
 ): Promise<string> {
-  const path = join(temporaryFolder(context), 'store');
+  const path = join(temporaryDirectory(context), 'store');
   const backend = await open(path);
   for (const revision of [1, 2, 3]) backend.put('key', encodeNumber(revision), recordOf(revision));
   backend.put('authUsers', USER, Buffer.from('reader'));
@@ -128,7 +128,7 @@ test('a store does not open with a changed or vanished user, lease or format', a
 });
 
 test('records of format 1 are read, and get their checksums across restarts and beside removals', async (context) => {
-  const path = join(temporaryFolder(context), 'store');
+  const path = join(temporaryDirectory(context), 'store');
   const revisions = Array.from({ length: 2500 }, (_, at) => at + 1);
   await behindItsBack(path, async (store) => {
     const batch = store

@@ -25,7 +25,7 @@ import { ManifestReader } from '../../../src/storage/backend/leveldb/index.js';
 import { followChain } from '../../../src/storage/backend/leveldb/logs.js';
 import { HEADER_BYTES } from '../../../src/storage/backend/record-checksum.js';
 import { type Disk, nodeDisk } from '../../../src/storage/disk.js';
-import { temporaryFolder } from '../../support/folders.js';
+import { temporaryDirectory } from '../../support/directories.js';
 import { sized } from '../../support/size.js';
 import { applyEntry, findInconsistency } from './entries.js';
 
@@ -45,7 +45,7 @@ const logsOf = (path: string): string[] =>
 
 describe('a killed process', () => {
   it('leaves whole entries up to some index, and all that was flushed', async (test) => {
-    const path = join(temporaryFolder(test), 'backend');
+    const path = join(temporaryDirectory(test), 'backend');
     for (let round = 0; round < sized({ quick: 2, full: 8 }); round++) {
       const flushed = await runAndKill(path, 5 + systemRandom.below(250));
       const backend = await open(path);
@@ -78,11 +78,11 @@ async function runAndKill(path: string, runMs: number): Promise<number> {
 
 describe('a machine that lost power', () => {
   it('may have torn the log anywhere: entries up to some index, and all that was synced', async (test) => {
-    const folder = temporaryFolder(test);
-    const original = join(folder, 'original');
+    const directory = temporaryDirectory(test);
+    const original = join(directory, 'original');
     const synced = await writeInTwoParts(original);
     for (let seed = 0; seed < sized({ quick: 12, full: 60 }); seed++) {
-      const copy = join(folder, `copy-${seed}`);
+      const copy = join(directory, `copy-${seed}`);
       cpSync(original, copy, { recursive: true });
       const [log] = logsOf(copy);
       assert.ok(log !== undefined);
@@ -109,8 +109,8 @@ describe('a machine that lost power', () => {
   });
 
   it('may have lost the end of a log and kept the next: that one is put aside', async (test) => {
-    const folder = temporaryFolder(test);
-    const original = join(folder, 'original');
+    const directory = temporaryDirectory(test);
+    const original = join(directory, 'original');
     await writeInTwoParts(original);
     const [log] = logsOf(join(original, 'metadata'));
     assert.ok(log !== undefined);
@@ -120,7 +120,7 @@ describe('a machine that lost power', () => {
 
     writeFileSync(log, writeBatches(batches.slice(0, cut)));
     writeFileSync(next, writeBatches(batches.slice(cut)));
-    const whole = join(folder, 'whole');
+    const whole = join(directory, 'whole');
     cpSync(original, whole, { recursive: true });
     const untouched = await open(whole);
     assert.equal(untouched.consistentIndex, 3000, 'two logs without a gap are both read');
@@ -128,7 +128,7 @@ describe('a machine that lost power', () => {
     await untouched.close();
 
     writeFileSync(log, writeBatches(batches.slice(0, cut - 1)));
-    const raw = join(folder, 'raw');
+    const raw = join(directory, 'raw');
     cpSync(original, raw, { recursive: true });
     const database = await openLevel({ path: join(raw, 'metadata'), cacheSizeBytes: 1 << 20 });
     const index = database
@@ -147,7 +147,7 @@ describe('a machine that lost power', () => {
   for (const isInterrupted of [false, true]) {
     const also = isInterrupted ? ', also if the start is interrupted then' : '';
     it(`is no reason to lose a log that LevelDB cannot open${also}`, async (test) => {
-      const path = join(temporaryFolder(test), 'backend');
+      const path = join(temporaryDirectory(test), 'backend');
       await writeInTwoParts(path);
       const [log = ''] = logsOf(path);
       const batches = readBatches(readFileSync(log));
@@ -185,7 +185,7 @@ describe('a machine that lost power', () => {
   }
 
   it('does not start with records that LevelDB has left in its memtable', async (test) => {
-    const path = join(temporaryFolder(test), 'backend');
+    const path = join(temporaryDirectory(test), 'backend');
     await writeInTwoParts(path);
     const manifest = new ManifestReader(nodeDisk, path);
     const idle = { compactRange: async () => {} };
@@ -193,7 +193,7 @@ describe('a machine that lost power', () => {
   });
 
   it('finds its logs read, and does not write them again', async (test) => {
-    const path = join(temporaryFolder(test), 'backend');
+    const path = join(temporaryDirectory(test), 'backend');
     const warnings: string[] = [];
     const warn = (message: string): void => void warnings.push(message);
     const logger = { ...silentLogger, warn };
@@ -214,7 +214,7 @@ describe('a machine that lost power', () => {
     ['a log with its name', (log: string) => rmSync(log)],
   ] as const) {
     const loseIn = async (test: TestContext, part: string): Promise<string> => {
-      const path = join(temporaryFolder(test), 'backend');
+      const path = join(temporaryDirectory(test), 'backend');
       await writeInTwoParts(path);
       const [log] = logsOf(join(path, part));
       assert.ok(log !== undefined);
@@ -242,7 +242,7 @@ describe('a machine that lost power', () => {
   }
 
   it('may have kept only the start of a log of 3 GiB', async (test) => {
-    const path = join(temporaryFolder(test), 'backend');
+    const path = join(temporaryDirectory(test), 'backend');
     await writeInTwoParts(path);
     const [log = ''] = logsOf(path);
     // The rest is a hole, which takes no space on the disk.
@@ -254,7 +254,7 @@ describe('a machine that lost power', () => {
   });
 
   it('without damage nothing is cut', async (test) => {
-    const path = join(temporaryFolder(test), 'backend');
+    const path = join(temporaryDirectory(test), 'backend');
     await writeInTwoParts(path);
     const before = readdirSync(path);
     const [log = ''] = logsOf(path);
@@ -274,7 +274,7 @@ describe('a log that is read block by block', () => {
   const afterFirst = { end: writeBatches([first]).length, nextSequence: 2 };
 
   async function follow(test: TestContext, bytes: Buffer): ReturnType<typeof followChain> {
-    const path = join(temporaryFolder(test), '000003.log');
+    const path = join(temporaryDirectory(test), '000003.log');
     writeFileSync(path, bytes);
     return await followChain(nodeDisk, path, 1, BLOCK_BYTES);
   }

@@ -18,8 +18,8 @@ import {
 import { BEYOND_LAST_KEY, FIRST_KEY, openLevel } from '../../../src/storage/backend/level-store.js';
 import { ManifestReader } from '../../../src/storage/backend/leveldb/index.js';
 import { type Disk, nodeDisk } from '../../../src/storage/disk.js';
+import { temporaryDirectory } from '../../support/directories.js';
 import fc from '../../support/fast-check.js';
-import { temporaryFolder } from '../../support/folders.js';
 import { sized } from '../../support/size.js';
 import { revisionKey } from './entries.js';
 
@@ -58,7 +58,7 @@ class RoomyDisk {
 }
 
 async function openNew(test: TestContext): Promise<Backend> {
-  const backend = await openAt(join(temporaryFolder(test), 'backend'));
+  const backend = await openAt(join(temporaryDirectory(test), 'backend'));
   test.after(() => backend.close());
   return backend;
 }
@@ -119,13 +119,13 @@ describe('a frozen state', () => {
       isDelete: fc.boolean(),
       rewrites: fc.nat(15).map((pick) => pick === 0),
     });
-    const folder = temporaryFolder(test);
+    const directory = temporaryDirectory(test);
     let runs = 0;
     const property = fc.asyncProperty(
       fc.array(fc.array(operation, { maxLength: 25 }), { minLength: 2, maxLength: 5 }),
       async (phases) => {
         const room = new RoomyDisk();
-        const backend = await openAt(join(folder, String(runs++)), room.disk);
+        const backend = await openAt(join(directory, String(runs++)), room.disk);
         const taken: { frozen: FrozenState; expected: Content }[] = [];
         for (const [phase, operations] of phases.entries()) {
           for (const { bucket, key, valueBytes, isDelete, rewrites } of operations) {
@@ -178,7 +178,7 @@ describe('a frozen state', () => {
   });
 
   it('may be taken several times at once, and in each life of a store', async (test) => {
-    const path = join(temporaryFolder(test), 'backend');
+    const path = join(temporaryDirectory(test), 'backend');
     for (let life = 0; life < 3; life++) {
       const room = new RoomyDisk();
       const backend = await openAt(path, room.disk);
@@ -229,7 +229,7 @@ describe('while a view is open, LevelDB keeps no deleted record in a table of it
   };
   for (const [name, open] of Object.entries(views)) {
     it(`a ${name}`, async (test) => {
-      const path = join(temporaryFolder(test), 'backend');
+      const path = join(temporaryDirectory(test), 'backend');
       const backend = await openAt(path);
       test.after(() => backend.close());
       const revisions = Array.from({ length: 6000 }, (_, number) => revisionKey(number, 0));
@@ -248,7 +248,7 @@ describe('while a view is open, LevelDB keeps no deleted record in a table of it
 const RECORD_BYTES = 4045;
 
 it('on a full disk, tables of interrupted merges are removed before LevelDB writes anything', async (test) => {
-  const path = join(temporaryFolder(test), 'backend');
+  const path = join(temporaryDirectory(test), 'backend');
   const first = await openAt(path);
   await fill(first, 0, 5000);
   await first.writeTables();
@@ -268,7 +268,7 @@ it('on a full disk, tables of interrupted merges are removed before LevelDB writ
 });
 
 it('a store in which earlier versions have left such records keeps them deleted', async (test) => {
-  const path = join(temporaryFolder(test), 'backend');
+  const path = join(temporaryDirectory(test), 'backend');
   const store = await openLevel({ path, cacheSizeBytes: 1 << 20 });
   const keys = Array.from({ length: 6000 }, (_, number) =>
     Buffer.concat([Buffer.from([BUCKET_PREFIXES.key]), revisionKey(number, 0)]),
@@ -315,7 +315,7 @@ async function keysInTwoTables(path: string): Promise<string[]> {
 
 describe('on a disk that is almost full a frozen state', () => {
   it('writes nothing, and shows the same', async (test) => {
-    const path = join(temporaryFolder(test), 'backend');
+    const path = join(temporaryDirectory(test), 'backend');
     const backend = await openAt(path, new RoomyDisk(255 << 20).disk);
     test.after(() => backend.close());
     await fill(backend, 0, 5000);
@@ -335,7 +335,7 @@ describe('on a disk that is almost full a frozen state', () => {
   });
 
   it('ends with the store', async (test) => {
-    const path = join(temporaryFolder(test), 'backend');
+    const path = join(temporaryDirectory(test), 'backend');
     const backend = await openAt(path, new RoomyDisk(0).disk);
     await fill(backend, 0, 10_000);
     const frozen = await backend.freeze();
@@ -354,7 +354,7 @@ describe('on a disk that is almost full a frozen state', () => {
   };
   for (const [where, disk] of Object.entries(withTables)) {
     it(`is read from tables ${where}`, async (test) => {
-      const path = join(temporaryFolder(test), 'backend');
+      const path = join(temporaryDirectory(test), 'backend');
       const backend = await openAt(path, disk);
       test.after(() => backend.close());
       await fill(backend, 0, 5000);
@@ -375,19 +375,19 @@ function linkOf(descriptor: string): string {
   try {
     return readlinkSync(`/proc/self/fd/${descriptor}`);
   } catch {
-    // The one that read the folder.
+    // The one that read the directory.
     return '';
   }
 }
 
 describe('the walk over a frozen state ends', () => {
   it('when the store is replaced, and shows nothing of the new one', async (test) => {
-    const folder = temporaryFolder(test);
-    const other = await openAt(join(folder, 'other'));
+    const directory = temporaryDirectory(test);
+    const other = await openAt(join(directory, 'other'));
     await fill(other, 0, 5000);
     await other.sync();
     await other.close();
-    const backend = await openAt(join(folder, 'backend'));
+    const backend = await openAt(join(directory, 'backend'));
     test.after(() => backend.close());
     await fill(backend, 0, 10_000);
     const frozen = await backend.freeze();
@@ -395,7 +395,7 @@ describe('the walk over a frozen state ends', () => {
     const walk = frozen.visit('key', () => void seen++);
     await walk.next();
     const seenBefore = seen;
-    await backend.replace(join(folder, 'other'));
+    await backend.replace(join(directory, 'other'));
     await assert.rejects(async () => {
       for await (const _ of walk);
     }, BackendReplacedError);
@@ -418,7 +418,7 @@ describe('the walk over a frozen state ends', () => {
   });
 
   it('at a damaged table', async (test) => {
-    const path = join(temporaryFolder(test), 'backend');
+    const path = join(temporaryDirectory(test), 'backend');
     const backend = await openAt(path);
     await fill(backend, 0, 10_000);
     const frozen = await backend.freeze();

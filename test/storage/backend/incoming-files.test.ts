@@ -13,7 +13,7 @@ import { FIRST_KEY, openLevel } from '../../../src/storage/backend/level-store.j
 import { RecordChecksums } from '../../../src/storage/backend/record-checksum.js';
 import { type Disk, type DiskFile, nodeDisk } from '../../../src/storage/disk.js';
 import { streamOf } from '../../server/snapshots/support.js';
-import { temporaryFolder } from '../../support/folders.js';
+import { temporaryDirectory } from '../../support/directories.js';
 
 /** A table with sound blocks. `change` gets each record after its checksum is made. */
 async function tableOf(
@@ -21,7 +21,7 @@ async function tableOf(
   sizeBytes: number,
   change?: (record: Buffer) => void,
 ): Promise<Buffer> {
-  const path = temporaryFolder(context);
+  const path = temporaryDirectory(context);
   const store = await openLevel({ path, cacheSizeBytes: 1 << 20 });
   const batch = store.batch();
   for (let at = 0; at * 6000 < sizeBytes; at++) {
@@ -38,7 +38,7 @@ async function tableOf(
 }
 
 function createReceiver(context: TestContext, opened?: (file: DiskFile, path: string) => unknown) {
-  const folder = temporaryFolder(context);
+  const directory = temporaryDirectory(context);
   const disk: Disk = {
     ...nodeDisk,
     async open(path, mode) {
@@ -52,9 +52,9 @@ function createReceiver(context: TestContext, opened?: (file: DiskFile, path: st
   return {
     turns: context.mock.method(clock, 'setImmediate').mock,
     add: (name: string, bytes: Buffer) =>
-      files.add(join(folder, name), bytes.length, streamOf(bytes, 60_000)),
+      files.add(join(directory, name), bytes.length, streamOf(bytes, 60_000)),
     finish: () => files.finish(),
-    read: (name: string) => readFileSync(join(folder, name)),
+    read: (name: string) => readFileSync(join(directory, name)),
   };
 }
 

@@ -6,7 +6,7 @@ import { systemClock } from '../../../src/base/clock.js';
 import { silentLogger } from '../../../src/base/logger.js';
 import { openLevelDatabase } from '../../../src/storage/backend/level-database.js';
 import { type Disk, nodeDisk } from '../../../src/storage/disk.js';
-import { temporaryFolder } from '../../support/folders.js';
+import { temporaryDirectory } from '../../support/directories.js';
 
 const VALUE = Buffer.alloc(10_000);
 const EVERYTHING = { gte: Buffer.from([0]), lt: Buffer.from([0xff]) };
@@ -18,7 +18,7 @@ const shortSleeps = {
 };
 
 async function open(context: TestContext, disk: Disk) {
-  const path = temporaryFolder(context);
+  const path = temporaryDirectory(context);
   const dependencies = { clock: shortSleeps, logger: silentLogger, disk };
   const database = await openLevelDatabase({ path, cacheSizeBytes: 0 }, dependencies);
   const put = (number: number) => {

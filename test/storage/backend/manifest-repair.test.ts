@@ -16,7 +16,7 @@ import { Backend, BackendCorruptError } from '../../../src/storage/backend/index
 import { openLevel } from '../../../src/storage/backend/level-store.js';
 import { logRecords } from '../../../src/storage/backend/leveldb/log-records.js';
 import { type Disk, nodeDisk } from '../../../src/storage/disk.js';
-import { temporaryFolder } from '../../support/folders.js';
+import { temporaryDirectory } from '../../support/directories.js';
 
 /** On a full disk, tables that are not listed are removed before LevelDB is opened. */
 const fullDisk: Disk = { ...nodeDisk, freeBytes: async () => 0 };
@@ -26,7 +26,7 @@ const open = (path: string, disk: Disk = fullDisk): Promise<Backend> =>
 
 /** A closed store with the keys 1 and 2 in a table each, and 3 in the log. */
 async function createStore(test: TestContext): Promise<string> {
-  const path = join(temporaryFolder(test), 'backend');
+  const path = join(temporaryDirectory(test), 'backend');
   const backend = await open(path);
   for (const key of ['1', '2', '3']) {
     backend.put('lease', Buffer.from(key), Buffer.from('value'));
@@ -111,7 +111,7 @@ describe('a damaged manifest', () => {
  * but neither the first one nor the new name in `CURRENT`.
  */
 async function interruptFirstStart(test: TestContext): Promise<string> {
-  const path = join(temporaryFolder(test), 'backend');
+  const path = join(temporaryDirectory(test), 'backend');
   await (await openLevel({ path, cacheSizeBytes: 1 << 20 })).close();
   assert.deepEqual(dataFiles(path), ['000003.log', 'CURRENT', 'LOCK', 'MANIFEST-000002']);
   writeFileSync(join(path, 'CURRENT'), 'MANIFEST-000001\n');
@@ -151,20 +151,20 @@ describe('a manifest without content', () => {
 
 describe('a new store', () => {
   it('is durable before anything is written to it', async (test) => {
-    const path = join(temporaryFolder(test), 'backend');
+    const path = join(temporaryDirectory(test), 'backend');
     const synced: string[][] = [];
     const disk: Disk = {
       ...nodeDisk,
-      async syncDirectory(folder) {
-        if (folder === path) synced.push(dataFiles(path));
-        await nodeDisk.syncDirectory(folder);
+      async syncDirectory(directory) {
+        if (directory === path) synced.push(dataFiles(path));
+        await nodeDisk.syncDirectory(directory);
       },
     };
     await (await open(path, disk)).close();
     assert.deepEqual(synced[0], ['000003.log', 'CURRENT', 'LOCK', 'MANIFEST-000002', 'STARTS']);
     synced.length = 0;
     await (await open(path, disk)).close();
-    // A start syncs the folder only to end the hold of the logs that it has read.
+    // A start syncs the directory only to end the hold of the logs that it has read.
     assert.equal(synced.length, 1);
   });
 });

@@ -8,10 +8,10 @@ import { silentLogger } from '../../../src/base/logger.js';
 import { Backend } from '../../../src/storage/backend/index.js';
 import { ManifestReader } from '../../../src/storage/backend/leveldb/manifest.js';
 import { type Disk, nodeDisk } from '../../../src/storage/disk.js';
-import { temporaryFolder } from '../../support/folders.js';
+import { temporaryDirectory } from '../../support/directories.js';
 
 async function openNew(test: TestContext): Promise<{ backend: Backend; path: string }> {
-  const path = join(temporaryFolder(test), 'backend');
+  const path = join(temporaryDirectory(test), 'backend');
   const backend = await Backend.open({ path }, { clock: systemClock, logger: silentLogger });
   test.after(() => backend.close());
   return { backend, path };
@@ -25,9 +25,9 @@ async function makeTables(backend: Backend, count: number, keyBytes = 60): Promi
   }
 }
 
-function manifestPath(folder: string): string {
-  const name = readdirSync(folder).find((file) => file.startsWith('MANIFEST')) ?? '';
-  return join(folder, name);
+function manifestPath(directory: string): string {
+  const name = readdirSync(directory).find((file) => file.startsWith('MANIFEST')) ?? '';
+  return join(directory, name);
 }
 
 /** The node's disk, with a note of how many bytes each read asked for. */
@@ -49,8 +49,8 @@ function countingDisk(): { disk: Disk; reads: number[] } {
 }
 
 /** The files that LevelDB has on disk, when nothing is under way. */
-function tablesOnDisk(folder: string): number[] {
-  const names = readdirSync(folder).filter((name) => name.endsWith('.ldb'));
+function tablesOnDisk(directory: string): number[] {
+  const names = readdirSync(directory).filter((name) => name.endsWith('.ldb'));
   return names.map((name) => Number.parseInt(name, 10)).sort((a, b) => a - b);
 }
 
@@ -160,6 +160,6 @@ describe('a manifest', () => {
   });
 
   it('is not there where there is no database', async (test) => {
-    assert.equal(await new ManifestReader(nodeDisk, temporaryFolder(test)).read(), undefined);
+    assert.equal(await new ManifestReader(nodeDisk, temporaryDirectory(test)).read(), undefined);
   });
 });

@@ -13,7 +13,7 @@ import {
   type ReplaceStep,
 } from '../../../src/storage/backend/index.js';
 import { nodeDisk } from '../../../src/storage/disk.js';
-import { temporaryFolder } from '../../support/folders.js';
+import { temporaryDirectory } from '../../support/directories.js';
 import { applyEntry, findInconsistency } from './entries.js';
 
 const open = (path: string): Promise<Backend> =>
@@ -30,12 +30,12 @@ async function storeWith(path: string, last: number): Promise<string> {
 
 /** A store with 200 entries, open, and a closed one with 900. */
 async function twoStores(test: TestContext) {
-  const folder = temporaryFolder(test);
-  const path = await storeWith(join(folder, 'live'), 200);
-  const other = await storeWith(join(folder, 'other'), 900);
+  const directory = temporaryDirectory(test);
+  const path = await storeWith(join(directory, 'live'), 200);
+  const other = await storeWith(join(directory, 'other'), 900);
   const backend = await open(path);
   test.after(() => backend.close().catch(() => {}));
-  return { folder, path, other, backend };
+  return { directory, path, other, backend };
 }
 
 describe('a store that is replaced', () => {
@@ -91,9 +91,9 @@ describe('a store that is replaced', () => {
   });
 
   it('is replaced under many readers and a full buffer without trouble', async (test) => {
-    const { folder, other, backend } = await twoStores(test);
+    const { directory, other, backend } = await twoStores(test);
     for (let round = 0; round < 5; round++) {
-      const copy = join(folder, `copy-${round}`);
+      const copy = join(directory, `copy-${round}`);
       cpSync(other, copy, { recursive: true });
       const readers = Array.from({ length: 20 }, async () => {
         for await (const _ of backend.scan('key'));
@@ -133,8 +133,8 @@ describe('a store that is replaced', () => {
   });
 
   it('has failed if the other one is not there', async (test) => {
-    const { folder, backend } = await twoStores(test);
-    await assert.rejects(backend.replace(join(folder, 'nothing')), BackendFailedError);
+    const { directory, backend } = await twoStores(test);
+    await assert.rejects(backend.replace(join(directory, 'nothing')), BackendFailedError);
     assert.throws(() => applyEntry(backend, 201), BackendFailedError);
   });
 });
@@ -147,9 +147,9 @@ describe('a move into place', () => {
       'replacement durable',
     ];
     for (const last of steps) {
-      const folder = temporaryFolder(test);
-      const path = await storeWith(join(folder, 'live'), 20);
-      const other = await storeWith(join(folder, 'other'), 90);
+      const directory = temporaryDirectory(test);
+      const path = await storeWith(join(directory, 'live'), 20);
+      const other = await storeWith(join(directory, 'other'), 90);
       const interrupted = moveIntoPlace(nodeDisk, path, other, (step) => {
         if (step === last) throw new Error('the process ended');
       });

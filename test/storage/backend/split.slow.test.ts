@@ -17,14 +17,14 @@ import { commitLimitsOf } from '../../../src/storage/backend/open-store.js';
 import { prefixedRange } from '../../../src/storage/backend/scan.js';
 import { StoreRemains } from '../../../src/storage/backend/store-remains.js';
 import { nodeDisk } from '../../../src/storage/disk.js';
-import { temporaryFolder } from '../../support/folders.js';
+import { temporaryDirectory } from '../../support/directories.js';
 import { until } from '../../support/wait.js';
 import { toFormat2 } from './earlier-format.js';
 import { applyEntry, findInconsistency, revisionKey } from './entries.js';
 
 const dependencies = { clock: systemClock, logger: silentLogger, disk: nodeDisk };
 const open = (path: string) => Backend.open({ path }, dependencies);
-const newPath = (context: TestContext) => join(temporaryFolder(context), 'backend');
+const newPath = (context: TestContext) => join(temporaryDirectory(context), 'backend');
 const VALUE_BYTES = 50_000;
 
 /** Each entry also changes records on both sides of the revisions. */
@@ -175,10 +175,10 @@ test('a commit follows by itself', async (context) => {
   const backend = await Backend.open({ path, batchIntervalMs: 1 }, dependencies);
   context.after(() => backend.close());
   applyEntry(backend, 1);
-  const folder = join(path, 'metadata');
+  const directory = join(path, 'metadata');
   const isCommitted = (name: string) =>
-    name.endsWith('.log') && readFileSync(join(folder, name)).includes('consistent_index');
-  await until(() => readdirSync(folder).some(isCommitted));
+    name.endsWith('.log') && readFileSync(join(directory, name)).includes('consistent_index');
+  await until(() => readdirSync(directory).some(isCommitted));
   const again = await open(killedCopy(context, path));
   context.after(() => again.close());
   assert.equal(again.consistentIndex, 1);
@@ -236,8 +236,8 @@ test('a migration can end before each of its writes', async (context) => {
     let left = writes;
     const step = <T>(run: () => Promise<T>): Promise<T> =>
       left-- > 0 ? run() : Promise.reject(new Error('killed'));
-    const openPart = async (folder: string) => {
-      const part = await openLevelDatabase({ path: folder, cacheSizeBytes: 0 }, dependencies);
+    const openPart = async (directory: string) => {
+      const part = await openLevelDatabase({ path: directory, cacheSizeBytes: 0 }, dependencies);
       const [batch, beginMerge] = [part.batch.bind(part), part.beginMerge.bind(part)];
       part.beginMerge = (range) => step(() => beginMerge(range));
       part.batch = () => {

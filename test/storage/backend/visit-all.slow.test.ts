@@ -9,10 +9,10 @@ import type { BucketName } from '../../../src/storage/backend/index.js';
 import { Backend, BackendCorruptError, BUCKET_NAMES } from '../../../src/storage/backend/index.js';
 import { openLevel } from '../../../src/storage/backend/level-store.js';
 import { prefixedRange } from '../../../src/storage/backend/scan.js';
-import { visitFolder } from '../../../src/storage/backend/table-reader.js';
+import { visitDirectory } from '../../../src/storage/backend/table-reader.js';
 import { type Disk, nodeDisk } from '../../../src/storage/disk.js';
+import { temporaryDirectory } from '../../support/directories.js';
 import fc from '../../support/fast-check.js';
-import { temporaryFolder } from '../../support/folders.js';
 import { sized } from '../../support/size.js';
 import { revisionKey } from './entries.js';
 
@@ -43,7 +43,7 @@ async function storeOf(
   records: number,
   valueBytes = 300,
 ): Promise<string> {
-  const path = join(temporaryFolder(test), 'backend');
+  const path = join(temporaryDirectory(test), 'backend');
   for (let life = 0; life < lives; life++) {
     const backend = await openAt(path);
     for (let record = 0; record < records; record++) {
@@ -88,7 +88,7 @@ async function closeDamaged(backend: Backend, path: string): Promise<void> {
   rmSync(join(path, 'DAMAGED'));
 }
 
-describe('visiting the folder of a store that is open', () => {
+describe('visiting the directory of a store that is open', () => {
   it('shows what was put before its tables were written', async (test) => {
     const path = await storeOf(test, 2, 1000);
     const backend = await openAt(path);
@@ -99,7 +99,7 @@ describe('visiting the folder of a store that is open', () => {
     backend.delete('key', revisionKey(1999, 0));
     const records: string[] = [];
     let pieces = 0;
-    await visitFolder(
+    await visitDirectory(
       (await backend.writeTables()) ?? assert.fail(),
       { lt: revisionKey(3500, 0) },
       (key) => void records.push(key.toString('hex')),
@@ -117,7 +117,7 @@ describe('visiting the folder of a store that is open', () => {
     let seen = 0;
     const refuse = (): Promise<void> => Promise.reject(new Error('enough'));
     await assert.rejects(
-      visitFolder({ path, deleted: [] }, {}, () => void seen++, refuse),
+      visitDirectory({ path, deleted: [] }, {}, () => void seen++, refuse),
       /enough/,
     );
     assert.ok(seen > 0 && seen < 2000, `${seen}`);
@@ -137,10 +137,10 @@ describe('visiting all records of a bucket', () => {
       isDelete: fc.boolean(),
     });
     const lives = fc.array(fc.array(operation, { maxLength: 30 }), { minLength: 1, maxLength: 7 });
-    const folder = temporaryFolder(test);
+    const directory = temporaryDirectory(test);
     let runs = 0;
     const property = fc.asyncProperty(lives, async (all) => {
-      const path = join(folder, String(runs++));
+      const path = join(directory, String(runs++));
       const known: Buffer[] = [Buffer.from('first')];
       for (const operations of all) {
         const backend = await openAt(path);

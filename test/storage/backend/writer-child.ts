@@ -5,7 +5,7 @@ import { Backend } from '../../../src/storage/backend/index.js';
 import { applyEntry } from './entries.js';
 
 const path = process.argv[2];
-if (path === undefined) throw new Error('usage: writer-child <folder>');
+if (path === undefined) throw new Error('usage: writer-child <directory>');
 const backend = await Backend.open(
   { path, batchIntervalMs: 3, batchLimit: 500, maxUnflushedBytes: 1 << 20 },
   { clock: systemClock, logger: silentLogger },

@@ -14,7 +14,7 @@ import { KeyValue } from '../../../src/proto/generated/mvccpb.js';
 import { Backend, BUCKET_NAMES } from '../../../src/storage/backend/index.js';
 import { BoltFile } from '../../../src/storage/bolt/index.js';
 import { openStore } from '../../mvcc/support.js';
-import { temporaryFolder } from '../../support/folders.js';
+import { temporaryDirectory } from '../../support/directories.js';
 import { testDataPath } from '../../support/repository.js';
 import { BytesFile, type Content, lookUp, readContent, statusOf } from './support.js';
 
@@ -178,7 +178,7 @@ const idOf = (key: Buffer): string => BigInt(`0x${key}`).toString();
 /** A multi-version store on a backend that was filled from a database file. */
 async function storeOf(test: TestContext, content: Content): Promise<MvccStore> {
   const backend = await Backend.open(
-    { path: join(temporaryFolder(test), 'backend') },
+    { path: join(temporaryDirectory(test), 'backend') },
     { clock: systemClock, logger: silentLogger },
   );
   for (const bucket of BUCKET_NAMES) {

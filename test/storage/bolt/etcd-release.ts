@@ -26,8 +26,8 @@ export interface EtcdRelease {
   readonly countsLiveKeys: boolean;
   /** `snapshot status`, which also runs bbolt's own check of the file. Throws if the tool refuses. */
   status(file: string): Promise<ToolStatus>;
-  /** `snapshot restore` of a file with a SHA-256 into a new data folder. Throws if the tool refuses. */
-  restore(file: string, dataFolder: string): Promise<void>;
+  /** `snapshot restore` of a file with a SHA-256 into a new data directory. Throws if the tool refuses. */
+  restore(file: string, dataDirectory: string): Promise<void>;
   /** The etcd that starts on what was restored. */
   readonly etcd: Program;
 }
@@ -47,18 +47,18 @@ export function requireDebianRelease(test: TestContext): EtcdRelease | undefined
 }
 
 /**
- * The release whose `etcd` and `etcdutl` are in the folder that KVORUM_ETCD_RELEASE names (3.6 or
+ * The release whose `etcd` and `etcdutl` are in the directory that KVORUM_ETCD_RELEASE names (3.6 or
  * later); undefined after the test was skipped with a notice.
  */
 export function requireNewRelease(test: TestContext): EtcdRelease | undefined {
-  const folder = process.env.KVORUM_ETCD_RELEASE;
-  if (folder === undefined) {
-    test.skip('KVORUM_ETCD_RELEASE names no folder with etcd and etcdutl, 3.6 or later');
+  const directory = process.env.KVORUM_ETCD_RELEASE;
+  if (directory === undefined) {
+    test.skip('KVORUM_ETCD_RELEASE names no directory with etcd and etcdutl, 3.6 or later');
     return undefined;
   }
-  const [tool, etcd] = [join(folder, 'etcdutl'), join(folder, 'etcd')];
-  if (!existsSync(tool)) throw new Error(`there is no etcdutl in ${folder}`);
-  return release(`etcdutl of ${folder}`, tool, etcd, true);
+  const [tool, etcd] = [join(directory, 'etcdutl'), join(directory, 'etcd')];
+  if (!existsSync(tool)) throw new Error(`there is no etcdutl in ${directory}`);
+  return release(`etcdutl of ${directory}`, tool, etcd, true);
 }
 
 function release(label: string, tool: string, etcd: string, countsLiveKeys: boolean): EtcdRelease {
@@ -73,8 +73,8 @@ function release(label: string, tool: string, etcd: string, countsLiveKeys: bool
     countsLiveKeys,
     etcd: programAt(etcd),
     status: async (file) => JSON.parse(await run('status', file, '-w', 'json')),
-    restore: async (file, dataFolder) => {
-      await run('restore', file, '--data-dir', dataFolder);
+    restore: async (file, dataDirectory) => {
+      await run('restore', file, '--data-dir', dataDirectory);
     },
   };
 }

@@ -12,8 +12,8 @@ import { encodeRevisionKey } from '../../../src/mvcc/revision-key.js';
 import { KV, Maintenance } from '../../../src/proto/generated/etcdserverpb.js';
 import { KeyValue } from '../../../src/proto/generated/mvccpb.js';
 import { BUCKET_NAMES } from '../../../src/storage/backend/index.js';
+import { temporaryDirectory } from '../../support/directories.js';
 import { EtcdClient } from '../../support/etcd-client.js';
-import { temporaryFolder } from '../../support/folders.js';
 import { startMember } from '../../support/member.js';
 import { type EtcdRelease, requireDebianRelease, requireNewRelease } from './etcd-release.js';
 import { checkPages } from './page-census.js';
@@ -51,7 +51,7 @@ describe('real etcd', () => {
   });
 
   async function accepts(test: TestContext, release: EtcdRelease): Promise<void> {
-    const path = join(temporaryFolder(test), 'snapshot.db');
+    const path = join(temporaryDirectory(test), 'snapshot.db');
     writeFileSync(path, Buffer.concat([file, createHash('sha256').update(file).digest()]));
     const { hash, revision, liveKeys, pairs } = statusOf(content);
     assert.equal(revision, LAST_REVISION);
@@ -61,9 +61,9 @@ describe('real etcd', () => {
       [hash, revision, release.countsLiveKeys ? liveKeys : pairs, file.length],
     );
 
-    const dataFolder = join(temporaryFolder(test), 'data');
-    await release.restore(path, dataFolder);
-    const member = await startMember(test, { program: release.etcd, dataFolder });
+    const dataDirectory = join(temporaryDirectory(test), 'data');
+    await release.restore(path, dataDirectory);
+    const member = await startMember(test, { program: release.etcd, dataDirectory });
     const client = new EtcdClient(member.clientAddress);
     test.after(() => client.close());
     await serves(client);

@@ -12,8 +12,8 @@ import {
   writeBoltFile,
 } from '../../../src/storage/bolt/index.js';
 import { nodeDisk } from '../../../src/storage/disk.js';
+import { temporaryDirectory } from '../../support/directories.js';
 import fc from '../../support/fast-check.js';
-import { temporaryFolder } from '../../support/folders.js';
 import { sized } from '../../support/size.js';
 import { checkPages } from './page-census.js';
 import {
@@ -210,7 +210,7 @@ describe('what no file can hold', () => {
 describe('reading', () => {
   it('works on the disk, and passes on what the disk says', async (test) => {
     const content = etcdContent({ key: numberedPairs(5000, 100) });
-    const path = join(temporaryFolder(test), 'db');
+    const path = join(temporaryDirectory(test), 'db');
     writeFileSync(path, await fileOf(content));
     const file = await nodeDisk.open(path, 'read');
     const [, , , , , key] = await (await BoltFile.open(file)).buckets();

@@ -16,8 +16,8 @@ import {
   SnapFileError,
   Snapshotter,
 } from '../../../src/storage/snap/index.js';
+import { temporaryDirectory } from '../../support/directories.js';
 import fc from '../../support/fast-check.js';
-import { temporaryFolder } from '../../support/folders.js';
 import { testDataPath } from '../../support/repository.js';
 
 const NAMES = ['0000000000000002-000000000000003d.snap', '0000000000000002-000000000000007a.snap'];
@@ -31,7 +31,7 @@ async function makeSnapshotter(
   test: TestContext,
   maxSnapshots?: number,
 ): Promise<{ directory: string; snapshotter: Snapshotter }> {
-  const directory = join(temporaryFolder(test), 'snap');
+  const directory = join(temporaryDirectory(test), 'snap');
   const options = maxSnapshots === undefined ? { directory } : { directory, maxSnapshots };
   const snapshotter = new Snapshotter(options, { disk: nodeDisk, logger: silentLogger });
   await snapshotter.prepare();
@@ -103,9 +103,9 @@ describe('the v2 store', () => {
       { id: 0xabcn, peerUrls: ['http://a&b:1'], isLearner: true, name: '', clientUrls: [] },
     ];
     const text = encodeV2Store({ members, removedIds: [] }).toString();
-    const folder = JSON.parse(text).Root.Children['0'].Children.members.Children.abc;
-    assert.deepEqual(Object.keys(folder.Children), ['raftAttributes']);
-    assert.deepEqual(JSON.parse(folder.Children.raftAttributes.Value), {
+    const dir = JSON.parse(text).Root.Children['0'].Children.members.Children.abc;
+    assert.deepEqual(Object.keys(dir.Children), ['raftAttributes']);
+    assert.deepEqual(JSON.parse(dir.Children.raftAttributes.Value), {
       peerURLs: ['http://a&b:1'],
       isLearner: true,
     });

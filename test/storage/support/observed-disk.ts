@@ -92,12 +92,12 @@ export class ObservedDisk implements Disk {
   }
 
   /**
-   * Takes from `copy`, a copy of `folder` of now, what a loss of power may take: all that was written and
+   * Takes from `copy`, a copy of `directory` of now, what a loss of power may take: all that was written and
    * not synced. LevelDB's logs, which it writes itself, end where they were last synced.
    */
-  losePower(folder: string, copy: string): void {
+  losePower(directory: string, copy: string): void {
     for (const [path, { unsynced }] of this.#files) {
-      const target = join(copy, relative(folder, path));
+      const target = join(copy, relative(directory, path));
       if (unsynced.length === 0 || !existsSync(target)) continue;
       const file = openSync(target, 'r+');
       for (const { start, end } of unsynced)
@@ -106,7 +106,7 @@ export class ObservedDisk implements Disk {
     }
     for (const name of readdirSync(copy, { recursive: true, encoding: 'utf8' })) {
       if (!/^\d+\.log$/.test(basename(name))) continue;
-      truncateSync(join(copy, name), this.#files.get(join(folder, name))?.syncedBytes ?? 0);
+      truncateSync(join(copy, name), this.#files.get(join(directory, name))?.syncedBytes ?? 0);
     }
   }
 

@@ -7,12 +7,12 @@ import { it } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { systemRandom } from '../../../src/base/random.js';
 import { nodeDisk, readLog, walExists } from '../../../src/storage/wal/index.js';
-import { temporaryFolder } from '../../support/folders.js';
+import { temporaryDirectory } from '../../support/directories.js';
 
 const WRITER = fileURLToPath(new URL('./writer-child.js', import.meta.url));
 
 it('every acknowledged entry is there after a kill, over segments and restarts', async (test) => {
-  const directory = join(temporaryFolder(test), 'wal');
+  const directory = join(temporaryDirectory(test), 'wal');
   let acknowledged = 0;
   for (let round = 0; round < 8; round++) {
     acknowledged = Math.max(acknowledged, await runAndKill(directory, systemRandom.below(200)));

@@ -29,7 +29,11 @@ import {
   readRecords,
   validSnapshotEntries,
 } from '../../../src/storage/wal/index.js';
-import { makeTemporaryFolder, removeFolder, temporaryFolder } from '../../support/folders.js';
+import {
+  makeTemporaryDirectory,
+  removeDirectory,
+  temporaryDirectory,
+} from '../../support/directories.js';
 import { testDataPath } from '../../support/repository.js';
 
 interface Expected {
@@ -56,7 +60,7 @@ const LOGS = [
 
 for (const log of LOGS) {
   describe(`the log of etcd ${log.name}`, () => {
-    const root = makeTemporaryFolder();
+    const root = makeTemporaryDirectory();
     const directory = join(root, 'wal');
     const expected = readExpected(...log.json);
     let content: LogContent;
@@ -65,7 +69,7 @@ for (const log of LOGS) {
       await unpackLog(directory, ...log.wal);
       content = await readLog(nodeDisk, directory);
     });
-    after(() => removeFolder(root));
+    after(() => removeDirectory(root));
 
     it('holds every entry from 1 on and the last commit index', () => {
       assert.deepEqual(
@@ -103,7 +107,7 @@ for (const log of LOGS) {
       await opened.wal.close();
       assert.deepEqual(opened.entries, content.entries.slice(snapshot.index));
       assert.deepEqual(opened.hardState, content.hardState);
-      await removeFolder(copy);
+      await removeDirectory(copy);
     });
 
     it('is written back byte for byte from its raw records', async () => {
@@ -121,7 +125,7 @@ for (const log of LOGS) {
 }
 
 it('a log appended save by save is cut where etcd 3.7.1 cut it, into the same two files', async (test) => {
-  const root = temporaryFolder(test);
+  const root = temporaryDirectory(test);
   const source = join(root, 'etcd');
   await unpackLog(source, '3.7.1', 'wal-two-segments');
   const { metadata } = await readLog(nodeDisk, source);
@@ -151,7 +155,7 @@ it('a log appended save by save is cut where etcd 3.7.1 cut it, into the same tw
   save();
   await wal.close();
   const [ours, theirs] = await Promise.all(
-    [directory, source].map((folder) => listSegments(nodeDisk, folder)),
+    [directory, source].map((dir) => listSegments(nodeDisk, dir)),
   );
   assert.ok(ours !== undefined && theirs !== undefined);
   assert.deepEqual(
@@ -165,7 +169,7 @@ it('a log appended save by save is cut where etcd 3.7.1 cut it, into the same tw
   }
 });
 
-/** Encodes all records of a folder again and compares each segment; behind the data only zeros. */
+/** Encodes all records of a directory again and compares each segment; behind the data only zeros. */
 async function assertSegmentsComeBack(
   directory: string,
   write: (encoder: RecordEncoder, type: number, data: Uint8Array) => void,
@@ -205,12 +209,12 @@ function writeMessage(encoder: RecordEncoder, type: number, data: Uint8Array): v
   } else encoder.writeRecord(type, data);
 }
 
-function readExpected(...folder: string[]): Expected {
-  return JSON.parse(readFileSync(testDataPath('etcd-data', ...folder, 'expected.json'), 'utf8'));
+function readExpected(...directory: string[]): Expected {
+  return JSON.parse(readFileSync(testDataPath('etcd-data', ...directory, 'expected.json'), 'utf8'));
 }
 
-async function unpackLog(directory: string, ...folder: string[]): Promise<void> {
-  const source = testDataPath('etcd-data', ...folder);
+async function unpackLog(directory: string, ...parts: string[]): Promise<void> {
+  const source = testDataPath('etcd-data', ...parts);
   await mkdir(directory);
   for (const name of await readdir(source)) {
     if (!name.endsWith('.wal.gz')) continue;

@@ -5,7 +5,7 @@ import { systemClock } from '../../../src/base/clock.js';
 import { silentLogger } from '../../../src/base/logger.js';
 import { nodeDisk, promised } from '../../../src/storage/disk.js';
 import { createWal, readLogReach, simpleConfState } from '../../../src/storage/wal/index.js';
-import { temporaryFolder } from '../../support/folders.js';
+import { temporaryDirectory } from '../../support/directories.js';
 
 /** Records are `index/term`, with `s` before a snapshot. Then the reach, and the terms from there on. */
 const LOGS = {
@@ -18,7 +18,7 @@ const LOGS = {
 
 for (const [name, [records, reachIndex, terms]] of Object.entries(LOGS)) {
   test(`the reach of a log ${name}`, async (context) => {
-    const directory = join(temporaryFolder(context), 'wal');
+    const directory = join(temporaryDirectory(context), 'wal');
     const tools = { disk: nodeDisk, clock: systemClock, logger: silentLogger };
     const wal = await createWal({ directory }, tools, Buffer.alloc(4));
     for (const record of records.split(' ')) {

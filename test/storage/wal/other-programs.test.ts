@@ -14,13 +14,13 @@ import { type TestContext, test } from 'node:test';
 import { silentLogger } from '../../../src/base/logger.js';
 import { nodeDisk, promised } from '../../../src/storage/disk.js';
 import { createWal } from '../../../src/storage/wal/index.js';
-import { temporaryFolder } from '../../support/folders.js';
+import { temporaryDirectory } from '../../support/directories.js';
 import { ManualClock } from '../../support/manual-clock.js';
 
 const SEGMENT_BYTES = 256 << 10;
 
 async function openLog(t: TestContext) {
-  const directory = join(temporaryFolder(t), 'wal');
+  const directory = join(temporaryDirectory(t), 'wal');
   const clock = new ManualClock();
   const dependencies = { disk: nodeDisk, clock, logger: silentLogger };
   const wal = await createWal(
@@ -40,7 +40,7 @@ async function openLog(t: TestContext) {
 const HARMS: Record<string, (path: string) => void> = {
   deleted: (path) => rmSync(path),
   emptied: (path) => truncateSync(path),
-  'deleted with its folder': (path) => rmSync(dirname(path), { recursive: true }),
+  'deleted with its directory': (path) => rmSync(dirname(path), { recursive: true }),
   'replaced by a copy'(path) {
     cpSync(path, `${path}.copy`);
     renameSync(`${path}.copy`, path);

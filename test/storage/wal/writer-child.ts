@@ -5,7 +5,7 @@ import { silentLogger } from '../../../src/base/logger.js';
 import { createWal, nodeDisk, openWal, walExists } from '../../../src/storage/wal/index.js';
 
 const directory = process.argv[2];
-if (directory === undefined) throw new Error('usage: writer-child <folder>');
+if (directory === undefined) throw new Error('usage: writer-child <directory>');
 const options = { directory, segmentSizeBytes: 64 * 1024 };
 const dependencies = { disk: nodeDisk, clock: systemClock, logger: silentLogger };
 

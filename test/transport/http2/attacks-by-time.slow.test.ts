@@ -198,7 +198,7 @@ describe('graceful drain (RFC 9113 §6.8)', () => {
     const { client, service } = await open(context);
     client.call(1, 'x', LATE);
     await service.witness.until(() => service.witness.late.length === 1);
-    const drained = service.carrier.drain(60_000);
+    const drained = service.transport.drain(60_000);
     await client.until((frames) => frames.some((f) => f.type === FrameType.goAway), 'GOAWAY');
     assert.equal(
       client.received.find((f) => f.type === FrameType.goAway)?.payload.readUInt32BE(0),
@@ -241,10 +241,10 @@ describe('graceful drain (RFC 9113 §6.8)', () => {
     const { client, service } = await open(context);
     client.call(1, 'x', LATE);
     await service.witness.until(() => service.witness.late.length === 1);
-    await service.carrier.drain(50);
+    await service.transport.drain(50);
     await client.goodbye();
     const idle = await serveHttp2(context);
-    await idle.carrier.drain(60_000);
+    await idle.transport.drain(60_000);
   });
 
   it('waits for answers that are still being sent', async (context) => {
@@ -252,7 +252,7 @@ describe('graceful drain (RFC 9113 §6.8)', () => {
     client.call(1, 'x', LATE);
     await service.witness.until(() => service.witness.late.length === 1);
     service.witness.late[0]?.(Buffer.alloc(100_000));
-    const drained = service.carrier.drain(100);
+    const drained = service.transport.drain(100);
     // The drain's first 100 ms must pass without any effect.
     await new Promise((resolve) => setTimeout(resolve, 150));
     for (const id of [0, 1]) client.send(FrameType.windowUpdate, 0, id, uint32(1 << 20));
@@ -270,12 +270,12 @@ describe('graceful drain (RFC 9113 §6.8)', () => {
       if (++checks === 5) service.witness.late[0]?.(Buffer.from('done'));
       return true;
     };
-    await service.carrier.drain(20, hasPendingCalls);
+    await service.transport.drain(20, hasPendingCalls);
     assert.equal((await client.reply(1)).fields['grpc-status'], '0');
     const { client: other, service: stuck } = await open(context);
     other.call(1, 'x', LATE);
     await stuck.witness.until(() => stuck.witness.late.length === 1);
-    await stuck.carrier.drain(5, () => true);
+    await stuck.transport.drain(5, () => true);
     await other.goodbye();
   });
 });
@@ -292,7 +292,7 @@ describe('floods while the connection drains', () => {
       const { client, service } = await open(context, { limits });
       client.call(1, 'x', LATE);
       await service.witness.until(() => service.witness.late.length === 1);
-      void service.carrier.drain(60_000);
+      void service.transport.drain(60_000);
       const isPing = (f: { type: number }) => f.type === FrameType.ping;
       await client.until((frames) => frames.some(isPing), 'a ping');
       client.send(FrameType.ping, Flag.ack, 0, client.received.find(isPing)?.payload);

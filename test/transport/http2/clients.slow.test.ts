@@ -7,12 +7,12 @@ import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { createServer as createTlsServer } from 'node:tls';
 import { promisify } from 'node:util';
-import { createHttp2Carrier, type RpcMethod } from '../../../src/transport/index.js';
-import { temporaryFolder } from '../../support/folders.js';
+import { createHttp2Transport, type RpcMethod } from '../../../src/transport/index.js';
+import { temporaryDirectory } from '../../support/directories.js';
 import { GrpcClient } from '../../support/grpc.js';
 import { requireProgram } from '../../support/programs.js';
 import { message } from './raw-client.js';
-import { CARRIER_OPTIONS, testMethods, Witness } from './service.js';
+import { TRANSPORT_OPTIONS, testMethods, Witness } from './service.js';
 
 /* Other people's HTTP/2 and gRPC clients, in the clear and over TLS. */
 
@@ -39,20 +39,20 @@ interface Endpoint {
 }
 
 async function serve(context: TestContext, isTls: boolean): Promise<Endpoint | undefined> {
-  const folder = temporaryFolder(context);
-  const body = join(folder, 'body');
+  const directory = temporaryDirectory(context);
+  const body = join(directory, 'body');
   writeFileSync(body, message('hello'));
-  const carrier = createHttp2Carrier(CARRIER_OPTIONS, [
+  const transport = createHttp2Transport(TRANSPORT_OPTIONS, [
     ...testMethods(new Witness()),
     ...etcdMethods(),
   ]);
-  let server = createServer({ noDelay: true }, (socket) => carrier.accept(socket));
+  let server = createServer({ noDelay: true }, (socket) => transport.accept(socket));
   let certificate: string | undefined;
   if (isTls) {
     const openssl = requireProgram(context, 'openssl');
     if (openssl === undefined) return undefined;
-    certificate = join(folder, 'cert.pem');
-    const key = join(folder, 'key.pem');
+    certificate = join(directory, 'cert.pem');
+    const key = join(directory, 'key.pem');
     await run(openssl, [
       ...['req', '-x509', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1', '-nodes'],
       ...['-subj', '/CN=localhost', '-addext', 'subjectAltName=DNS:localhost,IP:127.0.0.1'],
@@ -60,11 +60,11 @@ async function serve(context: TestContext, isTls: boolean): Promise<Endpoint | u
     ]);
     server = createTlsServer(
       { cert: readFileSync(certificate), key: readFileSync(key), ALPNProtocols: ['h2'] },
-      (socket) => carrier.accept(socket),
+      (socket) => transport.accept(socket),
     );
   }
   context.after(() => {
-    carrier.close();
+    transport.close();
     server.close();
   });
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));

@@ -3,7 +3,7 @@ import { connect, createServer } from 'node:net';
 import { describe, it, type TestContext } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { CLIENT_PREFACE, FrameType } from '../../../src/transport/http2/protocol.js';
-import { createHttp2Carrier, type RpcMethod } from '../../../src/transport/index.js';
+import { createHttp2Transport, type RpcMethod } from '../../../src/transport/index.js';
 import { type Census, takeCensus } from '../../support/census.js';
 import { GrpcClient } from '../../support/grpc.js';
 import { seed } from '../../support/seed.js';
@@ -13,7 +13,7 @@ import { Dice } from './fuzz/dice.js';
 import { randomFrames, randomSettings } from './fuzz/random-frames.js';
 import { changedSession, readSessions } from './fuzz/recorded-sessions.js';
 import { frame } from './raw-client.js';
-import { CARRIER_OPTIONS, listenFor, strictLogger, testMethods, Witness } from './service.js';
+import { listenFor, strictLogger, TRANSPORT_OPTIONS, testMethods, Witness } from './service.js';
 
 /*
  * Frames made up at random, and what real clients have sent, changed: the server may send such clients
@@ -46,13 +46,13 @@ function etcdMethods(witness: Witness): RpcMethod[] {
 
 async function serve(context: TestContext) {
   const witness = new Witness();
-  const carrier = createHttp2Carrier(
-    { ...CARRIER_OPTIONS, limits: { resetBurst: 100, prefaceTimeoutMs: 1000 } },
+  const transport = createHttp2Transport(
+    { ...TRANSPORT_OPTIONS, limits: { resetBurst: 100, prefaceTimeoutMs: 1000 } },
     [...testMethods(witness), ...etcdMethods(witness)],
     { logger: strictLogger },
   );
-  const server = createServer({ noDelay: true }, (socket) => carrier.accept(socket));
-  const port = await listenFor(carrier, context, server);
+  const server = createServer({ noDelay: true }, (socket) => transport.accept(socket));
+  const port = await listenFor(transport, context, server);
   const connections = (): Promise<number> =>
     new Promise((resolve) => server.getConnections((_error, count) => resolve(count)));
   return { port, witness, connections };

@@ -2,18 +2,18 @@ import assert from 'node:assert/strict';
 import { createServer } from 'node:net';
 import { describe, it, type TestContext } from 'node:test';
 import { ErrorCode, Flag, FrameType } from '../../../src/transport/http2/protocol.js';
-import { createHttp2Carrier } from '../../../src/transport/index.js';
+import { createHttp2Transport } from '../../../src/transport/index.js';
 import { RawClient, requestWith } from './raw-client.js';
-import { CARRIER_OPTIONS, listenFor, testMethods, Witness } from './service.js';
+import { listenFor, TRANSPORT_OPTIONS, testMethods, Witness } from './service.js';
 
 const HEALTH = requestWith({ ':method': 'GET', ':path': '/health', 'content-type': undefined });
 const WHOLE = Flag.endHeaders | Flag.endStream;
 
-/** Connects to a carrier beside a server for plain HTTP, which new connections reach by their first request. */
+/** Connects to a transport beside a server for plain HTTP, which new connections reach by their first request. */
 async function openSorted(context: TestContext): Promise<RawClient> {
-  const carrier = createHttp2Carrier(CARRIER_OPTIONS, testMethods(new Witness()));
-  const server = createServer((socket) => carrier.accept(socket, undefined, true));
-  const client = await RawClient.open(await listenFor(carrier, context, server));
+  const transport = createHttp2Transport(TRANSPORT_OPTIONS, testMethods(new Witness()));
+  const server = createServer((socket) => transport.accept(socket, undefined, true));
+  const client = await RawClient.open(await listenFor(transport, context, server));
   context.after(() => client.close());
   return client;
 }

@@ -1,10 +1,10 @@
 import { createServer, type Server } from 'node:net';
 import { GrpcCode, RpcError } from '../../../src/base/errors.js';
 import type { Logger } from '../../../src/base/logger.js';
-import { createGrpcJsCarrier } from '../../../src/transport/grpc-js-carrier.js';
+import { createGrpcJsTransport } from '../../../src/transport/grpc-js-transport.js';
 import {
-  type Carrier,
-  createHttp2Carrier,
+  createHttp2Transport,
+  type GrpcTransport,
   type Http2Limits,
   type RpcMethod,
   type StreamCall,
@@ -72,7 +72,7 @@ function receiver(
   };
 }
 
-/** Handlers that show what a carrier does; `/test.Echo/…`. */
+/** Handlers that show what a transport does; `/test.Echo/…`. */
 export function testMethods(witness: Witness): RpcMethod[] {
   return [
     {
@@ -253,7 +253,7 @@ export function testMethods(witness: Witness): RpcMethod[] {
   ];
 }
 
-export const CARRIER_OPTIONS = {
+export const TRANSPORT_OPTIONS = {
   maxReceiveBytes: 2 * 1024 * 1024,
   maxConcurrentStreams: 2 ** 32 - 1,
   keepaliveMinTimeMs: 5000,
@@ -277,40 +277,47 @@ export const strictLogger: Logger = {
 export interface Service {
   readonly port: number;
   readonly witness: Witness;
-  readonly carrier: Carrier;
+  readonly transport: GrpcTransport;
 }
 
-export type ServiceOptions = Partial<typeof CARRIER_OPTIONS> & {
+export type ServiceOptions = Partial<typeof TRANSPORT_OPTIONS> & {
   readonly limits?: Partial<Http2Limits>;
 };
 
 /** Serves the test methods over our own HTTP/2 on a port of the system's choice. */
 export async function serveHttp2(cleanup: Cleanup, options: ServiceOptions = {}): Promise<Service> {
   const witness = new Witness();
-  const carrier = createHttp2Carrier({ ...CARRIER_OPTIONS, ...options }, testMethods(witness), {
-    logger: strictLogger,
-  });
-  return { port: await listenFor(carrier, cleanup), witness, carrier };
+  const transport = createHttp2Transport(
+    { ...TRANSPORT_OPTIONS, ...options },
+    testMethods(witness),
+    {
+      logger: strictLogger,
+    },
+  );
+  return { port: await listenFor(transport, cleanup), witness, transport };
 }
 
 /** The same over the reference. */
 export async function serveGrpcJs(
   cleanup: Cleanup,
-  options: Partial<typeof CARRIER_OPTIONS> = {},
+  options: Partial<typeof TRANSPORT_OPTIONS> = {},
 ): Promise<Service> {
   const witness = new Witness();
-  const carrier = createGrpcJsCarrier({ ...CARRIER_OPTIONS, ...options }, testMethods(witness));
-  return { port: await listenFor(carrier, cleanup), witness, carrier };
+  const transport = createGrpcJsTransport(
+    { ...TRANSPORT_OPTIONS, ...options },
+    testMethods(witness),
+  );
+  return { port: await listenFor(transport, cleanup), witness, transport };
 }
 
-/** Listens on a port of the system's choice, for a carrier that takes what `server` gives it. */
+/** Listens on a port of the system's choice, for a transport that takes what `server` gives it. */
 export function listenFor(
-  carrier: Carrier,
+  transport: GrpcTransport,
   cleanup: Cleanup,
-  server: Server = createServer({ noDelay: true }, (socket) => carrier.accept(socket)),
+  server: Server = createServer({ noDelay: true }, (socket) => transport.accept(socket)),
 ): Promise<number> {
   cleanup.after(() => {
-    carrier.close();
+    transport.close();
     server.close();
   });
   return new Promise((resolve, reject) => {

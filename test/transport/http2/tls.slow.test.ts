@@ -5,11 +5,11 @@ import { describe, it, type TestContext } from 'node:test';
 import { type ConnectionOptions, connect, type TLSSocket } from 'node:tls';
 import { systemClock } from '../../../src/base/clock.js';
 import { silentLogger } from '../../../src/base/logger.js';
-import { createHttp2Carrier, TlsAcceptor } from '../../../src/transport/index.js';
-import { CertificateAuthority, requireOpenssl } from '../../support/certificates.js';
+import { createHttp2Transport, TlsAcceptor } from '../../../src/transport/index.js';
+import { requireOpenssl, TestCa } from '../../support/certificates.js';
 import { PLAIN } from '../tls-server.js';
 import { RawClient } from './raw-client.js';
-import { CARRIER_OPTIONS, listenFor, testMethods, Witness } from './service.js';
+import { listenFor, TRANSPORT_OPTIONS, testMethods, Witness } from './service.js';
 
 /* What RFC 9113 §3.2 and §9.2 ask of HTTP/2 over TLS, of the acceptor that the daemon uses. */
 
@@ -18,8 +18,8 @@ type Dial = (options?: ConnectionOptions) => Promise<TLSSocket>;
 /** Serves the test methods behind TLS; the way to reach them. */
 async function serve(context: TestContext): Promise<Dial | undefined> {
   if (!requireOpenssl(context)) return undefined;
-  const authority = CertificateAuthority.create(context);
-  const carrier = createHttp2Carrier(CARRIER_OPTIONS, testMethods(new Witness()));
+  const authority = TestCa.create(context);
+  const transport = createHttp2Transport(TRANSPORT_OPTIONS, testMethods(new Witness()));
   const acceptor = new TlsAcceptor(
     {
       tls: { ...PLAIN, ...authority.issue('server') },
@@ -27,10 +27,10 @@ async function serve(context: TestContext): Promise<Dial | undefined> {
       protocols: ['h2', 'http/1.1'],
       checksAddress: false,
     },
-    { clock: systemClock, logger: silentLogger, take: (socket) => carrier.accept(socket) },
+    { clock: systemClock, logger: silentLogger, take: (socket) => transport.accept(socket) },
   );
   const server = createServer((socket) => acceptor.accept(socket));
-  const port = await listenFor(carrier, context, server);
+  const port = await listenFor(transport, context, server);
   const ca = readFileSync(authority.caFile);
   return (options = {}) =>
     new Promise((resolve, reject) => {

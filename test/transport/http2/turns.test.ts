@@ -5,7 +5,11 @@ import { type TestContext, test } from 'node:test';
 import { systemClock } from '../../../src/base/clock.js';
 import { FairShare } from '../../../src/base/fair-share.js';
 import { CLIENT_PREFACE, Flag, FrameType, Setting } from '../../../src/transport/http2/protocol.js';
-import { type Carrier, createHttp2Carrier, type RpcMethod } from '../../../src/transport/index.js';
+import {
+  createHttp2Transport,
+  type GrpcTransport,
+  type RpcMethod,
+} from '../../../src/transport/index.js';
 import { sortConnection } from '../../../src/transport/listener.js';
 import { block, frame, message, REQUEST, setting, uint32 } from './raw-client.js';
 
@@ -85,13 +89,13 @@ class UsedUpShare extends FairShare {
   }
 }
 
-/** A carrier with a single method. */
-function startCarrier(
+/** A transport with a single method. */
+function startTransport(
   context: TestContext,
   method: RpcMethod = LARGE_ANSWER,
   fairShare?: FairShare,
-): Carrier {
-  const carrier = createHttp2Carrier(
+): GrpcTransport {
+  const transport = createHttp2Transport(
     {
       maxReceiveBytes: 1 << 20,
       maxConcurrentStreams: 100,
@@ -102,8 +106,8 @@ function startCarrier(
     [method],
     fairShare === undefined ? {} : { fairShare },
   );
-  context.after(() => carrier.close());
-  return carrier;
+  context.after(() => transport.close());
+  return transport;
 }
 
 const WINDOW_UPDATE = frame(FrameType.windowUpdate, 0, 0, uint32(1));
@@ -117,7 +121,7 @@ const REQUEST_BYTES = Buffer.concat([
 
 test('a large answer leaves in parts of half a megabyte, or two, a turn', async (context) => {
   const socket = new GreedySocket();
-  startCarrier(context).accept(socket);
+  startTransport(context).accept(socket);
   socket.push(REQUEST_BYTES);
   while (socket.takenBytes < ANSWER_BYTES) await new Promise(setImmediate);
   const most = Math.max(...socket.bytesOfTurn.values());
@@ -125,10 +129,10 @@ test('a large answer leaves in parts of half a megabyte, or two, a turn', async 
 });
 
 test('many clients with large answers get no more in a turn than one, also while they open their windows', async (context) => {
-  const carrier = startCarrier(context);
+  const transport = startTransport(context);
   const sockets = Array.from({ length: 8 }, () => new GreedySocket());
   for (const socket of sockets) {
-    carrier.accept(socket);
+    transport.accept(socket);
     socket.push(REQUEST_BYTES);
   }
   while (sockets.some((socket) => socket.takenBytes < ANSWER_BYTES)) {
@@ -150,7 +154,7 @@ test('long answers pause between their parts when they have to give way, but eve
   const pausesOf = async (method: RpcMethod): Promise<number> => {
     const fairShare = new UsedUpShare({ clock: systemClock, store: { revision: 1 } });
     const socket = new GreedySocket();
-    startCarrier(context, method, fairShare).accept(socket);
+    startTransport(context, method, fairShare).accept(socket);
     socket.push(REQUEST_BYTES);
     while (socket.takenBytes < ANSWER_BYTES) await new Promise(setImmediate);
     return fairShare.pauses;
@@ -163,10 +167,10 @@ const nextTurn = () => new Promise(setImmediate);
 const say = (socket: Socket, text: string) =>
   socket.push(frame(FrameType.data, 0, 1, message(text)));
 
-/** A carrier that notes what it hears on the streams of its clients, who arrive as they do through a listener. */
+/** A transport that notes what it hears on the streams of its clients, who arrive as they do through a listener. */
 function startHearing(context: TestContext) {
   const heard: string[] = [];
-  const carrier = startCarrier(context, {
+  const transport = startTransport(context, {
     kind: 'bidi',
     path: LARGE_ANSWER.path,
     open: () => ({
@@ -184,7 +188,7 @@ function startHearing(context: TestContext) {
   const connect = (): Socket => {
     const socket = new GreedySocket();
     sortConnection(socket, {
-      http2: (sorted) => carrier.accept(sorted),
+      http2: (sorted) => transport.accept(sorted),
       http1: () => assert.fail(),
     });
     socket.push(opening);

@@ -50,9 +50,9 @@ export class S3Storage implements BackupStorage {
     return new S3Storage(new S3Client(settings, { http, clock: systemClock }));
   }
 
-  async *list(folder: string, after = ''): AsyncGenerator<string> {
+  async *list(directory: string, after = ''): AsyncGenerator<string> {
     const { prefix } = this.#client.settings;
-    const within = folder === '' ? prefix : `${prefix}${folder}/`;
+    const within = directory === '' ? prefix : `${prefix}${directory}/`;
     for await (const key of this.#listing.keys(within, after === '' ? '' : prefix + after)) {
       yield key.slice(prefix.length);
     }

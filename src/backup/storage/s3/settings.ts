@@ -70,7 +70,7 @@ export async function readS3Settings(
     region: variables.AWS_REGION || variables.AWS_DEFAULT_REGION || profile?.region || 'us-east-1',
     // Few private services have a DNS name for each bucket.
     isPathStyle: style === 'auto' ? Boolean(endpoint) : style === 'path',
-    authorities: await readAuthorities(variables.AWS_CA_BUNDLE || profile?.ca_bundle, variables),
+    authorities: await readCaPool(variables.AWS_CA_BUNDLE || profile?.ca_bundle, variables),
   };
 }
 
@@ -110,7 +110,7 @@ function keysOf(variables: NodeJS.ProcessEnv): Keys | undefined {
 }
 
 /** The bundle adds to what Node.js trusts: a private bucket may get its credentials from Amazon. */
-async function readAuthorities(
+async function readCaPool(
   bundlePath: string | undefined,
   { NODE_EXTRA_CA_CERTS: extraPath }: NodeJS.ProcessEnv,
 ): Promise<string[] | undefined> {

@@ -1,6 +1,6 @@
-import { folderOf } from '../../../base/folder-of.js';
 import { Largest } from '../../../base/largest.js';
 import { prefixEnd } from '../../../base/prefix-end.js';
+import { childPrefixOf } from '../../../base/prefix-of.js';
 import type { RangeRequest, RangeResponse } from '../../../proto/generated/etcdserverpb.js';
 import {
   type FolderUsage,
@@ -75,7 +75,7 @@ class UsageReader {
       const prefix = this.#prefix;
       const { count, kvs } = await this.#range(prefix, prefix, { limit: 1, keysOnly: true });
       const first = kvs[0]?.key.toString('latin1') ?? '';
-      const name = folderOf(first, prefix.toString('latin1'), this.#delimiter);
+      const name = childPrefixOf(first, prefix.toString('latin1'), this.#delimiter);
       if (name === undefined) return;
       const folder = Buffer.from(name, 'latin1');
       const inside = await this.#range(folder, folder, { countOnly: true });
@@ -126,7 +126,7 @@ class UsageReader {
 
   #add(pair: KeyValue): void {
     const key = pair.key.toString('latin1');
-    const folder = folderOf(key, this.#prefix.toString('latin1'), this.#delimiter);
+    const folder = childPrefixOf(key, this.#prefix.toString('latin1'), this.#delimiter);
     const name = Buffer.from(folder ?? key, 'latin1');
     if (this.#current?.name.equals(name) !== true) {
       this.#close();

@@ -12,7 +12,7 @@ import {
   layoutOf,
   memberLayoutOf,
   PROMOTION_REQUEST,
-  STANDBY_FOLDER,
+  STANDBY_DIRECTORY,
   STANDBY_LOCK,
   STANDBY_STATE,
   STANDBY_STORE,
@@ -26,7 +26,7 @@ import {
   damageBehind,
 } from '../../../storage/backend/index.js';
 import { readWholeFile } from '../../../storage/disk.js';
-import { makeFolder } from '../../../storage/make-folder.js';
+import { makeDurableDirectory } from '../../../storage/make-directory.js';
 import { writeSmallFile } from '../../../storage/write-blocks.js';
 import { isVacant } from '../../directory/new-member.js';
 import type { ReplayDependencies } from '../replay.js';
@@ -40,7 +40,7 @@ const REQUEST_MS = 30_000;
 export interface StandbyState extends Position {
   readonly cluster: string;
   readonly history: string;
-  /** The folder with the store, which is named after the base that it was made of. */
+  /** The directory with the store, which is named after the base that it was made of. */
   readonly store: string;
   /** The name of the last applied segment, after which listings begin; '' for the whole cluster. */
   readonly cursor: string;
@@ -53,27 +53,27 @@ export interface StandbyState extends Position {
 /** The data directory of a standby. An empty `member.part` keeps a member from starting here without data. */
 export class StandbyDirectory {
   readonly dataDir: string;
-  readonly folder: string;
+  readonly directory: string;
   readonly #dependencies: ReplayDependencies;
 
   constructor(dataDir: string, dependencies: ReplayDependencies) {
     this.dataDir = dataDir;
-    this.folder = join(dataDir, STANDBY_FOLDER);
+    this.directory = join(dataDir, STANDBY_DIRECTORY);
     this.#dependencies = dependencies;
   }
 
   backendOf({ store }: Pick<StandbyState, 'store'>): string {
-    return memberLayoutOf(join(this.folder, store)).backendPath;
+    return memberLayoutOf(join(this.directory, store)).backendPath;
   }
 
   /** @throws BackupError if the directory has other content */
   async checkUsable(): Promise<void> {
     const { disk } = this.#dependencies;
-    const { memberFolder, promotedMark } = layoutOf(this.dataDir);
-    const hasMember = await disk.exists(memberFolder);
+    const { memberDirectory, promotedMark } = layoutOf(this.dataDir);
+    const hasMember = await disk.exists(memberDirectory);
     const isUsable =
       !hasMember &&
-      ((await disk.exists(this.folder)) ||
+      ((await disk.exists(this.directory)) ||
         (await isVacant({ dataDir: this.dataDir, walDir: '' }, disk)));
     if (isUsable) return;
     const advice = hasMember
@@ -85,14 +85,14 @@ export class StandbyDirectory {
   }
 
   async create(): Promise<void> {
-    await makeFolder(join(this.dataDir, UNFINISHED_MEMBER), this.#dependencies.disk);
-    await makeFolder(this.folder, this.#dependencies.disk);
+    await makeDurableDirectory(join(this.dataDir, UNFINISHED_MEMBER), this.#dependencies.disk);
+    await makeDurableDirectory(this.directory, this.#dependencies.disk);
   }
 
   /** Returns the function that releases the lock; undefined if another process has it. */
   async lock(): Promise<(() => Promise<void>) | undefined> {
     try {
-      const path = join(this.folder, STANDBY_LOCK);
+      const path = join(this.directory, STANDBY_LOCK);
       const lock = await Backend.open({ path }, this.#dependencies).catch(
         async (error: unknown) => {
           if (damageBehind(error) === undefined) throw error;
@@ -111,7 +111,7 @@ export class StandbyDirectory {
   /** Undefined if the standby has no store yet, or the file is lost or damaged. */
   async readState(): Promise<StandbyState | undefined> {
     const { disk } = this.#dependencies;
-    const path = join(this.folder, STANDBY_STATE);
+    const path = join(this.directory, STANDBY_STATE);
     if (!(await disk.exists(path))) return undefined;
     if ((await disk.fileSizeBytes(path)) > MAX_STATE_BYTES) return undefined;
     return parseState(Buffer.from(await readWholeFile(disk, path, MAX_STATE_BYTES)));
@@ -119,19 +119,19 @@ export class StandbyDirectory {
 
   /** The next command makes a new store. */
   async removeState(): Promise<void> {
-    await this.#dependencies.disk.removeTree(join(this.folder, STANDBY_STATE));
+    await this.#dependencies.disk.removeTree(join(this.directory, STANDBY_STATE));
   }
 
-  /** The folders of all stores, those of older histories first. */
+  /** The directories of all stores, those of older histories first. */
   async listStores(): Promise<string[]> {
-    return (await this.#namesIn(this.folder)).filter((name) => STORE_NAME.test(name));
+    return (await this.#namesIn(this.directory)).filter((name) => STORE_NAME.test(name));
   }
 
   /** Moves a store to where it outlasts a promotion, and hinders no restore. */
   async keepStore(store: string): Promise<void> {
     const { disk } = this.#dependencies;
-    await disk.rename(join(this.folder, store), this.keptPathOf(store));
-    for (const folder of [this.dataDir, this.folder]) await disk.syncDirectory(folder);
+    await disk.rename(join(this.directory, store), this.keptPathOf(store));
+    for (const directory of [this.dataDir, this.directory]) await disk.syncDirectory(directory);
   }
 
   keptPathOf(store: string): string {
@@ -187,48 +187,48 @@ export class StandbyDirectory {
     while (taken.includes(store) || (await disk.exists(this.keptPathOf(store)))) store += '-2';
     try {
       await this.removeStore(part);
-      await makeFolder(join(this.folder, part), disk);
+      await makeDurableDirectory(join(this.directory, part), disk);
       await fill(this.backendOf({ store: part }));
     } catch (error) {
       await this.removeStore(part);
       throw error;
     }
-    await disk.rename(join(this.folder, part), join(this.folder, store));
-    await disk.syncDirectory(this.folder);
+    await disk.rename(join(this.directory, part), join(this.directory, store));
+    await disk.syncDirectory(this.directory);
     return store;
   }
 
   removeStore(store: string): Promise<void> {
-    return this.#dependencies.disk.removeTree(join(this.folder, store));
+    return this.#dependencies.disk.removeTree(join(this.directory, store));
   }
 
   async writeState(state: StandbyState): Promise<void> {
     const { disk } = this.#dependencies;
     const text = `${JSON.stringify(state, undefined, 2)}\n`;
-    await writeSmallFile(disk, join(this.folder, STANDBY_STATE), text);
+    await writeSmallFile(disk, join(this.directory, STANDBY_STATE), text);
   }
 
   /** Removes the stores that were replaced or never completed. */
   async removeStoresExcept(store: string | undefined): Promise<void> {
     const { disk } = this.#dependencies;
-    for (const name of await disk.readDirectory(this.folder)) {
+    for (const name of await disk.readDirectory(this.directory)) {
       if (name.startsWith(STANDBY_STORE) && name !== store)
-        await disk.removeTree(join(this.folder, name));
+        await disk.removeTree(join(this.directory, name));
     }
   }
 
   async requestPromotion(): Promise<void> {
-    await writeSmallFile(this.#dependencies.disk, join(this.folder, PROMOTION_REQUEST), '');
+    await writeSmallFile(this.#dependencies.disk, join(this.directory, PROMOTION_REQUEST), '');
   }
 
   async withdrawRequest(): Promise<void> {
-    await this.#dependencies.disk.removeTree(join(this.folder, PROMOTION_REQUEST));
+    await this.#dependencies.disk.removeTree(join(this.directory, PROMOTION_REQUEST));
   }
 
   async checkRequested(): Promise<boolean> {
     const { disk, clock } = this.#dependencies;
     const writtenMs = await disk
-      .writtenUnixMs(join(this.folder, PROMOTION_REQUEST))
+      .writtenUnixMs(join(this.directory, PROMOTION_REQUEST))
       .catch(() => undefined);
     return writtenMs !== undefined && Math.abs(clock.unixMs() - writtenMs) < REQUEST_MS;
   }
@@ -240,15 +240,15 @@ export class StandbyDirectory {
   /** Whether a promoted member has a successor, or is getting one. That gets the mark. */
   async inheritPromotion(): Promise<boolean> {
     const { disk } = this.#dependencies;
-    const { memberFolder, promotedMark, replacedMember } = layoutOf(this.dataDir);
+    const { memberDirectory, promotedMark, replacedMember } = layoutOf(this.dataDir);
     const former = await this.#findPromotedAside();
     if (former === undefined) return false;
-    if (await disk.exists(memberFolder)) {
+    if (await disk.exists(memberDirectory)) {
       // If this fails, the mark counts where it is.
       await disk.rename(memberLayoutOf(former).promotedMark, promotedMark).catch(() => {});
       return true;
     }
-    if (await disk.exists(this.folder)) return false;
+    if (await disk.exists(this.directory)) return false;
     // Otherwise a person may want a standby again, and a member would start empty.
     return former === replacedMember || disk.exists(join(this.dataDir, UNFINISHED_MEMBER));
   }
@@ -259,33 +259,33 @@ export class StandbyDirectory {
     const open = shellLine(
       'mv',
       join(this.dataDir, UNFINISHED_MEMBER),
-      layoutOf(this.dataDir).memberFolder,
+      layoutOf(this.dataDir).memberDirectory,
     );
     this.#dependencies.logger.warn('the promoted member was set aside: this is a standby again', {
-      advice: `to let a member join its cluster from here instead, stop this command, and run: ${shellLine('mv', this.folder, former)} && ${open}`,
+      advice: `to let a member join its cluster from here instead, stop this command, and run: ${shellLine('mv', this.directory, former)} && ${open}`,
     });
   }
 
   /** Removes all that only a standby needs. */
   async remove(): Promise<void> {
-    await this.#dependencies.disk.removeTree(this.folder);
+    await this.#dependencies.disk.removeTree(this.directory);
     await this.#dependencies.disk.removeTree(join(this.dataDir, UNFINISHED_MEMBER));
   }
 
   async #findPromotedAside(): Promise<string | undefined> {
     for (const name of (await this.#namesIn(this.dataDir)).reverse()) {
       if (!name.startsWith(DAMAGED_MEMBER) || name.startsWith(KEPT_STORE)) continue;
-      const { memberFolder, promotedMark } = memberLayoutOf(join(this.dataDir, name));
+      const { memberDirectory, promotedMark } = memberLayoutOf(join(this.dataDir, name));
       // A salvaged file has such a name, too.
       if (await this.#dependencies.disk.exists(promotedMark).catch(() => false))
-        return memberFolder;
+        return memberDirectory;
     }
     return undefined;
   }
 
-  async #namesIn(folder: string): Promise<string[]> {
+  async #namesIn(directory: string): Promise<string[]> {
     const { disk } = this.#dependencies;
-    return (await disk.exists(folder)) ? disk.readDirectory(folder) : [];
+    return (await disk.exists(directory)) ? disk.readDirectory(directory) : [];
   }
 }
 

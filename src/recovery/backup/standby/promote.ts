@@ -36,8 +36,8 @@ export interface PromoteOptions extends Targets, FoundingOptions {
   readonly restoreFlags?: readonly string[];
   /** How long to wait for the follower; 0 for no limit. */
   readonly timeoutMs: number;
-  /** Gives a folder to the user of the follower and the member, before either uses it again. */
-  readonly handOver: (folder: string) => Promise<void>;
+  /** Gives a directory to the user of the follower and the member, before either uses it again. */
+  readonly handOver: (dir: string) => Promise<void>;
 }
 
 export interface Promoted extends Position, StandbyPosition {
@@ -79,7 +79,7 @@ export async function promoteStandby(
     throw new BackupError(`${errorText(error)}: ${advice}`, { cause: error });
   } finally {
     await unlock();
-    for (const path of [directory.folder, ...(await directory.listKeptPaths())])
+    for (const path of [directory.directory, ...(await directory.listKeptPaths())])
       await options.handOver(path);
     await directory.withdrawRequest();
     await directory.warnOfKept();
@@ -123,15 +123,15 @@ async function promoteLocked(
     throw new BackupError(`an interrupted promotion has used --bump-revision=${revisionBump}`);
   }
   await directory.writeState({ ...state, revisionBump });
-  const folder = join(directory.folder, state.store);
+  const dir = join(directory.directory, state.store);
   const { walDir } = options;
-  await NewMember.complete(folder, options, dependencies.disk, async (member) => {
+  await NewMember.complete(dir, options, dependencies.disk, async (member) => {
     const { backendPath, promotedMark } = member.layout;
     // After an interruption the checkpoint may exist, and then none would become due.
     const whenRaised = isResumed ? undefined : () => writeCheckpoint(backendPath, dependencies);
     await refoundStore(member, { cluster, revision, revisionBump, whenRaised }, dependencies);
     await writeSmallFile(dependencies.disk, promotedMark, '');
-    for (const path of walDir === '' ? [folder] : [folder, walDir]) await options.handOver(path);
+    for (const path of walDir === '' ? [dir] : [dir, walDir]) await options.handOver(path);
   });
   return { history, index, revision, unixMs, revisionBump };
 }
@@ -164,7 +164,9 @@ async function readProgress(
     throw new BackupError(`${problem}: add this member to the new cluster without data`);
   const aside = join(dataDir, DAMAGED_MEMBER + Math.floor(clock.unixMs() / 1000));
   const steps = [
-    ...((await disk.exists(directory.folder)) ? [shellLine('mv', directory.folder, aside)] : []),
+    ...((await disk.exists(directory.directory))
+      ? [shellLine('mv', directory.directory, aside)]
+      : []),
     shellLine('etcdutl', 'backup', 'restore', storage.url, ...keyFlags, ...restoreFlags),
     shellLine('touch', layoutOf(dataDir).promotedMark),
   ];
@@ -236,7 +238,7 @@ async function takeLock(
     if (unlock !== undefined) return unlock;
     await sleep(clock, LOCK_INTERVAL_MS);
   } while (clock.nowMs() < endMs);
-  await handOver(directory.folder);
+  await handOver(directory.directory);
   await directory.withdrawRequest();
   throw new BackupError(`"backup follow" does not release ${directory.dataDir}: stop it first`);
 }

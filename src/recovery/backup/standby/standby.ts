@@ -209,8 +209,8 @@ export class Standby {
       const { index, revision } = this.#replay;
       if (index < state.index) throw new BackendCorruptError(`${path} has lost entries`);
       // A damaged cursor could lie behind all files that are still to come.
-      const { index: listed = Infinity, folder = 0 } = parsePiece(state.cursor) ?? {};
-      const cursor = Math.max(listed, folder) <= index ? state.cursor : '';
+      const { index: listed = Infinity, directory = 0 } = parsePiece(state.cursor) ?? {};
+      const cursor = Math.max(listed, directory) <= index ? state.cursor : '';
       this.state = { ...state, index, revision, cursor };
     } catch (error) {
       await this.#storeFailed(error);
@@ -345,7 +345,7 @@ export class Standby {
     const old = this.state ?? (await directory.readState());
     const needed = await this.#findNeeded(old, base, all);
     const kept = await directory.listKeptPaths();
-    kept.push(...needed.map((store) => join(directory.folder, store)));
+    kept.push(...needed.map((store) => join(directory.directory, store)));
     if (needed.length > 0 && kept.length > (limit.keptStores ?? Infinity)) {
       throw new BackupError(
         `too many old stores: delete or move away one of ${shellLine(...kept)}`,

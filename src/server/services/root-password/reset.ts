@@ -1,8 +1,8 @@
 /**
- * `etcdutl reset-root-password`. Whoever can write into a member's folder owns its data anyway, so a
+ * `etcdutl reset-root-password`. Whoever can write into a member's directory owns its data anyway, so a
  * file there is the proof, and no port has a part in it.
  *
- * 1. The command puts a request with the hash into the folder.
+ * 1. The command puts a request with the hash into the directory.
  * 2. The running member removes it durably, so it acts at most once.
  * 3. The member proposes an ordinary change of the password, and writes down the result.
  *
@@ -98,7 +98,7 @@ async function take(layout: MemberLayout, member: MemberParts): Promise<void> {
   const { disk, scope } = member;
   const [, id, endUnixMs, hash] = REQUEST.exec(await readText(disk, layout.passwordRequest)) ?? [];
   await disk.remove(layout.passwordRequest);
-  await disk.syncDirectory(layout.memberFolder);
+  await disk.syncDirectory(layout.memberDirectory);
   if (hash === undefined) throw new Error('it is not from "etcdutl reset-root-password"');
   if (scope.unixMs() > Number(endUnixMs)) throw new Error('it has expired');
   const result = await change(hash, member);

@@ -3,11 +3,11 @@
  * the process has too many open files, it continues without it and deletes it. The position in a later log would then hide
  * that entries are missing. So each log gets a second path until LevelDB has certainly read it:
  *
- * 1. Before the start, `hold` links the logs to the folder `held-logs`.
- * 2. After it, LevelDB's file `LOG` tells what it has read. If that is everything, the folder is removed.
+ * 1. Before the start, `hold` links the logs to the directory `held-logs`.
+ * 2. After it, LevelDB's file `LOG` tells what it has read. If that is everything, the directory is removed.
  * 3. Otherwise everything in it is written again, in order. The database contains a mixture meanwhile.
  *
- * Nothing else may be written before the folder is gone. So if a start finds it, the last one was interrupted, and it writes
+ * Nothing else may be written before the directory is gone. So if a start finds it, the last one was interrupted, and it writes
  * the logs again.
  */
 import { join } from 'node:path';
@@ -20,7 +20,7 @@ import { type LogFile, listLogs, syncLogs } from './logs.js';
 import type { TableSource } from './manifest.js';
 
 const HELD = 'held-logs';
-/** The folder while it is filled, and while it is removed. */
+/** The directory while it is filled, and while it is removed. */
 const INCOMPLETE = 'held-logs.part';
 /** LevelDB starts a new `LOG` each time it is opened. */
 const MAX_REPORT_BYTES = 1 << 20;
@@ -56,24 +56,24 @@ export class HeldLogs {
     if (this.#isInterrupted) return;
     const logs = await listLogs(disk, this.#path);
     this.#logs = logs.filter(({ number }) => number >= manifest.logNumber);
-    const folder = this.#pathOf(INCOMPLETE);
-    await disk.removeTree(folder);
+    const directory = this.#pathOf(INCOMPLETE);
+    await disk.removeTree(directory);
     if (this.#logs.length === 0) return;
-    await disk.makeDirectory(folder);
+    await disk.makeDirectory(directory);
     try {
       for (const { name } of this.#logs) {
-        await disk.link(join(this.#path, name), join(folder, name));
+        await disk.link(join(this.#path, name), join(directory, name));
       }
     } catch (error) {
       if (['EIO', 'ENOSPC'].some((code) => hasCode(error, code))) throw error;
       // Systems report in many ways that they have no links, or do not allow them.
       this.#logs = [];
-      await disk.removeTree(folder);
+      await disk.removeTree(directory);
       return;
     }
     // After a power loss, a damaged log would stop the repair.
-    await syncLogs(disk, folder);
-    await disk.rename(folder, this.#pathOf(HELD));
+    await syncLogs(disk, directory);
+    await disk.rename(directory, this.#pathOf(HELD));
   }
 
   /**
@@ -92,11 +92,11 @@ export class HeldLogs {
       await syncLogs(disk, this.#path);
     }
     // Its name must be gone at once and for good: written again later, the logs would replace newer data.
-    const folder = this.#pathOf(INCOMPLETE);
-    await disk.removeTree(folder);
-    await disk.rename(held, folder);
+    const directory = this.#pathOf(INCOMPLETE);
+    await disk.removeTree(directory);
+    await disk.rename(held, directory);
     await disk.syncDirectory(this.#path);
-    await disk.removeTree(folder);
+    await disk.removeTree(directory);
     return !wereRead;
   }
 

@@ -25,7 +25,7 @@ export type { BlockEntries } from './table-block.js';
 export {
   type CheckProgress,
   checkBeforeOpening,
-  checkFolder,
+  checkDirectory,
   checkTables,
   forgetStarts,
   verifyTable,

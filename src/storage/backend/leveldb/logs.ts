@@ -25,7 +25,7 @@ export interface LogFile {
   readonly number: number;
 }
 
-/** LevelDB's log files, ordered by number; empty if the folder does not exist. */
+/** LevelDB's log files, ordered by number; empty if the directory does not exist. */
 export async function listLogs(disk: Disk, path: string): Promise<LogFile[]> {
   if (!(await disk.exists(path))) return [];
   const logs: LogFile[] = [];

@@ -17,7 +17,7 @@ import { tableName } from './table-cursor.js';
 
 /** The only manifest that LevelDB does not sync. Each time it is opened, it creates one with a higher number. */
 const FIRST_MANIFEST = 'MANIFEST-000001';
-/** What exists before LevelDB accepts data: the first two manifests, a log, and the folder that holds logs. */
+/** What exists before LevelDB accepts data: the first two manifests, a log, and the directory that holds logs. */
 const FILES_WITHOUT_DATA =
   /^(CURRENT|LOCK|LOG|LOG\.old|MANIFEST-00000[12]|\d+\.(dbtmp|log)|held-logs(\.part)?)$/;
 
@@ -70,7 +70,7 @@ async function hasAllFiles(disk: Disk, path: string, files: Manifest): Promise<b
 /**
  * Whether the first start of this database was interrupted before it had data. `CURRENT` must name the first
  * manifest: the next one replaces it during the first start, and this is durable before LevelDB lists a table
- * and before the store syncs any data, because both sync the folder.
+ * and before the store syncs any data, because both sync the directory.
  */
 async function neverHadData(disk: Disk, path: string): Promise<boolean> {
   for (const name of await disk.readDirectory(path)) {

@@ -50,7 +50,7 @@ export interface TableSource {
   /** A walk does not verify the blocks with entries. */
   readonly skipsChecksums?: boolean;
   readonly disk: Disk;
-  /** The folder of the tables. */
+  /** The directory of the tables. */
   readonly path: string;
   /** The current tables; undefined if there is no database. */
   read(): Promise<Manifest | undefined>;
@@ -68,7 +68,7 @@ export interface ManifestOptions {
  */
 export class ManifestReader implements TableSource {
   readonly disk: Disk;
-  /** The folder of the database. */
+  /** The directory of the database. */
   readonly path: string;
   readonly #chunkBytes: number;
   /** The name of the manifest and the offset up to which it has been read. */

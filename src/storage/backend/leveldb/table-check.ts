@@ -163,13 +163,13 @@ async function countStarts({ disk, path }: TableSource, starts: number): Promise
   await file.truncate(starts).finally(() => file.close());
 }
 
-/** Call it when the database is closed, while its folder is still this one's. */
+/** Call it when the database is closed, while its directory is still this one's. */
 export function forgetStarts({ disk, path }: TableSource): Promise<void> {
   return disk.removeTree(join(path, START_COUNT)).catch(() => {});
 }
 
 /** Like {@link checkTables}, for a database that this process has not opened. */
-export async function* checkFolder(disk: Disk, path: string): AsyncGenerator<CheckProgress> {
+export async function* checkDirectory(disk: Disk, path: string): AsyncGenerator<CheckProgress> {
   const manifest = new ManifestReader(disk, path);
   if ((await manifest.read()) === undefined) {
     throw new BackendCorruptError(`backend: ${join(path, 'CURRENT')} is missing`);

@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { CleanupList } from '../../../support/cleanup.js';
-import { makeTemporaryFolder, removeFolder } from '../../../support/folders.js';
+import { makeTemporaryDirectory, removeDirectory } from '../../../support/directories.js';
 import { GrpcClient } from '../../../support/grpc.js';
 import { startMember } from '../../../support/member.js';
 import { findOnPath } from '../../../support/programs.js';
@@ -101,7 +101,7 @@ async function recordEtcdctl(etcdctl: string, address: string): Promise<void> {
 }
 
 const cleanup = new CleanupList();
-const folder = makeTemporaryFolder();
+const directory = makeTemporaryDirectory();
 try {
   const { port } = await serveHttp2(cleanup);
   const echo = await recorderOf(cleanup, port);
@@ -112,7 +112,7 @@ try {
   await recordNode(echo.address);
   echo.save('node-http2');
 
-  const body = join(folder, 'body');
+  const body = join(directory, 'body');
   writeFileSync(body, message('hello'));
   const grpc = ['-H', 'content-type: application/grpc', '-H', 'te: trailers'];
   const url = `http://${echo.address}/test.Echo/Echo`;
@@ -138,7 +138,7 @@ try {
     real.save('etcdctl');
   }
 } finally {
-  removeFolder(folder);
+  removeDirectory(directory);
   await cleanup.run();
 }
 process.exit();

@@ -9,12 +9,12 @@ import { interleaved, randomFrames } from './random-frames.js';
 
 /** The frames of each recorded session, without its preface. */
 export function readSessions(): [Buffer[], ...Buffer[][]] {
-  const folder = testDataPath('http2-sessions');
-  const [first, ...others] = readdirSync(folder)
+  const directory = testDataPath('http2-sessions');
+  const [first, ...others] = readdirSync(directory)
     .filter((name) => name.endsWith('.bin'))
     .sort()
-    .map((name) => framesOf(readFileSync(`${folder}/${name}`)));
-  if (first === undefined) throw new Error(`no sessions in ${folder}`);
+    .map((name) => framesOf(readFileSync(`${directory}/${name}`)));
+  if (first === undefined) throw new Error(`no sessions in ${directory}`);
   return [first, ...others];
 }
 

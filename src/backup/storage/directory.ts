@@ -1,23 +1,23 @@
 import { dirname, join } from 'node:path';
 import { type Disk, type DiskFile, hasCode } from '../../storage/disk.js';
-import { makeFolder } from '../../storage/make-folder.js';
+import { makeDurableDirectory } from '../../storage/make-directory.js';
 import { writeBlocks } from '../../storage/write-blocks.js';
 import { BackupError, MissingFileError } from '../errors.js';
 import type { BackupStorage, FileContent } from './storage.js';
 
-/** Parts of a name: cluster, history, folder and file. */
+/** Parts of a name: cluster, history, directory and file. */
 const NAME_PARTS = 4;
 /**
  * The suffix of files that are being written. If the process dies, its file remains until the
- * folder is removed.
+ * directory is removed.
  */
 const PART_SUFFIX = '.part';
 /** A new file system has this directory, and only root may read it. */
 const LOST_AND_FOUND = 'lost+found';
 const READ_BYTES = 1 << 20;
 
-/** A backup in a folder, for example on a network file system. */
-export class FolderStorage implements BackupStorage {
+/** A backup in a directory, for example on a network file system. */
+export class DirectoryStorage implements BackupStorage {
   readonly url: string;
   readonly #root: string;
   readonly #disk: Disk;
@@ -28,20 +28,20 @@ export class FolderStorage implements BackupStorage {
     this.#disk = disk;
   }
 
-  async *list(folder: string, after = ''): AsyncGenerator<string> {
-    const parts = folder === '' ? 1 : folder.split('/').length + 1;
-    for (const entry of await this.#namesIn(folder)) {
-      const name = folder === '' ? entry : `${folder}/${entry}`;
+  async *list(dir: string, after = ''): AsyncGenerator<string> {
+    const parts = dir === '' ? 1 : dir.split('/').length + 1;
+    for (const entry of await this.#namesIn(dir)) {
+      const name = dir === '' ? entry : `${dir}/${entry}`;
       if (parts < NAME_PARTS) {
-        // Skip the folders before the one that contains `after`.
+        // Skip the directories before the one that contains `after`.
         if (name >= after.slice(0, name.length)) yield* this.list(name, after);
       } else if (name > after && !name.endsWith(PART_SUFFIX)) yield name;
     }
   }
 
-  async *listAll(start: string, folder = ''): AsyncGenerator<string> {
-    for (const entry of await this.#namesIn(folder)) {
-      const name = folder === '' ? entry : `${folder}/${entry}`;
+  async *listAll(start: string, dir = ''): AsyncGenerator<string> {
+    for (const entry of await this.#namesIn(dir)) {
+      const name = dir === '' ? entry : `${dir}/${entry}`;
       // Hidden directories belong to the file server, like `.snapshot`, and may be huge.
       if (entry.startsWith('.')) continue;
       const isDirectory = await this.#disk.readDirectory(join(this.#root, name)).then(
@@ -90,11 +90,11 @@ export class FolderStorage implements BackupStorage {
 
   async remove(names: readonly string[]): Promise<void> {
     for (const name of names) await this.#disk.removeTree(join(this.#root, name));
-    const folders = new Set(names.map((name) => dirname(name)));
-    for (const folder of [...folders, ...new Set([...folders].map((path) => dirname(path)))]) {
-      const left = await this.#namesIn(folder);
+    const directories = new Set(names.map((name) => dirname(name)));
+    for (const dir of [...directories, ...new Set([...directories].map((path) => dirname(path)))]) {
+      const left = await this.#namesIn(dir);
       const isEmpty = left.every((name) => name.endsWith(PART_SUFFIX));
-      if (isEmpty) await this.#disk.removeTree(join(this.#root, folder));
+      if (isEmpty) await this.#disk.removeTree(join(this.#root, dir));
     }
   }
 
@@ -104,15 +104,15 @@ export class FolderStorage implements BackupStorage {
     } catch (error) {
       if (!hasCode(error, 'ENOENT')) throw error;
       await this.#mustBeThere();
-      await makeFolder(dirname(path), this.#disk);
+      await makeDurableDirectory(dirname(path), this.#disk);
       return this.#disk.open(path, 'create');
     }
   }
 
-  /** Returns nothing if the folder does not exist. */
-  async #namesIn(folder: string): Promise<string[]> {
+  /** Returns nothing if the directory does not exist. */
+  async #namesIn(dir: string): Promise<string[]> {
     try {
-      const names = await this.#disk.readDirectory(join(this.#root, folder));
+      const names = await this.#disk.readDirectory(join(this.#root, dir));
       return names.filter((name) => name !== LOST_AND_FOUND);
     } catch (error) {
       if (!hasCode(error, 'ENOENT') && !hasCode(error, 'ENOTDIR')) throw error;

@@ -4,14 +4,14 @@ import { join } from 'node:path';
 import test from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { openRecords } from '../../src/backup/index.js';
-import { KEPT_VERSIONS } from '../../src/backup/storage/folder-records.js';
+import { KEPT_VERSIONS } from '../../src/backup/storage/directory-records.js';
 import { RunningCommand } from '../support/command.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 
 const WRITES = 40;
 
 test('processes that race for a record lose no confirmed write, and make no refused one', async (t) => {
-  const root = temporaryFolder(t);
+  const root = temporaryDirectory(t);
   const url = pathToFileURL(root).href;
   const program = join(import.meta.dirname, 'racing-writer.js');
   const writers = ['p', 'q', 'r'].map(

@@ -15,7 +15,7 @@ import { pemBlocks } from './pem.js';
  * Trusted certificates. Each is parsed when a chain first asks for its name, because a system has
  * more than a hundred. One that turns out to be malformed is not trusted.
  */
-export class Authorities {
+export class CaPool {
   /**
    * In PEM format, for OpenSSL: it names them when it asks a client for a certificate, and completes
    * our own chain with them. Its opinion of the other side does not count.
@@ -65,7 +65,7 @@ export class Authorities {
  * revocation lists, which etcd refuses here, are skipped.
  * @throws TlsError in Go's wording; also if the file contains none, because then nobody would be trusted
  */
-export function readAuthorityFile(caFile: string): X509Certificate[] {
+export function readCaFile(caFile: string): X509Certificate[] {
   const certificates = pemBlocks(readTlsFile(caFile)).flatMap(({ label, der }) => {
     const parse = (): X509Certificate => parseX509(der);
     return label === 'CERTIFICATE' ? [inFile(caFile, parse)] : ifWellFormed(parse);
@@ -74,10 +74,10 @@ export function readAuthorityFile(caFile: string): X509Certificate[] {
   return certificates;
 }
 
-/** @throws TlsError like {@link readAuthorityFile} */
-export function readAuthorities(caFile: string): Authorities {
-  const certificates = readAuthorityFile(caFile);
-  return new Authorities(
+/** @throws TlsError like {@link readCaFile} */
+export function readCaPool(caFile: string): CaPool {
+  const certificates = readCaFile(caFile);
+  return new CaPool(
     certificates.map(({ raw }) => raw),
     certificates.map(String),
   );

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { dirname } from 'node:path';
 import { test } from 'node:test';
-import { makeFolder } from '../../src/storage/make-folder.js';
+import { makeDurableDirectory } from '../../src/storage/make-directory.js';
 
-/** Folders whose names are on disk only once the folder above was synced. */
-class Folders {
+/** Directories whose names are on disk only once the directory above was synced. */
+class Directories {
   readonly made = new Set(['/', '/var']);
   readonly durable = new Set(['/', '/var']);
   /** So many changes are made before the process ends. */
@@ -14,7 +14,7 @@ class Folders {
     return this.made.has(path);
   }
 
-  async makeDirectory(path: string): Promise<void> {
+  async makeDurableDirectory(path: string): Promise<void> {
     this.#change();
     this.made.add(path);
   }
@@ -29,13 +29,13 @@ class Folders {
   }
 }
 
-test('folders that are made survive a loss of power, although the process that began to make them died', async () => {
+test('directories that are made survive a loss of power, although the process that began to make them died', async () => {
   for (let changes = 0; changes < 8; changes++) {
-    const disk = new Folders();
+    const disk = new Directories();
     disk.changesLeft = changes;
-    await assert.rejects(makeFolder('/var/lib/etcd/member', disk));
+    await assert.rejects(makeDurableDirectory('/var/lib/etcd/member', disk));
     disk.changesLeft = Number.POSITIVE_INFINITY;
-    await makeFolder('/var/lib/etcd/member', disk);
+    await makeDurableDirectory('/var/lib/etcd/member', disk);
     assert.deepEqual(disk.durable, disk.made, `it died after ${changes} changes`);
   }
 });

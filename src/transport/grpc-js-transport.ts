@@ -11,9 +11,9 @@ import {
 } from '@grpc/grpc-js';
 import { systemClock } from '../base/clock.js';
 import { DETAILS_TRAILER, GrpcCode, RpcError } from '../base/errors.js';
-import type { Carrier, CarrierOptions } from './carrier.js';
 import { startDrainTimer } from './drain-timer.js';
 import { declaredMethods } from './grpc-js-services.js';
+import type { GrpcTransport, GrpcTransportOptions } from './grpc-transport.js';
 import {
   bytesOf,
   type CallContext,
@@ -41,10 +41,10 @@ const MAX_BUSY_TIMES = 5;
 const MAX_INT32 = 2 ** 31 - 1;
 
 /** The reference transport: @grpc/grpc-js, which passes messages on without decoding them. */
-export function createGrpcJsCarrier(
-  options: CarrierOptions,
+export function createGrpcJsTransport(
+  options: GrpcTransportOptions,
   methods: readonly RpcMethod[],
-): Carrier {
+): GrpcTransport {
   const server = new Server({
     'grpc.max_receive_message_length': options.maxReceiveBytes + LIMIT_MARGIN_BYTES,
     'grpc.max_send_message_length': -1,

@@ -4,8 +4,8 @@ import { type Clock, systemClock } from '../../base/clock.js';
 import type { FairShare } from '../../base/fair-share.js';
 import { type Logger, silentLogger } from '../../base/logger.js';
 import { TurnQueue } from '../../base/turn-queue.js';
-import type { Carrier, CarrierOptions } from '../carrier.js';
 import { startDrainTimer } from '../drain-timer.js';
+import type { GrpcTransport, GrpcTransportOptions } from '../grpc-transport.js';
 import type { ClientIdentity, RpcMethod } from '../handler.js';
 import { Connection, type ConnectionOptions } from './connection.js';
 import { FlushQueue } from './flush-queue.js';
@@ -21,12 +21,12 @@ import { TimerWheel } from './timer-wheel.js';
  */
 const CONNECTION_STEPS_PER_TURN = 16;
 
-export interface Http2CarrierOptions extends CarrierOptions {
+export interface Http2TransportOptions extends GrpcTransportOptions {
   /** Limits that differ from {@link DEFAULT_HTTP2_LIMITS}. */
   readonly limits?: Partial<Http2Limits>;
 }
 
-export interface Http2CarrierDependencies {
+export interface Http2TransportDependencies {
   readonly clock?: Clock;
   readonly logger?: Logger;
   /** The memory limit for the data of clients, which may be shared with other transports. */
@@ -41,15 +41,15 @@ const DEADLINE_TICK_MS = 10;
 const MAX_TIMER_TICK_MS = 1000;
 
 /** Our own implementation of HTTP/2 and gRPC on sockets. */
-export function createHttp2Carrier(
-  options: Http2CarrierOptions,
+export function createHttp2Transport(
+  options: Http2TransportOptions,
   methods: readonly RpcMethod[],
-  dependencies: Http2CarrierDependencies = {},
-): Carrier {
-  return new SocketCarrier(options, methods, dependencies);
+  dependencies: Http2TransportDependencies = {},
+): GrpcTransport {
+  return new SocketTransport(options, methods, dependencies);
 }
 
-class SocketCarrier implements Carrier {
+class SocketTransport implements GrpcTransport {
   readonly #options: ConnectionOptions;
   readonly #methods: MethodTable;
   readonly #clock: Clock;
@@ -68,9 +68,9 @@ class SocketCarrier implements Carrier {
   #onEmpty: (() => void) | undefined;
 
   constructor(
-    options: Http2CarrierOptions,
+    options: Http2TransportOptions,
     methods: readonly RpcMethod[],
-    dependencies: Http2CarrierDependencies,
+    dependencies: Http2TransportDependencies,
   ) {
     const limits = { ...DEFAULT_HTTP2_LIMITS, ...options.limits };
     this.#options = { ...options, limits };

@@ -17,11 +17,11 @@ import { hasCode } from '../../../src/storage/disk.js';
 const FRAME_BYTES = 8;
 
 /** Copies a data directory; log files of 64 MB that are mostly unwritten stay sparse. */
-export function copyDataFolder(from: string, to: string): void {
+export function copyDataDirectory(from: string, to: string): void {
   mkdirSync(to, { recursive: true, mode: 0o700 });
   for (const name of readdirSync(from)) {
     const [source, target] = [join(from, name), join(to, name)];
-    if (lstatSync(source).isDirectory()) copyDataFolder(source, target);
+    if (lstatSync(source).isDirectory()) copyDataDirectory(source, target);
     else if (name.endsWith('.wal')) copySparse(source, target);
     else copyFileSync(source, target);
   }
@@ -33,11 +33,11 @@ const MAX_LIVE_COPIES = 100;
  * Copies a directory as it was at one moment, while LevelDB's threads and the thread pool may still change it. A mix
  * of two moments is nothing that a crash leaves.
  */
-export function copyLiveFolder(from: string, to: string): void {
+export function copyLiveDirectory(from: string, to: string): void {
   for (let attempt = 0; attempt < MAX_LIVE_COPIES; attempt++) {
     try {
       const before = listingOf(from);
-      copyDataFolder(from, to);
+      copyDataDirectory(from, to);
       if (listingOf(from) === before) return;
     } catch (error) {
       if (!hasCode(error, 'ENOENT')) throw error;
@@ -47,9 +47,9 @@ export function copyLiveFolder(from: string, to: string): void {
   throw new Error(`${from} does not come to rest`);
 }
 
-function listingOf(folder: string): string {
-  const lines = readdirSync(folder).map((name) => {
-    const path = join(folder, name);
+function listingOf(directory: string): string {
+  const lines = readdirSync(directory).map((name) => {
+    const path = join(directory, name);
     const file = lstatSync(path);
     return file.isDirectory()
       ? `${path}\n${listingOf(path)}`
@@ -75,19 +75,21 @@ function copySparse(from: string, to: string): void {
   closeSync(target);
 }
 
-export const walFolder = (dataFolder: string): string => join(dataFolder, 'member', 'wal');
-export const snapFolder = (dataFolder: string): string => join(dataFolder, 'member', 'snap');
-export const backendFolder = (dataFolder: string): string => join(dataFolder, 'member', 'backend');
+export const walDirectory = (dataDirectory: string): string => join(dataDirectory, 'member', 'wal');
+export const snapDirectory = (dataDirectory: string): string =>
+  join(dataDirectory, 'member', 'snap');
+export const backendDirectory = (dataDirectory: string): string =>
+  join(dataDirectory, 'member', 'backend');
 
 /** The newest log file of a data directory. */
-export function lastWalFile(dataFolder: string): string {
-  const folder = walFolder(dataFolder);
-  const name = readdirSync(folder)
+export function lastWalFile(dataDirectory: string): string {
+  const directory = walDirectory(dataDirectory);
+  const name = readdirSync(directory)
     .filter((each) => each.endsWith('.wal'))
     .sort()
     .at(-1);
-  if (name === undefined) throw new Error(`no log in ${folder}`);
-  return join(folder, name);
+  if (name === undefined) throw new Error(`no log in ${directory}`);
+  return join(directory, name);
 }
 
 /** A record of a log file with its frame: `[start, end)` of the file. */

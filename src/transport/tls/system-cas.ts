@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { rootCertificates } from 'node:tls';
-import { Authorities } from './authorities.js';
+import { CaPool } from './ca-pool.js';
 import { readTlsFile } from './files.js';
 import { pemBlocks } from './pem.js';
 
@@ -15,13 +15,13 @@ const FILES = [
   '/etc/ssl/cert.pem',
 ];
 /** Pods often get an authority as one more file in these. */
-const FOLDERS = ['/etc/ssl/certs', '/etc/pki/tls/certs'];
+const DIRECTORIES = ['/etc/ssl/certs', '/etc/pki/tls/certs'];
 
 /**
  * The certificates of the authorities that this machine trusts, as etcd's own etcdctl uses them: a company's own are
  * often among them. On a machine that has none, those that Node trusts.
  */
-export function systemAuthorities(environment = process.env): (Buffer | string)[] {
+export function systemCas(environment = process.env): (Buffer | string)[] {
   const { SSL_CERT_FILE: chosen, NODE_EXTRA_CA_CERTS: extra } = environment;
   const ofSystem = readFirst(chosen ? [chosen] : FILES);
   const additional = readFirst(extra ? [extra] : []);
@@ -32,19 +32,19 @@ export function systemAuthorities(environment = process.env): (Buffer | string)[
 }
 
 /**
- * {@link systemAuthorities}, and those in the system's folders or `SSL_CERT_DIR`. Unlike in Go,
- * `SSL_CERT_FILE` alone replaces the folders too: who sets it means to trust nobody else.
+ * {@link systemCas}, and those in the system's directories or `SSL_CERT_DIR`. Unlike in Go,
+ * `SSL_CERT_FILE` alone replaces the directories too: who sets it means to trust nobody else.
  */
-export function readSystemAuthorities(environment = process.env): Authorities {
+export function readSystemCaPool(environment = process.env): CaPool {
   const { SSL_CERT_FILE: file, SSL_CERT_DIR: chosen } = environment;
-  const folders = chosen ? chosen.split(delimiter) : file ? [] : FOLDERS;
-  const blocks = [...systemAuthorities(environment), ...folders.flatMap(readFolder)]
+  const directories = chosen ? chosen.split(delimiter) : file ? [] : DIRECTORIES;
+  const blocks = [...systemCas(environment), ...directories.flatMap(readDirectory)]
     .flatMap((text) => pemBlocks(Buffer.from(text)))
     .filter(({ label }) => label === 'CERTIFICATE');
-  return new Authorities(blocks.map(({ der }) => der));
+  return new CaPool(blocks.map(({ der }) => der));
 }
 
-function readFolder(folder: string): Buffer[] {
+function readDirectory(directory: string): Buffer[] {
   const orNothing = <Item>(read: () => Item[]): Item[] => {
     try {
       return read();
@@ -52,12 +52,12 @@ function readFolder(folder: string): Buffer[] {
       return [];
     }
   };
-  const names = orNothing(() => readdirSync(folder));
+  const names = orNothing(() => readdirSync(directory));
   // Half of them are links to the others, named by OpenSSL's hashes.
   const isRepeated = (path: string): boolean =>
     /\.\d$/.test(path) && orNothing(() => [readlinkSync(path)]).some((to) => names.includes(to));
   return names
-    .map((name) => join(folder, name))
+    .map((name) => join(directory, name))
     .filter((path) => !isRepeated(path))
     .flatMap((path) => orNothing(() => [readTlsFile(path)]));
 }

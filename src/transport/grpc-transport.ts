@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net';
 import type { ClientIdentity } from './handler.js';
 
-export interface CarrierOptions {
+export interface GrpcTransportOptions {
   /** Size limit of messages from clients. */
   readonly maxReceiveBytes: number;
   readonly maxConcurrentStreams: number;
@@ -13,7 +13,7 @@ export interface CarrierOptions {
 }
 
 /** A gRPC transport: handles calls on the connections passed to it. */
-export interface Carrier {
+export interface GrpcTransport {
   /**
    * Takes over an HTTP/2 connection of a client; some data may already be waiting. `client` is the identity
    * for its calls. `canReconnect`: see `ConnectionHandlers`.

@@ -7,7 +7,7 @@ import { message, RawClient, requestWith, setting, uint32 } from './raw-client.j
 import { type Service, serveGrpcJs, serveHttp2 } from './service.js';
 
 /*
- * The two carriers on the wire: the same bytes are sent to both, and what comes back is compared, as
+ * The two transports on the wire: the same bytes are sent to both, and what comes back is compared, as
  * is what the handlers get to see. Where grpc-js has its own texts the test says so.
  */
 

@@ -4,7 +4,7 @@
  * all keys that start with its name. Delimiters right after the prefix belong to the name: below '' the key
  * `/a/b` is in the folder `/a/`.
  */
-export function folderOf(key: string, prefix: string, delimiter: string): string | undefined {
+export function childPrefixOf(key: string, prefix: string, delimiter: string): string | undefined {
   let start = prefix.length;
   while (key.startsWith(delimiter, start)) start += delimiter.length;
   const end = key.indexOf(delimiter, start);

@@ -12,7 +12,7 @@ import type { ConditionalRecords, Replacement, VersionedRecord } from './records
 export const KEPT_VERSIONS = 16;
 /** Far more than a record has. A foreign file of any size is not read into memory. */
 const MAX_FILE_BYTES = 1 << 20;
-/** The other machine may run as another user. The folder's own permissions keep strangers out. */
+/** The other machine may run as another user. The directory's own permissions keep strangers out. */
 const PERMISSIONS = 0o644;
 const ID_BYTES = 16;
 /** The first line of a version's file: its id in hexadecimal. */
@@ -29,20 +29,20 @@ interface RecordFile {
 }
 
 /**
- * Records in a folder that several machines share, without locks or clocks. Each version is a file
+ * Records in a directory that several machines share, without locks or clocks. Each version is a file
  * with a number, and the highest number counts. The file starts with a random id, so a version
- * (`<number>-<id>`) never recurs, even if the folder is emptied. To replace version n:
+ * (`<number>-<id>`) never recurs, even if the directory is emptied. To replace version n:
  *
  * 1. Write and sync a draft.
  * 2. Check that n is the newest file, and has the expected id.
  * 3. Link the draft to n + 1. Only one writer can, also on NFS.
- * 4. Check that n is still there, in case somebody is emptying the folder. Sync the folder.
+ * 4. Check that n is still there, in case somebody is emptying the directory. Sync the directory.
  * 5. Remove the drafts for numbers up to n, and only then old versions. So a writer that has
  *    stalled after step 2 has lost its draft before its number is free again.
  *
  * A crash leaves at most a draft, which a later step 5 removes.
  */
-export class FolderRecords implements ConditionalRecords {
+export class DirectoryRecords implements ConditionalRecords {
   readonly #root: string;
   readonly #disk: Disk;
   readonly #random: Random;
@@ -58,7 +58,7 @@ export class FolderRecords implements ConditionalRecords {
   read(name: string, signal?: AbortSignal): Promise<VersionedRecord | undefined> {
     return this.#exclusively(signal, async () => {
       const record = await this.#readNewest(name);
-      // Its writer may not have synced the folder yet, and the caller will act on it.
+      // Its writer may not have synced the directory yet, and the caller will act on it.
       if (record !== undefined) await this.#disk.syncDirectory(this.#root);
       return record;
     });

@@ -7,11 +7,11 @@ import { RawClient, requestWith } from './raw-client.js';
 import { serveGrpcJs, serveHttp2 } from './service.js';
 
 /*
- * The same handlers over both carriers, seen by the same client: whoever is behind the transport must
+ * The same handlers over both transports, seen by the same client: whoever is behind the transport must
  * not be able to tell which one it is.
  */
 
-const CARRIERS = { 'grpc-js': serveGrpcJs, http2: serveHttp2 } as const;
+const TRANSPORTS = { 'grpc-js': serveGrpcJs, http2: serveHttp2 } as const;
 
 async function failure(call: Promise<unknown>): Promise<string> {
   try {
@@ -23,7 +23,7 @@ async function failure(call: Promise<unknown>): Promise<string> {
   return 'no failure';
 }
 
-for (const [name, serve] of Object.entries(CARRIERS)) {
+for (const [name, serve] of Object.entries(TRANSPORTS)) {
   describe(`a client of ${name}`, () => {
     it('gets answers of all sizes', async (context) => {
       const { port } = await serve(context);
@@ -186,7 +186,7 @@ for (const [name, serve] of Object.entries(CARRIERS)) {
   });
 }
 
-describe('the two carriers', () => {
+describe('the two transports', () => {
   it('send the same statuses in the same shape', async (context) => {
     const replyOf = async (port: number, path: string, body: string) => {
       const client = await RawClient.open(port);

@@ -4,14 +4,14 @@ import { join } from 'node:path';
 import test from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { openStorage, readCatalog } from '../../src/backup/index.js';
-import { FolderStorage } from '../../src/backup/storage/folder.js';
+import { DirectoryStorage } from '../../src/backup/storage/directory.js';
 import { systemClock } from '../../src/base/clock.js';
 import { nodeDisk } from '../../src/storage/disk.js';
-import { temporaryFolder } from '../support/folders.js';
+import { temporaryDirectory } from '../support/directories.js';
 
 test('a missing directory is not created, because its file system may not be mounted', async (context) => {
-  const folder = join(temporaryFolder(context), 'backups');
-  const storage = await openStorage(pathToFileURL(folder).href);
+  const dir = join(temporaryDirectory(context), 'backups');
+  const storage = await openStorage(pathToFileURL(dir).href);
   const names = async (): Promise<string[]> => {
     const all: string[] = [];
     for await (const name of storage.list('c1')) all.push(name);
@@ -19,19 +19,19 @@ test('a missing directory is not created, because its file system may not be mou
   };
   await assert.rejects(names(), /directory .*backups does not exist: create it, or mount/);
   await assert.rejects(storage.write('c1/1/2/file', [Buffer.from('x')], 1), /does not exist/);
-  assert.equal(existsSync(folder), false);
-  mkdirSync(folder);
+  assert.equal(existsSync(dir), false);
+  mkdirSync(dir);
   await storage.write('c1/1/2/file', [Buffer.from('x')], 1);
   assert.deepEqual(await names(), ['c1/1/2/file']);
 });
 
 test('lost+found, which only root may read, does not hide a backup', async (context) => {
-  const folder = temporaryFolder(context);
-  mkdirSync(join(folder, 'lost+found'));
+  const dir = temporaryDirectory(context);
+  mkdirSync(join(dir, 'lost+found'));
   const readDirectory = (path: string) =>
     path.endsWith('lost+found')
       ? Promise.reject(new Error('EACCES'))
       : nodeDisk.readDirectory(path);
   const disk = Object.create(nodeDisk, { readDirectory: { value: readDirectory } });
-  assert.deepEqual(await readCatalog(new FolderStorage('', folder, disk), systemClock), []);
+  assert.deepEqual(await readCatalog(new DirectoryStorage('', dir, disk), systemClock), []);
 });
