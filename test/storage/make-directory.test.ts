@@ -14,7 +14,7 @@ class Directories {
     return this.made.has(path);
   }
 
-  async makeDurableDirectory(path: string): Promise<void> {
+  async makeDirectory(path: string): Promise<void> {
     this.#change();
     this.made.add(path);
   }
