@@ -132,7 +132,7 @@ tests:
             exp_annotations:
               summary: The cluster refuses writes.
               description: >-
-                Member 8e9e05c52164694d of etcd has raised the alarm CORRUPT. The guide tells what to do:
+                Member 8e9e05c52164694d of etcd has raised the alarm CORRUPT. The manual says what to do:
                 docs/operations.md, "Alarms".
 
   - name: a store that is repaired, and one that hangs
@@ -223,8 +223,8 @@ tests:
             exp_annotations:
               summary: Files of the backup were missing or damaged.
               description: >-
-                The members of etcd replace them with a new base, but earlier moments may be lost.
-                `etcdutl backup verify` tells which.
+                The members of etcd replace them with a full backup, but earlier moments may be lost.
+                `etcdutl backup verify` shows which.
       - eval_time: 20m
         alertname: kvorumBackupNotRestorable
         exp_alerts: []
@@ -235,8 +235,8 @@ tests:
             exp_annotations:
               summary: No recent moment is known to be restorable.
               description: >-
-                No member of etcd has found a whole backup of the last 15 minutes. Their logs and
-                `/readyz?verbose` tell why.
+                No member of etcd has found a complete backup of the last 15 minutes. Their logs and
+                `/readyz?verbose` say why.
 
   - name: a member runs alone for a restart of the other, and later for good
     interval: 1m
@@ -270,7 +270,7 @@ tests:
             exp_annotations:
               summary: One of two members lacks writes, and cannot lead.
               description: >-
-                b needs the other member, which has run alone. Its log and `/readyz?verbose` tell
+                b needs the other member, which has run alone. Its log and `/readyz?verbose` say
                 what to do if that one is lost.
 
   - name: a witness that is away, and unused ones in clusters of two and of three
@@ -303,7 +303,7 @@ tests:
             exp_annotations:
               summary: A member cannot use its witness.
               description: >-
-                a cannot go on if the other member is lost. Its log and `/readyz?verbose` tell why.
+                a cannot go on if the other member is lost. Its log and `/readyz?verbose` say why.
       - eval_time: 35m
         alertname: kvorumWitnessUnused
         exp_alerts:
@@ -312,7 +312,7 @@ tests:
               summary: A cluster of two does not use its witness.
               description: >-
                 two has --witness-url, but cannot go on if the other member is lost.
-                `/readyz?verbose` tells why.
+                `/readyz?verbose` says why.
 
   - name: one of two members is a quorum if it runs alone, but not if it is behind
     interval: 1m
@@ -346,7 +346,7 @@ tests:
           - exp_labels: {job: etcd, instance: a, name: certificate_expiring, severity: warning}
             exp_annotations:
               summary: A member has found something wrong.
-              description: a of etcd reports certificate_expiring. `kvorum status --cluster` tells what to do.
+              description: a of etcd reports certificate_expiring. `kvorum status --cluster` says what to do.
       - eval_time: 12m
         alertname: kvorumFinding
         exp_alerts: []

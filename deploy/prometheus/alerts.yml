@@ -246,7 +246,7 @@ groups:
           summary: The cluster refuses writes.
           description: >-
             Member {{ $labels.server_id }} of {{ $labels.job }} has raised the alarm {{ $labels.alarm_type }}. The
-            guide tells what to do: docs/operations.md, "Alarms".
+            manual says what to do: docs/operations.md, "Alarms".
 
       # A quota of -1 means that there is none.
       - alert: etcdExcessiveDatabaseGrowth
@@ -283,8 +283,8 @@ groups:
         annotations:
           summary: Files of the backup were missing or damaged.
           description: >-
-            The members of {{ $labels.job }} replace them with a new base, but earlier moments may
-            be lost. `etcdutl backup verify` tells which.
+            The members of {{ $labels.job }} replace them with a full backup, but earlier moments may
+            be lost. `etcdutl backup verify` shows which.
 
       - alert: kvorumBackupNotRestorable
         expr: time() - max by (job) (kvorum_backup_restorable_timestamp_seconds) > 900
@@ -294,8 +294,8 @@ groups:
         annotations:
           summary: No recent moment is known to be restorable.
           description: >-
-            No member of {{ $labels.job }} has found a whole backup of the last 15 minutes. Their
-            logs and `/readyz?verbose` tell why.
+            No member of {{ $labels.job }} has found a complete backup of the last 15 minutes. Their
+            logs and `/readyz?verbose` say why.
 
       - alert: kvorumBackupBehind
         expr: max by (job) (kvorum_backup_behind_seconds) > 60
@@ -306,7 +306,7 @@ groups:
           summary: The newest writes are not in the backup.
           description: >-
             The backup of {{ $labels.job }} is {{ $value }} seconds behind. The members' logs and
-            `/readyz?verbose` tell why.
+            `/readyz?verbose` say why.
 
       - alert: kvorumMemberAlone
         expr: kvorum_witness_state{state="alone"} == 1
@@ -328,7 +328,7 @@ groups:
           summary: One of two members lacks writes, and cannot lead.
           description: >-
             {{ $labels.instance }} needs the other member, which has run alone. Its log and
-            `/readyz?verbose` tell what to do if that one is lost.
+            `/readyz?verbose` say what to do if that one is lost.
 
       - alert: kvorumWitnessUnusable
         expr: kvorum_witness_state{state="unusable"} == 1
@@ -339,7 +339,7 @@ groups:
           summary: A member cannot use its witness.
           description: >-
             {{ $labels.instance }} cannot go on if the other member is lost. Its log and
-            `/readyz?verbose` tell why.
+            `/readyz?verbose` say why.
 
       - alert: kvorumWitnessUnused
         expr: |
@@ -352,7 +352,7 @@ groups:
           summary: A cluster of two does not use its witness.
           description: >-
             {{ $labels.instance }} has --witness-url, but cannot go on if the other member is lost.
-            `/readyz?verbose` tells why.
+            `/readyz?verbose` says why.
 
       # The findings that no rule above covers, also those of later versions. Each brings its severity.
       - alert: kvorumFinding
@@ -367,4 +367,4 @@ groups:
           summary: A member has found something wrong.
           description: >-
             {{ $labels.instance }} of {{ $labels.job }} reports {{ $labels.name }}.
-            `kvorum status --cluster` tells what to do.
+            `kvorum status --cluster` says what to do.

@@ -1,4 +1,4 @@
-/** README and guide, run to the letter: every command, line by line, in a directory that looks like a clone. */
+/** The manual, run to the letter: every command, line by line, in a directory that looks like a clone. */
 import { existsSync, readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';

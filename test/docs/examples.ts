@@ -1,4 +1,4 @@
-/** Examples in Markdown, as README and guide have them; CONTRIBUTING.md tells how they are written. */
+/** Examples in Markdown, as the manual has them; CONTRIBUTING.md explains how they are written. */
 
 /** A command and what it must print; undefined where nothing is promised. */
 export interface Step {

@@ -9,10 +9,9 @@ const withoutCode = (text: string): string => text.replace(/^ *```.*?^ *```/gms,
 
 const filesIn = (...directories: string[]): string[] =>
   directories.flatMap((directory) =>
-    readdirSync(join(repositoryRoot, directory), {
-      recursive: directory !== '.',
-      encoding: 'utf8',
-    }).map((name) => join(directory, name)),
+    readdirSync(join(repositoryRoot, directory), { recursive: directory !== '.', encoding: 'utf8' }).map(
+      (name) => join(directory, name),
+    ),
   );
 
 const pages = filesIn('.', 'bench', 'deploy', 'docs', 'proto', 'test').filter((path) =>
@@ -62,8 +61,8 @@ test('every page that a message, an alert or a comment names exists', () => {
   );
 });
 
-test('the README or the guide leads to every page of the manual', () => {
-  const reached = ['README.md', 'docs/guide.md'].flatMap(linksOf);
+test('the README or the architecture page leads to every page of the manual', () => {
+  const reached = ['README.md', 'docs/architecture.md'].flatMap(linksOf);
   assert.deepEqual(
     pages.filter((page) => dirname(page) === 'docs' && !reached.includes(page)),
     [],

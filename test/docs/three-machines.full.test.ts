@@ -127,7 +127,8 @@ test('a first hour on three machines', { skip: UNLESS_NAMESPACES }, async (t) =>
   });
 
   await t.test('a machine is replaced', async () => {
-    const { replace } = recipeIn('cluster.md', 'Replace a machine', 'replace');
+    const blocks = recipeIn('cluster.md', 'Replace a machine', 'create', 'remove', 'add');
+    const replace = [blocks.create, blocks.remove, blocks.add].join('\n');
     const [old = ''] = /^\w+(?=, started, master3)/m.exec(await type('kvorum member list')) ?? [];
     const output = await type(replace.replace('8e9e05c52164694d', old));
     await type(steps.copy.replace('1 2 3', '4'));

@@ -32,7 +32,7 @@ const WITHOUT_ADDONS =
   '--skip-phases=addon --ignore-preflight-errors=CoreDNSUnsupportedPlugins,CoreDNSMigration,CreateJob,ImagePull';
 const KVORUM = { imageRepository: 'registry.example.com', imageTag: '3.7.1-0' };
 const SWITCH = 'From etcd to kvorum';
-const EXTRAS = 'The page, audit log and backup';
+const EXTRAS = 'Web UI, audit log and backup';
 
 const { values: options } = parseArgs({
   options: { base: { type: 'string' }, 'same-image': { type: 'boolean' } },

@@ -40,12 +40,16 @@ export function assertPageHas(parts: Parts): void {
   assert.equal(first, -1, `${advice}\nis:     ${lines[first]}\nwanted: ${wanted[first]}`);
 }
 
+const NOT_IN_ETCD = ' (not in etcd)';
+
 function flagRow(name: FlagName): Row {
   const { defaultText, help, notNeeded } = FLAG_TABLE[name];
   const gates = name === 'feature-gates' ? describeGates() : [];
   const shortGates = gates.map((gate) => code(gate.replace(/=.*default=(\w+)\)/, '=$1')));
   const meaning = notNeeded === undefined ? help : `not needed: ${notNeeded}`;
-  return [code(`--${name}`), code(defaultText), `${meaning} ${shortGates.join(' ')}`.trim()];
+  const flag = code(defaultText === '' ? `--${name}` : `--${name}=${defaultText}`);
+  const text = `${meaning.replace(NOT_IN_ETCD, '')} ${shortGates.join(' ')}`.trim();
+  return [meaning.includes(NOT_IN_ETCD) ? `**${flag}**` : flag, text];
 }
 
 /** The fields of an interface of src/library, with their comments. */
@@ -67,7 +71,7 @@ export function partsFromCode(): Parts {
       .map(([topic, rows]) => table([topic, 'limit', 'beyond it'], rows))
       .join('\n\n'),
     flags: SECTIONS.map(([title, names]) =>
-      table([title, 'default', 'meaning'], names.map(flagRow)),
+      table([title, 'meaning'], names.map(flagRow)),
     ).join('\n\n'),
     library: table(
       ['function', 'option', 'meaning'],

@@ -1,7 +1,8 @@
-/** The parts of docs/reference.md that the built programs tell. */
+/** The parts of docs/reference.md that come from the built programs. */
+import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { flagsIn, type HelpPage, helpPages, outputOf } from '../promises/surface.js';
+import { type HelpPage, helpPages } from '../promises/surface.js';
 import type { Cleanup } from '../support/cleanup.js';
 import { RunningCommand } from '../support/command.js';
 import { temporaryDirectory } from '../support/directories.js';
@@ -10,13 +11,6 @@ import { freePorts } from '../support/ports.js';
 import { repositoryRoot } from '../support/repository.js';
 import { waitUntil } from '../support/wait.js';
 import { code, type Parts, table } from './page.js';
-
-const longFlags = (help: string): string =>
-  flagsIn(help, '')
-    .map((line) => line.split(' ').at(-1) ?? '')
-    .filter((flag) => flag.startsWith('--'))
-    .map(code)
-    .join(' ');
 
 /** A help begins with its summary; if not, the list of the command above has it. */
 function summaryOf({ command, help }: HelpPage, pages: readonly HelpPage[]): string {
@@ -32,11 +26,9 @@ async function commands(): Promise<string> {
     .filter(({ command }) => !pages.some((other) => other.command.startsWith(`${command} `)))
     .map(({ command, help }) => {
       const summary = summaryOf({ command, help }, pages);
-      return [code(command), summary.charAt(0).toLowerCase() + summary.slice(1), longFlags(help)];
+      return [code(command), summary.charAt(0).toLowerCase() + summary.slice(1)];
     });
-  const common = longFlags((await outputOf('etcdctl options')) ?? '');
-  const head = ['command', 'what it does', 'flags'];
-  return `${table(head, rows)}\n\nEvery command of \`etcdctl\` also takes ${common}.`;
+  return table(['command', 'what it does'], rows);
 }
 
 async function metrics(cleanup: Cleanup): Promise<string> {
@@ -55,10 +47,13 @@ async function metrics(cleanup: Cleanup): Promise<string> {
   const families = (await read())
     .join('\n')
     .matchAll(/^# HELP (kvorum_\S+) (.*)\n# TYPE \1 (\w+)/gm);
-  const rows = new Map(
-    [...families].map(([, name = '', help = '', type = '']) => [name, [code(name), type, help]]),
-  );
-  return table(['metric', 'type', 'meaning'], [...rows.values()].sort());
+  const rows = new Map<string, string[]>();
+  for (const [, name = '', help = '', type] of families) {
+    // The page states this rule in the place of a column.
+    assert.equal(type, name.endsWith('_total') ? 'counter' : 'gauge', name);
+    rows.set(name, [code(name), help]);
+  }
+  return table(['metric', 'meaning'], [...rows.values()].sort());
 }
 
 export async function partsFromPrograms(cleanup: Cleanup): Promise<Parts> {

@@ -1,4 +1,4 @@
-/** `npm run reference`: writes the generated parts of docs/reference.md anew. */
+/** `npm run reference`: writes the generated parts of docs/reference.md again. */
 import './large-machine.js';
 import { writeFileSync } from 'node:fs';
 import { CleanupList } from '../support/cleanup.js';

@@ -62,7 +62,7 @@
 {{- end -}}
 {{- end -}}
 
-{{/* Takes a list: a URL, and the folders in which it may be. */}}
+{{/* Takes a list: a URL, and the directories in which it may be. */}}
 {{- define "kvorum.checkMounted" -}}
 {{- $path := print (first . | trimPrefix "file://" | clean) "/" -}}
 {{- $isMounted := not (hasPrefix "file:" (first .)) -}}

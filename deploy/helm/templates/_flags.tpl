@@ -36,7 +36,7 @@
 --peer-key-file=/etc/kvorum/peer-tls/tls.key
 --peer-trusted-ca-file=/etc/kvorum/peer-tls/ca.crt
 --peer-client-cert-auth
-{{- /* Clients may have certificates of the same authority. Only the members' has this name. */}}
+{{- /* Clients may have certificates of the same CA. Only the members' has this name. */}}
 --peer-cert-allowed-hostname={{ $name }}-0.{{ $domain }}
 {{- /* DNS knows the address of a new pod too late to check it against the certificate. */}}
 --peer-skip-client-san-verification

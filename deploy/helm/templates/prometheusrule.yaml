@@ -16,7 +16,7 @@ spec:
             severity: {{ $severity }}
           annotations:
             summary: A member has found something wrong.
-            description: {{ "{{ $labels.pod }} of {{ $labels.job }} reports {{ $labels.name }}. `kvorum status --cluster` tells what to do." | quote }}
+            description: {{ "{{ $labels.pod }} of {{ $labels.job }} reports {{ $labels.name }}. `kvorum status --cluster` says what to do." | quote }}
         {{- end }}
         # Then nobody is left to report a finding.
         - alert: kvorumNoMemberAnswers

@@ -4,7 +4,7 @@
 {{- $peerSecret := include "kvorum.peerSecret" . -}}
 {{- $clientSecret := include "kvorum.clientSecret" . -}}
 {{- $auth := .Values.auth -}}
-{{- /* By the name of the volume: the Secret, the folder in /etc/kvorum, and the only key to show. */ -}}
+{{- /* By the name of the volume: the Secret, the directory in /etc/kvorum, and the only key to show. */ -}}
 {{- $secrets := dict
   "tls" (list $clientSecret "tls" "")
   "peer-tls" (list $peerSecret "peer-tls" "")
@@ -138,7 +138,7 @@ spec:
             # 0440: for the group of fsGroup.
             defaultMode: 288
             {{- if eq $volume "root-password" }}
-            # Only the founding of a cluster needs it.
+            # Only the bootstrap of a cluster needs it.
             optional: true
             {{- end }}
             {{- with last $secret }}

@@ -1,4 +1,4 @@
-/** What etcd itself has had of late, by the numbers that these bugs have in its issues; see docs/simulation.md. */
+/** What etcd itself has had of late, by the numbers that these bugs have in its issues; see test/sim/README.md. */
 import { AuthState } from '../../../src/auth/index.js';
 import { MvccStore } from '../../../src/mvcc/index.js';
 import { CompactionMarks } from '../../../src/mvcc/restore.js';
