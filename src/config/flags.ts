@@ -72,7 +72,7 @@ const MEMBER = {
   ),
   'backend-batch-limit': signed(
     0,
-    'maximum number of records written to disk at a time; 0 means 10000',
+    'records per write to disk, at most 2000; a commit takes twice the value; 0 means 10000',
   ),
   'max-txn-ops': unsigned(128, 'limit of operations in one transaction'),
   'max-request-bytes': size(unsigned(1572864, 'largest request accepted')),

@@ -9,9 +9,10 @@ const withoutCode = (text: string): string => text.replace(/^ *```.*?^ *```/gms,
 
 const filesIn = (...directories: string[]): string[] =>
   directories.flatMap((directory) =>
-    readdirSync(join(repositoryRoot, directory), { recursive: directory !== '.', encoding: 'utf8' }).map(
-      (name) => join(directory, name),
-    ),
+    readdirSync(join(repositoryRoot, directory), {
+      recursive: directory !== '.',
+      encoding: 'utf8',
+    }).map((name) => join(directory, name)),
   );
 
 const pages = filesIn('.', 'bench', 'deploy', 'docs', 'proto', 'test').filter((path) =>

@@ -70,9 +70,9 @@ export function partsFromCode(): Parts {
     limits: Object.entries(LIMITS)
       .map(([topic, rows]) => table([topic, 'limit', 'beyond it'], rows))
       .join('\n\n'),
-    flags: SECTIONS.map(([title, names]) =>
-      table([title, 'meaning'], names.map(flagRow)),
-    ).join('\n\n'),
+    flags: SECTIONS.map(([title, names]) => table([title, 'meaning'], names.map(flagRow))).join(
+      '\n\n',
+    ),
     library: table(
       ['function', 'option', 'meaning'],
       [
