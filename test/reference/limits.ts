@@ -292,7 +292,7 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
   ],
   'Inspection and logs': [
     ['entries in a page of prefixes, search or history', count(inspect.MAX_LIMIT), 'next page'],
-    ['names in such a page', size(folders.MAX_NAMES_BYTES), 'next page'],
+    ['names in such a page', size(directories.MAX_NAMES_BYTES), 'next page'],
     ['values in a page of history', size(inspect.MAX_HISTORY_BYTES), 'next page'],
     ['keys that one search examines', count(inspect.MAX_EXAMINED_KEYS), 'next page'],
     ['text to search for', size(inspect.MAX_SEARCH_BYTES), 'refused'],
