@@ -1,5 +1,5 @@
-// `npm run build`: compiles and bundles, unless dist/ is what the last build has made of the same
-// sources. `npm ci`, `npm start`, `npm test` and `npm pack` all ask for a build; only one pays.
+// `npm run build`: generates src/proto/generated, compiles and bundles. It does nothing if neither
+// the sources nor dist/ have changed, because `npm ci`, `npm start`, `npm test` and `npm pack` all call it.
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
@@ -10,7 +10,7 @@ import { commitOf } from './commit.mjs';
 const root = resolve(import.meta.dirname, '..');
 process.chdir(root);
 
-const SOURCES = ['src', 'ui', 'test', 'bench', 'bin', 'scripts'];
+const SOURCES = ['proto', 'src', 'ui', 'test', 'bench', 'bin', 'scripts'];
 const SETTINGS = ['package.json', 'package-lock.json', 'tsconfig.json'];
 /** `--package` leaves out the tests, which take longer to compile than the product. */
 const PROJECT = process.argv[2] === '--package' ? 'scripts/tsconfig.package.json' : 'tsconfig.json';
@@ -75,9 +75,12 @@ function writeCommit() {
   writeFileSync(path, readFileSync(path, 'utf8').replace(/(?<=GIT_SHA = ')\w+/, GIT_SHA));
 }
 
-function build(sources) {
+function build() {
   console.error('Building kvorum; the first time takes half a minute.');
   rmSync(STAMP, { force: true });
+  run('scripts/generate-proto.mjs');
+  // The digest includes the generated code, so the next build notices if that is deleted or edited.
+  const sources = digestOfSources();
   const compiler = createRequire(import.meta.url).resolve('typescript/package.json');
   run(join(dirname(compiler), 'bin', 'tsc'), '-p', PROJECT);
   writeCommit();
@@ -90,12 +93,11 @@ function build(sources) {
   writeFileSync(STAMP, `${sources} ${digestOfOutput()}`);
 }
 
-const sources = digestOfSources();
 const [builtSources, builtOutput] = existsSync(STAMP) ? readFileSync(STAMP, 'utf8').split(' ') : [];
-if (builtSources !== sources || builtOutput !== digestOfOutput()) {
+if (builtSources !== digestOfSources() || builtOutput !== digestOfOutput()) {
   if (!existsSync('node_modules/typescript')) {
     console.error('kvorum cannot be built without its development tools: npm ci --include=dev');
     process.exit(1);
   }
-  build(sources);
+  build();
 }

@@ -17,6 +17,7 @@ async function buildWith(t: TestContext, steps: Readonly<Record<string, string>>
   write('node_modules/typescript/bin/tsc', '');
   write('dist/src/base/version.js', '');
   for (const name of [
+    'generate-proto',
     'remove-stale-output',
     'copy-crc-library',
     'bundle-programs',
