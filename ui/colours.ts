@@ -1,4 +1,4 @@
-// Not a highlighting library: those return markup, which the page's content policy refuses.
+// Not a highlighting library: those return markup, which the web UI's content policy refuses.
 
 /** A part of a text; the parts together are the text. `kind` is its class in page.css. */
 export interface Part {

@@ -46,7 +46,7 @@ export function Verdict({
     return (
       <p class="verdict critical" role="status">
         <strong>This member does not answer.</strong> What is shown may be outdated. Check that it
-        runs, or open the page of another member.
+        runs, or open the web UI of another member.
       </p>
     );
   }

@@ -23,7 +23,7 @@ const MOST = 0.99;
 
 const WRITES = ['Put', 'DeleteRange', 'Txn'];
 
-/** What the server has counted since the page was opened. */
+/** What the server has counted since the web UI was opened. */
 export class HealthLog {
   readonly #window: Metrics[] = [];
   #moments: readonly Moment[] = [];

@@ -65,7 +65,7 @@ export interface HistoryAnswer {
   readonly missing_versions?: string;
 }
 
-/** Folders end with this. */
+/** Prefixes end with this. */
 export const DELIMITER = '/';
 
 export type Order = 'BYTES' | 'WRITES' | 'KEYS' | 'OLD_VERSIONS';
@@ -94,7 +94,7 @@ export async function search(
   }
 }
 
-/** The folder that a key or folder lies in. */
+/** The parent prefix of a key or prefix. */
 export function parentOf(name: Key): Key {
   const end = name.endsWith(DELIMITER) ? name.length - 1 : name.length;
   return name.slice(0, name.lastIndexOf(DELIMITER, end - 1) + 1);

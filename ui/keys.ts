@@ -1,7 +1,7 @@
 import { escapeInvisible } from '../src/base/invisible.js';
 
 /**
- * A key as the page holds it: one character for each of its bytes, since keys need not be text. `btoa` and `atob`
+ * A key as the web UI holds it: one character for each of its bytes, since keys need not be text. `btoa` and `atob`
  * are the way to the gateway and back.
  */
 export type Key = string;

@@ -26,7 +26,7 @@ const PLACES = [
   { view: 'users', name: 'Users' },
 ] as const;
 
-function Page() {
+function WebUi() {
   const route = useRoute();
   const [needsLogin, setNeedsLogin] = useState(false);
   const [hasToken, setHasToken] = useState(session.token !== null);
@@ -103,4 +103,4 @@ function View({ route, report }: { readonly route: Route; readonly report: Repor
   }
 }
 
-render(<Page />, document.body);
+render(<WebUi />, document.body);

@@ -1,7 +1,7 @@
 import { useEffect, useState } from 'preact/hooks';
 import type { Key } from './keys.js';
 
-/** What the page shows: a view, of a key or prefix, with what else was chosen. It all stands in the address. */
+/** What the web UI shows: a view, of a key or prefix, with what else was chosen. It all stands in the address. */
 export interface Route {
   readonly view: string;
   readonly key: Key;

@@ -18,19 +18,19 @@ interface UsageShape {
 const USAGE_SHAPES: readonly UsageShape[] = [
   {
     name: 'usage-calm',
-    title: 'about 1,000 puts/s while 1,000,000 keys are counted by folder',
+    title: 'about 1,000 puts/s while 1,000,000 keys are counted by prefix',
     load: 'puts by 64 clients, each 60 ms after the answer to its last one, which is what large Kubernetes clusters write',
     pauseMs: 60,
   },
   {
     name: 'usage',
-    title: 'Put, 16×4 with pauses, while 1,000,000 keys are counted by folder',
+    title: 'Put, 16×4 with pauses, while 1,000,000 keys are counted by prefix',
     load: 'puts by 64 clients, each 10 ms after the answer to its last one, which is five times what large Kubernetes clusters write',
     pauseMs: 10,
   },
   {
     name: 'usage-saturated',
-    title: 'Put, 16×4, while 1,000,000 keys are counted by folder',
+    title: 'Put, 16×4, while 1,000,000 keys are counted by prefix',
     load: 'puts on 16×4 without a pause',
   },
 ];

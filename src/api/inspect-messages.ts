@@ -1,15 +1,15 @@
 /** Converts results of the store to messages of the Inspect service. */
 import type {
-  FolderEntry,
-  FolderUsage,
+  BrowseItem,
   KeySummary,
   KeyVersion,
+  PrefixUsage,
   RevisionSummary,
   UsageOrder,
 } from '../mvcc/index.js';
 import {
   type BrowseEntry,
-  type FolderUsage as FolderUsageMessage,
+  type FolderUsage,
   type KeySummary as KeySummaryMessage,
   type KeyVersion as KeyVersionMessage,
   UsageRequest_Order as Order,
@@ -28,7 +28,7 @@ export const ORDERS: Readonly<Record<number, UsageOrder>> = {
   [Order.OLD_VERSIONS]: 'oldVersions',
 };
 
-export function folderUsage(usage: FolderUsage): FolderUsageMessage {
+export function prefixUsage(usage: PrefixUsage): FolderUsage {
   return { ...usage, name: Buffer.from(usage.name, 'latin1') };
 }
 
@@ -36,9 +36,9 @@ export function keySummary(summary: KeySummary): KeySummaryMessage {
   return { ...summary, key: Buffer.from(summary.key, 'latin1') };
 }
 
-export function folderEntry(entry: FolderEntry): Init<BrowseEntry> {
-  return 'folder' in entry
-    ? { folder: Buffer.from(entry.folder, 'latin1'), keys: entry.keys }
+export function browseEntry(entry: BrowseItem): Init<BrowseEntry> {
+  return 'child' in entry
+    ? { folder: Buffer.from(entry.child, 'latin1'), keys: entry.keys }
     : { key: keySummary(entry.key) };
 }
 

@@ -20,11 +20,11 @@ import type { KvorumServer } from '../server/index.js';
 import type { RpcMethod } from '../transport/index.js';
 import { type Caller, cancellableUnary } from './concurrency/cancellable-call.js';
 import {
-  folderEntry,
-  folderUsage,
+  browseEntry,
   keySummary,
   keyVersion,
   ORDERS,
+  prefixUsage,
   revisionSummary,
 } from './inspect-messages.js';
 import type { ResponseHeaders } from './response-header.js';
@@ -117,10 +117,10 @@ class Inspection {
     return UsageResponse.encode({
       header: this.#headers.message(result.revision),
       prefix: Buffer.from(result.prefix, 'latin1'),
-      folders: result.folders.map(folderUsage),
-      total: folderUsage(result.total),
-      rest: folderUsage(result.rest),
-      restFolders: result.restFolders,
+      folders: result.children.map(prefixUsage),
+      total: prefixUsage(result.total),
+      rest: prefixUsage(result.rest),
+      restFolders: result.restCount,
       writesWindowMs,
       compactRevision: Math.max(result.compactedRevision, 0),
       restricted: isRestricted(latin1(request.prefix), allowed),
@@ -202,7 +202,7 @@ class Inspection {
     return BrowseResponse.encode({
       header: this.#headers.message(result.revision),
       prefix: Buffer.from(result.prefix, 'latin1'),
-      entries: result.entries.map(folderEntry),
+      entries: result.entries.map(browseEntry),
       next: Buffer.from(result.next, 'latin1'),
       keys: result.keys,
       restricted: isRestricted(latin1(request.prefix), allowed),

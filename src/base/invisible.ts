@@ -1,6 +1,6 @@
 /**
- * Characters that a reader cannot see, or that change how the text around them is drawn. The web
- * page imports this file too, so it uses nothing of Node.js.
+ * Characters that a reader cannot see, or that change how the text around them is drawn. The
+ * web UI imports this file too, so it uses nothing of Node.js.
  */
 
 /**

@@ -1,8 +1,7 @@
 /**
- * The folder directly below `prefix` that contains a key; undefined if the key itself is directly below. A
- * folder's name starts with the first byte of its keys and ends with the delimiter, and the folder contains
- * all keys that start with its name. Delimiters right after the prefix belong to the name: below '' the key
- * `/a/b` is in the folder `/a/`.
+ * The child prefix of a key: `prefix`, continued up to and including the key's next delimiter. Undefined if
+ * there is no further delimiter. Delimiters right after `prefix` do not count: below '' the key `/a/b` has the
+ * child prefix `/a/`.
  */
 export function childPrefixOf(key: string, prefix: string, delimiter: string): string | undefined {
   let start = prefix.length;

@@ -104,7 +104,7 @@ export class TerminalReporter implements UserReporter {
     const example = firstCommand(config, clientUrls, this.#options);
     const where = clientUrls.join(' and ');
     this.#write(`${describeKvorum()}, serves ${where} from ${config.dataDir}. ${example}\n`);
-    if (pageUrls.length > 0) this.#write(`Web page: ${pageUrls.map(reachable).join(' or ')}\n`);
+    if (pageUrls.length > 0) this.#write(`Web UI: ${pageUrls.map(reachable).join(' or ')}\n`);
   }
 }
 

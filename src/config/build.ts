@@ -118,7 +118,7 @@ function autoCompaction(values: FlagValues): AutoCompaction {
   }
 }
 
-/** `--ui` alone serves the page on this machine only, with TLS if the client port uses it. */
+/** `--ui` alone serves the web UI on this machine only, with TLS if the client port uses it. */
 function uiUrls(values: FlagValues): ListenUrl[] {
   const { urls } = values['listen-ui-urls'];
   if (urls.length > 0 || !values.ui) return urls.map(toListenUrl);

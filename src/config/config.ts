@@ -107,7 +107,7 @@ export interface Config {
   readonly listenClientHttpUrls: readonly ListenUrl[];
   readonly listenPeerUrls: readonly ListenUrl[];
   readonly listenMetricsUrls: readonly ListenUrl[];
-  /** Addresses of the web page (`--ui`); empty: no page. */
+  /** Addresses of the web UI (`--ui`); empty: it is off. */
   readonly listenUiUrls: readonly ListenUrl[];
   readonly advertiseClientUrls: readonly string[];
   readonly initialAdvertisePeerUrls: readonly string[];

@@ -46,7 +46,7 @@ export type StartServer = (
 ) => Promise<RunningServer>;
 
 export interface RunningServer {
-  /** URLs of the web page (`--ui`). */
+  /** URLs of the web UI (`--ui`). */
   readonly pageUrls: readonly string[];
   /** URLs for clients. */
   readonly clientUrls: readonly string[];

@@ -5,8 +5,8 @@ import type { StartActivity } from '../server/index.js';
 import type { TlsOptions } from '../transport/index.js';
 import type { ConnectionBudget } from './connection-budget.js';
 import { Listeners, type ServedAddress } from './listeners.js';
-import { checkPageUrls } from './page.js';
 import { acceptTls, checkMetricsUrls, type TlsSide } from './tls.js';
+import { checkWebUiUrls } from './web-ui.js';
 
 /** The listening sockets of a member, by purpose. */
 export interface Sockets {
@@ -15,7 +15,7 @@ export interface Sockets {
   /** For clients that use plain HTTP, if that has URLs of its own (`--listen-client-http-urls`). */
   readonly httpClients: Listeners;
   readonly metrics: Listeners;
-  readonly page: Listeners;
+  readonly webUi: Listeners;
 }
 
 export interface SocketDependencies {
@@ -58,9 +58,9 @@ export async function bindAll(config: Config, dependencies: SocketDependencies):
     const clients = await bind('client', config.listenClientUrls, dependencies.activity);
     const httpClients = await bind('client', config.listenClientHttpUrls, dependencies.activity);
     const metrics = await bind('metrics', config.listenMetricsUrls);
-    checkPageUrls(config.listenUiUrls, clientTls);
-    const page = await bind('client', config.listenUiUrls);
-    return { peers, clients, httpClients, metrics, page };
+    checkWebUiUrls(config.listenUiUrls, clientTls);
+    const webUi = await bind('client', config.listenUiUrls);
+    return { peers, clients, httpClients, metrics, webUi };
   } catch (error) {
     await Promise.all(bound.map((listeners) => listeners.close()));
     throw error;
@@ -83,14 +83,14 @@ export function withBoundPorts(config: Config, sockets: Sockets): Config {
     listenClientUrls: fixed(config.listenClientUrls, sockets.clients),
     listenClientHttpUrls: fixed(config.listenClientHttpUrls, sockets.httpClients),
     listenMetricsUrls: fixed(config.listenMetricsUrls, sockets.metrics),
-    listenUiUrls: fixed(config.listenUiUrls, sockets.page),
+    listenUiUrls: fixed(config.listenUiUrls, sockets.webUi),
   };
 }
 
 /** Ends all calls and connections. */
 export async function closeAll(sockets: Sockets): Promise<void> {
-  const { peers, clients, httpClients, metrics, page } = sockets;
-  const all = [peers, clients, httpClients, metrics, page];
+  const { peers, clients, httpClients, metrics, webUi } = sockets;
+  const all = [peers, clients, httpClients, metrics, webUi];
   await Promise.all(all.map((listeners) => listeners.close()));
 }
 

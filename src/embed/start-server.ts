@@ -22,11 +22,11 @@ import { firstStartDependencies } from './first-start.js';
 import { checkKubeadmConfig } from './kubeadm-check.js';
 import type { ServedAddress } from './listeners.js';
 import { answerMachineFlags, localAddress } from './machine.js';
-import { dangerOfPage, type OpenPage, openPage } from './page.js';
 import { httpOptions, serverOptions } from './server-options.js';
 import { bindAll, closeAll, type Sockets, servedUrl, withBoundPorts } from './sockets.js';
 import { type Surroundings, surroundingsOf } from './surroundings.js';
 import { connectTls, tlsOptions } from './tls.js';
+import { dangerOfWebUi, type OpenWebUi, openWebUi } from './web-ui.js';
 import type { OpenWitness } from './witness.js';
 
 export interface StartDependencies {
@@ -53,7 +53,7 @@ export interface BoundUrls {
 export interface RunningServer {
   /** URLs for clients, with the actual port numbers. */
   readonly clientUrls: readonly string[];
-  /** URLs of the web page. */
+  /** URLs of the web UI. */
   readonly pageUrls: readonly string[];
   /** Whether the member is the leader, as far as it knows, and of which term. */
   readonly leadership: { readonly isLeader: boolean; readonly term: number };
@@ -183,7 +183,7 @@ async function serve(
   // 4. Serve other members and take part: this member needs them to become ready.
   sockets.peers.servePeers(server);
   await server.start();
-  // 5. Start backups, findings, probes and the page, which work without a quorum.
+  // 5. Start backups, findings, probes and the web UI, which work without a quorum.
   const backup = storage && startBackup(storage, config, { server, clock, logger });
   void server.stopped.then(() => backup?.stop());
   const findings = new Findings({
@@ -201,9 +201,9 @@ async function serve(
   sockets.metrics.serveHttp({ handler: http.metricsHandler });
   sockets.clients.serveFindings(http.clients);
   sockets.httpClients.serveFindings(http.clients);
-  const hasPage = sockets.page.served.length > 0;
-  const webPage = hasPage ? await openPage(config, { ...tools, http }) : undefined;
-  if (webPage !== undefined) sockets.page.serveHttp(webPage);
+  const hasWebUi = sockets.webUi.served.length > 0;
+  const webUi = hasWebUi ? await openWebUi(config, { ...tools, http }) : undefined;
+  if (webUi !== undefined) sockets.webUi.serveHttp(webUi);
   // 6. Wait for a leader, then serve clients.
   const isReady = await Promise.race([server.ready.then(() => true), stopped.then(() => false)]);
   if (!isReady) throw new Error('the member stopped before it was ready');
@@ -211,10 +211,10 @@ async function serve(
   void server.stopped.then(() => tracing?.stop());
   const serving = { logger: log, clock, http, findings, tracer: tracing?.tracer, writeAudit };
   checkKubeadmConfig(config, server.store, log);
-  await serveClients(config, server, sockets, { ...serving, webPage });
+  await serveClients(config, server, sockets, { ...serving, webUi });
   return {
     clientUrls: sockets.clients.served.map(servedUrl),
-    pageUrls: sockets.page.served.map(pageUrl),
+    pageUrls: sockets.webUi.served.map(webUiUrl),
     get leadership() {
       return { isLeader: server.isLeader, term: server.term };
     },
@@ -236,25 +236,25 @@ async function serve(
   };
 }
 
-/** Serves clients and the web page, and logs their addresses. */
+/** Serves clients and the web UI, and logs their addresses. */
 async function serveClients(
   config: Config,
   server: GuardedServer,
-  { clients, httpClients, page }: Sockets,
-  dependencies: ServeDependencies & { readonly webPage: OpenPage | undefined },
+  { clients, httpClients, webUi: uiListeners }: Sockets,
+  dependencies: ServeDependencies & { readonly webUi: OpenWebUi | undefined },
 ): Promise<void> {
-  const { logger, http, webPage } = dependencies;
+  const { logger, http, webUi } = dependencies;
   const { grpc, openGateway } = await createClientService(server, config, dependencies);
   clients.serveGrpc(grpc);
   httpClients.serveHttp(http.clients);
-  const pages = page.served;
-  if (webPage !== undefined) {
-    webPage.serveMethods(openGateway);
-    for (const served of pages) {
-      const warning = dangerOfPage(served, config, server.auth.isEnabled);
+  const uiAddresses = uiListeners.served;
+  if (webUi !== undefined) {
+    webUi.serveMethods(openGateway);
+    for (const served of uiAddresses) {
+      const warning = dangerOfWebUi(served, config, server.auth.isEnabled);
       if (warning !== undefined) logger.warn(warning, { address: served.address });
     }
-    logger.info('serving the web page', { urls: pages.map(pageUrl) });
+    logger.info('serving the web page', { urls: uiAddresses.map(webUiUrl) });
   }
   logger.info('ready to serve client requests');
   for (const { address, isSecure } of clients.served) {
@@ -265,4 +265,4 @@ async function serveClients(
   }
 }
 
-const pageUrl = (address: ServedAddress): string => `${servedUrl(address)}/ui`;
+const webUiUrl = (address: ServedAddress): string => `${servedUrl(address)}/ui`;

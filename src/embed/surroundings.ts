@@ -4,9 +4,9 @@ import { anyOf, type FindingsDependencies } from '../findings/index.js';
 import { requiresClientCertificates, type TlsOptions } from '../transport/index.js';
 import { dangerOfPeerPort, openAddresses } from './exposure.js';
 import { Installation } from './installation.js';
-import { dangerOfPage } from './page.js';
 import type { Sockets } from './sockets.js';
 import { certificatesOf } from './tls.js';
+import { dangerOfWebUi } from './web-ui.js';
 
 export type Surroundings = Pick<FindingsDependencies, 'certificates' | 'exposure' | 'installation'>;
 
@@ -19,7 +19,7 @@ export function surroundingsOf(
   { peers, ...others }: Sockets,
   { peerTls, clientTls, clock }: { peerTls: TlsOptions; clientTls: TlsOptions; clock: Clock },
 ): Surroundings {
-  const [peerAddresses, pageAddresses] = [peers.served, others.page.served];
+  const [peerAddresses, uiAddresses] = [peers.served, others.webUi.served];
   const checksPeers = requiresClientCertificates(peerTls);
   const checksClients = requiresClientCertificates(clientTls);
   const open = anyOf([
@@ -37,7 +37,7 @@ export function surroundingsOf(
     exposure: (hasUsers) => ({
       open_access: anyOf([
         dangerOfPeerPort(peerAddresses, checksPeers, hasUsers),
-        ...new Set(pageAddresses.map((served) => dangerOfPage(served, config, hasUsers))),
+        ...new Set(uiAddresses.map((served) => dangerOfWebUi(served, config, hasUsers))),
       ]),
       // Users close the client port, and make an open peer port a warning.
       open_to_network: !hasUsers && open,

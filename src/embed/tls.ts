@@ -102,7 +102,7 @@ export function acceptTls(
 export function connectTls(tls: TlsOptions, dependencies: TlsDependencies): PeerTls {
   const connect = (): TlsConnector => new TlsConnector(tls, dependencies);
   // Check the files now, at the start. If no files are configured, wait for the first TLS connection, because
-  // OpenSSL needs 20 ms to read the system's certificate authorities.
+  // OpenSSL needs 20 ms to read the system's CAs.
   const hasFiles = [tls.certFile, tls.clientCertFile, tls.trustedCaFile].some(
     (path) => path !== '',
   );

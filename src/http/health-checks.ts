@@ -97,7 +97,7 @@ export function readinessChecks(
   };
 }
 
-/** `kvorum status` and the web page read this line: `<state>: <reason>`. */
+/** `kvorum status` and the web UI read this line: `<state>: <reason>`. */
 function witnessResult(status: WitnessStatus | undefined): string | Warning | undefined {
   if (status === undefined) return undefined;
   const text = `${status.state}: ${status.reason.replaceAll(/\s+/g, ' ')}`;

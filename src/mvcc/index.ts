@@ -3,14 +3,14 @@
  * store. See {@link MvccStore}.
  */
 export * from './errors.js';
-export type { FolderEntry, FolderPage, KeySummary } from './inspect/browse.js';
-export { ALL_KEYS, type KeyInterval } from './inspect/folders.js';
+export type { BrowseItem, BrowsePage, KeySummary } from './inspect/browse.js';
 export type { KeyHistory, KeyVersion } from './inspect/history.js';
 export type { Inspector } from './inspect/inspector.js';
+export { ALL_KEYS, type KeyInterval } from './inspect/prefixes.js';
 export type { RevisionSummary } from './inspect/revisions.js';
 export type { FoundKeys } from './inspect/search.js';
 export type { Usage } from './inspect/usage.js';
-export type { FolderUsage, UsageOrder } from './inspect/usage-result.js';
+export type { PrefixUsage, UsageOrder } from './inspect/usage-result.js';
 export {
   compareRecordValue,
   emptyMeta,

@@ -17,7 +17,7 @@ const CONTENT_TYPES: Readonly<Record<string, string>> = {
 };
 
 /**
- * The page may load only its own scripts and styles, and may not be embedded in a frame. Browsers refuse
+ * The web UI may load only its own scripts and styles, and may not be embedded in a frame. Browsers refuse
  * inline scripts, `eval`, and everything else that could turn stored text into markup.
  */
 const CONTENT_POLICY = [
@@ -50,7 +50,7 @@ interface Asset {
   readonly tag: string;
 }
 
-/** The files of the page, kept in memory. */
+/** The files of the web UI, kept in memory. */
 export class Assets {
   /** A member opens the web UI again after a repair. By then, an upgrade may have replaced the files. */
   static #loaded: Assets | undefined;
@@ -60,7 +60,7 @@ export class Assets {
     this.#files = files;
   }
 
-  /** Rejects with the system's error if the page was not built. */
+  /** Rejects with the system's error if the web UI was not built. */
   static async load(): Promise<Assets> {
     Assets.#loaded ??= await Assets.#read();
     return Assets.#loaded;

@@ -1,2 +1,2 @@
-export { Page, type PageOptions } from './page.js';
 export { readingMethods } from './reading-methods.js';
+export { WebUi, type WebUiOptions } from './web-ui.js';

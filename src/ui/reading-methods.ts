@@ -2,7 +2,7 @@ import { Auth, Cluster, KV, Lease, Maintenance, Watch } from '../proto/generated
 import { Inspect } from '../proto/generated/kvorumpb.js';
 import type { RpcMethod } from '../transport/index.js';
 
-/** The methods that the page may call. None of them changes a key, a lease or the cluster. */
+/** The methods that the web UI may call. None of them changes a key, a lease or the cluster. */
 const READING: ReadonlySet<string> = new Set(
   [
     KV.methods.range,

@@ -8,7 +8,7 @@ export interface VisitorOptions {
 }
 
 /**
- * Distinguishes the page's own requests from those of other web sites in the same browser. Other sites must
+ * Distinguishes the web UI's own requests from those of other web sites in the same browser. Other sites must
  * not read the data, neither with direct requests nor by pointing their host name to this address (DNS
  * rebinding).
  */
@@ -29,7 +29,7 @@ export class Visitors {
   }
 
   /**
-   * Whether a request comes from the page itself or from no web page at all. Browsers report this, and web
+   * Whether a request comes from the web UI itself or from no web page at all. Browsers report this, and web
    * pages cannot change it.
    */
   isOwn(request: IncomingMessage): boolean {

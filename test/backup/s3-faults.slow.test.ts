@@ -184,7 +184,7 @@ test('a backup in a bucket', { concurrency: 3 }, async (t) => {
       const { variables } = await startRelay(t, direct, tls);
       const url = 's3://backups/private';
       const { stderr } = await etcdutlWith(variables, 'backup', 'list', url);
-      assert.match(stderr, /certificate.*; name its authority in AWS_CA_BUNDLE/);
+      assert.match(stderr, /certificate.*; name its CA in AWS_CA_BUNDLE/);
       const trusting = { ...variables, AWS_CA_BUNDLE: authority.caFile };
       const proxy = await startProxy(t, Number(new URL(variables.AWS_ENDPOINT_URL ?? '').port));
       // This machine is never reached through a proxy, so it gets another name.

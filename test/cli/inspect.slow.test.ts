@@ -9,7 +9,7 @@ import { missingProgramNotice, oracleServer, type Program } from '../support/pro
 import { waitUntil } from '../support/wait.js';
 import { etcdctl } from './golden-replay.js';
 
-/** Four folders and a key, one of them with a history. */
+/** Four prefixes and a key, one of them with a history. */
 async function startFilled(t: { after(step: () => Promise<void>): void }, program?: Program) {
   const member = await startMember(t, program === undefined ? {} : { program });
   const run = async (...args: string[]) => {
@@ -39,13 +39,13 @@ const linesOf = (text: string): string[] =>
     .map((line) => line.trim().split(/ {2,}/))
     .map((cells) => `${cells[1]} ${cells.at(-1)}`);
 
-test('usage shows the largest folders, and what is behind them', async (t) => {
+test('usage shows the largest prefixes, and what is behind them', async (t) => {
   const run = await startFilled(t);
   const { text, stderr } = await run('usage', '--limit=2');
   assert.equal(stderr, '');
   assert.match(
     text,
-    /^ +SIZE +KEYS +OLD VERSIONS +SIZE OF OLD VERSIONS +WRITES\/MIN +FOLDER\n *5\.2 kB /,
+    /^ +SIZE +KEYS +OLD VERSIONS +SIZE OF OLD VERSIONS +WRITES\/MIN +PREFIX\n *5\.2 kB /,
   );
   assert.deepEqual(linesOf(text), [
     '2 /registry/pods/',
@@ -57,7 +57,7 @@ test('usage shows the largest folders, and what is behind them', async (t) => {
   assert.match((await run('usage', '/registry/e')).text, / "\/registry\/e\\x1b"\n/);
   const json = JSON.parse((await run('usage', '/registry/pods/', '-w', 'json')).text);
   assert.equal(json.folders[0].name, '/registry/pods/a');
-  assert.match((await run('usage', '-w', 'table')).text, /│ +FOLDER +│\n/);
+  assert.match((await run('usage', '-w', 'table')).text, /│ +PREFIX +│\n/);
   assert.match((await run('usage', '--sort-by=size', 'a', 'b')).stderr, /accepts one prefix/);
   assert.match((await run('usage', '--sort-by=x')).stderr, /one of: size, writes, keys, old/);
 });
@@ -118,8 +118,8 @@ test('of an etcd they tell what can be read', async (t) => {
 });
 
 test("history tells who wrote, from the member's audit log or from copies", async (t) => {
-  const folder = temporaryDirectory(t);
-  const [own, moved] = [join(folder, 'own'), join(folder, 'moved')];
+  const directory = temporaryDirectory(t);
+  const [own, moved] = [join(directory, 'own'), join(directory, 'moved')];
   const [log, copy] = [join(own, 'audit.log'), join(moved, 'audit.log')];
   mkdirSync(own);
   const member = await startMember(t, { flags: [`--audit-log=${log}`, '--bcrypt-cost=4'] });

@@ -106,7 +106,7 @@ function listen() {
   return { reporter, clock, told };
 }
 
-test('a server that serves says so, with the first command to try and the page to look at', () => {
+test('a server that serves says so, with the first command to try and the web UI', () => {
   const { reporter, clock, told } = listen();
   const logger = reporter.openLog();
   logger.info('became leader');
@@ -120,7 +120,7 @@ test('a server that serves says so, with the first command to try and the page t
   assert.deepEqual(told, [
     `kvorum ${KVORUM_VERSION}, compatible with etcd 3.7.1, serves http://127.0.0.1:2379 ` +
       'from default.etcd. Try: kvorum put greeting hello\n',
-    'Web page: http://127.0.0.1:2382/ui\n',
+    'Web UI: http://127.0.0.1:2382/ui\n',
   ]);
 });
 

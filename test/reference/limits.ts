@@ -25,8 +25,8 @@ import * as requestBody from '../../src/http/request-body.js';
 import * as lessor from '../../src/lease/lessor.js';
 import * as log from '../../src/logging/log.js';
 import * as mvcc from '../../src/mvcc/defaults.js';
-import * as directories from '../../src/mvcc/inspect/folders.js';
 import * as inspector from '../../src/mvcc/inspect/inspector.js';
+import * as prefixes from '../../src/mvcc/inspect/prefixes.js';
 import * as longReads from '../../src/mvcc/long-reads.js';
 import * as hub from '../../src/mvcc/watch/hub.js';
 import * as pass from '../../src/mvcc/watch/pass.js';
@@ -292,7 +292,7 @@ export const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
   ],
   'Inspection and logs': [
     ['entries in a page of prefixes, search or history', count(inspect.MAX_LIMIT), 'next page'],
-    ['names in such a page', size(directories.MAX_NAMES_BYTES), 'next page'],
+    ['names in such a page', size(prefixes.MAX_NAMES_BYTES), 'next page'],
     ['values in a page of history', size(inspect.MAX_HISTORY_BYTES), 'next page'],
     ['keys that one search examines', count(inspect.MAX_EXAMINED_KEYS), 'next page'],
     ['text to search for', size(inspect.MAX_SEARCH_BYTES), 'refused'],

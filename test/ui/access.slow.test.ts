@@ -1,10 +1,10 @@
-/** What others could try with the page's listener: none of it may work. */
+/** What others could try with the web UI's listener: none of it may work. */
 import assert from 'node:assert/strict';
 import { type IncomingHttpHeaders, request } from 'node:http';
 import { request as secureRequest } from 'node:https';
 import test from 'node:test';
 import { defaultConfig, loadConfig } from '../../src/config/index.js';
-import { dangerOfPage } from '../../src/embed/page.js';
+import { dangerOfWebUi } from '../../src/embed/web-ui.js';
 import { GATEWAY_ROUTES } from '../../src/http/gateway/routes.js';
 import { startMember } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
@@ -63,7 +63,7 @@ const READING = [
   'watch',
 ];
 
-test('the listener of the page answers its own page, and changes nothing', async (t) => {
+test('the listener of the web UI answers its own page, and changes nothing', async (t) => {
   const { member, page } = await startWithPage(t);
   const { host } = new URL(page);
   const range = { method: 'POST', body: '{"key":"AA==","range_end":"AA=="}' };
@@ -112,7 +112,7 @@ test('the listener of the page answers its own page, and changes nothing', async
   });
 
   await t.test(
-    'only the files of the page are served, and they may load nothing else',
+    'only the files of the web UI are served, and they may load nothing else',
     async () => {
       const { status, headers, text } = await ask(`${page}/ui`);
       assert.equal(status, 200);
@@ -137,7 +137,7 @@ test('the listener of the page answers its own page, and changes nothing', async
         const again = { headers: { 'if-none-match': answer.headers.etag } };
         assert.equal((await ask(page + path, again)).status, 304);
       }
-      assert.ok(size < 200_000, `the page has ${size} bytes`);
+      assert.ok(size < 200_000, `the web UI has ${size} bytes`);
     },
   );
 });
@@ -156,13 +156,13 @@ test('--ui alone serves this machine, with TLS where clients have it', async (t)
   assert.equal((await ask(`${page}/v3/kv/range`, range)).status, 200);
 });
 
-test('who serves the page to a network is told what that means', () => {
+test('who serves the web UI to a network is told what that means', () => {
   const config = defaultConfig();
   const served = { address: '0.0.0.0:2382', isUnix: false, isSecure: false };
-  assert.match(dangerOfPage(served, config, false) ?? '', /read the whole store/);
-  assert.match(dangerOfPage(served, config, true) ?? '', /passwords .* unencrypted/);
-  assert.equal(dangerOfPage({ ...served, isSecure: true }, config, true), undefined);
+  assert.match(dangerOfWebUi(served, config, false) ?? '', /read the whole store/);
+  assert.match(dangerOfWebUi(served, config, true) ?? '', /passwords .* unencrypted/);
+  assert.equal(dangerOfWebUi({ ...served, isSecure: true }, config, true), undefined);
   for (const address of ['127.0.0.1:2382', '[::1]:2382']) {
-    assert.equal(dangerOfPage({ ...served, address }, config, false), undefined);
+    assert.equal(dangerOfWebUi({ ...served, address }, config, false), undefined);
   }
 });

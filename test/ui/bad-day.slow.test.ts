@@ -13,13 +13,13 @@ import { waitUntil } from '../support/wait.js';
 import { httpText } from '../witness/pair.js';
 import { DESKTOP, PHONE, savePicture } from './pictures.js';
 
-test('the page on a good and a bad day', async (t) => {
+test('the web UI on a good and a bad day', async (t) => {
   const chromium = requireProgram(t, 'chromium');
   if (chromium === undefined) return;
   // Its name comes back in the detail of a finding.
-  const folder = join(temporaryDirectory(t), '<b>backup');
-  mkdirSync(folder);
-  const backup = `--backup-url=${pathToFileURL(folder)}`;
+  const directory = join(temporaryDirectory(t), '<b>backup');
+  mkdirSync(directory);
+  const backup = `--backup-url=${pathToFileURL(directory)}`;
   const page = `http://127.0.0.1:${(await freePorts(1))[0]}`;
   const memberFlags = [[backup, `--listen-ui-urls=${page}`], [backup], [backup]];
   const [first, second, third] = (await Cluster.start(t, { size: 3, leader: 0, memberFlags }))
@@ -61,7 +61,7 @@ test('the page on a good and a bad day', async (t) => {
     await third.kill();
     await tab.shows('Warning: 2 of 3 members');
     await savePicture(tab, 'member-down');
-    renameSync(folder, `${folder}-gone`);
+    renameSync(directory, `${directory}-gone`);
     await first.client.put('/greeting', 'hello');
     await tab.shows('Critical: 2 of 3 members; one more loss stops writes');
     for (const text of ['Check that --backup-url', '<b>backup', 'Backup\nfailing'])
@@ -103,7 +103,7 @@ test('the page on a good and a bad day', async (t) => {
     await tab.click('Health');
     await tab.shows('This member does not serve clients yet');
     await savePicture(tab, 'starting');
-    renameSync(`${folder}-gone`, folder);
+    renameSync(`${directory}-gone`, directory);
     await Promise.all([starting, second.start(), third.start()]);
     await untilWell();
   });

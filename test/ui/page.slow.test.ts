@@ -1,4 +1,4 @@
-/** The page to look inside, in a real browser, on a server that has an API server's recorded traffic. */
+/** The web UI, in a real browser, on a server that has an API server's recorded traffic. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { Permission_Type } from '../../src/proto/generated/authpb.js';
@@ -18,7 +18,7 @@ const WRITING = ['etcdserverpb.KV/Txn', 'etcdserverpb.Lease/LeaseGrant'];
 
 const POD = '/registry/pods/shop/web-0';
 const SECRET = '/registry/secrets/shop/database';
-/** A key and a value that would be a program if the page took them for markup. */
+/** A key and a value that would be a program if the web UI took them for markup. */
 const SCRIPT = '<img src=x onerror="window.isBroken=1">';
 
 async function fill(client: EtcdClient): Promise<void> {
@@ -56,7 +56,7 @@ async function enableUsers(client: EtcdClient): Promise<void> {
   await client.call(authEnable, {});
 }
 
-test('the page shows what a store holds', async (t) => {
+test('the web UI shows what a store holds', async (t) => {
   const chromium = requireProgram(t, 'chromium');
   if (chromium === undefined) return;
   const { member, page } = await startWithPage(t);
@@ -98,7 +98,7 @@ test('the page shows what a store holds', async (t) => {
     }
   });
 
-  await t.test('what fills the store: folders that one can go into', async () => {
+  await t.test('what fills the store: prefixes that one can go into', async () => {
     await tab.click('Store');
     await tab.shows('Old versions');
     await tab.click('registry/');
@@ -144,12 +144,12 @@ test('the page shows what a store holds', async (t) => {
     await takePicture('history');
   });
 
-  await t.test('a folder at two revisions', async () => {
+  await t.test('a prefix at two revisions', async () => {
     await show('compare//registry/pods/?from=1');
     await tab.shows('created');
   });
 
-  await t.test('a folder that has grown too large since is not loaded', async () => {
+  await t.test('a prefix that has grown too large since is not loaded', async () => {
     const requestPut = (number: number) => ({
       requestPut: { key: Buffer.from(`/many/${number}`) },
     });
@@ -159,7 +159,7 @@ test('the page shows what a store holds', async (t) => {
     }
     const revision = await client.put('/many/last', '');
     await show(`compare//many/?from=1&to=${revision}`);
-    await tab.shows('choose a folder with fewer');
+    await tab.shows('choose a prefix with fewer');
     const range = { key: Buffer.from('/many/'), rangeEnd: Buffer.from('/many0') };
     await client.call(KV.methods.deleteRange, range);
   });

@@ -5,7 +5,7 @@ import { read } from '../gateway.js';
 import { type Key, keyText, prefixRange } from '../keys.js';
 import { linkTo, type Route } from '../route.js';
 
-/** Larger folders would keep the browser busy: one of the folders in them can be compared. */
+/** More keys would keep the browser busy; a longer prefix has fewer. */
 const MAX_KEYS = 50_000;
 const MAX_SHOWN = 1000;
 
@@ -33,7 +33,7 @@ async function compare(
     Number((await ask(revision, { count_only: true })).count ?? 0);
   const count = Math.max(...(await Promise.all([from, to].map(countAt))));
   if (count > MAX_KEYS) {
-    throw new Error(`there are ${countText(count)} keys here: choose a folder with fewer`);
+    throw new Error(`there are ${countText(count)} keys here: choose a prefix with fewer`);
   }
   const [before, touched] = await Promise.all([
     ask(from, {}),

@@ -203,7 +203,7 @@ function lagText(member: Member, status: Status, metrics: Metrics | undefined): 
   const id = hexId(member);
   const isOf = ({ labels }: Sample): boolean => labels.Remote === id;
   const lag = metrics?.samples('kvorum_network_peer_lag_entries').find(isOf)?.value;
-  if (lag === undefined) return "see the leader's page";
+  if (lag === undefined) return "see the leader's web UI";
   return lag === 0 ? 'nothing' : `${countText(lag)} entries`;
 }
 

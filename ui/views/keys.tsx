@@ -7,21 +7,21 @@ import { type Key, keyText, parseKey } from '../keys.js';
 import { linkTo, type Route } from '../route.js';
 import { type Pair, Value } from '../value.js';
 
-/** What the list shows: a page of a folder, or of what was found below it. */
+/** What the list shows: a page of a prefix, or of what was found below it. */
 interface Place {
-  readonly folder: Key;
-  /** Empty: the folder itself. */
+  readonly prefix: Key;
+  /** Empty: the prefix itself. */
   readonly wanted: string;
   /** Where the page begins, as the answer before has told. */
   readonly from: string;
 }
 
-/** Folders and keys on one side, and on the other the key that was chosen. */
+/** Prefixes and keys on one side, and on the other the key that was chosen. */
 export function KeysView({ route }: { readonly route: Route }) {
   const { choices } = route;
   const chosen = route.view === 'key' ? route.key : undefined;
   const place = {
-    folder: chosen === undefined ? route.key : (choices.get('in') ?? parentOf(chosen)),
+    prefix: chosen === undefined ? route.key : (choices.get('in') ?? parentOf(chosen)),
     wanted: choices.get('search') ?? '',
     from: choices.get('from') ?? '',
   };
@@ -29,10 +29,10 @@ export function KeysView({ route }: { readonly route: Route }) {
     <div class={chosen === undefined ? 'browser' : 'browser split'}>
       <section aria-label="Keys" onKeyDown={moveThroughList}>
         <h1>Keys</h1>
-        <Crumbs name={place.folder} view="keys" />
+        <Crumbs name={place.prefix} view="keys" />
         <SearchForm place={place} />
         {place.wanted === '' ? (
-          <Folder place={place} chosen={chosen} />
+          <Children place={place} chosen={chosen} />
         ) : (
           <Found place={place} chosen={chosen} />
         )}
@@ -43,17 +43,17 @@ export function KeysView({ route }: { readonly route: Route }) {
 }
 
 /** The way to a key that leaves the list as it is. */
-const linkToKey = (key: Key, { folder, wanted, from }: Place): string =>
-  linkTo('key', key, { in: parentOf(key) === folder ? '' : folder, search: wanted, from });
+const linkToKey = (key: Key, { prefix, wanted, from }: Place): string =>
+  linkTo('key', key, { in: parentOf(key) === prefix ? '' : prefix, search: wanted, from });
 
-function SearchForm({ place: { folder, wanted } }: { readonly place: Place }) {
+function SearchForm({ place: { prefix, wanted } }: { readonly place: Place }) {
   return (
     <form
       class="bar"
       onSubmit={(event) => {
         event.preventDefault();
         const text = String(new FormData(event.currentTarget).get('text'));
-        location.hash = linkTo('keys', folder, { search: text });
+        location.hash = linkTo('keys', prefix, { search: text });
       }}
     >
       <input
@@ -63,7 +63,7 @@ function SearchForm({ place: { folder, wanted } }: { readonly place: Place }) {
         class="wide"
         defaultValue={wanted}
         placeholder="Find keys here that contain…"
-        aria-label="Find keys in this folder that contain"
+        aria-label="Find keys below this prefix that contain"
       />
       <button type="submit">Find</button>
     </form>
@@ -75,9 +75,9 @@ interface ListProps {
   readonly chosen: Key | undefined;
 }
 
-function Folder({ place, chosen }: ListProps) {
-  const { folder, from } = place;
-  const asked = useAnswer(`${folder} ${from}`, (signal) => browse(folder, from, signal));
+function Children({ place, chosen }: ListProps) {
+  const { prefix, from } = place;
+  const asked = useAnswer(`${prefix} ${from}`, (signal) => browse(prefix, from, signal));
   return (
     <Answered asked={asked}>
       {({ entries = [], next, keys, restricted }) => (
@@ -89,10 +89,10 @@ function Folder({ place, chosen }: ListProps) {
           <ul class="list panel">
             {entries.map((entry) =>
               entry.key === undefined ? (
-                <FolderRow
+                <PrefixRow
                   key={entry.folder}
-                  folder={atob(entry.folder ?? '')}
-                  within={place.folder}
+                  prefix={atob(entry.folder ?? '')}
+                  within={place.prefix}
                   count={Number(entry.keys ?? 0)}
                 />
               ) : (
@@ -108,9 +108,9 @@ function Folder({ place, chosen }: ListProps) {
 }
 
 function Found({ place, chosen }: ListProps) {
-  const { folder, wanted, from } = place;
-  const asked = useAnswer(`${folder} ${from} ${wanted}`, (signal) =>
-    search(folder, parseKey(wanted), from, signal),
+  const { prefix, wanted, from } = place;
+  const asked = useAnswer(`${prefix} ${from} ${wanted}`, (signal) =>
+    search(prefix, parseKey(wanted), from, signal),
   );
   return (
     <Answered asked={asked}>
@@ -118,7 +118,7 @@ function Found({ place, chosen }: ListProps) {
         <>
           <p class="soft">
             {keys.length === 0 ? 'No key' : keysText(keys.length)} with “{keyText(parseKey(wanted))}
-            ”{next !== undefined && ' on this page'}. <a href={linkTo('keys', folder)}>Show all</a>
+            ”{next !== undefined && ' on this page'}. <a href={linkTo('keys', prefix)}>Show all</a>
           </p>
           <ul class="list panel">
             {keys.map((found) => (
@@ -132,19 +132,19 @@ function Found({ place, chosen }: ListProps) {
   );
 }
 
-function FolderRow({
-  folder,
+function PrefixRow({
+  prefix,
   within,
   count,
 }: {
-  readonly folder: Key;
+  readonly prefix: Key;
   readonly within: Key;
   readonly count: number;
 }) {
   return (
     <li>
-      <a href={linkTo('keys', folder)}>
-        <span class="code">{keyText(folder.slice(within.length))}</span>
+      <a href={linkTo('keys', prefix)}>
+        <span class="code">{keyText(prefix.slice(within.length))}</span>
         <small>{countText(count)}</small>
       </a>
     </li>
@@ -156,7 +156,7 @@ function KeyRow({ found, place, chosen }: ListProps & { readonly found: KeySumma
   return (
     <li>
       <a href={linkToKey(key, place)} aria-current={key === chosen ? 'true' : undefined}>
-        <span class="code">{keyText(key.slice(place.folder.length))}</span>
+        <span class="code">{keyText(key.slice(place.prefix.length))}</span>
         <small>{sizeText(Number(found.value_bytes ?? 0))}</small>
       </a>
     </li>
@@ -164,13 +164,13 @@ function KeyRow({ found, place, chosen }: ListProps & { readonly found: KeySumma
 }
 
 function NextPage({ place, next }: { readonly place: Place; readonly next: string | undefined }) {
-  const { folder, wanted, from } = place;
+  const { prefix, wanted, from } = place;
   if (next === undefined && from === '') return null;
   return (
     <nav class="bar" aria-label="Pages">
-      {from !== '' && <a href={linkTo('keys', folder, { search: wanted })}>First page</a>}
+      {from !== '' && <a href={linkTo('keys', prefix, { search: wanted })}>First page</a>}
       {next !== undefined && (
-        <a href={linkTo('keys', folder, { search: wanted, from: next })}>Next page</a>
+        <a href={linkTo('keys', prefix, { search: wanted, from: next })}>Next page</a>
       )}
     </nav>
   );

@@ -1,20 +1,20 @@
 import { Answered, useAnswer } from '../answers.js';
 import { Crumbs } from '../crumbs.js';
 import { countText, keysText, sizeText } from '../figures.js';
-import { FolderMap, hueOf, type Part } from '../folder-map.js';
 import { type FolderUsage, type Order, type UsageAnswer, usage } from '../inspect.js';
 import { type Key, keyText } from '../keys.js';
+import { hueOf, type Part, PrefixMap } from '../prefix-map.js';
 import { linkTo, type Route } from '../route.js';
 
-/** The map shows what is inside so many of the largest folders. Each costs the server another count. */
+/** The map shows what is inside so many of the largest prefixes. Each costs the server another count. */
 const MAX_OPENED = 6;
 
 const bytesOf = ({ live_bytes = '0', old_bytes = '0' }: FolderUsage): number =>
   Number(live_bytes) + Number(old_bytes);
 
-/** What the map can show: how much of it a folder has, and how that is told. */
+/** What the map can show: how much of it a prefix has, and how that is shown. */
 const MEASURES: Readonly<
-  Record<Order, { name: string; of(folder: FolderUsage): number; show(value: number): string }>
+  Record<Order, { name: string; of(child: FolderUsage): number; show(value: number): string }>
 > = {
   BYTES: { name: 'Size', of: bytesOf, show: sizeText },
   KEYS: { name: 'Keys', of: ({ keys = '0' }) => Number(keys), show: countText },
@@ -46,7 +46,7 @@ export function UsageView({ route: { key, choices } }: { readonly route: Route }
           </a>
         ))}
       </nav>
-      <Answered asked={asked}>{(answer) => <Folders answer={answer} order={order} />}</Answered>
+      <Answered asked={asked}>{(answer) => <Prefixes answer={answer} order={order} />}</Answered>
     </>
   );
 }
@@ -56,7 +56,7 @@ interface Shown {
   readonly order: Order;
 }
 
-function Folders({ answer, order }: Shown) {
+function Prefixes({ answer, order }: Shown) {
   const { folders = [], total = {}, rest_folders: left = '0', restricted } = answer;
   const minutes = Number(answer.writes_window_ms ?? 0) / 60_000;
   if (folders.length === 0) return <p>There are no keys here.</p>;
@@ -77,7 +77,7 @@ function Folders({ answer, order }: Shown) {
           <table>
             <thead>
               <tr>
-                <th>Folder</th>
+                <th>Prefix</th>
                 <th class="number">Size</th>
                 <th class="number">Keys</th>
                 <th class="number">Old versions</th>
@@ -85,11 +85,11 @@ function Folders({ answer, order }: Shown) {
               </tr>
             </thead>
             <tbody>
-              {folders.map((folder, at) => (
+              {folders.map((child, at) => (
                 <Row
                   at={at}
-                  key={folder.name}
-                  folder={folder}
+                  key={child.name}
+                  child={child}
                   prefix={prefixOf(answer)}
                   minutes={minutes}
                 />
@@ -105,7 +105,7 @@ function Folders({ answer, order }: Shown) {
 
 const prefixOf = ({ prefix = '' }: UsageAnswer): Key => atob(prefix);
 
-/** A folder can be gone into, a key be looked at. */
+/** A prefix links to its usage, a key to its value. */
 function linkInto({ name = '', is_key }: FolderUsage, order: Order): string {
   if (is_key === true) return linkTo('key', atob(name));
   return linkTo('usage', atob(name), { by: order === 'BYTES' ? '' : order });
@@ -131,7 +131,7 @@ function UsageMap({ answer, order }: Shown) {
     prefixOf(answer),
     inner.isWaiting ? undefined : inner.answer,
   );
-  return parts.length === 0 ? null : <FolderMap parts={parts} />;
+  return parts.length === 0 ? null : <PrefixMap parts={parts} />;
 }
 
 function partsOf(
@@ -140,37 +140,37 @@ function partsOf(
   inner?: ReadonlyMap<string, Part[]>,
 ): Part[] {
   const { of, show } = MEASURES[order];
-  const measured = (folder: FolderUsage) => ({ weight: of(folder), amount: show(of(folder)) });
-  const folders = (answer.folders ?? []).map((folder) => ({
-    ...measured(folder),
-    name: keyText(atob(folder.name ?? '').slice(within.length)),
-    link: linkInto(folder, order),
-    parts: inner?.get(folder.name ?? ''),
+  const measured = (child: FolderUsage) => ({ weight: of(child), amount: show(of(child)) });
+  const children = (answer.folders ?? []).map((child) => ({
+    ...measured(child),
+    name: keyText(atob(child.name ?? '').slice(within.length)),
+    link: linkInto(child, order),
+    parts: inner?.get(child.name ?? ''),
   }));
   const rest = { ...measured(answer.rest ?? {}), name: 'others' };
-  return [...folders, rest].filter(({ weight }) => weight > 0);
+  return [...children, rest].filter(({ weight }) => weight > 0);
 }
 
 function Row({
   at,
-  folder,
+  child,
   prefix,
   minutes,
 }: {
   readonly at: number;
-  readonly folder: FolderUsage;
+  readonly child: FolderUsage;
   readonly prefix: Key;
   readonly minutes: number;
 }) {
-  const { name = '', keys = '0', old_versions: old = '0', writes = '0' } = folder;
+  const { name = '', keys = '0', old_versions: old = '0', writes = '0' } = child;
   return (
     <tr>
       <td class="swatch" style={hueOf(at)}>
-        <a class="code" href={linkInto(folder, 'BYTES')}>
+        <a class="code" href={linkInto(child, 'BYTES')}>
           {keyText(atob(name).slice(prefix.length))}
         </a>
       </td>
-      <td class="number">{sizeText(bytesOf(folder))}</td>
+      <td class="number">{sizeText(bytesOf(child))}</td>
       <td class="number">{countText(Number(keys))}</td>
       <td class="number">{countText(Number(old))}</td>
       <td class="number">

@@ -30,7 +30,7 @@ export const GLOBAL_OPTIONS: readonly OptionSpec[] = [
   booleanOption('insecure-skip-tls-verify', 'trust any server certificate'),
   textOption('cert', '', 'client certificate file'),
   textOption('key', '', 'client key file'),
-  textOption('cacert', '', 'file of trusted certificate authorities'),
+  textOption('cacert', '', 'file of trusted CAs'),
   textOption('auth-jwt-token', '', 'token to authenticate with'),
   textOption('user', '', 'user name, or name:password'),
   textOption('password', '', 'password'),

@@ -37,7 +37,7 @@ const CLUSTER: readonly OptionSpec[] = [
   booleanOption('insecure-discovery', 'also use members without TLS from SRV records'),
   textOption('cert', '', 'certificate file shown to members; must not have a common name'),
   textOption('key', '', 'key file of that certificate'),
-  textOption('cacert', '', 'file of authorities trusted for members'),
+  textOption('cacert', '', 'file of CAs trusted for members'),
   booleanOption('insecure-skip-tls-verify', 'trust any certificate of a member (for tests)'),
   durationOption('dial-keepalive-time', '30s', 'idle time before a member is probed, 0 for never'),
   durationOption('dial-keepalive-timeout', '20s', 'timeout of a probe'),
@@ -51,11 +51,7 @@ const CLIENTS: readonly OptionSpec[] = [
   textOption('metrics-addr', '', 'additional URL for /metrics and /health'),
   textOption('cert-file', '', 'certificate file for clients'),
   textOption('key-file', '', 'key file for clients'),
-  textOption(
-    'trusted-ca-file',
-    '',
-    'require client certificates issued by the authorities in this file',
-  ),
+  textOption('trusted-ca-file', '', 'require client certificates issued by the CAs in this file'),
   textOption('client-crl-file', '', 'file of revoked client certificates'),
   booleanOption('auto-tls', 'serve clients with a self-signed certificate'),
   unsignedOption(

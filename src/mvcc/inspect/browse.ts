@@ -3,25 +3,25 @@ import type { KeyEntry } from '../key-index/key-entry.js';
 import type { KeySpace } from '../key-space.js';
 import type { Slice, Steps } from '../slice.js';
 import {
-  deepestFolder,
+  deepestPrefix,
   endOfPrefix,
   intervalsBelow,
   type KeyInterval,
   MAX_NAMES_BYTES,
-} from './folders.js';
+} from './prefixes.js';
 
 /** The cost of a search in the index, in key look-ups. */
 const LOOKUPS_PER_SEARCH = 16;
 
 export interface BrowseOptions {
   readonly prefix: string;
-  /** Ends the name of a folder; must not be empty. */
+  /** Ends a child prefix; must not be empty. */
   readonly delimiter: string;
-  /** Maximum number of folders and keys. */
+  /** Maximum number of prefixes and keys. */
   readonly limit: number;
   /** Start of the page: `next` of the previous page, or empty. */
   readonly from: string;
-  /** Start in the deepest folder that contains all keys. */
+  /** Start at the longest prefix that all keys share. */
   readonly descend: boolean;
   /** Keys that the caller may see: ascending ranges without overlaps. */
   readonly allowed: readonly KeyInterval[];
@@ -39,14 +39,14 @@ export interface KeySummary {
   readonly valueBytes: number;
 }
 
-export type FolderEntry =
-  | { readonly folder: string; readonly keys: number }
+export type BrowseItem =
+  | { readonly child: string; readonly keys: number }
   | { readonly key: KeySummary };
 
-export interface FolderPage {
+export interface BrowsePage {
   readonly revision: number;
   readonly prefix: string;
-  readonly entries: readonly FolderEntry[];
+  readonly entries: readonly BrowseItem[];
   /** Start of the next page; empty if this is the last one. */
   readonly next: string;
   /** Number of keys on all pages. */
@@ -75,19 +75,19 @@ export function summaryOf(entry: KeyEntry): KeySummary {
 }
 
 /**
- * Lists the folders and keys directly below a prefix. The tree knows how many keys a folder contains and
+ * Lists the child prefixes and keys directly below a prefix. The tree knows how many keys a prefix contains and
  * where the next one starts, so the cost of a page does not depend on the number of keys.
  */
-export function* browse(space: KeySpace, options: BrowseOptions, slice: Slice): Steps<FolderPage> {
+export function* browse(space: KeySpace, options: BrowseOptions, slice: Slice): Steps<BrowsePage> {
   const { delimiter, limit, descend } = options;
   yield* settled(space);
   let { prefix } = options;
   let intervals = intervalsBelow(prefix, options.allowed);
   if (descend) {
-    prefix = deepestFolder(space.tree, intervals, prefix, delimiter);
+    prefix = deepestPrefix(space.tree, intervals, prefix, delimiter);
     intervals = intervalsBelow(prefix, intervals);
   }
-  const entries: FolderEntry[] = [];
+  const entries: BrowseItem[] = [];
   let namesBytes = 0;
   let from = options.from > prefix ? options.from : prefix;
   for (;;) {
@@ -96,11 +96,11 @@ export function* browse(space: KeySpace, options: BrowseOptions, slice: Slice): 
       const keys = countLive(space, intervals, '', slice);
       return { revision: space.revision, prefix, entries, next: entry?.key ?? '', keys };
     }
-    const folder = childPrefixOf(entry.key, prefix, delimiter);
-    if (folder === undefined) entries.push({ key: summaryOf(entry) });
-    else entries.push({ folder, keys: countLive(space, intervals, folder, slice) });
-    namesBytes += (folder ?? entry.key).length;
-    from = folder === undefined ? `${entry.key}\0` : endOfPrefix(folder);
+    const child = childPrefixOf(entry.key, prefix, delimiter);
+    if (child === undefined) entries.push({ key: summaryOf(entry) });
+    else entries.push({ child, keys: countLive(space, intervals, child, slice) });
+    namesBytes += (child ?? entry.key).length;
+    from = child === undefined ? `${entry.key}\0` : endOfPrefix(child);
     slice.countLookups(intervals.length);
     if (slice.isUsedUp) {
       yield;

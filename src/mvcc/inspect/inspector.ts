@@ -4,7 +4,7 @@ import { Semaphore } from '../../base/semaphore.js';
 import { AbandonedError } from '../errors.js';
 import type { KeySpace } from '../key-space.js';
 import type { Slice, Steps } from '../slice.js';
-import { type BrowseOptions, browse, type FolderPage } from './browse.js';
+import { type BrowseOptions, type BrowsePage, browse } from './browse.js';
 import { type HistoryOptions, type KeyHistory, readHistory } from './history.js';
 import { findRevisions, type RecentRevisions, type RevisionsOptions } from './revisions.js';
 import { type FoundKeys, type SearchOptions, searchKeys } from './search.js';
@@ -62,7 +62,7 @@ export class Inspector {
     this.#store = store;
   }
 
-  /** Space used by folder. Also rejects with EtcdError RequestTooManyRequests. */
+  /** Space used by prefix. Also rejects with EtcdError RequestTooManyRequests. */
   usage(options: UsageOptions, caller: ReadCaller): Promise<Usage> {
     return this.#count((slice) => countUsage(this.#space, options, slice), caller);
   }
@@ -77,8 +77,8 @@ export class Inspector {
     return this.#read((slice) => readHistory(this.#space, options, slice), caller);
   }
 
-  /** One page of the folders and keys below a prefix. */
-  browse(options: BrowseOptions, caller: ReadCaller): Promise<FolderPage> {
+  /** One page of the child prefixes and keys below a prefix. */
+  browse(options: BrowseOptions, caller: ReadCaller): Promise<BrowsePage> {
     return this.#read((slice) => browse(this.#space, options, slice), caller);
   }
 

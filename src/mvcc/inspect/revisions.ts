@@ -4,7 +4,7 @@ import type { KeySpace } from '../key-space.js';
 import { isTombstoneCode } from '../revision-key.js';
 import { codeOf } from '../sized-code.js';
 import type { Slice, Steps } from '../slice.js';
-import { endOfPrefix } from './folders.js';
+import { endOfPrefix } from './prefixes.js';
 
 /** Keeps a page of 1,000 revisions at about a megabyte. */
 const MAX_KEY_BYTES = 1024;

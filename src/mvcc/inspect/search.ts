@@ -1,7 +1,7 @@
 import type { KeySpace } from '../key-space.js';
 import type { Slice, Steps } from '../slice.js';
 import { type KeySummary, settled, summaryOf } from './browse.js';
-import { intervalsBelow, type KeyInterval, MAX_NAMES_BYTES } from './folders.js';
+import { intervalsBelow, type KeyInterval, MAX_NAMES_BYTES } from './prefixes.js';
 
 /**
  * The cost of comparing a key with the text, in key look-ups: a fixed part, and one part per this many bytes.

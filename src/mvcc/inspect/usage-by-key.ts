@@ -3,12 +3,12 @@ import { NUMBERS_PER_ROW, ROWS_PER_CHUNK } from '../key-index/key-rows.js';
 import type { KeyTree } from '../key-index/key-tree.js';
 import type { LeafNode } from '../key-index/key-tree-nodes.js';
 import type { Slice, Steps } from '../slice.js';
-import { endOfPrefix, type KeyInterval } from './folders.js';
-import type { FolderUsage, UsageResult } from './usage-result.js';
+import { endOfPrefix, type KeyInterval } from './prefixes.js';
+import type { PrefixUsage, UsageResult } from './usage-result.js';
 import type { VersionCount } from './version-count.js';
 
-/** The cost of starting a folder, in key look-ups. There can be a folder for each key. */
-const LOOKUPS_PER_FOLDER = 2;
+/** The cost of starting a prefix, in key look-ups. There can be a prefix for each key. */
+const LOOKUPS_PER_PREFIX = 2;
 
 export interface KeyOrderQuery {
   readonly prefix: string;
@@ -17,7 +17,7 @@ export interface KeyOrderQuery {
   readonly intervals: readonly KeyInterval[];
 }
 
-/** Counts the keys of some intervals in their order. Only one folder is open at a time, however many there are. */
+/** Counts the keys of some intervals in their order. Only one prefix is open at a time, however many there are. */
 export function* countByKey(
   tree: KeyTree,
   query: KeyOrderQuery,
@@ -36,7 +36,7 @@ class KeyOrderCount {
   readonly #versions: VersionCount;
   readonly #result: UsageResult;
   readonly #slice: Slice;
-  #current: FolderUsage;
+  #current: PrefixUsage;
 
   constructor(
     tree: KeyTree,
@@ -64,7 +64,7 @@ class KeyOrderCount {
     }
   }
 
-  /** Ends the current folder. */
+  /** Ends the current prefix. */
   close(): void {
     this.#result.add(this.#current);
   }
@@ -77,8 +77,8 @@ class KeyOrderCount {
       const stop = leaf.stopAt(end);
       index = fetchKeys(leaf, index, stop);
       while (index < stop) {
-        const folderStop = this.#enterFolder(leaf, index, stop);
-        while (index < folderStop) {
+        const prefixStop = this.#enterPrefix(leaf, index, stop);
+        while (index < prefixStop) {
           const older = this.#versions.addKey(this.#current, leaf.rows[index++] as number);
           if (older === undefined) continue;
           const next = `${leaf.keyAt(index - 1)}\0`;
@@ -92,20 +92,20 @@ class KeyOrderCount {
     return undefined;
   }
 
-  /** Makes the folder of a key the current one; returns where it ends in the leaf. */
-  #enterFolder(leaf: LeafNode, index: number, stop: number): number {
+  /** Makes the prefix of a key the current one; returns where it ends in the leaf. */
+  #enterPrefix(leaf: LeafNode, index: number, stop: number): number {
     const key = leaf.keyAt(index);
     if (this.#current.isKey || !key.startsWith(this.#current.name)) {
       this.close();
-      const folder = childPrefixOf(key, this.#prefix, this.#delimiter);
-      this.#slice.countLookups(LOOKUPS_PER_FOLDER);
-      this.#current = this.#result.open(folder ?? key, folder === undefined);
+      const child = childPrefixOf(key, this.#prefix, this.#delimiter);
+      this.#slice.countLookups(LOOKUPS_PER_PREFIX);
+      this.#current = this.#result.open(child ?? key, child === undefined);
     }
     const { name, isKey } = this.#current;
     if (isKey) return index + 1;
-    const isInFolder = (at: number): boolean => leaf.all.startsWith(leaf.rows[at] as number, name);
-    if (isInFolder(stop - 1)) return stop;
-    return isInFolder(index + 1) ? leaf.lowerBound(endOfPrefix(name)) : index + 1;
+    const hasPrefix = (at: number): boolean => leaf.all.startsWith(leaf.rows[at] as number, name);
+    if (hasPrefix(stop - 1)) return stop;
+    return hasPrefix(index + 1) ? leaf.lowerBound(endOfPrefix(name)) : index + 1;
   }
 }
 

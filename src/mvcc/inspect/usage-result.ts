@@ -1,12 +1,12 @@
 import { Largest } from '../../base/largest.js';
-import { MAX_NAMES_BYTES } from './folders.js';
+import { MAX_NAMES_BYTES } from './prefixes.js';
 
-/** The criterion for the largest folders. */
+/** The criterion for the largest prefixes. */
 export type UsageOrder = 'bytes' | 'writes' | 'keys' | 'oldVersions';
 
-/** The space used by the keys of a folder. */
-export interface FolderUsage {
-  /** The name of the folder or, if `isKey`, the key itself; empty for a sum. */
+/** The space used by the keys of a prefix. */
+export interface PrefixUsage {
+  /** The prefix or, if `isKey`, the key itself; empty for a sum. */
   name: string;
   isKey: boolean;
   keys: number;
@@ -20,40 +20,40 @@ export interface FolderUsage {
 
 export interface UsageSums {
   /** Largest first; equal ones by name. */
-  readonly folders: readonly FolderUsage[];
-  readonly total: FolderUsage;
-  /** The sum of the folders beyond the limit, and their number. */
-  readonly rest: FolderUsage;
-  readonly restFolders: number;
+  readonly children: readonly PrefixUsage[];
+  readonly total: PrefixUsage;
+  /** The sum of the prefixes beyond the limit, and their number. */
+  readonly rest: PrefixUsage;
+  readonly restCount: number;
 }
 
-const MEASURES: Readonly<Record<UsageOrder, (usage: FolderUsage) => number>> = {
+const MEASURES: Readonly<Record<UsageOrder, (usage: PrefixUsage) => number>> = {
   bytes: ({ liveBytes, oldBytes }) => liveBytes + oldBytes,
   writes: ({ writes }) => writes,
   keys: ({ keys }) => keys,
   oldVersions: ({ oldVersions }) => oldVersions,
 };
 
-/** Collects the folders of a count, in any order: keeps the largest ones and sums up all others. */
+/** Collects the prefixes of a count, in any order: keeps the largest ones and sums up all others. */
 export class UsageResult {
-  readonly #largest: Largest<FolderUsage>;
+  readonly #largest: Largest<PrefixUsage>;
   readonly #total = emptyUsage('', false);
   readonly #rest = emptyUsage('', false);
-  #restFolders = 0;
+  #restCount = 0;
   /**
-   * An object that can be reused. With a folder for each of a million keys, new objects would take 100 MB.
+   * An object that can be reused. With a prefix for each of a million keys, new objects would take 100 MB.
    */
-  #spare: FolderUsage | undefined;
+  #spare: PrefixUsage | undefined;
 
   constructor(limit: number, order: UsageOrder) {
     const measure = MEASURES[order];
-    const compare = (a: FolderUsage, b: FolderUsage): number =>
+    const compare = (a: PrefixUsage, b: PrefixUsage): number =>
       measure(b) - measure(a) || (a.name < b.name ? -1 : 1);
     this.#largest = new Largest(limit, compare, (usage) => this.#leaveOut(usage));
   }
 
-  /** An empty folder. Count its keys, then {@link add} it. */
-  open(name: string, isKey: boolean): FolderUsage {
+  /** An empty prefix. Count its keys, then {@link add} it. */
+  open(name: string, isKey: boolean): PrefixUsage {
     const usage = this.#spare;
     if (usage === undefined) return emptyUsage(name, isKey);
     this.#spare = undefined;
@@ -69,9 +69,9 @@ export class UsageResult {
     return usage;
   }
 
-  /** Adds a folder whose keys are all counted. */
-  add(usage: FolderUsage): void {
-    // A folder that contains only versions to be removed by a compaction uses no space.
+  /** Adds a prefix whose keys are all counted. */
+  add(usage: PrefixUsage): void {
+    // A prefix that contains only versions to be removed by a compaction uses no space.
     if (usage.keys + usage.oldVersions === 0) {
       this.#spare = usage;
       return;
@@ -82,27 +82,27 @@ export class UsageResult {
 
   finish(): UsageSums {
     let namesBytes = 0;
-    const folders: FolderUsage[] = [];
+    const children: PrefixUsage[] = [];
     for (const usage of this.#largest.take()) {
       if (namesBytes > MAX_NAMES_BYTES) {
         this.#leaveOut(usage);
         continue;
       }
-      folders.push(usage);
+      children.push(usage);
       namesBytes += usage.name.length;
     }
-    return { folders, total: this.#total, rest: this.#rest, restFolders: this.#restFolders };
+    return { children, total: this.#total, rest: this.#rest, restCount: this.#restCount };
   }
 
-  #leaveOut(usage: FolderUsage): void {
-    this.#restFolders++;
+  #leaveOut(usage: PrefixUsage): void {
+    this.#restCount++;
     addUsage(this.#rest, usage);
     this.#spare = usage;
   }
 }
 
-function emptyUsage(name: string, isKey: boolean): FolderUsage {
-  // Fields are listed one by one: with spread syntax it takes 5 µs, and there can be a folder for each key.
+function emptyUsage(name: string, isKey: boolean): PrefixUsage {
+  // Fields are listed one by one: with spread syntax it takes 5 µs, and there can be a prefix for each key.
   return {
     name,
     isKey,
@@ -115,7 +115,7 @@ function emptyUsage(name: string, isKey: boolean): FolderUsage {
   };
 }
 
-function addUsage(sum: FolderUsage, usage: FolderUsage): void {
+function addUsage(sum: PrefixUsage, usage: PrefixUsage): void {
   sum.keys += usage.keys;
   sum.liveBytes += usage.liveBytes;
   sum.oldVersions += usage.oldVersions;

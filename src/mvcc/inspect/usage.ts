@@ -1,6 +1,6 @@
 import type { KeySpace } from '../key-space.js';
 import type { Slice, Steps } from '../slice.js';
-import { deepestFolder, endOfPrefix, intervalsBelow, type KeyInterval } from './folders.js';
+import { deepestPrefix, endOfPrefix, intervalsBelow, type KeyInterval } from './prefixes.js';
 import { countByKey } from './usage-by-key.js';
 import { countByRow } from './usage-by-row.js';
 import { type UsageOrder, UsageResult, type UsageSums } from './usage-result.js';
@@ -8,17 +8,17 @@ import { VersionCount } from './version-count.js';
 
 /** Counting by row visits every key of the store, so it is worthwhile if at least this share of them counts. */
 const MIN_SHARE_BY_ROW = 1 / 4;
-/** Folders that counting by row may have open, which takes about a megabyte. */
-const MAX_FOLDERS_BY_ROW = 10_000;
+/** Prefixes that counting by row may have open, which takes about a megabyte. */
+const MAX_PREFIXES_BY_ROW = 10_000;
 
 export interface UsageOptions {
   readonly prefix: string;
-  /** Ends the name of a folder; must not be empty. */
+  /** Ends a child prefix; must not be empty. */
   readonly delimiter: string;
-  /** Maximum number of folders. */
+  /** Maximum number of prefixes. */
   readonly limit: number;
   readonly order: UsageOrder;
-  /** Start in the deepest folder that contains all keys. */
+  /** Start at the longest prefix that all keys share. */
   readonly descend: boolean;
   /** Keys that the caller may see: ascending ranges without overlaps. */
   readonly allowed: readonly KeyInterval[];
@@ -36,7 +36,7 @@ export interface Usage extends UsageSums {
 }
 
 /**
- * Computes the space used by each folder, from the index alone. The result is the state at the moment of the
+ * Computes the space used by each prefix, from the index alone. The result is the state at the moment of the
  * call: later writes are ignored, and so are versions that a running compaction has not removed yet.
  */
 export function* countUsage(space: KeySpace, options: UsageOptions, slice: Slice): Steps<Usage> {
@@ -44,13 +44,13 @@ export function* countUsage(space: KeySpace, options: UsageOptions, slice: Slice
   let { prefix } = options;
   let intervals = intervalsBelow(prefix, allowed);
   if (descend) {
-    prefix = deepestFolder(space.tree, intervals, prefix, delimiter);
+    prefix = deepestPrefix(space.tree, intervals, prefix, delimiter);
     intervals = intervalsBelow(prefix, intervals);
   }
   const { revision, compactedRevision, tree } = space;
   const versions = new VersionCount(space, options.writesSince(compactedRevision), slice);
   let result = new UsageResult(limit, order);
-  const query = { prefix, delimiter, intervals, maxFolders: MAX_FOLDERS_BY_ROW };
+  const query = { prefix, delimiter, intervals, maxPrefixes: MAX_PREFIXES_BY_ROW };
   const isCounted =
     prefersRows(space, prefix, intervals) &&
     (yield* countByRow(tree.rows, query, { versions, result, slice }));

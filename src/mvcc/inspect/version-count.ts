@@ -4,7 +4,7 @@ import type { KeySpace } from '../key-space.js';
 import { isTombstoneCode } from '../revision-key.js';
 import { codeOf, sizeOf } from '../sized-code.js';
 import type { Slice, Steps } from '../slice.js';
-import type { FolderUsage } from './usage-result.js';
+import type { PrefixUsage } from './usage-result.js';
 
 const VERSIONS_PER_STEP = 512;
 
@@ -38,17 +38,17 @@ export class VersionCount {
   }
 
   /**
-   * Adds the key of a row to its folder. Returns its older versions if there are too many for one step: they must be
+   * Adds the key of a row to its prefix. Returns its older versions if there are too many for one step: they must be
    * added before the next key.
    */
-  addKey(usage: FolderUsage, row: number): OlderVersions | undefined {
+  addKey(usage: PrefixUsage, row: number): OlderVersions | undefined {
     const entry = new KeyEntry(this.#rows, row);
     this.#hasNewest = false;
     return this.#addVersions(usage, entry, entry.olderCount + 1);
   }
 
   /** The key has versions after the compacted revision, so its row stays while they are counted. */
-  *addOlder(usage: FolderUsage, first: OlderVersions): Steps<void> {
+  *addOlder(usage: PrefixUsage, first: OlderVersions): Steps<void> {
     for (let older: OlderVersions | undefined = first; older !== undefined; ) {
       if (this.#slice.isUsedUp) yield;
       const { entry, main, sized }: OlderVersions = older;
@@ -57,7 +57,7 @@ export class VersionCount {
   }
 
   /** Counts some of the versions below a position, newest first; returns those that remain. */
-  #addVersions(usage: FolderUsage, entry: KeyEntry, below: number): OlderVersions | undefined {
+  #addVersions(usage: PrefixUsage, entry: KeyEntry, below: number): OlderVersions | undefined {
     for (let at = below - 1; at >= 0; at--) {
       const main = entry.mainAt(at);
       const sized = entry.sizedAt(at);
@@ -69,7 +69,7 @@ export class VersionCount {
   }
 
   /** Counts one version; call it for the newest first. Returns false if older ones need not be counted. */
-  #addVersion(usage: FolderUsage, main: number, sized: number): boolean {
+  #addVersion(usage: PrefixUsage, main: number, sized: number): boolean {
     if (main > this.#revision) return true;
     const isDeletion = isTombstoneCode(codeOf(sized));
     if (isDeletion && main < this.#compacted) return false;

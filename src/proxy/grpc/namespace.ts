@@ -264,7 +264,7 @@ export class Namespace {
           request: rewrite(UsageRequest, below),
           response: rewrite(UsageResponse, (answer) => {
             answer.prefix = this.remove(answer.prefix);
-            for (const folder of answer.folders) folder.name = this.remove(folder.name);
+            for (const child of answer.folders) child.name = this.remove(child.name);
           }),
         },
       ],

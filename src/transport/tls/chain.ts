@@ -98,7 +98,7 @@ class ChainSearch {
         ? (flawOf(issuer, this.#request.unixMs) ?? lengthFlawOf(issuer, chain))
         : `${UNKNOWN_AUTHORITY} (possibly because ${doubt})`;
     if (flaw === undefined) return true;
-    this.#issuerFlaw ??= `${flaw}: authority ${JSON.stringify(issuer.x509.subject ?? '')}`;
+    this.#issuerFlaw ??= `${flaw}: CA ${JSON.stringify(issuer.x509.subject ?? '')}`;
     return false;
   }
 }

@@ -121,7 +121,7 @@ async function compareLists(store: MvccStore, model: Model, random: Random): Pro
     const options = { ...where, limit, from, delimiter: '/', descend: false };
     const { entries, next } = await store.inspector.browse(options, HERE);
     const lines = entries.map((entry) =>
-      'folder' in entry ? `${entry.folder} (${entry.keys})` : entry.key.key,
+      'child' in entry ? `${entry.child} (${entry.keys})` : entry.key.key,
     );
     return { lines, next };
   });
@@ -187,13 +187,13 @@ const EVERYTHING = {
 };
 
 describe('the inspector', () => {
-  it('begins in the deepest folder that has all keys, if it is asked to', async () => {
+  it('begins at the longest prefix that all keys share, if it is asked to', async () => {
     const store = await openStore(new MemoryStore());
     for (const key of ['/registry/pods/a/1', '/registry/pods/b/1']) put(store, key, 'v');
     const usage = await store.inspector.usage({ ...EVERYTHING, descend: true }, HERE);
     assert.equal(usage.prefix, '/registry/pods/');
     assert.deepEqual(
-      usage.folders.map(({ name }) => name),
+      usage.children.map(({ name }) => name),
       ['/registry/pods/a/', '/registry/pods/b/'],
     );
     // A key that was deleted takes room, too.
@@ -204,17 +204,17 @@ describe('the inspector', () => {
     await store.close();
   });
 
-  it('counts more folders than it keeps at a time', async () => {
+  it('counts more prefixes than it keeps at a time', async () => {
     const store = await openStore(new MemoryStore());
     const transaction = store.begin();
-    const FOLDERS = 10_001;
+    const PREFIXES = 10_001;
     transaction.put('key', Buffer.alloc(5), 0n);
-    for (let folder = 0; folder < FOLDERS; folder++) transaction.put(`${folder}/a`, EMPTY, 0n);
+    for (let child = 0; child < PREFIXES; child++) transaction.put(`${child}/a`, EMPTY, 0n);
     finish(store, transaction);
     put(store, '7/b', 'v');
-    const { folders, restFolders, total } = await store.inspector.usage(EVERYTHING, HERE);
-    assert.deepEqual([total.keys, folders.length + restFolders], [FOLDERS + 2, FOLDERS + 1]);
-    assert.deepEqual([folders[0]?.name, folders[0]?.keys], ['7/', 2]);
+    const { children, restCount, total } = await store.inspector.usage(EVERYTHING, HERE);
+    assert.deepEqual([total.keys, children.length + restCount], [PREFIXES + 2, PREFIXES + 1]);
+    assert.deepEqual([children[0]?.name, children[0]?.keys], ['7/', 2]);
     await store.close();
   });
 
@@ -223,7 +223,7 @@ describe('the inspector', () => {
     const longName = 'x'.repeat(600_000);
     for (const key of ['a', 'b', 'c', 'd']) put(store, `${key}${longName}`, 'v');
     const usage = await store.inspector.usage(EVERYTHING, HERE);
-    assert.deepEqual([usage.folders.length, usage.restFolders, usage.total.keys], [2, 2, 4]);
+    assert.deepEqual([usage.children.length, usage.restCount, usage.total.keys], [2, 2, 4]);
     const page = await store.inspector.browse({ ...EVERYTHING, from: '' }, HERE);
     assert.deepEqual([page.entries.length, page.next[0]], [2, 'c']);
     const options = { ...EVERYTHING, text: 'X', ignoreCase: true, maxExamined: 100, from: '' };

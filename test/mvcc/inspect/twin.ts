@@ -1,5 +1,5 @@
 /** What the inspector answers, told from everything that ever happened: slow, and simple enough to be believed. */
-import type { FolderUsage, KeyInterval, KeyVersion, UsageOrder } from '../../../src/mvcc/index.js';
+import type { KeyInterval, KeyVersion, PrefixUsage, UsageOrder } from '../../../src/mvcc/index.js';
 import { KeyValue } from '../../../src/proto/generated/mvccpb.js';
 import type { Model, ModelChange } from '../model.js';
 
@@ -11,17 +11,15 @@ export interface UsageQuery {
   readonly writesSince: number;
 }
 
-/** The folder right below the prefix that has a key, or the key itself. */
+/** The child prefix of a key, or the key itself. */
 interface Line {
   readonly name: string;
   readonly isKey: boolean;
 }
 
 function lineOf(prefix: string, key: string): Line {
-  const [folder] = /^\/*[^/]+\//.exec(key.slice(prefix.length)) ?? [];
-  return folder === undefined
-    ? { name: key, isKey: true }
-    : { name: prefix + folder, isKey: false };
+  const [child] = /^\/*[^/]+\//.exec(key.slice(prefix.length)) ?? [];
+  return child === undefined ? { name: key, isKey: true } : { name: prefix + child, isKey: false };
 }
 
 /** Groups what has keys by their lines, in the order of the keys. */
@@ -43,7 +41,7 @@ export function isVisible(
   return key.startsWith(prefix) && allowed.some(({ start, end }) => key >= start && key < end);
 }
 
-const MEASURES: Readonly<Record<UsageOrder, (usage: FolderUsage) => number>> = {
+const MEASURES: Readonly<Record<UsageOrder, (usage: PrefixUsage) => number>> = {
   bytes: (usage) => usage.liveBytes + usage.oldBytes,
   writes: (usage) => usage.writes,
   keys: (usage) => usage.keys,
@@ -64,19 +62,19 @@ export function usageOf(model: Model, question: UsageQuery) {
       ...{ oldVersions: old?.length, oldBytes: bytesOf(old) },
       writes: changes.filter(({ main }) => main > writesSince).length,
       newestRevision: Math.max(0, ...changes.map(({ main }) => main)),
-    } as Omit<FolderUsage, 'name' | 'isKey'>;
+    } as Omit<PrefixUsage, 'name' | 'isKey'>;
   };
   const counted = model.kept.filter(({ key }) => isVisible(key, question));
-  const folders = byLine(prefix, counted)
+  const children = byLine(prefix, counted)
     .map(({ items, ...line }) => ({ items, usage: { ...line, ...sumUp(items) } }))
     .sort((a, b) => MEASURES[order](b.usage) - MEASURES[order](a.usage));
-  const rest = folders.slice(limit);
+  const rest = children.slice(limit);
   return {
     ...{ revision: model.revision, compactedRevision: model.compacted, prefix },
-    folders: folders.slice(0, limit).map(({ usage }) => usage),
+    children: children.slice(0, limit).map(({ usage }) => usage),
     total: { name: '', isKey: false, ...sumUp(counted) },
     rest: { name: '', isKey: false, ...sumUp(rest.flatMap(({ items }) => items)) },
-    restFolders: rest.length,
+    restCount: rest.length,
   };
 }
 
@@ -98,7 +96,7 @@ export function historyOf(model: Model, key: string) {
   };
 }
 
-/** Folders with the number of their keys, and keys, as a page shows them. */
+/** Prefixes with the number of their keys, and keys, as a page shows them. */
 export function listOf(model: Model, where: Pick<UsageQuery, 'prefix' | 'allowed'>): string[] {
   const keys = [...model.stateAt(model.revision).keys()].filter((key) => isVisible(key, where));
   return byLine(

@@ -107,7 +107,7 @@ function reasonOf(error: unknown): string {
 
 function adviceFor(details: Details, settings: S3Settings): string | undefined {
   if (details.name === 'CredentialsProviderError') return CREDENTIALS_ADVICE;
-  if (UNTRUSTED.test(details.code ?? '')) return 'name its authority in AWS_CA_BUNDLE';
+  if (UNTRUSTED.test(details.code ?? '')) return 'name its CA in AWS_CA_BUNDLE';
   const region = details.$response?.headers?.['x-amz-bucket-region'] ?? details.Region;
   if (!region || region === settings.region) return undefined;
   return `the bucket is in another region: set AWS_REGION=${region}`;

@@ -196,7 +196,7 @@ export const makeMirror: Command = {
     booleanOption('no-dest-prefix', 'remove the prefix at the destination'),
     textOption('dest-cert', '', 'client certificate file for the destination'),
     textOption('dest-key', '', 'client key file for the destination'),
-    textOption('dest-cacert', '', 'file of authorities trusted for the destination'),
+    textOption('dest-cacert', '', 'file of CAs trusted for the destination'),
     {
       ...booleanOption('dest-insecure-transport', 'connect to the destination without TLS'),
       defaultText: 'true',

@@ -19,10 +19,10 @@ import type { Session } from '../session.js';
 const PAGE_BYTES = 4 * 1024 * 1024;
 const MAX_PAGE_KEYS = 10_000;
 const FIRST_PAGE_KEYS = 100;
-/** Limit of nested folders that are opened automatically. */
+/** Limit of nested prefixes that are opened automatically. */
 const MAX_OPENED = 16;
 /**
- * If a folder contains at least this share of all keys, it is opened: otherwise it would be the only line.
+ * If a prefix contains at least this share of all keys, it is opened: otherwise it would be the only line.
  */
 const OPENED_SHARE = 0.99;
 const ZERO = Buffer.from([0]);
@@ -51,7 +51,7 @@ class UsageReader {
   readonly #rest = emptyUsage(Buffer.alloc(0), false);
   readonly #largest: Largest<FolderUsage>;
   readonly #delimiter: string;
-  #restFolders = 0;
+  #restCount = 0;
   #prefix: Buffer;
   #current: FolderUsage | undefined;
 
@@ -64,12 +64,12 @@ class UsageReader {
     const measure = query.order === Order.KEYS ? keysOf : bytesOf;
     const largestFirst = (a: FolderUsage, b: FolderUsage): number => measure(b) - measure(a);
     this.#largest = new Largest(query.limit, largestFirst, (usage) => {
-      this.#restFolders++;
+      this.#restCount++;
       addUsage(this.#rest, usage);
     });
   }
 
-  /** Opens folders, starting at the prefix, as long as the first one contains nearly all keys. */
+  /** Descends into child prefixes as long as the first one contains nearly all keys. */
   async open(): Promise<void> {
     for (let opened = 0; opened < MAX_OPENED; opened++) {
       const prefix = this.#prefix;
@@ -77,10 +77,10 @@ class UsageReader {
       const first = kvs[0]?.key.toString('latin1') ?? '';
       const name = childPrefixOf(first, prefix.toString('latin1'), this.#delimiter);
       if (name === undefined) return;
-      const folder = Buffer.from(name, 'latin1');
-      const inside = await this.#range(folder, folder, { countOnly: true });
+      const child = Buffer.from(name, 'latin1');
+      const inside = await this.#range(child, child, { countOnly: true });
       if (inside.count < count * OPENED_SHARE) return;
-      this.#prefix = folder;
+      this.#prefix = child;
     }
   }
 
@@ -109,7 +109,7 @@ class UsageReader {
     return {
       ...UsageResponse.decode(Buffer.alloc(0)),
       ...{ header, prefix: this.#prefix, folders: this.#largest.take() },
-      ...{ total: this.#total, rest: this.#rest, restFolders: this.#restFolders },
+      ...{ total: this.#total, rest: this.#rest, restFolders: this.#restCount },
     };
   }
 
@@ -126,11 +126,11 @@ class UsageReader {
 
   #add(pair: KeyValue): void {
     const key = pair.key.toString('latin1');
-    const folder = childPrefixOf(key, this.#prefix.toString('latin1'), this.#delimiter);
-    const name = Buffer.from(folder ?? key, 'latin1');
+    const child = childPrefixOf(key, this.#prefix.toString('latin1'), this.#delimiter);
+    const name = Buffer.from(child ?? key, 'latin1');
     if (this.#current?.name.equals(name) !== true) {
       this.#close();
-      this.#current = emptyUsage(name, folder === undefined);
+      this.#current = emptyUsage(name, child === undefined);
     }
     const usage = this.#current as FolderUsage;
     usage.keys++;

@@ -24,11 +24,11 @@ const ORDERS: Readonly<Record<string, Order>> = {
   old: Order.OLD_VERSIONS,
 };
 /**
- * If a folder contains at least this share of everything below a prefix, it is opened: otherwise it would be
+ * If a child prefix contains at least this share of everything below a prefix, it is opened: otherwise it would be
  * the only line.
  */
 const OPENED_SHARE = 0.99;
-/** Limit of nested folders that are opened automatically. */
+/** Limit of nested prefixes that are opened automatically. */
 const MAX_OPENED = 16;
 
 const MAX_LIMIT = 1000;
@@ -36,7 +36,7 @@ const LIMIT: OptionSpec = {
   name: 'limit',
   kind: 'unsigned',
   defaultText: '20',
-  help: `number of folders to show, largest first; at most ${MAX_LIMIT}`,
+  help: `number of prefixes to show, largest first; at most ${MAX_LIMIT}`,
 };
 
 function queryOf({ arguments: words, options }: Invocation): UsageQuery {
@@ -58,7 +58,7 @@ function queryOf({ arguments: words, options }: Invocation): UsageQuery {
   };
 }
 
-/** Requests the usage from kvorum, and repeats that for a folder that contains nearly everything. */
+/** Requests the usage from kvorum, and repeats that for a prefix that contains nearly everything. */
 async function ask(
   session: Session,
   connection: Connection,
@@ -69,7 +69,7 @@ async function ask(
     const request = { ...query, prefix, descend: true };
     const response = await connection.unary(USAGE, request, session.commandTimeoutMs);
     const large = response.folders.find(
-      (folder) => !folder.isKey && sizeOf(folder) >= sizeOf(response.total) * OPENED_SHARE,
+      (child) => !child.isKey && sizeOf(child) >= sizeOf(response.total) * OPENED_SHARE,
     );
     if (large === undefined || opened === MAX_OPENED) return response;
     prefix = large.name;
@@ -85,9 +85,9 @@ const sizeOf = (usage: FolderUsage | undefined): number =>
  */
 const MIN_WINDOW_MS = 10_000;
 
-const HEADER = ['size', 'keys', 'old versions', 'size of old versions', 'writes/min', 'folder'];
+const HEADER = ['size', 'keys', 'old versions', 'size of old versions', 'writes/min', 'prefix'];
 
-/** One line for each folder, one for those beyond the limit, and one for the total. */
+/** One line for each prefix, one for those beyond the limit, and one for the total. */
 export function usageRows(response: UsageResponse, isFromKvorum: boolean): Rows {
   const { folders, rest, restFolders, total, prefix, writesWindowMs } = response;
   const rateOf = ({ writes }: FolderUsage): string =>
@@ -164,19 +164,19 @@ async function runUsage(session: Session, invocation: Invocation): Promise<void>
 
 export const usage: Command = {
   usage: 'usage [options] [prefix]',
-  summary: 'Shows the largest folders of keys below a prefix',
+  summary: 'Shows the prefixes that take the most space',
   options: [
     LIMIT,
     textOption('sort-by', 'size', 'sort order: size, writes, keys, old (versions)'),
-    textOption('delimiter', '/', 'separator after the name of a folder'),
+    textOption('delimiter', '/', 'separator that ends a prefix'),
     textOption('consistency', 'l', 'l for linearizable, s for serializable'),
   ],
   examples: [
-    '# The largest folders of the store, then those in one of them',
+    '# The largest prefixes of the store, then those below one of them',
     'etcdctl usage',
     'etcdctl usage /registry/events/',
     '',
-    '# The folders with the most writes',
+    '# The prefixes with the most writes',
     'etcdctl usage /registry/ --sort-by=writes --limit=5',
   ].join('\n'),
   run: runUsage,

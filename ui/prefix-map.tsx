@@ -1,7 +1,7 @@
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { type Area, divide } from './treemap.js';
 
-/** A folder or key on the map. */
+/** A prefix or key on the map. */
 export interface Part {
   readonly name: string;
   readonly weight: number;
@@ -24,8 +24,8 @@ const MAX_NAME_LINES = 3;
 /** The golden angle keeps the colours of neighbours apart. */
 export const hueOf = (at: number) => ({ '--hue': String(Math.round(175 + at * 137.5) % 360) });
 
-/** Two levels of folders, each with an area in proportion to its weight. */
-export function FolderMap({ parts }: { readonly parts: readonly Part[] }) {
+/** Two levels of prefixes, each with an area in proportion to its weight. */
+export function PrefixMap({ parts }: { readonly parts: readonly Part[] }) {
   const map = useRef<HTMLDivElement>(null);
   const [size, setSize] = useState<Size>();
   useLayoutEffect(() => {
@@ -47,7 +47,7 @@ function Parts({
 }: {
   readonly parts: readonly Part[];
   readonly size: Size;
-  /** The room for the name of the folder around them; 0 if there is none. */
+  /** The room for the name of the prefix around them; 0 if there is none. */
   readonly fromTop: number;
 }) {
   const { width } = size;

@@ -35,10 +35,10 @@ export function intervalsBelow(prefix: string, allowed: readonly KeyInterval[]):
 }
 
 /**
- * The deepest folder that contains all keys of the intervals, including deleted ones; `prefix` if there is
+ * The longest prefix that contains all keys of the intervals, including deleted ones; `prefix` if there is
  * none.
  */
-export function deepestFolder(
+export function deepestPrefix(
   tree: KeyTree,
   intervals: readonly KeyInterval[],
   prefix: string,

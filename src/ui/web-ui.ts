@@ -7,17 +7,17 @@ import { GATEWAY_PREFIX, type Gateway, hostOf, ignoreBody, sendText } from '../h
 import { Assets } from './assets.js';
 import { type VisitorOptions, Visitors } from './visitors.js';
 
-/** The page's address. */
-const PAGE = '/ui';
+/** The web UI's address. */
+const UI_PATH = '/ui';
 const MONITORING = ['/metrics', '/findings', '/readyz/witness'];
 const NOT_READY = JSON.stringify({
   code: GrpcCode.unavailable,
   message: 'This member has not caught up with a leader since its start, so it shows no data yet.',
 });
 
-export interface PageOptions extends VisitorOptions {}
+export interface WebUiOptions extends VisitorOptions {}
 
-export interface PageDependencies {
+export interface WebUiDependencies {
   /** Handles {@link MONITORING}. */
   readonly metrics: RequestListener;
   readonly clock: Clock;
@@ -25,30 +25,30 @@ export interface PageDependencies {
 }
 
 /**
- * The read-only web page on its own listener: its files, the methods that it calls, and the metrics. As for
+ * The read-only web UI on its own listener: its files, the methods that it calls, and the metrics. As for
  * all clients, `api/` checks the permissions.
  */
-export class Page {
+export class WebUi {
   readonly #assets: Assets;
   readonly #visitors: Visitors;
-  readonly #dependencies: PageDependencies;
+  readonly #dependencies: WebUiDependencies;
   readonly #log: LimitedLog;
   #gateway: Pick<Gateway, 'handle'> | undefined;
 
-  private constructor(assets: Assets, options: PageOptions, dependencies: PageDependencies) {
+  private constructor(assets: Assets, options: WebUiOptions, dependencies: WebUiDependencies) {
     this.#assets = assets;
     this.#visitors = new Visitors(options);
     this.#dependencies = dependencies;
     this.#log = new LimitedLog(dependencies);
   }
 
-  /** Rejects with the system's error if the page was not built. */
-  static async open(options: PageOptions, dependencies: PageDependencies): Promise<Page> {
-    return new Page(await Assets.load(), options, dependencies);
+  /** Rejects with the system's error if the web UI was not built. */
+  static async open(options: WebUiOptions, dependencies: WebUiDependencies): Promise<WebUi> {
+    return new WebUi(await Assets.load(), options, dependencies);
   }
 
   /**
-   * `gateway` has only the methods that the page may call. Before the member is ready there is none:
+   * `gateway` has only the methods that the web UI may call. Before the member is ready there is none:
    * it may not have applied the entry that switches authentication on.
    */
   attach(gateway: Pick<Gateway, 'handle'>): void {
@@ -81,9 +81,9 @@ export class Page {
       const name = JSON.stringify(host);
       return { status: 421, reason: `the host name ${name} is not in --host-whitelist` };
     }
-    // Allow links from other sites to this page. The other site cannot read the response.
-    const isPageRequest = request.method === 'GET' && (path === '/' || path.startsWith(PAGE));
-    if (isPageRequest || this.#visitors.isOwn(request)) return undefined;
+    // Allow links from other sites to the web UI. The other site cannot read the response.
+    const isFileRequest = request.method === 'GET' && (path === '/' || path.startsWith(UI_PATH));
+    if (isFileRequest || this.#visitors.isOwn(request)) return undefined;
     return { status: 403, reason: 'web pages of other sites may not send requests here' };
   }
 
@@ -93,12 +93,12 @@ export class Page {
       sendText(response, 405, 'Method Not Allowed\n');
       return;
     }
-    if (path === '/' || path === `${PAGE}/`) {
-      response.writeHead(307, { Location: PAGE, 'Content-Length': 0 }).end();
+    if (path === '/' || path === `${UI_PATH}/`) {
+      response.writeHead(307, { Location: UI_PATH, 'Content-Length': 0 }).end();
       return;
     }
-    const name = path === PAGE ? 'index.html' : path.slice(PAGE.length + 1);
-    const isFile = path === PAGE || path.startsWith(`${PAGE}/`);
+    const name = path === UI_PATH ? 'index.html' : path.slice(UI_PATH.length + 1);
+    const isFile = path === UI_PATH || path.startsWith(`${UI_PATH}/`);
     if (isFile && this.#assets.answer(name, request, response)) return;
     sendText(response, 404, '404 page not found\n');
   }

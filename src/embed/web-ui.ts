@@ -12,42 +12,42 @@ import { isLocal } from './exposure.js';
 import type { HttpService } from './http-servers.js';
 import type { ServedAddress } from './listeners.js';
 
-export interface PageDependencies {
+export interface WebUiDependencies {
   readonly http: MemberHttp;
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
-export interface OpenPage extends HttpService {
-  /** Until then, the page shows only the findings. */
+export interface OpenWebUi extends HttpService {
+  /** Until then, the web UI shows only the findings. */
   serveMethods(openGateway: OpenGateway): void;
 }
 
-/** Serves the web page on `--listen-ui-urls`. The page's module is loaded only here. */
-export async function openPage(
+/** Serves the web UI on `--listen-ui-urls`. The web UI's module is loaded only here. */
+export async function openWebUi(
   { hostWhitelist, advertiseClientUrls }: Config,
-  { http, clock, logger }: PageDependencies,
-): Promise<OpenPage> {
-  const { Page, readingMethods } = await import('../ui/index.js');
+  { http, clock, logger }: WebUiDependencies,
+): Promise<OpenWebUi> {
+  const { WebUi, readingMethods } = await import('../ui/index.js');
   // The machine's own names are safe against DNS rebinding: whoever controls their DNS records can do worse.
   const ownNames = advertiseClientUrls.flatMap(
     (url) => /^https?:\/\/([^/:]+)/.exec(url)?.[1] ?? [],
   );
-  const page = await Page.open(
+  const webUi = await WebUi.open(
     { hostNames: [...hostWhitelist, ...ownNames] },
     { metrics: http.metricsHandler, clock, logger },
   );
   return {
-    handler: page.handler,
-    serveMethods: (openGateway) => page.attach(openGateway(readingMethods)),
+    handler: webUi.handler,
+    serveMethods: (openGateway) => webUi.attach(openGateway(readingMethods)),
   };
 }
 
 /**
- * The page uses the same certificates as the client API.
+ * The web UI uses the same certificates as the client API.
  * @throws StartError
  */
-export function checkPageUrls(urls: readonly ListenUrl[], clientTls: TlsOptions): void {
+export function checkWebUiUrls(urls: readonly ListenUrl[], clientTls: TlsOptions): void {
   for (const url of urls) {
     if (url.secure && hasNoCertificate(clientTls)) {
       throw startFailed(
@@ -62,10 +62,10 @@ export function checkPageUrls(urls: readonly ListenUrl[], clientTls: TlsOptions)
 }
 
 /**
- * The warning to log if the page can be read by anybody on the network; undefined if it is limited to users
+ * The warning to log if the web UI can be read by anybody on the network; undefined if it is limited to users
  * or to this machine.
  */
-export function dangerOfPage(
+export function dangerOfWebUi(
   served: ServedAddress,
   { clientTls }: Pick<Config, 'clientTls'>,
   hasUsers: boolean,
