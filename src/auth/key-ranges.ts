@@ -1,3 +1,4 @@
+import { intervalWith, mergeIntervals } from '../base/interval-set.js';
 import { type Interval, IntervalTree } from './interval-tree.js';
 
 /** Greater than every key: keys are latin1 strings, one character per byte. */
@@ -36,16 +37,10 @@ export class KeyRanges {
       const start = key.toString('latin1');
       return { start, end: endOf(start, rangeEnd.toString('latin1')) };
     });
-    const sorted = given.toSorted((a, b) => (a.start === b.start ? 0 : a.start < b.start ? -1 : 1));
-    const merged: Interval[] = [];
-    for (const { start, end } of sorted) {
-      const last = merged.at(-1);
-      if (last === undefined || start > last.end) merged.push({ start, end });
-      else if (end > last.end) merged[merged.length - 1] = { start: last.start, end };
-    }
     this.#given = given;
-    this.#intervals = merged.map(({ start, end }) => ({
-      ...{ start, end },
+    this.#intervals = mergeIntervals(given).map(({ start, end }) => ({
+      start,
+      end,
       startBytes: Buffer.from(start, 'latin1'),
       endBytes: Buffer.from(end === BEHIND_ALL_KEYS ? '' : end, 'latin1'),
     }));
@@ -63,17 +58,10 @@ export class KeyRanges {
       this.#tree ??= new IntervalTree(this.#given);
       return this.#tree.findsInverted(key, end);
     }
-    let low = 0;
-    let high = this.#intervals.length;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      const interval = this.#intervals[middle];
-      if (interval !== undefined && interval.start <= key) low = middle + 1;
-      else high = middle;
-    }
-    const interval = this.#intervals[low - 1];
-    return interval !== undefined && key < interval.end && end <= interval.end;
+    const interval = intervalWith(this.#intervals, key);
+    return interval !== undefined && end <= interval.end;
   }
+
   /**
    * Whether a single key is covered. Like {@link covers}, but without creating strings: a hot read takes only
    * 2 µs in total.

@@ -22,32 +22,37 @@ export class IntervalSet {
   }
 
   contains(key: string): boolean {
-    if (this.#pending.length > 0) this.#merge();
-    const merged = this.#merged;
-    let low = 0;
-    let high = merged.length;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      const interval = merged[middle];
-      if (interval !== undefined && interval.start <= key) low = middle + 1;
-      else high = middle;
+    if (this.#pending.length > 0) {
+      this.#merged = mergeIntervals([...this.#merged, ...this.#pending]);
+      this.#pending = [];
     }
-    const candidate = merged[low - 1];
-    return candidate !== undefined && key < candidate.end;
+    return intervalWith(this.#merged, key) !== undefined;
   }
+}
 
-  #merge(): void {
-    const all = [...this.#merged, ...this.#pending];
-    all.sort((a, b) => (a.start === b.start ? 0 : a.start < b.start ? -1 : 1));
-    const merged: Interval[] = [];
-    for (const interval of all) {
-      const last = merged[merged.length - 1];
-      if (last === undefined || interval.start > last.end) merged.push(interval);
-      else if (interval.end > last.end) {
-        merged[merged.length - 1] = { start: last.start, end: interval.end };
-      }
-    }
-    this.#merged = merged;
-    this.#pending = [];
+/** The union of intervals: ascending, and neither overlapping nor adjacent. */
+export function mergeIntervals(intervals: readonly Interval[]): Interval[] {
+  const sorted = intervals.toSorted((a, b) =>
+    a.start === b.start ? 0 : a.start < b.start ? -1 : 1,
+  );
+  const merged: Interval[] = [];
+  for (const interval of sorted) {
+    const last = merged.at(-1);
+    if (last === undefined || interval.start > last.end) merged.push(interval);
+    else if (interval.end > last.end) merged[merged.length - 1] = { ...last, end: interval.end };
   }
+  return merged;
+}
+
+/** The one of the merged intervals that contains the key. */
+export function intervalWith(merged: readonly Interval[], key: string): Interval | undefined {
+  let low = 0;
+  let high = merged.length;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if ((merged[middle] as Interval).start <= key) low = middle + 1;
+    else high = middle;
+  }
+  const candidate = merged[low - 1];
+  return candidate !== undefined && key < candidate.end ? candidate : undefined;
 }

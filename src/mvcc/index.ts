@@ -23,5 +23,6 @@ export {
 export { RecordList } from './record-list.js';
 export { RecordStream } from './record-stream.js';
 export { Slice, type Steps } from './slice.js';
+export { sortInSteps } from './sorter.js';
 export { MvccStore } from './store.js';
 export * from './types.js';

@@ -1,5 +1,9 @@
+import type { Slice, Steps } from './slice.js';
+
 /** Items that are sorted at once: some milliseconds. */
 const RUN_ITEMS = 8192;
+/** The same for {@link sortInSteps}, where a comparison may read two values: about 4,000 comparisons. */
+const STEP_RUN_ITEMS = 512;
 /** Stands for the end of a run; after every item. */
 const ENDED = -1;
 
@@ -14,6 +18,7 @@ export interface Order {
  */
 export class Sorter {
   readonly #order: Order;
+  readonly #runItems: number;
   readonly #runs: Int32Array[] = [];
   #open: number[] = [];
   #count = 0;
@@ -22,8 +27,9 @@ export class Sorter {
   /** The run that lost at each inner node; at 0, the winner. */
   #losers: Int32Array | undefined;
 
-  constructor(order: Order) {
+  constructor(order: Order, runItems = RUN_ITEMS) {
     this.#order = order;
+    this.#runItems = runItems;
   }
 
   /** Number of items that were added. */
@@ -34,7 +40,7 @@ export class Sorter {
   /** Allowed until the first item is taken. */
   add(item: number): void {
     this.#count++;
-    if (this.#open.push(item) === RUN_ITEMS) this.#closeRun();
+    if (this.#open.push(item) === this.#runItems) this.#closeRun();
   }
 
   /** The smallest of the remaining items; there must be one. */
@@ -90,4 +96,31 @@ export class Sorter {
     if (item === ENDED) return false;
     return otherItem === ENDED || this.#order.isBefore(item, otherItem);
   }
+}
+
+/**
+ * The positions of `length` items in sort order; equal items keep their order. It pauses whenever the slice is
+ * used up. One comparison costs as much as `lookups` key look-ups.
+ */
+export function* sortInSteps(
+  length: number,
+  compare: (a: number, b: number) => number,
+  lookups: number,
+  slice: Slice,
+): Steps<Uint32Array> {
+  const isBefore = (a: number, b: number): boolean => {
+    slice.countLookups(lookups);
+    return (compare(a, b) || a - b) < 0;
+  };
+  const sorter = new Sorter({ isBefore }, STEP_RUN_ITEMS);
+  for (let item = 0; item < length; item++) {
+    sorter.add(item);
+    if (slice.isUsedUp) yield;
+  }
+  const order = new Uint32Array(length);
+  for (let at = 0; at < length; at++) {
+    order[at] = sorter.take();
+    if (slice.isUsedUp) yield;
+  }
+  return order;
 }

@@ -1,5 +1,4 @@
-import { once } from 'node:events';
-import { get, type IncomingMessage } from 'node:http';
+import { type ClientRequest, get } from 'node:http';
 import { connect, type Socket } from 'node:net';
 import { parseEndpoint } from './grpc/endpoint.js';
 import { dialTls } from './grpc/tls-socket.js';
@@ -18,20 +17,29 @@ export async function getText(endpoint: string, path: string, session: Session):
       : connect(address);
   try {
     const request = get({
-      ...{ path, createConnection },
+      path,
+      createConnection,
       ...(address.kind === 'tcp' && { host: address.host, port: address.port }),
       signal: AbortSignal.timeout(session.commandTimeoutMs),
     });
-    // An error during the answer is reported by its body too.
-    request.on('error', () => {});
-    const [response] = (await once(request, 'response')) as [IncomingMessage];
-    let text = '';
-    for await (const part of response.setEncoding('utf8')) {
-      text += part;
-      if (text.length > MAX_ANSWER_CHARACTERS) break;
-    }
-    return text;
+    return await readBody(request, MAX_ANSWER_CHARACTERS);
   } catch {
     return '';
   }
+}
+
+/** The body of the answer to a request. It stops reading when it has more than `maxCharacters`. */
+export function readBody(request: ClientRequest, maxCharacters = Infinity): Promise<string> {
+  return new Promise((resolve, reject) => {
+    request.on('error', reject).on('response', (response) => {
+      let body = '';
+      response.on('error', reject).on('end', () => resolve(body));
+      response.setEncoding('utf8').on('data', (text: string) => {
+        body += text;
+        if (body.length <= maxCharacters) return;
+        resolve(body);
+        request.destroy();
+      });
+    });
+  });
 }

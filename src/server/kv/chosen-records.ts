@@ -4,6 +4,7 @@ import {
   RecordList,
   type Slice,
   type Steps,
+  sortInSteps,
   stripRecordValue,
 } from '../../mvcc/index.js';
 import {
@@ -11,7 +12,6 @@ import {
   RangeRequest_SortOrder as SortOrder,
   RangeRequest_SortTarget as SortTarget,
 } from '../../proto/generated/etcdserverpb.js';
-import { sortInSteps } from './merge-sort.js';
 import { pickRecords, ValueSort } from './value-sort.js';
 
 /** With a limit, at least this many records are collected before excess ones are dropped. */

@@ -6,8 +6,8 @@ import {
   readMetaInto,
   type Slice,
   type Steps,
+  sortInSteps,
 } from '../../mvcc/index.js';
-import { sortInSteps } from './merge-sort.js';
 
 /** One sort loads this much at a time. All long reads together then take at most a quarter of the memory. */
 const RUN_BYTES = memoryLimitBytes(256 << 20, 1 / 64);

@@ -3,6 +3,7 @@ import { get as getSecure } from 'node:https';
 import { asError } from '../../../base/errors.js';
 import { readTlsClient, tlsDialer } from '../../../transport/tls/dialer.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
+import { readBody } from '../plain-http.js';
 import type { Session } from '../session.js';
 
 const METRIC = /^process_resident_memory_bytes\s+(\S+)/m;
@@ -44,17 +45,5 @@ function fetchMetrics(endpoint: string, { options }: Session): Promise<string> {
     const host = hostname.replace(/^\[|\]$/g, '');
     return tlsDialer(client, { host })({ host, port: Number(port || 443) });
   };
-  return new Promise((resolve, reject) => {
-    const request = url.startsWith('https:') ? getSecure(url, { createConnection }) : getPlain(url);
-    request.on('error', reject);
-    request.on('response', (response) => {
-      let body = '';
-      response.setEncoding('utf8');
-      response.on('data', (text: string) => {
-        body += text;
-      });
-      response.on('end', () => resolve(body));
-      response.on('error', reject);
-    });
-  });
+  return readBody(url.startsWith('https:') ? getSecure(url, { createConnection }) : getPlain(url));
 }

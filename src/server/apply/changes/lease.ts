@@ -1,11 +1,10 @@
 /** The effects of requests about leases. */
 
-import { Slice } from '../../../mvcc/index.js';
+import { Slice, sortInSteps } from '../../../mvcc/index.js';
 import type {
   LeaseCheckpointRequest,
   LeaseGrantRequest,
 } from '../../../proto/generated/etcdserverpb.js';
-import { sortInSteps } from '../../kv/merge-sort.js';
 import { leaseGrantCost } from '../../state/quota.js';
 import { type ApplyContext, type Change, KEYS_PER_TURN } from '../change.js';
 import { commitWrites, deletion, type Write } from './writes.js';
