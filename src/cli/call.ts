@@ -58,10 +58,8 @@ export const call: Command = {
     const response = MessageType.named(found.response);
     const method: Method<object, Buffer> = {
       path: found.path,
-      encode: () => request,
-      decode: (bytes) => Buffer.concat([bytes]),
-      encodeResponse: (bytes) => bytes,
-      repeatable: false,
+      request: { encode: () => request },
+      response: { decode: (bytes) => Buffer.concat([bytes]) },
     };
     const connection = await session.connect();
     for await (const answer of connection.serverStream(method, {}, session.commandTimeoutMs)) {

@@ -5,7 +5,6 @@ import type { AddressInfo } from 'node:net';
 import { type TestContext, test } from 'node:test';
 import { GrpcCode } from '../../src/base/errors.js';
 import { Connection } from '../../src/cli/etcdctl/connection.js';
-import { RANGE } from '../../src/cli/etcdctl/methods.js';
 import { KV } from '../../src/proto/generated/etcdserverpb.js';
 import { temporaryDirectory } from '../support/directories.js';
 import { etcdctl } from './golden-replay.js';
@@ -102,10 +101,10 @@ test('when a server is lost, another endpoint is asked', async (context) => {
     context,
     servers.map(({ endpoint }) => endpoint),
   );
-  await connection.unary(RANGE, {}, 5000);
+  await connection.unary(KV.methods.range, {}, 5000);
   const [first = 0] = asked;
   servers[first]?.end();
-  await connection.unary(RANGE, {}, 5000);
+  await connection.unary(KV.methods.range, {}, 5000);
   assert.deepEqual(asked, [first, 1 - first]);
 });
 
@@ -117,7 +116,7 @@ test('a call is not given up because the clock was set forward', async (context)
     return unixMs;
   });
   for (const endpoints of [[endpoint], [endpoint, endpoint]]) {
-    await connectionTo(context, endpoints).unary(RANGE, {}, 5000);
+    await connectionTo(context, endpoints).unary(KV.methods.range, {}, 5000);
   }
 });
 
@@ -126,7 +125,7 @@ test('when a server cannot serve, another endpoint is asked', async (context) =>
   const healthy = await startReadable(context, () => 0);
   for (let call = 0; call < 5; call++) {
     const connection = connectionTo(context, [isolated.endpoint, healthy.endpoint]);
-    await connection.unary(RANGE, {}, 5000);
+    await connection.unary(KV.methods.range, {}, 5000);
   }
 });
 

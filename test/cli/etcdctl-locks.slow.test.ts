@@ -3,11 +3,10 @@ import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { type TestContext, test } from 'node:test';
 import { GrpcCode } from '../../src/base/errors.js';
-import { USER_ADD } from '../../src/cli/etcdctl/auth-methods.js';
 import { Contender } from '../../src/cli/etcdctl/concurrency.js';
 import { CallError, Connection } from '../../src/cli/etcdctl/connection.js';
 import { renew } from '../../src/cli/etcdctl/lease-renewal.js';
-import { COMPACT, LEASE_GRANT, LEASE_REVOKE, PUT, RANGE } from '../../src/cli/etcdctl/methods.js';
+import { Auth, KV, Lease } from '../../src/proto/generated/etcdserverpb.js';
 import { runCommand } from '../support/command.js';
 import { startMember } from '../support/member.js';
 import { ownProgram } from './member.js';
@@ -59,32 +58,32 @@ test('against a member', async (t) => {
   const connection = connect(t, clientAddress);
 
   await t.test('who lost his place in the queue does not get the lock', async () => {
-    const holder = await connection.unary(LEASE_GRANT, { ttl: 60 });
-    const waiter = await connection.unary(LEASE_GRANT, { ttl: 60 });
+    const holder = await connection.unary(Lease.methods.leaseGrant, { ttl: 60 });
+    const waiter = await connection.unary(Lease.methods.leaseGrant, { ttl: 60 });
     const held = new Contender(connection, 'L', holder.id);
     await held.win('', NEVER);
     const waiting = new Contender(connection, 'L', waiter.id);
     const turn = assert.rejects(waiting.win('', NEVER), /session expired/);
     const isQueued = async (): Promise<boolean> =>
-      (await connection.unary(RANGE, { key: waiting.key })).kvs.length > 0;
+      (await connection.unary(KV.methods.range, { key: waiting.key })).kvs.length > 0;
     while (!(await isQueued()));
-    await connection.unary(LEASE_REVOKE, { id: waiter.id });
+    await connection.unary(Lease.methods.leaseRevoke, { id: waiter.id });
     await held.leave();
     await turn;
   });
 
   await t.test('a long wait goes on after a compaction and a restart of the member', async () => {
-    const holder = await connection.unary(LEASE_GRANT, { ttl: 60 });
-    const waiter = await connection.unary(LEASE_GRANT, { ttl: 60 });
+    const holder = await connection.unary(Lease.methods.leaseGrant, { ttl: 60 });
+    const waiter = await connection.unary(Lease.methods.leaseGrant, { ttl: 60 });
     const held = new Contender(connection, 'L', holder.id);
     await held.win('', NEVER);
     const waiting = new Contender(connection, 'L', waiter.id);
     const turn = waiting.win('', NEVER);
     const isQueued = async (): Promise<boolean> =>
-      (await connection.unary(RANGE, { key: waiting.key })).kvs.length > 0;
+      (await connection.unary(KV.methods.range, { key: waiting.key })).kvs.length > 0;
     while (!(await isQueued()));
-    const { header } = await connection.unary(PUT, { key: Buffer.from('other') });
-    await connection.unary(COMPACT, { revision: header?.revision ?? 0 });
+    const { header } = await connection.unary(KV.methods.put, { key: Buffer.from('other') });
+    await connection.unary(KV.methods.compact, { revision: header?.revision ?? 0 });
     await member.kill();
     await member.start();
     await held.leave();
@@ -93,10 +92,10 @@ test('against a member', async (t) => {
   });
 
   await t.test('an interrupt before the lock is held gives the place back', async () => {
-    const { id } = await connection.unary(LEASE_GRANT, { ttl: 60 });
+    const { id } = await connection.unary(Lease.methods.leaseGrant, { ttl: 60 });
     const contender = new Contender(connection, 'L', id);
     await assert.rejects(contender.win('', AbortSignal.abort()), /context canceled/);
-    assert.deepEqual((await connection.unary(RANGE, { key: contender.key })).kvs, []);
+    assert.deepEqual((await connection.unary(KV.methods.range, { key: contender.key })).kvs, []);
   });
 
   await t.test('a command that a signal has ended is told as etcd’s etcdctl tells it', async () => {
@@ -114,7 +113,7 @@ test('against a member', async (t) => {
 
   await t.test('the exit code is the command’s, also if the lock cannot be released', async () => {
     const user = { name: 'root', password: 'root', options: { noPassword: false } };
-    await connection.unary(USER_ADD, user);
+    await connection.unary(Auth.methods.userAdd, user);
     const { file, arguments: leading } = ownProgram('etcdctl');
     // Who has no token may not delete the key of the lock any more.
     const enable = [file, ...leading, 'auth', 'enable'];

@@ -1,9 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { AUTHENTICATE } from '../../src/cli/etcdctl/auth-methods.js';
 import { Connection } from '../../src/cli/etcdctl/connection.js';
-import { RANGE, WATCH } from '../../src/cli/etcdctl/methods.js';
-import { Auth } from '../../src/proto/generated/etcdserverpb.js';
+import { Auth, KV, Watch } from '../../src/proto/generated/etcdserverpb.js';
 import { EtcdClient } from '../support/etcd-client.js';
 import { startMember } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
@@ -26,15 +24,15 @@ test('who is not known any more logs in again, and repeats what he asked for', a
   let logins = 0;
   const logIn = async (): Promise<string> => {
     logins++;
-    return (await connection.unary(AUTHENTICATE, request)).token;
+    return (await connection.unary(Auth.methods.authenticate, request)).token;
   };
   connection.authenticate('of before a restart.7', logIn);
   const key = Buffer.from('a');
-  assert.deepEqual((await connection.unary(RANGE, { key })).kvs, []);
+  assert.deepEqual((await connection.unary(KV.methods.range, { key })).kvs, []);
   assert.equal(logins, 1);
   // A stream cannot be repeated by itself: it needs a token that is good from the start.
   connection.authenticate('of before a restart.7', logIn);
-  const stream = await connection.duplexStream(WATCH, true);
+  const stream = await connection.duplexStream(Watch.methods.watch, true);
   stream.write({ createRequest: { key } });
   for await (const { created, canceled } of stream) {
     assert.deepEqual([created, canceled], [true, false]);
@@ -42,7 +40,7 @@ test('who is not known any more logs in again, and repeats what he asked for', a
   }
   // Somebody who brings a token of his own has to see to it himself.
   connection.authenticate('another.7');
-  await assert.rejects(connection.unary(RANGE, { key }), /invalid auth token/);
+  await assert.rejects(connection.unary(KV.methods.range, { key }), /invalid auth token/);
 });
 
 test('without a password nobody logs in, which is enough where no authentication is needed', async (t) => {

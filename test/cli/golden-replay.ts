@@ -105,7 +105,7 @@ function comparable(stdout: Buffer, entry: GoldenEntry, clientUrl: string): stri
 /** Grants the lease the recording starts with; its id is part of the expectation. */
 async function prepare(sequence: GoldenSequence, clientUrl: string): Promise<void> {
   const { Connection } = await import('../../src/cli/etcdctl/connection.js');
-  const { LEASE_GRANT } = await import('../../src/cli/etcdctl/methods.js');
+  const { Lease } = await import('../../src/proto/generated/etcdserverpb.js');
   const connection = new Connection({
     endpoints: [clientUrl],
     dialTimeoutMs: 2000,
@@ -117,7 +117,7 @@ async function prepare(sequence: GoldenSequence, clientUrl: string): Promise<voi
   });
   for (const { body } of sequence.prepare) {
     const { TTL, ID } = JSON.parse(body) as { TTL: string; ID: string };
-    await connection.unary(LEASE_GRANT, { ttl: Number(TTL), id: BigInt(ID) }, 5000);
+    await connection.unary(Lease.methods.leaseGrant, { ttl: Number(TTL), id: BigInt(ID) }, 5000);
   }
   connection.close();
 }

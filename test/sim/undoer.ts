@@ -46,8 +46,7 @@ export class Undoer {
     this.#dice = dice;
     this.#scheduler = scheduler;
     const connection: Cluster['connection'] = {
-      unary: (method, request) =>
-        this.#call({ ...method, request: method, response: method }, request),
+      unary: (method, request) => this.#call(method, request),
       serverStream() {
         throw new CallError(GrpcCode.unimplemented, '');
       },

@@ -5,20 +5,21 @@
 
 import { bytesOfText, textOfBytes } from '../../base/byte-text.js';
 import { prefixEnd } from '../../base/prefix-end.js';
-import type { WatchResponse } from '../../proto/generated/etcdserverpb.js';
 import {
   Compare_CompareResult,
   Compare_CompareTarget,
+  KV,
+  Lease,
   type RangeRequest,
   RangeRequest_SortOrder,
   RangeRequest_SortTarget,
+  type WatchResponse,
 } from '../../proto/generated/etcdserverpb.js';
 import { Event_EventType } from '../../proto/generated/mvccpb.js';
 import type { Init } from '../../proto/wire.js';
 import { CommandError, EXIT } from '../framework/exit.js';
 import type { Connection } from './connection.js';
 import { renew } from './lease-renewal.js';
-import { DELETE_RANGE, LEASE_GRANT, PUT, RANGE, TXN } from './methods.js';
 import type { Session } from './session.js';
 import { WatchStream } from './watch-stream.js';
 
@@ -33,7 +34,7 @@ export async function openLeaseSession(
   connection: Connection,
   ttlSeconds: number,
 ): Promise<LeaseSession> {
-  const { id, ttl } = await connection.unary(LEASE_GRANT, { ttl: ttlSeconds });
+  const { id, ttl } = await connection.unary(Lease.methods.leaseGrant, { ttl: ttlSeconds });
   const expired = renew(connection, id, ttl, () => {}).catch(() => {});
   return { lease: id, expired };
 }
@@ -91,7 +92,7 @@ export class Contender {
   async win(value: string, signal: AbortSignal): Promise<number> {
     const { key } = this;
     const create = { target: Compare_CompareTarget.CREATE, createRevision: 0 };
-    const answer = await this.#connection.unary(TXN, {
+    const answer = await this.#connection.unary(KV.methods.txn, {
       compare: [{ key, result: Compare_CompareResult.EQUAL, ...create }],
       success: [{ requestPut: { key, value: bytesOfText(value), lease: this.#lease } }],
       failure: [{ requestRange: { key } }],
@@ -99,7 +100,11 @@ export class Contender {
     const existing = answer.responses[0]?.responseRange?.kvs[0];
     this.#createRevision = existing?.createRevision ?? answer.header?.revision ?? 0;
     if (existing !== undefined && textOfBytes(existing.value) !== value) {
-      await this.#connection.unary(PUT, { key, value: bytesOfText(value), lease: this.#lease });
+      await this.#connection.unary(KV.methods.put, {
+        key,
+        value: bytesOfText(value),
+        lease: this.#lease,
+      });
     }
     try {
       return await this.#waitForTurn(signal);
@@ -111,7 +116,7 @@ export class Contender {
 
   /** Deletes the key. */
   async leave(): Promise<void> {
-    await this.#connection.unary(DELETE_RANGE, { key: this.key });
+    await this.#connection.unary(KV.methods.deleteRange, { key: this.key });
   }
 
   /**
@@ -122,7 +127,7 @@ export class Contender {
   async #waitForTurn(signal: AbortSignal): Promise<number> {
     for (;;) {
       // Both keys in one answer, so that nothing can happen in between.
-      const { kvs, header } = await this.#connection.unary(RANGE, {
+      const { kvs, header } = await this.#connection.unary(KV.methods.range, {
         ...oldestKey(this.#prefix),
         sortOrder: RangeRequest_SortOrder.DESCEND,
         maxCreateRevision: this.#createRevision,

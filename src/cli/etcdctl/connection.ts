@@ -1,4 +1,6 @@
+import { isText } from '../../base/byte-text.js';
 import { asError, GrpcCode } from '../../base/errors.js';
+import { Auth, Cluster, KV, Lease, Maintenance } from '../../proto/generated/etcdserverpb.js';
 import type { Init } from '../../proto/wire.js';
 import { Channel } from './grpc/channel.js';
 import { Servers } from './grpc/servers.js';
@@ -8,15 +10,36 @@ import type { TlsSettings } from './grpc/tls-socket.js';
 
 export { CallError } from './grpc/status.js';
 
-/** One RPC: its path and the codecs of its two messages. */
+/** One RPC, as the generated services list it under `methods`. */
 export interface Method<Request, Response> {
   readonly path: string;
-  readonly encode: (message: Init<Request>) => Buffer;
-  readonly decode: (bytes: Uint8Array) => Response;
-  readonly encodeResponse: (message: Response) => Uint8Array;
-  /** Reading twice does no harm, so that it may be repeated when a server was not available. */
-  readonly repeatable: boolean;
+  readonly request: {
+    encode(message: Init<NoInfer<Request>>): Buffer;
+    /** Never called: the compiler infers `Request` from it. */
+    decode?(bytes: Uint8Array): Request;
+  };
+  readonly response: { decode(bytes: Uint8Array): Response };
 }
+
+/** Calls that do no harm twice, so they are repeated when a server was not available. */
+const REPEATABLE: ReadonlySet<object> = new Set([
+  KV.methods.range,
+  Lease.methods.leaseTimeToLive,
+  Lease.methods.leaseLeases,
+  Cluster.methods.memberList,
+  Maintenance.methods.alarm,
+  Maintenance.methods.status,
+  Maintenance.methods.hashKv,
+  Auth.methods.authStatus,
+  Auth.methods.userGet,
+  Auth.methods.userList,
+  Auth.methods.roleGet,
+  Auth.methods.roleList,
+]);
+
+/** All methods of kvorum's own service `Inspect` only read. */
+const isRepeatable = (method: { readonly path: string }): boolean =>
+  REPEATABLE.has(method) || method.path.startsWith('/kvorumpb.Inspect/');
 
 export interface ConnectionOptions {
   readonly endpoints: readonly string[];
@@ -112,7 +135,7 @@ export class Connection {
           continue;
         }
         const isUnavailable = error instanceof CallError && error.code === GrpcCode.unavailable;
-        if (!method.repeatable || !isUnavailable) throw error;
+        if (!isRepeatable(method) || !isUnavailable) throw error;
         if (performance.now() + RETRY_PAUSE_MS >= deadlineMs) {
           throw new CallError(GrpcCode.deadlineExceeded, '');
         }
@@ -138,7 +161,7 @@ export class Connection {
     deadlineMs: number,
   ): Promise<Response> {
     const stream = await this.#start(method.path, deadlineMs);
-    stream.write(method.encode(request));
+    stream.write(encode(method, request));
     stream.halfClose();
     let answer: Buffer | undefined;
     for await (const message of stream) answer ??= message;
@@ -156,7 +179,7 @@ export class Connection {
     timeoutMs = Number.POSITIVE_INFINITY,
   ): AsyncGenerator<Response> {
     const stream = await this.#start(method.path, performance.now() + timeoutMs);
-    stream.write(method.encode(request));
+    stream.write(encode(method, request));
     stream.halfClose();
     for await (const message of stream) yield decode(method, message);
   }
@@ -187,7 +210,7 @@ export class Connection {
     const metadata: Record<string, string> = requireLeader ? { hasleader: 'true' } : {};
     const stream = await this.#start(method.path, Number.POSITIVE_INFINITY, metadata);
     return {
-      write: (request) => stream.write(method.encode(request)),
+      write: (request) => stream.write(encode(method, request)),
       cancel: () => stream.cancel(),
       async *[Symbol.asyncIterator]() {
         for await (const message of stream) yield decode(method, message);
@@ -209,10 +232,22 @@ export class Connection {
   }
 }
 
+/**
+ * Keys and values may be any bytes, but names and passwords must be UTF-8: encoding would turn them into other names.
+ * @throws CallError with the text of etcd's client
+ */
+function encode<Request>(method: Method<Request, unknown>, request: Init<Request>): Buffer {
+  if (Object.values(request ?? {}).some((value) => typeof value === 'string' && !isText(value))) {
+    const reason = 'grpc: error while marshaling: string field contains invalid UTF-8';
+    throw new CallError(GrpcCode.internal, reason);
+  }
+  return method.request.encode(request);
+}
+
 /** @throws CallError */
 function decode<Request, Response>(method: Method<Request, Response>, bytes: Buffer): Response {
   try {
-    return method.decode(bytes);
+    return method.response.decode(bytes);
   } catch (error) {
     const reason = asError(error).message;
     const text = `grpc: failed to unmarshal the received message: ${reason}`;

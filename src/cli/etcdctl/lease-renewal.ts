@@ -1,9 +1,8 @@
 import { once } from 'node:events';
-import type { LeaseKeepAliveResponse } from '../../proto/generated/etcdserverpb.js';
+import { Lease, type LeaseKeepAliveResponse } from '../../proto/generated/etcdserverpb.js';
 import { CallError, type Connection } from './connection.js';
 import { MAX_TIMER_MS } from './grpc/timeouts.js';
 import { WrongTransportError } from './grpc/wrong-transport.js';
-import { LEASE_KEEP_ALIVE } from './methods.js';
 
 const RECONNECT_PAUSE_MS = 500;
 /** Leases may last for years, but timers may not. */
@@ -54,7 +53,7 @@ export async function renewOnce(
 ): Promise<LeaseKeepAliveResponse> {
   for (;;) {
     try {
-      const stream = await connection.duplexStream(LEASE_KEEP_ALIVE, false);
+      const stream = await connection.duplexStream(Lease.methods.leaseKeepAlive, false);
       stream.write({ id });
       for await (const response of stream) {
         if (response.ttl <= 0) throw new Error('etcdserver: requested lease not found');
@@ -92,7 +91,7 @@ async function isGoneAfterStream(
   id: bigint,
   onAlive: RenewalListener,
 ): Promise<boolean> {
-  const stream = await connection.duplexStream(LEASE_KEEP_ALIVE, true);
+  const stream = await connection.duplexStream(Lease.methods.leaseKeepAlive, true);
   const cancel = (): void => stream.cancel();
   end.addEventListener('abort', cancel);
   try {

@@ -1,5 +1,6 @@
 import { asError } from '../../base/errors.js';
 import { splitAddresses } from '../../base/go/endpoint.js';
+import { Auth } from '../../proto/generated/etcdserverpb.js';
 import { CommandError, EXIT } from '../framework/exit.js';
 import type { OptionValues } from '../framework/options.js';
 import type { Terminal } from '../framework/terminal.js';
@@ -225,12 +226,11 @@ export class Session {
     let { password } = given;
     if (password === '') password = colon < 0 ? await given.ask() : given.user.slice(colon + 1);
     if (password === '') return;
-    const { AUTHENTICATE } = await import('./auth-methods.js');
     const timeoutMs = this.options.duration('dial-timeout') || Number.POSITIVE_INFINITY;
     try {
       const request = { name, password };
       const logIn = async (): Promise<string> =>
-        (await connection.unary(AUTHENTICATE, request, timeoutMs)).token;
+        (await connection.unary(Auth.methods.authenticate, request, timeoutMs)).token;
       connection.authenticate(await logIn(), logIn);
     } catch (error) {
       const message = asError(error).message;

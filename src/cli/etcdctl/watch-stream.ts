@@ -1,12 +1,12 @@
 import { GrpcCode } from '../../base/errors.js';
-import type {
-  WatchCreateRequest,
-  WatchRequest,
-  WatchResponse,
+import {
+  Watch,
+  type WatchCreateRequest,
+  type WatchRequest,
+  type WatchResponse,
 } from '../../proto/generated/etcdserverpb.js';
 import type { Init } from '../../proto/wire.js';
 import { CallError, type Connection, type DuplexCall } from './connection.js';
-import { WATCH } from './methods.js';
 
 /** Receives everything that the server sends for one watcher, until it is cancelled. */
 export interface WatchListener {
@@ -76,7 +76,7 @@ export class WatchStream {
 
   #send(request: Init<WatchRequest>): void {
     if (this.#stream === undefined) {
-      const stream = this.#connection.duplexStream(WATCH, true);
+      const stream = this.#connection.duplexStream(Watch.methods.watch, true);
       this.#stream = stream;
       void this.#receive(stream);
     }

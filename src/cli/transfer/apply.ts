@@ -1,7 +1,6 @@
 import { asError, GrpcCode } from '../../base/errors.js';
-import { Compare_CompareTarget as Target } from '../../proto/generated/etcdserverpb.js';
+import { KV, Lease, Compare_CompareTarget as Target } from '../../proto/generated/etcdserverpb.js';
 import { CallError } from '../etcdctl/connection.js';
-import { LEASE_GRANT, RANGE, TXN } from '../etcdctl/methods.js';
 import { type Cluster, isRefusal } from './cluster.js';
 import { type Change, type EndedLeases, isSame, type Plan } from './plan.js';
 import { inBatches } from './state.js';
@@ -55,7 +54,10 @@ export async function missingObjects(plan: Plan): Promise<Tally> {
     );
     await Promise.all(
       objects.map(async ({ key }) => {
-        const { count } = await plan.present.cluster.call(RANGE, { key, countOnly: true });
+        const { count } = await plan.present.cluster.call(KV.methods.range, {
+          key,
+          countOnly: true,
+        });
         if (count === 0) missing.add(key);
       }),
     );
@@ -74,7 +76,7 @@ async function write(cluster: Cluster, change: Change, endedLeases: EndedLeases)
   if (endedLeases === 'permanent') return write(cluster, { ...change, lease: 0n }, 'skip');
   // With its old id, a lease is shared by the same keys, also in a second run, and its holder can renew it.
   await cluster
-    .call(LEASE_GRANT, { id: change.lease, ttl: endedLeases })
+    .call(Lease.methods.leaseGrant, { id: change.lease, ttl: endedLeases })
     .catch((error: unknown) => {
       if (!isRefusal(error, 'LeaseExist')) throw error;
     });
@@ -84,7 +86,7 @@ async function write(cluster: Cluster, change: Change, endedLeases: EndedLeases)
 async function writeGuarded(cluster: Cluster, change: Change): Promise<Outcome> {
   const { key, value, lease, guard } = change;
   const deletes = change.action === 'delete';
-  const { succeeded, responses } = await cluster.call(TXN, {
+  const { succeeded, responses } = await cluster.call(KV.methods.txn, {
     compare: [{ key, target: Target.MOD, modRevision: guard }],
     success: [deletes ? { requestDeleteRange: { key } } : { requestPut: { key, value, lease } }],
     failure: [{ requestRange: { key } }],

@@ -1,10 +1,9 @@
 import { type Clock, sleep } from '../../base/clock.js';
 import { EtcdError, type EtcdErrorName, GrpcCode } from '../../base/errors.js';
-import type { RangeRequest, RangeResponse } from '../../proto/generated/etcdserverpb.js';
+import { KV, type RangeRequest, type RangeResponse } from '../../proto/generated/etcdserverpb.js';
 import type { KeyValue } from '../../proto/generated/mvccpb.js';
 import type { Init } from '../../proto/wire.js';
 import { CallError, type Connection, type Method } from '../etcdctl/connection.js';
-import { RANGE, RANGE_STREAM } from '../etcdctl/methods.js';
 import type { KeyRange } from '../etcdctl/ranges.js';
 import { keyAfter, type State } from './state.js';
 
@@ -61,7 +60,7 @@ export class Cluster {
 
   /** Its id as a backup names it, and its newest revision. The user must be allowed to read `key`. */
   async head(key: Buffer): Promise<{ readonly id: string; readonly revision: number }> {
-    const { header } = await this.call(RANGE, { key, countOnly: true });
+    const { header } = await this.call(KV.methods.range, { key, countOnly: true });
     return { id: (header?.clusterId ?? 0n).toString(16), revision: header?.revision ?? 0 };
   }
 }
@@ -77,7 +76,7 @@ export class HistoryState implements State {
   }
 
   range(request: Init<RangeRequest>): Promise<RangeResponse> {
-    return this.cluster.call(RANGE, { ...request, revision: this.revision });
+    return this.cluster.call(KV.methods.range, { ...request, revision: this.revision });
   }
 
   async probe(range: KeyRange): ReturnType<State['probe']> {
@@ -91,7 +90,10 @@ export class HistoryState implements State {
     if (!keysOnly) {
       try {
         const request = { ...range, revision: this.revision };
-        for await (const part of this.cluster.connection.serverStream(RANGE_STREAM, request)) {
+        for await (const part of this.cluster.connection.serverStream(
+          KV.methods.rangeStream,
+          request,
+        )) {
           const kvs = part.rangeResponse?.kvs ?? [];
           const last = kvs.at(-1);
           if (last !== undefined) key = keyAfter(last.key);
@@ -128,6 +130,6 @@ export class PresentState extends HistoryState {
       if (!isRefusal(error, 'Compacted')) throw error;
       this.#isCompacted = true;
     }
-    return this.cluster.call(RANGE, request);
+    return this.cluster.call(KV.methods.range, request);
   }
 }

@@ -1,7 +1,7 @@
 import { bytesOfText } from '../../base/byte-text.js';
 import { crc32c } from '../../base/crc32c.js';
+import { Lease } from '../../proto/generated/etcdserverpb.js';
 import type { KeyValue } from '../../proto/generated/mvccpb.js';
-import { LEASE_TIME_TO_LIVE } from '../etcdctl/methods.js';
 import { PresentState } from './cluster.js';
 import { objectOf } from './objects.js';
 import { SideEffects } from './side-effects.js';
@@ -164,7 +164,7 @@ export class Plan {
   async #endedLeases(batch: readonly Entry[]): Promise<ReadonlySet<bigint>> {
     const ids = [...new Set(batch.map(({ lease }) => lease))].filter((id) => id !== 0n);
     const answers = await Promise.all(
-      ids.map((id) => this.present.cluster.call(LEASE_TIME_TO_LIVE, { id })),
+      ids.map((id) => this.present.cluster.call(Lease.methods.leaseTimeToLive, { id })),
     );
     return new Set(ids.filter((_, at) => (answers[at]?.ttl ?? 0) < 0));
   }

@@ -1,4 +1,5 @@
 /** Finds the state that `--rev`, `--at` and `--from` name. */
+
 import { rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -12,13 +13,14 @@ import {
 import { systemClock } from '../../base/clock.js';
 import { silentLogger } from '../../base/logger.js';
 import { parseAge } from '../../base/parse-time.js';
+import { Inspect } from '../../proto/generated/kvorumpb.js';
 import { Replay, replayTo } from '../../recovery/backup/index.js';
 import { SnapshotFile } from '../../recovery/restore/snapshot-file.js';
 import { convertDatabase } from '../../server/snapshots/convert.js';
 import { BoltCorruptError } from '../../storage/bolt/index.js';
 import { nodeDisk } from '../../storage/disk.js';
 import { openErrorText } from '../etcdctl/file-errors.js';
-import { isUnknownMethod, REVISION_AT, REVISIONS } from '../etcdctl/inspect-methods.js';
+import { isUnknownMethod } from '../etcdctl/inspect-queries.js';
 import { lateNote, TIME_EXAMPLES, wantedMoment } from '../etcdutl/backup.js';
 import {
   CLUSTER_OPTION,
@@ -123,7 +125,7 @@ export class Source {
       if (around?.isOpen) {
         const unclear = { state, lastRevision: around.nextRevision, isVague: around.isVague };
         const note = await checkDecided(unclear, this.#selection, (request) =>
-          cluster.call(REVISIONS, request),
+          cluster.call(Inspect.methods.revisions, request),
         );
         this.#terminal.writeError(note);
       }
@@ -245,10 +247,12 @@ function skipRefusal(error: unknown): undefined {
 
 /** The revisions that the member has seen before a time and after it. `isOpen`: it may have been any in between. */
 async function revisionsAround(cluster: Cluster, unixMs: number) {
-  const found = await cluster.call(REVISION_AT, { unixMs }).catch((error: unknown) => {
-    if (!isUnknownMethod(error)) throw error;
-    throw new Error('this server does not tell when it has written a revision: use --rev');
-  });
+  const found = await cluster
+    .call(Inspect.methods.revisionAt, { unixMs })
+    .catch((error: unknown) => {
+      if (!isUnknownMethod(error)) throw error;
+      throw new Error('this server does not tell when it has written a revision: use --rev');
+    });
   if (found.revision === 0) {
     throw new Error(
       `the member does not know its revision at ${timeText(unixMs)}: it has started later, or its clock was set back. ` +

@@ -1,6 +1,6 @@
 /** A member knows the order of its writes, but not the time of each. So a time may fit several revisions. */
 import type { RevisionsRequest } from '../../proto/generated/kvorumpb.js';
-import { isUnknownMethod } from '../etcdctl/inspect-methods.js';
+import { isUnknownMethod } from '../etcdctl/inspect-queries.js';
 import { changesText, type RevisionChanges } from '../etcdctl/output/revision-text.js';
 import type { Selection } from './selection.js';
 import type { State } from './state.js';

@@ -100,13 +100,9 @@ it('a stream that breaks goes on in pages, at the same revision', async (t) => {
   const revision = await store.put(numbered('/', 100, 'x'.repeat(4000)));
   const wanted = await bytesIn(store);
   const connection: Cluster['connection'] = {
-    unary: (method, request) =>
-      store.client.call({ ...method, request: method, response: method }, request),
+    unary: (method, request) => store.client.call(method, request),
     async *serverStream(method, request) {
-      const parts = await store.client.collect(
-        { ...method, request: method, response: method },
-        request,
-      );
+      const parts = await store.client.collect(method, request);
       assert.ok(parts.length > 1);
       yield* parts.slice(0, 1);
       await store.put(numbered('/', 200, 'later'));

@@ -1,7 +1,10 @@
-import { AlarmRequest_AlarmAction, AlarmResponse } from '../../../proto/generated/etcdserverpb.js';
+import {
+  AlarmRequest_AlarmAction,
+  AlarmResponse,
+  Maintenance,
+} from '../../../proto/generated/etcdserverpb.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
 import type { CommandGroup, Invocation } from '../command.js';
-import { ALARM } from '../methods.js';
 
 function noArguments(invocation: Invocation, name: string): void {
   if (invocation.arguments.length === 0) return;
@@ -21,11 +24,15 @@ export const alarm: CommandGroup = {
         const connection = await session.connect();
         const timeoutMs = session.commandTimeoutMs;
         const { GET, DEACTIVATE } = AlarmRequest_AlarmAction;
-        const active = await connection.unary(ALARM, { action: GET }, timeoutMs);
+        const active = await connection.unary(
+          Maintenance.methods.alarm,
+          { action: GET },
+          timeoutMs,
+        );
         const response = AlarmResponse.decode(Buffer.alloc(0));
         for (const { memberId, alarm: type } of active.alarms) {
           const request = { action: DEACTIVATE, memberId, alarm: type };
-          const { alarms } = await connection.unary(ALARM, request, timeoutMs);
+          const { alarms } = await connection.unary(Maintenance.methods.alarm, request, timeoutMs);
           response.alarms.push(...alarms);
         }
         session.print({ kind: 'alarm', response });
@@ -39,7 +46,11 @@ export const alarm: CommandGroup = {
         noArguments(invocation, 'list');
         const connection = await session.connect();
         const request = { action: AlarmRequest_AlarmAction.GET };
-        const response = await connection.unary(ALARM, request, session.commandTimeoutMs);
+        const response = await connection.unary(
+          Maintenance.methods.alarm,
+          request,
+          session.commandTimeoutMs,
+        );
         session.print({ kind: 'alarm', response });
       },
     },

@@ -1,11 +1,5 @@
+import { Auth } from '../../../proto/generated/etcdserverpb.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
-import {
-  AUTH_DISABLE,
-  AUTH_ENABLE,
-  AUTH_STATUS,
-  ROLE_ADD,
-  USER_GRANT_ROLE,
-} from '../auth-methods.js';
 import type { Command, CommandGroup, Invocation } from '../command.js';
 import { CallError } from '../connection.js';
 import { omitEmpty } from '../output/go-json.js';
@@ -29,13 +23,13 @@ const enable: Command = {
     const connection = await session.connect();
     const timeoutMs = session.commandTimeoutMs;
     try {
-      await connection.unary(AUTH_ENABLE, {}, timeoutMs);
+      await connection.unary(Auth.methods.authEnable, {}, timeoutMs);
     } catch (error) {
       const lacksRole = error instanceof CallError && error.details === NO_ROOT_ROLE;
       if (!lacksRole) throw error;
-      await connection.unary(ROLE_ADD, { name: ROOT }, timeoutMs);
-      await connection.unary(USER_GRANT_ROLE, { user: ROOT, role: ROOT }, timeoutMs);
-      await connection.unary(AUTH_ENABLE, {}, timeoutMs);
+      await connection.unary(Auth.methods.roleAdd, { name: ROOT }, timeoutMs);
+      await connection.unary(Auth.methods.userGrantRole, { user: ROOT, role: ROOT }, timeoutMs);
+      await connection.unary(Auth.methods.authEnable, {}, timeoutMs);
     }
     session.terminal.write('Authentication Enabled\n');
   },
@@ -48,7 +42,7 @@ const disable: Command = {
   async run(session, invocation) {
     noArguments(invocation, 'disable');
     const connection = await session.connect();
-    await connection.unary(AUTH_DISABLE, {}, session.commandTimeoutMs);
+    await connection.unary(Auth.methods.authDisable, {}, session.commandTimeoutMs);
     session.terminal.write('Authentication Disabled\n');
   },
 };
@@ -60,11 +54,11 @@ const status: Command = {
   async run(session, invocation) {
     noArguments(invocation, 'status');
     const connection = await session.connect();
-    const response = await connection.unary(AUTH_STATUS, {}, session.commandTimeoutMs);
+    const response = await connection.unary(Auth.methods.authStatus, {}, session.commandTimeoutMs);
     const { enabled, authRevision } = response;
     const text = `Authentication Status: ${enabled}\nAuthRevision: ${authRevision}\n`;
     const json = { enabled: omitEmpty(enabled), authRevision: omitEmpty(authRevision) };
-    session.print(plainResult(response, AUTH_STATUS, text, { json }));
+    session.print(plainResult(response, Auth.methods.authStatus, text, { json }));
   },
 };
 

@@ -2,13 +2,12 @@ import { randomBytes } from 'node:crypto';
 import { bytesOfText } from '../../../base/byte-text.js';
 import { asError } from '../../../base/errors.js';
 import { prefixEnd } from '../../../base/prefix-end.js';
-import type { ResponseHeader } from '../../../proto/generated/etcdserverpb.js';
+import { KV, Maintenance, type ResponseHeader } from '../../../proto/generated/etcdserverpb.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
 import { booleanOption, type OptionSpec, textOption } from '../../framework/options.js';
 import { ProgressBar } from '../../framework/progress-bar.js';
 import type { Command, CommandGroup, Invocation } from '../command.js';
 import type { Connection } from '../connection.js';
-import { COMPACT, DEFRAGMENT, DELETE_RANGE, RANGE } from '../methods.js';
 import type { Session } from '../session.js';
 import { type LoadReport, runLoad } from './load.js';
 import { residentBytes } from './resident-memory.js';
@@ -85,7 +84,7 @@ class CheckedRange {
 
   /** @throws CommandError if there are keys that would be deleted */
   async mustBeEmpty(): Promise<void> {
-    const { kvs } = await this.#connection.unary(RANGE, { ...this.#range(), limit: 1 });
+    const { kvs } = await this.#connection.unary(KV.methods.range, { ...this.#range(), limit: 1 });
     if (kvs.length === 0) return;
     const advice = `Delete with 'etcdctl del --prefix ${this.#prefix}' first`;
     const message = `prefix ${JSON.stringify(this.#prefix)} has keys. ${advice}`;
@@ -99,7 +98,8 @@ class CheckedRange {
   async #deleteKeys(): Promise<ResponseHeader | undefined> {
     try {
       const range = this.#range();
-      return (await this.#connection.unary(DELETE_RANGE, range, CLEAN_UP_TIMEOUT_MS)).header;
+      return (await this.#connection.unary(KV.methods.deleteRange, range, CLEAN_UP_TIMEOUT_MS))
+        .header;
     } catch (error) {
       const reason = asError(error).message;
       const line = `FAIL: Cleanup failed during key deletion: ERROR(${reason})\n`;
@@ -117,14 +117,14 @@ class CheckedRange {
     if (options.boolean('auto-compact')) {
       const revision = header?.revision ?? 0;
       terminal.write(`Compacting with revision ${revision}\n`);
-      await this.#connection.unary(COMPACT, { revision, physical: true }, timeoutMs);
+      await this.#connection.unary(KV.methods.compact, { revision, physical: true }, timeoutMs);
       terminal.write(`Compacted with revision ${revision}\n`);
     }
     if (!options.boolean('auto-defrag')) return;
     for (const endpoint of await this.#session.endpoints()) {
       terminal.write(`Defragmenting ${JSON.stringify(endpoint)}\n`);
       const connection = await this.#session.connect([endpoint]);
-      await connection.unary(DEFRAGMENT, {}, timeoutMs);
+      await connection.unary(Maintenance.methods.defragment, {}, timeoutMs);
       terminal.write(`Defragmented ${JSON.stringify(endpoint)}\n`);
     }
   }

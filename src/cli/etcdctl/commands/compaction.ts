@@ -1,7 +1,7 @@
+import { KV } from '../../../proto/generated/etcdserverpb.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
 import { booleanOption } from '../../framework/options.js';
 import type { Command } from '../command.js';
-import { COMPACT } from '../methods.js';
 import { parseDecimal } from './put.js';
 
 export const compaction: Command = {
@@ -16,7 +16,7 @@ export const compaction: Command = {
     const revision = parseDecimal(text, EXIT.error);
     const physical = invocation.options.boolean('physical');
     const connection = await session.connect();
-    await connection.unary(COMPACT, { revision, physical }, session.commandTimeoutMs);
+    await connection.unary(KV.methods.compact, { revision, physical }, session.commandTimeoutMs);
     session.terminal.write(`compacted revision ${revision}\n`);
   },
 };

@@ -1,8 +1,8 @@
 import { asError } from '../../../base/errors.js';
 import { formatDuration } from '../../../base/go/duration.js';
+import { Maintenance } from '../../../proto/generated/etcdserverpb.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
 import type { Command } from '../command.js';
-import { DEFRAGMENT } from '../methods.js';
 import { CLUSTER_OPTION, selectEndpoints } from './endpoint.js';
 
 export const defrag: Command = {
@@ -16,7 +16,7 @@ export const defrag: Command = {
       const startMs = performance.now();
       const took = (): string => formatDuration(performance.now() - startMs);
       try {
-        await connection.unary(DEFRAGMENT, {}, session.commandTimeoutMs);
+        await connection.unary(Maintenance.methods.defragment, {}, session.commandTimeoutMs);
         const line = `Finished defragmenting etcd member[${endpoint}]. took ${took()}`;
         session.terminal.write(`${line}\n`);
       } catch (error) {

@@ -1,10 +1,9 @@
 import { goQuote } from '../../../base/go/text.js';
-import type { DeleteRangeRequest } from '../../../proto/generated/etcdserverpb.js';
+import { type DeleteRangeRequest, KV } from '../../../proto/generated/etcdserverpb.js';
 import type { Init } from '../../../proto/wire.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
 import { booleanOption } from '../../framework/options.js';
 import type { Command, Invocation } from '../command.js';
-import { DELETE_RANGE } from '../methods.js';
 import { keyRange } from '../ranges.js';
 import type { Session } from '../session.js';
 import { tooManyArguments } from './get.js';
@@ -46,7 +45,11 @@ async function runDelete(session: Session, invocation: Invocation): Promise<void
     await new Promise((resolve) => setTimeout(resolve, RANGE_DELAY_MS));
   }
   const connection = await session.connect();
-  const response = await connection.unary(DELETE_RANGE, request, session.commandTimeoutMs);
+  const response = await connection.unary(
+    KV.methods.deleteRange,
+    request,
+    session.commandTimeoutMs,
+  );
   session.print({ kind: 'del', response });
 }
 

@@ -1,7 +1,9 @@
-import { DowngradeRequest_DowngradeAction } from '../../../proto/generated/etcdserverpb.js';
+import {
+  DowngradeRequest_DowngradeAction,
+  Maintenance,
+} from '../../../proto/generated/etcdserverpb.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
 import type { Command, CommandGroup, Invocation } from '../command.js';
-import { DOWNGRADE } from '../methods.js';
 import { plainResult } from '../output/plain.js';
 import type { Session } from '../session.js';
 
@@ -24,9 +26,17 @@ async function request(
   const connection = await session.connect();
   const { VALIDATE, ENABLE, CANCEL } = DowngradeRequest_DowngradeAction;
   const action = { validate: VALIDATE, enable: ENABLE, cancel: CANCEL }[name];
-  const response = await connection.unary(DOWNGRADE, { action, version }, session.commandTimeoutMs);
+  const response = await connection.unary(
+    Maintenance.methods.downgrade,
+    { action, version },
+    session.commandTimeoutMs,
+  );
   const text = `Downgrade ${name} success, cluster version ${response.version}\n`;
-  session.print(plainResult(response, DOWNGRADE, text, { json: { version: response.version } }));
+  session.print(
+    plainResult(response, Maintenance.methods.downgrade, text, {
+      json: { version: response.version },
+    }),
+  );
 }
 
 const validate: Command = {

@@ -1,6 +1,10 @@
 import { bytesOfText } from '../../../base/byte-text.js';
 import { prefixEnd } from '../../../base/prefix-end.js';
-import type { RangeResponse, ResponseHeader } from '../../../proto/generated/etcdserverpb.js';
+import {
+  KV,
+  type RangeResponse,
+  type ResponseHeader,
+} from '../../../proto/generated/etcdserverpb.js';
 import { Event_EventType, type KeyValue } from '../../../proto/generated/mvccpb.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
 import { booleanOption } from '../../framework/options.js';
@@ -13,7 +17,6 @@ import {
   whenAborted,
 } from '../concurrency.js';
 import type { Connection } from '../connection.js';
-import { RANGE } from '../methods.js';
 import type { Session } from '../session.js';
 import { WatchStream } from '../watch-stream.js';
 
@@ -50,7 +53,7 @@ async function campaign(
   const interrupted = interruption(session);
   const contender = new Contender(connection, election, leased.lease);
   await contender.win(proposal, interrupted);
-  const response = await connection.unary(RANGE, { key: contender.key });
+  const response = await connection.unary(KV.methods.range, { key: contender.key });
   session.print({ kind: 'get', response, valueOnly: false });
   const end = await Promise.race([
     whenAborted(interrupted).then(() => 'interrupted' as const),
@@ -75,7 +78,7 @@ async function followLeader(
   connection: Connection,
   prefix: Buffer,
 ): Promise<void> {
-  const { header, kvs } = await connection.unary(RANGE, oldestKey(prefix));
+  const { header, kvs } = await connection.unary(KV.methods.range, oldestKey(prefix));
   const revision = header?.revision ?? 0;
   const show = (leaderHeader: ResponseHeader | undefined, pair: KeyValue): void => {
     const response: RangeResponse = { header: leaderHeader, kvs: [pair], more: false, count: 0 };

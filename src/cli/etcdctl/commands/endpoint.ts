@@ -1,11 +1,16 @@
 import { asError } from '../../../base/errors.js';
 import { formatDuration } from '../../../base/go/duration.js';
-import { AlarmRequest_AlarmAction, AlarmType } from '../../../proto/generated/etcdserverpb.js';
+import {
+  AlarmRequest_AlarmAction,
+  AlarmType,
+  Cluster,
+  KV,
+  Maintenance,
+} from '../../../proto/generated/etcdserverpb.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
 import { booleanOption, integerOption, type OptionSpec } from '../../framework/options.js';
 import type { Command, CommandGroup } from '../command.js';
 import { CallError, type Connection } from '../connection.js';
-import { ALARM, HASH_KV, MEMBER_LIST, RANGE, STATUS } from '../methods.js';
 import type { EndpointHash, EndpointHealth, EndpointStatus } from '../output/result.js';
 import type { Session } from '../session.js';
 
@@ -26,7 +31,11 @@ export async function selectEndpoints(session: Session): Promise<string[]> {
   const connection = await session.connect();
   try {
     const request = { linearizable: true };
-    const { members } = await connection.unary(MEMBER_LIST, request, session.commandTimeoutMs);
+    const { members } = await connection.unary(
+      Cluster.methods.memberList,
+      request,
+      session.commandTimeoutMs,
+    );
     return members.flatMap((member) => member.clientUrls);
   } catch (error) {
     throw new CommandError(EXIT.error, `${LIST_PROBLEM}: ${asError(error).message}`);
@@ -44,7 +53,7 @@ const ALARM_NAMES: Readonly<Record<number, string>> = {
 async function alarmProblem(connection: Connection, timeoutMs: number): Promise<string> {
   try {
     const request = { action: AlarmRequest_AlarmAction.GET };
-    const { alarms } = await connection.unary(ALARM, request, timeoutMs);
+    const { alarms } = await connection.unary(Maintenance.methods.alarm, request, timeoutMs);
     if (alarms.length === 0) return '';
     const names = alarms.map(({ alarm }) => `${ALARM_NAMES[alarm] ?? 'UNKNOWN'} `);
     return `Active Alarm(s): ${names.join('')}`;
@@ -62,7 +71,11 @@ async function checkHealth(session: Session, endpoint: string): Promise<Endpoint
   try {
     const connection = await session.connect([endpoint]);
     try {
-      await connection.unary(RANGE, { key: Buffer.from('health') }, session.commandTimeoutMs);
+      await connection.unary(
+        KV.methods.range,
+        { key: Buffer.from('health') },
+        session.commandTimeoutMs,
+      );
     } catch (failure) {
       const isDenied = failure instanceof CallError && failure.details === PERMISSION_DENIED;
       if (!isDenied) error = asError(failure).message;
@@ -122,7 +135,7 @@ async function statusOfEach(
 ): Promise<{ endpoints: EndpointStatus[]; failure: string | undefined }> {
   const timeoutMs = session.commandTimeoutMs;
   const { answers, failure } = await askEach(session, 'status', (connection) =>
-    connection.unary(STATUS, {}, timeoutMs),
+    connection.unary(Maintenance.methods.status, {}, timeoutMs),
   );
   return {
     endpoints: answers.map(({ endpoint, answer }) => ({ endpoint, status: answer })),
@@ -149,7 +162,7 @@ const hashKv: Command = {
     const timeoutMs = session.commandTimeoutMs;
     const revision = invocation.options.integer('rev');
     const { answers, failure } = await askEach(session, 'hash', (connection) =>
-      connection.unary(HASH_KV, { revision: BigInt(revision) }, timeoutMs),
+      connection.unary(Maintenance.methods.hashKv, { revision: BigInt(revision) }, timeoutMs),
     );
     const endpoints: EndpointHash[] = answers.map(({ endpoint, answer }) => ({
       endpoint,

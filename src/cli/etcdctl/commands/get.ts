@@ -1,4 +1,5 @@
 import {
+  KV,
   type RangeRequest,
   RangeRequest_SortOrder,
   RangeRequest_SortTarget,
@@ -9,7 +10,6 @@ import { CommandError, EXIT } from '../../framework/exit.js';
 import { booleanOption, integerOption, textOption } from '../../framework/options.js';
 import type { Command, Invocation } from '../command.js';
 import type { Connection } from '../connection.js';
-import { RANGE, RANGE_STREAM } from '../methods.js';
 import { OBJECT_OPTIONS, objectChoices } from '../object-options.js';
 import { keyRange } from '../ranges.js';
 import type { Session } from '../session.js';
@@ -111,7 +111,7 @@ async function runGet(session: Session, invocation: Invocation): Promise<void> {
   const connection = await session.connect();
   const response = options.boolean('stream')
     ? await rangeByStream(connection, request, session.commandTimeoutMs)
-    : await connection.unary(RANGE, request, session.commandTimeoutMs);
+    : await connection.unary(KV.methods.range, request, session.commandTimeoutMs);
   if (options.boolean('count-only') && options.text('write-out') !== 'fields') {
     throw badArguments('--count-only is only for `--write-out=fields`');
   }
@@ -132,7 +132,7 @@ async function rangeByStream(
   timeoutMs: number,
 ): Promise<RangeResponse> {
   const whole = RangeResponse.decode(Buffer.alloc(0));
-  const parts = connection.serverStream(RANGE_STREAM, request, timeoutMs);
+  const parts = connection.serverStream(KV.methods.rangeStream, request, timeoutMs);
   for await (const { rangeResponse: part } of parts) {
     if (part === undefined) continue;
     whole.header = part.header ?? whole.header;

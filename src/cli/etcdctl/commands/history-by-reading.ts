@@ -1,8 +1,8 @@
+import { KV } from '../../../proto/generated/etcdserverpb.js';
 import { HistoryResponse, type KeyVersion } from '../../../proto/generated/kvorumpb.js';
 import type { KeyValue } from '../../../proto/generated/mvccpb.js';
 import { CallError, type Connection } from '../connection.js';
-import type { HistoryQuery } from '../inspect-methods.js';
-import { RANGE } from '../methods.js';
+import type { HistoryQuery } from '../inspect-queries.js';
 import type { Session } from '../session.js';
 
 const COMPACTED = 'etcdserver: mvcc: required revision has been compacted';
@@ -23,7 +23,11 @@ export async function readHistory(
   try {
     while (oldest?.version !== 1) {
       const request = { key, revision, serializable };
-      const { header, kvs } = await connection.unary(RANGE, request, session.commandTimeoutMs);
+      const { header, kvs } = await connection.unary(
+        KV.methods.range,
+        request,
+        session.commandTimeoutMs,
+      );
       whole.header ??= header;
       const [pair] = kvs;
       if (pair === undefined) return whole;

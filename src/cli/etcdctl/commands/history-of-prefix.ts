@@ -5,11 +5,15 @@ import { systemClock } from '../../../base/clock.js';
 import { INVISIBLE } from '../../../base/invisible.js';
 import { shellLine } from '../../../base/shell-line.js';
 import { writtenText } from '../../../base/written-time.js';
-import type { RevisionSummary, RevisionsResponse } from '../../../proto/generated/kvorumpb.js';
+import {
+  Inspect,
+  type RevisionSummary,
+  type RevisionsResponse,
+} from '../../../proto/generated/kvorumpb.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
 import { ownCommand } from '../../own-command.js';
 import { GLOBAL_OPTIONS } from '../global-options.js';
-import { type HistoryQuery, isUnknownMethod, REVISIONS } from '../inspect-methods.js';
+import { type HistoryQuery, isUnknownMethod } from '../inspect-queries.js';
 import type { GoJson } from '../output/go-json.js';
 import { plainResult } from '../output/plain.js';
 import { changesText } from '../output/revision-text.js';
@@ -35,7 +39,11 @@ async function ask(session: Session, { prefix, ...query }: Query): Promise<Revis
       limit: Math.min(limit - revisions.length, PAGE_REVISIONS),
       beforeRevision: revisions.at(-1)?.revision ?? 0,
     };
-    const page = await connection.unary(REVISIONS, request, session.commandTimeoutMs);
+    const page = await connection.unary(
+      Inspect.methods.revisions,
+      request,
+      session.commandTimeoutMs,
+    );
     revisions.push(...page.revisions);
     if (!page.more || page.revisions.length === 0 || revisions.length >= limit)
       return { ...page, revisions };
@@ -107,6 +115,9 @@ export async function showRevisions(session: Session, query: Query): Promise<voi
     .join('');
   const json = { revisions: revisions.map(revisionJson), more, compact_revision: compactRevision };
   const header = ['revision', 'written', 'changes', 'undo'];
-  session.print({ ...plainResult(response, REVISIONS, text, { json }), rows: { header, rows } });
+  session.print({
+    ...plainResult(response, Inspect.methods.revisions, text, { json }),
+    rows: { header, rows },
+  });
   session.terminal.writeError(remarkFor(response));
 }

@@ -2,7 +2,11 @@ import type { Author } from '../../../audit/index.js';
 import { bytesOfText } from '../../../base/byte-text.js';
 import { systemClock } from '../../../base/clock.js';
 import { writtenText } from '../../../base/written-time.js';
-import type { HistoryResponse, KeyVersion } from '../../../proto/generated/kvorumpb.js';
+import {
+  type HistoryResponse,
+  Inspect,
+  type KeyVersion,
+} from '../../../proto/generated/kvorumpb.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
 import {
   booleanOption,
@@ -12,7 +16,7 @@ import {
 } from '../../framework/options.js';
 import type { Command, Invocation } from '../command.js';
 import type { Connection } from '../connection.js';
-import { HISTORY, type HistoryQuery, isUnknownMethod } from '../inspect-methods.js';
+import { type HistoryQuery, isUnknownMethod } from '../inspect-queries.js';
 import { alignColumns, showKey } from '../output/columns.js';
 import type { GoJson } from '../output/go-json.js';
 import { plainResult } from '../output/plain.js';
@@ -50,7 +54,7 @@ async function ask(
       limit: Math.min(query.limit - versions.length, PAGE_VERSIONS),
       beforeRevision: versions.at(-1)?.revision ?? 0,
     };
-    const page = await connection.unary(HISTORY, request, session.commandTimeoutMs);
+    const page = await connection.unary(Inspect.methods.history, request, session.commandTimeoutMs);
     whole = { ...page, versions: [...versions, ...page.versions] };
     if (!page.more || page.versions.length === 0 || whole.versions.length >= query.limit) {
       return whole;
@@ -251,7 +255,7 @@ async function runHistory(session: Session, invocation: Invocation): Promise<voi
         : showValue((versions[index] as KeyVersion).value),
     );
   }
-  session.print({ ...plainResult(response, HISTORY, text, { json }), rows });
+  session.print({ ...plainResult(response, Inspect.methods.history, text, { json }), rows });
   session.terminal.writeError(remarkFor(response, isFromKvorum));
   if (!isFromKvorum) {
     const unknown = 'times, deletions and versions before the creation of the key are unknown';

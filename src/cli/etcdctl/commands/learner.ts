@@ -1,8 +1,11 @@
 import { errorText, GrpcCode } from '../../../base/errors.js';
-import type { MemberPromoteResponse } from '../../../proto/generated/etcdserverpb.js';
+import {
+  Cluster,
+  Maintenance,
+  type MemberPromoteResponse,
+} from '../../../proto/generated/etcdserverpb.js';
 import type { Connection } from '../connection.js';
 import { CallError } from '../grpc/status.js';
-import { MEMBER_LIST, MEMBER_PROMOTE, STATUS } from '../methods.js';
 import type { Session } from '../session.js';
 
 /** The leader's error while a learner has not caught up. */
@@ -44,7 +47,7 @@ export async function promoteWhenInSync(
   for (let wasLost = false; ; ) {
     let progress: string;
     try {
-      return await connection.unary(MEMBER_PROMOTE, { id }, timeoutMs);
+      return await connection.unary(Cluster.methods.memberPromote, { id }, timeoutMs);
     } catch (error) {
       if (errorText(error).includes(NOT_IN_SYNC)) {
         progress = await describeProgress(session, connection, id);
@@ -53,7 +56,11 @@ export async function promoteWhenInSync(
         progress = `waiting for the cluster: ${errorText(error)}`;
       } else if (wasLost && errorText(error) === NO_LEARNER) {
         // An earlier call, whose response was lost, has already promoted the learner.
-        return await connection.unary(MEMBER_LIST, { linearizable: true }, timeoutMs);
+        return await connection.unary(
+          Cluster.methods.memberList,
+          { linearizable: true },
+          timeoutMs,
+        );
       } else throw error;
     }
     if (progress !== lastReport) session.terminal.writeError(`${progress}\n`);
@@ -74,13 +81,25 @@ async function describeProgress(
   id: bigint,
 ): Promise<string> {
   try {
-    const { members } = await connection.unary(MEMBER_LIST, {}, session.commandTimeoutMs);
+    const { members } = await connection.unary(
+      Cluster.methods.memberList,
+      {},
+      session.commandTimeoutMs,
+    );
     const urls = members.find((member) => member.id === id)?.clientUrls ?? [];
     if (urls.length === 0) return 'waiting for the learner to start';
-    const { raftIndex } = await connection.unary(STATUS, {}, session.commandTimeoutMs);
+    const { raftIndex } = await connection.unary(
+      Maintenance.methods.status,
+      {},
+      session.commandTimeoutMs,
+    );
     const learner = await session.connect(urls);
     try {
-      const { raftAppliedIndex } = await learner.unary(STATUS, {}, STATUS_TIMEOUT_MS);
+      const { raftAppliedIndex } = await learner.unary(
+        Maintenance.methods.status,
+        {},
+        STATUS_TIMEOUT_MS,
+      );
       return `the learner is at entry ${raftAppliedIndex} of ${raftIndex}`;
     } finally {
       learner.close();

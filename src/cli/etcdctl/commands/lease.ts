@@ -1,9 +1,9 @@
 import { asError } from '../../../base/errors.js';
+import { Lease } from '../../../proto/generated/etcdserverpb.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
 import { booleanOption } from '../../framework/options.js';
 import type { Command, CommandGroup, Invocation } from '../command.js';
 import { type RenewalListener, renew, renewOnce } from '../lease-renewal.js';
-import { LEASE_GRANT, LEASE_LEASES, LEASE_REVOKE, LEASE_TIME_TO_LIVE } from '../methods.js';
 import { formatLeaseId } from '../output/rows.js';
 import type { Session } from '../session.js';
 import { parseDecimal, parseHex } from './put.js';
@@ -28,7 +28,11 @@ const grant: Command = {
     const ttl = parseDecimal(text, EXIT.badArguments, (reason) => `bad TTL (${reason})`);
     const connection = await session.connect();
     try {
-      const response = await connection.unary(LEASE_GRANT, { ttl }, session.commandTimeoutMs);
+      const response = await connection.unary(
+        Lease.methods.leaseGrant,
+        { ttl },
+        session.commandTimeoutMs,
+      );
       session.print({ kind: 'leaseGrant', response });
     } catch (error) {
       if (error instanceof CommandError) throw error;
@@ -45,7 +49,11 @@ const revoke: Command = {
     const id = parseLeaseId(onlyArgument(invocation, 'lease revoke command needs 1 argument'));
     const connection = await session.connect();
     try {
-      const response = await connection.unary(LEASE_REVOKE, { id }, session.commandTimeoutMs);
+      const response = await connection.unary(
+        Lease.methods.leaseRevoke,
+        { id },
+        session.commandTimeoutMs,
+      );
       session.print({ kind: 'leaseRevoke', response, id });
     } catch (error) {
       if (error instanceof CommandError) throw error;
@@ -74,7 +82,9 @@ const timeToLive: Command = {
     const connection = await session.connect();
     const keys = invocation.options.boolean('keys');
     const request = { id: parseLeaseId(text), keys };
-    const response = await orBadConnection(connection.unary(LEASE_TIME_TO_LIVE, request));
+    const response = await orBadConnection(
+      connection.unary(Lease.methods.leaseTimeToLive, request),
+    );
     session.print({ kind: 'leaseTimeToLive', response, withKeys: keys });
   },
 };
@@ -85,7 +95,7 @@ const list: Command = {
   options: [],
   async run(session) {
     const connection = await session.connect();
-    const response = await orBadConnection(connection.unary(LEASE_LEASES, {}));
+    const response = await orBadConnection(connection.unary(Lease.methods.leaseLeases, {}));
     session.print({ kind: 'leaseList', response });
   },
 };

@@ -1,8 +1,7 @@
 import { asError } from '../../../base/errors.js';
-import type { PutRequest } from '../../../proto/generated/etcdserverpb.js';
+import { KV, type PutRequest } from '../../../proto/generated/etcdserverpb.js';
 import type { Init } from '../../../proto/wire.js';
 import type { Connection } from '../connection.js';
-import { PUT } from '../methods.js';
 
 export interface LoadOptions {
   /** Each connection has one request in progress at a time. */
@@ -69,7 +68,7 @@ export async function runLoad(options: LoadOptions): Promise<LoadReport> {
       options.onProgress(Math.max(elapsedMs / durationMs, begun / writes));
       const beginMs = performance.now();
       try {
-        await connection.unary(PUT, options.nextRequest());
+        await connection.unary(KV.methods.put, options.nextRequest());
       } catch (error) {
         report.addError(asError(error).message);
       }

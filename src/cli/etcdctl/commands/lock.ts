@@ -1,10 +1,10 @@
 import { spawn } from 'node:child_process';
+import { KV } from '../../../proto/generated/etcdserverpb.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
 import { integerOption } from '../../framework/options.js';
 import { describeExit } from '../child-exit.js';
 import type { Command, Invocation } from '../command.js';
 import { Contender, interruption, openLeaseSession, whenAborted } from '../concurrency.js';
-import { RANGE } from '../methods.js';
 import type { Session } from '../session.js';
 
 const DEFAULT_TTL_SECONDS = 10;
@@ -34,7 +34,7 @@ async function runLock(session: Session, invocation: Invocation): Promise<void> 
     await contender.leave();
     return;
   }
-  const response = await connection.unary(RANGE, { key: contender.key });
+  const response = await connection.unary(KV.methods.range, { key: contender.key });
   if (response.kvs.length === 0) throw new CommandError(EXIT.error, 'lock lost on init');
   session.print({ kind: 'get', response, valueOnly: false });
   const end = await Promise.race([

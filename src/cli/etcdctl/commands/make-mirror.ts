@@ -1,7 +1,11 @@
 import { bytesOfText } from '../../../base/byte-text.js';
 import { prefixEnd } from '../../../base/prefix-end.js';
-import type { RequestOp, WatchResponse } from '../../../proto/generated/etcdserverpb.js';
-import { RangeRequest_SortOrder } from '../../../proto/generated/etcdserverpb.js';
+import {
+  KV,
+  RangeRequest_SortOrder,
+  type RequestOp,
+  type WatchResponse,
+} from '../../../proto/generated/etcdserverpb.js';
 import { Event_EventType } from '../../../proto/generated/mvccpb.js';
 import type { Init } from '../../../proto/wire.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
@@ -9,7 +13,6 @@ import { booleanOption, integerOption, textOption } from '../../framework/option
 import { ProgressBar } from '../../framework/progress-bar.js';
 import type { Command, Invocation } from '../command.js';
 import type { Connection } from '../connection.js';
-import { PUT, RANGE, TXN } from '../methods.js';
 import type { Session } from '../session.js';
 import { tlsSettings } from '../tls.js';
 import { WatchStream } from '../watch-stream.js';
@@ -51,17 +54,17 @@ class Mirror {
   async copyAll(onPage: (copiedKeys: number, allKeys: number) => void): Promise<number> {
     const isAll = this.#prefix.length === 0;
     const probe = { key: isAll ? Buffer.from('foo') : this.#prefix };
-    const { header } = await this.#source.unary(RANGE, probe);
+    const { header } = await this.#source.unary(KV.methods.range, probe);
     const revision = header?.revision ?? 0;
     const rangeEnd = prefixEnd(this.#prefix);
     let key = isAll ? Buffer.from([0]) : this.#prefix;
     for (;;) {
       const sort = { sortOrder: RangeRequest_SortOrder.ASCEND };
       const request = { key, rangeEnd, revision, limit: PAGE_KEYS, ...sort };
-      const { kvs, more, count } = await this.#source.unary(RANGE, request);
+      const { kvs, more, count } = await this.#source.unary(KV.methods.range, request);
       const allKeys = this.total + count;
       for (const { key: name, value } of kvs) {
-        await this.#target.unary(PUT, { key: this.#rename(name), value });
+        await this.#target.unary(KV.methods.put, { key: this.#rename(name), value });
         this.total++;
       }
       onPage(this.total, allKeys);
@@ -103,7 +106,7 @@ class Mirror {
     let operations: Init<RequestOp>[] = [];
     let revision = 0;
     const commit = async (): Promise<void> => {
-      if (operations.length > 0) await this.#target.unary(TXN, { success: operations });
+      if (operations.length > 0) await this.#target.unary(KV.methods.txn, { success: operations });
       operations = [];
     };
     for (const { type, kv } of events) {

@@ -1,8 +1,7 @@
-import type { MemberListResponse } from '../../../proto/generated/etcdserverpb.js';
+import { Cluster, type MemberListResponse } from '../../../proto/generated/etcdserverpb.js';
 import { booleanOption, textOption } from '../../framework/options.js';
 import type { Command, CommandGroup, Invocation } from '../command.js';
 import type { Connection } from '../connection.js';
-import { MEMBER_LIST, MEMBER_PROMOTE, MEMBER_REMOVE, MEMBER_UPDATE } from '../methods.js';
 import type { Session } from '../session.js';
 import { isSerializable } from './get.js';
 import { promoteWhenInSync } from './learner.js';
@@ -25,7 +24,11 @@ const list: Command = {
     const linearizable = !isSerializable(invocation.options.text('consistency'));
     const connection = await session.connect();
     const timeoutMs = session.commandTimeoutMs;
-    const response = await connection.unary(MEMBER_LIST, { linearizable }, timeoutMs);
+    const response = await connection.unary(
+      Cluster.methods.memberList,
+      { linearizable },
+      timeoutMs,
+    );
     session.print({ kind: 'memberList', response });
   },
 };
@@ -95,7 +98,7 @@ const remove = changeOf(
   { usage: 'member remove <memberID>', summary: 'removes a member', options: [] },
   'removed from',
   (connection, id, _, { commandTimeoutMs }) =>
-    connection.unary(MEMBER_REMOVE, { id }, commandTimeoutMs),
+    connection.unary(Cluster.methods.memberRemove, { id }, commandTimeoutMs),
 );
 
 const update = changeOf(
@@ -109,7 +112,7 @@ const update = changeOf(
   (connection, id, invocation, { commandTimeoutMs }) => {
     const urls = peerUrls(invocation);
     checkUrls(urls);
-    return connection.unary(MEMBER_UPDATE, { id, peerUrls: urls }, commandTimeoutMs);
+    return connection.unary(Cluster.methods.memberUpdate, { id, peerUrls: urls }, commandTimeoutMs);
   },
 );
 
@@ -124,7 +127,7 @@ const promote = changeOf(
   (connection, id, { options }, session) =>
     options.boolean('wait')
       ? promoteWhenInSync(session, connection, id)
-      : connection.unary(MEMBER_PROMOTE, { id }, session.commandTimeoutMs),
+      : connection.unary(Cluster.methods.memberPromote, { id }, session.commandTimeoutMs),
 );
 
 export const member: CommandGroup = {

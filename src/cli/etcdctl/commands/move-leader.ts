@@ -1,6 +1,6 @@
+import { Maintenance } from '../../../proto/generated/etcdserverpb.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
 import type { Command } from '../command.js';
-import { MOVE_LEADER, STATUS } from '../methods.js';
 import { plainResult } from '../output/plain.js';
 import { parseHex } from './put.js';
 
@@ -20,12 +20,22 @@ export const moveLeader: Command = {
     // Only the leader itself can transfer the leadership.
     for (const endpoint of endpoints) {
       const connection = await session.connect([endpoint]);
-      const { header, leader } = await connection.unary(STATUS, {}, deadlineMs - performance.now());
+      const { header, leader } = await connection.unary(
+        Maintenance.methods.status,
+        {},
+        deadlineMs - performance.now(),
+      );
       if (header?.memberId !== leader) continue;
       const timeoutMs = deadlineMs - performance.now();
-      const response = await connection.unary(MOVE_LEADER, { targetId }, timeoutMs);
+      const response = await connection.unary(
+        Maintenance.methods.moveLeader,
+        { targetId },
+        timeoutMs,
+      );
       const way = `from ${leader.toString(16)} to ${targetId.toString(16)}`;
-      session.print(plainResult(response, MOVE_LEADER, `Leadership transferred ${way}\n`));
+      session.print(
+        plainResult(response, Maintenance.methods.moveLeader, `Leadership transferred ${way}\n`),
+      );
       return;
     }
     const list = `[${endpoints.join(' ')}]`;

@@ -1,11 +1,10 @@
 import { FlagValueError, goQuote } from '../../../base/go/text.js';
 import { parseUrls } from '../../../config/urls.js';
-import type { Member } from '../../../proto/generated/etcdserverpb.js';
+import { Cluster, type Member } from '../../../proto/generated/etcdserverpb.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
 import { textOption } from '../../framework/options.js';
 import type { Invocation } from '../command.js';
 import type { Connection } from '../connection.js';
-import { MEMBER_ADD } from '../methods.js';
 import type { Session } from '../session.js';
 import { promoteWhenInSync } from './learner.js';
 
@@ -52,7 +51,11 @@ export async function announce(
   { name, urls, isLearner }: { name: string; urls: readonly string[]; isLearner: boolean },
 ): Promise<bigint> {
   const request = { peerUrls: [...urls], isLearner };
-  const response = await connection.unary(MEMBER_ADD, request, session.commandTimeoutMs);
+  const response = await connection.unary(
+    Cluster.methods.memberAdd,
+    request,
+    session.commandTimeoutMs,
+  );
   session.print({ kind: 'memberAdd', response });
   const id = response.member?.id ?? 0n;
   if (session.isSimple) {

@@ -1,12 +1,11 @@
 import { bytesOfText } from '../../../base/byte-text.js';
 import { INT64, parseGoInteger } from '../../../base/go/text.js';
-import type { PutRequest } from '../../../proto/generated/etcdserverpb.js';
+import { KV, type PutRequest } from '../../../proto/generated/etcdserverpb.js';
 import type { Init } from '../../../proto/wire.js';
 import { strconvReason, toSafeNumber } from '../../framework/arguments.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
 import { booleanOption, textOption } from '../../framework/options.js';
 import type { Command, Invocation } from '../command.js';
-import { PUT } from '../methods.js';
 import type { Session } from '../session.js';
 
 /**
@@ -98,7 +97,7 @@ async function readAll(input: AsyncIterable<Buffer>): Promise<Buffer> {
 async function runPut(session: Session, invocation: Invocation): Promise<void> {
   const request = await putRequest(invocation, () => readAll(session.terminal.stdin));
   const connection = await session.connect();
-  const response = await connection.unary(PUT, request, session.commandTimeoutMs);
+  const response = await connection.unary(KV.methods.put, request, session.commandTimeoutMs);
   session.print({ kind: 'put', response });
 }
 

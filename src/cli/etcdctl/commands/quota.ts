@@ -10,15 +10,14 @@ import {
   ROLE_RULES,
 } from '../../../base/quota-rule.js';
 import { Permission_Type } from '../../../proto/generated/authpb.js';
-import { UsageRequest_Order } from '../../../proto/generated/kvorumpb.js';
+import { Auth, KV } from '../../../proto/generated/etcdserverpb.js';
+import { Inspect, UsageRequest_Order } from '../../../proto/generated/kvorumpb.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
 import { textOption } from '../../framework/options.js';
-import { ROLE_GET } from '../auth-methods.js';
 import type { Command, CommandGroup, Invocation } from '../command.js';
 import type { Connection } from '../connection.js';
 import { CallError } from '../grpc/status.js';
-import { isUnknownMethod, USAGE } from '../inspect-methods.js';
-import { DELETE_RANGE, PUT, RANGE } from '../methods.js';
+import { isUnknownMethod } from '../inspect-queries.js';
 import { alignColumns, groupDigits, showKey } from '../output/columns.js';
 import type { GoJson } from '../output/go-json.js';
 import { plainResult } from '../output/plain.js';
@@ -90,7 +89,7 @@ interface Usage {
 /** The size of the keys below a prefix, and how many of them were recently written per second. */
 async function usageOf(session: Session, connection: Connection, prefix: Buffer): Promise<Usage> {
   const { total, writesWindowMs, restricted } = await connection.unary(
-    USAGE,
+    Inspect.methods.usage,
     {
       ...{ prefix, delimiter: Buffer.from('/'), limit: 1, serializable: false },
       ...{ order: UsageRequest_Order.BYTES, descend: false },
@@ -108,7 +107,7 @@ async function usageOfRole(
   role: string,
 ): Promise<Usage | undefined> {
   const found = await connection
-    .unary(ROLE_GET, { role }, session.commandTimeoutMs)
+    .unary(Auth.methods.roleGet, { role }, session.commandTimeoutMs)
     .catch(() => undefined);
   const written = found?.perm.filter(({ permType }) => permType !== Permission_Type.READ);
   if (written?.every(({ key, rangeEnd }) => rangeEnd.equals(prefixEnd(key))) !== true)
@@ -133,7 +132,7 @@ async function checkRoleWrites(
   role: string,
 ): Promise<void> {
   if (role === 'root') throw new CommandError(EXIT.error, 'the role root cannot have a quota');
-  const { perm } = await connection.unary(ROLE_GET, { role }, session.commandTimeoutMs);
+  const { perm } = await connection.unary(Auth.methods.roleGet, { role }, session.commandTimeoutMs);
   if (perm.some(({ permType }) => permType !== Permission_Type.READ)) return;
   session.terminal.writeError(`The quota has no effect until ${role} may write some keys.\n`);
 }
@@ -156,7 +155,7 @@ async function checkIsRoomFor(
 ): Promise<void> {
   const countOf = async (range: KeyRange): Promise<number> => {
     const request = { ...range, countOnly: true };
-    return (await connection.unary(RANGE, request, session.commandTimeoutMs)).count;
+    return (await connection.unary(KV.methods.range, request, session.commandTimeoutMs)).count;
   };
   if ((await countOf(keyRange(rules, { prefix: true }))) < MAX_RULES) return;
   if ((await countOf(keyRange(rules + name, {}))) > 0) return;
@@ -181,8 +180,8 @@ const set: Command = {
     await checkIsRoomFor(session, connection, tenant);
     const key = tenant.rules + tenant.name;
     const request = { key: bytesOfText(key), value: bytesOfText(formatRule(rule)) };
-    const response = await connection.unary(PUT, request, session.commandTimeoutMs);
-    session.print(plainResult(response, PUT, `Quota for ${tenant.title} set\n`));
+    const response = await connection.unary(KV.methods.put, request, session.commandTimeoutMs);
+    session.print(plainResult(response, KV.methods.put, `Quota for ${tenant.title} set\n`));
   },
 };
 
@@ -194,9 +193,13 @@ const remove: Command = {
     const { rules, name, title } = tenantOf(invocation, 'remove');
     const connection = await session.connect();
     const request = { key: bytesOfText(rules + name) };
-    const response = await connection.unary(DELETE_RANGE, request, session.commandTimeoutMs);
+    const response = await connection.unary(
+      KV.methods.deleteRange,
+      request,
+      session.commandTimeoutMs,
+    );
     if (response.deleted === 0) throw new CommandError(EXIT.error, `${title} has no quota`);
-    session.print(plainResult(response, DELETE_RANGE, `Quota for ${title} removed\n`));
+    session.print(plainResult(response, KV.methods.deleteRange, `Quota for ${title} removed\n`));
   },
 };
 
@@ -249,7 +252,11 @@ const list: Command = {
     if (words.length > 0) throw badArguments('quota list command accepts no arguments');
     const connection = await session.connect();
     const read = (rules: string) =>
-      connection.unary(RANGE, keyRange(rules, { prefix: true }), session.commandTimeoutMs);
+      connection.unary(
+        KV.methods.range,
+        keyRange(rules, { prefix: true }),
+        session.commandTimeoutMs,
+      );
     const response = await read(PREFIX_RULES);
     const quotas: ListedQuota[] = [];
     for (const { key, value } of response.kvs) {
@@ -273,7 +280,7 @@ const list: Command = {
     const json = quotas.map(jsonOf);
     const text = alignColumns({ header, rows });
     session.print({
-      ...plainResult(response, RANGE, text, { json: { quotas: json } }),
+      ...plainResult(response, KV.methods.range, text, { json: { quotas: json } }),
       rows: { header, rows },
     });
   },

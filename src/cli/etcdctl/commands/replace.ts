@@ -1,9 +1,8 @@
 import { errorText } from '../../../base/errors.js';
-import type { Member } from '../../../proto/generated/etcdserverpb.js';
+import { Cluster, type Member } from '../../../proto/generated/etcdserverpb.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
 import type { Command } from '../command.js';
 import type { Connection } from '../connection.js';
-import { MEMBER_LIST, MEMBER_REMOVE } from '../methods.js';
 import type { Session } from '../session.js';
 import { whenHealthy } from './learner.js';
 import {
@@ -60,7 +59,11 @@ async function connectToAnother(session: Session, lost: Member): Promise<Connect
   for (const endpoint of await session.endpoints()) {
     try {
       const connection = await session.connect([endpoint]);
-      const { header } = await connection.unary(MEMBER_LIST, {}, session.commandTimeoutMs);
+      const { header } = await connection.unary(
+        Cluster.methods.memberList,
+        {},
+        session.commandTimeoutMs,
+      );
       if (header !== undefined && header.memberId !== lost.id) return connection;
       connection.close();
     } catch {
@@ -83,13 +86,17 @@ export const replace: Command = {
     const first = await session.connect();
     checkUrls(urls);
     const timeoutMs = session.commandTimeoutMs;
-    const { members, header } = await first.unary(MEMBER_LIST, { linearizable: true }, timeoutMs);
+    const { members, header } = await first.unary(
+      Cluster.methods.memberList,
+      { linearizable: true },
+      timeoutMs,
+    );
     const lost = lostMember(text, urls, members);
     const isLostOne = header?.memberId === lost.id;
     const connection = isLostOne ? await connectToAnother(session, lost) : first;
     const { id } = lost;
     const name = lost.name || hexId(lost);
-    const response = await connection.unary(MEMBER_REMOVE, { id }, timeoutMs);
+    const response = await connection.unary(Cluster.methods.memberRemove, { id }, timeoutMs);
     session.print({ kind: 'memberChange', change: 'removed from', id, response });
     const newId = await addReplacement(session, connection, { name, urls });
     if (!isLearnerAt(lost, urls)) return await promoteAndReport(session, connection, newId);

@@ -2,16 +2,9 @@ import { bytesOfText, textOfBytes } from '../../../base/byte-text.js';
 import { goQuote, quoteBytes } from '../../../base/go/text.js';
 import { prefixEnd } from '../../../base/prefix-end.js';
 import { type Permission, Permission_Type } from '../../../proto/generated/authpb.js';
+import { Auth, type AuthRoleGetResponse } from '../../../proto/generated/etcdserverpb.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
 import { booleanOption, type OptionSpec } from '../../framework/options.js';
-import {
-  ROLE_ADD,
-  ROLE_DELETE,
-  ROLE_GET,
-  ROLE_GRANT_PERMISSION,
-  ROLE_LIST,
-  ROLE_REVOKE_PERMISSION,
-} from '../auth-methods.js';
 import type { Command, CommandGroup, Invocation } from '../command.js';
 import { omitEmpty } from '../output/go-json.js';
 import { plainResult } from '../output/plain.js';
@@ -30,7 +23,7 @@ function onlyName(invocation: Invocation, name: string): string {
 }
 
 /** The permissions of a role in every format; `user get --detail` shows it too. */
-export function roleResult(name: string, response: ReturnType<typeof ROLE_GET.decode>): Result {
+export function roleResult(name: string, response: AuthRoleGetResponse): Result {
   const perm = response.perm.map(({ permType, key, rangeEnd }) => ({
     permType: omitEmpty(permType),
     key: omitEmpty(key),
@@ -42,7 +35,10 @@ export function roleResult(name: string, response: ReturnType<typeof ROLE_GET.de
     `"RangeEnd" : ${quoteBytes(permission.rangeEnd)}`,
   ]);
   const json = { perm: omitEmpty(perm) };
-  return plainResult(response, ROLE_GET, roleText(name, response.perm), { json, fields });
+  return plainResult(response, Auth.methods.roleGet, roleText(name, response.perm), {
+    json,
+    fields,
+  });
 }
 
 const TYPE_NAMES: Readonly<Record<number, string>> = {
@@ -60,8 +56,10 @@ const add: Command = {
   async run(session, invocation) {
     const name = onlyName(invocation, 'add');
     const connection = await session.connect();
-    const response = await connection.unary(ROLE_ADD, { name });
-    session.print(plainResult(response, ROLE_ADD, `Role ${name} created\n`, { fields: [] }));
+    const response = await connection.unary(Auth.methods.roleAdd, { name });
+    session.print(
+      plainResult(response, Auth.methods.roleAdd, `Role ${name} created\n`, { fields: [] }),
+    );
   },
 };
 
@@ -72,8 +70,10 @@ const remove: Command = {
   async run(session, invocation) {
     const role = onlyName(invocation, 'delete');
     const connection = await session.connect();
-    const response = await connection.unary(ROLE_DELETE, { role });
-    session.print(plainResult(response, ROLE_DELETE, `Role ${role} deleted\n`, { fields: [] }));
+    const response = await connection.unary(Auth.methods.roleDelete, { role });
+    session.print(
+      plainResult(response, Auth.methods.roleDelete, `Role ${role} deleted\n`, { fields: [] }),
+    );
   },
 };
 
@@ -84,7 +84,7 @@ const get: Command = {
   async run(session, invocation) {
     const role = onlyName(invocation, 'get');
     const connection = await session.connect();
-    session.print(roleResult(role, await connection.unary(ROLE_GET, { role })));
+    session.print(roleResult(role, await connection.unary(Auth.methods.roleGet, { role })));
   },
 };
 
@@ -97,12 +97,12 @@ const list: Command = {
       throw badArguments('role list command requires no arguments');
     }
     const connection = await session.connect();
-    const response = await connection.unary(ROLE_LIST, {});
+    const response = await connection.unary(Auth.methods.roleList, {});
     const { roles } = response;
     const text = roles.map((role) => `${role}\n`).join('');
     const fields = [`"Roles" :${roles.map((role) => ` ${goQuote(role)}`).join('')}`];
     const views = { json: { roles: omitEmpty(roles) }, fields };
-    session.print(plainResult(response, ROLE_LIST, text, views));
+    session.print(plainResult(response, Auth.methods.roleList, text, views));
   },
 };
 
@@ -156,9 +156,9 @@ const grantPermission: Command = {
     if (permType === undefined) throw badArguments(`invalid permission type: ${type}`);
     const perm = { permType, ...permittedRange(invocation, range) };
     const connection = await session.connect();
-    const response = await connection.unary(ROLE_GRANT_PERMISSION, { name, perm });
+    const response = await connection.unary(Auth.methods.roleGrantPermission, { name, perm });
     const text = `Role ${name} updated\n`;
-    session.print(plainResult(response, ROLE_GRANT_PERMISSION, text, { fields: [] }));
+    session.print(plainResult(response, Auth.methods.roleGrantPermission, text, { fields: [] }));
   },
 };
 
@@ -174,9 +174,13 @@ const revokePermission: Command = {
     }
     const { key, rangeEnd } = permittedRange(invocation, range);
     const connection = await session.connect();
-    const response = await connection.unary(ROLE_REVOKE_PERMISSION, { role, key, rangeEnd });
+    const response = await connection.unary(Auth.methods.roleRevokePermission, {
+      role,
+      key,
+      rangeEnd,
+    });
     const text = `Permission of ${revoked(range[0] ?? '', rangeEnd)} is revoked from role ${role}\n`;
-    session.print(plainResult(response, ROLE_REVOKE_PERMISSION, text, { fields: [] }));
+    session.print(plainResult(response, Auth.methods.roleRevokePermission, text, { fields: [] }));
   },
 };
 

@@ -1,11 +1,11 @@
 import { type FileHandle, open, rename, rm } from 'node:fs/promises';
 import { asError } from '../../../base/errors.js';
+import { Maintenance } from '../../../proto/generated/etcdserverpb.js';
 import { withRoom } from '../../../storage/with-room.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
 import { ProgressBar } from '../../framework/progress-bar.js';
 import type { Command, CommandGroup, Invocation } from '../command.js';
 import { openErrorText } from '../file-errors.js';
-import { SNAPSHOT } from '../methods.js';
 import type { Session } from '../session.js';
 
 /** The size of the SHA-256 after the pages. The pages' size is a multiple of SECTOR_BYTES. */
@@ -35,7 +35,11 @@ async function receive(session: Session, file: FileHandle): Promise<string> {
   let buffer: Buffer = Buffer.alloc(0);
   let waitingBytes = 0;
   try {
-    for await (const message of connection.serverStream(SNAPSHOT, {}, timeoutMs)) {
+    for await (const message of connection.serverStream(
+      Maintenance.methods.snapshot,
+      {},
+      timeoutMs,
+    )) {
       buffer = withRoom(buffer, waitingBytes + message.blob.length, waitingBytes);
       buffer.set(message.blob, waitingBytes);
       waitingBytes += message.blob.length;

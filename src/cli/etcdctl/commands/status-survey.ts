@@ -1,12 +1,15 @@
 /** Asks members how they are, in each way that may still work on a bad day. */
 import { asError } from '../../../base/errors.js';
 import { type Finding, listOf, lowQuota } from '../../../findings/catalog.js';
-import type { StatusResponse } from '../../../proto/generated/etcdserverpb.js';
-import { Position } from '../../../proto/generated/kvorumpb.js';
+import {
+  Cluster,
+  Maintenance,
+  type StatusResponse,
+} from '../../../proto/generated/etcdserverpb.js';
+import { Inspect, Position } from '../../../proto/generated/kvorumpb.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
 import type { Connection } from '../connection.js';
-import { FINDINGS, isUnknownMethod } from '../inspect-methods.js';
-import { MEMBER_LIST, STATUS } from '../methods.js';
+import { isUnknownMethod } from '../inspect-queries.js';
 import type { EndpointReport } from '../output/result.js';
 import { getText } from '../plain-http.js';
 import type { Session } from '../session.js';
@@ -55,8 +58,14 @@ export class Survey {
     const { connection } = await this.#connect(given);
     try {
       const { members } = await connection
-        .unary(MEMBER_LIST, { linearizable: true }, Math.min(CONFIRMATION_MS, timeoutMs))
-        .catch(() => connection.unary(MEMBER_LIST, { linearizable: false }, timeoutMs));
+        .unary(
+          Cluster.methods.memberList,
+          { linearizable: true },
+          Math.min(CONFIRMATION_MS, timeoutMs),
+        )
+        .catch(() =>
+          connection.unary(Cluster.methods.memberList, { linearizable: false }, timeoutMs),
+        );
       return members.map((member) => ({ ...member, id: member.id.toString(16) }));
     } catch (error) {
       const members = await this.#membersOfSurvivor(given, connection);
@@ -70,7 +79,7 @@ export class Survey {
   /** The member list needs gRPC and a login. A survivor tells its members without either. */
   #membersOfSurvivor(given: string[], connection: Connection): Promise<NamedMember[] | undefined> {
     const answers = [
-      connection.unary(FINDINGS, {}, this.#session.commandTimeoutMs),
+      connection.unary(Inspect.methods.findings, {}, this.#session.commandTimeoutMs),
       ...given.map((endpoint) => this.#byHttp(endpoint, '')),
     ];
     const lists = answers.map(async (answer) => {
@@ -85,7 +94,7 @@ export class Survey {
   async #confirmedMembers(endpoint: string): Promise<bigint[] | undefined> {
     const { connection } = await this.#connect([endpoint]);
     return await connection
-      .unary(MEMBER_LIST, { linearizable: true }, this.#session.commandTimeoutMs)
+      .unary(Cluster.methods.memberList, { linearizable: true }, this.#session.commandTimeoutMs)
       .then(
         ({ members }) => members.map(({ id }) => id),
         () => undefined,
@@ -113,8 +122,8 @@ export class Survey {
     const timeoutMs = this.#session.commandTimeoutMs;
     const { connection, refusal } = await this.#connect([endpoint]);
     const [status, told] = await Promise.all([
-      connection.unary(STATUS, {}, timeoutMs).catch(asError),
-      connection.unary(FINDINGS, {}, timeoutMs).catch(asError),
+      connection.unary(Maintenance.methods.status, {}, timeoutMs).catch(asError),
+      connection.unary(Inspect.methods.findings, {}, timeoutMs).catch(asError),
     ]);
     if (status instanceof Error) {
       const problem = causeOf(refusal ?? status, connection);
@@ -149,7 +158,7 @@ export class Survey {
     isSelf: (member: { id: bigint }) => boolean,
   ): Promise<string | undefined> {
     return connection
-      .unary(MEMBER_LIST, { linearizable: false }, this.#session.commandTimeoutMs)
+      .unary(Cluster.methods.memberList, { linearizable: false }, this.#session.commandTimeoutMs)
       .then(
         ({ members }) => members.find(isSelf)?.name,
         () => undefined,

@@ -3,6 +3,7 @@ import {
   type Compare,
   Compare_CompareResult,
   Compare_CompareTarget,
+  KV,
   type RequestOp,
 } from '../../../proto/generated/etcdserverpb.js';
 import type { Init } from '../../../proto/wire.js';
@@ -14,7 +15,6 @@ import type { Command } from '../command.js';
 import { findWords, scanWord, trimSpaces } from '../go-spaces.js';
 import { scanQuoted, splitWords } from '../go-syntax.js';
 import { inputLines, type LineReader } from '../lines.js';
-import { TXN } from '../methods.js';
 import { showPrompt } from '../prompts.js';
 import type { Session } from '../session.js';
 import { del, deleteRequest } from './del.js';
@@ -217,7 +217,7 @@ async function runTxn(session: Session, invocation: Invocation): Promise<void> {
   );
   if (lost !== undefined) throw invalidInput(`text after the transaction: ${lost} (${SECTIONS})`);
   warnOf(further[0] ?? '');
-  const response = await connection.unary(TXN, { compare, success, failure });
+  const response = await connection.unary(KV.methods.txn, { compare, success, failure });
   session.print({ kind: 'txn', response });
 }
 

@@ -1,7 +1,11 @@
 import { Largest } from '../../../base/largest.js';
 import { prefixEnd } from '../../../base/prefix-end.js';
 import { childPrefixOf } from '../../../base/prefix-of.js';
-import type { RangeRequest, RangeResponse } from '../../../proto/generated/etcdserverpb.js';
+import {
+  KV,
+  type RangeRequest,
+  type RangeResponse,
+} from '../../../proto/generated/etcdserverpb.js';
 import {
   type FolderUsage,
   UsageRequest_Order as Order,
@@ -11,8 +15,7 @@ import type { KeyValue } from '../../../proto/generated/mvccpb.js';
 import type { Init } from '../../../proto/wire.js';
 import { ProgressBar } from '../../framework/progress-bar.js';
 import type { Connection } from '../connection.js';
-import type { UsageQuery } from '../inspect-methods.js';
-import { RANGE } from '../methods.js';
+import type { UsageQuery } from '../inspect-queries.js';
 import type { Session } from '../session.js';
 
 /** The desired size of a response, and the limit of keys in it. */
@@ -121,7 +124,7 @@ class UsageReader {
   #range(from: Buffer, prefix: Buffer, more: Init<RangeRequest>): Promise<RangeResponse> {
     const { serializable } = this.#query;
     const request = { key: startOf(from), rangeEnd: prefixEnd(prefix), serializable, ...more };
-    return this.#connection.unary(RANGE, request, this.#session.commandTimeoutMs);
+    return this.#connection.unary(KV.methods.range, request, this.#session.commandTimeoutMs);
   }
 
   #add(pair: KeyValue): void {

@@ -1,6 +1,7 @@
 import { bytesOfText } from '../../../base/byte-text.js';
 import {
   type FolderUsage,
+  Inspect,
   UsageRequest_Order as Order,
   type UsageResponse,
 } from '../../../proto/generated/kvorumpb.js';
@@ -8,7 +9,7 @@ import { CommandError, EXIT } from '../../framework/exit.js';
 import { type OptionSpec, textOption } from '../../framework/options.js';
 import type { Command, Invocation } from '../command.js';
 import type { Connection } from '../connection.js';
-import { isUnknownMethod, USAGE, type UsageQuery } from '../inspect-methods.js';
+import { isUnknownMethod, type UsageQuery } from '../inspect-queries.js';
 import { alignColumns, groupDigits, showKey } from '../output/columns.js';
 import type { GoJson } from '../output/go-json.js';
 import { plainResult } from '../output/plain.js';
@@ -67,7 +68,11 @@ async function ask(
   let { prefix } = query;
   for (let opened = 0; ; opened++) {
     const request = { ...query, prefix, descend: true };
-    const response = await connection.unary(USAGE, request, session.commandTimeoutMs);
+    const response = await connection.unary(
+      Inspect.methods.usage,
+      request,
+      session.commandTimeoutMs,
+    );
     const large = response.folders.find(
       (child) => !child.isKey && sizeOf(child) >= sizeOf(response.total) * OPENED_SHARE,
     );
@@ -156,7 +161,10 @@ async function runUsage(session: Session, invocation: Invocation): Promise<void>
   const rows = usageRows(response, isFromKvorum);
   const header = rows.header.map((title) => title.toUpperCase());
   const text = alignColumns({ ...rows, header });
-  session.print({ ...plainResult(response, USAGE, text, { json: toJson(response) }), rows });
+  session.print({
+    ...plainResult(response, Inspect.methods.usage, text, { json: toJson(response) }),
+    rows,
+  });
   if (response.restricted) {
     session.terminal.writeError('Only keys that you may read are counted.\n');
   }

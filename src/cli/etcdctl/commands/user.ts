@@ -1,15 +1,6 @@
+import { Auth } from '../../../proto/generated/etcdserverpb.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
 import { booleanOption, type OptionSpec, textOption } from '../../framework/options.js';
-import {
-  ROLE_GET,
-  USER_ADD,
-  USER_CHANGE_PASSWORD,
-  USER_DELETE,
-  USER_GET,
-  USER_GRANT_ROLE,
-  USER_LIST,
-  USER_REVOKE_ROLE,
-} from '../auth-methods.js';
 import type { Command, CommandGroup, Invocation } from '../command.js';
 import { omitEmpty } from '../output/go-json.js';
 import { plainResult } from '../output/plain.js';
@@ -84,8 +75,10 @@ const add: Command = {
   async run(session, invocation) {
     const user = await newUser(session, invocation);
     const connection = await session.connect();
-    const response = await connection.unary(USER_ADD, user);
-    session.print(plainResult(response, USER_ADD, `User ${user.name} created\n`, { fields: [] }));
+    const response = await connection.unary(Auth.methods.userAdd, user);
+    session.print(
+      plainResult(response, Auth.methods.userAdd, `User ${user.name} created\n`, { fields: [] }),
+    );
   },
 };
 
@@ -96,8 +89,10 @@ const remove: Command = {
   async run(session, invocation) {
     const name = onlyName(invocation, 'delete');
     const connection = await session.connect();
-    const response = await connection.unary(USER_DELETE, { name });
-    session.print(plainResult(response, USER_DELETE, `User ${name} deleted\n`, { fields: [] }));
+    const response = await connection.unary(Auth.methods.userDelete, { name });
+    session.print(
+      plainResult(response, Auth.methods.userDelete, `User ${name} deleted\n`, { fields: [] }),
+    );
   },
 };
 
@@ -108,18 +103,18 @@ const get: Command = {
   async run(session, invocation) {
     const name = onlyName(invocation, 'get');
     const connection = await session.connect();
-    const response = await connection.unary(USER_GET, { name });
+    const response = await connection.unary(Auth.methods.userGet, { name });
     const { roles } = response;
     if (!invocation.options.boolean('detail')) {
       const text = `User: ${name}\nRoles:${roles.map((role) => ` ${role}`).join('')}\n`;
       const json = { roles: omitEmpty(roles) };
-      session.print(plainResult(response, USER_GET, text, { json }));
+      session.print(plainResult(response, Auth.methods.userGet, text, { json }));
       return;
     }
     session.terminal.write(`User: ${name}\n`);
     for (const role of roles) {
       session.terminal.write('\n');
-      session.print(roleResult(role, await connection.unary(ROLE_GET, { role })));
+      session.print(roleResult(role, await connection.unary(Auth.methods.roleGet, { role })));
     }
   },
 };
@@ -133,10 +128,10 @@ const list: Command = {
       throw badArguments('user list command requires no arguments');
     }
     const connection = await session.connect();
-    const response = await connection.unary(USER_LIST, {});
+    const response = await connection.unary(Auth.methods.userList, {});
     const text = response.users.map((user) => `${user}\n`).join('');
     const json = { users: omitEmpty(response.users) };
-    session.print(plainResult(response, USER_LIST, text, { json }));
+    session.print(plainResult(response, Auth.methods.userList, text, { json }));
   },
 };
 
@@ -148,9 +143,9 @@ const passwd: Command = {
     const name = onlyName(invocation, 'passwd');
     const password = await newPassword(session, invocation, name);
     const connection = await session.connect();
-    const response = await connection.unary(USER_CHANGE_PASSWORD, { name, password });
+    const response = await connection.unary(Auth.methods.userChangePassword, { name, password });
     const text = 'Password updated\n';
-    session.print(plainResult(response, USER_CHANGE_PASSWORD, text, { fields: [] }));
+    session.print(plainResult(response, Auth.methods.userChangePassword, text, { fields: [] }));
   },
 };
 
@@ -162,9 +157,9 @@ const grantRole: Command = {
     const complaint = 'user grant command requires user name and role name as its argument';
     const { user, role } = userAndRole(invocation, complaint);
     const connection = await session.connect();
-    const response = await connection.unary(USER_GRANT_ROLE, { user, role });
+    const response = await connection.unary(Auth.methods.userGrantRole, { user, role });
     const text = `Role ${role} is granted to user ${user}\n`;
-    session.print(plainResult(response, USER_GRANT_ROLE, text, { fields: [] }));
+    session.print(plainResult(response, Auth.methods.userGrantRole, text, { fields: [] }));
   },
 };
 
@@ -176,9 +171,9 @@ const revokeRole: Command = {
     const complaint = 'user revoke-role requires user name and role name as its argument';
     const { user, role } = userAndRole(invocation, complaint);
     const connection = await session.connect();
-    const response = await connection.unary(USER_REVOKE_ROLE, { name: user, role });
+    const response = await connection.unary(Auth.methods.userRevokeRole, { name: user, role });
     const text = `Role ${role} is revoked from user ${user}\n`;
-    session.print(plainResult(response, USER_REVOKE_ROLE, text, { fields: [] }));
+    session.print(plainResult(response, Auth.methods.userRevokeRole, text, { fields: [] }));
   },
 };
 

@@ -8,6 +8,8 @@ import { prefixEnd } from '../../../base/prefix-end.js';
 import {
   Compare_CompareResult,
   Compare_CompareTarget,
+  KV,
+  Lease,
 } from '../../../proto/generated/etcdserverpb.js';
 import { entryOf } from '../../framework/command.js';
 import { CommandError, EXIT } from '../../framework/exit.js';
@@ -18,7 +20,6 @@ import type { Terminal } from '../../framework/terminal.js';
 import type { Command, Invocation, Program } from '../command.js';
 import type { Connection } from '../connection.js';
 import { GLOBAL_OPTIONS, variableName } from '../global-options.js';
-import { DELETE_RANGE, LEASE_GRANT, RANGE, TXN } from '../methods.js';
 import { Session } from '../session.js';
 
 /** Error numbers of the old API. The exit code is 4 for all of them. */
@@ -94,11 +95,11 @@ async function write(
   const [key, value] = [changedKey(invocation), newValue(invocation)];
   const name = bytesOfText(key);
   const ttl = invocation.options.integer('ttl');
-  const lease = ttl > 0 ? (await connection.unary(LEASE_GRANT, { ttl })).id : 0n;
+  const lease = ttl > 0 ? (await connection.unary(Lease.methods.leaseGrant, { ttl })).id : 0n;
   const { EQUAL, GREATER } = Compare_CompareResult;
   const result = wanted === 'missing' ? EQUAL : GREATER;
   const condition = { key: name, target: Compare_CompareTarget.CREATE, createRevision: 0, result };
-  const answer = await connection.unary(TXN, {
+  const answer = await connection.unary(KV.methods.txn, {
     compare: wanted === 'any' ? [] : [condition],
     success: [{ requestPut: { key: name, value, lease } }],
   });
@@ -132,7 +133,7 @@ const get: Command = {
   async run(session, invocation) {
     const key = keyOf(invocation);
     const connection = await connect(session);
-    const { kvs, header } = await connection.unary(RANGE, { key: bytesOfText(key) });
+    const { kvs, header } = await connection.unary(KV.methods.range, { key: bytesOfText(key) });
     const revision = header?.revision ?? 0;
     if (kvs[0] === undefined) {
       const below = await children(connection, key);
@@ -150,7 +151,7 @@ const baseOf = (directory: string): string => (directory === ROOT ? ROOT : `${di
 async function children(connection: Calls, directory: string): Promise<string[]> {
   const prefix = bytesOfText(baseOf(directory));
   const range = { key: prefix, rangeEnd: prefixEnd(prefix), keysOnly: true };
-  const { kvs } = await connection.unary(RANGE, range);
+  const { kvs } = await connection.unary(KV.methods.range, range);
   return kvs.map(({ key }) => textOfBytes(key));
 }
 
@@ -188,7 +189,9 @@ const ls: Command = {
     const keys = await children(connection, directory);
     const slash = invocation.options.boolean('p');
     if (keys.length === 0 && directory !== ROOT) {
-      const { kvs, header } = await connection.unary(RANGE, { key: bytesOfText(directory) });
+      const { kvs, header } = await connection.unary(KV.methods.range, {
+        key: bytesOfText(directory),
+      });
       if (kvs.length === 0) throw apiError(KEY_NOT_FOUND, directory, header?.revision ?? 0);
       session.terminal.write(`${directory}\n`);
       return;
@@ -207,12 +210,12 @@ const rm: Command = {
     const key = changedKey(invocation);
     const connection = await connect(session);
     const name = bytesOfText(key);
-    const answer = await connection.unary(DELETE_RANGE, { key: name, prevKv: true });
+    const answer = await connection.unary(KV.methods.deleteRange, { key: name, prevKv: true });
     const below = await children(connection, key);
     const revision = answer.header?.revision ?? 0;
     if (invocation.options.boolean('recursive') && below.length > 0) {
       const prefix = bytesOfText(baseOf(key));
-      await connection.unary(DELETE_RANGE, { key: prefix, rangeEnd: prefixEnd(prefix) });
+      await connection.unary(KV.methods.deleteRange, { key: prefix, rangeEnd: prefixEnd(prefix) });
       return;
     }
     const previous = answer.prevKvs[0];

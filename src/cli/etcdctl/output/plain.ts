@@ -10,7 +10,7 @@ export interface PlainViews {
 /** Creates the result for the response of a method. */
 export function plainResult<Response extends { header: ResponseHeader | undefined }>(
   response: Response,
-  method: { readonly encodeResponse: (message: NoInfer<Response>) => Uint8Array },
+  method: { readonly response: { encode(message: NoInfer<Response>): Uint8Array } },
   text: string,
   views: PlainViews = {},
 ): PlainResult {
@@ -20,6 +20,6 @@ export function plainResult<Response extends { header: ResponseHeader | undefine
     text,
     json: views.json ?? {},
     fields: views.fields,
-    encoded: method.encodeResponse(response),
+    encoded: method.response.encode(response),
   };
 }
