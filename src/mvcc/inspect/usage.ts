@@ -1,15 +1,9 @@
 import type { KeySpace } from '../key-space.js';
 import type { Slice, Steps } from '../slice.js';
-import { deepestPrefix, endOfPrefix, intervalsBelow, type KeyInterval } from './prefixes.js';
-import { countByKey } from './usage-by-key.js';
-import { countByRow } from './usage-by-row.js';
+import { deepestPrefix, intervalsBelow, type KeyInterval } from './prefixes.js';
+import { UsageCount } from './usage-count.js';
 import { type UsageOrder, UsageResult, type UsageSums } from './usage-result.js';
 import { VersionCount } from './version-count.js';
-
-/** Counting by row visits every key of the store, so it is worthwhile if at least this share of them counts. */
-const MIN_SHARE_BY_ROW = 1 / 4;
-/** Prefixes that counting by row may have open, which takes about a megabyte. */
-const MAX_PREFIXES_BY_ROW = 10_000;
 
 export interface UsageOptions {
   readonly prefix: string;
@@ -49,27 +43,9 @@ export function* countUsage(space: KeySpace, options: UsageOptions, slice: Slice
   }
   const { revision, compactedRevision, tree } = space;
   const versions = new VersionCount(space, options.writesSince(compactedRevision), slice);
-  let result = new UsageResult(limit, order);
-  const query = { prefix, delimiter, intervals, maxPrefixes: MAX_PREFIXES_BY_ROW };
-  const isCounted =
-    prefersRows(space, prefix, intervals) &&
-    (yield* countByRow(tree.rows, query, { versions, result, slice }));
-  if (!isCounted) {
-    result = new UsageResult(limit, order);
-    yield* countByKey(tree, query, { versions, result, slice });
-  }
+  const result = new UsageResult(limit, order);
+  const count = new UsageCount(tree, { prefix, delimiter }, versions, result, slice);
+  for (const interval of intervals) yield* count.add(interval);
+  count.close();
   return { revision, compactedRevision, prefix, ...result.finish() };
-}
-
-/** Whether the caller asks for most keys of the store and may see all that he asks for. */
-function prefersRows(
-  { tree }: KeySpace,
-  prefix: string,
-  intervals: readonly KeyInterval[],
-): boolean {
-  const end = endOfPrefix(prefix);
-  const [only, ...others] = intervals;
-  if (only === undefined || others.length > 0) return false;
-  if (only.start !== prefix || only.end !== end) return false;
-  return tree.liveBelow(end) - tree.liveBelow(prefix) >= tree.size * MIN_SHARE_BY_ROW;
 }

@@ -1,5 +1,4 @@
 import { childPrefixOf } from '../../base/prefix-of.js';
-import { NUMBERS_PER_ROW, ROWS_PER_CHUNK } from '../key-index/key-rows.js';
 import type { KeyTree } from '../key-index/key-tree.js';
 import type { LeafNode } from '../key-index/key-tree-nodes.js';
 import type { Slice, Steps } from '../slice.js';
@@ -10,26 +9,8 @@ import type { VersionCount } from './version-count.js';
 /** The cost of starting a prefix, in key look-ups. There can be a prefix for each key. */
 const LOOKUPS_PER_PREFIX = 2;
 
-export interface KeyOrderQuery {
-  readonly prefix: string;
-  readonly delimiter: string;
-  /** Ascending, without overlaps. */
-  readonly intervals: readonly KeyInterval[];
-}
-
-/** Counts the keys of some intervals in their order. Only one prefix is open at a time, however many there are. */
-export function* countByKey(
-  tree: KeyTree,
-  query: KeyOrderQuery,
-  tools: { readonly versions: VersionCount; readonly result: UsageResult; readonly slice: Slice },
-): Steps<void> {
-  const { versions, result, slice } = tools;
-  const count = new KeyOrderCount(tree, query, versions, result, slice);
-  for (const interval of query.intervals) yield* count.add(interval);
-  count.close();
-}
-
-class KeyOrderCount {
+/** Counts keys in their order. Only one prefix is open at a time, however many there are. */
+export class UsageCount {
   readonly #tree: KeyTree;
   readonly #prefix: string;
   readonly #delimiter: string;
@@ -40,7 +21,7 @@ class KeyOrderCount {
 
   constructor(
     tree: KeyTree,
-    { prefix, delimiter }: KeyOrderQuery,
+    { prefix, delimiter }: { readonly prefix: string; readonly delimiter: string },
     versions: VersionCount,
     result: UsageResult,
     slice: Slice,
@@ -54,6 +35,7 @@ class KeyOrderCount {
     this.#current = result.open('', true);
   }
 
+  /** Intervals must be added in ascending order, without overlaps. */
   *add({ start, end }: KeyInterval): Steps<void> {
     let from: string | undefined = start;
     while (from !== undefined) {
@@ -75,7 +57,6 @@ class KeyOrderCount {
     for (let leaf: LeafNode | undefined = first; leaf !== undefined; leaf = leaf.next) {
       if (this.#slice.isUsedUp) return leaf.keyFrom(index);
       const stop = leaf.stopAt(end);
-      index = fetchKeys(leaf, index, stop);
       while (index < stop) {
         const prefixStop = this.#enterPrefix(leaf, index, stop);
         while (index < prefixStop) {
@@ -107,19 +88,4 @@ class KeyOrderCount {
     if (hasPrefix(stop - 1)) return stop;
     return hasPrefix(index + 1) ? leaf.lowerBound(endOfPrefix(name)) : index + 1;
   }
-}
-
-/**
- * Loads the data of a leaf's keys into the processor's cache. Neighbouring keys are far apart in memory, and waiting
- * for each one separately takes twice as long.
- */
-function fetchKeys(leaf: LeafNode, start: number, stop: number): number {
-  let touched = 0;
-  for (let index = start; index < stop; index++) {
-    const row = leaf.rows[index] as number;
-    const { numbers } = leaf.all.chunkOf(row);
-    touched += numbers[(row & (ROWS_PER_CHUNK - 1)) * NUMBERS_PER_ROW] as number;
-  }
-  // The result is always `start`. It depends on the loaded values so that the compiler does not remove the loads.
-  return touched < 0 ? stop : start;
 }
