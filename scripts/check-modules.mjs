@@ -20,6 +20,7 @@ const MODULES = {
   server: [
     ...['base', 'proto', 'raft', 'storage', 'mvcc', 'lease', 'auth', 'membership', 'peer'],
     'backup',
+    'config',
   ],
   recovery: [
     'base',

@@ -83,20 +83,25 @@ export type AutoCompaction =
 export interface Config {
   readonly name: string;
   readonly dataDir: string;
-  /** Empty: in `dataDir`. */
+  /** Empty: `member/wal` in the data directory. */
   readonly walDir: string;
+  /** Number of entries after which the Raft log is truncated. */
   readonly snapshotCount: number;
+  /** Number of entries kept when the Raft log is truncated, for members that lag slightly. */
   readonly snapshotCatchupEntries: number;
-  /** 0: keep all. */
+  /** Number of WAL files kept; 0: all. */
   readonly maxWals: number;
-  /** 0: keep all. */
+  /** Number of snapshot files kept; 0: all. */
   readonly maxSnapshots: number;
   readonly heartbeatIntervalMs: number;
   readonly electionTimeoutMs: number;
+  /** Shorten the wait for the first election when other members are reachable. */
   readonly initialElectionTickAdvance: boolean;
   readonly preVote: boolean;
+  /** The member with the highest priority becomes the leader; 0 for members without one, such as etcd. */
   readonly leaderPriority: number;
   readonly unsafeNoFsync: boolean;
+  /** Make this member the only one of its cluster, with the data that it has. */
   readonly forceNewCluster: boolean;
   readonly forceNewClusterOnce?: string;
   readonly newAddresses?: string;
@@ -113,10 +118,13 @@ export interface Config {
   readonly initialAdvertisePeerUrls: readonly string[];
   /** `name=url,…` as given; {@link parseInitialCluster} parses it. Empty with discovery. */
   readonly initialCluster: string;
+  /** Whether a member without data bootstraps a new cluster with the others or joins a running one. */
   readonly initialClusterState: 'new' | 'existing';
   readonly initialClusterToken: string;
+  /** Refuse membership changes that could cost the cluster its quorum. */
   readonly strictReconfigCheck: boolean;
   readonly maxLearners: number;
+  /** Serve linearizable reads and watches even as a learner. */
   readonly learnerReads: boolean;
   readonly autoReplace?: boolean;
   /** 0: the members are not numbered. */
@@ -144,6 +152,7 @@ export interface Config {
   readonly stateCheckIntervalMs?: number;
   /** The time between two checks of all checksums of the store; absent: a day; 0: never. */
   readonly scrubIntervalMs?: number;
+  /** How often the leader compares the data of all members; 0: never. */
   readonly corruptCheckTimeMs: number;
   readonly compactHashCheckTimeMs: number;
 
@@ -160,6 +169,7 @@ export interface Config {
   readonly watchProgressNotifyIntervalMs: number;
   readonly warningApplyDurationMs: number;
   readonly warningUnaryRequestDurationMs: number;
+  /** How often to check whether a downgrade has finished. */
   readonly downgradeCheckTimeMs: number;
   readonly raftReadTimeoutMs: number;
   readonly raftWriteTimeoutMs: number;

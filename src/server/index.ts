@@ -21,6 +21,7 @@ export type {
   StartActivity,
   WitnessPlace,
 } from './options.js';
+export { CONFIG_OPTIONS } from './options.js';
 export { KvorumServer } from './server.js';
 export type { WitnessStatus } from './services/witness/index.js';
 export { DatabaseSnapshot } from './snapshots/database-snapshot.js';

@@ -3,6 +3,7 @@ import type { BackupStorage, ConditionalRecords } from '../backup/index.js';
 import type { Clock } from '../base/clock.js';
 import type { Logger } from '../base/logger.js';
 import type { Random } from '../base/random.js';
+import type { Config } from '../config/index.js';
 import type { Call, PeerNetwork, Standing } from '../peer/index.js';
 import type { Disk } from '../storage/disk.js';
 
@@ -12,25 +13,43 @@ export interface InitialMember {
   readonly peerUrls: readonly string[];
 }
 
-/** Settings of automatic compaction; a retention of 0 disables it. */
-export type AutoCompactionOptions =
-  | {
-      readonly mode: 'periodic';
-      /** How long old revisions remain readable. */
-      readonly retentionMs: number;
-    }
-  | {
-      readonly mode: 'revision';
-      /** The number of revisions that remain readable. */
-      readonly retentionRevisions: number;
-    };
+/** The settings that a member takes from the configuration as they are. */
+export const CONFIG_OPTIONS = [
+  'name',
+  'dataDir',
+  'walDir',
+  'initialClusterState',
+  'initialClusterToken',
+  'strictReconfigCheck',
+  'maxLearners',
+  'learnerReads',
+  'forceNewCluster',
+  'advertiseClientUrls',
+  'preVote',
+  'leaderPriority',
+  'initialElectionTickAdvance',
+  'snapshotCount',
+  'snapshotCatchupEntries',
+  'maxWals',
+  'maxSnapshots',
+  'unsafeNoFsync',
+  'quotaBackendBytes',
+  'backendCacheBytes',
+  'backendBatchIntervalMs',
+  'backendBatchLimit',
+  'compactionBatchLimit',
+  'compactionSleepIntervalMs',
+  'autoCompaction',
+  'maxRequestBytes',
+  'maxTxnOps',
+  'watchProgressNotifyIntervalMs',
+  'warningApplyDurationMs',
+  'downgradeCheckTimeMs',
+  'corruptCheckTimeMs',
+] as const;
 
 /** The options of a member; see the flags of the same names. */
-export interface ServerOptions {
-  readonly name: string;
-  readonly dataDir: string;
-  /** Empty: `member/wal` in the data directory. */
-  readonly walDir: string;
+export interface ServerOptions extends Pick<Config, (typeof CONFIG_OPTIONS)[number]> {
   /** The founding members of a new cluster, including this one. Ignored if a log exists. */
   readonly initialMembers: readonly InitialMember[];
   /** Only with `--cluster-size`; see `FoundingOptions`. */
@@ -40,47 +59,21 @@ export interface ServerOptions {
   /** Where the members are now (`start/new-addresses.ts`). */
   readonly newAddresses?: readonly InitialMember[] | undefined;
   readonly newAddressesBackup?: string | undefined;
-  /** Whether a member without data founds a new cluster with the others or joins a running one. */
-  readonly initialClusterState: 'new' | 'existing';
-  readonly initialClusterToken: string;
   /** The peer URLs of this member, for the other members. */
   readonly advertisePeerUrls: readonly string[];
   /** How long a first start listens for the calls of a cluster before it begins one; absent or 0: not at all. */
   readonly listenForCallsMs?: number;
-  /** Refuse membership changes that could cost the cluster its quorum. */
-  readonly strictReconfigCheck: boolean;
-  readonly maxLearners: number;
-  /** Serve linearizable reads and watches even as a learner. */
-  readonly learnerReads: boolean;
   /** Without data, get a new identity from the cluster, and give one to others that ask. */
   readonly autoReplace?: boolean;
-  /** Make this member the only one of its cluster, with the data that it has. */
-  readonly forceNewCluster: boolean;
   /** The same for one member and one end of its log (`start/occasion.ts`). */
   readonly forceNewClusterOnce?: string | undefined;
-  readonly advertiseClientUrls: readonly string[];
   readonly tickMs: number;
   /** Ticks without a leader until an election. */
   readonly electionTicks: number;
-  readonly preVote: boolean;
-  /** The member with the highest priority becomes the leader; 0 for members without one, such as etcd. */
-  readonly leaderPriority: number;
-  /** Shorten the wait for the first election when other members are reachable. */
-  readonly initialElectionTickAdvance: boolean;
   /** Idle connections to other members are closed after this time. */
   readonly peerTimeoutMs: number;
-  /** Number of entries after which the log is truncated. */
-  readonly snapshotCount: number;
-  /** Number of entries kept when the log is truncated, for members that lag slightly. */
-  readonly snapshotCatchupEntries: number;
   /** The size at which a new log file is started (default: etcd's 64 MB). */
   readonly walSegmentBytes?: number;
-  /** Number of log files kept; 0: all. */
-  readonly maxWals: number;
-  /** Number of snapshot files kept; 0: all. */
-  readonly maxSnapshots: number;
-  readonly unsafeNoFsync: boolean;
-  readonly quotaBackendBytes: number;
   /** 0 or undefined: from the available memory; negative: none. */
   readonly quotaMemoryBytes?: number;
   /** Sizes without a flag. The simulation lowers them, so that its small stores meet what large ones do. */
@@ -89,24 +82,10 @@ export interface ServerOptions {
   readonly logMemoryBytes?: number;
   readonly minWaitingToHold?: number;
   readonly smallStoreBytes?: number;
-  readonly backendCacheBytes: number;
-  readonly backendBatchIntervalMs: number;
-  readonly backendBatchLimit: number;
   /** Defragment at the start if that frees at least this many bytes; 0: never. */
   readonly bootstrapDefragThresholdBytes: number;
-  readonly compactionBatchLimit: number;
-  readonly compactionSleepIntervalMs: number;
-  readonly autoCompaction: AutoCompactionOptions;
-  readonly maxRequestBytes: number;
-  readonly maxTxnOps: number;
-  readonly watchProgressNotifyIntervalMs: number;
-  readonly warningApplyDurationMs: number;
-  /** How often to check whether a downgrade has finished. */
-  readonly downgradeCheckTimeMs: number;
   /** Compare the data with that of other members before serving clients. */
   readonly initialCorruptCheck: boolean;
-  /** How often the leader compares the data of all members; 0: never. */
-  readonly corruptCheckTimeMs: number;
   /** The shortest time between the comparisons that lead to a repair; absent or 0: never. */
   readonly stateCheckIntervalMs?: number;
   /** The time between two checks of all checksums of the store; absent or 0: never. */

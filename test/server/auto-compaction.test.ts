@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { beforeEach, describe, test } from 'node:test';
 import { EtcdError } from '../../src/base/errors.js';
 import { silentLogger } from '../../src/base/logger.js';
-import type { AutoCompactionOptions } from '../../src/server/options.js';
+import type { AutoCompaction } from '../../src/config/config.js';
 import {
   type AutoCompactor,
   createAutoCompactor,
@@ -27,7 +27,7 @@ describe('automatic compaction', () => {
     compacted = [];
   });
 
-  function create(options: AutoCompactionOptions): AutoCompactor | undefined {
+  function create(options: AutoCompaction): AutoCompactor | undefined {
     return createAutoCompactor(options, {
       clock: clock.scope,
       logger: silentLogger,

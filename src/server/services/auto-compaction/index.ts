@@ -1,5 +1,5 @@
 /** Automatic compactions (`--auto-compaction-mode`, `--auto-compaction-retention`). */
-import type { AutoCompactionOptions } from '../../options.js';
+import type { ServerOptions } from '../../options.js';
 import { PeriodicCompactor } from './periodic.js';
 import { RevisionCompactor } from './revision.js';
 import type { AutoCompactionDependencies, AutoCompactor } from './types.js';
@@ -8,7 +8,7 @@ export type { AutoCompactionDependencies, AutoCompactor } from './types.js';
 
 /** Undefined if automatic compaction is disabled. */
 export function createAutoCompactor(
-  options: AutoCompactionOptions,
+  options: ServerOptions['autoCompaction'],
   dependencies: AutoCompactionDependencies,
 ): AutoCompactor | undefined {
   if (options.mode === 'periodic') {
