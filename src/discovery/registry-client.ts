@@ -10,41 +10,19 @@ import { splitEndpoint } from '../base/go/endpoint.js';
 import { grpcRoute } from '../base/go/proxy.js';
 import { prefixEnd } from '../base/prefix-end.js';
 import type { DiscoveryConfig } from '../config/index.js';
+import { Auth, KV, Watch, type WatchResponse } from '../proto/generated/etcdserverpb.js';
+import { Event_EventType, type KeyValue } from '../proto/generated/mvccpb.js';
 import { DialerCredentials } from '../transport/grpc-js-credentials.js';
-import { declaredMethod } from '../transport/grpc-js-services.js';
 import { readTlsClient, type TlsClient, tlsDialer } from '../transport/index.js';
 import type { Registry, RegistryEntry, RegistryListing } from './registry.js';
 
-const RANGE = '/etcdserverpb.KV/Range';
-const PUT = '/etcdserverpb.KV/Put';
-const AUTHENTICATE = '/etcdserverpb.Auth/Authenticate';
-const WATCH = '/etcdserverpb.Watch/Watch';
-
-interface KeyValue {
-  readonly key: Buffer;
-  readonly value: Buffer;
-  readonly createRevision: number;
+/** One RPC, as the generated services list it under `methods`. */
+interface Method<Request, Response> {
+  readonly path: string;
+  readonly request: { encode(message: Request): Buffer };
+  readonly response: { decode(bytes: Uint8Array): Response };
 }
 
-/** The methods that discovery calls, with the fields that it uses. */
-interface Calls {
-  [RANGE]: {
-    request: { key: Buffer; rangeEnd?: Buffer };
-    response: { kvs: KeyValue[]; header: { revision: number } | null };
-  };
-  [PUT]: { request: { key: Buffer; value: Buffer }; response: object };
-  [AUTHENTICATE]: {
-    request: { name: string; password: string };
-    response: { token: string };
-  };
-}
-
-interface WatchResponse {
-  readonly canceled: boolean;
-  readonly events: readonly { readonly type: number; readonly kv: KeyValue | null }[];
-}
-
-const EVENT_DELETE = 1;
 /** Servers close connections with more frequent pings. Go's client has the same minimum. */
 const MIN_KEEPALIVE_TIME_MS = 10_000;
 
@@ -77,23 +55,18 @@ export class RegistryClient implements Registry {
   }
 
   async get(key: string): Promise<string | undefined> {
-    const { kvs } = await this.#call(RANGE, { key: Buffer.from(key) });
+    const { kvs } = await this.#call(KV.methods.range, { key: Buffer.from(key) });
     return kvs[0]?.value.toString();
   }
 
   async list(prefix: string): Promise<RegistryListing> {
     const request = { key: Buffer.from(prefix), rangeEnd: prefixEnd(Buffer.from(prefix)) };
-    const { kvs, header } = await this.#call(RANGE, request);
-    const entries = kvs.map(({ key, value, createRevision }) => ({
-      key: key.toString(),
-      value: value.toString(),
-      createRevision,
-    }));
-    return { entries, revision: header?.revision ?? 0 };
+    const { kvs, header } = await this.#call(KV.methods.range, request);
+    return { entries: kvs.map(entryOf), revision: header?.revision ?? 0 };
   }
 
   async put(key: string, value: string): Promise<void> {
-    await this.#call(PUT, { key: Buffer.from(key), value: Buffer.from(value) });
+    await this.#call(KV.methods.put, { key: Buffer.from(key), value: Buffer.from(value) });
   }
 
   /**
@@ -105,11 +78,11 @@ export class RegistryClient implements Registry {
     startRevision: number,
     take: (entry: RegistryEntry) => boolean,
   ): Promise<void> {
-    const { path, requestSerialize, responseDeserialize } = declaredMethod(WATCH);
+    const { path, request, response } = Watch.methods.watch;
     const stream = this.#client(0).makeBidiStreamRequest(
       path,
-      requestSerialize,
-      responseDeserialize,
+      request.encode,
+      response.decode,
       this.#metadata.clone(),
     );
     const createRequest = {
@@ -140,36 +113,40 @@ export class RegistryClient implements Registry {
     return client;
   }
 
-  async #call<Path extends keyof Calls>(
-    path: Path,
-    request: Calls[Path]['request'],
-  ): Promise<Calls[Path]['response']> {
+  async #call<Request, Response>(
+    method: Method<Request, Response>,
+    request: NoInfer<Request>,
+  ): Promise<Response> {
     if (!this.#isAuthenticated) await this.#authenticate();
-    return await this.#send(path, request);
+    return await this.#send(method, request);
   }
 
   async #authenticate(): Promise<void> {
     const { name, password } = userOf(this.#config);
     if (name !== '' && password !== '') {
       const { dialTimeoutMs } = this.#config;
-      const { token } = await this.#send(AUTHENTICATE, { name, password }, dialTimeoutMs);
+      const { token } = await this.#send(
+        Auth.methods.authenticate,
+        { name, password },
+        dialTimeoutMs,
+      );
       this.#metadata.set('token', token);
     }
     this.#isAuthenticated = true;
   }
 
   /** Tries the endpoints one after the other until one can be reached. */
-  async #send<Path extends keyof Calls>(
-    path: Path,
-    request: Calls[Path]['request'],
+  async #send<Request, Response>(
+    method: Method<Request, Response>,
+    request: NoInfer<Request>,
     timeoutMs = this.#config.requestTimeoutMs,
-  ): Promise<Calls[Path]['response']> {
+  ): Promise<Response> {
     const deadline = Date.now() + timeoutMs;
     for (let attempt = 0; ; attempt++) {
       try {
-        const answer = await this.#unary(attempt, path, request, { deadline });
+        const answer = await this.#unary(attempt, method, request, { deadline });
         this.#preferred = (this.#preferred + attempt) % this.#clients.length;
-        return answer as Calls[Path]['response'];
+        return answer;
       } catch (error) {
         const isUnreachable = (error as ServiceError).code === status.UNAVAILABLE;
         if (!isUnreachable || attempt >= this.#clients.length - 1) throw error;
@@ -177,14 +154,18 @@ export class RegistryClient implements Registry {
     }
   }
 
-  #unary(attempt: number, path: string, request: object, options: CallOptions): Promise<object> {
-    const { requestSerialize, responseDeserialize } = declaredMethod(path);
+  #unary<Request, Response>(
+    attempt: number,
+    method: Method<Request, Response>,
+    request: Request,
+    options: CallOptions,
+  ): Promise<Response> {
     const metadata = this.#metadata.clone();
     return new Promise((resolve, reject) => {
       this.#client(attempt).makeUnaryRequest(
-        path,
-        requestSerialize,
-        responseDeserialize,
+        method.path,
+        method.request.encode,
+        method.response.decode,
         request,
         metadata,
         options,
@@ -197,6 +178,10 @@ export class RegistryClient implements Registry {
   }
 }
 
+function entryOf({ key, value, createRevision }: KeyValue): RegistryEntry {
+  return { key: key.toString(), value: value.toString(), createRevision };
+}
+
 /** Passes the events on; returns whether `take` wants no more. */
 function takeAll(
   events: WatchResponse['events'],
@@ -204,9 +189,7 @@ function takeAll(
 ): boolean {
   let isEnough = false;
   for (const { kv, type } of events) {
-    if (kv === null || type === EVENT_DELETE) continue;
-    const { key, value, createRevision } = kv;
-    isEnough = take({ key: key.toString(), value: value.toString(), createRevision });
+    if (kv !== undefined && type !== Event_EventType.DELETE) isEnough = take(entryOf(kv));
   }
   return isEnough;
 }
