@@ -2,7 +2,7 @@
 import { basename, join } from 'node:path';
 import { build } from 'esbuild';
 
-const THREADS = ['auth/password-thread.js', 'mvcc/compaction/sweep-thread.js'];
+const THREADS = ['auth/password-thread.js'];
 
 /** A declaration of `bundledThreads`. It is a function, so that V8 makes no strings before a thread starts. */
 export async function declareThreads(root, { banner, plugins }) {

@@ -38,8 +38,7 @@ const ALLOWED = {
   'base/go/proxy.ts': ['network'],
   // Where keys lie in a table of hashes, which nobody sees.
   'mvcc/key-index/key-table.ts': ['randomness'],
-  // Threads of their own, beside the member: sweeps of large compactions, and hashes of passwords.
-  'mvcc/compaction/sweep-thread.ts': ['timers', 'disk', 'threads'],
+  // A thread of its own, beside the member, hashes passwords.
   'auth/password-thread.ts': ['randomness', 'threads'],
   'base/threads.ts': ['threads'],
   // Salts, and a service on the network: a simulated backup is a directory without a key.

@@ -7,8 +7,6 @@ const DEFAULTS: Required<MvccOptions> = {
   toleratedDeadBytes: 4 << 20,
   compactionBatchLimit: 1000,
   compactionSleepIntervalMs: 10,
-  // Fewer records take the main thread less than a tenth of a second in total (5 µs each), in slices.
-  compactionThreadFromRecords: 20_000,
   // A few milliseconds. With this value, p99.9 of the event loop's delay was 13.7 ms while clients read lists
   // of 100 MB; with 8192 it was 14.9 ms.
   sliceWork: 4096,

@@ -112,7 +112,6 @@ export class MvccStore {
       {
         batchLimit: options.compactionBatchLimit,
         sleepIntervalMs: options.compactionSleepIntervalMs,
-        threadFromRecords: options.compactionThreadFromRecords,
       },
       {
         ...{ space, store: recordStore, pins, clock, hashes: this.hashes },

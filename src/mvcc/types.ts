@@ -6,13 +6,7 @@
 import type { Clock } from '../base/clock.js';
 import type { Logger } from '../base/logger.js';
 import type { Histogram } from '../base/metrics.js';
-import type {
-  Bucket,
-  RecordRun,
-  RecordVisitor,
-  SpaceRegion,
-  TableDirectory,
-} from '../storage/backend/index.js';
+import type { Bucket, RecordRun, RecordVisitor, SpaceRegion } from '../storage/backend/index.js';
 
 import type { RecordList } from './record-list.js';
 import type { Steps } from './slice.js';
@@ -60,11 +54,6 @@ export interface RecordStore {
    * bucket meanwhile. The buffers are valid only during the call of `visit`.
    */
   visitAll(bucket: Bucket, visit: RecordVisitor, from?: Buffer): Promise<void>;
-  /**
-   * Writes everything to table files, so that `visitDirectory` of the storage module can read it in another
-   * thread. Resolves to the directory, if the store has such files.
-   */
-  writeTables?(): Promise<TableDirectory | undefined>;
   /** Hears that a record is missing or wrong, after which nothing must be read from the store. */
   reportDamage?(damage: Error): void;
   /** Counts the records, and rejects if any has vanished. Only the first call that passes reads them. */
@@ -130,8 +119,6 @@ export interface MvccOptions {
   checkpointDueBytes?: number;
   /** Removed records may take this much disk space, besides three tenths of the others; default 4 MiB. */
   toleratedDeadBytes?: number;
-  /** From this many records on, a compaction uses a separate thread; default 20,000. */
-  compactionThreadFromRecords?: number;
   /**
    * Work per turn for large reads and for watchers that catch up, in entries or changes; default 4096, which
    * takes some milliseconds. Work is counted, not timed, so that a run can be repeated exactly.

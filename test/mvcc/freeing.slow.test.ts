@@ -148,7 +148,6 @@ async function live(context: TestContext, seed: number, etcd: EtcdClient): Promi
   const subject = new Subject(context, {
     cacheSizeBytes: 0,
     compactionBatchLimit: 50,
-    compactionThreadFromRecords: seed % 2 === 0 ? 100 : 20_000,
   });
   const { model } = subject;
   await subject.open();

@@ -1,27 +1,21 @@
-/** The pass of a compaction over all records, in this thread and in one of its own. */
+/** The pass of a compaction over all records. */
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
-import { type Clock, systemClock } from '../../src/base/clock.js';
+import { systemClock } from '../../src/base/clock.js';
 import { silentLogger } from '../../src/base/logger.js';
 import { seededRandom } from '../../src/base/random.js';
 import { KeptRevisions, RevisionCollector } from '../../src/mvcc/compaction/kept-revisions.js';
-import { RemovalList, SLOT_BYTES } from '../../src/mvcc/compaction/sweep-messages.js';
 import { SweepPacer } from '../../src/mvcc/compaction/sweep-pacer.js';
 import { MvccStore } from '../../src/mvcc/index.js';
-import { encodeRevisionKey } from '../../src/mvcc/revision-key.js';
 import { Backend } from '../../src/storage/backend/index.js';
 import { temporaryDirectory } from '../support/directories.js';
 import fc from '../support/fast-check.js';
-import { refuseThreads } from '../support/threads.js';
-import { turns, until } from '../support/wait.js';
+import { turns } from '../support/wait.js';
 import { bucketOf, keyBucket, randomOperations, transact } from './history.js';
 import { Model } from './model.js';
 import { LeaseTable, ManualClock, openStore, put } from './support.js';
-
-const IN_THREAD = 0;
-const HERE = Number.POSITIVE_INFINITY;
 
 async function openBackend(test: TestContext, path = temporaryDirectory(test)): Promise<Backend> {
   const backend = await Backend.open({ path }, { clock: systemClock, logger: silentLogger });
@@ -60,21 +54,6 @@ describe('the revisions that a compaction keeps', () => {
       assert.ok(!revisions.includes(2 ** 40 + number * 2 - 1, 0));
       assert.ok(revisions.includes(2 ** 40 + number * 2, number % 3));
     }
-  });
-});
-
-describe('a list of removals', () => {
-  it('holds keys of both lengths, in slots', () => {
-    const list = new RemovalList();
-    const keys = Array.from({ length: 3000 }, (_, index) => encodeRevisionKey(index, index % 2));
-    for (const [index, key] of keys.entries()) list.add(key, index * 10);
-    const { keys: bytes, sizes } = list.take();
-    for (const [index, key] of keys.entries()) {
-      const slot = index * SLOT_BYTES;
-      assert.deepEqual(Buffer.from(bytes.subarray(slot, slot + (sizes[index * 2] ?? 0))), key);
-      assert.equal(sizes[index * 2 + 1], index * 10);
-    }
-    assert.equal(list.take().sizes.length, 0);
   });
 });
 
@@ -132,33 +111,28 @@ describe('the pace of a sweep', () => {
 });
 
 describe('a sweep on LevelDB', () => {
-  for (const [where, threadFromRecords] of Object.entries({ here: HERE, thread: IN_THREAD })) {
-    it(`leaves what the model leaves, and its hash (${where})`, async (test) => {
-      const backend = await openBackend(test);
-      const store = await openStore(backend, { compactionThreadFromRecords: threadFromRecords });
-      const model = new Model();
-      const random = seededRandom(11);
-      for (let step = 0; step < 900; step++) {
-        transact(store, model, randomOperations(random, 50, 300));
-        backend.closeEntry(step + 1, 1);
-        if (step % 300 !== 299) continue;
-        const before = model.revision - 50;
-        const expected = model.hashAt(before);
-        assert.equal(await store.compact(before), 'finished');
-        model.compact(before);
-        assert.equal(store.compactionHashes.at(-1)?.hash, expected);
-        assert.deepEqual(await keyBucket(backend), bucketOf(model));
-      }
-      await store.close();
-    });
-  }
+  it('leaves what the model leaves, and its hash', async (test) => {
+    const backend = await openBackend(test);
+    const store = await openStore(backend);
+    const model = new Model();
+    const random = seededRandom(11);
+    for (let step = 0; step < 900; step++) {
+      transact(store, model, randomOperations(random, 50, 300));
+      backend.closeEntry(step + 1, 1);
+      if (step % 300 !== 299) continue;
+      const before = model.revision - 50;
+      const expected = model.hashAt(before);
+      assert.equal(await store.compact(before), 'finished');
+      model.compact(before);
+      assert.equal(store.compactionHashes.at(-1)?.hash, expected);
+      assert.deepEqual(await keyBucket(backend), bucketOf(model));
+    }
+    await store.close();
+  });
 
   it('goes on while others write, compact and read, and finds every record once', async (test) => {
     const backend = await openBackend(test);
-    const store = await openStore(backend, {
-      compactionThreadFromRecords: IN_THREAD,
-      compactionBatchLimit: 1000,
-    });
+    const store = await openStore(backend, { compactionBatchLimit: 1000 });
     const value = 'v'.repeat(500);
     for (let number = 0; number < 40_000; number++) put(store, `k${number % 100}`, value);
     backend.closeEntry(1, 1);
@@ -167,7 +141,7 @@ describe('a sweep on LevelDB', () => {
     const done = store.compact(compacted).finally(() => {
       isDone = true;
     });
-    // LevelDB merges and removes tables under the thread's hands.
+    // LevelDB merges and removes tables while the sweep reads them.
     const rewritten = backend.defragment();
     let written = 0;
     while (!isDone) {
@@ -183,11 +157,11 @@ describe('a sweep on LevelDB', () => {
     await store.close();
   });
 
-  it('is interrupted by closing, thread and all, and goes on at the next start', async (test) => {
+  it('is interrupted by closing, and goes on at the next start', async (test) => {
     const path = temporaryDirectory(test);
     let backend = await openBackend(test, path);
-    const options = { compactionThreadFromRecords: IN_THREAD, compactionBatchLimit: 1 };
-    // Each piece of a quarter of a megabyte takes seconds at this pace.
+    const options = { compactionBatchLimit: 1 };
+    // The sweep takes seconds at this pace.
     let store = await openStore(backend, { ...options, compactionSleepIntervalMs: 1 });
     for (let number = 0; number < 3000; number++) put(store, 'a', 'v'.repeat(1000));
     backend.closeEntry(1, 1);
@@ -205,22 +179,6 @@ describe('a sweep on LevelDB', () => {
     await store.close();
   });
 
-  it('is done here if it fails because the system allows no thread', async (test) => {
-    const backend = await openBackend(test);
-    // No time passes until it is tried again.
-    const clock: Clock = { ...systemClock, setTimeout: (run) => systemClock.setTimeout(run, 0) };
-    const store = await MvccStore.open(
-      { compactionThreadFromRecords: IN_THREAD },
-      { records: backend, leases: new LeaseTable(), clock, logger: silentLogger },
-    );
-    for (let number = 0; number < 30; number++) put(store, 'a', 'value');
-    backend.closeEntry(1, 1);
-    refuseThreads(test);
-    assert.equal(await store.compact(25), 'failed');
-    await until(() => store.compactionCounts.finishedAtUnixMs > 0).finally(() => store.close());
-    assert.equal((await keyBucket(backend)).length, 7);
-  });
-
   it('fails on a damaged table, and removes nothing behind the damage', async (test) => {
     const path = temporaryDirectory(test);
     const backend = await openBackend(test, path);
@@ -231,7 +189,7 @@ describe('a sweep on LevelDB', () => {
       child: () => logger,
     };
     const store = await MvccStore.open(
-      { compactionThreadFromRecords: IN_THREAD },
+      {},
       { records: backend, leases: new LeaseTable(), clock: systemClock, logger },
     );
     for (let number = 0; number < 3000; number++) put(store, 'a', 'v'.repeat(1000));
@@ -244,7 +202,7 @@ describe('a sweep on LevelDB', () => {
     bytes[middle] = (bytes[middle] ?? 0) ^ 1;
     writeFileSync(table, bytes);
     assert.equal(await store.compact(2500), 'failed');
-    assert.match(JSON.stringify(errors), /damaged or missing/);
+    assert.match(JSON.stringify(errors), /BackendCorruptError: .* has a wrong checksum/);
     // It waits to be tried again, which does not hold up the end.
     assert.ok(store.compactionCounts.removedRecords < 2000);
     assert.equal(store.range({ start: 'a', end: '' }).count, 1);

@@ -2,7 +2,7 @@ import { type Clock, nextTurn } from '../../base/clock.js';
 import type { Logger } from '../../base/logger.js';
 import { exponentialBounds, Histogram } from '../../base/metrics.js';
 import { backOffMs } from '../../base/scope.js';
-import { Bucket } from '../../storage/backend/index.js';
+import { BackendCorruptError, Bucket } from '../../storage/backend/index.js';
 import { CompactedError, FutureRevisionError } from '../errors.js';
 import type { Hashes } from '../hashes.js';
 import type { KeySpace } from '../key-space.js';
@@ -11,16 +11,13 @@ import type { RevisionPins } from '../revision-pins.js';
 import type { CompactionCounts, CompactionOutcome, HashDemand, RecordStore } from '../types.js';
 import { DroppedVersions } from './dropped-versions.js';
 import { keptRevisions, trimIndex } from './index-trim.js';
-import { sweepInMainThread } from './local-sweep.js';
-import type { SweepOwner } from './sweep.js';
+import { KeptRevisions } from './kept-revisions.js';
+import { type SweepOwner, sweepRecords } from './sweep.js';
 import { SweepPacer } from './sweep-pacer.js';
-import { sweepInThread } from './thread-sweep.js';
 
 export interface CompactorOptions {
   batchLimit: number;
   sleepIntervalMs: number;
-  /** From this many records on, a separate thread does the work, if the store supports it. */
-  threadFromRecords: number;
 }
 
 export interface CompactionObserver {
@@ -51,7 +48,6 @@ interface Job {
   readonly hashed: boolean;
   /** Time since the previous compaction; infinite for the first one. */
   readonly intervalMs: number;
-  readonly mayUseThread: boolean;
   readonly resolve: (outcome: CompactionOutcome) => void;
 }
 
@@ -162,7 +158,7 @@ export class Compactor {
     const intervalMs = nowMs - this.enqueuedMs;
     this.enqueuedMs = nowMs;
     return new Promise((resolve) => {
-      this.jobs.push({ revision, previous, hashed, intervalMs, mayUseThread: true, resolve });
+      this.jobs.push({ revision, previous, hashed, intervalMs, resolve });
       if (this.isRunning) {
         // It replaces a failed compaction that waits to be tried again.
         this.wakeResting?.();
@@ -192,10 +188,8 @@ export class Compactor {
     for (let failures = 1; ; failures++) {
       if (this.jobs.length === 0) await this.rest(backOffMs(RETRIES, failures));
       if (this.isStopped || this.jobs.length > 0) return;
-      // Some records may be removed already, so the hash would differ from those of other members. A thread may be what the
-      // system has refused, for example at a container's limit of processes.
-      const again = { ...job, hashed: false, mayUseThread: false };
-      if ((await this.run(again)) !== 'failed') return;
+      // Some records may be removed already, so the hash would differ from those of other members.
+      if ((await this.run({ ...job, hashed: false })) !== 'failed') return;
     }
   }
 
@@ -219,10 +213,7 @@ export class Compactor {
     } catch (failure) {
       this.removals = [];
       if (failure instanceof Interrupted) return 'interrupted';
-      // An error of the sweep's thread keeps its name, but not its class.
-      if (failure instanceof Error && failure.name === 'BackendCorruptError') {
-        this.dependencies.store.reportDamage?.(failure);
-      }
+      if (failure instanceof BackendCorruptError) this.dependencies.store.reportDamage?.(failure);
       logger.error('compaction failed', { revision: job.revision, error: String(failure) });
       return 'failed';
     }
@@ -280,12 +271,8 @@ export class Compactor {
     const kept = await this.inTurns(keptRevisions(space.tree, job.revision));
     const records = job.revision - job.previous + kept.firstPuts.length + kept.others.length / 2;
     const owner = this.ownerOf(job, records);
-    const isForThread = job.mayUseThread && records >= this.options.threadFromRecords;
-    const directory = isForThread ? await store.writeTables?.() : undefined;
     this.checkStopped();
-    const hash = await (directory === undefined
-      ? sweepInMainThread(job, kept, this.options, store, owner)
-      : sweepInThread(job, kept, this.options, directory, owner));
+    const hash = await sweepRecords(job, new KeptRevisions(kept), this.options, store, owner);
     return job.hashed ? () => hashes.remember(hash, anyKept) : undefined;
   }
 

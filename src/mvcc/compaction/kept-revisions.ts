@@ -6,7 +6,7 @@ const INITIAL_LENGTH = 1024;
 const FIRST_PUT = revisionCode(0, false);
 
 /**
- * Unordered changes in arrays that can be transferred to another thread without copying. Changes with the
+ * Unordered changes in typed arrays. Changes with the
  * code {@link FIRST_PUT} are stored separately, because they need only one number.
  */
 export interface RevisionLists {

@@ -1,6 +1,7 @@
+import { Bucket } from '../../storage/backend/index.js';
 import { type KeepTest, KeyValueHasher } from '../key-value-hasher.js';
-import { codeOfRevisionKey, mainOfRevisionKey } from '../revision-key.js';
-import type { KeyValueHash } from '../types.js';
+import { codeOfRevisionKey, encodeMainRevision, mainOfRevisionKey } from '../revision-key.js';
+import type { KeyValueHash, RecordStore } from '../types.js';
 import type { KeptRevisions } from './kept-revisions.js';
 
 /** The task of a compaction on disk. */
@@ -36,27 +37,28 @@ export interface SweepPace {
  * Visits all records up to the revision of a compaction. Decides which of them are removed, and computes the
  * hash of the state that the compaction found.
  */
-export class Sweep {
-  private readonly kept: KeptRevisions;
-  private readonly hasher: KeyValueHasher;
-
-  constructor({ previous, revision }: SweepBounds, kept: KeptRevisions) {
-    this.kept = kept;
-    const isHashed: KeepTest = (main, code) => kept.isEmpty || kept.includes(main, code);
-    this.hasher = new KeyValueHasher(previous, revision, isHashed);
+export async function sweepRecords(
+  { previous, revision }: SweepBounds,
+  kept: KeptRevisions,
+  { batchLimit, sleepIntervalMs }: SweepPace,
+  store: RecordStore,
+  owner: SweepOwner,
+): Promise<KeyValueHash> {
+  const isHashed: KeepTest = (main, code) => kept.isEmpty || kept.includes(main, code);
+  const hasher = new KeyValueHasher(previous, revision, isHashed);
+  let sinceRest = 0;
+  // Behind an old version that cannot be read, its deletion must not be removed: the key would be back.
+  const range = { lt: encodeMainRevision(revision + 1), isChecked: true };
+  for await (const batch of store.scan(Bucket.key, range)) {
+    for (const [key, record] of batch) {
+      hasher.add(key, record, 0, record.length);
+      const isKept = kept.includes(mainOfRevisionKey(key), codeOfRevisionKey(key));
+      if (!isKept) owner.remove(key, record.length);
+      if (++sinceRest < batchLimit) continue;
+      sinceRest = 0;
+      await owner.sliceEnded(Math.max(sleepIntervalMs, owner.waitMs(batchLimit)));
+    }
   }
-
-  /**
-   * Processes the next record, `source[start, end)`; records must come in ascending order. Returns whether to
-   * remove it.
-   */
-  look(key: Buffer, source: Buffer, start: number, end: number): boolean {
-    this.hasher.add(key, source, start, end);
-    return !this.kept.includes(mainOfRevisionKey(key), codeOfRevisionKey(key));
-  }
-
-  /** The hash of all processed records. */
-  get hash(): KeyValueHash {
-    return this.hasher.result();
-  }
+  await owner.sliceEnded(0);
+  return hasher.result();
 }

@@ -34,7 +34,6 @@ import type { ScanRange } from './scan.js';
 import { type BackendView, PrefixedKeys, prefixedRange } from './scan.js';
 import { KeyBucketSpace } from './size.js';
 import type { SplitDatabase } from './split-database.js';
-import type { TableDirectory } from './table-reader.js';
 import type { RecordRun } from './write-buffer.js';
 
 export type { BackendOptions };
@@ -381,14 +380,11 @@ export class Backend {
     }
   }
 
-  /**
-   * Writes the key bucket to table files, where other threads can read it with `visitDirectory`. The result is
-   * valid until the store is replaced or closed.
-   */
-  async writeTables(): Promise<TableDirectory | undefined> {
+  /** Like {@link flush}, and writes the key bucket to table files. */
+  async writeTables(): Promise<void> {
     await this.#replacing;
     await promised((done) => this.#store.queue.whenFlushed(done));
-    return await this.#store.database.writeTables();
+    await this.#store.database.writeTables();
   }
 
   /** Like {@link flush}, and has LevelDB delete all deleted records, however scattered they are. */

@@ -20,7 +20,6 @@ import { decodeNumber } from './numbers.js';
 import { HEADER_BYTES, isBare, RecordChecksums, storedChecksum } from './record-checksum.js';
 import { prefixedRange, type SnapshotPosition } from './scan.js';
 import type { SplitDatabase } from './split-database.js';
-import type { TableDirectory } from './table-reader.js';
 
 const KEY_PREFIX = BUCKET_PREFIXES.key;
 export const SMALL_BUCKETS = BUCKET_NAMES.filter((bucket) => bucket !== 'key');
@@ -286,7 +285,7 @@ export class CheckedDatabase implements KeyValueStore {
     return work.catch((error: unknown) => Promise.reject(this.#examined(error)));
   }
 
-  writeTables(): Promise<TableDirectory | undefined> {
+  writeTables(): Promise<void> {
     return this.#examining(this.inner.writeTables());
   }
 

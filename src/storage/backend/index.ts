@@ -14,6 +14,7 @@ export type { BackendDependencies, BackendOptions } from './backend.js';
 export { Backend } from './backend.js';
 export type { BucketName } from './buckets.js';
 export { BUCKET_NAMES, Bucket, CONSISTENT_INDEX_KEY, TERM_KEY } from './buckets.js';
+export { checkStore } from './check-store.js';
 export { assertNoDamageNoted } from './damage-note.js';
 export {
   BackendClosedError,
@@ -33,5 +34,4 @@ export { hasReplaced, moveIntoPlace, type ReplaceStep, removeReplaced } from './
 export type { BackendView, ScanRange, SnapshotPosition } from './scan.js';
 export type { SpaceRegion } from './size.js';
 export { FILES_MAGIC, packFiles, type StoreFile, unpackFiles } from './store-files.js';
-export { checkStore, type TableDirectory } from './table-reader.js';
 export type { RecordRun } from './write-buffer.js';

@@ -16,7 +16,6 @@ import type { KeyValueStore, StoreBatch, StoreRange, StoreView } from './key-val
 import { type CheckProgress, compareKeys, type RecordVisitor } from './leveldb/index.js';
 import { prefixedRange, type SnapshotPosition } from './scan.js';
 import { joinFrozen, withChanges, withoutDeleted } from './split-views.js';
-import type { TableDirectory } from './table-reader.js';
 
 const KEY_PREFIX = BUCKET_PREFIXES.key;
 const KEY_BUCKET = prefixedRange('key');
@@ -358,12 +357,9 @@ export class SplitDatabase implements KeyValueStore {
     this.#merges++;
   }
 
-  /** Writes the revisions to table files, for `visitDirectory`. Undefined for a database without files. */
-  writeTables(): Promise<TableDirectory | undefined> {
-    return this.#alone(async () => {
-      const path = await this.revisions.writeTables();
-      return path === undefined ? undefined : { path, deleted: this.#deleted.chunks };
-    });
+  /** Writes the revisions to table files. */
+  async writeTables(): Promise<void> {
+    await this.#alone(() => this.revisions.writeTables());
   }
 
   /** See {@link Database.freeze}. No batch may be in progress. */

@@ -9,7 +9,6 @@ import type { BucketName } from '../../../src/storage/backend/index.js';
 import { Backend, BackendCorruptError, BUCKET_NAMES } from '../../../src/storage/backend/index.js';
 import { openLevel } from '../../../src/storage/backend/level-store.js';
 import { prefixedRange } from '../../../src/storage/backend/scan.js';
-import { visitDirectory } from '../../../src/storage/backend/table-reader.js';
 import { type Disk, nodeDisk } from '../../../src/storage/disk.js';
 import { temporaryDirectory } from '../../support/directories.js';
 import fc from '../../support/fast-check.js';
@@ -87,42 +86,6 @@ async function closeDamaged(backend: Backend, path: string): Promise<void> {
   await assert.rejects(backend.close(), /the store failed/);
   rmSync(join(path, 'DAMAGED'));
 }
-
-describe('visiting the directory of a store that is open', () => {
-  it('shows what was put before its tables were written', async (test) => {
-    const path = await storeOf(test, 2, 1000);
-    const backend = await openAt(path);
-    test.after(() => backend.close());
-    for (let number = 3000; number < 4000; number++) {
-      backend.put('key', revisionKey(number, 0), Buffer.from(`new ${number}`));
-    }
-    backend.delete('key', revisionKey(1999, 0));
-    const records: string[] = [];
-    let pieces = 0;
-    await visitDirectory(
-      (await backend.writeTables()) ?? assert.fail(),
-      { lt: revisionKey(3500, 0) },
-      (key) => void records.push(key.toString('hex')),
-      async () => void pieces++,
-    );
-    const expected = (await scanned(backend, 'key')).map(([key]) => key);
-    assert.deepEqual(records, expected.slice(0, -500));
-    assert.ok(pieces > 1);
-  });
-
-  it('ends with the error of who is asked between two pieces', async (test) => {
-    const path = await storeOf(test, 1, 3000);
-    const backend = await openAt(path);
-    test.after(() => backend.close());
-    let seen = 0;
-    const refuse = (): Promise<void> => Promise.reject(new Error('enough'));
-    await assert.rejects(
-      visitDirectory({ path, deleted: [] }, {}, () => void seen++, refuse),
-      /enough/,
-    );
-    assert.ok(seen > 0 && seen < 2000, `${seen}`);
-  });
-});
 
 describe('visiting all records of a bucket', () => {
   it('shows what a scan shows, whatever was put and deleted in earlier lives', async (test) => {

@@ -15,7 +15,7 @@ export type RecordVisitor = (key: Buffer, source: Buffer, start: number, end: nu
 
 /**
  * Visits the records within `bounds` in ascending order, with a turn of the event loop for each quarter of a
- * megabyte. After each turn it awaits `rest`, which can end the iteration with an error. Visitors get keys
+ * megabyte. Visitors get keys
  * without the first byte. Only data in tables is visited. This is all data right after LevelDB was opened,
  * which empties its log, and after `Backend.writeTables`. Nobody may put records into the range meanwhile.
  * Records that are deleted meanwhile may or may not be visited. LevelDB may compact meanwhile. Throws {@link
@@ -26,10 +26,9 @@ export async function visitTables(
   path: string,
   bounds: KeyBounds,
   visit: RecordVisitor,
-  rest: () => Promise<void> = async () => {},
 ): Promise<void> {
   const manifest = new ManifestReader(disk, path);
-  for await (const _ of walkTables(manifest, bounds, new NewestRecords(visit))) await rest();
+  for await (const _ of walkTables(manifest, bounds, new NewestRecords(visit)));
 }
 
 /** Selects the newest entry of each key and, unless that is a deletion, passes it on. */
