@@ -1,2 +1,2 @@
-export { AuditLog, type AuditLogDependencies } from './audit-log.js';
+export { AuditLog } from './audit-log.js';
 export { type Author, AuthorSearch, type SoughtVersion } from './authors.js';

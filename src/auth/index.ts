@@ -8,12 +8,7 @@
  * auth.checkKeys(requester, 'read', key, rangeEnd);
  * ```
  */
-export {
-  type AuthBucket,
-  type AuthRecord,
-  type AuthRecords,
-  enabledRecord,
-} from './auth-records.js';
+export { type AuthBucket, type AuthRecord, enabledRecord } from './auth-records.js';
 export {
   type AuthChangeRequest,
   type AuthRequest,
@@ -21,7 +16,7 @@ export {
   type LoginRequest,
 } from './auth-request.js';
 export { AuthState } from './auth-state.js';
-export { Callers, type Claims, type TokenOwners, tokenOf } from './callers.js';
+export { Callers, tokenOf } from './callers.js';
 export { ROOT } from './decisions.js';
 export type { KeyRanges } from './key-ranges.js';
 export { LoginThrottle } from './login-throttle.js';
@@ -29,7 +24,7 @@ export { PasswordChecks } from './password-checks.js';
 export { PasswordWork } from './password-work.js';
 export { BCRYPT_COST } from './passwords.js';
 export { RenewalAccess } from './renewal-access.js';
-export { RequestAccess, type RequestAccessDependencies } from './request-access.js';
+export { RequestAccess } from './request-access.js';
 export {
   closingRecords,
   hashPassword,
@@ -39,10 +34,5 @@ export {
   parsePasswordFile,
 } from './root-password.js';
 export { createTokens, type TokenOptions } from './tokens/index.js';
-export {
-  JwtKeyError,
-  type JwtKeyFiles,
-  type JwtSigning,
-  jwtSigning,
-} from './tokens/jwt-signing.js';
+export { JwtKeyError, jwtSigning } from './tokens/jwt-signing.js';
 export type { Login, Tokens } from './tokens/tokens.js';

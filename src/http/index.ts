@@ -1,13 +1,8 @@
 export { hostOf } from './access.js';
 export { sendText } from './answers.js';
-export { GATEWAY_PREFIX, Gateway, type GatewayOptions } from './gateway/gateway.js';
+export { GATEWAY_PREFIX, Gateway } from './gateway/gateway.js';
 export { MemberHttp, type MemberHttpOptions } from './handler.js';
-export {
-  BlankPeerHandler,
-  createPeerHandler,
-  type PeerServices,
-  type PeerSource,
-} from './peer-handler.js';
+export { BlankPeerHandler, createPeerHandler, type PeerServices } from './peer-handler.js';
 export { Profiles } from './profiles.js';
 export { ignoreBody } from './request-body.js';
 export { answerWhileStarting, isProbe } from './starting.js';

@@ -1,9 +1,2 @@
-export {
-  type Lease,
-  type LeaseRecords,
-  Lessor,
-  type LessorObserver,
-  leaseRecordKey,
-  MAX_LEASE_TTL_SECONDS,
-} from './lessor.js';
+export { type Lease, Lessor } from './lessor.js';
 export type { Caller } from './revocation-waits.js';

@@ -1,12 +1,5 @@
 export { changedId, type MembershipChange } from './change.js';
-export {
-  Cluster,
-  type ClusterSettings,
-  DEFAULT_MAX_LEARNERS,
-  type MembershipRecords,
-  quorumOf,
-  SIZE_KEY,
-} from './cluster.js';
+export { Cluster, type ClusterSettings, quorumOf, SIZE_KEY } from './cluster.js';
 export { clusterId, formatId, memberId, newLineage } from './ids.js';
 export {
   type DecodedMember,
@@ -17,5 +10,5 @@ export {
   encodePromotion,
   encodeUpdate,
 } from './json.js';
-export type { Destination, Landmark, Member, WitnessUse } from './member.js';
+export type { Destination, Landmark, Member } from './member.js';
 export { parseMemberUrls } from './member-urls.js';

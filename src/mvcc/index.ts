@@ -3,13 +3,11 @@
  * store. See {@link MvccStore}.
  */
 export * from './errors.js';
-export type { BrowseItem, BrowsePage, KeySummary } from './inspect/browse.js';
-export type { KeyHistory, KeyVersion } from './inspect/history.js';
+export type { BrowseItem, KeySummary } from './inspect/browse.js';
+export type { KeyVersion } from './inspect/history.js';
 export type { Inspector } from './inspect/inspector.js';
 export { ALL_KEYS, type KeyInterval } from './inspect/prefixes.js';
 export type { RevisionSummary } from './inspect/revisions.js';
-export type { FoundKeys } from './inspect/search.js';
-export type { Usage } from './inspect/usage.js';
 export type { PrefixUsage, UsageOrder } from './inspect/usage-result.js';
 export {
   compareRecordValue,

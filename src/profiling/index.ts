@@ -1,6 +1,1 @@
-export {
-  type CpuProfile,
-  type HeapProfile,
-  Profiler,
-  ProfilerBusyError,
-} from './profiler.js';
+export { Profiler, ProfilerBusyError } from './profiler.js';

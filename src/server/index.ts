@@ -1,6 +1,5 @@
 export { BackendReplacedError, damageBehind } from '../storage/backend/index.js';
 export { requestName } from './apply/request-name.js';
-export { DataDirectoryError } from './errors.js';
 export { comparesTooMuch } from './kv/compare.js';
 export {
   checkRevision,
@@ -12,7 +11,6 @@ export {
 } from './kv/range.js';
 export { isReadOnlyTxn, isSerializableTxn, readTxn } from './kv/read-txn.js';
 export type * from './kv/results.js';
-export type { MemberMetrics } from './metrics.js';
 export type {
   InitialMember,
   Repairs,
@@ -25,7 +23,7 @@ export { CONFIG_OPTIONS } from './options.js';
 export { KvorumServer } from './server.js';
 export type { WitnessStatus } from './services/witness/index.js';
 export { DatabaseSnapshot } from './snapshots/database-snapshot.js';
-export { type Alarms, AlarmType } from './state/alarms.js';
+export { AlarmType } from './state/alarms.js';
 export { clusterIdOf } from './state/founding.js';
 export { leaseGrantCost, putCost, txnCost } from './state/quota.js';
 export { announcedVersion, isKnownAt } from './state/releases.js';

@@ -2,7 +2,7 @@ import type { createGrpcJsTransport } from './grpc-js-transport.js';
 
 export { clientIdentity } from './client-identity.js';
 export { ConnectionLimit } from './connection-limit.js';
-export type { GrpcTransport, GrpcTransportOptions } from './grpc-transport.js';
+export type { GrpcTransport } from './grpc-transport.js';
 
 /** Loads the reference transport. Few servers need it, and it takes a tenth of a second. */
 export async function loadGrpcJsTransport(): Promise<typeof createGrpcJsTransport> {
@@ -14,7 +14,6 @@ export {
   bytesOf,
   type CallContext,
   type ClientIdentity,
-  fetchBytes,
   type Message,
   type MessageSource,
   type Precedence,
@@ -29,11 +28,7 @@ export {
 } from './handler.js';
 export { DEFAULT_HTTP2_LIMITS, type Http2Limits } from './http2/limits.js';
 export { MemoryBudget, MemoryShare } from './http2/memory-budget.js';
-export {
-  createHttp2Transport,
-  type Http2TransportDependencies,
-  type Http2TransportOptions,
-} from './http2/transport.js';
+export { createHttp2Transport, type Http2TransportOptions } from './http2/transport.js';
 export {
   type ConnectionHandlers,
   type ListenAddress,
@@ -53,10 +48,8 @@ export {
   type CertificateRequest,
   certificateNames,
   checkIssued,
-  checkServerName,
   commonName,
   hasNoCertificate,
-  indicatedName,
   readCaFile,
   readKeyPair,
   readPrivateKey,
@@ -65,7 +58,6 @@ export {
   selfSignedFiles,
   signAgain,
   signCertificate,
-  systemCas,
   TlsAcceptor,
   type TlsClient,
   TlsConnector,

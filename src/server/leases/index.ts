@@ -1,4 +1,4 @@
 export type { LeaseRequests } from './lease-requests.js';
 export { MemberLeases } from './member-leases.js';
-export { type PeerAnswer, PeerLeaseAnswers } from './peer-lease-answers.js';
-export { type LeaseTime, NotPrimaryError } from './primary-leases.js';
+export type { PeerAnswer } from './peer-lease-answers.js';
+export type { LeaseTime } from './primary-leases.js';

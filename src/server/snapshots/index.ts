@@ -11,24 +11,11 @@ export { DatabaseSnapshot } from './database-snapshot.js';
 export { SnapshotRefusedError } from './errors.js';
 export { FileSnapshot, type SentState } from './file-snapshot.js';
 export { includesMember } from './frozen-membership.js';
-export {
-  type IncomingSnapshotDependencies,
-  type IncomingSnapshotOptions,
-  IncomingSnapshots,
-  type IncomingStep,
-} from './incoming-snapshots.js';
-export {
-  type InstallStep,
-  SnapshotInstaller,
-  type SnapshotInstallerDependencies,
-} from './install.js';
+export { IncomingSnapshots, type IncomingStep } from './incoming-snapshots.js';
+export { type InstallStep, SnapshotInstaller } from './install.js';
 export { LogHolds } from './log-holds.js';
-export { type OutgoingSnapshotDependencies, OutgoingSnapshots } from './outgoing-snapshots.js';
+export { OutgoingSnapshots } from './outgoing-snapshots.js';
 export { PeerFormats } from './peer-formats.js';
-export {
-  type RecoveryDependencies,
-  type RecoveryOptions,
-  recoverStagedBackend,
-} from './recovery.js';
+export { recoverStagedBackend } from './recovery.js';
 export { StagingDirectory } from './staging.js';
-export { type SnapshotCounts, SnapshotTraffic } from './traffic.js';
+export { SnapshotTraffic } from './traffic.js';

@@ -1,2 +1,2 @@
 export { Downgrades } from './downgrade.js';
-export { VersionMonitor, type VersionMonitorDependencies } from './version-monitor.js';
+export { VersionMonitor } from './version-monitor.js';

@@ -4,7 +4,7 @@ import { PeriodicCompactor } from './periodic.js';
 import { RevisionCompactor } from './revision.js';
 import type { AutoCompactionDependencies, AutoCompactor } from './types.js';
 
-export type { AutoCompactionDependencies, AutoCompactor } from './types.js';
+export type { AutoCompactor } from './types.js';
 
 /** Undefined if automatic compaction is disabled. */
 export function createAutoCompactor(
