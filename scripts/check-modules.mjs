@@ -10,7 +10,7 @@ const MODULES = {
   profiling: ['base'],
   transport: ['base'],
   raft: ['base', 'proto'],
-  storage: ['base', 'proto'],
+  storage: ['base', 'proto', 'raft'],
   mvcc: ['base', 'proto', 'storage'],
   lease: ['base', 'proto', 'storage'],
   auth: ['base', 'proto', 'storage'],

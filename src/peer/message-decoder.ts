@@ -4,18 +4,17 @@
  */
 import { ProtoReader, WireError } from '../proto/wire.js';
 import {
-  type ConfState,
   createMessage,
   EMPTY_BYTES,
-  EMPTY_CONF_STATE,
   type Entry,
   EntryType,
   type Message,
   type MessageType,
   NO_NODE,
   type NodeId,
+  type ReadLimits,
+  readSnapshot,
   type Snapshot,
-  type SnapshotMetadata,
 } from '../raft/index.js';
 import { FrameTooLargeError, PeerProtocolError } from './errors.js';
 
@@ -32,6 +31,13 @@ function readNumber(reader: ProtoReader): number {
   if (value >= Number.MAX_SAFE_INTEGER) throw new PeerProtocolError('a number beyond 2^53');
   return value;
 }
+
+const LIMITS: ReadLimits = {
+  readNumber,
+  addId(list, id) {
+    if (list.push(id) > MAX_IDS_PER_LIST) throw new FrameTooLargeError();
+  },
+};
 
 /** Reads the entry in `[reader.position, reader.end)`. Its data is a view of the reader's bytes. */
 export function readEntry(reader: ProtoReader): Entry {
@@ -102,7 +108,7 @@ function readMessage(reader: ProtoReader): Message {
         break;
       case 0x4a: {
         const outerEnd = reader.enter();
-        snapshot = readSnapshot(reader);
+        snapshot = readSnapshot(reader, LIMITS);
         reader.leave(outerEnd);
         break;
       }
@@ -139,57 +145,6 @@ function readMessage(reader: ProtoReader): Message {
     rejectHint,
     context,
   });
-}
-
-function readSnapshot(reader: ProtoReader): Snapshot {
-  let data: Uint8Array = EMPTY_BYTES;
-  let metadata: SnapshotMetadata = { confState: EMPTY_CONF_STATE, index: 0, term: 0 };
-  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
-    if (tag === 0x0a) data = reader.bytes();
-    else if (tag === 0x12) {
-      const outerEnd = reader.enter();
-      metadata = readSnapshotMetadata(reader);
-      reader.leave(outerEnd);
-    } else reader.skip(tag);
-  }
-  return { data, metadata };
-}
-
-function readSnapshotMetadata(reader: ProtoReader): SnapshotMetadata {
-  let confState = EMPTY_CONF_STATE;
-  let index = 0;
-  let term = 0;
-  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
-    if (tag === 0x0a) {
-      const outerEnd = reader.enter();
-      confState = readConfState(reader);
-      reader.leave(outerEnd);
-    } else if (tag === 0x10) index = readNumber(reader);
-    else if (tag === 0x18) term = readNumber(reader);
-    else reader.skip(tag);
-  }
-  return { confState, index, term };
-}
-
-/** Accepts packed and unpacked ids. */
-function readConfState(reader: ProtoReader): ConfState {
-  const lists: [NodeId[], NodeId[], NodeId[], NodeId[]] = [[], [], [], []];
-  let autoLeave = false;
-  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
-    const list = lists[(tag >>> 3) - 1];
-    if (list !== undefined && (tag & 7) === 0) list.push(reader.uint64());
-    else if (list !== undefined && (tag & 7) === 2) {
-      const outerEnd = reader.enter();
-      while (reader.position < reader.end && list.length <= MAX_IDS_PER_LIST) {
-        list.push(reader.uint64());
-      }
-      reader.leave(outerEnd);
-    } else if (tag === 0x28) autoLeave = reader.bool();
-    else reader.skip(tag);
-    if (list !== undefined && list.length > MAX_IDS_PER_LIST) throw new FrameTooLargeError();
-  }
-  const [voters, learners, votersOutgoing, learnersNext] = lists;
-  return { voters, learners, votersOutgoing, learnersNext, autoLeave };
 }
 
 /**

@@ -7,8 +7,7 @@
  */
 
 import { encodeVarint64, varintSize, writeVarint } from '../base/varint.js';
-import { Snapshot as SnapshotCodec } from '../proto/generated/raftpb.js';
-import { type Entry, type Message, MessageType, NO_NODE, type Snapshot } from '../raft/index.js';
+import { type Entry, encodeSnapshot, type Message, MessageType, NO_NODE } from '../raft/index.js';
 
 const TERM = 1;
 const LOG_TERM = 2;
@@ -131,17 +130,6 @@ function writeId(target: Buffer, offset: number, tag: number, id: bigint): numbe
 
 function idFieldSize(id: bigint): number {
   return id === NO_NODE ? 0 : 1 + ids.of(id).length;
-}
-
-/**
- * Writes all fields that Raft sets, including the membership's `auto_leave`. The data is omitted if there is
- * none.
- */
-function encodeSnapshot(snapshot: Snapshot): Uint8Array {
-  return SnapshotCodec.encode({
-    data: snapshot.data.length > 0 ? snapshot.data : undefined,
-    metadata: snapshot.metadata,
-  });
 }
 
 /** A message with its computed size, so that its length can be written before it. */

@@ -32,6 +32,7 @@ export {
 export { type RaftDependencies, type RaftOptions, ReadOnlyOption } from './options.js';
 export { type BootstrapPeer, RawNode } from './raw-node.js';
 export type { Ready } from './ready.js';
+export { encodeSnapshot, type ReadLimits, readSnapshot } from './snapshot-codec.js';
 export type { BasicStatus, ProgressStatus, Status } from './status.js';
 export type { EvictedEntries, InitialState, Storage } from './storage.js';
 export { type Configuration, formatConfiguration, isJoint } from './tracker/configuration.js';

@@ -10,7 +10,6 @@ import { writeSmallFile } from '../storage/write-blocks.js';
 import type { MemberData } from './member-data.js';
 import type { DiskLog } from './replication/disk-log.js';
 import type { LinearizableReads } from './replication/linearizable-reads.js';
-import { asEntry } from './replication/log-metadata.js';
 import type { RaftDriver } from './replication/raft-driver.js';
 import { DatabaseSnapshot } from './snapshots/database-snapshot.js';
 import type { LogHolds } from './snapshots/index.js';
@@ -101,8 +100,7 @@ export class MemberBackupSource implements BackupSource {
     const evicted = await this.#evicted(first, last, limitBytes);
     if (evicted.length > 0) return evicted;
     // After a start, or a long time in which the storage was away.
-    const read = await readEntries(disk, walDirectory, { first, last, limitBytes });
-    return read?.map(asEntry);
+    return await readEntries(disk, walDirectory, { first, last, limitBytes });
   }
 
   /** Entries that have left the memory in this run, and those that follow them. */

@@ -4,7 +4,7 @@ import { formatId } from '../membership/index.js';
 import type { Standing } from '../peer/index.js';
 import { EMPTY_CONF_STATE, MemoryStorage } from '../raft/index.js';
 import type { MemberData, RaftLog } from '../server/member-data.js';
-import { asEntry, decodeMetadata, encodeMetadata } from '../server/replication/log-metadata.js';
+import { decodeMetadata, encodeMetadata } from '../server/replication/log-metadata.js';
 import {
   changedSizeOf,
   type Founding,
@@ -98,7 +98,7 @@ export async function reopenLog(appliedIndex: number, start: Start): Promise<Raf
   if (index > 0)
     storage.applySnapshot({ data: Buffer.alloc(0), metadata: { index, term, confState } });
   storage.setHardState(hardState);
-  storage.append(entries.map(asEntry));
+  storage.append(entries);
   return {
     ...decodeMetadata(metadata),
     wal,

@@ -1,6 +1,6 @@
 import type { Member } from '../../membership/index.js';
 import { EMPTY_CONF_STATE } from '../../raft/index.js';
-import { asEntry, decodeMetadata } from '../../server/replication/log-metadata.js';
+import { decodeMetadata } from '../../server/replication/log-metadata.js';
 import type { Disk } from '../../storage/disk.js';
 import { decodeV2Members, type Snapshotter } from '../../storage/snap/index.js';
 import {
@@ -89,7 +89,7 @@ async function stateInLog(
 ): Promise<Pick<Source, 'term' | 'memberId' | 'members'>> {
   const { index } = facts;
   const log = await readLog(disk, walDirectory, start);
-  const entries = log.entries.map(asEntry);
+  const { entries } = log;
   const applied = entries.slice(0, index - start.index);
   const later = entries.slice(applied.length);
   const term = applied.at(-1)?.term ?? start.term;

@@ -5,7 +5,6 @@ import { errorText } from '../../base/errors.js';
 import { DATABASE, RETIRED_DATABASE } from '../../base/layout.js';
 import { encodeMainRevision, mainOfRevisionKey } from '../../mvcc/revision-key.js';
 import { RestoreError } from '../../server/errors.js';
-import { asEntry } from '../../server/replication/log-metadata.js';
 import { convertDatabase } from '../../server/snapshots/convert.js';
 import {
   assertNoDamageNoted,
@@ -141,7 +140,7 @@ export class Salvage {
       const applies = extent === 'all' || (extent === 'up to a gap' && fits);
       for await (const entry of applies ? log.entriesAfter(start) : []) {
         if (extent !== 'all' && entry.index > replay.index + 1) break;
-        await replay.apply(asEntry(entry));
+        await replay.apply(entry);
       }
       await replay.sync();
       return {

@@ -8,7 +8,6 @@ import {
   type MemoryStorage,
 } from '../../raft/index.js';
 import type { LogPiece, Wal } from '../../storage/wal/index.js';
-import { asEntry } from './log-metadata.js';
 
 /** Read at once: some ten milliseconds of work, in several turns. */
 const PIECE_BYTES = 2 << 20;
@@ -102,7 +101,7 @@ export class DiskLog implements EvictedEntries {
     const request = { first, last, limitBytes: PIECE_BYTES, termOf };
     const { entries, next } = await wal.readPiece(request, before?.next);
     const others = this.#pieces.filter((piece) => piece !== before).slice(1 - MAX_PIECES);
-    this.#pieces = [...others, { entries: entries.map(asEntry), next }];
+    this.#pieces = [...others, { entries, next }];
     this.#cancelExpiry?.();
     this.#cancelExpiry = clock.setTimeout(() => this.#pieces.splice(0), KEEP_MS);
   }

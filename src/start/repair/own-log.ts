@@ -1,6 +1,6 @@
 import { areSameUrls } from '../../base/new-addresses.js';
 import type { Entry, NodeId } from '../../raft/index.js';
-import { asEntry, decodeMetadata } from '../../server/replication/log-metadata.js';
+import { decodeMetadata } from '../../server/replication/log-metadata.js';
 import type { Identity } from '../../server/state/founding.js';
 import { addressesAfter } from '../../server/state/log-membership.js';
 import { decodeV2Members } from '../../storage/snap/index.js';
@@ -50,7 +50,7 @@ export async function readOwnLog({ options, layout, disk, snapshotter }: Start):
     before?.map(
       (id) => listed.find((member) => member.id === id) ?? { id, name: '', peerUrls: [] },
     ) ?? listed,
-    entries.map(asEntry),
+    entries,
     hardState.commit,
   );
   const others = members.filter(({ id }) => id !== ids.memberId);

@@ -6,7 +6,6 @@ import { memberLayoutOf } from '../../base/layout.js';
 import type { Entry } from '../../raft/index.js';
 import { Replay } from '../../recovery/backup/replay.js';
 import { saveConfState } from '../../server/raft-node.js';
-import { asEntry } from '../../server/replication/log-metadata.js';
 import { consistentIndexOf } from '../../server/snapshots/recovery.js';
 import { Backend, BackendCorruptError } from '../../storage/backend/index.js';
 import { makeDurableDirectory } from '../../storage/make-directory.js';
@@ -125,7 +124,7 @@ export class StoreRepair {
         const entries = await readEntries(disk, layout.walDirectory, range);
         if (entries === undefined)
           throw new WalDirectoryError(`wal: entry ${range.first} cannot be read`);
-        await apply(entries.map(asEntry));
+        await apply(entries);
       }
       await replay.sync();
     } finally {

@@ -1,6 +1,6 @@
 /** Collects data that was appended to the log but not yet passed to the disk. */
 
-import type { HardState, LogEntry } from '../raft-codec.js';
+import type { Entry, HardState } from '../../raft/types.js';
 import type { WalError } from './errors.js';
 import { RECORD_METADATA, RECORD_SNAPSHOT, RecordEncoder } from './record-encoder.js';
 import type { RecordPlace } from './record-reader.js';
@@ -101,7 +101,7 @@ export class AppendBuffer {
   }
 
   /** Adds the entries first, then the state. As in etcd, entries, votes and terms must be made durable. */
-  addEntries(hardState: HardState | undefined, entries: readonly LogEntry[]): void {
+  addEntries(hardState: HardState | undefined, entries: readonly Entry[]): void {
     for (const entry of entries) this.#encoder.writeEntry(entry);
     const last = entries.at(-1);
     if (last !== undefined) {

@@ -11,13 +11,7 @@
  */
 export type { Disk, DiskCallback, DiskFile, OpenMode } from '../disk.js';
 export { nodeDisk } from '../disk.js';
-export type { ConfState, HardState, LogEntry } from '../raft-codec.js';
-export {
-  EMPTY_HARD_STATE,
-  ENTRY_CONF_CHANGE,
-  ENTRY_CONF_CHANGE_V2,
-  simpleConfState,
-} from '../raft-codec.js';
+export { simpleConfState } from '../raft-codec.js';
 export type { AppendCallback } from './append-buffer.js';
 export {
   WalClosedError,

@@ -1,12 +1,8 @@
 import { crc32c } from '../../base/crc32c.js';
 import { ProtoReader, WireError } from '../../proto/wire.js';
+import type { Entry } from '../../raft/types.js';
 import type { Disk } from '../disk.js';
-import {
-  decodeEntry,
-  decodeHardState,
-  ENTRY_CONF_CHANGE_V2,
-  type LogEntry,
-} from '../raft-codec.js';
+import { decodeEntry, decodeHardState } from '../raft-codec.js';
 import { isUnreadable, readPastErrors } from '../read-past-errors.js';
 import { RESTORED_TERM } from './log-reach.js';
 import { RECORD_CRC, RECORD_ENTRY, RECORD_SNAPSHOT, RECORD_STATE } from './record-encoder.js';
@@ -69,7 +65,7 @@ export class LogRemains {
   }
 
   /** Ascending; there may be gaps. */
-  async *entriesAfter(index: number): AsyncGenerator<LogEntry> {
+  async *entriesAfter(index: number): AsyncGenerator<Entry> {
     let last = index;
     if (last >= this.lastIndex) return;
     for await (const records of this.#files()) {
@@ -154,9 +150,8 @@ function hasShapeOf(type: number, data: Buffer): boolean {
   try {
     if (type === RECORD_STATE) decodeHardState(fields);
     if (type === RECORD_SNAPSHOT) decodeWalSnapshot(fields);
-    if (type !== RECORD_ENTRY) return true;
-    const entry = decodeEntry(fields);
-    return entry.index > 0 && entry.term > 0 && entry.type <= ENTRY_CONF_CHANGE_V2;
+    if (type === RECORD_ENTRY) decodeEntry(fields);
+    return true;
   } catch (error) {
     if (error instanceof WireError) return false;
     throw error;

@@ -1,9 +1,9 @@
 /** Creates a log, or opens one for appending. */
 import { dirname, join } from 'node:path';
+import { EMPTY_HARD_STATE } from '../../raft/types.js';
 import type { Disk, DiskFile } from '../disk.js';
 import { hasCode, promised } from '../disk.js';
 import { makeDurableDirectory } from '../make-directory.js';
-import { EMPTY_HARD_STATE } from '../raft-codec.js';
 import { WalDirectoryError, WalTornError } from './errors.js';
 import type { LogContent } from './read-log.js';
 import { LogCollector, NO_SNAPSHOT } from './read-log.js';

@@ -1,7 +1,8 @@
 /** Reads committed entries of a log in use, a piece at a time, for members that are behind. */
 import { ProtoReader } from '../../proto/wire.js';
+import type { Entry } from '../../raft/types.js';
 import type { Disk } from '../disk.js';
-import { decodeEntry, type LogEntry } from '../raft-codec.js';
+import { decodeEntry } from '../raft-codec.js';
 import { WalDirectoryError } from './errors.js';
 import { RECORD_ENTRY } from './record-encoder.js';
 import { type RecordPlace, readRecordsFrom } from './record-reader.js';
@@ -27,7 +28,7 @@ export interface PieceRequest {
 }
 
 export interface LogPiece {
-  readonly entries: LogEntry[];
+  readonly entries: Entry[];
   /** Where to look for the entry after them. */
   readonly next: RecordPlace;
 }
@@ -42,7 +43,7 @@ export async function readPiece(
   from: RecordPlace,
   request: PieceRequest,
 ): Promise<LogPiece> {
-  const entries: LogEntry[] = [];
+  const entries: Entry[] = [];
   const fields = new ProtoReader(new Uint8Array(0));
   let sizeBytes = 0;
   const next = await readRecordsFrom(disk, segments, from, (type, data, start, end) => {
@@ -69,7 +70,7 @@ export class EntryMarks {
   #unmarkedBytes = 0;
 
   /** Call it before entries are added at the buffer's place. */
-  note(entries: readonly LogEntry[], buffer: { readonly place: RecordPlace }): void {
+  note(entries: readonly Entry[], buffer: { readonly place: RecordPlace }): void {
     const index = entries[0]?.index;
     if (index === undefined) return;
     while ((this.#marks.at(-1)?.index ?? 0) >= index) this.#marks.pop();

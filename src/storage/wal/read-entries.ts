@@ -1,8 +1,9 @@
 /** Reads entries of a log while it is in use. */
 
 import { ProtoReader } from '../../proto/wire.js';
+import type { Entry } from '../../raft/types.js';
 import { type Disk, hasCode } from '../disk.js';
-import { decodeEntry, type LogEntry } from '../raft-codec.js';
+import { decodeEntry } from '../raft-codec.js';
 import { WalError, WalTornError } from './errors.js';
 import { RECORD_ENTRY, RECORD_SNAPSHOT } from './record-encoder.js';
 import { listSegments, selectSegments } from './segments.js';
@@ -25,7 +26,7 @@ export async function readEntries(
   disk: Disk,
   directory: string,
   range: EntryRange,
-): Promise<LogEntry[] | undefined> {
+): Promise<Entry[] | undefined> {
   const collected = new EntryCollector(range);
   const fields = new ProtoReader(new Uint8Array(0));
   try {
@@ -47,7 +48,7 @@ export async function readEntries(
 }
 
 class EntryCollector {
-  readonly entries: LogEntry[] = [];
+  readonly entries: Entry[] = [];
   readonly #range: EntryRange;
   #sizeBytes = 0;
   /** The terms of the entries read so far, each with the first index of that term. */
@@ -58,7 +59,7 @@ class EntryCollector {
   }
 
   /** An entry replaces those with the same or a higher index. */
-  add(entry: LogEntry): void {
+  add(entry: Entry): void {
     this.#noteTerm(entry);
     const { first, last, limitBytes } = this.#range;
     const place = entry.index - first;
@@ -81,7 +82,7 @@ class EntryCollector {
     this.#sizeBytes = 0;
   }
 
-  #noteTerm({ index, term }: LogEntry): void {
+  #noteTerm({ index, term }: Entry): void {
     while ((this.#terms.at(-1)?.index ?? -1) >= index) this.#terms.pop();
     if (this.#terms.at(-1)?.term !== term) this.#terms.push({ index, term });
   }

@@ -1,9 +1,9 @@
 /** Reads a whole log without changing it. */
 
 import { ProtoReader } from '../../proto/wire.js';
+import { EMPTY_HARD_STATE, type Entry, type HardState } from '../../raft/types.js';
 import type { Disk } from '../disk.js';
-import type { HardState, LogEntry } from '../raft-codec.js';
-import { decodeEntry, decodeHardState, EMPTY_HARD_STATE } from '../raft-codec.js';
+import { decodeEntry, decodeHardState } from '../raft-codec.js';
 import { WalDirectoryError, WalError, WalSnapshotError, WalTornError } from './errors.js';
 import {
   RECORD_CRC,
@@ -28,7 +28,7 @@ export interface LogContent {
    * The entries after the snapshot, without gaps and without overwritten ones. Their data are views of chunks
    * of about half a megabyte. Entries after `hardState.commit` may not be committed.
    */
-  readonly entries: LogEntry[];
+  readonly entries: Entry[];
 }
 
 /** The start of a log without a snapshot. */
@@ -157,7 +157,7 @@ export async function startingSnapshot(
 /** Combines records to a {@link LogContent}. */
 export class LogCollector {
   readonly #start: WalSnapshot;
-  readonly #entries: LogEntry[] = [];
+  readonly #entries: Entry[] = [];
   readonly #fields = new ProtoReader(new Uint8Array(0));
   #metadata: Uint8Array | undefined;
   #hardState: HardState = EMPTY_HARD_STATE;
@@ -210,7 +210,7 @@ export class LogCollector {
     };
   }
 
-  #takeEntry(entry: LogEntry): void {
+  #takeEntry(entry: Entry): void {
     const position = entry.index - this.#start.index - 1;
     if (entry.index > this.#offeredIndex) this.#refuseReplaced();
     this.#offeredIndex = Number.POSITIVE_INFINITY;

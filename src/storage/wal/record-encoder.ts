@@ -4,8 +4,8 @@
  */
 import { crc32c, viewOf } from '../../base/crc32c.js';
 import { MAX_NUMBER_VARINT_BYTES, varintSize, writeVarint } from '../../base/varint.js';
-import type { HardState, LogEntry } from '../raft-codec.js';
-import { encodeHardState } from '../raft-codec.js';
+import * as raftpb from '../../proto/generated/raftpb.js';
+import type { Entry, HardState } from '../../raft/types.js';
 
 /** Record types. */
 export const RECORD_METADATA = 1;
@@ -79,11 +79,11 @@ export class RecordEncoder {
 
   /** Writes term, vote and commit. */
   writeHardState(state: HardState): void {
-    this.writeRecord(RECORD_STATE, encodeHardState(state));
+    this.writeRecord(RECORD_STATE, raftpb.HardState.encode(state));
   }
 
   /** Writes an entry in the short form: without its type if normal, and without its data if empty. */
-  writeEntry(entry: LogEntry): void {
+  writeEntry(entry: Entry): void {
     const data = entry.data;
     const size = data.length;
     this.#reserve(MAX_RECORD_OVERHEAD_BYTES + MAX_ENTRY_OVERHEAD_BYTES + size);
@@ -145,7 +145,7 @@ export class RecordEncoder {
 }
 
 /** The encoded size of an entry in the short form. */
-function entrySize(entry: LogEntry): number {
+function entrySize(entry: Entry): number {
   const size = entry.data.length;
   return (
     (entry.type === 0 ? 0 : 1 + varintSize(entry.type)) +
@@ -156,7 +156,7 @@ function entrySize(entry: LogEntry): number {
 }
 
 /** Writes an entry without its data bytes; returns the offset for those. */
-function writeEntryHead(target: Uint8Array, offset: number, entry: LogEntry): number {
+function writeEntryHead(target: Uint8Array, offset: number, entry: Entry): number {
   let end = offset;
   if (entry.type !== 0) {
     target[end] = 0x08;

@@ -8,9 +8,9 @@ import type { Clock } from '../../base/clock.js';
 import { errorText } from '../../base/errors.js';
 import { invariant } from '../../base/invariant.js';
 import type { Logger } from '../../base/logger.js';
+import type { Entry, HardState } from '../../raft/types.js';
 import type { Disk, DiskCallback, DiskFile } from '../disk.js';
 import { promised } from '../disk.js';
-import type { HardState, LogEntry } from '../raft-codec.js';
 import type { AppendCallback, Chunk, LogPosition } from './append-buffer.js';
 import { AppendBuffer } from './append-buffer.js';
 import { WalClosedError, WalFailedError, WalQueueFullError, WalSnapshotError } from './errors.js';
@@ -150,11 +150,7 @@ export class Wal {
    * after 100 ms. If the limit of waiting data would be exceeded, throws {@link WalQueueFullError} and
    * appends nothing.
    */
-  append(
-    hardState: HardState | undefined,
-    entries: readonly LogEntry[],
-    done: AppendCallback,
-  ): void {
+  append(hardState: HardState | undefined, entries: readonly Entry[], done: AppendCallback): void {
     if (this.#refuse(done)) return;
     this.#checkRoom(entries);
     this.#marks.note(entries, this.#buffer);
@@ -284,7 +280,7 @@ export class Wal {
   }
 
   /** If nothing is waiting, a single call is always accepted, however large it is. */
-  #checkRoom(entries: readonly LogEntry[]): void {
+  #checkRoom(entries: readonly Entry[]): void {
     const pending = this.pendingBytes;
     if (pending === 0) return;
     let size = MAX_RECORD_OVERHEAD_BYTES;

@@ -7,10 +7,9 @@ import { before, describe, it } from 'node:test';
 import { systemClock } from '../../../src/base/clock.js';
 import { silentLogger } from '../../../src/base/logger.js';
 import { seededRandom } from '../../../src/base/random.js';
-import type { HardState, LogEntry } from '../../../src/storage/wal/index.js';
+import { EMPTY_HARD_STATE, type Entry, type HardState } from '../../../src/raft/types.js';
 import {
   createWal,
-  EMPTY_HARD_STATE,
   listSegments,
   openWal,
   RecordEncoder,
@@ -35,7 +34,7 @@ const dependencies = (disk: MemoryDisk) => ({ disk, clock: systemClock, logger: 
 interface WrittenLog {
   readonly path: string;
   readonly bytes: Buffer;
-  readonly entries: LogEntry[];
+  readonly entries: Entry[];
   readonly states: HardState[];
   /** Ends of the entry records. */
   readonly entryEnds: number[];
@@ -47,12 +46,12 @@ async function writeLog(): Promise<WrittenLog> {
   const disk = new MemoryDisk();
   const wal = await createWal(OPTIONS, dependencies(disk), METADATA);
   const encoder = new RecordEncoder(0, new Uint8Array(0));
-  const entries: LogEntry[] = [];
+  const entries: Entry[] = [];
   const states = [EMPTY_HARD_STATE];
   for (const [position, sizeBytes] of [0, 3, 40, 700, 1, 1300, 64, 520, 9, 2].entries()) {
     const term = position < 6 ? 2 : 3;
     const data = Buffer.alloc(sizeBytes, 0x40 + position);
-    const entry = { type: 0, term, index: position + 1, data };
+    const entry = { type: 0 as const, term, index: position + 1, data };
     const state = { term, vote: VOTE, commit: position };
     entries.push(entry);
     states.push(state);
@@ -102,7 +101,7 @@ async function assertPrefixOrRefusal(
 }
 
 const jsonState = (state: HardState) => [state.term, `${state.vote}`, state.commit];
-const plain = ({ type, term, index, data }: LogEntry) =>
+const plain = ({ type, term, index, data }: Entry) =>
   `${type} ${term} ${index} ${Buffer.from(data).toString('hex')}`;
 
 describe('a damaged log', () => {
@@ -230,7 +229,7 @@ describe('repair', () => {
     const options = { directory: '/wal', segmentSizeBytes: 2048 };
     const wal = await createWal(options, dependencies(disk), METADATA);
     for (let index = 1; index <= 10; index++) {
-      const entry = { type: 0, term: 1, index, data: Buffer.alloc(500, index) };
+      const entry = { type: 0 as const, term: 1, index, data: Buffer.alloc(500, index) };
       wal.append({ term: 1, vote: VOTE, commit: index - 1 }, [entry], assert.ifError);
     }
     await wal.close();
@@ -254,11 +253,16 @@ describe('a loss of power', () => {
         async (sizes, turns, seed) => {
           const disk = new MemoryDisk();
           const wal = await createWal(OPTIONS, dependencies(disk), METADATA);
-          const entries: LogEntry[] = [];
+          const entries: Entry[] = [];
           let acknowledged = 0;
           for (const [position, sizeBytes] of sizes.entries()) {
             const index = position + 1;
-            const entry = { type: 0, term: 1, index, data: Buffer.alloc(sizeBytes, index) };
+            const entry = {
+              type: 0 as const,
+              term: 1,
+              index,
+              data: Buffer.alloc(sizeBytes, index),
+            };
             entries.push(entry);
             wal.append({ term: 1, vote: VOTE, commit: position }, [entry], () => {
               acknowledged = index;
@@ -273,7 +277,7 @@ describe('a loss of power', () => {
           const opened = await openWal(OPTIONS, dependencies(after));
           await wal.close();
           await opened.wal.close();
-          const read: LogEntry[] = opened.entries;
+          const read: Entry[] = opened.entries;
           assert.ok(read.length >= acknowledgedBefore);
           assert.deepEqual(read.map(plain), entries.slice(0, read.length).map(plain));
         },
@@ -287,10 +291,10 @@ it('a commit index that was written alone is durable with the entries behind it'
   const disk = new MemoryDisk();
   const clock = new ManualClock();
   const wal = await createWal(OPTIONS, { ...dependencies(disk), clock }, METADATA);
-  const append = (commit: number, entries: LogEntry[]): Promise<void> =>
+  const append = (commit: number, entries: Entry[]): Promise<void> =>
     new Promise((resolve) => wal.append({ term: 1, vote: VOTE, commit }, entries, () => resolve()));
-  const entry = (index: number): LogEntry => ({
-    type: 0,
+  const entry = (index: number): Entry => ({
+    type: 0 as const,
     term: 1,
     index,
     data: Buffer.alloc(700, index),

@@ -11,8 +11,9 @@ import { gunzipSync } from 'node:zlib';
 import { systemClock } from '../../../src/base/clock.js';
 import { silentLogger } from '../../../src/base/logger.js';
 import { ProtoReader } from '../../../src/proto/wire.js';
+import type { Entry, HardState } from '../../../src/raft/types.js';
 import { decodeEntry, decodeHardState } from '../../../src/storage/raft-codec.js';
-import type { HardState, LogContent, LogEntry } from '../../../src/storage/wal/index.js';
+import type { LogContent } from '../../../src/storage/wal/index.js';
 import {
   createWal,
   decodeWalSnapshot,
@@ -131,7 +132,7 @@ it('a log appended save by save is cut where etcd 3.7.1 cut it, into the same tw
   const { metadata } = await readLog(nodeDisk, source);
   const directory = join(root, 'wal');
   const wal = await createWal({ directory }, dependencies, metadata);
-  let entries: LogEntry[] = [];
+  let entries: Entry[] = [];
   const save = (state?: HardState): void => {
     if (entries.length > 0 || state !== undefined) wal.append(state, entries, assert.ifError);
     entries = [];

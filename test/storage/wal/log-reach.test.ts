@@ -23,7 +23,7 @@ for (const [name, [records, reachIndex, terms]] of Object.entries(LOGS)) {
     const wal = await createWal({ directory }, tools, Buffer.alloc(4));
     for (const record of records.split(' ')) {
       const [index = 0, term = 0] = record.replace('s', '').split('/').map(Number);
-      const entry = { type: 0, index, term, data: Buffer.alloc(1) };
+      const entry = { type: 0 as const, index, term, data: Buffer.alloc(1) };
       await promised((done) =>
         record.startsWith('s')
           ? wal.saveSnapshot({ index, term, confState: simpleConfState([1n]) }, done)

@@ -30,7 +30,7 @@ async function openLog(t: TestContext) {
   );
   let index = 0;
   const put = (sizeBytes = 10) => {
-    const entry = { type: 0, term: 1, index: ++index, data: Buffer.alloc(sizeBytes, 1) };
+    const entry = { type: 0 as const, term: 1, index: ++index, data: Buffer.alloc(sizeBytes, 1) };
     return promised((done) => wal.append(undefined, [entry], done));
   };
   await put();

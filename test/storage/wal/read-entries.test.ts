@@ -2,20 +2,20 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 import { systemClock } from '../../../src/base/clock.js';
 import { silentLogger } from '../../../src/base/logger.js';
+import type { Entry } from '../../../src/raft/types.js';
 import {
   createWal,
-  type LogEntry,
   readEntries,
   simpleConfState,
   type Wal,
 } from '../../../src/storage/wal/index.js';
 import { MemoryDisk } from '../support/memory-disk.js';
 
-const entry = (index: number, term = 1): LogEntry => {
+const entry = (index: number, term = 1): Entry => {
   return { type: 0, term, index, data: Buffer.alloc(1000, `${term}`) };
 };
 
-function append(wal: Wal, batch: LogEntry[]): Promise<void> {
+function append(wal: Wal, batch: Entry[]): Promise<void> {
   return new Promise((resolve, reject) => {
     wal.append(undefined, batch, (error) => (error === null ? resolve() : reject(error)));
   });

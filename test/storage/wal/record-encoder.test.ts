@@ -3,15 +3,10 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { crc32c } from '../../../src/base/crc32c.js';
 import { varintSize, writeVarint, writeVarint64 } from '../../../src/base/varint.js';
+import * as raftpb from '../../../src/proto/generated/raftpb.js';
 import { ProtoReader, WireError } from '../../../src/proto/wire.js';
-import {
-  decodeConfState,
-  decodeEntry,
-  decodeHardState,
-  encodeConfState,
-  encodeHardState,
-} from '../../../src/storage/raft-codec.js';
-import type { HardState, LogEntry } from '../../../src/storage/wal/index.js';
+import type { Entry, HardState } from '../../../src/raft/types.js';
+import { decodeEntry, decodeHardState } from '../../../src/storage/raft-codec.js';
 import {
   decodeWalSnapshot,
   encodeWalSnapshot,
@@ -26,9 +21,9 @@ const numbers = fc.oneof(
   fc.integer({ min: 1, max: 2 ** 31 }),
   fc.maxSafeNat().map((value) => value + 1 - (value === Number.MAX_SAFE_INTEGER ? 1 : 0)),
 );
-const entries: fc.Arbitrary<LogEntry> = fc
+const entries: fc.Arbitrary<Entry> = fc
   .record({
-    type: fc.integer({ min: 0, max: 2 }),
+    type: fc.constantFrom(0, 1, 2),
     term: numbers,
     index: numbers,
     data: fc.uint8Array({ maxLength: 300 }),
@@ -45,7 +40,7 @@ function plainVarint(value: bigint): number[] {
     : [Number(value % 128n) + 128, ...plainVarint(value / 128n)];
 }
 
-function plainEntry({ type, term, index, data }: LogEntry): number[] {
+function plainEntry({ type, term, index, data }: Entry): number[] {
   return [
     ...(type === 0 ? [] : [0x08, ...plainVarint(BigInt(type))]),
     ...[0x10, ...plainVarint(BigInt(term))],
@@ -80,7 +75,7 @@ describe('the record encoder', () => {
           let crc = firstCrc;
           for (const item of items) {
             const isEntry = 'data' in item;
-            const data = isEntry ? plainEntry(item) : [...encodeHardState(item)];
+            const data = isEntry ? plainEntry(item) : [...raftpb.HardState.encode(item)];
             crc = crc32c(Uint8Array.from(data), crc);
             expected.push(...plainRecord(isEntry ? RECORD_ENTRY : RECORD_STATE, crc, data));
             if (isEntry) encoder.writeEntry(item);
@@ -101,7 +96,7 @@ describe('the record encoder', () => {
     const encoder = new RecordEncoder(0, new Uint8Array(0));
     const sizes = new Set<number>();
     for (let index = 1; index < 20_000; index++) {
-      const entry = { type: 0, term: 3, index, data: Buffer.from(`value ${index}`) };
+      const entry = { type: 0 as const, term: 3, index, data: Buffer.from(`value ${index}`) };
       const before = encoder.crc;
       encoder.writeEntry(entry);
       const size = varintSize(encoder.crc);
@@ -124,7 +119,7 @@ describe('messages', () => {
       fc.property(entries, states, fc.array(ids, { maxLength: 4 }), (entry, state, members) => {
         const encoded = Uint8Array.from(plainEntry(entry));
         assert.deepEqual(plain(decodeEntry(new ProtoReader(encoded))), plain(entry));
-        assert.deepEqual(decodeHardState(new ProtoReader(encodeHardState(state))), state);
+        assert.deepEqual(decodeHardState(new ProtoReader(raftpb.HardState.encode(state))), state);
         const confState = {
           voters: members,
           learners: members.slice(1),
@@ -132,7 +127,8 @@ describe('messages', () => {
           learnersNext: members.slice(3),
           autoLeave: members.length % 2 === 0,
         };
-        assert.deepEqual(decodeConfState(encodeConfState(confState)), confState);
+        const record = encodeWalSnapshot({ index: 1, term: 1, confState });
+        assert.deepEqual(decodeWalSnapshot(new ProtoReader(record)).confState, confState);
         const snapshot = { index: entry.index, term: entry.term, confState };
         assert.deepEqual(decodeWalSnapshot(new ProtoReader(encodeWalSnapshot(snapshot))), snapshot);
       }),
@@ -188,6 +184,6 @@ describe('varints', () => {
   });
 });
 
-function plain({ type, term, index, data }: LogEntry): unknown[] {
+function plain({ type, term, index, data }: Entry): unknown[] {
   return [type, term, index, ...data];
 }

@@ -36,7 +36,7 @@ async function logOf(count: number) {
   const vote = (term: number) =>
     promised((done) => wal.append({ term, vote: 7n, commit: 0 }, [], done));
   const put = () => {
-    const entry = { type: 0, term: 1, index: ++index, data: Buffer.alloc(600, 1) };
+    const entry = { type: 0 as const, term: 1, index: ++index, data: Buffer.alloc(600, 1) };
     return promised((done) => wal.append(undefined, [entry], done));
   };
   await vote(1);

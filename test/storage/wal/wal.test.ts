@@ -5,8 +5,9 @@ import { describe, it } from 'node:test';
 import { systemClock } from '../../../src/base/clock.js';
 import { silentLogger } from '../../../src/base/logger.js';
 import { ProtoReader } from '../../../src/proto/wire.js';
+import type { Entry, HardState } from '../../../src/raft/types.js';
 import { decodeEntry } from '../../../src/storage/raft-codec.js';
-import type { HardState, LogEntry, WalOptions } from '../../../src/storage/wal/index.js';
+import type { WalOptions } from '../../../src/storage/wal/index.js';
 import {
   createWal,
   listSegments,
@@ -37,16 +38,16 @@ const SMALL: WalOptions = { directory: '/wal', segmentSizeBytes: 4096 };
 
 const dependencies = (disk: MemoryDisk) => ({ disk, clock: systemClock, logger: silentLogger });
 
-function entry(index: number, sizeBytes = 20, term = 1): LogEntry {
+function entry(index: number, sizeBytes = 20, term = 1): Entry {
   return { type: 0, term, index, data: Buffer.alloc(sizeBytes, index) };
 }
 
-const entries = (first: number, count: number, sizeBytes?: number): LogEntry[] =>
+const entries = (first: number, count: number, sizeBytes?: number): Entry[] =>
   Array.from({ length: count }, (_, position) => entry(first + position, sizeBytes));
 
 const state = (commit: number, term = 1, vote = 7n): HardState => ({ term, vote, commit });
 
-function append(wal: Wal, batch: LogEntry[], hardState?: HardState): Promise<void> {
+function append(wal: Wal, batch: Entry[], hardState?: HardState): Promise<void> {
   return new Promise((resolve, reject) => {
     wal.append(hardState, batch, (error) => (error === null ? resolve() : reject(error)));
   });
@@ -190,7 +191,7 @@ describe('group commit', () => {
           const disk = new MemoryDisk();
           const wal = await createWal(SMALL, dependencies(disk), METADATA);
           const order: number[] = [];
-          const written: LogEntry[] = [];
+          const written: Entry[] = [];
           const pending: Promise<void>[] = [];
           for (const [number, { entryCount, sizeBytes, hasState, waits }] of calls.entries()) {
             const batch = entries(written.length + 1, entryCount, sizeBytes);
@@ -266,7 +267,7 @@ describe('segments', () => {
     assert.ok(segments.length > 4);
     for (const segment of segments.slice(1)) {
       const types: number[] = [];
-      let firstEntry: LogEntry | undefined;
+      let firstEntry: Entry | undefined;
       await readRecords(disk, [segment], (type, data, start, end) => {
         types.push(type);
         if (type === RECORD_ENTRY) firstEntry ??= decodeEntry(new ProtoReader(data, start, end));
@@ -543,6 +544,6 @@ async function appendUntilFailure(wal: Wal, count: number): Promise<number> {
   return count;
 }
 
-function plain({ type, term, index, data }: LogEntry) {
+function plain({ type, term, index, data }: Entry) {
   return { type, term, index, data: Buffer.from(data).toString('hex') };
 }

@@ -26,7 +26,7 @@ function appendMore(): void {
     const count = 1 + (last % 7);
     const entries = Array.from({ length: count }, (_, position) => {
       const index = last + position + 1;
-      return { type: 0, term: 1, index, data: Buffer.alloc((index * 31) % 900, index) };
+      return { type: 0 as const, term: 1, index, data: Buffer.alloc((index * 31) % 900, index) };
     });
     last += count;
     const acknowledged = last;
