@@ -15,7 +15,6 @@ export class RaftInvariantError extends Error {
 /** Why a proposal was dropped. */
 export type ProposalDroppedReason =
   | 'no-leader'
-  | 'forwarding-disabled'
   | 'leader-transferring'
   | 'not-a-member'
   | 'uncommitted-size-limit'

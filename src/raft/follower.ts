@@ -65,9 +65,6 @@ export function stepFollower(core: RaftCore, message: Message): void {
 
 function forwardProposal(core: RaftCore, message: Message): void {
   if (core.leader === NO_NODE) throw new ProposalDroppedError('no-leader');
-  if (core.options.disableProposalForwarding) {
-    throw new ProposalDroppedError('forwarding-disabled');
-  }
   forwardToLeader(core, message);
 }
 

@@ -53,8 +53,6 @@ export interface RaftOptions {
   readonly preVote?: boolean | undefined;
   /** Default: `safe`. */
   readonly readOnlyOption?: ReadOnlyOption | undefined;
-  /** Followers drop proposals instead of forwarding them to the leader. Default: false. */
-  readonly disableProposalForwarding?: boolean | undefined;
   /**
    * The leader does not check configuration changes, because the application serialises them. Default: false.
    */
@@ -97,7 +95,6 @@ export function resolveOptions(options: RaftOptions): ResolvedOptions {
     checkQuorum: options.checkQuorum ?? false,
     preVote: options.preVote ?? false,
     readOnlyOption: options.readOnlyOption ?? ReadOnlyOption.safe,
-    disableProposalForwarding: options.disableProposalForwarding ?? false,
     disableConfChangeValidation: options.disableConfChangeValidation ?? false,
     stepDownOnRemoval: options.stepDownOnRemoval ?? false,
   };

@@ -22,7 +22,6 @@ const raft = fc.record({
   preVote: fc.boolean(),
   checkQuorum: fc.boolean(),
   stepDownOnRemoval: fc.boolean(),
-  disableProposalForwarding: fc.boolean(),
   electionTicks: fc.constantFrom(3, 5, 10),
   maxMessageSizeBytes: fc.constantFrom(0, 50, 200, 1_000_000),
   maxInflightMessages: fc.constantFrom(1, 2, 5, 512),

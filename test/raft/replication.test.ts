@@ -383,13 +383,6 @@ test('proposals: forwarded to the leader, or dropped with a reason', () => {
     [MessageType.propose, 2n, 0, 2],
   );
 
-  const keeping = new LoneNode({ raft: { disableProposalForwarding: true } });
-  keeping.step({ type: MessageType.heartbeat, from: 2n, term: 1 });
-  assert.equal(
-    reasonOf(() => keeping.raw.propose([bytes('a')])),
-    'forwarding-disabled',
-  );
-
   const leader = settledLeader({ maxUncommittedSizeBytes: 10 });
   assert.equal(
     reasonOf(() => leader.raw.propose([bytes('x'.repeat(50))])),

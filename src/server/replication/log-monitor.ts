@@ -40,6 +40,21 @@ export interface LogMonitorDependencies {
 }
 
 /**
+ * Counts the ticks for which one write has been in progress. Milliseconds would mislead: after a pause of the
+ * process, a write may be finished although its callback has not run yet.
+ */
+export class StallDetector {
+  #sinceMs: number | undefined;
+  ticks = 0;
+
+  tick(sinceMs: number | undefined): number {
+    this.ticks = sinceMs !== undefined && sinceMs === this.#sinceMs ? this.ticks + 1 : 0;
+    this.#sinceMs = sinceMs;
+    return this.ticks;
+  }
+}
+
+/**
  * Detects that the disk has stopped accepting writes to the log. Raft alone would not notice: heartbeats do
  * not wait for the disk, so a leader with a blocked disk would remain leader, while no entry is applied and
  * no client answered.
@@ -60,12 +75,9 @@ export interface LogMonitorDependencies {
 export class LogMonitor {
   readonly #options: LogMonitorOptions;
   readonly #dependencies: LogMonitorDependencies;
-  /**
-   * The start time of the write that was in progress at the last tick, and the number of ticks since then.
-   */
-  #seenSinceMs: number | undefined;
-  #seenTicks = 0;
-  #isHung = false;
+  readonly #stall = new StallDetector();
+  /** When the write began that hangs; undefined while none does. */
+  #hungSinceMs: number | undefined;
   /** The tick at which the leadership transfer was started. */
   #handedOverAtTick: number | undefined;
 
@@ -78,29 +90,19 @@ export class LogMonitor {
     this.#dependencies.clock.setInterval(() => this.#tick(), this.#options.tickMs);
   }
 
-  /**
-   * Count ticks instead of milliseconds: if the process itself was paused, the write may be finished without
-   * the callback having run yet.
-   */
   #tick(): void {
     const { clock, wal, metrics, driver } = this.#dependencies;
     const sinceMs = wal.writingSinceMs;
-    if (sinceMs === undefined || sinceMs !== this.#seenSinceMs) {
-      if (this.#isHung) this.#ended();
-      this.#seenSinceMs = sinceMs;
-      this.#seenTicks = 0;
-      return;
-    }
-    this.#seenTicks++;
-    if (this.#seenTicks < this.#options.electionTicks) return;
+    if (this.#stall.tick(sinceMs) === 0 && this.#hungSinceMs !== undefined) this.#ended();
+    if (sinceMs === undefined || this.#stall.ticks < this.#options.electionTicks) return;
     metrics.logHungMs = clock.nowMs() - sinceMs;
-    if (!this.#isHung) this.#began();
+    if (this.#hungSinceMs === undefined) this.#began(sinceMs);
     if (driver.isLeader) this.#releaseLeadership();
   }
 
-  #began(): void {
+  #began(sinceMs: number): void {
     const { logger, driver, lessor, metrics } = this.#dependencies;
-    this.#isHung = true;
+    this.#hungSinceMs = sinceMs;
     driver.allowCampaigns(false, 'log hangs');
     lessor.hold();
     logger.error('the disk hangs: a write to the log does not finish', {
@@ -110,8 +112,8 @@ export class LogMonitor {
 
   #ended(): void {
     const { clock, logger, driver, lessor, metrics } = this.#dependencies;
-    const tookMs = Math.round(clock.nowMs() - (this.#seenSinceMs ?? 0));
-    this.#isHung = false;
+    const tookMs = Math.round(clock.nowMs() - (this.#hungSinceMs ?? 0));
+    this.#hungSinceMs = undefined;
     metrics.logHungMs = 0;
     this.#handedOverAtTick = undefined;
     lessor.resume();
@@ -123,7 +125,7 @@ export class LogMonitor {
     const { driver, logger } = this.#dependencies;
     const { memberId, electionTicks } = this.#options;
     if (this.#handedOverAtTick !== undefined) {
-      if (this.#seenTicks - this.#handedOverAtTick < electionTicks) return;
+      if (this.#stall.ticks - this.#handedOverAtTick < electionTicks) return;
       logger.warn(
         'stepped down: the disk hangs, and no other member has taken over the leadership',
       );
@@ -144,7 +146,7 @@ export class LogMonitor {
     const { driver, cluster, logger } = this.#dependencies;
     const [successor = NO_NODE] = successorsOf(this.#options.memberId, cluster, driver);
     if (successor === NO_NODE) return;
-    this.#handedOverAtTick = this.#seenTicks;
+    this.#handedOverAtTick = this.#stall.ticks;
     logger.warn('transferring the leadership, because the disk hangs', {
       'transferee-member-id': formatNodeId(successor),
     });

@@ -4,7 +4,7 @@ import type { Cluster } from '../../membership/index.js';
 import { formatNodeId } from '../../raft/index.js';
 import type { Backend } from '../../storage/backend/index.js';
 import type { MemberMetrics } from '../metrics.js';
-import { type LogMonitorOptions, successorsOf } from './log-monitor.js';
+import { type LogMonitorOptions, StallDetector, successorsOf } from './log-monitor.js';
 import type { RaftDriver } from './raft-driver.js';
 
 /** LevelDB itself holds writes back for a second or two when its merges are behind. */
@@ -33,9 +33,7 @@ export interface StoreMonitorDependencies {
 export class StoreMonitor {
   readonly #options: LogMonitorOptions;
   readonly #dependencies: StoreMonitorDependencies;
-  /** The start of the write that was in progress at the last tick, and the ticks since then. */
-  #seenSinceMs: number | undefined;
-  #seenTicks = 0;
+  readonly #stall = new StallDetector();
 
   constructor(options: LogMonitorOptions, dependencies: StoreMonitorDependencies) {
     this.#options = options;
@@ -46,19 +44,14 @@ export class StoreMonitor {
     this.#dependencies.clock.setInterval(() => this.#tick(), this.#options.tickMs);
   }
 
-  /** Counts ticks, as `LogMonitor` does, so that a pause of the process is no hang. */
   #tick(): void {
     const { clock, logger, backend, metrics, driver } = this.#dependencies;
     const { tickMs, electionTicks } = this.#options;
     const sinceMs = backend.writingSinceMs;
-    if (sinceMs === undefined || sinceMs !== this.#seenSinceMs) {
-      if (metrics.storeHungMs > 0) this.#ended();
-      this.#seenSinceMs = sinceMs;
-      this.#seenTicks = 0;
-      return;
-    }
-    const hungTicks = ++this.#seenTicks - Math.max(electionTicks, Math.ceil(MIN_HUNG_MS / tickMs));
-    if (hungTicks < 0) return;
+    const ticks = this.#stall.tick(sinceMs);
+    if (ticks === 0 && metrics.storeHungMs > 0) this.#ended();
+    const hungTicks = ticks - Math.max(electionTicks, Math.ceil(MIN_HUNG_MS / tickMs));
+    if (sinceMs === undefined || hungTicks < 0) return;
     metrics.storeHungMs = clock.nowMs() - sinceMs;
     if (hungTicks === 0) {
       driver.allowCampaigns(false, 'store hangs');
