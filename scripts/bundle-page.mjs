@@ -1,4 +1,4 @@
-// Puts the page to look inside (ui/) into dist/page, for src/ui to serve. A part of `npm run build`.
+// Bundles the web UI (ui/) into dist/page, for src/ui to serve. A part of `npm run build`.
 import { copyFileSync, mkdirSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { build } from 'esbuild';

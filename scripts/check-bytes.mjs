@@ -1,5 +1,5 @@
-// Arguments and lines of the command-line programs need not be UTF-8 (src/base/byte-text.ts). Buffer.from() would
-// make another key or value out of them without a word, so text becomes bytes with bytesOfText() alone.
+// Arguments and lines of the command-line programs need not be UTF-8 (src/base/byte-text.ts). Buffer.from()
+// would silently change such a key or value, so only bytesOfText() may convert text to bytes.
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 

@@ -9,7 +9,7 @@ const SIMULATED = [
   ...['backup', 'server', 'recovery', 'start', 'findings', 'api'],
 ];
 
-/** What gives other results each time, or reaches out of the process. */
+/** APIs that are not deterministic, or that reach outside the process. */
 const OUTSIDE = {
   timers: /(?<![.\w#])(?:setTimeout|setInterval|setImmediate)\(|from 'node:timers/,
   time: /\bDate\.now\b|\bnew Date\(\)|(?<![.\w])performance\.now\b|\bprocess\.hrtime\b/,
@@ -19,7 +19,7 @@ const OUTSIDE = {
   threads: /from 'node:(?:worker_threads|child_process)'/,
 };
 
-/** The files that own something of it, or need it although nobody simulates it. */
+/** The files that wrap such an API, or use one in code that is not simulated. */
 const ALLOWED = {
   'base/clock.ts': ['timers', 'time'],
   'base/random.ts': ['randomness'],
@@ -36,7 +36,7 @@ const ALLOWED = {
   'base/cgroups.ts': ['disk'],
   // It only parses addresses.
   'base/go/proxy.ts': ['network'],
-  // Where keys lie in a table of hashes, which nobody sees.
+  // Only affects the positions of keys in a hash table, which are not observable.
   'mvcc/key-index/key-table.ts': ['randomness'],
   // A thread of its own, beside the member, hashes passwords.
   'auth/password-thread.ts': ['randomness', 'threads'],

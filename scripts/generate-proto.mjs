@@ -418,7 +418,7 @@ const walk = (namespace) => {
 };
 walk(root);
 
-/** Messages that the services of clients exchange, as data: for who converts any of them. */
+/** Describes the messages of the client services as data, for code that converts any message. */
 function generateDescriptors() {
   const messages = new Map();
   const enums = new Map();

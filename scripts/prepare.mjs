@@ -8,7 +8,7 @@ process.chdir(resolve(import.meta.dirname, '..'));
 const { env } = process;
 
 const isGlobal = env.npm_config_global === 'true' || env.npm_config_location === 'global';
-/** Somebody installs the dependencies of a clone, and has chosen which. */
+/** The user installs the dependencies of a clone, and has chosen which ones to omit. */
 const isOwnInstall =
   ['ci', 'install'].includes(env.npm_command) &&
   !isGlobal &&
@@ -22,7 +22,7 @@ function run(program, args, options) {
   if (status !== 0) process.exit(status ?? 1);
 }
 
-/** Installs what the lock file names, here, whatever the calling npm was told. */
+/** Installs the packages of the lock file in this directory, whatever flags the calling npm has. */
 function installTools() {
   const here = ['--no-global', '--location=project', '--prefix=.', '--no-dry-run'];
   const args = ['ci', '--include=dev', '--ignore-scripts', ...here];

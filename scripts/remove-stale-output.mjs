@@ -1,4 +1,4 @@
-// Removes from dist/ what was compiled of source files that are gone: the test runner would run it still.
+// Removes the output of deleted source files from dist/. Otherwise the test runner would still run it.
 import { existsSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 

@@ -39,8 +39,8 @@ const isLong = process.env.KVORUM_TEST_LONG === '1';
 const isFull = isLong || process.env.KVORUM_TEST_FULL === '1';
 
 /**
- * These talk to a whole server from outside, and must not be able to tell its transports apart. The slow
- * tier repeats the first over grpc-js, and at full size all of them.
+ * These test a whole server from outside, and must pass with both transports. The slow tier repeats the first
+ * over grpc-js, and at full size all of them.
  */
 const COMPAT_TESTS = [
   'apiserver-trace',

@@ -28,7 +28,7 @@ const USUAL_COMMANDS = [
   ['user', 'add', 'a:password'],
   ['user', 'grant-role', 'a', 'a'],
   ['auth', 'enable'],
-  // Nobody answers to TLS here, but what asks is compiled.
+  // The TLS connection fails here, but the client's code for it gets compiled.
   [
     'get',
     'a',

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 const MAX_OUTPUT_BYTES = 64 << 20;
 
 export const programs = {
-  /** Returns the standard output. @throws Error with the program's words, if it fails */
+  /** Returns the standard output. @throws Error with the program's output, if it fails */
   run([program, ...args], options = {}) {
     const all = { encoding: 'utf8', maxBuffer: MAX_OUTPUT_BYTES, ...options };
     const { status, stdout, stderr, error } = spawnSync(program, args, all);

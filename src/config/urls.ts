@@ -150,7 +150,7 @@ export function parseUrls(list: string): EtcdUrl[] {
 }
 
 /**
- * The valid list that a refused one may stand for. It is only advice: ids are made from URLs, and a
+ * Suggests a valid list for one that was refused. It is never used automatically: ids are made from URLs, and a
  * missing scheme may be `https`.
  */
 export function meantUrls(list: string): string | undefined {

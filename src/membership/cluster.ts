@@ -44,11 +44,11 @@ export class Cluster {
   readonly #records: MembershipRecords;
   /** The limit for changes that this member proposes. */
   readonly maxLearners: number;
-  /** Set during a move. Members are shown at these addresses; what is stored or decided ignores it. */
+  /** Set during a move. Members are shown at these addresses, but the stored state and all decisions ignore it. */
   destination: Destination | undefined;
-  /** A move was applied, and may have taken this member's client URLs. */
+  /** A move was applied. It may have cleared this member's client URLs. */
   onMoved?: () => void;
-  /** The revision with which a restore has begun this history; 0 if none has. Entries never change it. */
+  /** The revision at which a restore began this timeline; 0 if there was none. Entries never change it. */
   restoredRevision = 0;
   readonly #logger: Logger;
   readonly #members = new Map<bigint, Member>();
@@ -206,7 +206,7 @@ export class Cluster {
     const after = ({ id, peerUrls }: Member): readonly string[] =>
       addresses[formatId(id)] ?? peerUrls;
     const urls = this.storedMembers().flatMap(after);
-    // Several members may propose the same move, and a late one must not undo what came since.
+    // Several members may propose the same move. A late proposal must not undo later changes.
     const isRepeated = areSameUrls(proposer.peerUrls, after(proposer));
     if (isRepeated || new Set(urls).size < urls.length) throw new EtcdError('PeerURLExist');
   }

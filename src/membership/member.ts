@@ -12,7 +12,7 @@ export interface Member {
   readonly moved?: Landmark & { readonly peerUrls: readonly string[] };
 }
 
-/** An entry of the log by which members compare their histories. */
+/** An entry of the Raft log by which members check that they are on the same timeline. */
 export interface Landmark {
   readonly index: number;
   readonly term: number;
@@ -20,7 +20,7 @@ export interface Landmark {
 
 /** How a cluster of two uses its witness. */
 export interface WitnessUse {
-  /** Random. It tells this cluster's records from those of another, which may have the same ids. */
+  /** Random. It distinguishes this cluster's records from those of another cluster with the same ids. */
   readonly lineage: string;
   /** The index of the entry that has switched the witness on; 0 if it is off. */
   readonly epoch: number;
@@ -31,7 +31,7 @@ export type Addresses = Readonly<Record<string, readonly string[]>>;
 
 /** Where the members are, while the store still has their old addresses. */
 export interface Destination {
-  /** Before it has this entry, the store cannot show that the move is over. */
+  /** Until the store has applied this entry, it cannot show that the move is over. */
   readonly index: number;
   /** That entry is the move, and is committed. */
   readonly isDecided: boolean;

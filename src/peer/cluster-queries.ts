@@ -123,8 +123,8 @@ export class ClusterQueries {
   }
 
   /**
-   * A fact about a member, from the first of its URLs that answers. Undefined if it does not tell: it
-   * is an etcd, or a kvorum from before that fact. Silence is no answer, and rejects.
+   * A fact about a member, from the first of its URLs that answers. Undefined if the member does not report it:
+   * it is an etcd or an earlier kvorum. Rejects if no URL answers.
    */
   fact<Name extends FactName>(
     urls: readonly string[],
@@ -145,7 +145,7 @@ export class ClusterQueries {
     return this.#view(url, 'hasHadLeader');
   }
 
-  /** Like {@link fact}; a member without data tells only this. */
+  /** Like {@link fact}. This is the only fact that a member without data reports. */
   standing(url: string, question: StandingQuestion = {}): Promise<Standing | undefined> {
     return this.#view(url, 'standing', questionHeaders(question));
   }

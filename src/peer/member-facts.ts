@@ -1,11 +1,11 @@
-/** What a kvorum tells about itself at `GET /kvorum/member`, in JSON with ids in hexadecimal. */
+/** What a kvorum reports about itself at `GET /kvorum/member`, in JSON with ids in hexadecimal. */
 import { PeerRequestError } from './errors.js';
 import { parseId } from './headers.js';
 import { objectFields, parseJson, stringList } from './json.js';
 import { decodeStanding, encodeStanding, type Standing } from './standing.js';
 
 export interface MemberFacts {
-  /** Of kvorum; `/version` tells that of etcd. */
+  /** kvorum's version; `/version` reports the etcd version. */
   readonly version: string;
   readonly id: bigint;
   readonly standing: Standing;
@@ -29,13 +29,13 @@ export interface MemberFacts {
   readonly promoting: readonly bigint[];
 }
 
-/** Safety never rests on it. */
+/** A member's view of the witness. Safety never depends on it. */
 export interface WitnessReport {
   readonly appliedIndex: number;
   /** The member's `WitnessUse` at that index; empty and 0 if it has none. */
   readonly lineage: string;
   readonly epoch: number;
-  /** Whether its own look at the witness has shown a problem. */
+  /** Whether the member's own check of the witness has found a problem. */
   readonly isTroubled: boolean;
 }
 
@@ -71,7 +71,7 @@ export const FACT_DECODERS: { [Name in FactName]: (json: unknown) => MemberFacts
   promoting: idList,
 };
 
-/** A route that tells one fact. kvorum 0.1 has only these. */
+/** A route that reports one fact. kvorum 0.1 has only these. */
 interface FactView {
   readonly fact: FactName;
   readonly write: (facts: MemberFacts) => string;

@@ -2,7 +2,7 @@ import type { LookupAddress, LookupOptions } from 'node:dns';
 import type { LookupFunction } from 'node:net';
 import type { Clock } from '../base/clock.js';
 
-/** A name is answered from memory if the system needs longer. */
+/** If the system takes longer than this to resolve a name, the last known addresses are used. */
 const PATIENCE_MS = 500;
 
 export type ResolveName = (name: string, options: LookupOptions) => Promise<LookupAddress[]>;

@@ -72,7 +72,7 @@ export interface PeerHandlers {
    */
   saveSnapshot(message: Message, database: AsyncIterable<Buffer>): Promise<void>;
 
-  /** Whether the member with this id was removed from the cluster. It is then told so and stops. */
+  /** Whether the member with this id was removed from the cluster. Its requests are then refused, and it stops. */
   isRemoved(id: NodeId): boolean;
 
   /** Messages to this member were lost. */

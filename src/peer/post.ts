@@ -22,5 +22,5 @@ export function isRemovedResponse(error: unknown): boolean {
   return error instanceof PeerRequestError && error.status === 403 && tellsRemoval(error.body);
 }
 
-/** A removal is stored for good, and a proxy in front of a member may answer 403 or 410, too. */
+/** A member stores its removal permanently, so the status is not enough: a proxy may answer 403 or 410, too. */
 export const tellsRemoval = (body: string): boolean => body.includes('removed member');

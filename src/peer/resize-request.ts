@@ -3,11 +3,11 @@ import { PeerRequestError } from './errors.js';
 import { parseId } from './headers.js';
 import { integerField, objectFields, parseJson } from './json.js';
 
-/** Tells a member with `--cluster-size` of a new size (`/kvorum/resize`). */
+/** Announces a new size to a member with `--cluster-size` (`/kvorum/resize`). */
 export interface ResizeRequest {
   readonly clusterId: bigint;
   readonly size: number;
-  /** Remove the members beyond that size. Otherwise it only decides who may join. */
+  /** Whether to remove the members beyond that size. Otherwise the size only limits who may join. */
   readonly removes: boolean;
 }
 

@@ -6,31 +6,31 @@ import { integerField, objectFields, stringList } from './json.js';
 const STAGES = ['blank', 'prepared', 'founded', 'running'] as const;
 const LEADER_STATES = ['now', 'earlier', 'never'] as const;
 
-/** How a member answers the question whose cluster and history it has (`/kvorum/standing`). */
+/** A member's answer to `/kvorum/standing`: the cluster and the timeline that it belongs to. */
 export interface Standing {
   readonly clusterId: bigint;
   /**
    * - `blank`: it has no data.
-   * - `prepared`: it has no data, and is ready to found the cluster from `origin`.
+   * - `prepared`: it has no data, and is ready to bootstrap from the initial state `origin`.
    * - `founded`: its data begins with `origin`, and it knows of no leader yet.
    * - `running`: it knows that the cluster has had a leader.
    */
   readonly stage: (typeof STAGES)[number];
-  /** Names the state with which the cluster begins; '' if `blank` or `running`. */
+  /** Identifies the initial state of the cluster; '' if `blank` or `running`. */
   readonly origin: string;
   /** Its `--cluster-size`, if that differs from its `--initial-cluster`. */
   readonly size?: number | undefined;
-  /** Its `--new-addresses`. No move is under way for a member whose data has its address. */
+  /** Its `--new-addresses`. `isUnderWay` is false if its data already has its new address. */
   readonly move?: {
     readonly list: string;
     readonly memberId: bigint;
     readonly isUnderWay: boolean;
   };
-  /** Random. A start that dials an address recognizes itself by it. */
+  /** A random value, by which a starting member notices that it has dialed itself. */
   readonly caller?: string;
   /** Some of its committed entries, in their order. An earlier kvorum has them only with a move. */
   readonly landmarks?: readonly CommittedEntry[];
-  /** It has no data, and its flags would found the cluster `clusterId`. */
+  /** It has no data, and its flags would bootstrap the cluster `clusterId`. */
   readonly founds?: boolean;
   /** Undefined while it starts, or if it is an earlier kvorum. */
   readonly history?: HistoryReport;
@@ -39,27 +39,27 @@ export interface Standing {
 export interface CommittedEntry {
   readonly index: number;
   readonly term: number;
-  /** The CRC-32C of its data. Only the last request has one, and the entry that was asked for. */
+  /** The CRC-32C of the entry's data. Set only for the last request and for the entry that was asked for. */
   readonly checksum?: number;
 }
 
 export interface HistoryReport {
-  /** The revision with which a restore has begun this history; 0 if it began empty. */
+  /** The revision at which a restore began this timeline; 0 if it began empty. */
   readonly restoredRevision: number;
-  /** Those that it advertises. A cached DNS answer may lead to another member. */
+  /** The URLs that it advertises. A cached DNS answer may have led to another member. */
   readonly peerUrls: readonly string[];
   /** Whether it has a leader, or has had one since its start. */
   readonly leader: (typeof LEADER_STATES)[number];
   /** If it is the leader itself: its term, and the index of its last entry. */
   readonly leads?: CommittedEntry;
   readonly hasRemovedAsker: boolean;
-  /** The last entry that it has applied, if the asker has not served up to that; otherwise 0. */
+  /** Its applied index, if the asking member has not served up to that index; otherwise 0. */
   readonly askerUnusedIndex: number;
 }
 
-/** What a member with data adds to the question. It travels in headers, which others ignore. */
+/** What a member with data adds to the question. It is sent in headers, which other versions ignore. */
 export interface StandingQuestion {
-  /** To a member without data, the question is a call like any other. */
+  /** Identifies the asking member. A member without data treats this like any other {@link Call}. */
   readonly asker?: Pick<Call, 'clusterId' | 'from' | 'peerUrls'> | undefined;
   /** The asker's last committed request, whose checksum it wants to compare. */
   readonly index?: number | undefined;

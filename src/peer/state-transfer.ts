@@ -20,7 +20,7 @@ const MAX_PIECE_BYTES = 1 << 30;
 export interface StateRequest {
   readonly clusterId: bigint;
   readonly memberId: bigint;
-  /** The state must include this entry, where the member's log begins. */
+  /** The state must include this entry, at which the member's WAL begins. */
   readonly minIndex: number;
   readonly dataFormat: number;
 }

@@ -278,7 +278,7 @@ const MAX_BYTEWISE_COPY_BYTES = 64;
  */
 export class ProtoWriter {
   private buffer: Buffer;
-  /** All of `buffer`. Asking that for its memory at each message makes a copy of 330 bytes a third slower. */
+  /** The memory of `buffer`. Reading `buffer.buffer` for each message makes a copy of 330 bytes a third slower. */
   private memory: ArrayBufferLike;
   private position: number;
 

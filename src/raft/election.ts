@@ -112,8 +112,8 @@ export function handleVoteRequest(core: RaftCore, request: Message): void {
 }
 
 /**
- * The member that has run alone leads again until it has listed its partner. Of two equal logs only
- * one can end in such a term of its own, so the two never refuse each other.
+ * A member that has run alone must lead again until the witness lists its partner. So it refuses a candidate
+ * with an equal log. Only one of the two can have written that last term, so they never refuse each other.
  */
 function precedesPartner(core: RaftCore, last: { term: number; index: number }): boolean {
   const record = core.witness?.seen;

@@ -49,7 +49,7 @@ import {
 import { needsWitness, useWitness, witnessRead, witnessWritten } from './witness/rules.js';
 import type { WitnessRecord } from './witness/state.js';
 
-/** A founding member of a new cluster. */
+/** An initial member of a new cluster. */
 export interface BootstrapPeer {
   readonly id: NodeId;
   /** The context of the entry that adds it. */

@@ -1,5 +1,5 @@
 /**
- * The file system as a dependency. The interface contains only what the log and the snapshot files need, so
+ * The file system as a dependency. The interface contains only what the WAL and the snapshot files need, so
  * that a simulation can implement it and tear writes, lose unsynced data, or fail. Writes and syncs take
  * callbacks because they are frequent; all other methods return promises.
  */

@@ -2,7 +2,7 @@ import { readFile, realpath, stat } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 
 /**
- * Whether a process holds a lock on a file, as etcd does on its log and its database. Linux lists all locks
+ * Whether a process holds a lock on a file, as etcd does on its WAL and its database. Linux lists all locks
  * by device and inode in /proc/locks. The result is false on other systems, and on file systems such as
  * btrfs, where the list contains another device number. Node itself cannot lock files in this way.
  */

@@ -195,7 +195,7 @@ describe(`a damaged log (again with KVORUM_TEST_SEED=${seed})`, () => {
       someFrame(inBackend, new Dice(seed)).start,
     );
     const member = await memberOn(context, directory);
-    await assert.rejects(member.start(), /the end of the log is missing/);
+    await assert.rejects(member.start(), /the end of the WAL is missing/);
     rmSync(syncMarkPath(walDirectory(directory)));
     await member.start();
     await verifyServed(member, inBackend, writesBefore(inBackend, offset));

@@ -388,7 +388,7 @@ test('a slow write does not let empty founders campaign beside a restored one', 
     if (/the disk hangs/.test(message)) machine.disk.unhang();
   };
   await assertStayOut(cluster, b, c);
-  assert.match(cluster.log.join('\n'), /the disk accepts writes to the log again/);
+  assert.match(cluster.log.join('\n'), /the disk accepts writes to the WAL again/);
   cluster.network.healAll();
   await start(cluster, a, b, c);
   assert.deepEqual(await cluster.keysAt(b), ['kept']);

@@ -30,7 +30,7 @@ export function blockingChange(core: RaftCore, index: number): number | undefine
   return core.log.unappliedConfChange(index, (entry) => {
     if (entry.type !== EntryType.confChange) return true;
     const { type, nodeId } = decodeConfChange(entry.data);
-    // These two replace a lost partner, which must not depend on that partner after a crash.
+    // These two changes replace a lost partner. They must not need that partner, even after a crash.
     const isHarmless = type === ConfChangeType.removeNode || type === ConfChangeType.addLearnerNode;
     return !isHarmless || nodeId === core.id;
   });

@@ -53,7 +53,7 @@ export function witnessRead(
 ): WitnessRecord | undefined {
   if (record.epoch !== witness.epoch) return undefined;
   witness.seen = record;
-  // Somebody has put another record in the place of this leader's.
+  // Another member has replaced this leader's record.
   if (witness.isAlone && !listsOnly(core, record)) witness.isAlone = false;
   if (record.term > core.term) {
     if (core.state === RaftState.leader) becomeFollower(core, core.term, NO_NODE);
@@ -130,7 +130,7 @@ function listPartner(
   record: WitnessRecord,
 ): NodeId[] | undefined {
   if (record.members.length === 2 || !mayListPartner(core, witness)) return undefined;
-  // From here on every commit needs the partner, so that it stays complete once it is.
+  // From here on every commit needs the partner. So once it has all committed entries, it never lacks one.
   witness.isAlone = false;
   witness.requested = undefined;
   const match = core.tracker.get(witness.partner)?.match ?? 0;

@@ -2,7 +2,7 @@ import type { NodeId } from '../types.js';
 
 /** What a witness stores. It is only ever replaced by compare-and-swap. */
 export interface WitnessRecord {
-  /** The index of the entry that has switched the witness on. A record of another epoch says nothing. */
+  /** The index of the entry that switched the witness on. A record of another epoch is ignored. */
   readonly epoch: number;
   /** The term of the member that has written it. */
   readonly term: number;
@@ -27,7 +27,7 @@ export class WitnessState {
   isAlone = false;
   /** Ticks for which the partner has let this leader or candidate wait. */
   waitedTicks = 0;
-  /** Candidate only: it asks the witness for this term, which a new election would spoil. */
+  /** Candidate only: it is asking the witness for this term, so it must not start another election yet. */
   isClaiming = false;
   /** Leader only: whether the partner has answered since the last tick. */
   hasHeard = false;

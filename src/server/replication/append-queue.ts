@@ -14,8 +14,8 @@ import type { Wal } from '../../storage/wal/index.js';
 import type { ApplyQueue } from './apply-queue.js';
 
 /**
- * Further appends wait while this much is queued in the write-ahead log: a leader may send a
- * follower with a slow disk much more than the log's limit (128 MiB).
+ * Further appends wait while this much is queued in the WAL. A leader may send a follower with a slow disk much
+ * more than the WAL's limit (128 MiB).
  */
 const MAX_WAL_PENDING_BYTES = 64 * 1024 * 1024;
 /** Entries that arrive while a snapshot is loaded stay in memory. Beyond this size, they wait. */
@@ -55,7 +55,7 @@ interface Loading {
   entriesBytes: number;
 }
 
-/** Makes Raft's entries, votes and snapshots durable, in order, and only then tells anybody. */
+/** Makes Raft's entries, votes and snapshots durable, in order, and only then delivers the responses. */
 export class AppendQueue {
   readonly #memberId: NodeId;
   readonly #driver: AppendDriver;
@@ -112,7 +112,7 @@ export class AppendQueue {
     }
   }
 
-  /** Appends wait while the log's queue is full, and until a snapshot before them is in the log. */
+  /** Appends wait while the WAL's queue is full, and until a snapshot before them is in the WAL. */
   #mustWait(message: Message): boolean {
     if (this.#wal.pendingBytes > MAX_WAL_PENDING_BYTES) return true;
     if (this.#installing === undefined) return false;

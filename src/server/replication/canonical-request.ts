@@ -46,8 +46,8 @@ const REWRITES = new Map<RequestKind, Rewrite>([
 ]);
 
 /**
- * Encodes a client's request again, in the usual way. Members of etcd before 3.7 read unusual encodings differently, and
- * some of them end such a member at each start. Throws WireError if the request cannot be read at all.
+ * Encodes a client's request again, in the canonical form. etcd before 3.7 reads unusual encodings differently,
+ * and some of them crash it at every start. Throws WireError if the request is invalid.
  */
 export function canonicalRequest(kind: RequestKind, body: Uint8Array): Uint8Array {
   return REWRITES.get(kind)?.(body) ?? body;

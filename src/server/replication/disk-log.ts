@@ -9,17 +9,17 @@ import {
 } from '../../raft/index.js';
 import type { LogPiece, Wal } from '../../storage/wal/index.js';
 
-/** Read at once: some ten milliseconds of work, in several turns. */
+/** Bytes per read: about ten milliseconds of work, spread over several turns. */
 const PIECE_BYTES = 2 << 20;
-/** Members that can be served at the same time without taking each other's pieces away. */
+/** This many lagging members can be served at once without evicting each other's cached entries. */
 const MAX_PIECES = 6;
-/** The pieces are given up when none was read for so long. */
+/** The cache is emptied when nothing was read for this long. */
 const KEEP_MS = 10_000;
 
 export interface DiskLogDependencies {
   readonly storage: MemoryStorage;
   readonly wal: Pick<Wal, 'readPiece'>;
-  /** Is told when it is worth asking again. */
+  /** Is notified when a read has ended, so that Raft asks again. */
   readonly driver: { resumeAppends(): void };
   readonly clock: Clock;
   readonly logger: Logger;
@@ -84,7 +84,7 @@ export class DiskLog implements EvictedEntries {
       .catch((error: unknown) => {
         // A truncation or a snapshot may have made them needless meanwhile.
         if (first < storage.oldestIndex()) return;
-        logger.warn('cannot read past entries from the log', { first, error: errorText(error) });
+        logger.warn('cannot read past entries from the WAL', { first, error: errorText(error) });
         storage.compact(last);
       })
       .then(() => {

@@ -1,6 +1,6 @@
 import { ProtoReader, ProtoWriter } from '../../proto/wire.js';
 
-/** Encodes etcdserverpb.Metadata {1 NodeID, 2 ClusterID}, which is at the start of every log segment. */
+/** Encodes etcdserverpb.Metadata {1 NodeID, 2 ClusterID}, which is at the start of every WAL segment. */
 export function encodeMetadata(member: bigint, cluster: bigint): Buffer {
   const writer = new ProtoWriter(64);
   writer.uint64(cluster);

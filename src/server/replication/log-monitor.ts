@@ -8,7 +8,7 @@ import type { MemberMetrics } from '../metrics.js';
 import type { RaftDriver } from './raft-driver.js';
 
 const NOTHING = Buffer.alloc(0);
-/** When the member stops, how long it waits for a pending write to the log, and how often it checks. */
+/** When the member stops, how long it waits for a pending write to the WAL, and how often it checks. */
 const LAST_WRITE_MS = 5000;
 const LAST_WRITE_CHECK_MS = 250;
 
@@ -55,9 +55,9 @@ export class StallDetector {
 }
 
 /**
- * Detects that the disk has stopped accepting writes to the log. Raft alone would not notice: heartbeats do
- * not wait for the disk, so a leader with a blocked disk would remain leader, while no entry is applied and
- * no client answered.
+ * Detects that the disk has stopped accepting writes to the WAL. Raft alone would not notice: heartbeats do not
+ * wait for the disk, so a leader with a blocked disk would remain leader, while no entry is applied and no
+ * client answered.
  *
  * 1. If one write takes longer than an election timeout, the disk counts as blocked. The member reports this,
  *    does not campaign, and stops the time of its leases.
@@ -105,7 +105,7 @@ export class LogMonitor {
     this.#hungSinceMs = sinceMs;
     driver.allowCampaigns(false, 'log hangs');
     lessor.hold();
-    logger.error('the disk hangs: a write to the log does not finish', {
+    logger.error('the disk hangs: a write to the WAL does not finish', {
       tookMs: Math.round(metrics.logHungMs),
     });
   }
@@ -118,7 +118,7 @@ export class LogMonitor {
     this.#handedOverAtTick = undefined;
     lessor.resume();
     driver.allowCampaigns(true, 'log hangs');
-    logger.warn('the disk accepts writes to the log again', { tookMs });
+    logger.warn('the disk accepts writes to the WAL again', { tookMs });
   }
 
   #releaseLeadership(): void {

@@ -27,9 +27,9 @@ export const MAX_UNAPPLIED_ENTRIES = 5000;
 const MAX_UNAPPLIED_BEFORE_LEASE_ENDS = 10_000;
 /** Bytes per batch of proposals. */
 const MAX_BATCH_BYTES = 16 * 1024 * 1024;
-/** With fewer waiting requests, none is held: it would wait for a round trip, and save little. */
+/** With fewer waiting requests, a batch is never held back: it would wait for a round trip, and save little. */
 export const MIN_WAITING_TO_HOLD = 64;
-/** With more waiting bytes, none is held: appends are large anyway, and have to overlap to fill the link. */
+/** With more waiting bytes, a batch is never held back: large appends must overlap to use the bandwidth. */
 export const MAX_WAITING_BYTES_TO_HOLD = 2 * 1024 * 1024;
 /** How often to look for requests that have timed out. */
 const TIMEOUT_SWEEP_MS = 250;

@@ -34,7 +34,7 @@ export type CampaignBan = 'log hangs' | 'store hangs' | 'no data' | 'history';
 /** The owner of the log and the state. */
 export interface DriverOwner extends ApplyOwner, SnapshotOwner {
   roleChanged(state: SoftState): void;
-  /** The member must stop: its log could not be written, or its state may be wrong. */
+  /** The member must stop: its WAL could not be written, or its state may be wrong. */
   failed(error: Error): void;
 }
 

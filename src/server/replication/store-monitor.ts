@@ -9,7 +9,7 @@ import type { RaftDriver } from './raft-driver.js';
 
 /** LevelDB itself holds writes back for a second or two when its merges are behind. */
 const MIN_HUNG_MS = 5000;
-/** A transfer holds up writes for one of them if the successor does not take over. */
+/** Each transfer blocks writes for one election timeout if the successor does not take over. */
 const ELECTION_TIMEOUTS_PER_TRANSFER = 5;
 
 export interface StoreMonitorDependencies {
@@ -25,10 +25,9 @@ export interface StoreMonitorDependencies {
 }
 
 /**
- * Does for the store's disk what `LogMonitor` does for the log's. Raft goes on without the store, but once
- * its buffer is full nothing is applied, and a leader would not know new leases. So the member does not
- * campaign, and offers its leadership to the others in turn. It never just steps down: their stores may
- * hang too.
+ * Like `LogMonitor`, but for the store's disk. Raft goes on without the store, but once its buffer is full
+ * nothing is applied, and a leader would not know new leases. So the member does not campaign, and offers its
+ * leadership to the others in turn. It never just steps down: their stores may hang too.
  */
 export class StoreMonitor {
   readonly #options: LogMonitorOptions;
@@ -59,7 +58,7 @@ export class StoreMonitor {
       logger.error('the disk hangs: a write to the store does not finish', { tookMs });
     }
     const attempt = hungTicks / (ELECTION_TIMEOUTS_PER_TRANSFER * electionTicks);
-    // If the log hangs too, its monitor decides.
+    // If the WAL hangs too, `LogMonitor` handles the leadership.
     if (driver.isLeader && Number.isInteger(attempt) && metrics.logHungMs === 0)
       this.#transfer(attempt);
   }

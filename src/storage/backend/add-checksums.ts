@@ -15,8 +15,9 @@ export interface OpenStore {
 }
 
 /**
- * Writes them again, about a megabyte in each step, and yields the size that it has read. The progress is stored, so it goes on
- * after a restart. A crash can lose the progress and keep the records, so one with a checksum says nothing about later ones.
+ * Rewrites the records, about a megabyte in each step, and yields the size that it has read. The progress is
+ * stored, so the work continues after a restart. A crash can keep rewritten records but lose the progress, so a
+ * record with a checksum does not prove that later ones have one.
  */
 export async function* addChecksums(store: OpenStore): AsyncGenerator<number> {
   const { database, queue } = store;

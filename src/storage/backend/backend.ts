@@ -103,7 +103,7 @@ export class Backend {
   }
 
   #storeOn(database: CheckedDatabase): OpenStore {
-    // What a snapshot is replacing does not matter.
+    // Damage does not matter in content that a snapshot is replacing.
     const matters = (): boolean =>
       database === this.#store.database && this.#replacing === undefined;
     database.onDamage = (damage) => {
@@ -438,8 +438,8 @@ export class Backend {
   }
 
   /**
-   * The content cannot be believed: the backend fails, and leaves a note with which it does not open again.
-   * It calls this itself for the damage that it finds.
+   * Reports that the content cannot be trusted. The backend fails, and writes a note that keeps it from opening
+   * again. It calls this itself for the damage that it finds.
    */
   reportDamage(found: Error): void {
     if (this.#failure !== undefined || this.#closing !== undefined) return;
@@ -452,7 +452,7 @@ export class Backend {
     this.#fail(damage, 'the store is damaged');
   }
 
-  /** When the write began that the disk has not finished, if there is one. */
+  /** When the write in progress began; undefined if there is none. */
   get writingSinceMs(): number | undefined {
     return this.#store.queue.writingSinceMs;
   }

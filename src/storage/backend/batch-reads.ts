@@ -12,7 +12,7 @@ export class BatchReads {
   readonly #reads = new Set<Promise<unknown>>();
   readonly #writes = new Set<Promise<unknown>>();
 
-  /** Reads leave a part of the pool's threads to the log and to LevelDB's writes. */
+  /** Reads leave some of the pool's threads to the WAL and to LevelDB's writes. */
   constructor(poolThreads: number) {
     this.#threads = new Semaphore(Math.max(1, Math.floor(poolThreads / 2), poolThreads - 4));
   }
@@ -31,7 +31,7 @@ export class BatchReads {
   }
 }
 
-/** Starts work when the `others` of this moment have ended. It is among `own` from now until its end. */
+/** Starts work when the `others` that are running now have ended. It stays in `own` until it ends. */
 function runAfter<T>(
   others: ReadonlySet<Promise<unknown>>,
   own: Set<Promise<unknown>>,

@@ -36,7 +36,7 @@ export const BARE_FROM_KEY = localKey('bare-from');
 const SCRATCH_BYTES = 256 << 10;
 /** LevelDB merges up to 25 tables of 8 MiB each at once. */
 const REWRITE_ROOM_BYTES = 256 << 20;
-/** How LevelDB words what it finds wrong with its files, unlike a lack of handles or space. */
+/** Matches LevelDB's errors for damaged files, but not those for a lack of handles or space. */
 const DAMAGE_TEXT =
   /^(Corruption|Invalid argument|NotFound):|\.(ldb|sst): (No such file|Input\/output error)/;
 
@@ -44,9 +44,9 @@ export const isSmall = (prefix: number): boolean =>
   prefix > 0 && prefix < LOCAL_PREFIX && prefix !== KEY_PREFIX;
 
 export class CheckedDatabase implements KeyValueStore {
-  /** Hears of all damage that a method finds, before that throws. */
+  /** Called for all damage that a method finds, before the method throws. */
   onDamage: (damage: BackendCorruptError) => void = () => {};
-  /** Hears that a write or sync has failed, also one in the background. */
+  /** Called when a write or sync has failed, also one in the background. */
   onFailure: (cause: unknown) => void = () => {};
   /** For work on whole tables. Records are read and written only through this class. */
   readonly inner: SplitDatabase;
@@ -140,7 +140,7 @@ export class CheckedDatabase implements KeyValueStore {
     return damage;
   }
 
-  /** One at a time. */
+  /** Only one batch may be open at a time. */
   batch(): StoreBatch {
     const batch = this.inner.batch();
     const written = new Map<string, number>();

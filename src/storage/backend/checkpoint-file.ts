@@ -139,7 +139,7 @@ export class CheckpointFile {
 
   /** The file as it is now, whatever replaces it; undefined if there is none. */
   async open(): Promise<(StoreFile & { close(): Promise<void> }) | undefined> {
-    // Without it, the receiver only takes longer.
+    // The file is optional: without it, the receiver only starts more slowly.
     const file = await this.#disk.open(this.#path, 'read').catch(() => undefined);
     if (file === undefined) return undefined;
     const sizeBytes = await file.sizeBytes().catch(() => 0);

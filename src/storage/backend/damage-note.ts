@@ -15,7 +15,7 @@ export async function noteDamage(disk: Disk, directory: string, damage: Error): 
   await disk.syncDirectory(directory);
 }
 
-/** A record's table tells more than the record: the file, and the keys. */
+/** The table that holds the record gives a better message, with the file and the keys. */
 export async function noteWithItsTable(
   disk: Disk,
   directory: string,

@@ -4,7 +4,9 @@ import { withRoom } from '../with-room.js';
 import { writeBlocks } from '../write-blocks.js';
 import { verifyTable, verifyTableBytes } from './leveldb/index.js';
 
-/** One file arrives while two are written. More writes could take all four threads of Node's pool from the log. */
+/**
+ * One file arrives while two are written. More writes could occupy all four threads of Node's pool and delay the WAL.
+ */
 export const BUFFERS = 3;
 /** A table ends a little after 8 MiB at most, unless it holds one huge batch. */
 export const MAX_BUFFERED_BYTES = 12 << 20;

@@ -7,7 +7,7 @@
  * backend.closeEntry(entry.index, entry.term);          // … become durable together
  * if (backend.isFull) await backend.whenNotFull();      // before the next entry
  * for await (const batch of backend.scan('key', { gte, lt })) for (const [key, value] of batch) …
- * await backend.sync();                                 // before the log is truncated
+ * await backend.sync();                                 // before the WAL is truncated
  * ```
  */
 export type { BackendDependencies, BackendOptions } from './backend.js';

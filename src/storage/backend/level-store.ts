@@ -123,7 +123,7 @@ function openError(path: string, error: unknown): BackendError {
   const cause = error instanceof Error && error.cause instanceof Error ? error.cause : error;
   const reason = errorText(cause);
   if (code === 'LEVEL_LOCKED') {
-    // ENOLCK tells nothing about other processes.
+    // ENOLCK does not mean that another process holds the lock.
     const problem = reason.includes('No locks available')
       ? 'is on a file system that cannot lock files, such as NFS without its lock service'
       : 'is in use by another process';

@@ -68,7 +68,7 @@ interface Changes {
 export class SplitDatabase implements KeyValueStore {
   readonly revisions: Database;
   readonly metadata: Database;
-  /** Hears that a write or sync has failed. The content on disk is unknown then, and all later writes fail. */
+  /** Called when a write or sync has failed. The content on disk is unknown then, and all later writes fail. */
   onFailure: (cause: unknown) => void = () => {};
   readonly #records: CommitRecords;
   readonly #clock: Clock;
@@ -204,7 +204,7 @@ export class SplitDatabase implements KeyValueStore {
       if (changes.lastKey.length !== key.length) changes.lastKey = Buffer.alloc(key.length);
       changes.lastKey.set(key);
     }
-    // After a crash, the entries that are applied again put the records that the start counts as deleted.
+    // After a crash, entries are applied again. They put the records that the start has counted as deleted.
     const isInBatch = changes.deleted.size > 0 && changes.deleted.has(key.toString('latin1', 1));
     if (isInBatch || this.#isDeleted(key)) changes.deleted.set(key.toString('latin1', 1), false);
   }
@@ -252,7 +252,7 @@ export class SplitDatabase implements KeyValueStore {
     if (this.#hasUnsyncedRevisions) await this.revisions.sync();
     this.#hasUnsyncedRevisions = false;
     const batch = this.metadata.batch();
-    // First, so that a salvage can tell by their order whether the position belongs to the last key.
+    // This comes first, so that a salvage can see from the order whether the position belongs to the last key.
     this.#records.update(batch, { lastKey: this.#lastKey, deleted: this.#deleted });
     let records = 0;
     for (const [name, value] of this.#uncommitted) {

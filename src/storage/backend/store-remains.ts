@@ -40,7 +40,7 @@ interface Verified extends FoundWrite {
 
 /**
  * The records that can still be read in the directory of a backend. The totals that each batch stores
- * (`checked-database.ts`) tell whether they are all of one state. An object is read once.
+ * (`checked-database.ts`) show whether they all belong to one state. Each object can be read only once.
  */
 export class StoreRemains {
   readonly #path: string;
@@ -52,7 +52,10 @@ export class StoreRemains {
   readonly #checksums = new RecordChecksums();
   /** The newest write of each key outside the key bucket. A member has these in memory too. */
   readonly #small = new Map<string, Verified>();
-  /** Revisions that a kill has left uncommitted, and another entry has taken: the sequence of the copied record. */
+  /**
+   * A kill can leave a revision uncommitted, and another entry then reuses it. This holds the sequence number of the
+   * copied record.
+   */
   readonly #conflicts = new Map<string, number>();
   #newest: Verified | undefined;
   #lastSequence = 0;
@@ -93,12 +96,12 @@ export class StoreRemains {
     return this.#number(metaKey(CONSISTENT_INDEX_KEY));
   }
 
-  /** That of the newest record; 0 if there is none. */
+  /** The revision of the newest record; 0 if there is none. */
   get revision(): number {
     return decodeNumber(this.#newest?.key.subarray(1, 9));
   }
 
-  /** Whether records are newer than {@link index}, so that the log would apply them twice. */
+  /** Whether records are newer than {@link index}, so that replaying the WAL would apply them twice. */
   get isAheadOfIndex(): boolean {
     const position = this.#get(metaKey(CONSISTENT_INDEX_KEY))?.sequence ?? -1;
     if (!this.#isSplit) return (this.#newest?.sequence ?? -1) > position;

@@ -1,4 +1,4 @@
-/** Collects data that was appended to the log but not yet passed to the disk. */
+/** Collects data that was appended to the WAL but not yet passed to the disk. */
 
 import type { Entry, HardState } from '../../raft/types.js';
 import type { WalError } from './errors.js';
@@ -9,13 +9,13 @@ import { makeSegment } from './segments.js';
 import type { WalSnapshot } from './wal-snapshot.js';
 import { encodeWalSnapshot } from './wal-snapshot.js';
 
-/** Buffers grow when the log is busy, and are then reused. */
+/** Buffers grow when the WAL is busy, and are then reused. */
 const INITIAL_BUFFER_BYTES = 1 << 16;
 /** Larger buffers, caused by bursts, are not reused. */
 const MAX_KEPT_BUFFER_BYTES = 8 << 20;
 const MAX_KEPT_BUFFERS = 2;
 
-/** Called with `null` when the data is durable, or with the error that ended the log. */
+/** Called with `null` when the data is durable, or with the error that ended the WAL. */
 export type AppendCallback = (error: WalError | null) => void;
 
 /** Encoded records that are written together. */
@@ -33,7 +33,7 @@ export interface Chunk {
   readonly callbacks: readonly AppendCallback[];
 }
 
-/** The position at which a log continues. */
+/** The position at which a WAL continues. */
 export interface LogPosition {
   /** The segment to which records are appended. */
   readonly segment: Segment;

@@ -4,7 +4,7 @@ export class WalError extends Error {
 }
 
 /**
- * The log is damaged, but not by an interrupted write, or required data is missing. It cannot be repaired
+ * The WAL is damaged, but not by an interrupted write, or required data is missing. It cannot be repaired
  * automatically.
  */
 export class WalCorruptError extends WalError {
@@ -37,12 +37,12 @@ export class WalTornError extends WalError {
   }
 }
 
-/** The log has no segment, no record or no matching term for the snapshot at which it should be opened. */
+/** The WAL has no segment, no record or no matching term for the snapshot at which it should be opened. */
 export class WalSnapshotError extends WalError {
   override readonly name = 'WalSnapshotError';
 }
 
-/** The directory contains no log, or already contains one, or its segments are not consecutive. */
+/** The directory contains no WAL, or already contains one, or its segments are not consecutive. */
 export class WalDirectoryError extends WalError {
   override readonly name = 'WalDirectoryError';
 }
@@ -52,12 +52,12 @@ export class WalQueueFullError extends WalError {
   override readonly name = 'WalQueueFullError';
 }
 
-/** A write or sync has failed; the log accepts no more data in this process. */
+/** A write or sync has failed; the WAL accepts no more data in this process. */
 export class WalFailedError extends WalError {
   override readonly name = 'WalFailedError';
 }
 
-/** The log was closed. */
+/** The WAL was closed. */
 export class WalClosedError extends WalError {
   override readonly name = 'WalClosedError';
 }

@@ -4,7 +4,7 @@
  *
  * ```ts
  * const wal = await createWal({ directory }, { disk: nodeDisk, clock, logger }, metadata);
- * wal.append(hardState, entries, (error) => { ... });          // durable, or the log has failed
+ * wal.append(hardState, entries, (error) => { ... });          // durable, or the WAL has failed
  * const newest = await newestSnapshotEntry(disk, directory);
  * const { wal, metadata, hardState, entries } = await openWal({ directory }, dependencies, newest);
  * ```

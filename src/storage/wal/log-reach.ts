@@ -10,11 +10,11 @@ import { decodeWalSnapshot } from './wal-snapshot.js';
 /** The term of the snapshot with which a restore ends. The entries before it do not lead to it. */
 export const RESTORED_TERM = 1;
 
-/** How far back the files of a log have all entries, whatever snapshots they record. */
+/** How far back the WAL has all entries, whatever snapshots it records. */
 export interface LogReach {
-  /** They have every entry after this one. */
+  /** The WAL has every entry after this one. */
   readonly index: number;
-  /** Undefined for an entry that they do not know. */
+  /** Undefined for an entry that the WAL does not know. */
   termOf(index: number): number | undefined;
 }
 
@@ -38,7 +38,7 @@ export async function readLogReach(disk: Disk, directory: string): Promise<LogRe
     } else if (type === RECORD_SNAPSHOT) {
       const { index, term } = decodeWalSnapshot(fields);
       if (index <= reach) return;
-      // One that is not of this log's entries has come from a leader.
+      // A snapshot that does not match an entry of this WAL has come from a leader.
       if (termOf(index) !== term) [reach, last, terms] = [index, index, [{ index, term }]];
       else if (term === RESTORED_TERM) reach = index;
     }

@@ -22,7 +22,7 @@ interface Run {
 }
 
 /**
- * The entries that can still be read in a log, also behind damage. Later records replace earlier ones, so
+ * The entries that can still be read in a WAL, also behind damage. Later records replace earlier ones, so
  * the files are read twice: for the term of each entry, and then for the entries. It changes nothing.
  */
 export class LogRemains {
@@ -36,7 +36,7 @@ export class LogRemains {
   commit = 0;
   /** Its entries follow a restored store, not an empty one. */
   isRestored = false;
-  /** It has been durable beyond its last readable record. */
+  /** The WAL was once durable beyond its last readable record. */
   isCutShort = false;
 
   private constructor(disk: Disk, segments: readonly Segment[]) {

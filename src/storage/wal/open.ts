@@ -1,4 +1,4 @@
-/** Creates a log, or opens one for appending. */
+/** Creates a WAL, or opens one for appending. */
 import { dirname, join } from 'node:path';
 import { EMPTY_HARD_STATE } from '../../raft/types.js';
 import type { Disk, DiskFile } from '../disk.js';
@@ -20,15 +20,15 @@ import { encodeWalSnapshot } from './wal-snapshot.js';
 /** Errors of syncing a directory that is closed to us or read-only, where we have created nothing. */
 const FOREIGN_DIRECTORY = ['EACCES', 'EPERM', 'EROFS', 'EINVAL'];
 
-/** An open log and its content from the snapshot on. */
+/** An open WAL and its content from the snapshot on. */
 export interface OpenedWal extends LogContent {
   readonly wal: Wal;
 }
 
 /**
- * Creates a log with `metadata` in all segments (etcdserverpb.Metadata: member and cluster id). It is created
- * under another name and then renamed, so after a crash there is either no log or a complete one. Throws
- * {@link WalDirectoryError} if a log exists.
+ * Creates a WAL with `metadata` in all segments (etcdserverpb.Metadata: member and cluster id). It is created
+ * under another name and then renamed, so after a crash there is either no WAL or a complete one. Throws
+ * {@link WalDirectoryError} if a WAL exists.
  */
 export async function createWal(
   options: WalOptions,
@@ -81,21 +81,21 @@ export async function createWal(
   });
 }
 
-/** Removes a log. Its directory stays, because it may be a mount point or contain other files. */
+/** Removes a WAL. Its directory stays, because it may be a mount point or contain other files. */
 export async function removeWal(disk: Disk, directory: string): Promise<void> {
   await removeSyncMark(disk, directory);
   for (const { path } of (await listSegments(disk, directory)).reverse()) await disk.remove(path);
   await disk.syncDirectory(directory);
 }
 
-/** Durably, so that it is never taken for the mark of the next log. */
+/** Durably, so that it is never taken for the mark of the next WAL. */
 async function removeSyncMark(disk: Disk, directory: string): Promise<void> {
   if (!(await disk.exists(syncMarkPath(directory)))) return;
   await disk.remove(syncMarkPath(directory));
   await disk.syncDirectory(directory);
 }
 
-/** If the rename cannot be made durable, the new log is moved to another name. */
+/** If the rename cannot be made durable, the new WAL is moved to another name. */
 async function syncParent(path: string, dependencies: WalDependencies): Promise<void> {
   const { clock, disk } = dependencies;
   try {
@@ -113,9 +113,9 @@ function timeStamp(unixMs: number): string {
 }
 
 /**
- * Opens the log for appending and reads it from `snapshot` on, which must be recorded in it. If the log ends
+ * Opens the WAL for appending and reads it from `snapshot` on, which must be recorded in it. If the WAL ends
  * with an incomplete record, it is repaired first, once. Throws {@link WalDirectoryError}, WalSnapshotError,
- * WalCorruptError. A log must not be open twice; the owner's lock on the data directory prevents that.
+ * WalCorruptError. A WAL must not be open twice; the owner's lock on the data directory prevents that.
  */
 export async function openWal(
   options: WalOptions,
@@ -146,7 +146,7 @@ export async function openWal(
   try {
     await clearTail(file, end.offset, options.segmentSizeBytes ?? SEGMENT_SIZE_BYTES);
     await disk.syncDirectory(directory);
-    // The process that created the log may have ended before its name was durable.
+    // The process that created the WAL may have ended before its name was durable.
     await disk.syncDirectory(dirname(directory)).catch((error: unknown) => {
       if (!FOREIGN_DIRECTORY.some((code) => hasCode(error, code))) throw error;
     });

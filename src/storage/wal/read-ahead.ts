@@ -1,4 +1,4 @@
-/** Reads committed entries of a log in use, a piece at a time, for members that are behind. */
+/** Reads committed entries of a WAL in use, a piece at a time, for members that are behind. */
 import { ProtoReader } from '../../proto/wire.js';
 import type { Entry } from '../../raft/types.js';
 import type { Disk } from '../disk.js';
@@ -8,15 +8,15 @@ import { RECORD_ENTRY } from './record-encoder.js';
 import { type RecordPlace, readRecordsFrom } from './record-reader.js';
 import type { Segment } from './segments.js';
 
-/** What an entry takes of memory beside its data. */
+/** The memory that an entry takes in addition to its data. */
 export const ENTRY_OVERHEAD_BYTES = 128;
 
-/** And of a file, roughly. */
+/** Roughly the same overhead in a segment file. */
 const RECORD_OVERHEAD_BYTES = 32;
 
 export interface PieceRequest {
   readonly first: number;
-  /** The log must have every entry up to this one on disk. */
+  /** The WAL must have every entry up to this one on disk. */
   readonly last: number;
   /** Reading ends with the entry that exceeds this size. */
   readonly limitBytes: number;
@@ -35,7 +35,7 @@ export interface LogPiece {
 
 /**
  * Reads from a place before the first entry.
- * @throws WalError if the log is damaged or lacks an entry, and the disk's errors
+ * @throws WalError if the WAL is damaged or lacks an entry, and the disk's errors
  */
 export async function readPiece(
   disk: Disk,
@@ -57,15 +57,15 @@ export async function readPiece(
     return index === request.last || sizeBytes >= request.limitBytes;
   });
   if (next !== undefined) return { entries, next };
-  throw new WalDirectoryError(`wal: entry ${request.first + entries.length} is not in the log`);
+  throw new WalDirectoryError(`wal: entry ${request.first + entries.length} is not in the WAL`);
 }
 
-/** A reader reads so much in vain at most, before it comes to its first entry. */
+/** The distance between remembered places: a reader skips at most this much before its first entry. */
 const MARK_DISTANCE_BYTES = 1 << 20;
 
 /** Remembers for some entries where they are in the files, 60 for each segment. */
 export class EntryMarks {
-  /** Ascending in both. */
+  /** Ordered by index, and so also by position. */
   #marks: { readonly index: number; readonly place: RecordPlace }[] = [];
   #unmarkedBytes = 0;
 

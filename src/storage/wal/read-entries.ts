@@ -1,4 +1,4 @@
-/** Reads entries of a log while it is in use. */
+/** Reads entries of a WAL while it is in use. */
 
 import { ProtoReader } from '../../proto/wire.js';
 import type { Entry } from '../../raft/types.js';
@@ -18,8 +18,8 @@ export interface EntryRange {
 }
 
 /**
- * Returns a range of entries, which must be committed, because others may be overwritten. Reads the log to
- * its end, because older, overwritten entries are in the file too. Undefined if the log no longer contains
+ * Returns a range of entries, which must be committed, because others may be overwritten. Reads the WAL to
+ * its end, because older, overwritten entries are in the file too. Undefined if the WAL no longer contains
  * the first entry, or is damaged. Throws the disk's error.
  */
 export async function readEntries(

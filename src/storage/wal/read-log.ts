@@ -1,4 +1,4 @@
-/** Reads a whole log without changing it. */
+/** Reads a whole WAL without changing it. */
 
 import { ProtoReader } from '../../proto/wire.js';
 import { EMPTY_HARD_STATE, type Entry, type HardState } from '../../raft/types.js';
@@ -18,9 +18,9 @@ import { readMarkedRecords, readSyncMark } from './sync-mark.js';
 import type { WalSnapshot } from './wal-snapshot.js';
 import { decodeWalSnapshot } from './wal-snapshot.js';
 
-/** The content of a log from a snapshot on. */
+/** The content of a WAL from a snapshot on. */
 export interface LogContent {
-  /** The metadata with which the log was created, etcdserverpb.Metadata in practice. */
+  /** The metadata with which the WAL was created, etcdserverpb.Metadata in practice. */
   readonly metadata: Uint8Array;
   /** The last hard state; all zero if there is none. */
   readonly hardState: HardState;
@@ -31,11 +31,11 @@ export interface LogContent {
   readonly entries: Entry[];
 }
 
-/** The start of a log without a snapshot. */
+/** The start of a WAL without a snapshot. */
 export const NO_SNAPSHOT: WalSnapshot = { index: 0, term: 0 };
 
 /**
- * Reads the log from `snapshot` on without changing it; ignores an incomplete record at the end. Throws
+ * Reads the WAL from `snapshot` on without changing it; ignores an incomplete record at the end. Throws
  * {@link WalDirectoryError}, {@link WalSnapshotError}, WalCorruptError.
  */
 export async function readLog(
@@ -62,7 +62,7 @@ async function collectLog(
   return collector;
 }
 
-/** The snapshot records of some segments in log order, and the commit index of their last hard state. */
+/** The snapshot records of some segments in WAL order, and the commit index of their last hard state. */
 interface SnapshotRecords {
   readonly snapshots: readonly WalSnapshot[];
   readonly commit: number;
@@ -89,7 +89,7 @@ async function readSnapshotRecords(
 }
 
 /**
- * All snapshot records of the log up to its last commit index, in log order. Throws {@link
+ * All snapshot records of the WAL up to its last commit index, in WAL order. Throws {@link
  * WalDirectoryError}, WalCorruptError.
  */
 export async function validSnapshotEntries(disk: Disk, directory: string): Promise<WalSnapshot[]> {
@@ -101,9 +101,9 @@ export async function validSnapshotEntries(disk: Disk, directory: string): Promi
 }
 
 /**
- * The last snapshot of {@link validSnapshotEntries}, from which a start reads the log. {@link NO_SNAPSHOT} if
+ * The last snapshot of {@link validSnapshotEntries}, from which a start reads the WAL. {@link NO_SNAPSHOT} if
  * there is none. Reads the newest segment first and older ones only if necessary; otherwise a start would
- * read the whole log twice. Throws {@link WalDirectoryError}, and WalCorruptError if a segment that it reads
+ * read the whole WAL twice. Throws {@link WalDirectoryError}, and WalCorruptError if a segment that it reads
  * is damaged.
  */
 export async function newestSnapshotEntry(disk: Disk, directory: string): Promise<WalSnapshot> {
@@ -123,13 +123,13 @@ export async function newestSnapshotEntry(disk: Disk, directory: string): Promis
 }
 
 /**
- * The snapshot record from which a start reads the log, if the store contains everything up to
+ * The snapshot record from which a start reads the WAL, if the store contains everything up to
  * `appliedIndex`. Usually this is the newest one. If the store has not reached it, an older record is used
- * from which on the log still has all entries. This happens after a power failure that removed LevelDB's
+ * from which on the WAL still has all entries. This happens after a power failure that removed LevelDB's
  * latest records. It also happens if a crash prevented the installation of a leader's snapshot after its
  * record was written, and the member received the entries instead.
  *
- * An empty store is not filled from a log that was truncated, even if it starts with entry 1: after a restore
+ * An empty store is not filled from a WAL that was truncated, even if it starts with entry 1: after a restore
  * from a backup, these entries do not lead to the state at the snapshot. If there is no suitable older
  * record, returns the newest one. Throws the same errors as {@link newestSnapshotEntry}.
  */
@@ -148,7 +148,7 @@ export async function startingSnapshot(
     collector.content(directory);
     return appliedIndex === 0 && collector.wasCut ? newest : reached;
   } catch (error) {
-    // Older segments are damaged or missing, or this log never had the entries in between.
+    // Older segments are damaged or missing, or this WAL never had the entries in between.
     if (error instanceof WalError) return newest;
     throw error;
   }
@@ -163,14 +163,14 @@ export class LogCollector {
   #hardState: HardState = EMPTY_HARD_STATE;
   #foundStart = false;
   #termAtStart: number | undefined;
-  /** The term of the entry at the start index, if the log contains it. */
+  /** The term of the entry at the start index, if the WAL contains it. */
   #startEntryTerm: number | undefined;
   /**
-   * The index of a later snapshot from a leader, whose last entry is not in this log. It replaces the entries
+   * The index of a later snapshot from a leader, whose last entry is not in this WAL. It replaces the entries
    * when the commit index reaches it. After a crash before that, its record has no effect.
    */
   #offeredIndex = Number.POSITIVE_INFINITY;
-  /** Whether the log has a later snapshot of its own, made after one of its entries. */
+  /** Whether the WAL has a later snapshot of its own, made after one of its entries. */
   wasCut = false;
   /** The index of the last entry record, or the start index if that is higher. */
   lastIndex: number;
@@ -190,7 +190,7 @@ export class LogCollector {
     else if (type !== RECORD_CRC) throw new InvalidRecordError('unexpected block type');
   };
 
-  /** Throws {@link WalSnapshotError} with the name of the log if the start snapshot is not recorded in it. */
+  /** Throws {@link WalSnapshotError} with the name of the WAL if the start snapshot is not recorded in it. */
   content(directory: string): LogContent {
     const { index, term } = this.#start;
     if (this.#termAtStart !== undefined) {

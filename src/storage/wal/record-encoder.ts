@@ -25,7 +25,7 @@ const TAG_TYPE = 0x08;
 const TAG_CRC = 0x10;
 const TAG_DATA = 0x1a;
 
-/** The encoder of one log, with its output buffer and the running checksum of all record data. */
+/** The encoder of one WAL, with its output buffer and the running checksum of all record data. */
 export class RecordEncoder {
   #buffer: Uint8Array;
   #view: DataView;

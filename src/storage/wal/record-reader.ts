@@ -76,7 +76,7 @@ export interface RecordPlace extends LogEnd {
 
 /**
  * Like {@link readRecords}, from a place on and until `visit` returns true. Resolves to the place after that record;
- * undefined if the log ends before.
+ * undefined if the WAL ends before.
  */
 export async function readRecordsFrom(
   disk: Disk,

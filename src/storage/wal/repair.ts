@@ -1,4 +1,4 @@
-/** Removes an incomplete record at the end of a log. */
+/** Removes an incomplete record at the end of a WAL. */
 import { errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
 import type { Disk } from '../disk.js';

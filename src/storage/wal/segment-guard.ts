@@ -1,12 +1,12 @@
 import type { DiskFile } from '../disk.js';
 
-/** At most one write in this time pays for a look at the file. */
+/** The file is checked at most once in this time. */
 const INTERVAL_MS = 100;
 
 /**
- * Notices that another program has taken the open segment away. The system goes on accepting writes
- * to such a file, but the next start would not find them. A moved file keeps them, and a stop would only
- * hasten a start without it.
+ * Notices that another program has deleted or truncated the open segment. The system still accepts writes to
+ * such a file, but the next start would not find them. A file that was only moved is tolerated: it keeps the
+ * writes, and stopping would only cause an earlier start without it.
  */
 export class SegmentGuard {
   readonly #segmentSizeBytes: number;
@@ -25,7 +25,7 @@ export class SegmentGuard {
         const deed = sizeBytes === undefined ? 'deleted or replaced' : 'truncated';
         return new Error(`another program has ${deed} the open segment`);
       },
-      // That proves nothing. If the disk fails, the write says so.
+      // A failed check proves nothing. If the disk is broken, the write reports it.
       () => null,
     );
   }

@@ -7,7 +7,7 @@ import { WalDirectoryError } from './errors.js';
 /** One segment file. */
 export interface Segment {
   readonly path: string;
-  /** 0, 1, 2 … over the whole life of the log. */
+  /** 0, 1, 2 … since the WAL was created. */
   readonly sequence: number;
   /** The index of the first entry that the segment may contain. */
   readonly firstIndex: number;
@@ -52,7 +52,7 @@ export async function listSegments(disk: Disk, directory: string): Promise<Segme
   return segments.sort((a, b) => a.sequence - b.sequence || a.firstIndex - b.firstIndex);
 }
 
-/** Whether the directory contains a log. */
+/** Whether the directory contains a WAL. */
 export async function walExists(disk: Disk, directory: string): Promise<boolean> {
   return (await listSegments(disk, directory)).length > 0;
 }

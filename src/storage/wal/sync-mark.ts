@@ -1,8 +1,8 @@
 /**
- * A log whose end was zeroed, cut off or deleted looks like one whose last write was interrupted. A
- * small file beside the segments tells the two apart: it says how far the log has been durable.
+ * A WAL whose end was zeroed, truncated or deleted looks like one whose last write was interrupted. A small
+ * file beside the segments distinguishes the two: it records how far the WAL has been durable.
  *
- * It is written only after the log was synced, so whichever version of it is on the disk is true.
+ * It is written only after the WAL was synced, so whichever version of it is on the disk is true.
  * A mark that is missing, damaged or old only proves less; etcd and earlier versions leave it alone.
  */
 import { join } from 'node:path';
@@ -25,7 +25,7 @@ const MARK_DELAY_MS = 100;
 
 export const syncMarkPath = (directory: string): string => join(directory, SYNC_MARK);
 
-/** The log has been durable up to this offset of this segment. */
+/** The WAL has been durable up to this offset of this segment. */
 export class SyncMark {
   readonly sequence: number;
   readonly offset: number;
@@ -55,7 +55,7 @@ export class SyncMark {
   }
 }
 
-/** If the log is in use, read the mark before the segments are listed. */
+/** If the WAL is in use, read the mark before the segments are listed. */
 export async function readSyncMark(disk: Disk, directory: string): Promise<SyncMark | undefined> {
   const path = syncMarkPath(directory);
   if (!(await disk.exists(path))) return undefined;
@@ -82,7 +82,7 @@ export async function readMarkedRecords(
   const last = segments.at(-1);
   if (last !== undefined && mark?.isAfter(last.sequence, end.offset)) {
     throw new WalDirectoryError(
-      `wal: the end of the log is missing: it ends in file '${last.path}' at position ` +
+      `wal: the end of the WAL is missing: it ends in file '${last.path}' at position ` +
         `${end.offset}, but was synced up to position ${mark.offset} of segment ${mark.sequence}; ` +
         `only a cluster of one may go on without those writes, after ` +
         `'${syncMarkPath(join(last.path, '..'))}' is deleted`,
@@ -98,12 +98,12 @@ interface WriterDependencies {
   readonly logger: Logger;
 }
 
-/** Keeps the mark of an open log up to date. The log works without it, so nothing here rejects. */
+/** Keeps the mark of an open WAL up to date. The WAL works without it, so nothing here rejects. */
 export class SyncMarkWriter {
   readonly #directory: string;
   readonly #dependencies: WriterDependencies;
   #mark: SyncMark;
-  /** The last write. At most one of the timer and one of the log are under way. */
+  /** The last write. At most one of the timer and one of the WAL are under way. */
   #writing: Promise<void> = Promise.resolve();
   /** Set until the timer's write is over. */
   #cancelTimer: (() => void) | undefined;
@@ -116,12 +116,12 @@ export class SyncMarkWriter {
     this.#dependencies = dependencies;
   }
 
-  /** The log is durable up to here. The file says so soon, and is not synced for it. */
+  /** Records that the WAL is durable up to here. The file is written soon, but not synced. */
   advance(sequence: number, offset: number): void {
     if (sequence === this.#mark.sequence && offset === this.#mark.offset) return;
     invariant(
       (sequence - this.#mark.sequence || offset - this.#mark.offset) > 0,
-      'the mark of the log never goes back',
+      'the sync mark never goes back',
     );
     this.#mark = new SyncMark(sequence, offset);
     this.#writeSoon();
@@ -158,7 +158,7 @@ export class SyncMarkWriter {
       } catch (error) {
         const fields = { path: syncMarkPath(this.#directory), error: errorText(error) };
         if (!this.#hasFailed)
-          this.#dependencies.logger.warn('cannot mark the end of the log', fields);
+          this.#dependencies.logger.warn('cannot mark the end of the WAL', fields);
         this.#hasFailed = true;
       }
     });

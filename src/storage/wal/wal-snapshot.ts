@@ -1,4 +1,4 @@
-/** Encodes and decodes the snapshot records of the log (walpb.Snapshot). */
+/** Encodes and decodes the snapshot records of the WAL (walpb.Snapshot). */
 import * as walpb from '../../proto/generated/walpb.js';
 import { type ProtoReader, WireError } from '../../proto/wire.js';
 import { readConfState } from '../../raft/snapshot-codec.js';

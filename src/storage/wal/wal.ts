@@ -44,7 +44,7 @@ export interface WalOptions {
   readonly keepsSyncMark?: boolean;
 }
 
-/** Receives the log's measurements. */
+/** Receives the WAL's measurements. */
 export interface WalMetrics {
   /** Called after each fdatasync, and after each write that is durable when it returns. */
   syncTook(seconds: number): void;
@@ -59,11 +59,11 @@ export interface WalDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly metrics?: WalMetrics;
-  /** Called once when a write or sync fails. The process must not continue to use this log. */
+  /** Called once when a write or sync fails. The process must not continue to use this WAL. */
   readonly onFailure?: (error: WalFailedError) => void;
 }
 
-/** The state from which the log continues; created by `createWal` and `openWal`. */
+/** The state from which the WAL continues; created by `createWal` and `openWal`. */
 export interface WalStart extends LogPosition {
   /** The open file of `segment`. */
   readonly file: DiskFile;
@@ -72,7 +72,7 @@ export interface WalStart extends LogPosition {
 }
 
 /**
- * An open log. Records can be appended at any time, even while others are being written. They are encoded at
+ * An open WAL. Records can be appended at any time, even while others are being written. They are encoded at
  * once, so the caller may reuse its buffers after the call. All callbacks run in the order of the calls, and
  * never during the call itself.
  */
@@ -139,7 +139,7 @@ export class Wal {
     return this.#inFlight === undefined ? undefined : this.#inFlightSinceMs;
   }
 
-  /** Why the log accepts no more data; undefined while it works. */
+  /** Why the WAL accepts no more data; undefined while it works. */
   get failure(): WalFailedError | undefined {
     return this.#failure;
   }
@@ -166,7 +166,7 @@ export class Wal {
   }
 
   /**
-   * Records that a snapshot at `snapshot.index` is safely stored, so a start may read the log from there.
+   * Records that a snapshot at `snapshot.index` is safely stored, so a start may read the WAL from there.
    * Throws {@link WalSnapshotError} if the members are missing.
    */
   saveSnapshot(snapshot: WalSnapshot, done: AppendCallback): void {
@@ -269,11 +269,11 @@ export class Wal {
     if (this.#failure !== undefined) throw this.#failure;
   }
 
-  /** Reports an error to a call if the log no longer accepts data. */
+  /** Reports an error to a call if the WAL no longer accepts data. */
   #refuse(done: AppendCallback): boolean {
     const error =
       this.#failure ??
-      (this.#closing === undefined ? undefined : new WalClosedError('wal: the log is closed'));
+      (this.#closing === undefined ? undefined : new WalClosedError('wal: the WAL is closed'));
     if (error === undefined) return false;
     queueMicrotask(() => done(error));
     return true;
@@ -326,11 +326,11 @@ export class Wal {
   }
 
   #write(chunk: Chunk): void {
-    invariant(this.#inFlight === undefined, 'the log has one write in flight');
+    invariant(this.#inFlight === undefined, 'the WAL has one write in flight');
     const follows = chunk.segment !== undefined || chunk.position === this.#fileEnd;
     invariant(
       follows,
-      'a write to the log begins where the last has ended',
+      'a write to the WAL begins where the last has ended',
       chunk.position,
       this.#fileEnd,
     );
@@ -353,7 +353,9 @@ export class Wal {
     } else this.#writeAndSync(chunk, startMs, complete);
   }
 
-  /** The guard looks while the disk writes. A log that is closing may have lost its directory to a clean-up. */
+  /**
+   * The guard checks the file during the write. It is skipped while closing, when the directory may already be deleted.
+   */
   #guarded(nowMs: number, done: DiskCallback): DiskCallback {
     if (this.#closing !== undefined) return done;
     const checking = this.#guard?.checkIfDue(this.#file, this.#fileSegment.path, nowMs);
@@ -442,10 +444,10 @@ export class Wal {
     if (tookMs > SLOW_SYNC_MS) logger.warn('slow fdatasync', { tookMs });
   }
 
-  /** Votes and new segments are rare, so they can wait until their loss would be noticed. */
+  /** Votes and new segments are rare, so they wait for the sync mark. A start then notices if they are lost. */
   #written(chunk: Chunk): void {
     const isDurable = !(chunk.mustSync && this.#sync) || this.#syncedEnd === this.#fileEnd;
-    invariant(isDurable, 'the log confirms only what is synced', this.#syncedEnd, this.#fileEnd);
+    invariant(isDurable, 'the WAL confirms only what is synced', this.#syncedEnd, this.#fileEnd);
     const mark = this.#syncMark;
     mark?.advance(this.#fileSegment.sequence, this.#syncedEnd);
     if (mark !== undefined && (chunk.hasVote || chunk.segment !== undefined)) {
@@ -469,7 +471,7 @@ export class Wal {
   #fail(cause: unknown): void {
     const reason = errorText(cause);
     const path = this.#inFlight?.segment?.path ?? this.#fileSegment.path;
-    const failure = new WalFailedError(`wal: the log failed: ${reason}: in file '${path}'`, {
+    const failure = new WalFailedError(`wal: the WAL failed: ${reason}: in file '${path}'`, {
       cause,
     });
     this.#failure = failure;

@@ -1,5 +1,5 @@
 /**
- * Decides which writes of the log also write zeros after their data. A new segment is a hole. Each write into
+ * Decides which writes of the WAL also write zeros after their data. A new segment is a hole. Each write into
  * it has to allocate blocks, which a journaling file system makes durable in a second step. Writes into
  * blocks that were already written need only one step. Measured on ext4, average time of a durable write into
  * the hole and with this method: 28,000 bytes 0.18 ms and 0.13 ms, 6,000 bytes 0.17 and 0.11, 400 bytes 0.10

@@ -4,7 +4,7 @@
  * that entries are missing. So each log gets a second path until LevelDB has certainly read it:
  *
  * 1. Before the start, `hold` links the logs to the directory `held-logs`.
- * 2. After it, LevelDB's file `LOG` tells what it has read. If that is everything, the directory is removed.
+ * 2. After it, LevelDB's file `LOG` shows what it has read. If that is everything, the directory is removed.
  * 3. Otherwise everything in it is written again, in order. The database contains a mixture meanwhile.
  *
  * Nothing else may be written before the directory is gone. So if a start finds it, the last one was interrupted, and it writes
@@ -135,7 +135,7 @@ async function writeAgain(log: Uint8Array, store: { batch(): StoreBatch }): Prom
   }
 }
 
-/** Copies the records of a logged batch (write_batch.cc of LevelDB). Throws WireError. */
+/** Copies the records of a logged batch (db/write_batch.cc in LevelDB's repository). Throws WireError. */
 function copyRecords(logged: Uint8Array, batch: StoreBatch): void {
   const reader = new ProtoReader(logged, BATCH_HEADER_BYTES);
   while (!reader.isAtEnd) {

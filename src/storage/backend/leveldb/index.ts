@@ -1,8 +1,8 @@
 /**
  * Reads and repairs LevelDB's files: its binding scans slowly and gives no access to the logs.
  *
- * This relies on the format of LevelDB 1.20, which is part of classic-level (see its doc/impl.md,
- * log_format.md and table_format.md):
+ * This relies on the format of LevelDB 1.20, which is part of classic-level. The files doc/impl.md,
+ * doc/log_format.md and doc/table_format.md in LevelDB's repository describe it:
  * - `CURRENT` contains the name of the manifest. The manifest lists the tables of each level and the oldest
  *   log in use.
  * - A log has one record per batch, which starts with the batch's sequence number and count.

@@ -1,6 +1,6 @@
 /**
- * LevelDB's internal keys (doc/impl.md of LevelDB): the user key followed by 8 bytes little endian, with the
- * sequence number of the write and, in the lowest byte, whether it was a put or a deletion.
+ * LevelDB's internal keys (doc/impl.md in LevelDB's repository): the user key followed by 8 bytes little
+ * endian, with the sequence number of the write and, in the lowest byte, whether it was a put or a deletion.
  */
 const TRAILER_BYTES = 8;
 const DELETION = 0;

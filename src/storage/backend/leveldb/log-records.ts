@@ -1,6 +1,6 @@
 /**
- * The records in LevelDB's log files and manifests (doc/log_format.md of LevelDB): blocks of 32 KiB, and
- * records with a masked crc32c.
+ * The records in LevelDB's log files and manifests (doc/log_format.md in LevelDB's repository): blocks of 32
+ * KiB, and records with a masked crc32c.
  */
 import { crc32c } from '../../../base/crc32c.js';
 

@@ -1,4 +1,4 @@
-/** Reads and writes LevelDB's manifest, which lists the files of a database (doc/impl.md of LevelDB). */
+/** Reads and writes the manifest, which lists a database's files (doc/impl.md in LevelDB's repository). */
 
 import { join } from 'node:path';
 import { encodeVarint64 } from '../../../base/varint.js';
@@ -112,7 +112,7 @@ export class ManifestReader implements TableSource {
       await this.#readEdits(manifestPath);
     } catch (error) {
       this.#begin('');
-      // The data may be whole: the system has no handles or memory, or a network disk is away.
+      // This is not damage: the system may lack handles or memory, or a network disk may be unavailable.
       if (isSystemError(error) && !hasCode(error, 'ENOENT')) throw error;
       throw new BackendCorruptError(`backend: cannot read ${manifestPath}`, { cause: error });
     }

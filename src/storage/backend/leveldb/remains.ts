@@ -11,7 +11,7 @@ import { tableName } from './table-cursor.js';
 import { OpenTable } from './table-file.js';
 
 const ALL_KEYS = { from: Buffer.alloc(0), below: Buffer.from([0xff]) };
-/** A batch begins with its sequence number and count (db/write_batch.cc of LevelDB). */
+/** A batch begins with its sequence number and count (db/write_batch.cc in LevelDB's repository). */
 const BATCH_HEADER_BYTES = 12;
 const CHUNK_BYTES = 32 * BLOCK_BYTES;
 

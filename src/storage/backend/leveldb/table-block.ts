@@ -1,4 +1,4 @@
-/** Reads the entries in one block of a table file (doc/table_format.md of LevelDB, "Block"). */
+/** Reads the entries in one block of a table file (doc/table_format.md in LevelDB's repository). */
 import { WireError } from '../../../proto/wire.js';
 
 const INITIAL_KEY_BYTES = 64;

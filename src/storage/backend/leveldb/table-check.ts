@@ -20,7 +20,7 @@ const MAX_NAME_BYTES = 200;
 /** Verified at every start: it takes some ten milliseconds. */
 const SMALL_BYTES = 32 << 20;
 const MAX_UNCHECKED_STARTS = 3;
-/** The process cannot say this itself: a handler of the signal would return to the same read, without end. */
+/** The process cannot report the signal itself: a handler would return to the same read and get the signal again. */
 const ENDED_BY_SIGNAL =
   'the last run ended without closing the store: if it got SIGBUS or SIGSEGV, ' +
   'which leave no message, then reading this file was the cause';
@@ -139,8 +139,9 @@ function reachesInto({ firstKey, lastKey }: TableFile, { gte, lt }: StoreRange):
 }
 
 /**
- * What is checked before LevelDB opens, because it ends the process by a signal when it reads a cut or zeroed
- * table: the size of each table; its content too if the store is small, or keeps ending without being closed.
+ * Checks the tables before LevelDB opens them, because a signal kills the process if LevelDB reads a truncated
+ * or zeroed table. The size of each table is always checked. The content is checked if the store is small, or
+ * if several runs have ended without closing it.
  * @throws BackendCorruptError
  */
 export async function checkBeforeOpening(source: TableSource): Promise<void> {
