@@ -12,7 +12,9 @@ import { SegmentWriter } from './segment-writer.js';
 import type { BackupSource } from './source.js';
 import type { BackupStorage } from './storage/storage.js';
 
-/** Interval at which the store's position is recorded. Restores tell moments apart as precisely. */
+/**
+ * Interval at which the store's position is recorded. This is the precision of a restore to a time.
+ */
 export const MARK_INTERVAL_MS = 100;
 /** Interval of checks whether there is something to write. */
 const POLL_INTERVAL_MS = 250;
@@ -130,7 +132,7 @@ export class Backup {
     ]);
     grace.close();
     segments.releaseEntries();
-    // A write may not come back. Nobody reads the base for it any more.
+    // A write to the storage may hang forever. Release the store's snapshot anyway.
     await bases.closeImage();
     storage.close?.();
   }
@@ -153,7 +155,7 @@ export class Backup {
     return this.#failures + this.#jobs.bases.failures + this.#jobs.checker.failures;
   }
 
-  /** Whether a base was saved that the newest entries follow. */
+  /** Whether the newest entries follow a saved full backup without a gap. */
   get hasBase(): boolean {
     return !this.#known.lacksBase;
   }
@@ -236,7 +238,8 @@ export class Backup {
       checker.checkIfDue(segments.isWriter || source.rank === 0);
       if (recorder.unsavedMs < patienceMs && !isListingDue) return;
     } else if (finder.displacedSinceMs !== undefined && isIdle && !isListingDue) return;
-    // Others may have written. Even the first member cannot know: its machine may have been paused.
+    // List the storage, because others may have written. That goes for the first member too: its
+    // machine may have been paused.
     if (!isSettled || !source.isAlone || isListingDue) {
       if (sinceListingMs < SEGMENT_AGE_MS || !(await finder.find(patienceMs))) return;
     }

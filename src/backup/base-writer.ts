@@ -30,9 +30,9 @@ const RETRY: BackOff = { firstMs: 2000, longestMs: 30_000 };
  */
 const REPAIR: BackOff = { firstMs: 10_000, longestMs: 3_600_000 };
 /**
- * If the storage takes nothing for this long, the base is given up: while it is open, no space is
- * freed in the store. On a slow line, a part of 16 MiB takes minutes. Also the interval at which
- * that is checked.
+ * If the storage accepts no data for this long, the full backup is abandoned: while it is open, the
+ * store frees no space. On a slow link, a part of 16 MiB takes minutes. This is also the interval
+ * of the check.
  */
 const STALL_MS = 600_000;
 
@@ -52,7 +52,7 @@ export class BaseWriter {
   readonly #dependencies: BaseWriterDependencies;
   #saving: Promise<void> | undefined;
   #image: BaseImage | undefined;
-  /** When the storage last took something of the base. */
+  /** When the storage last accepted data of the full backup. */
   #takenMs = 0;
   #notBeforeMs = Number.NEGATIVE_INFINITY;
   #failuresInRow = 0;
@@ -60,7 +60,9 @@ export class BaseWriter {
    * True at the start, because an earlier process may have been interrupted while deleting files.
    */
   #mustRemove = true;
-  /** When a base last replaced damage, and how many have in a row. */
+  /**
+   * When a full backup was last saved because of damage, and how often that has happened in a row.
+   */
   #repair = { savedMs: Number.NEGATIVE_INFINITY, count: 0 };
   failure: string | undefined;
   failures = 0;
@@ -135,7 +137,8 @@ export class BaseWriter {
     try {
       clock.signal.throwIfAborted();
       const { index, revision } = image;
-      // Restores use the last base of an index, whatever the clock of a damaged one said.
+      // Of two full backups at one index, restores use the later. So this one must sort after a
+      // damaged one, even if that was saved with a wrong clock.
       const unixMs = Math.max(
         image.unixMs,
         known.base?.index === index ? known.base.unixMs + 1 : 0,

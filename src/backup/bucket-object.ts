@@ -8,7 +8,7 @@ export interface ObjectQuestion {
   /** The same URL as a backup: with encryption and without. */
   readonly parts: readonly BackupStorage[];
   readonly clock: Clock;
-  /** Its name says that it is a file, which counts if the bucket does not tell. */
+  /** Its name looks like a file's. That decides if the bucket refuses to answer. */
   readonly isNamed: boolean;
   /** Whether such a file may be missing. */
   readonly isOptional: boolean;

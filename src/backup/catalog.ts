@@ -22,7 +22,7 @@ const LISTED_SEGMENTS = 1000;
 export interface History {
   readonly cluster: string;
   readonly name: string;
-  /** Undefined if an earlier version has begun it. */
+  /** Undefined if an earlier version of kvorum began this timeline. */
   readonly line?: HistoryLine | undefined;
   /** Ascending by index. */
   readonly bases: readonly Piece[];
@@ -125,7 +125,8 @@ export async function readCatalog(
     let line = lines.get(key);
     if (bases.length === 0) return { ...history, line };
     if (hasKeys(history)) clustersWithKeys.add(cluster);
-    // Of an earlier version's histories, only an empty one shows that it is unrelated.
+    // Earlier versions wrote no lineage file. An empty timeline after one with keys is the only
+    // sign that it is unrelated.
     else if (clustersWithKeys.has(cluster)) line ??= { root: name, kind: 'unrelated' };
     return { ...history, line };
   });
@@ -140,7 +141,7 @@ export function mainLineOf(histories: readonly History[]): History[] {
   return histories.filter(({ line }) => isSameLine(line, first?.line));
 }
 
-/** The newest of a cluster's histories, if restores pass it over. */
+/** The newest of a cluster's timelines, if restores skip it because it is unrelated. */
 export function passedOver(histories: readonly History[]): History | undefined {
   return mainLineOf(histories).at(-1) === histories.at(-1) ? undefined : histories.at(-1);
 }

@@ -10,14 +10,20 @@ import { readSegment } from './segment.js';
 import { SegmentList } from './segment-list.js';
 import type { SegmentWriterDependencies } from './segment-writer.js';
 
-/** Rest between two listings. A busy day's 43,000 segments, 43 calls of S3, add 86 s. */
+/**
+ * Pause between two listings. It grows with the number of files: a busy day's 43,000 segments need
+ * 43 calls to S3, and add 86 s.
+ */
 const LIST_REST_MS = 10_000;
 const LIST_REST_MS_PER_FILE = 2;
 const MAX_LIST_RETRY_MS = 4000;
 /** The pace of reading back: an eighth of that of writing a base, and 20 files a second. */
 const READ_BYTES_PER_MS = 8000;
 const READ_MS_PER_FILE = 50;
-/** Rest between two readings. Buckets charge for both: on average 50 kB or one file a second. */
+/**
+ * Pause between two readings. Buckets charge for bytes and for requests, so the average is limited
+ * to 50 kB or one file a second.
+ */
 const READ_REST_MS = 15_000;
 const READ_REST_BYTES_PER_MS = 50;
 const READ_REST_MS_PER_FILE = 1000;
@@ -49,7 +55,7 @@ export class ChainChecker {
   readonly #reading: PeriodicJob;
   /** No file of the chain had a name up to this one, so listings begin after it. */
   #startAfter = '';
-  /** Of the last listing that found it whole. */
+  /** The chain from the last listing in which no file was missing. */
   #chain: ListedChain | undefined;
   /** The bases with which each job last began, and the last hash. A new base is checked at once. */
   readonly #done = { listed: '', read: '', hashed: '' };
@@ -156,7 +162,8 @@ export class ChainChecker {
       }
     } catch (error) {
       if (!(error instanceof DamageError)) throw error;
-      // A file that is listed but cannot be read is not back with the next listing.
+      // Unlike a missing file, an unreadable one must not count as fixed when the next listing
+      // shows it.
       const damage: Damage = { kind: 'unreadable', text: error.message, index: piece.index };
       if (known.base === base) this.#report(damage);
       return 0;

@@ -6,7 +6,9 @@ export class BackupError extends Error {
 /** A file of a backup does not hold what was written into it. */
 export class DamageError extends BackupError {}
 
-/** For `catch`, where another file may do instead. @throws the error unless it tells of damage */
+/**
+ * For `catch`, where another file can be used instead. @throws the error unless it reports damage
+ */
 export function skipDamage(error: unknown): undefined {
   if (!(error instanceof DamageError)) throw error;
 }
@@ -17,7 +19,7 @@ export class MissingFileError extends DamageError {}
 /** A file does not fit the key, and no other file has shown that the key is right. */
 export class WrongKeyError extends BackupError {}
 
-/** How a program's user names a time and a revision. */
+/** The flags with which the calling program takes a time and a revision. */
 interface MomentFlags {
   readonly at: string;
   readonly revision: string;

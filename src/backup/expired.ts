@@ -23,10 +23,10 @@ export interface RetentionOptions {
 }
 
 /**
- * Yields the files of a cluster that are not needed to restore any moment within the retention
- * time, in groups to be removed together: everything that the last base before that time replaces.
- * That is within the line of the newest base: no line ages or replaces another one.
- * There can be millions, so only the bases are kept in memory.
+ * Yields the expired files of a cluster, in groups to be removed together. Those are the files
+ * before the last full backup that is older than the retention time. Only the lineage of the newest
+ * full backup counts, so one lineage never expires another. There can be millions of files, so only
+ * the full backups are kept in memory.
  *
  * The caller can stop after any group: restores need none of these files, and the next call finds
  * the rest.
@@ -56,7 +56,8 @@ export async function* expiredFiles(
   const parse = (name: string) => parsePiece(name) ?? parseHashName(name) ?? parseLineName(name);
   for await (const piece of listParsed(storage, clock, parse, cluster)) {
     if (piece.history > kept.history) break;
-    // An earlier version has not marked the history of a cluster that came back empty.
+    // An empty store never expires older data. Earlier versions did not mark the timeline of a
+    // cluster that restarted empty as unrelated.
     if (piece.history < kept.history && kept.revision <= EMPTY_REVISION) continue;
     if ('line' in piece) {
       lines.set(piece.history, decisiveLine(lines.get(piece.history), piece.line));
@@ -75,7 +76,8 @@ export async function* expiredFiles(
     names = [];
   }
   if (names.length > 0) yield names;
-  // Last, or what is left of their histories would count as the main line.
+  // Remove the lineage files last. Without them, the remaining files of their timelines would count
+  // as the main lineage.
   while (lineFiles.length > 0) yield lineFiles.splice(0, FILES_AT_ONCE);
 }
 

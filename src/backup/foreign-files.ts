@@ -1,11 +1,11 @@
-/** Tells a location without any saved data from one whose files are not understood. */
+/** Distinguishes a location without any saved data from one whose files are not understood. */
 import { skipDamage } from './errors.js';
 import { parsePiece } from './pieces.js';
 import type { BackupStorage } from './storage/storage.js';
 
-/** Each one costs a read. More files than this are no notes. */
+/** Each text file costs a read. Beyond this number, they count as unknown data. */
 const MAX_NOTES = 100;
-/** Enough to tell text from an archive or a database. */
+/** Enough to distinguish text from an archive or a database. */
 const HEAD_BYTES = 512;
 
 /** Files of a history that hold no data: its line, hashes, and what was never completed. */

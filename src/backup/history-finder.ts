@@ -51,7 +51,8 @@ export class HistoryFinder {
       const { beforeDamage } = known;
       const end = beforeDamage ?? (await this.#findEnd());
       if (end !== undefined) segments.continueAfter(end);
-      // Other members do not know of the damage. They soon write on behind it.
+      // Save the damaged entries again at once. The other members do not know of the damage, and
+      // will soon write later segments.
       if (beforeDamage !== undefined) await segments.writeAll();
       known.beforeDamage = undefined;
       return true;
@@ -62,20 +63,22 @@ export class HistoryFinder {
     if (segments.hasPosition && recorder.timeline.oldestMs === undefined) {
       if (!(await source.isCurrent())) return false;
       this.displacedSinceMs ??= clock.nowMs();
-      // An idle cluster must not hide the one that a person has put in its place.
+      // The operator may have replaced this cluster on purpose. While it is idle, it begins no
+      // newer timeline, which would hide that replacement from restores.
       if (!(await lineage.checkStray())) return false;
       waitedMs = clock.nowMs() - this.displacedSinceMs;
     }
     const isInTurn = (): boolean => source.rank === 0 || waitedMs >= patienceMs;
-    // Restores use the newest history, so it must not start with the state of a cut-off member.
-    // Only then is the rank known: each founder is the first until it has applied the others.
+    // Restores use the newest timeline, so a member that is cut off must not begin one. Check the
+    // rank again afterwards: until an initial member has applied the others' entries, it sees
+    // itself as the first.
     return isInTurn() && (await source.isCurrent()) && isInTurn() && this.#beginHistory();
   }
 
   /**
-   * The piece after which the next segment begins. That is the last segment even if there is a
-   * newer base: without the entries in between, no moment between the two could be restored. The
-   * base, if this member's log no longer has them.
+   * The file after which the next segment begins. That is the last segment even if there is a newer
+   * full backup, so that the moments between the two can be restored. It is the full backup only if
+   * this member's log lacks the entries in between.
    */
   async #findEnd(): Promise<Position | undefined> {
     const { known, source } = this.#dependencies;
@@ -91,7 +94,8 @@ export class HistoryFinder {
     const { source, known, segments, lineage, clock, logger } = this.#dependencies;
     const { url } = this.#dependencies.storage;
     const { history } = known;
-    // After a power failure, the member had to apply the saved entries again to compare them.
+    // Compare again. After a power failure, the member can compare the saved entries only once it
+    // has reapplied them.
     const ownership = await known.refresh(this.#ownEntry);
     if (ownership === 'own' || known.history !== history) return false;
     const { last } = known;
@@ -114,7 +118,8 @@ export class HistoryFinder {
     const unixMs = clock.unixMs();
     const name = known.nextHistory(unixMs);
     const line = await lineage.choose(name, ownership);
-    // That has taken some listings, and may have seen what another member has begun meanwhile.
+    // Choosing the lineage took several listings. Another member may have begun a timeline
+    // meanwhile.
     if ((await known.refresh(this.#ownEntry)) === 'own' || known.history !== history) return false;
     await lineage.begin(name, line);
     known.begin(name);

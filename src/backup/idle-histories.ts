@@ -1,6 +1,7 @@
 /**
- * A new history saves its log at once, and its first base later. If the cluster is lost in between,
- * the history cannot be restored. That loses nothing unless clients have written to it.
+ * A new timeline saves its segments at once, and its first full backup later. If the cluster is
+ * lost in between, that timeline cannot be restored. Nothing is lost by skipping it, unless clients
+ * have written to it.
  */
 import { decodeInternalRequest, RequestKind } from '../proto/internal-request.js';
 import { WireError } from '../proto/wire.js';
@@ -47,7 +48,7 @@ export async function withoutIdleHistories(
 
 const endOf = (history: History): number => farthest(piecesOf(history))?.revision ?? 0;
 
-/** False if that cannot be told, because entries are missing or damaged. */
+/** Also false if entries are missing or damaged, because those may be writes. */
 async function lacksWrites(storage: BackupStorage, { segments }: History): Promise<boolean> {
   let next: number | undefined;
   for (const piece of segments) {

@@ -13,8 +13,9 @@ export interface KinshipDependencies {
 }
 
 /**
- * The last of these histories that shares a request with the member's log, however both go on.
- * @throws the storage's error: a history that cannot be read now may still be the member's
+ * The last of these timelines that shares a request with the member's log, even if they diverge
+ * later.
+ * @throws the storage's error: a timeline that cannot be read now may still be the member's
  */
 export async function findKin(
   histories: readonly string[],
@@ -39,7 +40,10 @@ async function findFirstIndex(source: KinshipDependencies['source']): Promise<nu
   return low;
 }
 
-/** Logs that agree on a request agree on all before it, so the first one that both have decides. */
+/**
+ * Two logs that have the same request also have the same entries before it. So it is enough to
+ * compare the first request that both have.
+ */
 async function sharesRequest(
   history: string,
   firstIndex: number,

@@ -14,12 +14,12 @@ import type { BackupStorage } from './storage/storage.js';
  * belong.
  */
 export const COMPARED_SEGMENTS = 16;
-/** Each may have to be read from the log on disk. */
+/** Limit of compared entries; each may have to be read from the WAL. */
 const COMPARED_ENTRIES = 100;
 
 /**
- * Two histories can have equal entries without content, but not equal requests, whose ids contain
- * the time.
+ * Whether an entry identifies its timeline. Two timelines can have equal empty entries, but not
+ * equal requests, because request ids contain the time.
  */
 export const identifiesHistory = ({ type, data }: Entry): boolean =>
   type === EntryType.normal && data.length > 0;
@@ -74,7 +74,7 @@ export class KnownPieces {
   segmentBytes = 0;
   /** The last segment before damaged ones, whose entries must be saved again. */
   beforeDamage: Piece | undefined;
-  /** Until a new base replaces it. */
+  /** Set until a new full backup makes the damaged file unnecessary. */
   damage: Damage | undefined;
 
   constructor(dependencies: KnownPiecesDependencies) {
@@ -172,9 +172,9 @@ export class KnownPieces {
   }
 
   /**
-   * Compares the newest entries, back to one that identifies a history. Damaged segments are skipped.
-   * Others never are, even if they cannot be read now: if the member's disk was put back, only the newest
-   * segment may differ from its own.
+   * Compares the newest saved entries with our log, back to one that identifies a timeline. Damaged
+   * segments are skipped. A segment that only cannot be read now is never skipped: if the member's
+   * disk was rolled back, the newest segment may be the only one that differs.
    */
   async #compare(ownEntry: OwnEntry): Promise<Ownership> {
     let compared = 0;
@@ -190,10 +190,12 @@ export class KnownPieces {
         if (own === undefined) return 'unknown';
         if (own.term !== saved.term || Buffer.compare(own.data, saved.data) !== 0) return 'other';
         if (!identifiesHistory(saved)) continue;
-        // The members that were given up may live, and write other entries into that history.
+        // After a forced start, begin a new timeline. The removed members may still be alive, and
+        // write other entries into the old one.
         const { forcedIndex = 0 } = this.#dependencies.source ?? {};
         if ((this.lastSegment?.index ?? 0) < forcedIndex) return 'other';
-        // A base beyond the segments may have entries that this member has lost, or was forced without.
+        // A full backup after the last segment proves nothing. It may contain entries that this
+        // member has lost, or that a forced start has discarded.
         return this.last === this.lastSegment ? 'own' : 'unknown';
       }
     }

@@ -1,34 +1,36 @@
 /**
- * Histories that continue each other form a **line**. It begins when a cluster is founded empty, and goes
- * on through gaps, forced starts, restores and promotions. Restores, standbys and expiry keep to the main
- * line, so a cluster that has lost its data does not displace the backup of that data.
+ * A **lineage** is a series of timelines that continue each other. It begins when a cluster is
+ * bootstrapped empty, and continues through gaps, forced starts, restores and promotions. Restores,
+ * standbys and expiry use only the main lineage. So a cluster that has lost its data and restarted
+ * empty does not displace the backup of that data.
  *
- * The name of one file in each history tells its line. Earlier versions ignore it, and write none.
+ * Each timeline has a file `line-…`, whose name identifies its lineage. Earlier versions ignore
+ * this file, and write none.
  */
 
 import { shellLine } from '../base/shell-line.js';
 import { type Piece, sortable } from './pieces.js';
 import type { BackupStorage } from './storage/storage.js';
 
-/** Of two files in a history, the one that is earlier here counts. */
+/** If a timeline has several such files, the kind that comes first in this list counts. */
 const KINDS = ['accepted', 'unrelated', 'unattended', 'promoted', 'main'] as const;
 const NAME = /^([0-9a-f]+)\/([0-9TZ.]+)\/0{16}\/line-([0-9TZ.]+)-([a-z]+)$/;
 const CONTENT = Buffer.from('The name of this file tells which histories this one continues.\n');
 
 export interface HistoryLine {
-  /** When it began, written like the name of a history. */
+  /** When the lineage began, in the format of a timeline's name. This identifies it. */
   readonly root: string;
   /**
-   * - `main`: it continues what is saved before it, or nothing with keys is.
-   * - `unattended`: the same, by a restore that no person has run.
-   * - `promoted`: the same, by a standby that has taken the place of a cluster with another id.
-   * - `unrelated`: it does not.
-   * - `accepted`: a person has made it the main line.
+   * - `main`: it continues the earlier data in the backup, or there is none with keys.
+   * - `unattended`: it continues that data, from a restore that a member ran by itself.
+   * - `promoted`: it continues the data of a cluster with another id, whose standby it was.
+   * - `unrelated`: it does not continue the earlier data.
+   * - `accepted`: the operator has made it the main lineage with `backup accept`.
    */
   readonly kind: (typeof KINDS)[number];
 }
 
-/** That of a history without the file: whichever is the main one. */
+/** The lineage of a timeline without the file. It matches whichever is the main one. */
 export const ANY_LINE: HistoryLine = { root: '0', kind: 'main' };
 
 /** The revision of a store to which no key was ever written. */
@@ -65,7 +67,10 @@ export function writeLine(
   return storage.write(`${directoryOf(of)}/line-${root}-${kind}`, [CONTENT], CONTENT.length);
 }
 
-/** Founders that begin a history at the same moment each write their own root. All stand for one line. */
+/**
+ * Reads the lineage of a timeline. Initial members that begin a timeline at the same moment each
+ * write a file with their own root. All these roots stand for one lineage, and `onRoot` gets each.
+ */
 export async function readLine(
   storage: BackupStorage,
   of: HistoryName,
@@ -82,7 +87,7 @@ export async function readLine(
   return line ?? ANY_LINE;
 }
 
-/** Why a history is passed over, and the command that changes that. */
+/** Why restores skip a timeline, and the command that changes that. */
 export function unrelatedText(url: string, history: string): string {
   const accept = shellLine('etcdutl', 'backup', 'accept', url, `--history=${history}`);
   return (

@@ -29,8 +29,9 @@ export interface LineageDependencies {
 }
 
 /**
- * Knows the line (`line.ts`) of this member's data. The member remembers it on its disk, because its log
- * shows no kinship after a gap, or once the entries that it shares with a history have expired.
+ * Knows the lineage (`lineage.ts`) of this member's data. The member stores it in its data
+ * directory. Comparing logs is not enough: after a gap, or once the shared entries have expired,
+ * its log has nothing in common with the backup.
  */
 export class Lineage {
   readonly #dependencies: LineageDependencies;
@@ -42,20 +43,26 @@ export class Lineage {
     this.#dependencies = dependencies;
   }
 
-  /** Why restores pass this member's history over; undefined if they do not. */
+  /** Why restores skip this member's timeline; undefined if they do not. */
   get warning(): string | undefined {
     if (this.#own === undefined || !isUnrelated(this.#own.line)) return undefined;
     return unrelatedText(this.#dependencies.storage.url, this.#own.history);
   }
 
-  /** Call it before the storage is used: that may be away until the next start. */
+  /**
+   * Call this before the storage is used. A new cluster must store its lineage even if the storage
+   * is unavailable until the next start.
+   */
   async load(): Promise<void> {
     const { source, clock } = this.#dependencies;
     this.#descent ??= await source.recallDescent();
     if (this.#descent === 'founded') await this.#remember(timeName(clock.unixMs()));
   }
 
-  /** The newest history is of this member's line. A person may accept an unrelated one at any time. */
+  /**
+   * Call this when the newest timeline is this member's. An unrelated one is read again each time,
+   * because the operator may accept it.
+   */
   async learn(): Promise<void> {
     const { history } = this.#dependencies.known;
     if (history === this.#own?.history && !isUnrelated(this.#own.line)) return;
@@ -85,10 +92,12 @@ export class Lineage {
     if (this.#descent === 'promoted') return hasData ? continued : { ...main, kind: 'promoted' };
     const root = this.#root;
     if (this.#descent === 'restored' || root === ANY_LINE.root) return continued;
-    // The note may be older than the member's history: it learns of that only from a listing.
+    // The stored root may be outdated, because a member learns of a new timeline only when it lists
+    // the storage. So compare the later timelines with our log.
     const later = [...saved.keys()].filter((history) => history > lastWithRoot);
     const shown = saved.get((await findKin(later, this.#dependencies)) ?? lastWithRoot);
-    // Another founder may have begun the main line at the same moment, without this member's knowledge.
+    // Another initial member may have begun the main lineage at the same moment, under its own
+    // root.
     const isOvertaken = shown?.kind === 'main' && main.kind === 'main' && shown.root !== main.root;
     const guessed = this.#guess(lines, ownership);
     const own = isOvertaken && guessed === main ? main : (shown ?? guessed);
@@ -99,14 +108,20 @@ export class Lineage {
     return { root: own?.root ?? begun, kind: hasData ? 'unrelated' : 'main' };
   }
 
-  /** Must come before all other files of the history. */
+  /**
+   * Writes the lineage file of a new timeline. It must come before all other files of that
+   * timeline.
+   */
   async begin(history: string, line: HistoryLine): Promise<void> {
     const { storage, source } = this.#dependencies;
     await writeLine(storage, { cluster: source.cluster, history }, line);
     await this.#enter(history, line);
   }
 
-  /** The file may have been lost together with a base. */
+  /**
+   * Writes the lineage file again if it is missing; it may have been lost together with a full
+   * backup.
+   */
   async writeAgain(): Promise<void> {
     const { storage, source } = this.#dependencies;
     if (this.#own === undefined || this.#own.line === ANY_LINE) return;
@@ -115,7 +130,9 @@ export class Lineage {
     await writeLine(storage, { cluster: source.cluster, history }, line);
   }
 
-  /** Whether the newest history has displaced this member's without a person's word. */
+  /**
+   * Whether the newest timeline has displaced this member's without the operator's confirmation.
+   */
   async checkStray(): Promise<boolean> {
     if (isUnrelated(this.#own?.line)) return false;
     const { kind } = await this.#read(this.#dependencies.known.history);
@@ -126,16 +143,20 @@ export class Lineage {
     return typeof this.#descent === 'object' ? this.#descent.root : undefined;
   }
 
-  /** For a member that has never seen its history, and whose log shares no request with it. */
+  /**
+   * Guesses the lineage if the member has none stored, and its log shares no request with the
+   * backup.
+   */
   #guess(lines: readonly HistoryLine[], ownership: Ownership): HistoryLine | undefined {
     const { source, known } = this.#dependencies;
     const { index, revision } = source.position;
     const { last } = known;
-    // Nothing that was saved before its founding is this member's.
+    // A timeline that began before this cluster's bootstrap cannot be this member's.
     if (last === undefined || last.history < (this.#root ?? '')) return undefined;
     const isAfterGap = ownership === 'unknown' && index >= last.index && revision >= last.revision;
     if (isAfterGap) return lines.at(-1);
-    // An entry makes at most one revision, so this store was restored.
+    // An entry creates at most one revision. With more revisions than entries, the store was
+    // restored, and so continues the main lineage.
     return revision > EMPTY_REVISION + index ? ANY_LINE : undefined;
   }
 
@@ -145,7 +166,7 @@ export class Lineage {
   }
 
   async #enter(history: string, line: HistoryLine): Promise<void> {
-    // The loss of the file is not a person's word.
+    // A missing `line-` file is damage, not an operator's decision. Write it again.
     if (line === ANY_LINE && history === this.#own?.history) return this.writeAgain();
     this.#own = { history, line };
     if (line.root !== this.#root) await this.#remember(line.root);
@@ -154,7 +175,7 @@ export class Lineage {
   async #remember(root: string): Promise<void> {
     const { source, logger } = this.#dependencies;
     this.#descent = { root };
-    // A member whose disk is full needs its backup most.
+    // Continue if this fails: a member whose disk is full needs its backup most.
     await source.rememberRoot(root).catch((error: unknown) => {
       logger.warn("cannot note which backup is this member's", { error: errorText(error) });
     });

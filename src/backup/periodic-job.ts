@@ -1,7 +1,7 @@
 import { errorText } from '../base/errors.js';
 import { type BackOff, backOffMs, type Scope } from '../base/scope.js';
 
-/** The rest after a failure doubles with each one in a row. */
+/** The pause after a failure doubles with each further one. */
 const FIRST_RETRY_MS = 2000;
 
 /** Work that runs again and again beside the backup's loop, one run at a time. */
@@ -20,7 +20,10 @@ export class PeriodicJob {
     this.#scope = scope;
   }
 
-  /** `work` returns how long to rest after it. With `isUrgent` only a failure's rest is kept. */
+  /**
+   * `work` returns how long to pause after it. `isUrgent` skips that pause, but not the pause after
+   * a failure.
+   */
   startIfDue(work: () => Promise<number>, isUrgent: boolean): void {
     const mayStartEarly = isUrgent && this.failure === undefined;
     const isDue = mayStartEarly || this.#scope.nowMs() >= this.#dueMs;

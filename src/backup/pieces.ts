@@ -17,7 +17,7 @@
  * not need hashes (`hash-record.ts`). For lines, see `line.ts`.
  */
 
-/** Clocks that differ by less are not worth a question. */
+/** Smaller differences between clocks are ignored. */
 export const MAX_CLOCK_DIFFERENCE_MS = 1000;
 
 /**
@@ -35,7 +35,10 @@ export interface Position {
   readonly unixMs: number;
 }
 
-/** One file. Its position is the one after everything it contains. */
+/**
+ * One file of a backup: a segment or a full backup. Its position is the one after everything it
+ * contains.
+ */
 export interface Piece extends Position {
   readonly kind: 'segment' | 'base';
   readonly name: string;

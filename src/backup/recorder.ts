@@ -6,7 +6,8 @@ import { Timeline } from './timeline.js';
 /** Interval at which a member confirms that it has applied all that its cluster has committed. */
 const CONFIRM_INTERVAL_MS = 3000;
 /**
- * If that fails for this long, its times are too late. Restores accept a state that is 10 s older.
+ * If that fails for this long, the recorded times may be later than the writes. Restores accept a
+ * state that is 10 s older than requested.
  */
 const UNCONFIRMED_MS = 10_000;
 
@@ -24,7 +25,7 @@ export class Recorder {
   readonly #dependencies: RecorderDependencies;
   /** Whether the member is being asked if it has caught up. */
   #isAsking = false;
-  /** When it was last asked that and had. */
+  /** When the member last confirmed that it had caught up. */
   #confirmedMs = Number.NEGATIVE_INFINITY;
 
   constructor(dependencies: RecorderDependencies) {
@@ -54,8 +55,8 @@ export class Recorder {
   }
 
   /**
-   * A power failure can leave the file of the log with an old time. If what is saved shows that, its
-   * last entries are only known to precede the start.
+   * After a power failure, the WAL file can have an outdated modification time. If the backup
+   * already has a later time, we only know that the last entries were written before this start.
    */
   checkEarlier(saved: Position): void {
     const { clock, source } = this.#dependencies;
@@ -69,7 +70,8 @@ export class Recorder {
   /** Records the current position. */
   mark(): void {
     const { source, clock } = this.#dependencies;
-    // The time of the entry itself, so that a time from `history` means the same here.
+    // Use the time of the entry itself, so that a time printed by `kvorum history` restores that
+    // very write.
     const unixMs = source.appliedUnixMs ?? clock.unixMs();
     this.timeline.add({ ...source.position, unixMs }, clock.nowMs());
     this.#confirmIfDue();
@@ -78,7 +80,7 @@ export class Recorder {
   #confirmIfDue(): void {
     const { source, clock } = this.#dependencies;
     const askedMs = clock.nowMs();
-    // Nobody else writes anything.
+    // A single member is always current.
     if (source.isAlone && this.isCaughtUp) this.#confirmedMs = askedMs;
     const sinceMs = askedMs - this.#confirmedMs;
     if (sinceMs > UNCONFIRMED_MS) this.timeline.fellBehind();
@@ -86,7 +88,7 @@ export class Recorder {
     this.#isAsking = true;
     void source.isCurrent().then((isCurrent) => {
       this.#isAsking = false;
-      // A late answer only tells what was committed when the member was asked.
+      // A late answer is useless: it shows only what was committed when the member asked.
       if (!isCurrent || clock.nowMs() - askedMs > UNCONFIRMED_MS) return;
       this.#confirmedMs = askedMs;
       if (!this.isCaughtUp) this.timeline.caughtUp(source.position.index);

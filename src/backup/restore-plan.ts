@@ -67,8 +67,9 @@ const nearest = (positions: readonly Position[]): Position | undefined =>
   [...positions].sort((a, b) => a.index - b.index)[0];
 
 /**
- * Of a cluster's histories, those in which a moment is looked for: the main line, unless a person has
- * named a moment of an unrelated one. The time of the restored state leads to the same line again.
+ * The timelines of a cluster in which to look for a moment. That is the main lineage, unless the
+ * operator has named a moment that only an unrelated one has. Asking for the time of the restored
+ * state gives the same lineage again.
  */
 export function lineAt(
   all: readonly History[],
@@ -147,7 +148,8 @@ async function planToTime(
     if (end !== newest)
       return { ...filesTo(storage, histories, end.history, end), last: end, isLate: false };
   }
-  // Users who specify the exact time before a gap know about the gap.
+  // A time within a gap is refused. The exact time before the gap is allowed, because this error
+  // suggests it.
   if (next.length === 0 && after !== undefined && known.unixMs < unixMs) {
     throw withoutWrites(known, baseAfter(histories, history, known));
   }
@@ -176,10 +178,7 @@ async function continuedAt(
   return (base ?? segment)?.unixMs;
 }
 
-/**
- * Whether a segment tells that entries before it were lost. A segment that cannot be read tells
- * nothing.
- */
+/** Whether a segment records that entries before it were lost. False if it cannot be read. */
 async function isBehindLoss(storage: BackupStorage, segment: Piece): Promise<boolean> {
   try {
     return (await readSegment(storage, segment)).lostFrom !== undefined;
@@ -251,7 +250,8 @@ function chooseEnd(
   const ends = [...earlier, newest].filter((end) => end !== undefined);
   const expected = ends.findLast(({ revision }) => revision === expectedRevision);
   if (expected !== undefined) return expected;
-  // A segment that ends between two marks names too low a revision. The restore checks the real one.
+  // The name of a segment that ends between two marks has too low a revision. The restore checks
+  // the real one.
   if (expectedRevision > newest.revision) return newest;
   if (earlier.includes(undefined)) throw occurredTwice(unixMs, undefined, newest);
   const isWithin = (durationMs: number) => (end: Position) => unixMs - end.unixMs <= durationMs;
@@ -263,9 +263,9 @@ function chooseEnd(
 }
 
 /**
- * The states at a time that came before the newest one, because clocks returned to that time: in
- * the same history, or in older ones, if a restored cluster had a clock that was behind. Undefined
- * stands for a state from before the history began.
+ * Finds earlier states with the same wall-clock time as the newest one. They exist if a clock was
+ * set back within the timeline, or if a restored cluster's clock was behind that of an older
+ * timeline. Undefined stands for a state from before the timeline began.
  */
 async function endsBeforeReturns(
   storage: BackupStorage,
@@ -291,10 +291,10 @@ async function endsBeforeReturns(
 }
 
 /**
- * Finds returns to a time: pieces that were written before it, although earlier segments were
- * written after it. There are some if a clock was set back, or if the next member that wrote had a
- * clock that was behind. Yields the first of those earlier segments for each return. A piece of
- * exactly that time counts as both.
+ * Finds the places where the recorded times go back to `unixMs` or before, after they had passed
+ * it. That happens if a clock was set back, or the next writing member's clock was behind. For each
+ * such place, yields the first segment that had passed the time. A file with exactly that time
+ * counts as both before and after it.
  */
 function* segmentsBeforeReturns(pieces: Iterable<Piece>, unixMs: number): Generator<Piece> {
   // Of the later segments that end before the current piece, which can be millions, only the first
@@ -357,9 +357,9 @@ function segmentsTo(
 }
 
 /**
- * Checks that what follows a position was written later than requested, and not just recorded
- * later.
- * @throws BackupError if nobody knows
+ * Checks that the entries after a position were really written after the requested time, and not
+ * just recorded late.
+ * @throws BackupError if the backup does not show that
  */
 function checkTimed(last: Position, segments: readonly Piece[], parts: readonly Segment[]): void {
   const isLater = ({ index }: Pick<Position, 'index'>): boolean => index > last.index;

@@ -29,7 +29,9 @@ export class SegmentWriter {
   #release: (() => void) | undefined;
   /** The first entry that was lost before it was saved; reset by the next segment. */
   #lostFrom: number | undefined;
-  /** Since when others have had time to save the next entries, which this member has lost. */
+  /**
+   * Since when this member has waited for others to save entries that its own log no longer has.
+   */
   #leftSinceMs: number | undefined;
   /** This member wrote the newest segments, so it saves the bases too. */
   isWriter = false;
@@ -77,7 +79,7 @@ export class SegmentWriter {
     }
   }
 
-  /** When the storage is back, all members need time to notice it. */
+  /** Restarts the wait for the other members: they could not write during the outage either. */
   storageFailed(): void {
     this.#leftSinceMs = undefined;
   }
@@ -90,8 +92,8 @@ export class SegmentWriter {
   /**
    * Writes the entries after a position, up to an entry or the size limit. False if it must wait.
    *
-   * If the clock was set back, the segment ends there. Its name tells only the time of its end, by
-   * which restores find out that times have occurred twice.
+   * If the clock was set back, the segment ends there. A segment's name has only the time of its
+   * end, and restores need that time to see that the clock went back.
    */
   async #writeOne(saved: Position, applied: BackupSource['position']): Promise<boolean> {
     const { storage, source, known, recorder } = this.#dependencies;

@@ -21,8 +21,12 @@ export interface StoreHash {
 }
 
 /**
- * Where a member's data comes from: a line of the backup (`line.ts`), an empty founding in this run, a
- * promotion, a restore by a person, or one by the member itself.
+ * Where a member's data comes from:
+ * - `root`: the lineage (`lineage.ts`) that it has stored.
+ * - `founded`: it was bootstrapped empty in this run.
+ * - `promoted`: it was a standby.
+ * - `restored`: the operator has restored it.
+ * - `unattended`: the member has restored it by itself.
  */
 export type Descent =
   | { readonly root: string }
@@ -58,7 +62,7 @@ export interface BackupSource {
   /** Keeps the entries after `index` in memory, until the function that is returned is called. */
   hold(index: number): () => void;
   recallDescent(): Promise<Descent>;
-  /** Makes this line the descent, durably. */
+  /** Stores durably that the member's data belongs to the lineage with this root. */
   rememberRoot(root: string): Promise<void>;
   openBase(): Promise<BaseImage>;
   /** The hash of the newest state. */

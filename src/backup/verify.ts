@@ -73,7 +73,7 @@ function findUseless(histories: readonly History[], { damage, outages }: Finding
   }
 }
 
-/** What the segments of a history tell about outages. */
+/** What the segments of a timeline record about outages. */
 interface Outages {
   /**
    * For the first entry of each segment written after an outage: the first one that was never
@@ -95,7 +95,8 @@ function findGapBefore(
   findings: Findings,
 ): void {
   const [next] = history.segments;
-  // A restored cluster did not lose anything: its entries are others.
+  // Without a recorded loss this is a restored cluster, whose indexes do not continue the previous
+  // timeline's.
   if (next === undefined || !outages.lostFrom.has(next.first)) return;
   const before = histories
     .slice(0, histories.indexOf(history))

@@ -49,13 +49,13 @@ export interface MemberLayout {
   readonly damagedBackend: string;
   /** What a start is working on; of no use afterwards. */
   readonly scratchDirectory: string;
-  /** Empty; until its next start, tells that the member has begun to found its cluster. */
+  /** Empty. Until the next start, it shows that the member has begun to bootstrap its cluster. */
   readonly foundingMark: string;
   /** The moment of a backup that the first start has restored. */
   readonly originFile: string;
-  /** Empty; tells `backup follow` that its standby has become this member. */
+  /** Empty. It shows `backup follow` that its standby has become this member. */
   readonly promotedMark: string;
-  /** The line of the backup that this data continues, or that it was restored. */
+  /** The lineage of the backup that this data continues, or the text `restored`. */
   readonly descentFile: string;
   /** The size that `kvorum resize` has last asked this member for. */
   readonly sizeFile: string;

@@ -18,7 +18,7 @@ import { isForcedRemoval } from './state/log-membership.js';
 /** The content of `descentFile` until the member has a history in a backup. */
 export const RESTORED = 'restored';
 
-/** A file of the descent has twenty. */
+/** The lineage file has twenty bytes, so this is ample. */
 const MAX_DESCENT_BYTES = 1024;
 
 export interface MemberBackupSourceDependencies {

@@ -25,7 +25,10 @@ const ACTIVITIES: Record<Exclude<PlanKind, 'wait' | 'refuse'>, string> = {
   'set-aside': 'it moves its old data aside',
 };
 
-/** For anybody on the client port, so without the advice, which has paths and flags. */
+/**
+ * What the start is doing, for `/readyz` and other unauthenticated callers. It omits the advice,
+ * which contains paths and flags.
+ */
 export function activityOf(
   { kind, reason, isPublic }: Plan,
   { peers }: Pick<Surroundings, 'peers'>,

@@ -1,4 +1,4 @@
-/** The commands with which a person goes on where a member cannot. */
+/** The commands that the operator can run when a member cannot continue by itself. */
 
 import { dirname, join, resolve, sep } from 'node:path';
 import { DAMAGED_MEMBER, layoutOf, memberLayoutOf, UNFINISHED_MEMBER } from '../base/layout.js';
@@ -19,7 +19,10 @@ export type AdviceOptions = Pick<
 /** What the commands depend on besides the options. */
 export interface Situation {
   readonly hasLog: boolean;
-  /** Names the directory for the damaged files, since that of an earlier damage may still exist. */
+  /**
+   * Goes into the name of the directory for the damaged files, because an earlier one may still
+   * exist.
+   */
   readonly unixMs: number;
 }
 
@@ -64,11 +67,11 @@ export async function adviceFor(
   const advice = remedies.map((remedy) => texts[remedy]);
   if (start.flags.hasRootPassword && remedies.includes('restore-all'))
     advice.unshift('data that etcdutl restores is not closed by --initial-root-password-file');
-  // It would go on writing to the files that were moved.
+  // A waiting member is still running, and would keep writing to the moved files.
   return kind === 'refuse' ? advice : ['stop this member before you move its files', ...advice];
 }
 
-/** For a member with damaged data that no other one can help. */
+/** Advice for a member with damaged data when no other member can help. */
 async function lastCopyAdvice(
   { options, flags, layout, disk }: Start,
   situation: Situation,
@@ -76,7 +79,8 @@ async function lastCopyAdvice(
 ): Promise<Record<'salvage' | 'restore', string>> {
   const { name, advertisePeerUrls: peerUrls, backupUrl, dataDir, initialClusterToken } = options;
   const { founders, isExisting } = flags;
-  // The same founders give the same cluster id, by which peers, backup and standbys know it.
+  // Restore with the same initial members if possible. That keeps the cluster id, by which peers,
+  // backup and standbys know the cluster.
   const isOneOfSeveral =
     (mayHaveOthers || flags.isNumbered) &&
     !isExisting &&
@@ -96,7 +100,8 @@ async function lastCopyAdvice(
   const aside = asidePath(dataDir, situation.unixMs);
   const file = shellLine(`${aside}.db`);
   const steps = [restoreLine(`snapshot restore ${file} ${RAISE_REVISIONS}`, member, situation)];
-  // A restored member counts as the main line of its backup, but this data may be unrelated to that.
+  // A restored member would continue the main lineage of its backup. The salvaged data may belong
+  // to another lineage, so keep the file that records it.
   if (backupUrl && (await disk.exists(layout.descentFile)))
     steps.push(shellLine('cp', memberLayoutOf(aside).descentFile, layout.descentFile));
   const saved = backupUrl
@@ -111,7 +116,10 @@ async function lastCopyAdvice(
   };
 }
 
-/** The cluster's own backup is newer than the snapshot file with which it has begun. */
+/**
+ * What to restore from. The cluster's own backup is preferred, because it is newer than the
+ * snapshot file from which the cluster began.
+ */
 async function savedSource(
   { options, flags, restorer }: Start,
   backup: Surroundings['backup'],
@@ -148,7 +156,10 @@ function restoreAllAdvice(
   );
 }
 
-/** It can be typed again after a failure, and meanwhile the member does not start empty. */
+/**
+ * A restore command that is safe to repeat after a failure. It first creates `member.part`, so a
+ * supervisor cannot start the member empty in between.
+ */
 function restoreLine(source: string, options: ServerOptions, situation: Situation): string {
   const { dataDir } = options;
   const isAside = shellLine('test', '-e', asidePath(dataDir, situation.unixMs));
@@ -162,7 +173,7 @@ const backupSource = (options: ServerOptions, words: readonly string[]): string 
 const keyFlag = ({ backupKeyFile }: ServerOptions): string =>
   backupKeyFile ? ` ${shellLine(`--backup-encryption-key-file=${backupKeyFile}`)}` : '';
 
-/** Clients may have seen writes that are lost. */
+/** Clients may have seen revisions that the restore loses, so later revisions must be higher. */
 const RAISE_REVISIONS = '--bump-revision=1000000000 --mark-compacted';
 
 const asidePath = (dataDir: string, unixMs: number): string =>
@@ -171,13 +182,16 @@ const asidePath = (dataDir: string, unixMs: number): string =>
 const isWithin = (path: string, directory: string): boolean =>
   `${resolve(path)}${sep}`.startsWith(`${resolve(directory)}${sep}`);
 
-/** Within the data directory, which may be the only place that can be written. */
+/**
+ * A command that moves the member's data aside. It stays within the data directory, which may be
+ * the only writable place.
+ */
 function setAside({ dataDir, walDir }: AdviceOptions, { hasLog, unixMs }: Situation): string {
   const member = layoutOf(dataDir).memberDirectory;
   const aside = shellLine(asidePath(dataDir, unixMs));
   const move = `mv ${shellLine(member)} ${aside}`;
   if (walDir === '' || isWithin(walDir, member)) return move;
-  // A restore needs the directory empty.
+  // A restore needs an empty WAL directory, so the sync mark goes too.
   const unmark = `rm -f ${shellLine(syncMarkPath(walDir))}`;
   if (!hasLog) return `${move} && ${unmark}`;
   if (dirname(resolve(walDir)) === resolve(dataDir))
@@ -207,16 +221,23 @@ function memberFlags(present: ServerOptions): string {
   return `${directoryFlags(options)} ${shellLine(...flags)}`;
 }
 
-/** For a member of a larger cluster, which gets a new id, since its votes and acknowledgements are lost. */
+/**
+ * Advice for one member of several. It needs a new id, because its votes and acknowledgements are
+ * lost.
+ */
 export function replaceAdvice(options: AdviceOptions, situation: Situation): string {
   const { autoReplace, initialMembers } = options;
-  // With flags that name nobody else, it might found an empty cluster.
+  // --auto-replace is enough only if the flags name other members. Otherwise it might bootstrap an
+  // empty cluster.
   if (autoReplace === true && initialMembers.length > 1)
     return `replace this member and start it again: ${setAside(options, situation)}`;
   return joinAdvice('replace', options, `${setAside(options, situation)} && `);
 }
 
-/** For a member whose cluster goes on in another history. `isMarked`: it has stored that. */
+/**
+ * Advice for a member whose cluster continues on another timeline. `isMarked`: it has stored that,
+ * and refuses to start.
+ */
 export function outdatedAdvice(options: AdviceOptions, unixMs: number, isMarked: boolean): string {
   const unmark = `, and run: ${shellLine('rm', layoutOf(options.dataDir).removedMark)}`;
   return (
@@ -236,7 +257,8 @@ export function joinAdvice(
   ];
   return (
     `${verb} this member (URL: a client URL of another one), and start it with the settings ` +
-    // Without an endpoint, etcdctl would ask this member. A flag would clash with the variable.
+    // Without an endpoint, etcdctl would ask this member. Use the variable, because etcdctl refuses
+    // --endpoints if the variable is set too.
     `that this prints: ${before}ETCDCTL_ENDPOINTS=URL etcdctl member ${shellLine(verb, name, ...flags)}`
   );
 }

@@ -1,6 +1,7 @@
 /**
- * `--initial-root-password-file`. Authentication is on in the store with which the founders begin, so
- * the cluster never has a state without it. `../root-password/initial.ts` then sets the password.
+ * `--initial-root-password-file`: enables authentication in the store from which the initial
+ * members begin, so the cluster is never open. No password matches root yet;
+ * `server/services/root-password/initial.ts` sets it.
  */
 import { closingRecords } from '../auth/index.js';
 import { timeName } from '../backup/index.js';
@@ -14,7 +15,8 @@ import type { Start } from './context.js';
 import { closedOrigin, EMPTY_ORIGIN } from './facts.js';
 
 /**
- * Switches authentication on in what a founder has prepared, and returns the origin of that.
+ * Enables authentication in the state that an initial member has prepared, and returns the origin
+ * of the result.
  * @throws BootstrapError if root needs a password, and the file has none
  */
 export async function closePrepared(origin: string, start: Start): Promise<string> {
@@ -26,14 +28,15 @@ export async function closePrepared(origin: string, start: Start): Promise<strin
     await NewMember.build({ dataDir, walDir: '' }, disk, (member) =>
       refoundStore(member, empty, tools),
     );
-    // Like any empty cluster, it continues nothing that its backup has (`backup/lineage.ts`).
+    // An empty cluster does not continue earlier backups, so it begins a lineage of its own
+    // (`backup/lineage.ts`).
     await writeSmallFile(disk, layoutOf(dataDir).descentFile, timeName(clock.unixMs()));
   }
   await changeStore(layoutOf(dataDir).backendPath, tools, async (backend) => {
     const records = closingRecords(backend);
     if (records.length === 0)
       logger.info('the restored data has authentication on, and keeps its users and passwords');
-    // A file that cannot be used must not found a cluster.
+    // Check the file now: with an unusable one, nobody could log in to the new cluster.
     else await readInitialPassword(options.initialRootPasswordFile ?? '', disk);
     for (const { bucket, key, value } of records) if (value) backend.put(bucket, key, value);
     backend.closeGroup();

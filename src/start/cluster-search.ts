@@ -19,14 +19,22 @@ import {
 import { asksFirst, looksForCluster } from './plan.js';
 import { findSavedCluster, readSavedCluster } from './saved-cluster.js';
 
-/** A member does not depend on its backup, so one that hangs holds up a founding only so long. */
+/**
+ * A member must be able to start without its backup, so a hanging storage delays it at most this
+ * long.
+ */
 const BACKUP_TIMEOUT_MS = 3000;
-/** After so long, the search among other clusters there begins no further download. */
+/**
+ * After this time, the search among the other clusters in the backup starts no further download.
+ */
 const SEARCH_TIMEOUT_MS = 60_000;
 
 type Named = Pick<PeerFacts, 'name' | 'peerUrls' | 'namedBy'>;
 
-/** The survey of a member without data: it looks for its cluster in flags, calls, backup and witness. */
+/**
+ * For a member without data: looks for its cluster in the flags, incoming requests, the backup and
+ * the witness.
+ */
 export class ClusterSearch {
   readonly #start: Start;
   #known = NOTHING;
@@ -34,7 +42,10 @@ export class ClusterSearch {
   /** The id under which `--backup-url` has this member's cluster; '' if it has not. */
   #savedId = '';
   #remembered: KnownCluster | undefined;
-  /** Nobody who could write to the backup has been out of sight since it was read. */
+  /**
+   * Since we read the backup, every peer has answered and none has had a leader, so it is
+   * unchanged.
+   */
   #isBackupRead = false;
 
   constructor(start: Start) {
@@ -64,7 +75,10 @@ export class ClusterSearch {
     return this.#known;
   }
 
-  /** Listens and looks into the backup at the first time. After that, it only notes further calls. */
+  /**
+   * The first call waits for incoming requests and searches the backup. Later calls only record new
+   * requests.
+   */
   async #lookForCluster(): Promise<void> {
     const start = this.#start;
     const { options, announcer, scope, logger } = start;
@@ -102,7 +116,10 @@ export class ClusterSearch {
     this.#learn({ knownClusterIds: ids.filter((id) => id !== undefined) });
   }
 
-  /** Whether all answer, and none has had a leader. One that runs ends the wait for the rest. */
+  /**
+   * Returns whether all members answer and none has had a leader. It returns at once when one is
+   * found running.
+   */
   async #askAll(): Promise<boolean> {
     const { options, queries } = this.#start;
     const { initialMembers } = options;
@@ -126,7 +143,8 @@ export class ClusterSearch {
     });
     this.#learn({ peers });
     const { clusterId } = peers.find(({ stage }) => stage === 'running') ?? {};
-    // The backup forgets this member as soon as it is removed.
+    // Store these addresses now. Once the cluster has removed this member, the backup no longer
+    // leads to them.
     const unlisted = named.filter(({ namedBy }) => namedBy !== 'flags');
     if (clusterId !== undefined)
       await this.#remember(withMembers(this.#remembered, clusterId, unlisted));
@@ -148,7 +166,8 @@ export class ClusterSearch {
           problem = 'it was started with another --cluster-size: restart the one that is outdated';
           continue;
         }
-        // The flags of a member that has joined later do not give the cluster's id, here or there.
+        // A member that joined later cannot compute the cluster id from its flags, so accept any id
+        // that we have learned.
         if (stage === 'running' && this.#known.knownClusterIds?.includes(standing.clusterId))
           return answer;
         if (stage === 'blank' && member.namedBy !== 'flags')
@@ -210,14 +229,14 @@ export class ClusterSearch {
         saved = this.#saved;
       }
     }
-    // The others have run meanwhile, so what is prepared lacks their writes.
+    // The backup has grown, so the state that we prepared from it is outdated. Withdraw it.
     if (saved?.newestPiece !== this.#saved?.newestPiece) announceOrigin('', start);
     this.#saved = saved;
     this.#noteClusterIds();
     this.#learn({ allowsEmpty, backupProblem: '', snapshot: await restorer?.snapshotFacts?.() });
   }
 
-  /** If the witness is away, its last answer stands. */
+  /** If the witness is unavailable, its last answer stays valid. */
   async #askWitness(): Promise<void> {
     const { witness, options, logger, scope } = this.#start;
     if (witness === undefined) return;
@@ -226,7 +245,8 @@ export class ClusterSearch {
       const found = await new TimedRecords(witness.records, scope).read(RECORD_NAME);
       const listed = (found && decodeRecord(found.bytes))?.members ?? [];
       const others = listed.filter((id) => id !== memberId).map(formatId);
-      // One that has run alone is listed alone, but has a partner.
+      // If the record lists only this member, it was running alone, and its partner may still
+      // exist.
       const partner = listed.map((id) => `the partner of ${formatId(id)}`);
       this.#learn({ witnessed: others.length > 0 ? others : partner });
     } catch (error) {
@@ -236,7 +256,10 @@ export class ClusterSearch {
   }
 }
 
-/** Tells those who ask that this member has no data, and what it has prepared. */
+/**
+ * Sets what this member answers to the others: that it has no data, and which state it has
+ * prepared.
+ */
 export function announceOrigin(
   origin: string,
   { options, flags, progress, announcer }: Start,

@@ -1,77 +1,96 @@
-/** All that a plan depends on, as plain values. */
+/** Everything that a plan depends on, as plain values. */
 import type { Standing } from '../peer/index.js';
 import type { InitialMember, SnapshotFacts } from '../server/options.js';
 
 /**
- * An origin names the state with which a cluster begins. All founders must have the same one: their
- * logs begin with the same entries, so Raft would not notice a difference. This one has no keys.
+ * An origin identifies the initial state of a cluster: the empty store, a snapshot file, or one
+ * moment of a backup. All initial members must have the same one. Raft would not notice a
+ * difference, because their logs begin with the same entries. This is the origin of the empty
+ * store.
  */
 export const EMPTY_ORIGIN = 'empty';
-/** What `etcdutl` has restored. Nobody else can tell what that is. */
+/** The origin of data that `etcdutl` has restored. It leaves no record of its source. */
 export const UNKNOWN_ORIGIN = 'unknown';
-/** The same state with authentication on (`closed-founding.ts`), and the way back. */
+/**
+ * The origin of the same state with authentication enabled (`initial-auth.ts`), and the reverse.
+ */
 export const closedOrigin = (origin: string): string => `closed ${origin}`;
 export const plainOrigin = (origin: string): string => origin.replace(/^closed /, '');
 
-/** A member that has never promised anything. */
+/** The directory of a member that has never voted or acknowledged an entry. */
 export interface BlankDirectory {
   readonly kind: 'blank';
-  /** It has begun to found another cluster than that of its flags. */
+  /** An earlier start began to bootstrap a cluster, with other flags than today's. */
   readonly hasOtherFounding: boolean;
 }
 
 export interface WholeDirectory {
   readonly kind: 'whole';
-  /** False if its log is empty, or has only what a first start has restored. */
+  /** False if its Raft log is empty, or has only what `--initial-restore-url` has restored. */
   readonly hasCluster: boolean;
   readonly isVoter: boolean;
   /** It knows that it has left the cluster. */
   readonly isRemoved: boolean;
-  /** Its own log does not have that removal. */
+  /** Another member has reported the removal; this member has not applied it. */
   readonly hasOnlyHeard?: boolean;
-  /** How it has learned that its cluster goes on in another history. */
+  /** Set if its cluster continues on another timeline: how this member found that out. */
   readonly outdatedBy?: string | undefined;
-  /** The `--force-new-cluster-once` that names the end of its log. */
+  /** The value of `--force-new-cluster-once` that matches the end of its Raft log. */
   readonly occasion: string;
-  /** Whether `--force-new-cluster-once` names this member and the end of its log. */
+  /**
+   * Whether `--force-new-cluster-once` is unset, matches the end of this member's log, or does not.
+   */
   readonly order: 'none' | 'current' | 'outdated';
   readonly address?: ChangedAddress | undefined;
 }
 
-/** The member advertises other peer URLs than its data, or a new list, has for it. */
+/** The member advertises other peer URLs than its data, or `--new-addresses`, has for it. */
 export interface ChangedAddress {
   readonly id: string;
   readonly known: readonly string[];
   readonly advertised: readonly string[];
-  /** A `--new-addresses` that is not spent has the advertised ones (`move`), or not (`mistaken`). */
+  /**
+   * What `--new-addresses` means for this member:
+   * - `none`: it is unset, or has already been applied.
+   * - `move`: it lists the advertised URLs, so the member moves there.
+   * - `mistaken`: it has not been applied, and does not list them.
+   */
   readonly order: 'none' | 'move' | 'mistaken';
   /** The names of all members. */
   readonly members: readonly string[];
-  /** The value that `--new-addresses-backup` lacks; otherwise ''. */
+  /** The value that `--new-addresses-backup` must be set to; '' if it already has it. */
   readonly missingBackupWord: string;
 }
 
-/** What is heard at one address of `--new-addresses`. */
+/** The answer from one address of `--new-addresses`. */
 export interface MoveAnswer extends InitialMember {
   /**
-   * `yes`: it has the same list. `come`: it runs, and expects this member at its new address.
-   * `parted`: it has another history.
+   * - `same-list`: it has the same `--new-addresses`.
+   * - `expects-us`: it runs, and already has this member at its new address.
+   * - `other-list`: it disagrees about the move; `problem` says how.
+   * - `diverged`: it is on another timeline.
+   * - `silent`: no member of this cluster with data answers there.
    */
   readonly says: 'yes' | 'come' | 'no' | 'parted' | 'nothing';
-  /** It has completed the move, so this member is a latecomer. */
+  /** It has completed the move without this member. */
   readonly hasArrived?: boolean;
   readonly problem: string;
   readonly id?: bigint | undefined;
   readonly isOwn: boolean;
-  /** The data has some member at this address. */
+  /** Before the move, some member had this address. */
   readonly isOld: boolean;
 }
 
-/** The log is sound; the store is damaged or missing. */
+/** The WAL is intact; the store is damaged or missing. */
 export interface DamagedDirectory {
   readonly kind: 'damaged';
   readonly problem: string;
-  /** `short`: never truncated. `complete`: its files still have every entry. */
+  /**
+   * How far back the WAL reaches:
+   * - `short`: it was never truncated.
+   * - `complete`: it was truncated, but its files still have every entry.
+   * - `partial`: the first entries are gone.
+   */
   readonly history: 'short' | 'complete' | 'partial';
   readonly hasOthers: boolean;
 }
@@ -108,47 +127,54 @@ export interface StartFlags {
   readonly isForced: boolean;
   /** This process has had the member open before. */
   readonly isRestart: boolean;
-  /** Why `--new-addresses` is of no use without data. */
+  /** Why this `--new-addresses` cannot work on a member without data. */
   readonly listProblem?: string | undefined;
 }
 
 export interface PeerFacts extends InitialMember {
   readonly namedBy: 'flags' | 'backup' | 'data directory' | 'log';
-  /** `silent` also if it answers for another cluster. */
+  /** A member that answers for another cluster also counts as `silent`. */
   readonly stage: Standing['stage'] | 'silent';
   readonly origin: string;
   /** Why it counts as silent. */
   readonly problem: string;
   readonly clusterId?: bigint;
-  /** It has no data either, and its flags would found another cluster than this member's. */
+  /** It has no data either, and its flags would bootstrap another cluster than this member's. */
   readonly foundsOther?: boolean;
-  /** It serves in the place of this member's history. */
+  /**
+   * It serves a cluster that has replaced this member's, by a restore or by removing this member.
+   */
   readonly hasTakenOver?: boolean;
 }
 
 /** What peers, backup and witness say. */
 export interface Surroundings {
   readonly peers: readonly PeerFacts[];
-  /** The clusters that count this member's address among theirs, as calls and the backup show. */
+  /**
+   * The clusters that have a member at this address, according to incoming requests and the backup.
+   */
   readonly knownClusterIds?: readonly bigint[] | undefined;
   /** Whether `--backup-url` has data of this cluster. */
   readonly backup: 'none' | 'saved' | 'unreadable';
-  /** Why the members that it names cannot be read just now; otherwise ''. */
+  /** Why the list of members cannot be read from the backup now; otherwise ''. */
   readonly backupProblem: string;
-  /** False if there is a backup to restore, or has to be one. */
+  /** False if `--initial-restore-url` has a backup, or is not optional. */
   readonly allowsEmpty: boolean;
   readonly snapshot?: SnapshotFacts | undefined;
-  /** The others of whom the witness tells. */
+  /** The other members according to the witness. */
   readonly witnessed: readonly string[];
   /** A quorum works without this member, and counts it among the members. */
   readonly isReplaceable: boolean;
-  /** A quorum goes on without the id in this directory, with data that is this new; otherwise ''. */
+  /**
+   * Set if a quorum runs without the member id in this directory: whether that cluster's revision
+   * is at least this member's (`as-new`), or lower.
+   */
   readonly clusterWithout: '' | 'as-new' | 'older';
-  /** Since this start began, all others have told it that they know of no leader. */
+  /** Since this start began, all other members have reported that they never had a leader. */
   readonly hasSeenFounding: boolean;
-  /** The member of this directory runs elsewhere. */
+  /** This directory is a copy: its member is running at another address. */
   readonly isCopy?: boolean;
-  /** It has not moved, although its URLs read differently. */
+  /** It has not moved: its old and new URLs lead to the same address. */
   readonly isInPlace?: boolean;
   /** Only for a move. `unlisted`: the members that `--new-addresses` lacks. */
   readonly move?:
@@ -159,7 +185,7 @@ export interface Surroundings {
     | undefined;
 }
 
-/** Nobody was asked. */
+/** The surroundings when nobody was asked. */
 export const NOTHING: Surroundings = {
   peers: [],
   backup: 'none',
@@ -183,7 +209,7 @@ export interface PlanFailure {
 export interface StartProgress {
   /** The origin that it has prepared and announced; '' if none. */
   origin: string;
-  /** A wait forgets those that are not final. */
+  /** The failed attempts. After a wait, those that are not final are tried again. */
   failures: { [Kind in RepairKind | 'rejoin']?: PlanFailure };
   repairs: number;
   waits: number;

@@ -37,10 +37,12 @@ export function votersOf(
 }
 
 /**
- * Makes this member the only one of its cluster (--force-new-cluster). All entries of its log are kept and count as
- * committed: a follower learns late that the last ones were, and clients may have got their answers. New entries remove
- * the other members; they count as committed, too, because no other member can confirm them. This is the way to recover after a permanent loss of the quorum. The data of the other
- * members must never be used again.
+ * Makes this member the only one of its cluster (`--force-new-cluster`), after a permanent loss of
+ * the quorum. The data of the other members must never be used again.
+ *
+ * All entries of its log are kept and count as committed. A follower learns late that its last
+ * entries were committed, and clients may already have their answers. New entries remove the other
+ * members. These count as committed too, because nobody else can confirm them.
  * @throws BootstrapError if this member does not belong to the cluster
  */
 export async function forceNewCluster(
@@ -54,7 +56,8 @@ export async function forceNewCluster(
   let last = Math.max(committed, storage.lastIndex());
   let members = membersAt(log, applied, last);
   if (!members.has(memberId)) {
-    // Nobody knows whether the others have removed this member. It is asked to go on, so it forgets the attempt.
+    // The log ends with an uncommitted removal of this member. The operator wants this member to
+    // continue, so drop the uncommitted entries.
     last = committed;
     members = membersAt(log, applied, last);
   }
@@ -88,7 +91,8 @@ export async function forceNewCluster(
       data: encodeConfChange(change),
     }),
   );
-  // The entries keep the old term: with a distant one and without their commit, they would win any election.
+  // Only the hard state jumps to a distant term. If the entries had it and a crash lost their
+  // commit index, they would win any election in the old cluster.
   const election =
     changes.length > 0 ? { term: distantTerm(storage, random), vote: NO_NODE } : { term, vote };
   const forced = { ...election, commit: last + entries.length };
@@ -112,7 +116,7 @@ function membersAt(log: RaftLog, applied: AppliedPosition, last: number): Map<No
   return membersAfter(applied.confState ?? log.confState, entriesUpTo(log, applied, last));
 }
 
-/** Those that the store lacks. */
+/** The entries up to `last` that the store has not applied. */
 export function entriesUpTo(
   { storage }: RaftLog,
   applied: AppliedPosition,

@@ -1,19 +1,19 @@
 /**
- * With `--cluster-size`, the disk of a member that has left may come back. It need not know that it
- * has left, and a cluster that was restored since does not remember it.
+ * With `--cluster-size`, the volume of a removed member may be reused when the cluster grows again.
+ * Its data need not show the removal, and a cluster that was restored since has no record of it.
  */
 import type { Scope } from '../base/scope.js';
 import type { ClusterQueries } from '../peer/index.js';
 import { clusterIdOf, type FoundingOptions } from '../server/state/founding.js';
 import { identify, type OwnData } from './identity.js';
 
-/** Members that start together answer each other only after this. */
+/** Members that start at the same time need this long before they answer each other. */
 const PATIENCE_MS = 3000;
 
 /**
- * The revision of this member's cluster, if a quorum of that goes on without this data: without its id,
- * or in another history. Undefined if nobody says so in time, or, with `believesFirst`, as soon as
- * somebody counts on it.
+ * Checks whether a quorum of this member's cluster runs without this data: without its id, or on
+ * another timeline. If so, returns that cluster's revision. Returns undefined if nobody confirms it
+ * in time or, with `trustsFirstAnswer`, as soon as any member lists this one.
  */
 export function findClusterWithout(
   data: OwnData,
@@ -38,7 +38,8 @@ export function findClusterWithout(
     };
     const ask = async (url: string): Promise<void> => {
       if (!(await isWithout(url))) return;
-      // It answers only after it has asked a quorum.
+      // The member answers this request only after a quorum has confirmed it, so the next answers
+      // are current.
       await queries.isDowngradeEnabled(url);
       const position = await queries.fact([url], 'position');
       if (position && (await isWithout(url))) end(position.revision);

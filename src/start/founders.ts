@@ -13,17 +13,20 @@ import { identify, mayHaveToken } from './identity.js';
 import { findByUrls, type JoinOptions } from './join.js';
 import { hasPublished, notListedError, refuseIfUsed, usedIdError } from './used-id.js';
 
-/** Timeout of a request to another founder. Over a slow network, a TLS connection alone may take seconds. */
+/**
+ * Timeout of a request to another initial member. Over a slow network, a TLS handshake alone may
+ * take seconds.
+ */
 const FOUNDING_TIMEOUT_MS = 10_000;
 const RETRY_MS = 100;
-/** So long, a majority waits for the last answers. */
+/** Once a majority has answered, wait this long for the rest. */
 const STRAGGLERS_MS = 1000;
-/** The others may be starting at the same time. */
+/** The others may be starting at the same time, so shorter waits are not logged. */
 const REPORT_AFTER_MS = 3000;
 
 /**
- * - `empty`, `restored`: it has founded the cluster from that, and knows of no leader.
- * - `has served`: it has data that an empty cluster must not displace.
+ * - `empty`, `restored`: it has bootstrapped from that state, and has had no leader.
+ * - `has served`: it has data that an empty cluster must not replace.
  * - `admits`: a quorum confirms that this member has never served.
  */
 type FounderAnswer = 'empty' | 'restored' | 'has served' | 'admits';
@@ -37,9 +40,10 @@ export interface FounderGateDependencies {
 }
 
 /**
- * Decides when a member that founds a cluster with others may take part in it. This member has no data. Its disk may have
- * been replaced, and with its vote, a member that lacks acknowledged writes could become leader. So it may take part only
- * if a running cluster confirms that it has never served, or if most founders have answered and none knows of a cluster.
+ * Decides when an initial member without data may take part in its cluster. Its disk may have been
+ * replaced, and then its vote could elect a leader that lacks acknowledged writes. So it waits for
+ * one of two things: a running cluster confirms that it has never served, or most initial members
+ * answer and none knows of a leader.
  */
 export class FounderGate {
   readonly #options: JoinOptions;
@@ -51,7 +55,9 @@ export class FounderGate {
   readonly #reported = new Set<string>();
   readonly #remember: () => Promise<void>;
   #remembered: Promise<void> | undefined;
-  /** The last answer of each founder, by name. Silence changes none. */
+  /**
+   * The last answer of each initial member, by name. It stays valid if that member stops answering.
+   */
   readonly #answers = new Map<string, FounderAnswer>();
   readonly #failures = new Map<string, string>();
 
@@ -68,15 +74,16 @@ export class FounderGate {
   }
 
   /**
-   * Resolves when this member may take part: to whether another founder has restored data, and so has
-   * to be the first leader. A clock that is a scope ends the wait with its close.
+   * Resolves when this member may take part. The result is true if another initial member has
+   * restored data, and so has to be the first leader. If the clock is a `Scope`, closing it ends
+   * the wait.
    * @throws BootstrapError if the member has already served in this cluster, or was removed from it
    */
   async opened(): Promise<boolean> {
     const { initialMembers, name } = this.#options;
     const others = initialMembers.filter((member) => member.name !== name);
     try {
-      // Each is asked by itself, so one that does not answer holds up nobody.
+      // Ask each member in a loop of its own, so that a silent one delays no other.
       await Promise.race(others.map((other) => this.#askUntilOpen(other, others)));
       return this.#count('restored') > 0 && this.#count('admits') === 0;
     } finally {
@@ -109,7 +116,8 @@ export class FounderGate {
     for (;;) {
       await this.#ask(founder);
       if (this.#mayFound && this.#count('admits') === 0) {
-        // The majority may be those that have lost their disks, and only quicker than the survivor.
+        // The majority may have lost their disks, and only answered sooner than the member that has
+        // the data. Give that one a moment.
         const asked = Promise.all(all.map((other) => this.#ask(other)));
         await Promise.race([asked, this.#scope.sleep(STRAGGLERS_MS)]);
       }
@@ -148,7 +156,7 @@ export class FounderGate {
     }
     if (stage === 'blank' || stage === 'prepared') throw new PeerRequestError('it has no data yet');
     if (stage === 'founded') return note(origin === EMPTY_ORIGIN ? 'empty' : 'restored');
-    // At once: a majority waits only so long for the further answers.
+    // Record this now. The requests below may take longer than the majority waits.
     if ((landmarks?.at(-1)?.term ?? 0) > FOUNDING_TERM) note('has served');
     const { members } = await queries.members(url);
     if (!((await queries.hasHadLeader(url)) ?? members.some(hasPublished))) return note('empty');

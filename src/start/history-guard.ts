@@ -24,9 +24,12 @@ import { hasHadLeader } from './raft-log.js';
 
 /** How often the others are asked while there is no leader. */
 const ASK_INTERVAL_MS = 1000;
-/** Usually the member that is ahead has won an election by then. */
+/**
+ * After this many rounds, log that this member is behind. Usually the member that is ahead has won
+ * an election by then.
+ */
 const REPORT_BEHIND_ROUNDS = 5;
-/** For each sender; as many as a stream queues. Raft sends again what is dropped. */
+/** Limit for each sender, the same as the queue of a stream. Raft resends what is dropped. */
 const MAX_HELD_MESSAGES = 4096;
 const FROM_LEADERS: ReadonlySet<MessageType> = new Set([
   MessageType.heartbeat,
@@ -43,7 +46,10 @@ export interface HistoryGuardDependencies {
     'allowCampaigns' | 'committedIndex' | 'isAlone' | 'isLeader' | 'lastIndex' | 'leader' | 'term'
   >;
   readonly peers: Pick<PeerLink, 'deliver' | 'isConnected' | 'reconnect'>;
-  /** The member must stop: it was removed, or else its data is outdated, for this reason. */
+  /**
+   * Stops the member for good: without a reason because it was removed, with one because its data
+   * is outdated.
+   */
   readonly exclude: (reason?: string) => void;
 }
 
@@ -53,7 +59,7 @@ interface Acquaintance {
   answer?: Identified | undefined;
   /** Its messages pass while their terms are near this one. */
   trustedTerm?: number | undefined;
-  /** It has another history. Only an answer takes that back, not silence. */
+  /** It is on another timeline. Only a new answer changes that; silence does not. */
   isOther: boolean;
   /** It has said that this member was removed, which is not confirmed yet. */
   claimsRemoval: boolean;
@@ -63,15 +69,16 @@ interface Acquaintance {
 }
 
 /**
- * Keeps a running member apart from those of another history (`identity.ts`).
+ * Keeps a running member apart from members on another timeline (`identity.ts`).
  *
- * 1. The messages of a member wait until it is identified. That is repeated after a lost connection,
- *    since it may come back with another disk, and when its term leaps. If it cannot be asked, it
- *    counts as in etcd, unless its term is a distant one.
- * 2. After the start, and while there is no leader, it asks all members, and waits for their answers
- *    before its first campaign. If one has committed an entry that it lacks, it neither campaigns nor
- *    votes for a candidate that lacks it, too. Otherwise two older copies of disks could elect each other.
- * 3. It stops for good if its cluster has gone on without it.
+ * 1. Raft messages from a member are held until it is identified. It is identified again after a
+ *    lost connection, because it may return with another disk, and when its term jumps. If it does
+ *    not answer, it is trusted as etcd would trust it, unless its term is far from ours.
+ * 2. After the start, and while there is no leader, all members are asked. The first campaign waits
+ *    for their answers. If one has committed an entry that we lack, we neither campaign nor vote
+ *    for a candidate that lacks it too. Otherwise two members with outdated disks could elect each
+ *    other.
+ * 3. The member stops for good if its cluster has continued without it.
  */
 export class HistoryGuard implements MessageGuard {
   readonly #options: ServerOptions;
@@ -82,7 +89,10 @@ export class HistoryGuard implements MessageGuard {
   readonly #logged: { readonly index: number; readonly voters: readonly MemberAddress[] };
   #isListening = false;
   #hasSeenLeader = false;
-  /** An entry that another member has committed and this one lacks, and how often in a row there was one. */
+  /**
+   * An entry that another member has committed and this one lacks, and for how many rounds that has
+   * been so.
+   */
   #lacked: Landmark | undefined;
   #behindRounds = 0;
 
@@ -110,7 +120,7 @@ export class HistoryGuard implements MessageGuard {
     return standingWithMove(this.#data, this.#options, isMoving);
   }
 
-  /** For the {@link identify} of another member. */
+  /** Answers the {@link identify} of another member. */
   async answer({ asker, index }: StandingQuestion): Promise<Standing> {
     const asked = index === undefined ? [] : await readLandmark(this.#data, index);
     const { driver } = this.#dependencies;
@@ -142,7 +152,8 @@ export class HistoryGuard implements MessageGuard {
     scope.every(ASK_INTERVAL_MS, () => this.#askAgain());
     if (!this.#hasData) return;
     const members = this.#members;
-    // A restored member of one knows nobody to ask, but the cluster that it has left may still run.
+    // A restored single member has nobody to ask, but its old cluster may still run. Wait for that
+    // cluster's requests.
     const listenMs = hasHadLeader(this.#data.log) ? 0 : (this.#options.listenForCallsMs ?? 0);
     if (members.length === 0 && listenMs === 0) return;
     this.#isListening = true;
@@ -169,7 +180,10 @@ export class HistoryGuard implements MessageGuard {
     return this.#isTrusted(message);
   }
 
-  /** A restore brings back the ids of founders that the old cluster has removed, so it asks who says that. */
+  /**
+   * Another member reports that this one was removed. A restore reuses ids that the old cluster may
+   * have removed, so a restored member first checks which cluster the report comes from.
+   */
   removedBy(id: NodeId): void {
     const { cluster } = this.#data.state;
     const member = cluster.member(id);
@@ -180,12 +194,15 @@ export class HistoryGuard implements MessageGuard {
     }
   }
 
-  /** Without data, a member contradicts nobody. */
+  /** A member without data has no timeline yet, so it accepts any. */
   get #hasData(): boolean {
     return hasHadLeader(this.#data.log) || this.#data.state.cluster.restoredRevision > 0;
   }
 
-  /** After a power failure, the store may lack the last changes of the membership. */
+  /**
+   * The other members. The voters come from the log, because after a power failure the store may
+   * lack the last membership changes.
+   */
   get #members(): Member[] {
     const { cluster, backend } = this.#data.state;
     const stored = cluster.membersExcept(this.#data.log.memberId);
@@ -218,7 +235,10 @@ export class HistoryGuard implements MessageGuard {
     return trustedTerm !== undefined && (term === 0 || isNear(term, trustedTerm));
   }
 
-  /** A candidate that lacks the same entry may not have heard of it. */
+  /**
+   * Whether this asks for a vote for a candidate that lacks the same committed entry as we do. That
+   * candidate may not know of it.
+   */
   #isHopeless({ type, logTerm, index }: Message): boolean {
     const lacked = this.#lacked;
     if (lacked === undefined || (type !== MessageType.vote && type !== MessageType.preVote))
@@ -237,7 +257,8 @@ export class HistoryGuard implements MessageGuard {
     const known = this.#acquaintance(from);
     if (known.isOther) return false;
     if (!this.#hasData) {
-      // It may be the first of two histories to reach this member, so the trust ends with its terms.
+      // Without data we cannot compare, so trust the sender. That holds only near its present term,
+      // in case members of two timelines reach us.
       known.trustedTerm = term || this.#dependencies.driver.term;
       return true;
     }
@@ -246,7 +267,11 @@ export class HistoryGuard implements MessageGuard {
     return false;
   }
 
-  /** A member that lags behind may not know the sender yet. A cluster of one knows that there is none. */
+  /**
+   * Decides about a sender that is not in our list of members. Usually we have not applied its
+   * addition yet. But if this member is a cluster of one, its data was emptied or restored while
+   * the others kept theirs.
+   */
   #screenStranger({ from, term, type }: Message): boolean {
     const { driver, exclude } = this.#dependencies;
     const { log, state } = this.#data;
@@ -256,7 +281,8 @@ export class HistoryGuard implements MessageGuard {
     }
     // Until it leads, the entry that adds the sender may not be applied yet.
     const isSure = driver.isLeader || (this.#hasData && !hasHadLeader(log));
-    // The rest of the cluster that a restore or a forced start has replaced, as long as it serves nothing.
+    // Members left over from before a restore or a forced start are harmless, as long as they have
+    // no leader.
     const isLeftOver =
       driver.term >= LEAST_LEAP && !isNear(term, driver.term) && !FROM_LEADERS.has(type);
     if (isSure && !isLeftOver) {
@@ -274,7 +300,7 @@ export class HistoryGuard implements MessageGuard {
     this.#dependencies.peers.deliver(held.splice(0).filter((message) => this.#isTrusted(message)));
   }
 
-  /** Sets the trust for a member that has sent a message of this term. */
+  /** Decides whether to trust a member that has sent a message of this term. */
   async #decide(member: Member, sentTerm: number): Promise<void> {
     const { driver } = this.#dependencies;
     const known = this.#acquaintance(member.id);
@@ -285,7 +311,10 @@ export class HistoryGuard implements MessageGuard {
       known.trustedTerm = term;
   }
 
-  /** A later answer counts, too: over a slow network, a TLS connection alone may take seconds. */
+  /**
+   * Waits for the answers for one election timeout. Later answers are still used: over a slow
+   * network, a TLS handshake alone may take seconds.
+   */
   #askAll(members: readonly Member[]): Promise<void> {
     const { scope } = this.#dependencies;
     return new Promise((resolve) => {
@@ -323,7 +352,8 @@ export class HistoryGuard implements MessageGuard {
         'remote-peer-urls': member.peerUrls,
       });
     }
-    // If it has claimed a removal, the streams to it have ended.
+    // While it was on another timeline, it may have reported our removal, which has closed the
+    // streams to it.
     if (known.isOther && !isOther) peers.reconnect(member);
     known.isOther = isOther;
     if (isOther) known.trustedTerm = undefined;
@@ -337,7 +367,10 @@ export class HistoryGuard implements MessageGuard {
       exclude();
   }
 
-  /** A forced start removes members in its first moments. */
+  /**
+   * Also checks the log, because a forced start has removed members there before the store shows
+   * it.
+   */
   #isListed(id: NodeId): boolean {
     return this.#members.some((member) => member.id === id);
   }
@@ -368,7 +401,10 @@ export class HistoryGuard implements MessageGuard {
     if (!hasLeader) this.#judge();
   }
 
-  /** Draws the conclusions from the last answers, if there is still no leader. */
+  /**
+   * While there is no leader, decides from the last answers whether this member may campaign, and
+   * whether it must stop.
+   */
   #judge(): void {
     const { driver, scope, logger, exclude } = this.#dependencies;
     if (scope.isClosed) return;
@@ -399,8 +435,9 @@ export class HistoryGuard implements MessageGuard {
     );
     const [successor] = successors;
     if (successor === undefined) return;
-    // One member that was restored by mistake must not end a cluster that has worked beside it, or
-    // may have: an etcd does not say.
+    // One member that was restored by mistake must not stop a cluster that still has a quorum
+    // without it. That cluster must have had a leader since its start; an etcd does not report
+    // this, so it counts as having had one.
     const hasWorked =
       this.#hasSeenLeader || same.some(({ standing }) => standing.history?.leader !== 'never');
     const voters = this.#data.state.cluster.votingMembers();

@@ -1,16 +1,16 @@
 /**
- * Answers one question for a start, and for the running member: is that member of my
- * cluster, and of my history?
+ * Answers one question, for a start and for the running member: is that member in my cluster, and
+ * on my timeline? A timeline is one unbroken Raft log.
  *
- * The ids do not answer it. They are hashes of URLs and token, so a restore, a forced start, a copy
- * and a cluster that was founded again all have the ids of the original. Raft takes entries of equal
- * index and term for equal (Raft paper §5.3), and would mix two such histories without noticing.
+ * The ids cannot answer it. They are hashes of URLs and token, so a restore, a forced start, a copy
+ * and a second bootstrap all have the ids of the original. Raft assumes that entries with equal
+ * index and term are equal (Raft paper §5.3), and would mix two such timelines without noticing.
  * Three things keep them apart:
  *
- * 1. A move, a restore and a forced start leap to a distant term, so they share no later term with
- *    the history that they leave.
- * 2. A restore stores the revision with which it begins, because its log says nothing of its data.
- * 3. Members compare that revision, and some committed entries: the landmarks.
+ * 1. A move, a restore and a forced start jump to a distant term, so they share no later term with
+ *    the timeline that they leave.
+ * 2. A restore stores the revision at which it begins, because all restored logs look alike.
+ * 3. Members compare that revision, and a few committed entries, which are called landmarks.
  */
 import { crc32c } from '../base/crc32c.js';
 import type { Random } from '../base/random.js';
@@ -24,17 +24,22 @@ import { RESTORE_KEY } from '../server/state/state.js';
 import { Bucket } from '../storage/backend/index.js';
 import { EMPTY_ORIGIN } from './facts.js';
 
-/** More elections than a cluster will hold. */
+/** The smallest jump of the term: more than a cluster reaches by elections. */
 export const LEAST_LEAP = 1_000_000;
-/** Keeps two copies of one original apart. */
+/** A random part of the jump, so that two copies of one cluster reach different terms. */
 const LEAP_SPREAD = 100_000_000;
 /** Restored clusters begin between this term and its double, beyond all others and within 31 bits. */
 const RESTORED_TERMS = 1_000_000_000;
-/** Two restores begin this close to each other twice in a million times. */
+/**
+ * Terms this close belong to one restore. Two different restores collide twice in a million times.
+ */
 const SAME_RESTORE_TERMS = 1000;
 /** Keeps an answer short. The entry of the last move is always included. */
 const MAX_TOLD_TERMS = 16;
-/** Leaders begin with an entry without data. The search for a request skips only so many entries. */
+/**
+ * A new leader appends an empty entry. The search for the last request skips at most this many
+ * entries.
+ */
 const SEARCHED_ENTRIES = 100;
 const DEFAULT_TOKEN = 'etcd-cluster';
 
@@ -45,7 +50,8 @@ export interface OwnData extends Pick<MemberData, 'log' | 'state'> {
 
 export interface Identified {
   /**
-   * - `same`: nothing contradicts. An etcd or an earlier kvorum shows only its cluster's id.
+   * - `same`: nothing shows a difference. With etcd or an earlier kvorum, only the cluster id is
+   *   compared.
    * - `no-data`: it has this cluster's id, but neither data nor a leader so far.
    */
   readonly relation: 'same' | 'no-data' | 'other-history' | 'other-cluster';
@@ -53,7 +59,8 @@ export interface Identified {
 }
 
 /**
- * Asks the member at `url`. A member without data gives only the id of its cluster.
+ * Asks the member at `url`, and compares its answer with `own`: this member's data or, if it has
+ * none, only its cluster id.
  * @throws PeerRequestError, or the system's error, if nobody answers there
  */
 export async function identify(
@@ -62,7 +69,8 @@ export async function identify(
   queries: Pick<ClusterQueries, 'standing' | 'members'>,
 ): Promise<Identified> {
   const data = typeof own === 'bigint' ? undefined : own;
-  // Before the question: what this member commits meanwhile, the answer may lack.
+  // Take our position before asking. The answer may lack entries that we commit meanwhile, and that
+  // must not count as a difference.
   const before = data && {
     ...data.log.storage.initialState().hardState,
     landmarks: landmarksOf(data),
@@ -86,7 +94,8 @@ export async function identify(
   const entries = await Promise.all(asked.map((each) => readLandmark(data, each.index)));
   const isParted =
     contradict([...before.landmarks, ...entries.flat()], landmarks) ||
-    // A cluster that was founded again without this member. This shows even if both logs are truncated.
+    // We had already served at an index at which it says that we never had, so its cluster was
+    // bootstrapped again. This shows even if both WALs are truncated.
     (history !== undefined && history.askerUnusedIndex >= before.servedIndex) ||
     // A leader has every entry that was committed up to its term (Raft paper §5.4).
     (history?.leads !== undefined &&
@@ -107,14 +116,19 @@ function introduce({
   return { clusterId, from, peerUrls: state.cluster.member(from)?.peerUrls ?? [] };
 }
 
-/** A founder that has lost its disk answers, too. */
+/**
+ * An initial member that has lost its disk answers with the right cluster id, but proves nothing.
+ */
 function hasNoData({ stage, origin, move }: Standing): boolean {
   return (
     stage === 'blank' || stage === 'prepared' || (origin === EMPTY_ORIGIN && !move?.isUnderWay)
   );
 }
 
-/** Whether one log cannot have both: its terms never decrease, and an index has one entry. */
+/**
+ * Whether two lists of entries cannot come from one log. In one log, terms never decrease, and each
+ * index has one entry.
+ */
 function contradict(ours: readonly CommittedEntry[], theirs: readonly CommittedEntry[]): boolean {
   const falls = (a: CommittedEntry, b: CommittedEntry): boolean =>
     a.index <= b.index && a.term > b.term;
@@ -129,8 +143,9 @@ interface Beginning {
 }
 
 /**
- * The stored revision alone does not decide. An etcd or an earlier kvorum stores none when it is
- * restored, and keeps that of the snapshot. But it reaches the term of the restore with the others.
+ * Whether two members come from different restores. The stored revision alone cannot decide that:
+ * etcd and earlier kvorums do not store it, and keep whatever the snapshot had. Such a member still
+ * reaches the restore's term through the others, so the terms are compared too.
  */
 function areOfTwoRestores(a: Beginning, b: Beginning): boolean {
   const [termOfA = 0, termOfB = 0] = [a, b].map(({ revision, landmarks }) => {
@@ -143,16 +158,16 @@ function areOfTwoRestores(a: Beginning, b: Beginning): boolean {
   return term > FOUNDING_TERM && term < restoredTerm(revision);
 }
 
-/** What a member whose store is damaged still knows of its history. */
+/** What the WAL shows of a member's timeline when its store is damaged. */
 export interface LogHistory {
-  /** Of its last vote or leader. */
+  /** The term of its last vote or leader. */
   readonly term: number;
   readonly committedIndex: number;
   readonly mayMove: boolean;
   termOf(index: number): number | undefined;
 }
 
-/** Whether the state after this entry cannot be of the history of that log. */
+/** Whether a store that ends with this entry must be from another timeline than the log. */
 export function isForeignState(entry: Landmark, log: LogHistory): boolean {
   const index = Math.min(entry.index, log.committedIndex);
   const term = log.termOf(index);
@@ -164,13 +179,13 @@ export function isForeignState(entry: Landmark, log: LogHistory): boolean {
 
 export const isOfRestore = (term: number): boolean => term >= RESTORED_TERMS;
 
-/** Whether no leap lies between two terms. */
+/** Whether two terms are so close that no jump lies between them. */
 export const isNear = (a: number, b: number): boolean => Math.abs(a - b) < LEAST_LEAP / 2;
 
 /**
- * Whether a cluster with these members may have been founded with this token. If not, the operator has
- * chosen a new token to begin a new cluster. kubeadm has only the default, and gives a member that
- * has joined flags from which no id follows.
+ * Whether a cluster with these members may have been bootstrapped with this token. If not, the
+ * operator has chosen a new token to begin a new cluster. The default token always matches: kubeadm
+ * uses no other, and the ids of members that joined later do not follow from their flags.
  */
 export function mayHaveToken(
   token: string,
@@ -196,11 +211,17 @@ export function distantTerm(storage: MemoryStorage, random: Random): number {
   return from + LEAST_LEAP + random.below(LEAP_SPREAD);
 }
 
-/** All members of a restore compute the same, so one that starts late does not depose the leader. */
+/**
+ * The first term after a restore. All restored members compute the same one, so one that starts
+ * late does not depose the leader.
+ */
 const restoredTerm = (revision: number): number =>
   RESTORED_TERMS + (crc32c(Buffer.from(String(revision))) % RESTORED_TERMS);
 
-/** To Raft, this is a long row of elections in which the member has not voted. */
+/**
+ * Raises the term durably. This is safe: to Raft, it looks like many elections in which this member
+ * did not vote.
+ */
 export async function leapTo(term: number, { storage, wal }: RaftLog): Promise<void> {
   const { hardState: before } = storage.initialState();
   if (before.term >= term) return;
@@ -213,8 +234,8 @@ export async function leapTo(term: number, { storage, wal }: RaftLog): Promise<v
 }
 
 /**
- * Makes restored data a history of its own. The first start does that, not the restore, which may
- * have been the work of etcd's `etcdutl`. It can be repeated until there is a leader.
+ * Begins a new timeline for restored data. The first start does this, because the restore itself
+ * may have been made by etcd's `etcdutl`. It can be repeated until there is a leader.
  */
 export async function beginRestoredHistory({ log, state }: OwnData): Promise<void> {
   const { backend, cluster, store } = state;
@@ -253,7 +274,10 @@ const landmarkOf = ({ index, term, data }: Entry): CommittedEntry => ({
   checksum: crc32c(data),
 });
 
-/** Two histories can have equal terms, but not equal requests, whose ids contain the time. */
+/**
+ * The last committed request. Two timelines can have equal terms, but not equal requests, because
+ * request ids contain the time.
+ */
 function lastRequest(storage: MemoryStorage, committed: number): Entry | undefined {
   const last = Math.min(committed, storage.lastIndex());
   const first = Math.max(storage.firstIndex(), last - SEARCHED_ENTRIES);
@@ -291,10 +315,10 @@ function firstOfTerm(storage: MemoryStorage, { index, term }: Landmark): number 
 }
 
 /**
- * How this data stands to the landmarks of a member that {@link identify} has found no fault with:
+ * Compares this member's data with the landmarks of one that {@link identify} has accepted:
  *
- * - `behind`: it has nothing newer.
- * - `ahead`: it has all that the other has committed, and more.
+ * - `behind`: this member has nothing newer.
+ * - `ahead`: it has everything that the other has committed, and more.
  * - `unproven`: it has something newer, and its log does not show that it has the rest.
  */
 export function compareAge(
@@ -317,8 +341,9 @@ export function lacksEntries({ log: { storage } }: OwnData, { landmarks = [] }: 
 }
 
 /**
- * Whether the voter at these URLs serves in the place of this member's history: after it has removed
- * this member, or in a restore with the same token. With another token, that is a copy.
+ * Whether the voter at these URLs serves a cluster that has replaced this member's. It does if it
+ * has removed this member, or was restored with the same token. A restore with another token is
+ * only a copy.
  */
 export function hasTakenOver(
   { relation, standing }: Identified,

@@ -1,30 +1,35 @@
 /**
- * How a member starts. These rules hold for every way:
+ * How a member starts. docs/internals-start.md explains it, and docs/glossary.md defines the terms.
+ * These rules hold for every kind of start:
  *
- * 1. **Silence is not absence.** Nothing founds or restores by itself while a member that any source
- *    names may be alive. It waits, and says for whom and which command overrides it.
- * 2. **Empty never wins over data**: not in a founding, a backup, its expiry, or a standby.
- * 3. **The last good copy stays** until its successor is durable. Any step can be killed, or lose
+ * 1. **A silent member may be alive.** While any member named by the flags, the backup or the
+ *    witness does not answer, this one neither bootstraps nor restores by itself. It waits, and
+ *    logs for whom, and which command ends the wait.
+ * 2. **An empty store never replaces data**: not in a bootstrap, a backup, its expiry, or a
+ *    standby.
+ * 3. **The last good copy stays** until its replacement is durable. Any step can be killed, or lose
  *    its disk, and be repeated.
- * 4. **An order to destroy acts once**, and never within a process.
- * 5. **What has a good copy within reach repairs itself.** A check that could not be made has not
- *    passed.
- * 6. **No dead end.** Each refusal names a command that works as printed (`advice.ts`).
- * 7. **A member of another history is never counted, followed or voted for** (`identity.ts`).
- * 8. **What a member has learned is stored before it exits**: that its cluster exists
- *    (`known-cluster.ts`), that it was removed, that its data is outdated. A supervisor starts it again
- *    at a moment when nobody answers.
- * 9. **A cluster is known by its members' addresses**, in calls and in the backup. Flags may give
- *    another id. Only a new token says that a new cluster is wanted.
- * 10. **A setting that is left over or not needed never blocks a restore.** Something that exists but
- *    is not understood is never "nothing".
+ * 4. **A flag that discards data acts once.** It never acts when the member reopens its data within
+ *    one process.
+ * 5. **A member repairs itself if it can reach a good copy.** A check that could not be made counts
+ *    as failed.
+ * 6. **Every refusal names a command** that works as printed (`advice.ts`).
+ * 7. **A member on another timeline is never counted, followed or voted for** (`identity.ts`).
+ * 8. **A member stores what it has learned before it exits**: that its cluster exists
+ *    (`known-cluster.ts`), that it was removed, that its data is outdated. A supervisor may start
+ *    it again when nobody answers.
+ * 9. **A cluster is recognized by its members' addresses**, in incoming requests and in the backup,
+ *    because edited flags may give another cluster id. Only a new `--initial-cluster-token` asks
+ *    for a new cluster.
+ * 10. **A leftover or unneeded setting never blocks a restore.** A file that exists but cannot be
+ *     understood is never treated as absent.
  *
- * As in etcd, a cluster of which nothing is known may be founded by a majority (`founders.ts`).
+ * The exception to rule 1 is etcd's: if nothing shows an earlier cluster, a majority of the initial
+ * members may bootstrap (`bootstrap-gate.ts`).
  *
- * Read on in the order of the steps: `inspect.ts` (the directory), `survey.ts` and
+ * `open-member.ts` runs the steps: `inspect.ts` (the data directory), `survey.ts` and
  * `cluster-search.ts` (peers, backup and witness), `plan.ts`, `prepare.ts`, `open.ts`.
- * `restarts.ts` repeats them after damage.
- * `directory/` makes a member of a store, also for `etcdutl`; `base/layout.ts` names the paths.
+ * `guarded-server.ts` then starts the member, and `restarts.ts` repeats all of it after damage.
  */
 
 export { GuardedServer } from './guarded-server.js';

@@ -63,11 +63,13 @@ const MOMENT_FLAGS = {
   revision: '--revision in "etcdutl backup restore"',
 };
 
-/** Restores a continuous backup for a member that founds its cluster (`--initial-restore-url`). */
+/**
+ * Restores a continuous backup at the first start of an initial member (`--initial-restore-url`).
+ */
 export class InitialRestore implements Restorer {
   readonly #options: InitialRestoreOptions;
   readonly #dependencies: InitialRestoreDependencies;
-  /** The saved cluster, as far as it is known. */
+  /** The id of the cluster to restore; '' until it is known. */
   #cluster: string;
   /** The cluster that has a member at this one's address, and another id than its flags give. */
   #atAddress: string | undefined;
@@ -86,7 +88,7 @@ export class InitialRestore implements Restorer {
       if (saved.length > 0 || (await readCatalog(hiddenStorage, clock)).length > 0) return false;
       const { notes, unknown } = await this.#findForeignFiles();
       if (unknown !== undefined) return false;
-      // A mistyped prefix looks like a first installation.
+      // Warn, because a mistyped URL looks just like a first installation.
       logger.warn('there is no backup to restore, so this member begins empty', {
         url: storage.url,
         ...(notes.length > 0 && { 'other-files': notes }),
@@ -197,7 +199,8 @@ export class InitialRestore implements Restorer {
     const seen = [...readable, ...hidden].filter(
       (history) => isChosen(history) || history.cluster === ownCluster,
     );
-    // This member chooses alone, while no other one runs.
+    // No member runs while this one chooses the revision bump for all, so the rule for a single
+    // member applies.
     const alone = this.#options.initialMembers.slice(0, 1);
     const revisionBump = chooseRevisionBump(base.revision, newestRevisionOf(seen), alone);
     return { cluster, moment, revisionBump };
@@ -229,7 +232,8 @@ export class InitialRestore implements Restorer {
           '--initial-restore-optional',
       );
     }
-    // A moment that the operator has named may be from before that cluster.
+    // With --initial-restore-at, prefer the cluster of the flags: that moment may be from before
+    // the cluster at our address began.
     const isPinned = this.#options.unixMs !== undefined && saved.includes(ownCluster);
     const own = isPinned ? ownCluster : (this.#atAddress ?? ownCluster);
     const wanted = this.#options.cluster || (saved.length === 1 ? first : own);

@@ -31,7 +31,7 @@ import {
 } from './initial-restore.js';
 import { readSavedCluster } from './saved-cluster.js';
 
-/** Marks a snapshot where nothing else tells it from a backup: if the file is gone or cannot be read. */
+/** If the file is gone or unreadable, only this suffix distinguishes a snapshot from a backup. */
 const SNAPSHOT_SUFFIX = /\.db(?:\.gz)?$/;
 const READ_BYTES = 1 << 20;
 
@@ -45,8 +45,9 @@ export interface InitialSnapshotDependencies extends InitialRestoreDependencies 
 }
 
 /**
- * An `--initial-restore-url` that may name a snapshot file; if not, it is a backup. Only a founder
- * looks there, so the file may be gone later. The origin is the SHA-256 of the unpacked file.
+ * Handles an `--initial-restore-url` that names a snapshot file, and otherwise treats it as a
+ * backup. Only an initial member without data reads it, so the file may be deleted later. The
+ * origin is the SHA-256 of the unpacked file.
  */
 export class InitialSnapshot extends InitialRestore implements Restorer {
   readonly #options: Options;
@@ -63,7 +64,10 @@ export class InitialSnapshot extends InitialRestore implements Restorer {
     return !(await this.#findFile()) && (await super.allowsEmpty());
   }
 
-  /** The members in the file are another cluster's. Those of this one are in its own backup. */
+  /**
+   * The snapshot lists the members of the cluster that it was taken from. This cluster's members
+   * are found in its own backup.
+   */
   override async savedCluster(scratchDirectory: string): Promise<SavedCluster | undefined> {
     if (!(await this.#findFile())) return await super.savedCluster(scratchDirectory);
     const [backup] = this.#dependencies.ownBackups;
@@ -79,7 +83,7 @@ export class InitialSnapshot extends InitialRestore implements Restorer {
 
   async snapshotArguments(): Promise<string[] | undefined> {
     const { file, disk } = this.#dependencies;
-    // Advice does not wait for a network.
+    // Printing advice must not wait for the network, so guess from the name.
     if (typeof file !== 'string')
       return (this.#isFile ?? this.#isNamedAsFile) ? ['DOWNLOADED_FILE'] : undefined;
     if (!(await this.#findFile())) return undefined;

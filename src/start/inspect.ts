@@ -1,6 +1,6 @@
 /**
- * Finds out what a data directory holds. Only opening a store shows that it is whole, and keeps
- * other processes away, so what could be opened stays open for the plan.
+ * Finds out what a data directory holds. It has to open the store for that, to check it and to lock
+ * out other processes. The open files are passed on to the plan.
  */
 
 import { join } from 'node:path';
@@ -53,7 +53,10 @@ import { MissingStoreError, StoreRepair } from './repair/store-repair.js';
 
 export interface OpenBackend {
   readonly backend: Backend;
-  /** Hears of failed writes. They end the member only after {@link passOnFailures}. */
+  /**
+   * Called when a write fails. Failures are collected, and stop the member only after {@link
+   * passOnFailures}.
+   */
   readonly failed: (error: Error) => void;
   readonly passOnFailures: () => void;
 }
@@ -90,7 +93,7 @@ export async function inspect(start: Start): Promise<Inspected> {
   }
 }
 
-/** Ignores errors: they are not why the files are closed. */
+/** Ignores errors, which would hide the reason why the start ends. */
 export async function closeDirectory(directory: Inspected): Promise<void> {
   if (directory.kind === 'whole') {
     await directory.state.store.close().catch(() => {});
@@ -99,7 +102,10 @@ export async function closeDirectory(directory: Inspected): Promise<void> {
   if ('backend' in directory) await directory.backend.close().catch(() => {});
 }
 
-/** On a standby, or after an interrupted restore, the member would start without data. */
+/**
+ * Detects a standby or an interrupted restore. Neither has a `member` directory, so a member would
+ * start empty there.
+ */
 async function findUnfinished({ options, layout, disk }: Start): Promise<Inspected | undefined> {
   if (await disk.exists(layout.memberDirectory)) return undefined;
   for (const path of layout.unfinishedRestores) {
@@ -212,7 +218,7 @@ async function inspectLog(opened: OpenBackend, start: Start): Promise<Inspected>
   }
 }
 
-/** Far more than the one sentence that it has. */
+/** The mark has one sentence, so this is ample. */
 const MAX_MARK_BYTES = 65_536;
 
 /** A mark that cannot be read still says that the member must not start. */
@@ -222,7 +228,7 @@ async function readExclusion({ layout, disk }: Start): Promise<string | undefine
   return Buffer.from(bytes).toString();
 }
 
-/** Throws `error` again unless it tells of a damaged store. */
+/** Rethrows `error` unless it reports a damaged store. */
 async function inspectDamage(error: unknown, start: Start): Promise<Inspected> {
   const { layout, disk, repairs } = start;
   const damage = error instanceof CorruptStoreError ? error : damageBehind(error);
@@ -250,8 +256,10 @@ const positionText = ({ consistentIndex }: Backend, { backendPath }: Layout): st
   `the backend ${backendPath} has applied entry ${consistentIndex}`;
 
 /**
- * A member may have voted although its backend is still empty. The sync mark alone does not show
- * that: it stays in `--wal-dir` when a person removes the segments and empties the data directory.
+ * Called when there is no WAL: throws if there was one. An empty backend does not rule that out,
+ * because a member may have voted before it applied anything. The sync mark alone does not prove it
+ * either: it stays in `--wal-dir` when the operator deletes the segments and empties the data
+ * directory.
  */
 async function checkNeverHadLog(backend: Backend, { layout, disk }: Start): Promise<void> {
   const { walDirectory, snapDirectory } = layout;

@@ -56,8 +56,9 @@ export async function joinCluster(
 }
 
 /**
- * Asks every member: the first one that answered may have been down when this one served. None has to
- * know a leader: the second voter of a cluster is a part of its quorum.
+ * Refuses if the member at `url` knows that our id was used. Every member is asked, because one may
+ * have been down when this member served. Other failures are ignored: a cluster that waits for its
+ * second voter has no leader to ask.
  */
 async function refuseIfKnown(
   url: string,

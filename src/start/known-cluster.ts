@@ -1,7 +1,8 @@
 /**
- * How a member without data learns that it belongs to a cluster that its flags do not name. A running
- * cluster dials each of its members ten times a second, so a call is evidence. The member stores what
- * it has learned, because a supervisor may start it again at a moment when nobody calls.
+ * How a member without data learns of a cluster that its flags do not name. A running cluster dials
+ * each of its members ten times a second, so an incoming request (a call) shows that this address
+ * belongs to it. The member stores what it has learned, because a supervisor may restart it at a
+ * moment when nobody calls.
  */
 import { layoutOf } from '../base/layout.js';
 import { areSameUrls } from '../base/new-addresses.js';
@@ -13,13 +14,13 @@ import { type Disk, readWholeFile } from '../storage/disk.js';
 import { writeSmallFile } from '../storage/write-blocks.js';
 import { mayHaveToken } from './identity.js';
 
-/** More than a cluster has members, and more than their URLs take. */
+/** Limits of the stored file; both are far above what a real cluster needs. */
 const MAX_MEMBERS = 16;
 const MAX_FILE_BYTES = 1 << 20;
 
 export interface KnownCluster {
   readonly clusterId: bigint;
-  /** Those that have called, each named by its id, or that the backup has named. */
+  /** The members that have called, named by their ids, and those found in the backup. */
   readonly members: readonly InitialMember[];
 }
 
@@ -28,7 +29,7 @@ interface Dependencies {
   readonly disk: Disk;
 }
 
-/** `known` itself if the calls add nothing to it. */
+/** Adds the callers to `known`. Returns the same object if they add nothing. */
 export function withCalls(
   known: KnownCluster | undefined,
   calls: readonly Call[],
@@ -43,7 +44,10 @@ export function withCalls(
   return withMembers(known, clusterId, callers);
 }
 
-/** `known` itself if it has them all. Another cluster takes its place. */
+/**
+ * Adds members to `known`, or replaces it if it is another cluster. Returns the same object if
+ * nothing changes.
+ */
 export function withMembers(
   known: KnownCluster | undefined,
   clusterId: bigint,
@@ -63,15 +67,17 @@ function isEvidence(call: Call, options: ServerOptions): boolean {
   const { initialMembers, advertisePeerUrls, initialClusterToken } = options;
   const { clusterId, memberId } = foundingOf(options);
   if (call.clusterId === clusterId) {
-    // It has been replaced.
+    // The caller has another member id for this address, so this member was replaced at some time.
     if (call.to !== undefined && call.to !== memberId) return true;
-    // The other founders call, too. They are asked in any case (`founders.ts`).
+    // Calls from the other initial members prove nothing: they also call during a first bootstrap.
+    // `bootstrap-gate.ts` asks them anyway.
     return !initialMembers.some(({ peerUrls }) =>
       peerUrls.some((url) => call.peerUrls.includes(url)),
     );
   }
   if (call.to === memberId) return true;
-  // A cached DNS answer leads the calls of a foreign cluster to whoever has the address now.
+  // A stale DNS entry may send another cluster's calls here. So check that the caller has dialed
+  // our own host name.
   const isDialed = advertisePeerUrls.some((url) =>
     url.toLowerCase().endsWith(`//${call.host.toLowerCase()}`),
   );
@@ -88,8 +94,8 @@ export function rememberCluster(
 }
 
 /**
- * Undefined if nothing is stored, or if the operator has chosen a new token since. A file that cannot be
- * understood stands for the cluster of the flags, so that all its founders are asked.
+ * Undefined if nothing is stored, or if the operator has chosen a new token since. An unreadable
+ * file counts as the cluster of the flags, so all its initial members must answer.
  */
 export async function recallCluster({
   options,

@@ -1,7 +1,8 @@
 /**
- * What a start finds out about changed addresses. `--new-addresses` acts only while it lists the
- * address that the member advertises, and the member's data has another. A list that was
- * carried out undoes no later change. `membership/mover.ts` has the steps.
+ * Finds out at the start whether members have new addresses. `--new-addresses` takes effect only if
+ * it lists the address that this member advertises, and the member's data has another one. Once
+ * applied, the flag may stay set: it does not undo later changes. `server/membership/mover.ts`
+ * carries out the move.
  */
 import { crc32c } from '../base/crc32c.js';
 import { errorText } from '../base/errors.js';
@@ -20,19 +21,25 @@ import { compareAge, identify, landmarksOf } from './identity.js';
 import { findByUrls } from './join.js';
 import { standingOf } from './raft-log.js';
 
-/** A machine that is off holds up the start so long. */
+/** A machine that is switched off delays the start by this long. */
 const ASK_TIMEOUT_MS = 4000;
 const OLD_ADDRESS_TIMEOUT_MS = 1500;
-/** What a member advertises without the flag, which only its first start needs. */
+/**
+ * The default of `--initial-advertise-peer-urls`. Operators may drop that flag after the first
+ * start, so this URL is no move.
+ */
 const DEFAULT_URLS = ['http://localhost:2380'];
 
 type Data = Pick<MemberData, 'log' | 'state'>;
 
-/** The value of `--new-addresses-backup`. A copy has another list, so an inherited value is void. */
+/**
+ * The value that `--new-addresses-backup` needs. It depends on the list, so a value that a copy has
+ * inherited with the configuration does not count.
+ */
 export const backupWordOf = (list: readonly InitialMember[]): string =>
   `keep-${crc32c(Buffer.from(listText(list))).toString(16)}`;
 
-/** `--new-addresses`, if it has this member where that says it is. */
+/** `--new-addresses`, if it lists this member at its advertised URLs. */
 export function orderedList(
   { name, newAddresses, advertisePeerUrls }: ServerOptions,
   id: bigint,
@@ -41,7 +48,10 @@ export function orderedList(
   return areSameUrls(listed, advertisePeerUrls) ? newAddresses : undefined;
 }
 
-/** The standing of a member with data. One that runs adds its history (`history-guard.ts`). */
+/**
+ * What a member with data answers at `/kvorum/standing`. A running member adds more
+ * (`timeline-guard.ts`).
+ */
 export function standingWithMove(
   data: Data,
   options: ServerOptions,
@@ -61,7 +71,10 @@ function withMove(
   return list ? { ...standing, move: { list: listText(list), memberId, isUnderWay } } : standing;
 }
 
-/** The others may have to move before they can repair this member, and wait for its word. */
+/**
+ * A damaged member announces its move too. The others wait for its answer before they move, and it
+ * needs them for its repair.
+ */
 export function announceDamaged({ memberId, clusterId }: Identity, start: Start): void {
   const running: Standing = { clusterId, stage: 'running', origin: '' };
   start.announcer?.announce(withMove(running, start.options, memberId, true));
@@ -99,7 +112,10 @@ export async function findChangedAddress(
   };
 }
 
-/** Tells a new list from one that has stayed in the flags while members were updated or replaced. */
+/**
+ * Decides whether `--new-addresses` is new, or is left over from an earlier move. Members may have
+ * been updated or replaced since then.
+ */
 async function judgeList(
   members: readonly MemberAddress[],
   data: Data,
@@ -130,7 +146,8 @@ async function judgeList(
   });
   const wasCarriedOut =
     listed.some(({ wasSent }) => wasSent) && listed.every(({ wasSent }) => wasSent !== false);
-  // A restore, or the replacement of all members, leaves no other trace of the move.
+  // A restore, or the replacement of all members, erases the record of a move. Then only the
+  // addresses show it: at least half of the members are where the list has them.
   const there = listed.filter(({ isThere }) => isThere);
   const isHalfThere = 2 * there.length >= listed.length;
   if (!isOrdered) {
@@ -141,7 +158,9 @@ async function judgeList(
   }
   if (wasCarriedOut && isHalfThere) return 'none';
   if (!wasCarriedOut && !isHalfThere) return 'move';
-  // The members may have left one by one and return together, or their URLs only read differently.
+  // The evidence conflicts. The members may be returning to the addresses of an old list, or the
+  // URLs may only be spelled differently. If the stored URL leads to this process, it has not
+  // moved.
   return (await checkLeadsHere(known, data, start)) ? 'none' : 'move';
 }
 
@@ -159,7 +178,8 @@ function checkLeadsHere(urls: readonly string[], { log }: Data, start: Start): P
 export function askForOriginal(data: Data, start: Start): Promise<boolean> {
   const { memberId, clusterId } = data.log;
   const known = readLogEnd(data).members.find(({ id }) => id === memberId)?.peerUrls ?? [];
-  // That address may lead to this process, which then must not keep itself waiting.
+  // The stored address may lead to this very process. Prepare an answer, so that we do not wait for
+  // our own timeout.
   start.announcer?.announce(standingOf(data.log, start.options));
   return withQueries(OLD_ADDRESS_TIMEOUT_MS, start, async (queries) => {
     if ((await queries.fact(known, 'id')) !== memberId) return false;
@@ -167,7 +187,10 @@ export function askForOriginal(data: Data, start: Start): Promise<boolean> {
   }).catch(() => false);
 }
 
-/** Whether the URLs differ without a move: one has a name and the other its address, or none is given. */
+/**
+ * Whether the URLs differ although the member has not moved: one has a host name and the other its
+ * IP address, or the flag is unset.
+ */
 export async function checkInPlace(
   { known, advertised }: ChangedAddress,
   { queries, scope }: Start,
@@ -179,7 +202,10 @@ export async function checkInPlace(
   );
 }
 
-/** Asks at all listed addresses, and at no other. This member's own shows a wrong certificate. */
+/**
+ * Asks at all addresses of the list, and at no old one. Asking our own address shows whether our
+ * certificate is valid for it.
+ */
 export async function askAboutMove(data: Data, start: Start): Promise<Surroundings['move']> {
   const { options, announcer } = start;
   const { state } = data;
@@ -197,7 +223,8 @@ export async function askAboutMove(data: Data, start: Start): Promise<Surroundin
     });
     return Promise.all(asked);
   });
-  // Additions in the log may have been refused, and a member without a name has never served.
+  // Only members that have served must be in the list. An addition in the log may have been
+  // refused, and a member without a name has never started.
   const served = members.filter(({ id }) => state.cluster.member(id)?.name);
   const find = finderOf(answers, data);
   const unlisted = served.filter((member) => find(member) === undefined);
@@ -228,14 +255,15 @@ async function ask(
   if (move?.isUnderWay && !hasSameList) return answer('no', `has --new-addresses=${move.list}`);
   if (move?.memberId === memberId) return answer('no', 'has the data of this same member');
   if (relation === 'other-history') {
-    // Of two that are on their way, the one that has leapt belongs here.
+    // Both are moving. If we have already jumped to a later term and it has not, its data is from
+    // another copy; treat it as silent.
     const hasLeapt = landmarksOf(data).some((own) =>
       landmarks.every(({ term }) => term < own.term),
     );
     if (move?.isUnderWay && hasLeapt) throw new Error('its data is of another copy');
     return answer('parted', 'has committed other entries');
   }
-  // One that still waits tells no members.
+  // A member that is still waiting in its start does not answer this.
   const listed = await queries.members(url).catch(() => undefined);
   const known = listed?.members.find(({ id }) => id === memberId)?.peerUrls;
   if (areSameUrls(known, advertisePeerUrls)) {
@@ -254,7 +282,7 @@ async function ask(
     const has = `has this member at ${known?.join()}; unless this directory is a copy, run: ${update}`;
     return answer('no', `is in a working cluster that ${known ? has : 'lacks this member'}`);
   }
-  // It keeps its address.
+  // It has no leader and is not moving, so its address stays the same.
   return hasSameList ? answer('yes') : answer('no', 'runs without this --new-addresses');
 }
 
@@ -273,7 +301,10 @@ async function withQueries<Result>(
   }
 }
 
-/** Ids come first: machines may get new names with their addresses, and names need not be unique. */
+/**
+ * Returns a function that finds a member's answer. Ids are matched before names, because machines
+ * may get new names with their addresses, and names need not be unique.
+ */
 export function finderOf(
   answers: readonly MoveAnswer[],
   { log, state }: Data,
@@ -299,7 +330,10 @@ export function listedDestination(data: Data, answers: readonly MoveAnswer[]): D
   };
 }
 
-/** After a crash or a repair, the store may be from before a move that the log has. */
+/**
+ * The new addresses of a move that is in the log but not yet in the store, as after a crash or a
+ * repair.
+ */
 export function loggedDestination(data: Data): Destination | undefined {
   const { members, moveIndex: index } = readLogEnd(data);
   if (index === 0) return undefined;

@@ -1,8 +1,10 @@
 /**
- * The value of `--force-new-cluster-once`: `<name>@<term>.<index>.<checksum>`, a member and the end
- * of its log. Without a quorum the log stands still, and any leader adds to it. So the order is
- * spent as soon as the cluster works, in whatever way, and nothing has to remember it. The checksum
- * tells apart a cluster that was founded or restored later and has reached the same entry.
+ * The force token is the value of `--force-new-cluster-once`: `<name>@<term>.<index>.<checksum>`.
+ * It names a member and the end of its Raft log.
+ *
+ * Without a quorum the log does not grow, and any new leader appends to it. So the token stops
+ * matching as soon as the cluster works again, and nothing has to record that it was used. The
+ * checksum rules out a later cluster whose log has reached the same term and index.
  */
 
 import { crc32c } from '../base/crc32c.js';
@@ -16,7 +18,10 @@ import { FOUNDING_TERM } from '../recovery/directory/founding-log.js';
 import type { ServerOptions } from '../server/options.js';
 import type { WholeDirectory } from './facts.js';
 
-/** Leaders begin with an entry without data; only so many are skipped. */
+/**
+ * A new leader appends an empty entry. The search for the last request skips at most this many
+ * entries.
+ */
 const SEARCHED_ENTRIES = 100;
 
 export function occasionOf(name: string, storage: MemoryStorage, revision: number): string {
@@ -43,7 +48,10 @@ export function judgeOrder(
   return 'current';
 }
 
-/** Requests have ids with the time in them. Restored logs are all alike, but their stores are not. */
+/**
+ * The checksum of the last request, which is unique because its id contains the time. A restored
+ * log has no requests, so the store's revision is used instead.
+ */
 function checksumAt(storage: MemoryStorage, last: number, revision: number): string {
   if (storage.term(last) === FOUNDING_TERM) return `.${revision.toString(16)}`;
   const first = Math.max(storage.firstIndex(), last - SEARCHED_ENTRIES);
@@ -57,7 +65,7 @@ function checksumAt(storage: MemoryStorage, last: number, revision: number): str
 const entryOf = (storage: MemoryStorage, index: number): Entry | undefined =>
   storage.entries(index, index + 1, Number.MAX_SAFE_INTEGER)?.[0];
 
-/** What an interrupted attempt has written: no request has asked for it. */
+/** Whether an interrupted forced start has written this entry. Such changes have no request id. */
 function isForcedChange(entry: Entry | undefined): boolean {
   const change = entry && confChangeOfEntry(entry);
   return change !== undefined && !isConfChangeV2(change) && change.id === 0n;

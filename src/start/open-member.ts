@@ -10,7 +10,7 @@ import { type Plan, type PlanKind, planStart } from './plan.js';
 import { prepare } from './prepare.js';
 import { Survey } from './survey.js';
 
-/** The others may be starting at the same time, so a shorter wait is not worth a line. */
+/** The others may be starting at the same time, so shorter waits are not logged. */
 const REPORT_WAIT_AFTER_MS = 3000;
 const REPORT_AGAIN_MS = 60_000;
 
@@ -42,7 +42,10 @@ export async function openMemberData(
   }
 }
 
-/** Follows plans until the member is open, or until the directory has changed: then undefined. */
+/**
+ * Carries out plans until the member is open. Returns undefined if a plan has changed the
+ * directory, which must then be inspected again.
+ */
 async function follow(
   directory: Inspected,
   start: Start,
@@ -71,7 +74,7 @@ function show({ activity }: Start, now: StartActivity): void {
   if (activity !== undefined) Object.assign(activity, now);
 }
 
-/** Logs each plan in one line; one that repeats itself, once a minute. */
+/** Logs each plan. The same plan with the same reason is logged once a minute. */
 function planReporter({ clock, logger, startedMs }: Start): (plan: Plan, reason: string) => void {
   const reported = new Map<PlanKind, { readonly reason: string; readonly atMs: number }>();
   return ({ kind, isAlarming }, reason) => {

@@ -13,7 +13,8 @@ export async function finishOpening(files: OpenFiles, start: Start): Promise<Mem
   const { snapDirectory, walDirectory } = layout;
   const { log, state } = files;
   try {
-    // Not before: without a log, this member has not joined.
+    // Only now: other programs take the marker as proof that this member has joined, and that needs
+    // a WAL.
     await tryToWriteMarker(snapDirectory, start);
     await snapshotter.prepare();
     for (const path of [layout.initialRestore, layout.scratchDirectory]) {
@@ -47,8 +48,8 @@ export async function finishOpening(files: OpenFiles, start: Start): Promise<Mem
 }
 
 /**
- * `--initial-cluster` counts only at the first start. Members that were started before it was set have founded a cluster of
- * one each, and every one of them looks healthy.
+ * `--initial-cluster` counts only at the first start. Members that were started before it was set
+ * have each bootstrapped a cluster of one, and all of them look healthy.
  */
 function warnIfFoundedAlone(
   { initialMembers, dataDir }: Pick<ServerOptions, 'initialMembers' | 'dataDir'>,

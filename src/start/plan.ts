@@ -1,4 +1,6 @@
-/** Decides how a member starts. It has no effects; docs/architecture.md shows it as a diagram. */
+/**
+ * Decides how a member starts. It has no effects; docs/internals-start.md shows it as a diagram.
+ */
 
 import { unlistedText } from '../base/new-addresses.js';
 import { REMOVED_TEXT } from '../server/errors.js';
@@ -41,7 +43,7 @@ export const PLAN_KINDS = [
 
 export type PlanKind = (typeof PLAN_KINDS)[number];
 
-/** What a person can do; `advice.ts` has the commands. */
+/** What the operator can do; `advice.ts` has the commands. */
 export type Remedy =
   | 'promote'
   | 'replace'
@@ -57,10 +59,10 @@ export type Remedy =
 export interface Plan {
   readonly kind: PlanKind;
   readonly reason: string;
-  /** A person should know of it. */
+  /** The plan is logged as a warning. */
   readonly isAlarming?: boolean;
   readonly remedies?: readonly Remedy[];
-  /** For `restore`: what another member has chosen; undefined if this one chooses. */
+  /** For `restore`: the state that another member has chosen; undefined if this one chooses. */
   readonly origin?: string;
   /** Whether clients may see the reason before anybody can log in. */
   readonly isPublic?: boolean;
@@ -78,7 +80,9 @@ function wait(reason: string, ...remedies: Remedy[]): Plan {
   return { kind: 'wait', reason, remedies, isAlarming: true };
 }
 
-/** Its reason is about other members, and has no path or error of a storage. */
+/**
+ * A wait whose reason clients may see: it names other members, but no path and no storage error.
+ */
 const waitForMembers = (reason: string, ...remedies: Remedy[]): Plan => ({
   ...wait(reason, ...remedies),
   isPublic: true,
@@ -105,7 +109,7 @@ export function planStart(
     case 'etcd':
       return { kind: 'take-over', reason: 'an etcd has run here last' };
     case 'broken-log':
-      // The log has the member's votes, so it can only come back as a new one.
+      // The WAL holds the member's votes. Without them, it can only return under a new id.
       return mayReplaceItself(flags) && surroundings.isReplaceable
         ? {
             kind: 'set-aside',
@@ -121,7 +125,10 @@ export function planStart(
   }
 }
 
-/** One rename must move all of it, and a `--wal-dir` may only lack its volume. */
+/**
+ * Whether the member may set its data aside and rejoin by itself. Not with `--wal-dir`: one rename
+ * could not move all of its data, and a missing WAL may only be a volume that is not mounted.
+ */
 export function mayReplaceItself(flags: StartFlags): boolean {
   const { autoReplace, founders, name, hasWalDir } = flags;
   return autoReplace && founders.length > 1 && founders.includes(name) && !hasWalDir;
@@ -165,7 +172,10 @@ function planReturn(
     : refuse(left, 'replace');
 }
 
-/** Only a forced start brings back data that its cluster has left behind: it may be the last copy. */
+/**
+ * Refuses to start a member that was removed or is outdated. A forced start is allowed, because
+ * this data may be the last copy.
+ */
 function unlessExcluded(plan: Plan, { isRemoved, hasOnlyHeard, outdatedBy }: WholeDirectory): Plan {
   if (plan.kind === 'force') return plan;
   if (isRemoved)
@@ -195,7 +205,7 @@ function planAtAddress(
   if (order === 'mistaken') return refuse(unlistedText(flags.name, address.advertised));
   const list = members.map((name) => `${name}=${name === flags.name ? advertised : 'URL'}`).join();
   const move = `start each with --new-addresses=${list}`;
-  // A forced member leaves the others at once.
+  // A copy may be forced: it removes the other members before it contacts them.
   if (surroundings.isCopy && plan.kind !== 'force') {
     return refuse(
       `this directory is a copy of member ${id}, which runs at ${known}. To make a cluster of the copies of all members, ${move}`,
@@ -206,7 +216,7 @@ function planAtAddress(
     `it advertises ${advertised}, but its cluster has it at ${known}. If it has not moved, correct ` +
     `--initial-advertise-peer-urls; if all members have new addresses, ${move}; ` +
     `if only this one has, run: kvorum member update ${id} --peer-urls=${advertised}`;
-  // Nobody has to reach a single member.
+  // In a cluster of one, a wrong peer URL does no harm.
   return {
     ...plan,
     reason: `${plan.reason}; ${advice}`,
@@ -214,7 +224,11 @@ function planAtAddress(
   };
 }
 
-/** Raft sees to the quorum. This finds mistakes before anything is written, and keeps a copy away from its original. */
+/**
+ * Checks a move before anything is written. It finds mistakes in the list, and keeps a copy from
+ * contacting its original. It needs no quorum of answers, because Raft commits the move only with
+ * one.
+ */
 function planMove(
   { advertised }: ChangedAddress,
   occasion: string,
@@ -247,7 +261,8 @@ function planMove(
     kind: 'move',
     reason: `this member moves to ${advertised.join()}${without}`,
   };
-  // Its own data may be too old to judge the list.
+  // A running member already expects this one here. Trust that, because our own list of members may
+  // be outdated.
   if (saying('come').length > 0) return plan;
   if (saying('no').length > 0)
     return hold(`all members need the same list, but see ${told(saying('no'))}`);
@@ -293,7 +308,7 @@ function planWithData(directory: WholeDirectory, flags: StartFlags, { peers }: S
   return { kind: 'restart', reason, isAlarming: true };
 }
 
-/** Tries the copies in the order of their cost. */
+/** Tries the sources of a repair, the cheapest first. */
 function planRepair(
   { problem, history, hasOthers }: DamagedDirectory,
   flags: StartFlags,
@@ -310,13 +325,15 @@ function planRepair(
   if (kind !== undefined)
     return { kind, reason: `the store is damaged: ${problem}`, isAlarming: true };
   const reason = [problem, ...ways.map((way) => failures[way]?.text)].join('; ');
-  // Whoever forces a new cluster has given the others up.
+  // With --force-new-cluster the operator has given up the other members, so do not wait for them.
   const areGivenUp = flags.isForced && !flags.isRestart;
   const hasHope = hasOthers && !areGivenUp && !failures['repair-from-peer']?.isFinal;
   return (hasHope ? wait : refuse)(reason, ...remedies);
 }
 
-/** Whether a member without data asks the others before it has a log, and needs all their answers. */
+/**
+ * Whether a member without data needs an answer from all other members before it creates its WAL.
+ */
 export function asksFirst(
   flags: StartFlags,
   { backup, knownClusterIds = [] }: Pick<Surroundings, 'backup' | 'knownClusterIds'>,
@@ -326,7 +343,10 @@ export function asksFirst(
   return !flags.isExisting && (flags.hasRestoreUrl || flags.hasRootPassword || backup === 'saved');
 }
 
-/** False if its flags say that it joins, and name whom to ask. */
+/**
+ * Whether a member without data searches for an existing cluster. It need not if its flags say that
+ * it joins one, and name another member.
+ */
 export const looksForCluster = ({ isExisting, founders }: StartFlags): boolean =>
   !isExisting || founders.length === 1;
 
@@ -360,7 +380,8 @@ function planWithoutData(
     );
   }
   const overrides: Remedy[] = ['begin-empty', ...fromBackup];
-  // A majority is not enough: it may be those that have lost their disks.
+  // A majority is not enough: those members may have lost their disks, while the silent one has the
+  // data.
   const silent = peers.filter(({ stage }) => stage === 'silent');
   if (silent.length > 0) {
     const whom = silent.map(
@@ -374,7 +395,8 @@ function planWithoutData(
       peers.some(({ namedBy }) => namedBy !== 'flags');
     return waitForMembers(reason, ...(hasRun ? ['force' as const] : []), ...overrides);
   }
-  // As kubeadm's control planes after an upgrade: each would found a cluster of its own.
+  // After `kubeadm upgrade`, each control plane names only itself in --initial-cluster. If several
+  // have lost their disks, each would bootstrap a cluster of its own.
   const rivals = peers.filter(({ foundsOther }) => foundsOther).map(({ name }) => name);
   if (rivals.length > 0) {
     const reason = `this member has no data, nor has ${rivals.join(', ')}, with another --initial-cluster`;
@@ -405,14 +427,16 @@ function withSnapshot(plan: Plan, { snapshot }: Surroundings): Plan {
 const WAITS_FOR = 'this member has no data, and waits for';
 
 /**
- * All have answered, and none has had a leader. The founders agree on an origin in three steps:
+ * All members have answered, and none has had a leader. The initial members agree on their initial
+ * state (the origin) in three steps:
  *
- * 1. The first member by name chooses it, unless a member has founded the cluster already.
- * 2. Each member prepares that state beside its own directory, and then announces it.
- * 3. A member takes its data when it has asked all others after that and found the same origin.
+ * 1. The first member by name chooses it, unless a member has bootstrapped already.
+ * 2. Each member prepares that state beside its own data, and then announces it.
+ * 3. Each member asks all others again. If all announce the same origin, it takes the prepared
+ *    state as its data.
  *
- * Of two members that take their data, one has announced its origin before the other asked, so
- * their origins are equal. A crash before the third step leaves a member without data.
+ * Of two members that reach step 3, one has announced its origin before the other asked, so their
+ * origins are equal. A crash before step 3 leaves a member without data.
  */
 function planAgreement(flags: StartFlags, surroundings: Surroundings, prepared: string): Plan {
   const { peers, allowsEmpty } = surroundings;
@@ -458,7 +482,10 @@ function planAgreement(flags: StartFlags, surroundings: Surroundings, prepared: 
   return hindered('restores a backup: set --initial-restore-url here, too');
 }
 
-/** People begin anew at an old `--backup-url`, and a member does not depend on its backup. */
+/**
+ * Earlier data at `--backup-url` causes only a warning. Operators reuse the URL for new clusters,
+ * and a member must be able to start without its backup.
+ */
 function foundEmpty({ backup }: Surroundings): Plan {
   const reason = 'no member is known to have data, so the cluster starts without keys';
   if (backup === 'none') return { kind: 'found', reason };

@@ -25,7 +25,10 @@ import type { Plan } from './plan.js';
 import { createLog, resumeLog } from './raft-log.js';
 import { rejoin } from './rejoin.js';
 
-/** Founders come to an agreement quickly. Later, each attempt costs a TLS handshake or a read index. */
+/**
+ * Initial members usually agree quickly, so the first pauses are short. They grow, because each
+ * attempt costs a TLS handshake or a read index.
+ */
 const FOUNDING_PAUSES = { firstMs: 25, longestMs: 500 };
 const REPAIR_PAUSES = { firstMs: 250, longestMs: 10_000 };
 
@@ -59,7 +62,7 @@ export async function prepare(
   if (surroundings.move !== undefined) {
     const staying = surroundings.move.answers.filter(({ isOwn }) => isOwn || plan.kind === 'move');
     cluster.destination = listedDestination(directory, staying);
-    // A latecomer takes the term of the others, and leaves them their leader.
+    // If the others have already moved, keep the term: a jump would depose their leader.
     if (!staying.some(({ hasArrived }) => hasArrived))
       await leapTo(distantTerm(directory.log.storage, start.random), directory.log);
   } else if (directory.address === undefined) cluster.destination = loggedDestination(directory);
@@ -145,7 +148,10 @@ async function beginMember(
   }
 }
 
-/** Asks the one that is known to run first. Undefined if none can let this member in now. */
+/**
+ * Asks the other members to admit this one, starting with one that is known to run. Undefined if
+ * none can do so now.
+ */
 async function rejoinByAny(
   { peers, hasSeenFounding, knownClusterIds }: Surroundings,
   start: Start,
@@ -166,7 +172,10 @@ async function rejoinByAny(
   return undefined;
 }
 
-/** After a crash the directory has the blank member, the restored one or neither, never a part. */
+/**
+ * Replaces the blank member by the restored one. A crash leaves one of them or neither, never a
+ * mixture.
+ */
 async function takeRestored({ options, layout, disk }: Start): Promise<void> {
   const restored = layoutOf(layout.initialRestore).memberDirectory;
   await disk.rename(layout.memberDirectory, `${restored}.blank`);

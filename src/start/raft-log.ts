@@ -1,4 +1,4 @@
-/** Creates and opens the log of a member. */
+/** Creates and opens a member's WAL. */
 
 import { formatId } from '../membership/index.js';
 import type { Standing } from '../peer/index.js';
@@ -28,7 +28,7 @@ import type { Start } from './context.js';
 import { EMPTY_ORIGIN, UNKNOWN_ORIGIN } from './facts.js';
 import { occasionOf } from './occasion.js';
 
-/** Much more than the name of a moment in a backup takes. */
+/** An origin is one short line of JSON, so this is ample. */
 const MAX_ORIGIN_BYTES = 4096;
 
 export function walParts(start: Start): [WalOptions, WalDependencies] {
@@ -56,7 +56,7 @@ export function walParts(start: Start): [WalOptions, WalDependencies] {
   ];
 }
 
-/** Creates the log of a member without data, in the place of one that it has never used. */
+/** Creates the WAL of a member without data. An unused WAL of an earlier start is replaced. */
 export async function createLog(
   cluster: Founding,
   role: 'founds' | 'joins',
@@ -112,7 +112,10 @@ export async function reopenLog(appliedIndex: number, start: Start): Promise<Raf
   };
 }
 
-/** It counts only until there is a leader. Until then, only a restored log has a snapshot. */
+/**
+ * The initial state of a cluster that has not had a leader; otherwise ''. Before the first leader,
+ * only a restored log begins with a snapshot.
+ */
 async function originOf(storage: MemoryStorage, { layout, disk }: Start): Promise<string> {
   if (storage.term(storage.lastIndex()) !== 1) return '';
   if (storage.firstIndex() === 1) return EMPTY_ORIGIN;
@@ -121,21 +124,23 @@ async function originOf(storage: MemoryStorage, { layout, disk }: Start): Promis
 }
 
 /**
- * A founder needs its log before it may take part, to answer the others. If nothing has happened in
- * it, the next start begins anew: the old log would let it take part at once, with the old ids. A
- * member that has joined keeps its log, and so does one that has voted.
+ * Whether this WAL is left from a bootstrap in which the member never took part. An initial member
+ * creates its WAL early, to answer the others. If it was never used, the next start must begin
+ * anew: otherwise the member would skip the checks of a bootstrap, and keep ids from the old flags.
+ * A member that has joined or voted keeps its WAL.
  */
 export async function isUnusedFounding(log: RaftLog, start: Start): Promise<boolean> {
   const { options, flags, layout, disk } = start;
   if (log.snapshotIndex > 0 || log.storage.initialState().hardState.term > 0) return false;
   if (await disk.exists(layout.foundingMark)) return true;
-  // An etcd leaves no mark. A member that has joined may have no such flags.
+  // etcd writes no such mark, so compare the ids with the flags. A member that has joined may not
+  // be in --initial-cluster at all.
   if (!flags.founders.includes(flags.name)) return false;
   const { memberId, clusterId } = foundingOf(options);
   return memberId === log.memberId && clusterId === log.clusterId;
 }
 
-/** The member goes on with this log. */
+/** Removes the files that only a first start needs, and logs where the member continues. */
 export async function resumeLog(
   { log, state }: Pick<MemberData, 'log' | 'state'>,
   { options, layout, disk, logger }: Start,
@@ -156,7 +161,7 @@ export async function resumeLog(
   });
 }
 
-/** The founding entries have the first term. */
+/** The bootstrap entries have term 1, so any later term comes from a leader. */
 export const hasHadLeader = ({ storage }: RaftLog): boolean =>
   (storage.term(storage.lastIndex()) ?? 0) > 1;
 

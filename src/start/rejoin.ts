@@ -28,13 +28,13 @@ interface Replaced {
   readonly old: ListedMember | undefined;
 }
 
-/** The answers of a member without `--auto-replace`, and of one that does not know the flag. */
+/** The HTTP statuses of a member without `--auto-replace`, and of a version that lacks the flag. */
 const WITHOUT_FLAG: ReadonlySet<number | undefined> = new Set([403, 404]);
 
 /**
- * Gets an identity in a running cluster for a member without data, from the member at `url`. That
- * is the id with its peer URLs if nobody has used it, and otherwise that of a new learner.
- * `hasSeenFounding`: since this process began, all others have told it that they know of no leader.
+ * Gets an id in a running cluster for a member without data, from the member at `url`. If the
+ * cluster lists our peer URLs under an unused id, that is the result. Otherwise `--auto-replace`
+ * asks for the id of a new learner.
  * @throws BootstrapError if further attempts are of no use; otherwise why this one failed
  */
 export async function rejoin(
@@ -54,7 +54,8 @@ export async function rejoin(
   const { members } = await listOwnCluster();
   const added = await findByUrls(members, ownUrls, queries);
   const hasListOfAdd = initialClusterState === 'existing' && initialMembers.length > 1;
-  // The second voter of a cluster cannot wait for a quorum: it is a part of it.
+  // Join at once after `member add`. The second voter of a cluster cannot wait for a quorum,
+  // because it is part of it.
   if (added && (hasListOfAdd || added.name === '')) {
     const listOfCluster = members.map(({ id, peerUrls }) => ({
       name: id === added.id ? name : formatId(id),
@@ -81,7 +82,9 @@ export async function rejoin(
             `separate cluster, set a new --initial-cluster-token. Otherwise: ${message}`,
     );
   }
-  // A founder may have voted, and lost its disk before it could publish itself.
+  // An initial member may have voted and then lost its disk before it published itself. So an id
+  // that looks unused is safe only if we saw the bootstrap ourselves, or it comes from `member
+  // add`.
   if (asBefore !== undefined && (hasSeenFounding || old?.name === '')) return asBefore;
   try {
     return await replace(url, listed, { name, ownUrls, old }, { queries, logger });
@@ -114,8 +117,9 @@ async function replace(
 }
 
 /**
- * Whether no process seems to have run with this id. The learner of an earlier replacement, which has a
- * name from the start, counts as used: it catches up before it publishes itself, also under an etcd.
+ * Whether no process seems to have run with this id. A learner with a name comes from an earlier
+ * replacement, and counts as used: it receives entries before it publishes itself, and an etcd
+ * leader does not report that.
  */
 async function checkUnused(
   url: string,

@@ -5,7 +5,7 @@ import { damageBehind } from '../storage/backend/index.js';
 
 /** A disk that keeps damaging what it gets must not keep the other members busy. */
 const PAUSES = { firstMs: 250, longestMs: 60_000 };
-/** After so long without damage, the next start is made at once again. */
+/** After this time without damage, the next restart has no pause again. */
 const CALM_MS = 10 * 60_000;
 
 export interface Stoppable {
@@ -15,8 +15,8 @@ export interface Stoppable {
 }
 
 /**
- * The starts of a member in one process. One that finds damage in its store closes everything, so
- * that clients and the leadership go elsewhere, and starts again. That start repairs the store.
+ * Restarts a member within its process. A member that finds damage in its store closes everything,
+ * so that clients and the leadership move to other members. Its next start repairs the store.
  */
 export class Restarts implements Repairs {
   isUnderWay = false;
@@ -79,7 +79,7 @@ export class Restarts implements Repairs {
     }
   }
 
-  /** Throws the failure unless a new start can mend it. */
+  /** Rethrows the failure unless a new start can repair it. */
   async #pauseAfter(failure: unknown): Promise<void> {
     if (damageBehind(failure) === undefined) throw failure;
     this.isUnderWay = true;

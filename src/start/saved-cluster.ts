@@ -37,10 +37,10 @@ import { makeDurableDirectory } from '../storage/make-directory.js';
 import { writeBlocks } from '../storage/write-blocks.js';
 import { mayHaveToken } from './identity.js';
 
-/** The search by address downloads a full backup for each history, so it looks only at the newest. */
+/** The search downloads one full backup for each timeline, so it looks only at the newest ones. */
 const MAX_SEARCHED_CLUSTERS = 8;
 const MAX_SEARCHED_HISTORIES = 3;
-/** What a restore without flags gives its member. It says nothing of the machine. */
+/** A restore without flags gives its member these URLs. They do not identify a machine. */
 const DEFAULT_PEER_URL = 'http://localhost:2380';
 const DEFAULT_CLIENT_URL = 'http://localhost:2379';
 
@@ -55,8 +55,9 @@ interface Dependencies {
 }
 
 /**
- * The cluster that has saved last with a member at this one's address, unless that is the cluster of its
- * flags. Flags give another id after `kubeadm upgrade`, or after a restore with other ones.
+ * Returns the id of the most recently backed-up cluster with a member at this one's address;
+ * undefined if there is none, or it is the cluster of the flags. The flags give another id after
+ * `kubeadm upgrade`, or after a restore with other flags.
  * @throws BackupError, or the error of the disk or storage
  */
 export async function findSavedCluster(
@@ -86,11 +87,13 @@ export async function findSavedCluster(
   const endMs = dependencies.clock.nowMs() + patienceMs;
   for (const [cluster] of newestFirst) {
     if (cluster === formatId(clusterId)) return undefined;
-    // Two machines may have the same URLs. Only a restore takes the place of the flags' own cluster.
+    // Unrelated clusters may use the same URLs. So if the cluster of our flags has a backup, only a
+    // later restore can have replaced it.
     const [first] = histories.filter((each) => each.cluster === cluster);
     const isRestored = first?.bases.some(({ revision }) => revision > REVISION_STEP) === true;
     if (ownEndMs !== undefined && !(isRestored && first.name > timeName(ownEndMs))) continue;
-    // A forced start and a restore begin a history without the lost members, which may still come back.
+    // A forced start or a restore begins a timeline without the lost members. This may be one of
+    // them, so search earlier timelines too.
     const searched = histories
       .filter((each) => each.cluster === cluster)
       .slice(-MAX_SEARCHED_HISTORIES);
@@ -132,7 +135,8 @@ export async function readSavedCluster(
   const histories = await readCatalog(storage, dependencies.clock, cluster);
   const newest = histories.at(-1);
   if (newest === undefined) return undefined;
-  // The newest history need not be the one that is restored, and the members of either may live.
+  // A restore may use an older timeline than the newest. The members of both may be alive, so
+  // return all of them.
   const plan = await planRestore(storage, histories, {}).catch(() => undefined);
   const restored = histories.find(({ name }) => name === plan?.base.history);
   const named = new Map<string, InitialMember>();
@@ -142,7 +146,7 @@ export async function readSavedCluster(
   ])) {
     const members = await membersAtEnd(storage, history, scratchDirectory, dependencies);
     for (const { name, peerUrls } of members) {
-      // Nobody reaches a single member there, and it may be this one.
+      // Skip a single member at the default URL: it cannot be reached, and may be this one.
       if (members.length === 1 && peerUrls.join() === DEFAULT_PEER_URL) continue;
       named.set(peerUrls.join(), { name: name || peerUrls.join(), peerUrls });
     }
@@ -150,7 +154,10 @@ export async function readSavedCluster(
   return { members: [...named.values()], newestPiece: farthest(piecesOf(newest))?.name ?? '' };
 }
 
-/** As far as its sound files tell. A restore that needs a damaged one says so. */
+/**
+ * The members at the end of a timeline. Damaged files are skipped here; a restore that needs one
+ * reports it.
+ */
 async function membersAtEnd(
   storage: BackupStorage,
   history: History,

@@ -1,18 +1,20 @@
-/** Clusters that have taken another one's place, under a new id. */
+/** Finds a cluster that has replaced this one under a new id. */
 import { farthest, type History, mainLineOf, piecesOf, timeName } from '../backup/index.js';
 import { formatId } from '../membership/index.js';
 import { isBumpedFrom } from '../recovery/backup/revision-bump.js';
 import { type FoundingOptions, foundingOf } from '../server/state/founding.js';
 
 /**
- * For a restore without some member. With the old ids, that one could return, be elected for its later
- * term, and put its old data in the place of the new.
+ * The token for a restore while some old member is unreachable. With the old token the ids would
+ * stay the same, so that member could return, win an election with its later term, and replace the
+ * restored data.
  */
 export const successorToken = (token: string): string => `${token}-restored`;
 
 /**
- * The id of a cluster that has gone on from the end of this one's backup: its promoted standby, or its
- * own founders with {@link successorToken}. Any other restore may be a mere copy.
+ * The id of a cluster that continues from the end of this one's backup: its promoted standby, or
+ * its own initial members with {@link successorToken}. Other restores do not count, because they
+ * may be test copies.
  */
 export function findSuccessor(
   all: readonly History[],

@@ -10,7 +10,9 @@ import { findByUrls } from './join.js';
 import { askAboutMove, askForOriginal, checkInPlace, finderOf } from './new-addresses.js';
 import { isBeyondSize, isOrderedToForce, mayReplaceItself } from './plan.js';
 
-/** Asks peers, backup and witness, as far as the plan for a directory can depend on them. */
+/**
+ * Asks peers, backup and witness, but only the questions that the plan for this directory needs.
+ */
 export class Survey {
   readonly #directory: Inspected;
   readonly #start: Start;
@@ -27,7 +29,7 @@ export class Survey {
     const directory = this.#directory;
     const { flags, progress } = this.#start;
     if (directory.kind === 'whole' && flags.isNumbered) {
-      // An older cluster does not gain this data by writing on.
+      // Keep the first answer: a cluster that was behind may pass our revision with other writes.
       if (this.#known.clusterWithout === '')
         this.#learn({ clusterWithout: await this.#askIfLeft(directory) });
       if (this.#known.clusterWithout !== '') return this.#known;
@@ -76,7 +78,8 @@ export class Survey {
   async #askIfLeft(
     directory: Inspected & { kind: 'whole' },
   ): Promise<Surroundings['clusterWithout']> {
-    // It may have acknowledged writes that no other member has.
+    // A single voter may have acknowledged writes that no other member has, so its data is never
+    // set aside.
     if (directory.isVoter && directory.otherVoters.length === 0) return '';
     const options = {
       ...this.#start.options,
@@ -91,7 +94,10 @@ export class Survey {
     this.#known = { ...this.#known, ...facts };
   }
 
-  /** Only those of this member's history are running: no other could be a part of its quorum. */
+  /**
+   * Asks the other voters. One on another timeline counts as silent, because it cannot be part of
+   * this member's quorum.
+   */
   async #askVoters(voters: readonly InitialMember[], data: OwnData): Promise<PeerFacts[]> {
     const { queries, options } = this.#start;
     const answers = await Promise.all(
@@ -99,7 +105,8 @@ export class Survey {
         Promise.any(peerUrls.map((url) => identify(url, data, queries))).catch(() => undefined),
       ),
     );
-    // A leader shows more of its history than its followers do.
+    // A leader's answer has more evidence than a follower's. If the leader is on another timeline,
+    // so are the members that have a leader now.
     const isLedAway = answers.some(
       (answer) => answer?.relation === 'other-history' && answer.standing.history?.leads,
     );
@@ -123,11 +130,13 @@ export class Survey {
   async #askForQuorum(): Promise<boolean> {
     const { options, flags, queries } = this.#start;
     const confirms = async (url: string): Promise<boolean> => {
-      // It answers only after it has asked a quorum.
+      // The member answers this request only after a quorum has confirmed it, so the next answer is
+      // current.
       await queries.isDowngradeEnabled(url);
       const { clusterId, members } = await queries.members(url);
       if (!flags.isExisting && clusterId !== foundingOf(options).clusterId) return false;
-      // A cluster in which it has never served lacks its data.
+      // If this member never served in that cluster, its directory may have data that the cluster
+      // lacks.
       const own = await findByUrls(members, options.advertisePeerUrls, queries);
       if (own === undefined || own.clientUrls.length === 0) return false;
       // With these flags a voter would come back as a learner, and stay one.

@@ -1,7 +1,9 @@
 /**
- * A member that has lost its data must not take its id again: it has forgotten for whom it voted and
- * which entries it acknowledged, but the others rely on that. Two things show that an id was used: the
- * client URLs that a member publishes, and before these are applied, what the leader has heard.
+ * A member that has lost its data must not use its id again. It has forgotten its votes and the
+ * entries that it acknowledged, but the others rely on them.
+ *
+ * Two things show that an id was used. A member publishes its client URLs when it starts. Before
+ * that entry is applied, the leader may already have received an acknowledgement from it.
  */
 import { formatId } from '../membership/index.js';
 import { type ClusterQueries, type ListedMember, PeerRequestError } from '../peer/index.js';
@@ -13,9 +15,9 @@ import { joinAdvice } from './advice.js';
 export const hasPublished = ({ clientUrls }: ListedMember): boolean => clientUrls.length > 0;
 
 /**
- * Whether the leader of the member at `url` counts on entries that `id` has acknowledged. If it does
- * not, and has committed in its term, a quorum without `id` has every committed entry. An etcd and a
- * kvorum 0.1 do not tell.
+ * Asks the leader of the member at `url` whether `id` has acknowledged entries. If not, and the
+ * leader has committed in its term, a quorum without `id` has every committed entry. etcd and
+ * kvorum 0.1 do not report this, so for them the result is false.
  * @throws PeerRequestError, or the system's error, if no leader answers
  */
 export async function checkAcknowledged(

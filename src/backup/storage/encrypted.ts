@@ -26,7 +26,7 @@ const KEY_TEXT = /^[0-9a-f]{64}$/i;
  */
 export async function readKey(path: string): Promise<Buffer> {
   const bytes = await readWholeFile(nodeDisk, path, MAX_KEY_FILE_BYTES).catch((error: unknown) => {
-    // The error would show the path.
+    // The key itself was given in place of a path. The usual error would print it.
     if (KEY_TEXT.test(path.trim()))
       throw new BackupError('the key of the backup must be in a file: give its path');
     throw new BackupError(`the key of the backup cannot be read: ${errorText(error)}`);
@@ -48,7 +48,7 @@ export class EncryptedStorage implements BackupStorage {
   readonly records: BackupStorage['records'];
   readonly #storage: BackupStorage;
   readonly #key: Buffer;
-  /** Until a file is written or read with the key, a damaged head looks like a wrong key. */
+  /** Whether the key is proven right. Until then, a damaged header looks like a wrong key. */
   #isKeyInUse = false;
 
   constructor(storage: BackupStorage, key: Buffer) {

@@ -1,4 +1,7 @@
-/** How users name what is read: a path or a URL, of a backup or a file, plain or gzip. The content tells which. */
+/**
+ * Opens what a user names as a source: a path or a URL, of a backup or a file, plain or gzip. The
+ * content decides which it is.
+ */
 import { posix, resolve } from 'node:path';
 import querystring from 'node:querystring';
 import { pipeline, Readable } from 'node:stream';

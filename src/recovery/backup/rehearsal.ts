@@ -16,7 +16,7 @@ import { type ReplayObserver, restoreBackup } from './restore-backup.js';
 const MEMBER = { name: 'rehearsal', peerUrls: ['http://localhost:2380'] };
 
 export interface RehearsalOptions {
-  /** Those of one cluster. */
+  /** The timelines of one cluster. */
   readonly histories: readonly History[];
   /** An empty directory for the restored member. The caller removes it. */
   readonly dataDir: string;

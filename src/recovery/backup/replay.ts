@@ -100,7 +100,7 @@ export class Replay {
     return this.#state.backend.consistentIndex;
   }
 
-  /** Its term; 0 if the store does not tell. */
+  /** Its term; 0 if the store does not record it. */
   get term(): number {
     return this.#state.backend.consistentTerm;
   }

@@ -28,7 +28,7 @@ import { chooseRevisionBump } from './revision-bump.js';
 export interface BackupRestoreOptions
   extends Omit<RestoreOptions, 'snapshotPath' | 'skipHashCheck' | 'revisionBump'> {
   readonly moment: Moment;
-  /** Those of one cluster in the storage. */
+  /** The timelines of one cluster in the storage. */
   readonly histories: readonly History[];
   /** The newest revision that the cluster is known to have had. */
   readonly newestRevision: number;
@@ -51,13 +51,12 @@ export interface Restored extends Position, Pick<RestorePlan, 'isLate' | 'nextUn
 }
 
 /**
- * Makes the data directory of a member out of a continuous backup, as the store was at a moment.
+ * Creates a member's data directory from a continuous backup, with the store as it was at a moment.
  *
- * 1. The nearest base before the moment becomes a backend.
- * 2. What the log has from there on is applied to it, up to the moment.
- * 3. It becomes the store of a new cluster.
+ * 1. The last full backup before the moment becomes a backend.
+ * 2. The segments after it are applied, up to the moment.
+ * 3. The result becomes the store of a new cluster.
  *
- * Tells what was restored.
  * @throws BackupError, RestoreError, or the error of the disk or storage
  */
 export async function restoreBackup(
@@ -93,7 +92,8 @@ export async function restoreBackup(
 }
 
 /**
- * Makes a backend of a base. Its file lies beside that for a while.
+ * Converts a full backup to a backend. The downloaded file is kept beside the backend until that is
+ * done.
  * @throws DamageError
  */
 export async function unpackBase(

@@ -15,12 +15,14 @@ export const FOUNDING_TERM = 1;
 export const restoredIndex = ({ members }: Founding): number => members.length + 1;
 
 /**
- * Writes the log of a member that starts with a restored state: the entries that add all members, an empty one, and a
- * snapshot after them, so that the state counts as their result. `snapshotter` writes the snapshot's `.snap` file.
+ * Writes the WAL of a member that starts with a restored state. It has the entries that add all
+ * members, one empty entry, and a snapshot record after them, so the state counts as their result.
+ * `snapshotter` writes the `.snap` file.
  *
- * A member that was started without restoring it has founded the same cluster, with the same first entries. Without the
- * empty one, it would only be sent what follows, and serve its empty store. And a log of the old cluster, which may be left
- * in another directory, has an entry of a later term in its place, and is refused.
+ * The empty entry has two purposes. A member that was started without the restore bootstraps the
+ * same cluster with the same first entries; it lacks this entry, so it is sent a snapshot and does
+ * not serve its empty store. And a WAL of the old cluster, which may be left in `--wal-dir`, has a
+ * later term at this index, and is refused.
  */
 export async function writeFoundingLog(
   walDirectory: string,

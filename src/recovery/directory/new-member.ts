@@ -35,7 +35,8 @@ export async function isVacant(targets: Targets, disk: Disk): Promise<boolean> {
   const names = await contentOf(dataDir, disk);
   const remains = [UNFINISHED_MEMBER, INITIAL_RESTORE, CERTIFICATES];
   if (isForEtcd && names.includes(UNFINISHED_MEMBER)) remains.push(UNFINISHED_FOR_ETCD);
-  // With this, the operator has chosen the directory. It may also hold an audit log or a saved snapshot.
+  // `member.part` shows that the operator has chosen this directory for a restore. Other files are
+  // then allowed, such as an audit log or a saved snapshot.
   if (names.includes(UNFINISHED_MEMBER)) {
     const ofMembers = [MEMBER_DIRECTORY, STANDBY_DIRECTORY, UNFINISHED_FOR_ETCD];
     remains.push(...names.filter((name) => !ofMembers.includes(name)));

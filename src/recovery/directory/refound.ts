@@ -25,10 +25,10 @@ export interface RefoundOptions {
   readonly cluster: Founding;
   /** The newest revision of the old cluster. */
   readonly revision: number;
-  /** Revisions go on so much later, and all earlier ones count as compacted. 0 keeps them. */
+  /** Revisions continue this much higher, and all earlier ones count as compacted. 0 keeps them. */
   readonly revisionBump: number;
   /**
-   * Called after the revision is raised, and before the compaction is scheduled. A start believes no
+   * Called after the revision is raised, and before the compaction is scheduled. A start trusts no
    * checkpoint of the index that is older than a compaction, so this is the time to write one.
    */
   readonly whenRaised?: (() => Promise<void>) | undefined;
@@ -41,8 +41,8 @@ export interface RefoundDependencies {
 }
 
 /**
- * Makes the closed store of `member` that of a new cluster, in place, and gives it a log. Every restore
- * and promotion ends here. Each step is durable, and can be repeated.
+ * Turns the closed store of `member` into that of a new cluster, in place, and creates its WAL.
+ * Every restore and promotion ends here. Each step is durable, and can be repeated.
  */
 export async function refoundStore(
   member: NewMember,
@@ -76,7 +76,8 @@ export async function refoundStore(
   const snapshotter = new Snapshotter({ directory: snapDirectory }, { disk, logger });
   await snapshotter.prepare();
   await writeMarker(snapDirectory, disk);
-  // The snapshot of an empty store must not displace a backup either.
+  // Only a store with keys counts as restored. An empty one must not become the main lineage of a
+  // backup.
   if (revision > EMPTY_REVISION) await writeSmallFile(disk, member.layout.descentFile, RESTORED);
   const tools = { ...dependencies, snapshotter, clusterVersion };
   await writeFoundingLog(await member.claimWalDirectory(), cluster, tools);

@@ -133,7 +133,7 @@ async function examineDirectory(
     const source = await findSource({ etcdDatabase, walDirectory }, { disk: reading, snapshotter });
     if (source !== undefined) {
       const { memberId, facts, members } = source;
-      // The log decides: see forgetRemovals in ../snapshots/convert.ts.
+      // The WAL decides whether it was removed: see forgetRemovals in server/snapshots/convert.ts.
       if (!members.some(({ id }) => id === memberId)) refuseRemoved(memberId, facts.removedIds);
       return source;
     }

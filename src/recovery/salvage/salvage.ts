@@ -38,17 +38,19 @@ export interface Salvaged {
   readonly notes: readonly string[];
 }
 
-/** Fills a backend; false if that has not become a state which the cluster has had. */
+/** Fills a backend. Returns false if the result is not a state that the cluster has had. */
 type Filler = (path: string) => Promise<boolean>;
 
 /**
- * Makes a new store of what is readable in a member's directory, which it only reads.
+ * Builds a new store from what is readable in a member's directory, without changing that
+ * directory.
  *
- * 1. The log is applied to each whole state there is: the store up to its first damage, all its files, the
- *    database of an etcd, the empty store. The first that reaches the newest readable record is the result.
- * 2. If none does, all readable records are taken, and those of the best state fill their holes.
- * 3. The store has the keys of the last seconds, but not yet their leases and users. They are taken only if
- *    the log does not reach them.
+ * 1. The WAL is applied to each consistent state that can be found: the store up to its first
+ *    damage, the store with all its files, the database of an etcd, the empty store. The first that
+ *    reaches the newest readable record is the result.
+ * 2. If none does, all readable records are taken, and the best of those states fills the holes.
+ * 3. The store has the keys of the last seconds, but not yet their leases and users. Those keys are
+ *    used only if the WAL does not reach them.
  */
 export class Salvage {
   readonly #options: SalvageOptions;
@@ -169,8 +171,9 @@ export class Salvage {
         const compacted = mark === undefined ? 0 : mainOfRevisionKey(mark);
         const border = encodeMainRevision(compacted + 1);
         const added = await fillHoles(target, from, { gte: border });
-        // Older records may be garbage, so they do not count. Those of a state from before the
-        // compaction would bring deleted keys back.
+        // Records from before the compaction may be garbage, so they are not counted. They are
+        // taken only from a state after the compaction; an earlier one would bring deleted keys
+        // back.
         if (added !== remains.missingRecords && earlier.revision >= compacted)
           await fillHoles(target, from, { lt: border });
         return added;

@@ -2,7 +2,7 @@ import { clusterId, encodeMember, type Member, memberId } from '../../membership
 import type { BootstrapPeer } from '../../raft/index.js';
 import type { InitialMember } from '../options.js';
 
-/** The ids of a member and its cluster, and the founding members. */
+/** The ids of a member and its cluster. */
 export interface Identity {
   readonly memberId: bigint;
   readonly clusterId: bigint;
@@ -21,7 +21,10 @@ export interface FoundingOptions {
    * `--initial-cluster`. They give the cluster its id, by which peers and backup know it at any size.
    */
   readonly firstMembers?: readonly InitialMember[] | undefined;
-  /** With `--new-addresses`, both lists have those. This is `--initial-cluster`, for the id. */
+  /**
+   * With `--new-addresses`, both lists above have the new URLs. This is `--initial-cluster` as
+   * given, from which the cluster id is computed.
+   */
   readonly foundedAs?: readonly InitialMember[] | undefined;
   readonly initialClusterToken: string;
 }

@@ -18,12 +18,12 @@ import { readEntries } from '../../storage/wal/index.js';
 import type { Start } from '../context.js';
 import type { OwnLog, StoreCopy } from './own-log.js';
 
-/** So many segments of a history are searched for an entry that the own log has, too. */
+/** At most this many segments of a timeline are searched for an entry that our WAL has too. */
 const COMPARED_SEGMENTS = 16;
 
 /**
- * Unpacks a base of the history that this member's log continues. Other histories have the same
- * indexes and terms, so only an equal request proves that.
+ * Unpacks a full backup from the timeline of this member's WAL. Other timelines can have the same
+ * indexes and terms, so only an equal request proves that it is the right one.
  * @throws BackupError, or the error of the disk or storage
  */
 export async function copyFromBackup(
@@ -36,7 +36,7 @@ export async function copyFromBackup(
   let damage: unknown;
   for (const history of histories.reverse()) {
     const sharedIndex = await lastSharedIndex(storage, history, log, start);
-    // A base beyond that may have writes that a forced cluster has given up.
+    // A later full backup may contain writes that a forced start has discarded.
     for (const base of history.bases.filter(({ index }) => index <= sharedIndex).reverse()) {
       if ((farthest(segmentsAfter(history, base)) ?? base).index < log.reachIndex) break;
       try {
@@ -63,7 +63,10 @@ async function* entriesAfter(
   }
 }
 
-/** The last entry that a history and the own log are proven to share; -1 if there is none, or they part. */
+/**
+ * The last entry that is proven to be in both the timeline and our WAL; -1 if there is none, or
+ * they diverge.
+ */
 async function lastSharedIndex(
   storage: BackupStorage,
   history: History,
@@ -81,7 +84,7 @@ async function lastSharedIndex(
     const last = Math.min(segment.index, committedIndex);
     const { entries } = (await readSegment(storage, segment).catch(skipDamage)) ?? {};
     if (entries === undefined) {
-      // They may part within it.
+      // The segment is damaged, and the two may diverge within it.
       sharedIndex = -1;
       continue;
     }

@@ -20,7 +20,9 @@ import { isForeignState, isOfRestore } from '../identity.js';
 import { walParts } from '../raft-log.js';
 import type { OwnLog, StoreCopy } from './own-log.js';
 
-/** Short, so that a member that hangs does not get the long time limit of an offer. */
+/**
+ * A short first request finds members that hang, before they get the long timeout of a transfer.
+ */
 const QUERY_TIMEOUT_MS = 2000;
 /** Answers that the same member would give again. */
 const FINAL_STATUSES: readonly (number | undefined)[] = [
@@ -30,11 +32,12 @@ const FINAL_STATUSES: readonly (number | undefined)[] = [
 ];
 
 /**
- * Fetches the state of another member, which is verified and staged like a leader's snapshot. What
- * a member has applied is committed, so any one will do that the own log reaches back to.
+ * Fetches the state of another member, which is verified and staged like a leader's snapshot. No
+ * quorum is needed, because whatever a member has applied is committed. Any state will do if our
+ * WAL has all entries after it.
  *
- * One that does not make its offer may have lost power, so the others come first. It is added to
- * `slowUrls`, and has more time in the next round.
+ * A member that does not offer its state in time may have lost power, so the others are tried
+ * first. It is added to `slowUrls`, and gets more time in the next round.
  */
 export async function copyFromPeer(
   log: OwnLog,
@@ -61,7 +64,7 @@ export async function copyFromPeer(
         if (error instanceof WalError) throw error;
         if (start.clock.nowMs() - askedMs > STATE_TIMEOUT_MS / 2) slowUrls.add(url);
         const status = error instanceof PeerRequestError ? error.status : undefined;
-        // A restore brings back ids that its old members know as removed.
+        // After a restore this is not final: members of the old cluster may know our id as removed.
         if (status === STATE_REFUSAL.removed && !isOfRestore(log.term))
           return { text: 'this member was removed', isFinal: true };
         isFinal &&= FINAL_STATUSES.includes(status);
@@ -80,7 +83,7 @@ async function askForOthers(url: string, log: OwnLog, queries: ClusterQueries): 
   if (clusterId !== log.clusterId)
     throw new PeerRequestError('cluster ID mismatch', STATE_REFUSAL.otherCluster);
   const others = members.filter(({ id }) => id !== log.memberId);
-  // Those that a forced cluster has left behind live on with its id, and with another history.
+  // Members that a forced start has removed keep the cluster id, but are on another timeline.
   if (!others.some(({ id }) => log.otherIds?.has(id) ?? true)) {
     throw new PeerRequestError('it knows none of the other members');
   }
@@ -112,7 +115,8 @@ async function stage(
     driver: { awaitsSnapshot: () => false },
   });
   await incoming.save({ ...offer, confState: parseConfState(offer.confState) }, pieces);
-  // Its files may be whole and still lack records; two such members would keep mending each other.
+  // Read all records: intact files can still lack some. Otherwise two such members would repair
+  // each other forever.
   const staged = await Backend.open(
     { path: staging.finishedPath(offer.index) },
     { disk, clock, logger },
@@ -121,7 +125,10 @@ async function stage(
   return offer;
 }
 
-/** As with a leader's snapshot: entries that do not lead to a committed one were never committed. */
+/**
+ * Makes the WAL continue from the fetched state, as after a leader's snapshot. Our own entries do
+ * not lead to that committed state, so they were never committed and can be dropped.
+ */
 async function fitLog(offer: StateOffer, { snapshot }: OwnLog, start: Start): Promise<void> {
   const { index, term } = offer;
   const confState = parseConfState(offer.confState);

@@ -15,15 +15,15 @@ import type { Start } from '../context.js';
 import type { LogHistory } from '../identity.js';
 import { orderedList } from '../new-addresses.js';
 
-/** What the log of a member says without its store. */
+/** What a member's WAL shows without its store. */
 export interface OwnLog extends Identity, LogHistory {
   /** The store has to reach this entry. */
   readonly snapshot: WalSnapshot;
-  /** A start fills an empty store from it. */
+  /** The WAL was never truncated, so a normal start rebuilds an empty store from it. */
   readonly isShort: boolean;
   /** The files have every entry after this one, so a state that has it can be brought up to date. */
   readonly reachIndex: number;
-  /** Undefined if the log does not tell, as that of etcd 3.4. */
+  /** Undefined if the WAL does not record them, as in etcd 3.4. */
   readonly otherIds: ReadonlySet<NodeId> | undefined;
   /** Where the others may be. Empty if there are none, whatever `--initial-cluster` says. */
   readonly peerUrls: readonly string[];
@@ -60,7 +60,7 @@ export async function readOwnLog({ options, layout, disk, snapshotter }: Start):
     : orderedList(options, ids.memberId);
   const isAlone = confState !== undefined && others.length === 0;
   const flagged = options.initialMembers.filter(({ name }) => name !== options.name);
-  // A copy must not take the state of its original.
+  // With --new-addresses, ask only there: a copy must not fetch the state of its original.
   const asked = isAlone ? [] : (moved ?? [...others, ...flagged]);
   const urls = new Set(asked.flatMap(({ peerUrls }) => peerUrls));
   return {
@@ -69,7 +69,8 @@ export async function readOwnLog({ options, layout, disk, snapshotter }: Start):
     term: hardState.term,
     mayMove: moved !== undefined,
     isShort: (await startingSnapshot(disk, layout.walDirectory, 0)).index === 0,
-    // A replay does not follow Raft's configuration, so it ends where that is known.
+    // A replay does not track Raft's configuration, so it can only end at a snapshot record that
+    // has one.
     reachIndex: confState === undefined ? snapshot.index : Math.min(reach.index, snapshot.index),
     committedIndex: isAlone ? snapshot.index + entries.length : hardState.commit,
     otherIds: confState && new Set(others.map(({ id }) => id)),

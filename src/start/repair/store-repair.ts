@@ -17,10 +17,10 @@ import { copyFromBackup } from './from-backup.js';
 import { copyFromPeer } from './from-peer.js';
 import type { OwnLog, StoreCopy } from './own-log.js';
 
-/** So much of the log is in memory at a time. */
+/** At most this much of the WAL is in memory at a time. */
 const REPLAYED_BYTES = 32 << 20;
 
-/** The store has nothing, although the log needs it to. */
+/** The store is empty, although the WAL begins after its first entry. */
 export class MissingStoreError extends BackendCorruptError {}
 
 /**
@@ -53,7 +53,8 @@ export class StoreRepair {
       kind === 'repair-from-log' || kind === 'repair-from-peer' || kind === 'repair-from-backup',
       'a damaged store is not opened',
     );
-    // An earlier one takes space that may be needed. But beside an empty store, it is the last one.
+    // Delete the store that an earlier repair set aside, because we may need its space. But if the
+    // current store is empty, that one is the last copy, and stays.
     const hasStore = !(this.#damage instanceof MissingStoreError);
     if (hasStore) await disk.removeTree(damagedBackend);
     const copy = await this.#makeCopy(kind);

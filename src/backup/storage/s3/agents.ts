@@ -36,7 +36,7 @@ class ForwardAgent extends HttpProxyAgent<string> {
   }
 }
 
-/** Trusts the given authorities for the server behind the proxy, too. */
+/** Trusts the given CAs for the server behind the proxy, too. */
 class TunnelAgent extends HttpsProxyAgent<string> {
   override connect(...[request, options]: Parameters<HttpsProxyAgent<string>['connect']>) {
     const trust = {

@@ -1,11 +1,11 @@
-/** Tells S3's answers from others, and what a failure means. */
+/** Distinguishes S3's answers from those of proxies and login pages, and classifies failures. */
 
 import { errorText } from '../../../base/errors.js';
 import { BackupError } from '../../errors.js';
 import { type HttpResponse, StallError, type WholeBody } from './http.js';
 import { CREDENTIALS_ADVICE, type S3Settings } from './settings.js';
 
-/** Codes of errors that pass, although their status is 400 or 403. */
+/** Codes of temporary errors, although their status is 400 or 403. */
 const PASSING_CODES: ReadonlySet<string> = new Set([
   ...['RequestTimeout', 'RequestTimeTooSkewed', 'BadDigest', 'IncompleteBody', 'OperationAborted'],
   ...['SlowDown', 'InternalError', 'Throttling', 'ThrottlingException'],

@@ -63,15 +63,16 @@ export class S3Client {
       );
     } catch (cause) {
       const error = new S3Error(this.settings, operation, cause);
-      // The SDK keeps credentials until the time that it was told.
+      // The SDK caches credentials until their stated expiry. If they expire early, only a new
+      // client gets new ones.
       if (error.isExpired && s3 === this.#s3) this.#s3 = this.#createSdk();
       throw error;
     }
   }
 
   /**
-   * Repeats a call for `patienceMs`, and at least twice, while its failures may pass.
-   * @throws S3Error
+   * Repeats a call for `patienceMs`, and at least twice, while its failures are temporary. @throws
+   * S3Error
    */
   async repeat<Result>(operation: string, patienceMs: number, call: Call<Result>): Promise<Result> {
     const { clock } = this.#dependencies;

@@ -44,8 +44,8 @@ export class WholeBody extends Readable {
 }
 
 /**
- * The SDK's requests on the network. It adds what the SDK lacks: the proxies of `HTTPS_PROXY`,
- * `HTTP_PROXY` and `NO_PROXY`, private authorities, and a time-out that a slow line does not reach.
+ * Sends the SDK's requests. It adds what the SDK lacks: the proxies of `HTTPS_PROXY`, `HTTP_PROXY`
+ * and `NO_PROXY`, private CAs, and a timeout that counts only time without progress.
  */
 export class S3Http {
   readonly #clock: Pick<Clock, 'setTimeout'>;

@@ -11,7 +11,9 @@ const MAX_UNSORTED_KEYS = 2_000_000;
 /** Lists keys in ascending order, also if the service does not sort or ignores `start-after`. */
 export class S3Listing {
   readonly #client: Pick<S3Client, 'repeat' | 'settings'>;
-  /** Once the service has shown that, all pages are read before the first key is given. */
+  /**
+   * The service has returned keys out of order. From then on, all pages are read and sorted first.
+   */
   #isUnsorted = false;
 
   constructor(client: Pick<S3Client, 'repeat' | 'settings'>) {

@@ -15,11 +15,17 @@ import { readS3Settings } from './settings.js';
 const PART_BYTES = 16 << 20;
 /** Maximum number of parts of a file in S3. */
 const MAX_PARTS = 10_000;
-/** How long a call is repeated if little is lost with it. Members report the failure, and go on. */
+/**
+ * How long a small call is repeated. After that, the member reports the failure and tries again
+ * later.
+ */
 const PATIENCE_MS = 5000;
 /** A failed read ends a restore. */
 const READ_PATIENCE_MS = 30_000;
-/** A failed part loses all that was uploaded. This is less than a base may stall. */
+/**
+ * A failed part loses the whole upload, so it is repeated for longer, but not until the full backup
+ * is abandoned.
+ */
 const PART_PATIENCE_MS = 300_000;
 const REMOVED_AT_ONCE = 8;
 

@@ -34,7 +34,7 @@ export interface S3Settings {
   readonly isPathStyle: boolean;
   /** Undefined if the SDK has to find credentials. */
   readonly keys: Keys | undefined;
-  /** The trusted authorities; undefined for those of Node.js. */
+  /** The trusted CAs; undefined for those of Node.js. */
   readonly authorities: string[] | undefined;
 }
 

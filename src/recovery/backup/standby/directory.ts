@@ -33,10 +33,10 @@ import type { ReplayDependencies } from '../replay.js';
 
 const STORE_NAME = new RegExp(`^${STANDBY_STORE}([0-9TZ.]+)-[0-9-]+$`);
 const MAX_STATE_BYTES = 1 << 16;
-/** A request to take over that is older was left by a command that was killed. */
+/** An older request for a promotion was left by a killed command, and is ignored. */
 const REQUEST_MS = 30_000;
 
-/** What a standby holds. Its position is durable; the store may be further. */
+/** What a standby holds. The store has at least this position, and may be ahead of it. */
 export interface StandbyState extends Position {
   readonly cluster: string;
   readonly history: string;
@@ -117,7 +117,7 @@ export class StandbyDirectory {
     return parseState(Buffer.from(await readWholeFile(disk, path, MAX_STATE_BYTES)));
   }
 
-  /** The next command makes a new store. */
+  /** Forgets the store, so the next command builds a new one. */
   async removeState(): Promise<void> {
     await this.#dependencies.disk.removeTree(join(this.directory, STANDBY_STATE));
   }
@@ -127,7 +127,9 @@ export class StandbyDirectory {
     return (await this.#namesIn(this.directory)).filter((name) => STORE_NAME.test(name));
   }
 
-  /** Moves a store to where it outlasts a promotion, and hinders no restore. */
+  /**
+   * Moves a store to a place where a promotion does not delete it, and it does not block a restore.
+   */
   async keepStore(store: string): Promise<void> {
     const { disk } = this.#dependencies;
     await disk.rename(join(this.directory, store), this.keptPathOf(store));
@@ -178,7 +180,10 @@ export class StandbyDirectory {
     return clusters.length === 1 ? clusters[0] : undefined;
   }
 
-  /** Makes a store aside, and returns the name that it gets when `fill` has made it durable. */
+  /**
+   * Builds a store under a temporary name. Returns its final name, which it gets when `fill` has
+   * made it durable.
+   */
   async addStore(base: Piece, fill: (backendPath: string) => Promise<void>): Promise<string> {
     const { disk } = this.#dependencies;
     const part = `${STANDBY_STORE}part`;
@@ -237,7 +242,10 @@ export class StandbyDirectory {
     return this.#dependencies.disk.exists(layoutOf(this.dataDir).promotedMark);
   }
 
-  /** Whether a promoted member has a successor, or is getting one. That gets the mark. */
+  /**
+   * Whether the promoted member was set aside, and another member has replaced it or is about to.
+   * The mark of the promotion moves to that member, so `backup follow` does not begin again.
+   */
   async inheritPromotion(): Promise<boolean> {
     const { disk } = this.#dependencies;
     const { memberDirectory, promotedMark, replacedMember } = layoutOf(this.dataDir);
@@ -249,7 +257,8 @@ export class StandbyDirectory {
       return true;
     }
     if (await disk.exists(this.directory)) return false;
-    // Otherwise a person may want a standby again, and a member would start empty.
+    // If nothing shows that a member is being replaced or restored, the operator may want a standby
+    // again. A member would start empty here.
     return former === replacedMember || disk.exists(join(this.dataDir, UNFINISHED_MEMBER));
   }
 

@@ -10,13 +10,14 @@ const POLL_MS = 1000;
 /** Interval of checks whether a promotion has begun or ended. */
 const WATCH_MS = 100;
 /**
- * The pause before all names are read, which is expensive. A base can be ahead of the segments for some
- * seconds, and a new history is without one.
+ * The pause before a stuck standby lists the whole backup, which is expensive. It often needs only
+ * to wait: a full backup can be ahead of the segments for some seconds, and a new timeline has none
+ * at first.
  */
 const STUCK: BackOff = { firstMs: 5000, longestMs: 60_000 };
 const REPORT_INTERVAL_MS = 60_000;
 const STORE_CHECK_INTERVAL_MS = 3_600_000;
-/** Each takes the space of a store. A promotion does not wait for this limit. */
+/** Limit of old stores that are kept, each of full size. A promotion ignores this limit. */
 const MAX_KEPT_STORES = 3;
 
 export interface FollowOptions {

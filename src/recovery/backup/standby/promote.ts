@@ -26,9 +26,9 @@ const LOCK_INTERVAL_MS = 50;
 export type StandbyPosition = Pick<StandbyState, 'history' | 'index'>;
 
 export interface PromoteOptions extends Targets, FoundingOptions {
-  /** Also if the cluster still writes, or the backup's newest state cannot be reached. */
+  /** Promote even if the cluster still writes, or the backup's newest state cannot be reached. */
   readonly isForced: boolean;
-  /** That of the member that was promoted first; undefined for the newest. */
+  /** The position of the member that was promoted first; undefined for the newest. */
   readonly position: StandbyPosition | undefined;
   /** By default, revisions continue after all that clients can have seen. */
   readonly revisionBump: number | undefined;
@@ -36,7 +36,10 @@ export interface PromoteOptions extends Targets, FoundingOptions {
   readonly restoreFlags?: readonly string[];
   /** How long to wait for the follower; 0 for no limit. */
   readonly timeoutMs: number;
-  /** Gives a directory to the user of the follower and the member, before either uses it again. */
+  /**
+   * Makes the user of the follower and the member the owner of a directory, before either uses it
+   * again.
+   */
   readonly handOver: (dir: string) => Promise<void>;
 }
 
@@ -136,7 +139,7 @@ async function promoteLocked(
   return { history, index, revision, unixMs, revisionBump };
 }
 
-/** Without it, the first start would read the whole store. */
+/** Writes a checkpoint of the index. Without it, the first start would read the whole store. */
 async function writeCheckpoint(path: string, dependencies: StandbyDependencies): Promise<void> {
   const replay = await Replay.open(path, dependencies, { checkpointDueBytes: 1 });
   await replay.whenCheckpointed().finally(() => replay.close());
@@ -192,7 +195,10 @@ async function checkWalDir(
   throw new BackupError(`wal-dir ${JSON.stringify(walDir)} is not empty${advice}`);
 }
 
-/** Compares no clocks: it watches for a new file. */
+/**
+ * Throws if the cluster still writes. It watches for a new file, because the clocks of two sites
+ * cannot be compared.
+ */
 async function checkQuiet(
   { cluster, cursor }: Progress,
   { storage, hiddenStorage, clock, logger }: StandbyDependencies,

@@ -42,7 +42,7 @@ export interface StandbyDependencies extends ReplayDependencies {
   readonly signal?: AbortSignal;
 }
 
-/** The standby's own store has failed. Unlike a failure of the backup, this does not pass. */
+/** The standby's own store has failed. Unlike a failure of the backup, this is permanent. */
 export class StandbyStoreError extends Error {
   override readonly name = 'StandbyStoreError';
 }
@@ -61,25 +61,32 @@ export interface Limit {
  * A store that follows a backup. The caller holds the lock of its directory.
  *
  * - {@link applyNext} lists only new files, and applies the segments that follow the store.
- * - {@link resynchronize} reads all names. It is for what that leaves: a gap, a damaged file, a new
- *   history. If no segments lead on, a new store is made of a base, beside the old one.
+ * - {@link resynchronize} lists the whole backup. It handles a gap, a damaged file and a new
+ *   timeline. If no segments continue the store, it builds a new store from a full backup, beside
+ *   the old one.
  *
- * An old store goes only if its last entry is known to be elsewhere: in its successor or, after a change of
- * history, in the backup. Any other is moved out and kept, before `state.json` names the successor.
- * So all stores beside a whole one that it names are spare.
+ * An old store is deleted only if its last entry is known to be elsewhere: in the new store or,
+ * after a change of timeline, in the backup. Otherwise it is moved out and kept, before
+ * `state.json` names the new store. So if `state.json` names an intact store, all others in the
+ * directory can be deleted.
  */
 export class Standby {
   readonly #cluster: string;
   readonly #directory: StandbyDirectory;
   readonly #dependencies: StandbyDependencies;
   readonly #damaged = new Map<string, Piece['kind']>();
-  /** Kept stores that go if the one in use gets as far. After a restart they stay. */
+  /**
+   * Kept stores that are ahead of the one in use, and are deleted when it catches up. After a
+   * restart they stay.
+   */
   readonly #ahead = new Set<StandbyState>();
   #replay: Replay | undefined;
   #mayHaveOldStores = true;
   /** Undefined while there is no whole store. */
   state: StandbyState | undefined;
-  /** Why the newest history is not followed, if the last {@link resynchronize} has passed it over. */
+  /**
+   * Why the last {@link resynchronize} has skipped the newest timeline; undefined if it has not.
+   */
   warning: string | undefined;
 
   private constructor(
@@ -134,7 +141,8 @@ export class Standby {
   /** @throws BackupError if the store cannot reach the newest state of the backup */
   async resynchronize(limit: Limit = {}): Promise<void> {
     const { storage, clock } = this.#dependencies;
-    // A segment may have been put back. Bases are too large to be tried again.
+    // Try damaged segments again, because the operator may have replaced them. Full backups are too
+    // large for that.
     for (const [name, kind] of this.#damaged) if (kind === 'segment') this.#damaged.delete(name);
     const histories = await readCatalog(storage, clock, this.#cluster);
     const withBases = histories.filter(({ bases }) => bases.length > 0);
@@ -152,7 +160,8 @@ export class Standby {
   async #reachEnd(history: History, all: readonly History[], limit: Limit): Promise<boolean> {
     const { storage, keyFlags = [] } = this.#dependencies;
     const lastIndex = limit.index ?? farthest(piecesOf(history))?.index ?? 0;
-    // Each base once: a disk that damages every store must not keep this going.
+    // Try each full backup once. Otherwise a disk that damages every store would make this loop
+    // endless.
     for (const tried = new Set<Piece>(); ; ) {
       const damaged = this.#damaged.size;
       const index = await this.#applyChain(history, limit);
@@ -175,8 +184,8 @@ export class Standby {
   }
 
   /**
-   * No new files may also mean that they go elsewhere.
-   * @throws BackupError if the URL has none of this history, or the cluster has gone on with
+   * Checks that a quiet backup is really idle, and that the cluster does not write somewhere else.
+   * @throws BackupError if the URL has no files of this timeline, or the cluster has continued with
    * another setting of encryption
    */
   async checkRightStorage(): Promise<void> {
@@ -208,7 +217,7 @@ export class Standby {
       this.#replay = await Replay.open(path, this.#dependencies);
       const { index, revision } = this.#replay;
       if (index < state.index) throw new BackendCorruptError(`${path} has lost entries`);
-      // A damaged cursor could lie behind all files that are still to come.
+      // A damaged cursor could sort after all future files, and the standby would never see them.
       const { index: listed = Infinity, directory = 0 } = parsePiece(state.cursor) ?? {};
       const cursor = Math.max(listed, directory) <= index ? state.cursor : '';
       this.state = { ...state, index, revision, cursor };
@@ -257,7 +266,9 @@ export class Standby {
           `restored itself without it. To set that store aside and follow the cluster, run: ${accept}`,
       );
     }
-    // If the backup was lost with the cluster, an empty one has found nothing that it is unrelated to.
+    // If the backup was lost together with the cluster, a new empty cluster calls itself the main
+    // lineage. So follow a new timeline only if it has keys, and the backup still has ours or its
+    // lineage is at least as old.
     const isSaved = histories.some(({ name, bases }) => name === held && bases.length > 0);
     if (kind !== 'unrelated' && hasKeys(newest) && (isSaved || root <= held)) return newest;
     throw new BackupError(unrelatedText(url, newest.name));
@@ -390,12 +401,15 @@ export class Standby {
   }
 }
 
-/** Whether the backup has lost the standby's last revision, and was restored since without a person's word. */
+/**
+ * Whether the backup lacks the standby's last revision, and the cluster has since restored itself
+ * without the operator's confirmation.
+ */
 function isRestoredWithout({ history, revision }: StandbyState, line: readonly History[]): boolean {
   const hasRevision = (piece: Piece): boolean => piece.revision >= revision;
   return (
     line.some((later) => later.name > history && later.line?.kind === 'unattended') &&
-    // Otherwise it may have expired.
+    // Without a full backup that old, the revision may simply have expired.
     line.some(({ name, bases }) => name <= history && bases.length > 0) &&
     !line.some((own) => own.name === history && hasPiece(own, hasRevision))
   );
