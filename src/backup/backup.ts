@@ -2,11 +2,11 @@ import type { Clock } from '../base/clock.js';
 import { errorText } from '../base/errors.js';
 import type { LogFields, Logger } from '../base/logger.js';
 import { Scope } from '../base/scope.js';
-import { BaseWriter } from './base-writer.js';
+import { FullBackupWriter } from './full-backup-writer.js';
 import { ChainChecker } from './chain-checker.js';
-import { HistoryFinder } from './history-finder.js';
+import { TimelineFinder } from './timeline-finder.js';
 import { KnownPieces } from './known-pieces.js';
-import { Lineage } from './lineage.js';
+import { OwnLineage } from './own-lineage.js';
 import { Recorder } from './recorder.js';
 import { SegmentWriter } from './segment-writer.js';
 import type { BackupSource } from './source.js';
@@ -29,7 +29,7 @@ const LIST_INTERVAL_MS = 30_000;
 /** The same for members that have nothing to write. */
 const IDLE_LIST_INTERVAL_MS = 10_000;
 /** If a base is missing, each member waits this long for the previous one to save it. */
-const BASE_RANK_DELAY_MS = 900_000;
+const FULL_BACKUP_RANK_DELAY_MS = 900_000;
 /** Pause between attempts while the storage is unavailable. */
 const RETRY_MS = 2000;
 const WARN_INTERVAL_MS = 60_000;
@@ -57,10 +57,10 @@ export interface BackupDependencies {
 /** The parts of a backup that do the work. */
 interface Jobs {
   readonly recorder: Recorder;
-  readonly lineage: Lineage;
-  readonly finder: HistoryFinder;
+  readonly ownLineage: OwnLineage;
+  readonly finder: TimelineFinder;
   readonly segments: SegmentWriter;
-  readonly bases: BaseWriter;
+  readonly fullBackups: FullBackupWriter;
   readonly checker: ChainChecker;
 }
 
@@ -84,7 +84,7 @@ export class Backup {
   readonly #known: KnownPieces;
   readonly #jobs: Jobs;
   /** Since when the newest entries have had no base, so that they cannot be restored. */
-  #baselessSinceMs: number | undefined;
+  #noFullBackupSinceMs: number | undefined;
   #failure: string | undefined;
   #failures = 0;
   #quietUntilMs = Number.NEGATIVE_INFINITY;
@@ -96,15 +96,15 @@ export class Backup {
     this.#scope = new Scope(dependencies.clock);
     this.#known = new KnownPieces({ ...dependencies, cluster: dependencies.source.cluster });
     const recorder = new Recorder(dependencies);
-    const lineage = new Lineage({ ...dependencies, known: this.#known });
-    const shared = { ...dependencies, known: this.#known, recorder, lineage, clock: this.#scope };
+    const ownLineage = new OwnLineage({ ...dependencies, known: this.#known });
+    const shared = { ...dependencies, known: this.#known, recorder, ownLineage, clock: this.#scope };
     const segments = new SegmentWriter(shared);
     this.#jobs = {
       recorder,
-      lineage,
+      ownLineage,
       segments,
-      finder: new HistoryFinder({ ...shared, segments }),
-      bases: new BaseWriter(options, shared),
+      finder: new TimelineFinder({ ...shared, segments }),
+      fullBackups: new FullBackupWriter(options, shared),
       checker: new ChainChecker(shared),
     };
   }
@@ -123,41 +123,41 @@ export class Backup {
 
   async #stop(): Promise<void> {
     const { clock, storage } = this.#dependencies;
-    const { segments, bases } = this.#jobs;
+    const { segments, fullBackups } = this.#jobs;
     this.#scope.close();
     const grace = new Scope(clock);
     await Promise.race([
-      Promise.all([this.#running, bases.whenIdle()]),
+      Promise.all([this.#running, fullBackups.whenIdle()]),
       grace.sleep(STOP_MS).catch(() => {}),
     ]);
     grace.close();
     segments.releaseEntries();
     // A write to the storage may hang forever. Release the store's snapshot anyway.
-    await bases.closeImage();
+    await fullBackups.closeImage();
     storage.close?.();
   }
 
   /** For how long there have been writes that cannot be restored, as far as this member knows. */
   get behindMs(): number {
-    const { unsavedMs, timeline } = this.#jobs.recorder;
+    const { unsavedMs, applyTimes } = this.#jobs.recorder;
     // Writes get their time at the next mark, and 0 must mean that all are saved.
-    const hasUnmarked = this.#dependencies.source.position.index > timeline.lastIndex;
-    return Math.max(unsavedMs, this.#baselessMs, hasUnmarked ? 1 : 0);
+    const hasUnmarked = this.#dependencies.source.position.index > applyTimes.lastIndex;
+    return Math.max(unsavedMs, this.#noFullBackupMs, hasUnmarked ? 1 : 0);
   }
 
   /** The error of the last attempt to use the storage; undefined if it succeeded. */
   get failure(): string | undefined {
-    return this.#failure ?? this.#jobs.bases.failure ?? this.#jobs.checker.failure;
+    return this.#failure ?? this.#jobs.fullBackups.failure ?? this.#jobs.checker.failure;
   }
 
   /** Number of failed attempts. */
   get failures(): number {
-    return this.#failures + this.#jobs.bases.failures + this.#jobs.checker.failures;
+    return this.#failures + this.#jobs.fullBackups.failures + this.#jobs.checker.failures;
   }
 
   /** Whether the newest entries follow a saved full backup without a gap. */
-  get hasBase(): boolean {
-    return !this.#known.lacksBase;
+  get hasFullBackup(): boolean {
+    return !this.#known.lacksFullBackup;
   }
 
   /** Which file keeps the newest state from being restored; undefined if none is known to. */
@@ -167,9 +167,9 @@ export class Backup {
 
   /** Why a restore would give other data than this cluster's; undefined if it would not. */
   get conflict(): string | undefined {
-    if (this.#jobs.finder.displacedSinceMs === undefined) return this.#jobs.lineage.warning;
+    if (this.#jobs.finder.displacedSinceMs === undefined) return this.#jobs.ownLineage.warning;
     return (
-      `history ${this.#known.history} of another cluster with the same id is newer than this one's, ` +
+      `history ${this.#known.timeline} of another cluster with the same id is newer than this one's, ` +
       'until the next write here: stop one of the two, or give each a URL of its own'
     );
   }
@@ -186,23 +186,23 @@ export class Backup {
 
   /** Bytes of bases and segments that this member has written since its start. */
   get writtenBytes(): number {
-    return this.#jobs.segments.writtenBytes + this.#jobs.bases.writtenBytes;
+    return this.#jobs.segments.writtenBytes + this.#jobs.fullBackups.writtenBytes;
   }
 
   /** The time of the newest saved base; undefined if none is known. */
-  get baseUnixMs(): number | undefined {
-    return this.#known.base?.unixMs;
+  get fullBackupUnixMs(): number | undefined {
+    return this.#known.full?.unixMs;
   }
 
-  get #baselessMs(): number {
+  get #noFullBackupMs(): number {
     const nowMs = this.#dependencies.clock.nowMs();
-    return nowMs - (this.#baselessSinceMs ?? nowMs);
+    return nowMs - (this.#noFullBackupSinceMs ?? nowMs);
   }
 
   #mark(): void {
     this.#jobs.recorder.mark();
-    this.#baselessSinceMs = this.#known.needsBase
-      ? (this.#baselessSinceMs ?? this.#dependencies.clock.nowMs())
+    this.#noFullBackupSinceMs = this.#known.needsFullBackup
+      ? (this.#noFullBackupSinceMs ?? this.#dependencies.clock.nowMs())
       : undefined;
     if (this.behindMs > HOLD_MS) this.#jobs.segments.releaseEntries();
     // A hanging write may never fail; only the delay shows the problem.
@@ -219,21 +219,21 @@ export class Backup {
     const isLast = this.#dependencies.source.isAlone && segments.hasPosition;
     if (!isLast || this.#failure !== undefined) return;
     await this.#attempt(async () => {
-      if (segments.isInNewestHistory || (await finder.find(0))) await segments.writeAll();
+      if (segments.isInNewestTimeline || (await finder.find(0))) await segments.writeAll();
     });
   }
 
   async #turn(): Promise<void> {
     const { source, clock } = this.#dependencies;
-    const { recorder, finder, segments, bases, checker } = this.#jobs;
+    const { recorder, finder, segments, fullBackups, checker } = this.#jobs;
     const sinceListingMs = clock.nowMs() - finder.listedMs;
-    const isIdle = recorder.timeline.oldestMs === undefined;
+    const isIdle = recorder.applyTimes.oldestMs === undefined;
     const isListingDue = sinceListingMs >= (isIdle ? IDLE_LIST_INTERVAL_MS : LIST_INTERVAL_MS);
     const patienceMs = SEGMENT_AGE_MS + RANK_DELAY_MS * source.rank;
-    const isSettled = segments.isInNewestHistory;
+    const isSettled = segments.isInNewestTimeline;
     if (isSettled) {
-      const mustStepIn = this.#baselessMs > LIST_INTERVAL_MS + BASE_RANK_DELAY_MS * source.rank;
-      if (segments.isWriter || mustStepIn) bases.saveIfDue();
+      const mustStepIn = this.#noFullBackupMs > LIST_INTERVAL_MS + FULL_BACKUP_RANK_DELAY_MS * source.rank;
+      if (segments.isWriter || mustStepIn) fullBackups.saveIfDue();
       // In an idle cluster, nobody may have written since the start.
       checker.checkIfDue(segments.isWriter || source.rank === 0);
       if (recorder.unsavedMs < patienceMs && !isListingDue) return;

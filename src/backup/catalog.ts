@@ -2,13 +2,13 @@ import { dirname } from 'node:path';
 import type { Clock } from '../base/clock.js';
 import { BackupError } from './errors.js';
 import {
-  decisiveLine,
+  decisiveLineage,
   EMPTY_REVISION,
-  type HistoryLine,
-  isSameLine,
+  type Lineage,
+  isSameLineage,
   isUnrelated,
-  parseLineName,
-} from './line.js';
+  parseLineageName,
+} from './lineage.js';
 import { type Piece, type Position, parsePiece } from './pieces.js';
 import { SegmentList } from './segment-list.js';
 import type { BackupStorage } from './storage/storage.js';
@@ -19,20 +19,20 @@ const NAMES_PER_TURN = 500;
 const LISTED_SEGMENTS = 1000;
 
 /** The saved files of one history of a cluster. A restored cluster starts a new history. */
-export interface History {
+export interface Timeline {
   readonly cluster: string;
   readonly name: string;
   /** Undefined if an earlier version of kvorum began this timeline. */
-  readonly line?: HistoryLine | undefined;
+  readonly lineage?: Lineage | undefined;
   /** Ascending by index. */
-  readonly bases: readonly Piece[];
+  readonly fullBackups: readonly Piece[];
   /** Ascending by first entry; they may overlap where one member took over from another. */
   readonly segments: Iterable<Piece>;
 }
 
 /** A base, and the segments that follow it without a gap. */
 export interface Chain {
-  readonly base: Piece;
+  readonly full: Piece;
   /** The last position that can be restored from them. */
   readonly end: Position;
   /** Total size of the segments. */
@@ -71,7 +71,7 @@ export async function* listParsed<File>(
  * The bases in a directory of a storage, ascending. Most segments are skipped: a directory can have tens
  * of thousands, of which S3 lists a thousand in a call.
  */
-export async function* listBases(
+export async function* listFullBackups(
   storage: BackupStorage,
   clock: Pick<Clock, 'setImmediate'>,
   directory = '',
@@ -81,7 +81,7 @@ export async function* listBases(
     after = undefined;
     let segments = 0;
     for await (const piece of pieces) {
-      if (piece.kind === 'base') yield piece;
+      if (piece.kind === 'full') yield piece;
       else if (++segments === LISTED_SEGMENTS) {
         // The name of the base, `snapshot-…`, comes after all segments of the directory.
         after = `${dirname(piece.name)}/s`;
@@ -96,60 +96,60 @@ export async function readCatalog(
   storage: BackupStorage,
   clock: Pick<Clock, 'setImmediate'>,
   directory = '',
-): Promise<History[]> {
-  const histories = new Map<string, History & { bases: Piece[]; segments: SegmentList }>();
-  const lines = new Map<string, HistoryLine>();
-  const parse = (name: string) => parsePiece(name) ?? parseLineName(name);
+): Promise<Timeline[]> {
+  const timelines = new Map<string, Timeline & { fullBackups: Piece[]; segments: SegmentList }>();
+  const lineages = new Map<string, Lineage>();
+  const parse = (name: string) => parsePiece(name) ?? parseLineageName(name);
   for await (const piece of listParsed(storage, clock, parse, directory)) {
-    const { cluster, history: name } = piece;
+    const { cluster, timeline: name } = piece;
     const key = `${name}/${cluster}`;
-    if ('line' in piece) {
-      lines.set(key, decisiveLine(lines.get(key), piece.line));
+    if ('lineage' in piece) {
+      lineages.set(key, decisiveLineage(lineages.get(key), piece.lineage));
       continue;
     }
-    const history = histories.get(key) ?? {
+    const timeline = timelines.get(key) ?? {
       cluster,
       name,
-      bases: [],
+      fullBackups: [],
       segments: new SegmentList(piece),
     };
-    histories.set(key, history);
-    if (piece.kind === 'base') history.bases.push(piece);
-    else history.segments.add(piece);
+    timelines.set(key, timeline);
+    if (piece.kind === 'full') timeline.fullBackups.push(piece);
+    else timeline.segments.add(piece);
   }
-  const sorted = [...histories].sort(([a], [b]) => (a < b ? -1 : 1));
-  for (const [, { bases }] of sorted) bases.sort((a, b) => a.index - b.index);
+  const sorted = [...timelines].sort(([a], [b]) => (a < b ? -1 : 1));
+  for (const [, { fullBackups }] of sorted) fullBackups.sort((a, b) => a.index - b.index);
   const clustersWithKeys = new Set<string>();
-  return sorted.map(([key, history]) => {
-    const { cluster, name, bases } = history;
-    let line = lines.get(key);
-    if (bases.length === 0) return { ...history, line };
-    if (hasKeys(history)) clustersWithKeys.add(cluster);
+  return sorted.map(([key, timeline]) => {
+    const { cluster, name, fullBackups } = timeline;
+    let lineage = lineages.get(key);
+    if (fullBackups.length === 0) return { ...timeline, lineage };
+    if (hasKeys(timeline)) clustersWithKeys.add(cluster);
     // Earlier versions wrote no lineage file. An empty timeline after one with keys is the only
     // sign that it is unrelated.
-    else if (clustersWithKeys.has(cluster)) line ??= { root: name, kind: 'unrelated' };
-    return { ...history, line };
+    else if (clustersWithKeys.has(cluster)) lineage ??= { root: name, kind: 'unrelated' };
+    return { ...timeline, lineage };
   });
 }
 
-export const hasKeys = (history: History): boolean =>
-  hasPiece(history, ({ revision }) => revision > EMPTY_REVISION);
+export const hasKeys = (timeline: Timeline): boolean =>
+  hasPiece(timeline, ({ revision }) => revision > EMPTY_REVISION);
 
 /** Of a cluster's histories, those that restores and standbys use. Without a main line, that is the oldest. */
-export function mainLineOf(histories: readonly History[]): History[] {
-  const first = histories.find(({ line }) => !isUnrelated(line)) ?? histories[0];
-  return histories.filter(({ line }) => isSameLine(line, first?.line));
+export function mainLineageOf(timelines: readonly Timeline[]): Timeline[] {
+  const first = timelines.find(({ lineage }) => !isUnrelated(lineage)) ?? timelines[0];
+  return timelines.filter(({ lineage }) => isSameLineage(lineage, first?.lineage));
 }
 
 /** The newest of a cluster's timelines, if restores skip it because it is unrelated. */
-export function passedOver(histories: readonly History[]): History | undefined {
-  return mainLineOf(histories).at(-1) === histories.at(-1) ? undefined : histories.at(-1);
+export function passedOver(timelines: readonly Timeline[]): Timeline | undefined {
+  return mainLineageOf(timelines).at(-1) === timelines.at(-1) ? undefined : timelines.at(-1);
 }
 
-export function newestRevisionOf(histories: readonly History[]): number {
+export function newestRevisionOf(timelines: readonly Timeline[]): number {
   let newest = 0;
-  for (const history of histories) {
-    for (const { revision } of piecesOf(history)) newest = Math.max(newest, revision);
+  for (const timeline of timelines) {
+    for (const { revision } of piecesOf(timeline)) newest = Math.max(newest, revision);
   }
   return newest;
 }
@@ -157,8 +157,8 @@ export function newestRevisionOf(histories: readonly History[]): number {
 /**
  * The bases and segments of a history. There can be millions, so do not turn them into an array.
  */
-export function* piecesOf({ bases, segments }: History): Generator<Piece> {
-  yield* bases;
+export function* piecesOf({ fullBackups, segments }: Timeline): Generator<Piece> {
+  yield* fullBackups;
   yield* segments;
 }
 
@@ -176,26 +176,26 @@ export function farthest<Found extends Position>(
 
 /** The first base that meets a condition; if there is none, the first segment. */
 export function findPiece(
-  history: History,
+  timeline: Timeline,
   condition: (piece: Piece) => boolean,
 ): Piece | undefined {
-  for (const piece of piecesOf(history)) if (condition(piece)) return piece;
+  for (const piece of piecesOf(timeline)) if (condition(piece)) return piece;
   return undefined;
 }
 
 /** Whether any piece of a history meets a condition. */
-export function hasPiece(history: History, condition: (piece: Piece) => boolean): boolean {
-  return findPiece(history, condition) !== undefined;
+export function hasPiece(timeline: Timeline, condition: (piece: Piece) => boolean): boolean {
+  return findPiece(timeline, condition) !== undefined;
 }
 
 /**
  * The histories of one cluster, or of the only one.
  * @throws BackupError if there are several to choose from
  */
-export function historiesOf(histories: readonly History[], cluster: string): readonly History[] {
-  if (cluster !== '') return histories.filter((history) => history.cluster === cluster);
-  const clusters = new Set(histories.map((history) => history.cluster));
-  if (clusters.size < 2) return histories;
+export function timelinesOf(timelines: readonly Timeline[], cluster: string): readonly Timeline[] {
+  if (cluster !== '') return timelines.filter((timeline) => timeline.cluster === cluster);
+  const clusters = new Set(timelines.map((timeline) => timeline.cluster));
+  if (clusters.size < 2) return timelines;
   throw new BackupError(
     `several clusters are saved there: choose one of ${[...clusters].join()} with --cluster`,
   );
@@ -203,10 +203,10 @@ export function historiesOf(histories: readonly History[], cluster: string): rea
 
 /** The segments that follow a base without a gap. */
 export function* segmentsAfter(
-  { segments }: Pick<History, 'segments'>,
-  base: Pick<Position, 'index'>,
+  { segments }: Pick<Timeline, 'segments'>,
+  full: Pick<Position, 'index'>,
 ): Generator<Piece> {
-  let last = base.index;
+  let last = full.index;
   for (const segment of segments) {
     if (segment.index <= last) continue;
     if (segment.first > last + 1) return;
@@ -215,21 +215,21 @@ export function* segmentsAfter(
   }
 }
 
-function chainFrom(history: History, base: Piece): Chain {
-  let end = base;
+function chainFrom(timeline: Timeline, full: Piece): Chain {
+  let end = full;
   let segmentBytes = 0;
-  for (const segment of segmentsAfter(history, base)) {
+  for (const segment of segmentsAfter(timeline, full)) {
     end = segment;
     segmentBytes += segment.sizeBytes;
   }
-  return { base, end, segmentBytes };
+  return { full, end, segmentBytes };
 }
 
 /** All chains of a history. Between two chains, entries are missing. */
-export function chainsOf(history: History): Chain[] {
+export function chainsOf(timeline: Timeline): Chain[] {
   const chains: Chain[] = [];
-  for (const base of history.bases) {
-    if (base.index > (chains.at(-1)?.end.index ?? -1)) chains.push(chainFrom(history, base));
+  for (const full of timeline.fullBackups) {
+    if (full.index > (chains.at(-1)?.end.index ?? -1)) chains.push(chainFrom(timeline, full));
   }
   return chains;
 }

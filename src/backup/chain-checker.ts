@@ -1,5 +1,5 @@
 import { errorText } from '../base/errors.js';
-import { readBaseFile } from './base-file.js';
+import { readFullBackup } from './full-backup-file.js';
 import { listPieces, segmentsAfter } from './catalog.js';
 import { DamageError } from './errors.js';
 import { writeHash } from './hash-record.js';
@@ -33,7 +33,7 @@ const MAX_READ_RETRY_MS = 600_000;
 
 /** The files that a restore of the newest state reads, as they were listed. */
 interface ListedChain {
-  readonly base: Piece;
+  readonly full: Piece;
   readonly segments: SegmentList;
   /** The last piece that follows the base without a gap. */
   readonly end: Piece;
@@ -79,32 +79,32 @@ export class ChainChecker {
 
   /** Starts the checks that are due. Call it only while the newest history is this member's. */
   checkIfDue(readsBack: boolean): void {
-    const { base, last, lacksBase, damage } = this.#dependencies.known;
-    if (base === undefined || last === undefined || lacksBase) return;
+    const { full, last, lacksFullBackup, damage } = this.#dependencies.known;
+    if (full === undefined || last === undefined || lacksFullBackup) return;
     this.#listing.startIfDue(
-      () => this.#checkPresence(base, last),
-      this.#done.listed !== base.name,
+      () => this.#checkPresence(full, last),
+      this.#done.listed !== full.name,
     );
     const chain = this.#chain;
     // An error of a member that no longer reads back would never be cleared.
     if (!readsBack) this.#reading.failure = undefined;
-    if (!readsBack || chain?.base !== base || damage !== undefined) return;
+    if (!readsBack || chain?.full !== full || damage !== undefined) return;
     if (this.#listing.failure !== undefined) return;
-    this.#reading.startIfDue(() => this.#readBack(chain), this.#done.read !== base.name);
+    this.#reading.startIfDue(() => this.#readBack(chain), this.#done.read !== full.name);
   }
 
   /** Both pieces were stored before the listing begins, so it must show them. */
-  async #checkPresence(base: Piece, last: Piece): Promise<number> {
+  async #checkPresence(full: Piece, last: Piece): Promise<number> {
     const { source, known, recorder, clock, logger, storage } = this.#dependencies;
-    this.#done.listed = base.name;
+    this.#done.listed = full.name;
     const isAllSaved = recorder.isCaughtUp && last.index >= source.position.index;
     const startUnixMs = clock.unixMs();
-    let chain = await this.#list(base, this.#startAfter);
+    let chain = await this.#list(full, this.#startAfter);
     // A member that was behind may have written into an earlier directory.
-    if ((chain?.end.index ?? -1) < last.index) chain = await this.#list(base, '');
-    if (known.base !== base) return 0;
+    if ((chain?.end.index ?? -1) < last.index) chain = await this.#list(full, '');
+    if (known.full !== full) return 0;
     if (chain === undefined) {
-      this.#report({ kind: 'missing', text: `${base.name} is missing`, index: base.index });
+      this.#report({ kind: 'missing', text: `${full.name} is missing`, index: full.index });
     } else if (chain.end.index < last.index) {
       const text = `the segment after ${chain.end.name} is missing`;
       this.#report({ kind: 'missing', text, index: last.index });
@@ -114,73 +114,73 @@ export class ChainChecker {
         known.damage = undefined;
         logger.info('the missing files of the backup are back', { url: storage.url });
       }
-      if (!known.needsBase) this.restorableUnixMs = isAllSaved ? startUnixMs : chain.end.unixMs;
+      if (!known.needsFullBackup) this.restorableUnixMs = isAllSaved ? startUnixMs : chain.end.unixMs;
     }
     return LIST_REST_MS + (chain?.files ?? 0) * LIST_REST_MS_PER_FILE;
   }
 
   /** Undefined if the base is not there. */
-  async #list(base: Piece, after: string): Promise<ListedChain | undefined> {
+  async #list(full: Piece, after: string): Promise<ListedChain | undefined> {
     const { storage, clock } = this.#dependencies;
-    const segments = new SegmentList(base);
-    let hasBase = false;
+    const segments = new SegmentList(full);
+    let hasFullBackup = false;
     let files = 0;
-    const directory = `${base.cluster}/${base.history}`;
+    const directory = `${full.cluster}/${full.timeline}`;
     this.#startAfter = after;
     for await (const piece of listPieces(storage, clock, directory, after)) {
       clock.signal.throwIfAborted();
-      if (piece.name === base.name) hasBase = true;
-      else if (piece.kind === 'segment' && piece.index > base.index) segments.add(piece);
+      if (piece.name === full.name) hasFullBackup = true;
+      else if (piece.kind === 'segment' && piece.index > full.index) segments.add(piece);
       else {
         if (files === 0) this.#startAfter = piece.name;
         continue;
       }
       files++;
     }
-    let end = base;
-    for (const segment of segmentsAfter({ segments }, base)) end = segment;
-    return hasBase ? { base, segments, end, files } : undefined;
+    let end = full;
+    for (const segment of segmentsAfter({ segments }, full)) end = segment;
+    return hasFullBackup ? { full, segments, end, files } : undefined;
   }
 
   async #readBack(chain: ListedChain): Promise<number> {
     const { storage, known, clock } = this.#dependencies;
-    const { base } = chain;
-    this.#done.read = base.name;
-    await this.#recordHash(base);
-    let piece = base;
-    let readBytes = base.sizeBytes;
+    const { full } = chain;
+    this.#done.read = full.name;
+    await this.#recordHash(full);
+    let piece = full;
+    let readBytes = full.sizeBytes;
     try {
-      for await (const block of readBaseFile(storage, base)) {
+      for await (const block of readFullBackup(storage, full)) {
         await clock.sleep(block.length / READ_BYTES_PER_MS);
-        if (known.base !== base) return 0;
+        if (known.full !== full) return 0;
       }
-      for (piece of segmentsAfter(chain, base)) {
+      for (piece of segmentsAfter(chain, full)) {
         await readSegment(storage, piece);
         readBytes += piece.sizeBytes;
         await clock.sleep(Math.max(READ_MS_PER_FILE, piece.sizeBytes / READ_BYTES_PER_MS));
-        if (known.base !== base) return 0;
+        if (known.full !== full) return 0;
       }
     } catch (error) {
       if (!(error instanceof DamageError)) throw error;
       // Unlike a missing file, an unreadable one must not count as fixed when the next listing
       // shows it.
       const damage: Damage = { kind: 'unreadable', text: error.message, index: piece.index };
-      if (known.base === base) this.#report(damage);
+      if (known.full === full) this.#report(damage);
       return 0;
     }
     const restMs = readBytes / READ_REST_BYTES_PER_MS + chain.files * READ_REST_MS_PER_FILE;
     return Math.min(READ_REST_MS + restMs, MAX_READ_REST_MS);
   }
 
-  async #recordHash(base: Piece): Promise<void> {
+  async #recordHash(full: Piece): Promise<void> {
     const { storage, source, clock, logger } = this.#dependencies;
     const { index, revision } = source.position;
-    const state = `${base.name} ${revision}`;
-    if (index < base.index || state === this.#done.hashed) return;
+    const state = `${full.name} ${revision}`;
+    if (index < full.index || state === this.#done.hashed) return;
     try {
       const hash = await source.hash();
       clock.signal.throwIfAborted();
-      await writeHash(storage, base, { ...hash, index: source.position.index });
+      await writeHash(storage, full, { ...hash, index: source.position.index });
       this.#done.hashed = state;
     } catch (error) {
       clock.signal.throwIfAborted();

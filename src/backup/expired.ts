@@ -1,15 +1,15 @@
 import type { Clock } from '../base/clock.js';
 import { nextTurn } from '../base/clock.js';
-import { listBases, listParsed } from './catalog.js';
+import { listFullBackups, listParsed } from './catalog.js';
 import { parseHashName } from './hash-record.js';
 import {
-  decisiveLine,
+  decisiveLineage,
   EMPTY_REVISION,
-  type HistoryLine,
-  isSameLine,
-  parseLineName,
-  readLine,
-} from './line.js';
+  type Lineage,
+  isSameLineage,
+  parseLineageName,
+  readLineage,
+} from './lineage.js';
 import { type Piece, parsePiece } from './pieces.js';
 import type { BackupStorage } from './storage/storage.js';
 
@@ -37,35 +37,35 @@ export async function* expiredFiles(
   clock: Pick<Clock, 'setImmediate'>,
   options: RetentionOptions,
 ): AsyncGenerator<readonly string[]> {
-  const bases: Piece[] = [];
-  const lines = new Map<string, HistoryLine>();
-  for await (const base of listBases(storage, clock, cluster)) {
-    bases.push(base);
-    if (lines.has(base.history)) continue;
+  const fullBackups: Piece[] = [];
+  const lineages = new Map<string, Lineage>();
+  for await (const full of listFullBackups(storage, clock, cluster)) {
+    fullBackups.push(full);
+    if (lineages.has(full.timeline)) continue;
     await nextTurn(clock);
-    lines.set(base.history, await readLine(storage, base));
+    lineages.set(full.timeline, await readLineage(storage, full));
     await nextTurn(clock);
   }
-  const own = [...lines.values()].at(-1);
-  const isOwn = ({ history }: Pick<Piece, 'history'>): boolean =>
-    isSameLine(own, lines.get(history));
-  const kept = lastBaseBefore(bases.filter(isOwn), options);
+  const own = [...lineages.values()].at(-1);
+  const isOwn = ({ timeline }: Pick<Piece, 'timeline'>): boolean =>
+    isSameLineage(own, lineages.get(timeline));
+  const kept = lastFullBackupBefore(fullBackups.filter(isOwn), options);
   if (kept === undefined) return;
   let names: string[] = [];
-  const lineFiles: string[] = [];
-  const parse = (name: string) => parsePiece(name) ?? parseHashName(name) ?? parseLineName(name);
+  const lineageFiles: string[] = [];
+  const parse = (name: string) => parsePiece(name) ?? parseHashName(name) ?? parseLineageName(name);
   for await (const piece of listParsed(storage, clock, parse, cluster)) {
-    if (piece.history > kept.history) break;
+    if (piece.timeline > kept.timeline) break;
     // An empty store never expires older data. Earlier versions did not mark the timeline of a
     // cluster that restarted empty as unrelated.
-    if (piece.history < kept.history && kept.revision <= EMPTY_REVISION) continue;
-    if ('line' in piece) {
-      lines.set(piece.history, decisiveLine(lines.get(piece.history), piece.line));
-      if (piece.history < kept.history && isOwn(piece)) lineFiles.push(piece.name);
+    if (piece.timeline < kept.timeline && kept.revision <= EMPTY_REVISION) continue;
+    if ('lineage' in piece) {
+      lineages.set(piece.timeline, decisiveLineage(lineages.get(piece.timeline), piece.lineage));
+      if (piece.timeline < kept.timeline && isOwn(piece)) lineageFiles.push(piece.name);
       continue;
     }
     if (!isOwn(piece)) continue;
-    if (piece.history === kept.history) {
+    if (piece.timeline === kept.timeline) {
       if (piece.directory > kept.directory) break;
       const isHashOfKept = !('kind' in piece) && piece.directory === kept.directory;
       if (piece.index > kept.index || piece.name === kept.name || isHashOfKept) continue;
@@ -78,12 +78,12 @@ export async function* expiredFiles(
   if (names.length > 0) yield names;
   // Remove the lineage files last. Without them, the remaining files of their timelines would count
   // as the main lineage.
-  while (lineFiles.length > 0) yield lineFiles.splice(0, FILES_AT_ONCE);
+  while (lineageFiles.length > 0) yield lineageFiles.splice(0, FILES_AT_ONCE);
 }
 
 /** A base, and the one before it whose time is not later. */
 interface Step {
-  readonly base: Piece;
+  readonly full: Piece;
   readonly before: Step | undefined;
 }
 
@@ -96,29 +96,29 @@ interface Step {
  * clock that is wrong after each start would count each time, so bases whose times do not fit the
  * others are left out.
  */
-function lastBaseBefore(
-  bases: readonly Piece[],
+function lastFullBackupBefore(
+  fullBackups: readonly Piece[],
   { baseIntervalMs, retentionMs }: RetentionOptions,
 ): Piece | undefined {
   let ageMs = 0;
-  let next = longestAscending(bases);
+  let next = longestAscending(fullBackups);
   for (let step = next; step !== undefined; step = step.before) {
-    const betweenMs = (next?.base.unixMs ?? 0) - step.base.unixMs;
+    const betweenMs = (next?.full.unixMs ?? 0) - step.full.unixMs;
     ageMs += Math.min(betweenMs, baseIntervalMs);
-    if (ageMs >= retentionMs + baseIntervalMs) return step.base;
+    if (ageMs >= retentionMs + baseIntervalMs) return step.full;
     next = step;
   }
   return undefined;
 }
 
 /** Returns the end of the longest subsequence whose times ascend. */
-function longestAscending(bases: readonly Piece[]): Step | undefined {
+function longestAscending(fullBackups: readonly Piece[]): Step | undefined {
   // For each length, the subsequence that ends with the earliest time.
   const ends: Step[] = [];
-  for (const base of bases) {
+  for (const full of fullBackups) {
     // Most bases follow the last one.
-    const slot = ends.findLastIndex((end) => end.base.unixMs <= base.unixMs);
-    ends[slot + 1] = { base, before: ends[slot] };
+    const slot = ends.findLastIndex((end) => end.full.unixMs <= full.unixMs);
+    ends[slot + 1] = { full, before: ends[slot] };
   }
   return ends.at(-1);
 }

@@ -9,7 +9,7 @@ const MAX_NOTES = 100;
 const HEAD_BYTES = 512;
 
 /** Files of a history that hold no data: its line, hashes, and what was never completed. */
-const OF_HISTORY = /^[0-9a-f]+\/[0-9TZ.]+\/\d{16}\/(?:line-|hash-|.*\.part$)/;
+const OF_TIMELINE = /^[0-9a-f]+\/[0-9TZ.]+\/\d{16}\/(?:line-|hash-|.*\.part$)/;
 /** The records of a witness, which may share the location. */
 const OF_WITNESS = /(?:^|\/)(?:witness|probe-[0-9a-f]+)(?:\.\d{15}[^/]*)?$/;
 /** Hidden files, and the objects that stand for directories in S3. */
@@ -32,7 +32,7 @@ export async function findForeignFiles(storage: BackupStorage): Promise<ForeignF
   const notes: string[] = [];
   for await (const name of storage.listAll?.('') ?? []) {
     if (parsePiece(name.replace(/\.enc$/, '')) !== undefined) continue;
-    if ([OF_HISTORY, OF_WITNESS, OF_VOLUME].some((own) => own.test(name))) continue;
+    if ([OF_TIMELINE, OF_WITNESS, OF_VOLUME].some((own) => own.test(name))) continue;
     const head = (await readHead(storage, name).catch(skipDamage)) ?? '';
     const isNote = !/[^\P{Cc}\t\r\n]/u.test(head) && !DATA_AS_TEXT.test(head);
     if (!isNote || notes.length === MAX_NOTES) return { notes, unknown: name };

@@ -15,22 +15,22 @@ export interface HashRecord extends StoreHash {
   readonly index: number;
 }
 
-type HashFile = Pick<Piece, 'name' | 'history' | 'directory' | 'index'>;
+type HashFile = Pick<Piece, 'name' | 'timeline' | 'directory' | 'index'>;
 
 /** Undefined if it is another file. */
 export function parseHashName(name: string): HashFile | undefined {
-  const [, history, directory, index] = NAME.exec(name) ?? [];
-  if (history === undefined) return undefined;
-  return { name, history, directory: Number(directory), index: Number(index) };
+  const [, timeline, directory, index] = NAME.exec(name) ?? [];
+  if (timeline === undefined) return undefined;
+  return { name, timeline, directory: Number(directory), index: Number(index) };
 }
 
 export async function writeHash(
   storage: BackupStorage,
-  base: Piece,
+  full: Piece,
   { index, hash, hashRevision, compactRevision }: HashRecord,
 ): Promise<void> {
   const bytes = Buffer.from(`${JSON.stringify({ hash, hashRevision, compactRevision })}\n`);
-  await storage.write(`${dirname(base.name)}/hash-${sortable(index)}.json`, [bytes], bytes.length);
+  await storage.write(`${dirname(full.name)}/hash-${sortable(index)}.json`, [bytes], bytes.length);
 }
 
 /**
@@ -39,10 +39,10 @@ export async function writeHash(
  */
 export async function readNewestHash(
   storage: BackupStorage,
-  base: Piece,
+  full: Piece,
   lastIndex: number,
 ): Promise<HashRecord | undefined> {
-  const directory = dirname(base.name);
+  const directory = dirname(full.name);
   let newest: HashFile | undefined;
   for await (const name of storage.list(directory)) {
     // Hashes come before the segments.

@@ -9,18 +9,18 @@
  * ```
  */
 export { Backup, type BackupOptions, MARK_INTERVAL_MS } from './backup.js';
-export { readBaseFile } from './base-file.js';
+export { readFullBackup } from './full-backup-file.js';
 export { isSingleObject } from './bucket-object.js';
 export {
   type Chain,
   chainsOf,
   farthest,
-  type History,
+  type Timeline,
   hasKeys,
   hasPiece,
-  historiesOf,
+  timelinesOf,
   listPieces,
-  mainLineOf,
+  mainLineageOf,
   newestRevisionOf,
   passedOver,
   piecesOf,
@@ -30,25 +30,25 @@ export {
 export { BackupError, DamageError, MomentError, skipDamage, WrongKeyError } from './errors.js';
 export { findForeignFiles } from './foreign-files.js';
 export { type HashRecord, readNewestHash } from './hash-record.js';
-export { withoutIdleHistories } from './idle-histories.js';
-export { identifiesHistory } from './known-pieces.js';
+export { withoutIdleTimelines } from './idle-timelines.js';
+export { identifiesTimeline } from './known-pieces.js';
 export {
-  ANY_LINE,
+  ANY_LINEAGE,
   EMPTY_REVISION,
-  isSameLine,
+  isSameLineage,
   isUnrelated,
   unrelatedText,
-  writeLine,
-} from './line.js';
+  writeLineage,
+} from './lineage.js';
 export { type Piece, type Position, parsePiece, REVISION_STEP, timeName } from './pieces.js';
 export {
-  lineAt,
+  lineageAt,
   type Moment,
   planRestore,
   type RestorePlan,
 } from './restore-plan.js';
 export { readSegment, type Segment } from './segment.js';
-export type { BackupSource, BaseImage, Descent, StoreHash } from './source.js';
+export type { BackupSource, StoreImage, Provenance, StoreHash } from './source.js';
 export { readKey } from './storage/encrypted.js';
 export { type OpenRecords, openRecords, openStorage } from './storage/open.js';
 export type { ConditionalRecords, Replacement, VersionedRecord } from './storage/records.js';

@@ -3,7 +3,7 @@ import type { Logger } from '../base/logger.js';
 import { type Entry, EntryType } from '../raft/index.js';
 import { listPieces } from './catalog.js';
 import { DamageError } from './errors.js';
-import { EMPTY_REVISION } from './line.js';
+import { EMPTY_REVISION } from './lineage.js';
 import { type Piece, parseTimeName, timeName } from './pieces.js';
 import { readSegment } from './segment.js';
 import type { BackupSource } from './source.js';
@@ -21,7 +21,7 @@ const COMPARED_ENTRIES = 100;
  * Whether an entry identifies its timeline. Two timelines can have equal empty entries, but not
  * equal requests, because request ids contain the time.
  */
-export const identifiesHistory = ({ type, data }: Entry): boolean =>
+export const identifiesTimeline = ({ type, data }: Entry): boolean =>
   type === EntryType.normal && data.length > 0;
 
 /** Returns an entry of this member's log; undefined if the log does not contain it. */
@@ -63,13 +63,13 @@ export class KnownPieces {
   #gapEnd = 0;
   /** The name of the last known file. */
   #newestName = '';
-  history = '';
+  timeline = '';
   /** Whether any history has had a key. */
   hasSeenKeys = false;
   /** The directory for new files: that of the newest base, or 0 before the first one. */
   directory = 0;
   /** The newest base in the history. */
-  base: Piece | undefined;
+  full: Piece | undefined;
   /** Total size of the segments since that base. */
   segmentBytes = 0;
   /** The last segment before damaged ones, whose entries must be saved again. */
@@ -87,32 +87,32 @@ export class KnownPieces {
 
   /** The piece with the latest position. */
   get last(): Piece | undefined {
-    const { lastSegment, base } = this;
-    return (lastSegment?.index ?? -1) < (base?.index ?? -1) ? base : lastSegment;
+    const { lastSegment, full } = this;
+    return (lastSegment?.index ?? -1) < (full?.index ?? -1) ? full : lastSegment;
   }
 
   /**
    * Whether the newest segments do not follow a base, so that they cannot be used until there is a
    * new one.
    */
-  get needsBase(): boolean {
-    return this.lacksBase || this.damage !== undefined;
+  get needsFullBackup(): boolean {
+    return this.lacksFullBackup || this.damage !== undefined;
   }
 
   /** Whether that is because none was saved for them, not because of damage. */
-  get lacksBase(): boolean {
-    return this.base === undefined || this.base.index + 1 < this.#gapEnd;
+  get lacksFullBackup(): boolean {
+    return this.full === undefined || this.full.index + 1 < this.#gapEnd;
   }
 
   /** The name of a new history. It sorts after the previous one, whatever the clocks say. */
-  nextHistory(unixMs: number): string {
-    const lastMs = this.history === '' ? 0 : parseTimeName(this.history);
+  nextTimeline(unixMs: number): string {
+    const lastMs = this.timeline === '' ? 0 : parseTimeName(this.timeline);
     return timeName(Math.max(unixMs, lastMs + 1));
   }
 
   /** Starts a new history for this member's log. */
-  begin(history: string): void {
-    this.#enter(history);
+  begin(timeline: string): void {
+    this.#enter(timeline);
     this.#isOwn = true;
   }
 
@@ -124,11 +124,11 @@ export class KnownPieces {
   /** Adds a piece. */
   add(piece: Piece): void {
     this.hasSeenKeys ||= piece.revision > EMPTY_REVISION;
-    if (piece.history < this.history) return;
-    if (piece.history > this.history) this.#enter(piece.history);
+    if (piece.timeline < this.timeline) return;
+    if (piece.timeline > this.timeline) this.#enter(piece.timeline);
     this.directory = Math.max(this.directory, piece.directory);
-    if (piece.kind === 'base') {
-      this.#addBase(piece);
+    if (piece.kind === 'full') {
+      this.#addFullBackup(piece);
       return;
     }
     this.#newestName = piece.name;
@@ -145,27 +145,27 @@ export class KnownPieces {
     const list = listPieces(storage, clock, cluster, this.#newestName);
     for await (const piece of list) this.add(piece);
     if (this.#isOwn) return 'own';
-    const ownership = this.history === '' ? 'other' : await this.#compare(ownEntry);
+    const ownership = this.timeline === '' ? 'other' : await this.#compare(ownEntry);
     this.#isOwn = ownership === 'own';
     return ownership;
   }
 
   /** In an idle cluster, the replacement of a damaged base has the same index, and a later time. */
-  #addBase(base: Piece): void {
-    if (base.name <= (this.base?.name ?? '')) return;
-    this.base = base;
+  #addFullBackup(full: Piece): void {
+    if (full.name <= (this.full?.name ?? '')) return;
+    this.full = full;
     this.segmentBytes = 0;
-    if (base.index >= (this.damage?.index ?? 0)) this.damage = undefined;
+    if (full.index >= (this.damage?.index ?? 0)) this.damage = undefined;
   }
 
-  #enter(history: string): void {
-    this.history = history;
-    this.#newestName = `${this.#dependencies.cluster}/${history}`;
+  #enter(timeline: string): void {
+    this.timeline = timeline;
+    this.#newestName = `${this.#dependencies.cluster}/${timeline}`;
     this.#isOwn = false;
     this.#segments = [];
     this.#gapEnd = 0;
     this.directory = 0;
-    this.base = undefined;
+    this.full = undefined;
     this.segmentBytes = 0;
     this.beforeDamage = undefined;
     this.damage = undefined;
@@ -189,7 +189,7 @@ export class KnownPieces {
         const own = ++compared > COMPARED_ENTRIES ? undefined : await ownEntry(saved.index);
         if (own === undefined) return 'unknown';
         if (own.term !== saved.term || Buffer.compare(own.data, saved.data) !== 0) return 'other';
-        if (!identifiesHistory(saved)) continue;
+        if (!identifiesTimeline(saved)) continue;
         // After a forced start, begin a new timeline. The removed members may still be alive, and
         // write other entries into the old one.
         const { forcedIndex = 0 } = this.#dependencies.source ?? {};

@@ -40,10 +40,10 @@ export interface Position {
  * contains.
  */
 export interface Piece extends Position {
-  readonly kind: 'segment' | 'base';
+  readonly kind: 'segment' | 'full';
   readonly name: string;
   readonly cluster: string;
-  readonly history: string;
+  readonly timeline: string;
   /** The index in the name of its directory. */
   readonly directory: number;
   /** For a segment, its first entry; for a base, its index. */
@@ -69,25 +69,25 @@ export function parseTimeName(text: string): number {
 
 /** Adds the name to a piece. */
 export function namedPiece(piece: Omit<Piece, 'name'>): Piece {
-  const { cluster, history, directory, kind, first, index, revision, unixMs, sizeBytes } = piece;
+  const { cluster, timeline, directory, kind, first, index, revision, unixMs, sizeBytes } = piece;
   const range = kind === 'segment' ? `log-${sortable(first)}` : 'snapshot';
   const end = kind === 'segment' ? 'gz' : 'db';
   const position = `${sortable(index)}-r${revision}-${timeName(unixMs)}`;
   const file = `${range}-${position}-${sizeBytes}.${end}`;
-  return { ...piece, name: `${cluster}/${history}/${sortable(directory)}/${file}` };
+  return { ...piece, name: `${cluster}/${timeline}/${sortable(directory)}/${file}` };
 }
 
 /** Parses the name of a file; undefined if it does not belong to a backup. */
 export function parsePiece(name: string): Piece | undefined {
-  const [matched, cluster = '', history = '', directory, first, index, revision, time = '', size] =
+  const [matched, cluster = '', timeline = '', directory, first, index, revision, time = '', size] =
     NAME.exec(name) ?? [];
   const unixMs = parseTimeName(time);
   if (matched === undefined || Number.isNaN(unixMs)) return undefined;
   return {
-    kind: first === undefined ? 'base' : 'segment',
+    kind: first === undefined ? 'full' : 'segment',
     name,
     cluster,
-    history,
+    timeline,
     directory: Number(directory),
     first: Number(first ?? index),
     index: Number(index),

@@ -1,7 +1,7 @@
 import type { Clock } from '../base/clock.js';
 import { MAX_CLOCK_DIFFERENCE_MS, type Position } from './pieces.js';
 import type { BackupSource } from './source.js';
-import { Timeline } from './timeline.js';
+import { ApplyTimes } from './apply-times.js';
 
 /** Interval at which a member confirms that it has applied all that its cluster has committed. */
 const CONFIRM_INTERVAL_MS = 3000;
@@ -21,7 +21,7 @@ export interface RecorderDependencies {
 
 /** Records when the member applies entries, and whether those are the times of their writes. */
 export class Recorder {
-  readonly timeline = new Timeline();
+  readonly applyTimes = new ApplyTimes();
   readonly #dependencies: RecorderDependencies;
   /** Whether the member is being asked if it has caught up. */
   #isAsking = false;
@@ -35,12 +35,12 @@ export class Recorder {
   /** The age of the oldest unsaved entry, independent of changes to the system time. */
   get unsavedMs(): number {
     const nowMs = this.#dependencies.clock.nowMs();
-    return nowMs - (this.timeline.oldestMs ?? nowMs);
+    return nowMs - (this.applyTimes.oldestMs ?? nowMs);
   }
 
   /** Whether the member applies entries when they are written: not while cut off or catching up. */
   get isCaughtUp(): boolean {
-    return this.timeline.timedFrom !== Number.POSITIVE_INFINITY;
+    return this.applyTimes.timedFrom !== Number.POSITIVE_INFINITY;
   }
 
   /** Records that nothing has changed between the last write and the start. */
@@ -50,8 +50,8 @@ export class Recorder {
     if (earlier === undefined) return;
     // If the store is behind the log, the revision is not known yet.
     const revision = position.index === earlier.index ? position.revision : 0;
-    this.timeline.add({ ...earlier, revision }, clock.nowMs());
-    if (source.isAlone) this.timeline.caughtUp(earlier.index);
+    this.applyTimes.add({ ...earlier, revision }, clock.nowMs());
+    if (source.isAlone) this.applyTimes.caughtUp(earlier.index);
   }
 
   /**
@@ -64,7 +64,7 @@ export class Recorder {
     if (earlier === undefined || earlier.index <= saved.index) return;
     const startedUnixMs = clock.unixMs() - Math.ceil(this.unsavedMs);
     if (saved.unixMs - earlier.unixMs > MAX_CLOCK_DIFFERENCE_MS && saved.unixMs < startedUnixMs)
-      this.timeline.retime(earlier.index, startedUnixMs);
+      this.applyTimes.retime(earlier.index, startedUnixMs);
   }
 
   /** Records the current position. */
@@ -73,7 +73,7 @@ export class Recorder {
     // Use the time of the entry itself, so that a time printed by `kvorum history` restores that
     // very write.
     const unixMs = source.appliedUnixMs ?? clock.unixMs();
-    this.timeline.add({ ...source.position, unixMs }, clock.nowMs());
+    this.applyTimes.add({ ...source.position, unixMs }, clock.nowMs());
     this.#confirmIfDue();
   }
 
@@ -83,7 +83,7 @@ export class Recorder {
     // A single member is always current.
     if (source.isAlone && this.isCaughtUp) this.#confirmedMs = askedMs;
     const sinceMs = askedMs - this.#confirmedMs;
-    if (sinceMs > UNCONFIRMED_MS) this.timeline.fellBehind();
+    if (sinceMs > UNCONFIRMED_MS) this.applyTimes.fellBehind();
     if (this.#isAsking || (this.isCaughtUp && sinceMs < CONFIRM_INTERVAL_MS)) return;
     this.#isAsking = true;
     void source.isCurrent().then((isCurrent) => {
@@ -91,7 +91,7 @@ export class Recorder {
       // A late answer is useless: it shows only what was committed when the member asked.
       if (!isCurrent || clock.nowMs() - askedMs > UNCONFIRMED_MS) return;
       this.#confirmedMs = askedMs;
-      if (!this.isCaughtUp) this.timeline.caughtUp(source.position.index);
+      if (!this.isCaughtUp) this.applyTimes.caughtUp(source.position.index);
     });
   }
 }

@@ -3,16 +3,16 @@ import {
   chainsOf,
   farthest,
   findPiece,
-  type History,
+  type Timeline,
   hasKeys,
   hasPiece,
-  mainLineOf,
+  mainLineageOf,
   piecesOf,
   segmentsAfter,
 } from './catalog.js';
 import { BackupError, MomentError } from './errors.js';
-import { withoutIdleHistories } from './idle-histories.js';
-import { isSameLine } from './line.js';
+import { withoutIdleTimelines } from './idle-timelines.js';
+import { isSameLineage } from './lineage.js';
 import { MAX_CLOCK_DIFFERENCE_MS, type Piece, type Position } from './pieces.js';
 import { readSegment, type Segment } from './segment.js';
 import type { BackupStorage } from './storage/storage.js';
@@ -33,7 +33,7 @@ export interface Moment {
  * revision.
  */
 export interface RestorePlan {
-  readonly base: Piece;
+  readonly full: Piece;
   readonly segments: readonly Piece[];
   /** The last entry before the moment; undefined if a revision was requested. */
   readonly last: Pick<Position, 'index' | 'unixMs'> | undefined;
@@ -48,7 +48,7 @@ export interface RestorePlan {
 
 /** A state that the store had at the requested time, and the history that leads to it. */
 interface End extends Position {
-  readonly history: History;
+  readonly timeline: Timeline;
 }
 
 /**
@@ -71,28 +71,28 @@ const nearest = (positions: readonly Position[]): Position | undefined =>
  * operator has named a moment that only an unrelated one has. Asking for the time of the restored
  * state gives the same lineage again.
  */
-export function lineAt(
-  all: readonly History[],
+export function lineageAt(
+  all: readonly Timeline[],
   { unixMs = Number.POSITIVE_INFINITY, revision }: Moment,
-): History[] {
-  const main = mainLineOf(all);
+): Timeline[] {
+  const main = mainLineageOf(all);
   if (main.length === all.length || !Number.isFinite(revision ?? unixMs)) return main;
   const isBefore = (position: Position): boolean => position.unixMs <= unixMs;
-  const hasMoment = (history: History): boolean =>
+  const hasMoment = (timeline: Timeline): boolean =>
     revision === undefined
-      ? hasPiece(history, isBefore) && hasPiece(history, (piece) => piece.unixMs >= unixMs)
-      : hasRevision(history, revision);
+      ? hasPiece(timeline, isBefore) && hasPiece(timeline, (piece) => piece.unixMs >= unixMs)
+      : hasRevision(timeline, revision);
   if (main.some(hasMoment)) return main;
-  const writtenMs = (history: History): number =>
-    farthest(piecesOf(history), isBefore)?.unixMs ?? 0;
+  const writtenMs = (timeline: Timeline): number =>
+    farthest(piecesOf(timeline), isBefore)?.unixMs ?? 0;
   const [lastWritten] = all.filter(hasKeys).sort((a, b) => writtenMs(b) - writtenMs(a));
   const named = revision === undefined ? lastWritten : all.findLast(hasMoment);
-  return named === undefined ? main : all.filter(({ line }) => isSameLine(line, named.line));
+  return named === undefined ? main : all.filter(({ lineage }) => isSameLineage(lineage, named.lineage));
 }
 
-const hasRevision = (history: History, revision: number): boolean =>
-  history.bases.some((base) => base.revision <= revision) &&
-  hasPiece(history, (piece) => piece.revision >= revision);
+const hasRevision = (timeline: Timeline, revision: number): boolean =>
+  timeline.fullBackups.some((full) => full.revision <= revision) &&
+  hasPiece(timeline, (piece) => piece.revision >= revision);
 
 /**
  * Finds the files needed to restore a moment. If some are missing, it fails instead of using an
@@ -101,17 +101,17 @@ const hasRevision = (history: History, revision: number): boolean =>
  */
 export async function planRestore(
   storage: BackupStorage,
-  all: readonly History[],
+  all: readonly Timeline[],
   { unixMs = Number.POSITIVE_INFINITY, revision, expectedRevision }: Moment,
 ): Promise<RestorePlan> {
-  const histories = lineAt(all, { unixMs, revision });
-  if (!histories.some(({ bases }) => bases.length > 0)) {
+  const timelines = lineageAt(all, { unixMs, revision });
+  if (!timelines.some(({ fullBackups }) => fullBackups.length > 0)) {
     throw new BackupError('the backup does not have a base yet');
   }
-  if (revision !== undefined) return planToRevision(histories, revision);
+  if (revision !== undefined) return planToRevision(timelines, revision);
   return planToTime(
     storage,
-    await withoutIdleHistories(storage, histories),
+    await withoutIdleTimelines(storage, timelines),
     unixMs,
     expectedRevision,
   );
@@ -123,17 +123,17 @@ export async function planRestore(
  */
 async function planToTime(
   storage: BackupStorage,
-  histories: readonly History[],
+  timelines: readonly Timeline[],
   unixMs: number,
   expectedRevision: number | undefined,
 ): Promise<RestorePlan> {
   const isBefore = (position: Position): boolean => position.unixMs <= unixMs;
-  const history = historyAt(storage, histories, unixMs);
-  const known = farthest(piecesOf(history), isBefore) as Piece;
+  const timeline = timelineAt(storage, timelines, unixMs);
+  const known = farthest(piecesOf(timeline), isBefore) as Piece;
   const next: Piece[] = [];
   // The nearest piece after the known ones.
   let after: Piece | undefined;
-  for (const piece of piecesOf(history)) {
+  for (const piece of piecesOf(timeline)) {
     if (piece.index <= known.index) continue;
     if (after === undefined || piece.first < after.first) after = piece;
     if (piece.kind === 'segment' && piece.first <= known.index + 1) next.push(piece);
@@ -142,22 +142,22 @@ async function planToTime(
   const marks = parts.flatMap((part) => part.marks);
   const last = farthest<Position>([known, ...marks], isBefore) ?? known;
   if (last.revision !== expectedRevision) {
-    const newest = { ...last, history };
-    const earlier = await endsBeforeReturns(storage, histories, known, newest, unixMs);
+    const newest = { ...last, timeline };
+    const earlier = await endsBeforeReturns(storage, timelines, known, newest, unixMs);
     const end = chooseEnd(earlier, newest, unixMs, expectedRevision);
     if (end !== newest)
-      return { ...filesTo(storage, histories, end.history, end), last: end, isLate: false };
+      return { ...filesTo(storage, timelines, end.timeline, end), last: end, isLate: false };
   }
   // A time within a gap is refused. The exact time before the gap is allowed, because this error
   // suggests it.
   if (next.length === 0 && after !== undefined && known.unixMs < unixMs) {
-    throw withoutWrites(known, baseAfter(histories, history, known));
+    throw withoutWrites(known, fullBackupAfter(timelines, timeline, known));
   }
   if (Number.isFinite(unixMs) && unixMs - last.unixMs > MAX_UNTIMED_MS)
     checkTimed(last, next, parts);
   const isLate = after === undefined && Number.isFinite(unixMs) && last.unixMs < unixMs;
-  const nextUnixMs = isLate ? await continuedAt(storage, histories, history, last) : undefined;
-  return { ...filesTo(storage, histories, history, last), last, isLate, nextUnixMs };
+  const nextUnixMs = isLate ? await continuedAt(storage, timelines, timeline, last) : undefined;
+  return { ...filesTo(storage, timelines, timeline, last), last, isLate, nextUnixMs };
 }
 
 /**
@@ -167,15 +167,15 @@ async function planToTime(
  */
 async function continuedAt(
   storage: BackupStorage,
-  histories: readonly History[],
-  history: History,
+  timelines: readonly Timeline[],
+  timeline: Timeline,
   last: Position,
 ): Promise<number | undefined> {
-  const [segment] = histories[histories.indexOf(history) + 1]?.segments ?? [];
-  const base = baseAfter(histories, history, last);
+  const [segment] = timelines[timelines.indexOf(timeline) + 1]?.segments ?? [];
+  const full = fullBackupAfter(timelines, timeline, last);
   if (segment !== undefined && (await isBehindLoss(storage, segment)))
-    throw withoutWrites(last, base);
-  return (base ?? segment)?.unixMs;
+    throw withoutWrites(last, full);
+  return (full ?? segment)?.unixMs;
 }
 
 /** Whether a segment records that entries before it were lost. False if it cannot be read. */
@@ -192,13 +192,13 @@ async function isBehindLoss(storage: BackupStorage, segment: Piece): Promise<boo
  * The next base in a history or after it. Segments in front of it cannot be restored if there is a
  * gap before them.
  */
-function baseAfter(
-  histories: readonly History[],
-  history: History,
+function fullBackupAfter(
+  timelines: readonly Timeline[],
+  timeline: Timeline,
   { index }: Position,
 ): Piece | undefined {
-  const later = histories.slice(histories.indexOf(history) + 1);
-  return history.bases.find((base) => base.index > index) ?? later.flatMap(({ bases }) => bases)[0];
+  const later = timelines.slice(timelines.indexOf(timeline) + 1);
+  return timeline.fullBackups.find((full) => full.index > index) ?? later.flatMap(({ fullBackups }) => fullBackups)[0];
 }
 
 function withoutWrites(last: Position, next: Position | undefined): BackupError {
@@ -218,21 +218,21 @@ function withoutWrites(last: Position, next: Position | undefined): BackupError 
  */
 function filesTo(
   storage: BackupStorage,
-  histories: readonly History[],
-  history: History,
+  timelines: readonly Timeline[],
+  timeline: Timeline,
   end: Position,
-): Pick<RestorePlan, 'base' | 'segments'> {
-  const base = history.bases.findLast(({ index }) => index <= end.index);
-  const isThere = base?.index === end.index;
-  const segments = isThere ? [] : segmentsTo(history, base, ({ index }) => index >= end.index);
-  if (base === undefined || segments === undefined) {
-    throw notLedTo(storage, histories, {
-      history: history.name,
+): Pick<RestorePlan, 'full' | 'segments'> {
+  const full = timeline.fullBackups.findLast(({ index }) => index <= end.index);
+  const isThere = full?.index === end.index;
+  const segments = isThere ? [] : segmentsTo(timeline, full, ({ index }) => index >= end.index);
+  if (full === undefined || segments === undefined) {
+    throw notLedTo(storage, timelines, {
+      timeline: timeline.name,
       index: end.index,
       unixMs: end.unixMs,
     });
   }
-  return { base, segments };
+  return { full, segments };
 }
 
 /**
@@ -269,22 +269,22 @@ function chooseEnd(
  */
 async function endsBeforeReturns(
   storage: BackupStorage,
-  histories: readonly History[],
+  timelines: readonly Timeline[],
   known: Piece,
   newest: End,
   unixMs: number,
 ): Promise<(End | undefined)[]> {
   const ends: (End | undefined)[] = [];
-  const begin = findPiece(newest.history, (piece) => piece.unixMs <= unixMs) ?? known;
+  const begin = findPiece(newest.timeline, (piece) => piece.unixMs <= unixMs) ?? known;
   // A restored cluster uses the same indexes again, but all that it writes comes after the older
   // histories.
   const afterOlder = { ...begin, first: Infinity, index: Infinity };
-  for (const history of histories.slice(0, histories.indexOf(newest.history) + 1)) {
-    const isOlder = history !== newest.history;
-    const pieces = piecesUpTo(history, isOlder ? afterOlder : known);
+  for (const timeline of timelines.slice(0, timelines.indexOf(newest.timeline) + 1)) {
+    const isOlder = timeline !== newest.timeline;
+    const pieces = piecesUpTo(timeline, isOlder ? afterOlder : known);
     for (const segment of segmentsBeforeReturns(pieces, unixMs)) {
-      const end = await endBefore(storage, history, segment, unixMs);
-      if (end !== undefined || !isOlder) ends.push(end && { ...end, history });
+      const end = await endBefore(storage, timeline, segment, unixMs);
+      if (end !== undefined || !isOlder) ends.push(end && { ...end, timeline });
     }
   }
   return ends;
@@ -321,20 +321,20 @@ function* segmentsBeforeReturns(pieces: Iterable<Piece>, unixMs: number): Genera
 /** The last position at a time, of those up to a segment. */
 async function endBefore(
   storage: BackupStorage,
-  history: History,
+  timeline: Timeline,
   segment: Piece,
   unixMs: number,
 ): Promise<Position | undefined> {
   const { marks } = await readSegment(storage, segment);
   return (
     farthest<Position>([...marks, segment], (end) => end.unixMs <= unixMs) ??
-    farthest(piecesOf(history), (piece) => piece.unixMs <= unixMs && piece.index < segment.first)
+    farthest(piecesOf(timeline), (piece) => piece.unixMs <= unixMs && piece.index < segment.first)
   );
 }
 
 /** The segments that begin up to a piece, and then that piece. */
-function* piecesUpTo(history: History, last: Piece): Generator<Piece> {
-  for (const segment of history.segments) {
+function* piecesUpTo(timeline: Timeline, last: Piece): Generator<Piece> {
+  for (const segment of timeline.segments) {
     if (segment.first > last.index) break;
     yield segment;
   }
@@ -343,17 +343,17 @@ function* piecesUpTo(history: History, last: Piece): Generator<Piece> {
 
 /** The segments that lead from a base to a position; undefined if some are missing. */
 function segmentsTo(
-  history: History,
-  base: Piece | undefined,
+  timeline: Timeline,
+  full: Piece | undefined,
   isReached: (position: Position) => boolean,
 ): Piece[] | undefined {
-  if (base === undefined) return undefined;
+  if (full === undefined) return undefined;
   const segments: Piece[] = [];
-  for (const segment of segmentsAfter(history, base)) {
+  for (const segment of segmentsAfter(timeline, full)) {
     segments.push(segment);
     if (isReached(segment)) return segments;
   }
-  return segments.length === 0 && isReached(base) ? segments : undefined;
+  return segments.length === 0 && isReached(full) ? segments : undefined;
 }
 
 /**
@@ -384,36 +384,36 @@ function checkTimed(last: Position, segments: readonly Piece[], parts: readonly 
 /**
  * The newest history at a time; if it had no base yet, an older one that was still being written.
  */
-function historyAt(storage: BackupStorage, histories: readonly History[], unixMs: number): History {
+function timelineAt(storage: BackupStorage, timelines: readonly Timeline[], unixMs: number): Timeline {
   const isBefore = (position: Position): boolean => position.unixMs <= unixMs;
-  const begun = histories.filter((history) => hasPiece(history, isBefore));
+  const begun = timelines.filter((timeline) => hasPiece(timeline, isBefore));
   const newest = begun.at(-1);
-  if (newest === undefined) throw beginsLater(histories);
+  if (newest === undefined) throw beginsLater(timelines);
   // Only the index of a base is exact: its time is when it was certainly complete, and writes may
   // have been made meanwhile.
-  const hasBase = (history: History): boolean => {
-    const known = farthest(piecesOf(history), isBefore) as Piece;
-    return history.bases.some(({ index }) => index <= known.index);
+  const hasFullBackup = (timeline: Timeline): boolean => {
+    const known = farthest(piecesOf(timeline), isBefore) as Piece;
+    return timeline.fullBackups.some(({ index }) => index <= known.index);
   };
   const found = begun.findLast(
-    (history) =>
-      hasBase(history) &&
-      (history === newest || hasPiece(history, (piece) => piece.unixMs >= unixMs)),
+    (timeline) =>
+      hasFullBackup(timeline) &&
+      (timeline === newest || hasPiece(timeline, (piece) => piece.unixMs >= unixMs)),
   );
   if (found === undefined) {
-    throw notLedTo(storage, histories, farthest(piecesOf(newest), isBefore) as Piece);
+    throw notLedTo(storage, timelines, farthest(piecesOf(newest), isBefore) as Piece);
   }
   return found;
 }
 
-function planToRevision(histories: readonly History[], revision: number): RestorePlan {
+function planToRevision(timelines: readonly Timeline[], revision: number): RestorePlan {
   // A restored cluster can use revisions again; the newest history takes precedence.
-  const history = histories.findLast((some) => hasRevision(some, revision));
-  const base = history?.bases.findLast((some) => some.revision <= revision);
+  const timeline = timelines.findLast((some) => hasRevision(some, revision));
+  const full = timeline?.fullBackups.findLast((some) => some.revision <= revision);
   // The base may not have its last revision yet, so the next segment is always needed.
-  const segments = history && segmentsTo(history, base, (piece) => piece.revision >= revision);
-  if (base === undefined || segments === undefined) throw withoutRevision(histories, revision);
-  return { base, segments, last: undefined, isLate: false };
+  const segments = timeline && segmentsTo(timeline, full, (piece) => piece.revision >= revision);
+  if (full === undefined || segments === undefined) throw withoutRevision(timelines, revision);
+  return { full, segments, last: undefined, isLate: false };
 }
 
 function occurredTwice(unixMs: number, first: Position | undefined, second: Position): BackupError {
@@ -426,16 +426,16 @@ function occurredTwice(unixMs: number, first: Position | undefined, second: Posi
 }
 
 /** The error for a missing revision, with the nearest ones that can be restored. */
-function withoutRevision(histories: readonly History[], revision: number): BackupError {
-  const chains = histories.flatMap(chainsOf);
+function withoutRevision(timelines: readonly Timeline[], revision: number): BackupError {
+  const chains = timelines.flatMap(chainsOf);
   const before = chains
     .map(({ end }) => end)
     .filter((end) => end.revision < revision)
     .sort((a, b) => a.revision - b.revision)
     .at(-1);
   const [after] = chains
-    .map(({ base }) => base)
-    .filter((base) => base.revision > revision)
+    .map(({ full }) => full)
+    .filter((full) => full.revision > revision)
     .sort((a, b) => a.revision - b.revision);
   const nearest = [before, after].flatMap((position) => (position ? [positionText(position)] : []));
   const has = nearest.join(', then ');
@@ -444,8 +444,8 @@ function withoutRevision(histories: readonly History[], revision: number): Backu
   );
 }
 
-function beginsLater(histories: readonly History[]): BackupError {
-  const [first] = histories.flatMap(({ bases }) => bases);
+function beginsLater(timelines: readonly Timeline[]): BackupError {
+  const [first] = timelines.flatMap(({ fullBackups }) => fullBackups);
   const begin = first === undefined ? 'nothing' : positionText(first);
   return new BackupError(`the backup does not have that moment: it begins with ${begin}`);
 }
@@ -453,12 +453,12 @@ function beginsLater(histories: readonly History[]): BackupError {
 /** The error for an entry that is in the backup but cannot be restored. */
 function notLedTo(
   { url }: BackupStorage,
-  histories: readonly History[],
-  wanted: Pick<Piece, 'history' | 'index' | 'unixMs'>,
+  timelines: readonly Timeline[],
+  wanted: Pick<Piece, 'timeline' | 'index' | 'unixMs'>,
 ): BackupError {
-  const isEarlier = ({ history, index }: Piece): boolean =>
-    history < wanted.history || (history === wanted.history && index <= wanted.index);
-  const end = histories.flatMap(chainsOf).findLast(({ base }) => isEarlier(base))?.end;
+  const isEarlier = ({ timeline, index }: Piece): boolean =>
+    timeline < wanted.timeline || (timeline === wanted.timeline && index <= wanted.index);
+  const end = timelines.flatMap(chainsOf).findLast(({ full }) => isEarlier(full))?.end;
   const rest = (at: string): string =>
     end === undefined
       ? 'There is no earlier state either'

@@ -9,7 +9,7 @@ const SEGMENTS_PER_BLOCK = 1 << 14;
 class ListedSegment implements Piece {
   readonly kind = 'segment';
   readonly cluster: string;
-  readonly history: string;
+  readonly timeline: string;
   readonly directory: number;
   readonly first: number;
   readonly index: number;
@@ -19,12 +19,12 @@ class ListedSegment implements Piece {
 
   /** @param start where its numbers begin in the block */
   constructor(
-    { cluster, history }: Pick<Piece, 'cluster' | 'history'>,
+    { cluster, timeline }: Pick<Piece, 'cluster' | 'timeline'>,
     block: Float64Array,
     start: number,
   ) {
     this.cluster = cluster;
-    this.history = history;
+    this.timeline = timeline;
     this.directory = block[start] ?? 0;
     this.first = block[start + 1] ?? 0;
     this.index = block[start + 2] ?? 0;
@@ -44,11 +44,11 @@ class ListedSegment implements Piece {
  * Do not turn the whole list into an array.
  */
 export class SegmentList implements Iterable<Piece> {
-  readonly #of: Pick<Piece, 'cluster' | 'history'>;
+  readonly #of: Pick<Piece, 'cluster' | 'timeline'>;
   readonly #blocks: Float64Array[] = [];
   #length = 0;
 
-  constructor(of: Pick<Piece, 'cluster' | 'history'>) {
+  constructor(of: Pick<Piece, 'cluster' | 'timeline'>) {
     this.#of = of;
   }
 

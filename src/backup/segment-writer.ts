@@ -25,7 +25,7 @@ export interface SegmentWriterDependencies {
 export class SegmentWriter {
   readonly #dependencies: SegmentWriterDependencies;
   /** All entries up to this one are in that history, or can no longer be saved. */
-  #saved: { readonly position: Position; readonly history: string } | undefined;
+  #saved: { readonly position: Position; readonly timeline: string } | undefined;
   #release: (() => void) | undefined;
   /** The first entry that was lost before it was saved; reset by the next segment. */
   #lostFrom: number | undefined;
@@ -47,14 +47,14 @@ export class SegmentWriter {
   }
 
   /** Whether that is the newest history. Another cluster may have begun one of its own. */
-  get isInNewestHistory(): boolean {
-    return this.#saved?.history === this.#dependencies.known.history;
+  get isInNewestTimeline(): boolean {
+    return this.#saved?.timeline === this.#dependencies.known.timeline;
   }
 
   /** Continues after what another member, or an earlier process, has saved. */
   continueAfter(end: Position): void {
     // Entries that were saved in another history must be saved in this one too.
-    if (this.isInNewestHistory && end.index <= (this.#saved?.position.index ?? -1)) return;
+    if (this.isInNewestTimeline && end.index <= (this.#saved?.position.index ?? -1)) return;
     this.#savedUpTo(end);
     this.isWriter = false;
   }
@@ -97,25 +97,25 @@ export class SegmentWriter {
    */
   async #writeOne(saved: Position, applied: BackupSource['position']): Promise<boolean> {
     const { storage, source, known, recorder } = this.#dependencies;
-    const { timeline } = recorder;
+    const { applyTimes } = recorder;
     recorder.checkEarlier(saved);
     const first = saved.index + 1;
-    const end = Math.min(applied.index, timeline.lastBeforeSetBack(first) ?? applied.index);
+    const end = Math.min(applied.index, applyTimes.lastBeforeSetBack(first) ?? applied.index);
     const entries = await source.entries(first, end, SEGMENT_BYTES);
     const index = entries?.at(-1)?.index;
     if (entries === undefined || index === undefined) return this.#skip(first);
-    const marks = timeline.upTo(index);
-    const unixMs = timeline.timeOf(index) ?? saved.unixMs;
+    const marks = applyTimes.upTo(index);
+    const unixMs = applyTimes.timeOf(index) ?? saved.unixMs;
     // Entries from before the start have no marks.
     const reached = index === applied.index ? applied : marks.at(-1);
     const revision = Math.max(saved.revision, reached?.revision ?? 0);
-    const { history, directory } = known;
+    const { timeline, directory } = known;
     const { cluster } = source;
-    const segment = { entries, marks, lostFrom: this.#lostFrom, timedFrom: timeline.timedFrom };
-    const file = await encodeSegment(segment, { cluster, history });
+    const segment = { entries, marks, lostFrom: this.#lostFrom, timedFrom: applyTimes.timedFrom };
+    const file = await encodeSegment(segment, { cluster, timeline });
     const sizeBytes = file.reduce((sum, block) => sum + block.length, 0);
     const piece = namedPiece({
-      ...{ kind: 'segment', cluster, history, directory },
+      ...{ kind: 'segment', cluster, timeline, directory },
       ...{ first, index, revision, unixMs, sizeBytes },
     });
     await storage.write(piece.name, file, sizeBytes);
@@ -161,10 +161,10 @@ export class SegmentWriter {
   #savedUpTo(position: Position): void {
     const { source, known, recorder } = this.#dependencies;
     const release = this.#release;
-    this.#saved = { position, history: known.history };
+    this.#saved = { position, timeline: known.timeline };
     this.#leftSinceMs = undefined;
     this.#release = source.hold(position.index);
     release?.();
-    recorder.timeline.saved(position.index);
+    recorder.applyTimes.saved(position.index);
   }
 }

@@ -39,8 +39,8 @@ const BLOCK_BYTES = 256 << 10;
 
 const decompress = promisify<Buffer, Buffer>(gunzip);
 
-const originOf = ({ cluster, history }: Pick<Piece, 'cluster' | 'history'>): Buffer =>
-  Buffer.from(`${cluster}/${history}`);
+const originOf = ({ cluster, timeline }: Pick<Piece, 'cluster' | 'timeline'>): Buffer =>
+  Buffer.from(`${cluster}/${timeline}`);
 
 /**
  * Encodes a segment as the blocks of a file: records with a fixed header, some followed by data.
@@ -49,7 +49,7 @@ const originOf = ({ cluster, history }: Pick<Piece, 'cluster' | 'history'>): Buf
  */
 export async function encodeSegment(
   part: Segment,
-  of: Pick<Piece, 'cluster' | 'history'>,
+  of: Pick<Piece, 'cluster' | 'timeline'>,
 ): Promise<Buffer[]> {
   const file: Buffer[] = [];
   const gzip = createGzip({ level: constants.Z_BEST_SPEED, chunkSize: BLOCK_BYTES });

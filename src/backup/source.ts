@@ -2,7 +2,7 @@ import type { Entry } from '../raft/index.js';
 import type { Position } from './pieces.js';
 
 /** The store as a database file of etcd, as it was after one entry. */
-export interface BaseImage {
+export interface StoreImage {
   readonly index: number;
   /** Its revision, or a slightly later one. */
   readonly revision: number;
@@ -23,14 +23,14 @@ export interface StoreHash {
 /**
  * Where a member's data comes from:
  * - `root`: the lineage (`lineage.ts`) that it has stored.
- * - `founded`: it was bootstrapped empty in this run.
+ * - `bootstrapped`: it was bootstrapped empty in this run.
  * - `promoted`: it was a standby.
  * - `restored`: the operator has restored it.
  * - `unattended`: the member has restored it by itself.
  */
-export type Descent =
+export type Provenance =
   | { readonly root: string }
-  | 'founded'
+  | 'bootstrapped'
   | 'promoted'
   | 'restored'
   | 'unattended'
@@ -61,10 +61,10 @@ export interface BackupSource {
   entries(first: number, last: number, limitBytes: number): Promise<readonly Entry[] | undefined>;
   /** Keeps the entries after `index` in memory, until the function that is returned is called. */
   hold(index: number): () => void;
-  recallDescent(): Promise<Descent>;
+  readProvenance(): Promise<Provenance>;
   /** Stores durably that the member's data belongs to the lineage with this root. */
   rememberRoot(root: string): Promise<void>;
-  openBase(): Promise<BaseImage>;
+  openImage(): Promise<StoreImage>;
   /** The hash of the newest state. */
   hash(): Promise<StoreHash>;
   /** Whether it has applied all that its cluster has committed; false if that is not confirmed. */

@@ -1,10 +1,10 @@
 import { dirname } from 'node:path';
 import type { Clock } from '../base/clock.js';
 import { errorText } from '../base/errors.js';
-import { readBaseFile } from './base-file.js';
-import { chainsOf, farthest, type History, piecesOf } from './catalog.js';
+import { readFullBackup } from './full-backup-file.js';
+import { chainsOf, farthest, type Timeline, piecesOf } from './catalog.js';
 import { BackupError } from './errors.js';
-import { isSameLine } from './line.js';
+import { isSameLineage } from './lineage.js';
 import type { Piece } from './pieces.js';
 import { readSegment } from './segment.js';
 import type { BackupStorage } from './storage/storage.js';
@@ -22,19 +22,19 @@ export interface Findings {
 /** Reads all files and calls `onRead` for each. */
 export async function findDamage(
   storage: BackupStorage,
-  histories: readonly History[],
+  timelines: readonly Timeline[],
   dependencies: {
     readonly clock: Pick<Clock, 'setImmediate'>;
     readonly onRead: (piece: Piece) => void;
   },
 ): Promise<Findings> {
   const findings: Findings = { damage: [], outages: [] };
-  findUseless(histories, findings);
-  for (const history of histories) {
+  findUseless(timelines, findings);
+  for (const timeline of timelines) {
     const lostFrom = new Map<number, number>();
-    for (const piece of piecesOf(history)) {
+    for (const piece of piecesOf(timeline)) {
       try {
-        if (piece.kind === 'base') for await (const _ of readBaseFile(storage, piece));
+        if (piece.kind === 'full') for await (const _ of readFullBackup(storage, piece));
         else {
           const lost = (await readSegment(storage, piece)).lostFrom;
           if (lost !== undefined) lostFrom.set(piece.first, lost);
@@ -48,28 +48,28 @@ export async function findDamage(
       dependencies.onRead(piece);
       await new Promise<void>((resolve) => dependencies.clock.setImmediate(resolve));
     }
-    const outages = { lostFrom, areOfNewest: isNewest(history, histories) };
-    findGapBefore(history, histories, outages, findings);
-    findGaps(history, outages, findings);
+    const outages = { lostFrom, areOfNewest: isNewest(timeline, timelines) };
+    findGapBefore(timeline, timelines, outages, findings);
+    findGaps(timeline, outages, findings);
   }
   return findings;
 }
 
 /** Whether the cluster has not been restored since. */
-const isNewest = (history: History, histories: readonly History[]): boolean =>
-  histories.findLast(
-    ({ cluster, line }) => cluster === history.cluster && isSameLine(line, history.line),
-  ) === history;
+const isNewest = (timeline: Timeline, timelines: readonly Timeline[]): boolean =>
+  timelines.findLast(
+    ({ cluster, lineage }) => cluster === timeline.cluster && isSameLineage(lineage, timeline.lineage),
+  ) === timeline;
 
 /**
  * A history without a base cannot be restored. That is damage only for the newest one; others were
  * replaced.
  */
-function findUseless(histories: readonly History[], { damage, outages }: Findings): void {
-  for (const history of histories) {
-    if (history.bases.length > 0) continue;
-    const list = isNewest(history, histories) ? damage : outages;
-    list.push(`${history.cluster}/${history.name} has no base: nothing of it can be restored`);
+function findUseless(timelines: readonly Timeline[], { damage, outages }: Findings): void {
+  for (const timeline of timelines) {
+    if (timeline.fullBackups.length > 0) continue;
+    const list = isNewest(timeline, timelines) ? damage : outages;
+    list.push(`${timeline.cluster}/${timeline.name} has no base: nothing of it can be restored`);
   }
 }
 
@@ -89,41 +89,41 @@ interface Outages {
  * the members.
  */
 function findGapBefore(
-  history: History,
-  histories: readonly History[],
+  timeline: Timeline,
+  timelines: readonly Timeline[],
   outages: Outages,
   findings: Findings,
 ): void {
-  const [next] = history.segments;
+  const [next] = timeline.segments;
   // Without a recorded loss this is a restored cluster, whose indexes do not continue the previous
   // timeline's.
   if (next === undefined || !outages.lostFrom.has(next.first)) return;
-  const before = histories
-    .slice(0, histories.indexOf(history))
-    .findLast(({ cluster }) => cluster === history.cluster);
+  const before = timelines
+    .slice(0, timelines.indexOf(timeline))
+    .findLast(({ cluster }) => cluster === timeline.cluster);
   const last = before && farthest(piecesOf(before));
   if (last !== undefined && next.first > last.index + 1) {
-    explainGap(history, { last, next }, outages, findings);
+    explainGap(timeline, { last, next }, outages, findings);
   }
 }
 
 /** Finds entries that are missing between the saved ones. */
-function findGaps(history: History, outages: Outages, findings: Findings): void {
-  let last = history.bases[0];
-  for (const segment of history.segments) {
+function findGaps(timeline: Timeline, outages: Outages, findings: Findings): void {
+  let last = timeline.fullBackups[0];
+  for (const segment of timeline.segments) {
     if (last !== undefined && segment.first > last.index + 1) {
-      explainGap(history, { last, next: segment }, outages, findings);
+      explainGap(timeline, { last, next: segment }, outages, findings);
     }
     if (segment.index > (last?.index ?? -1)) last = segment;
   }
-  findings.damage.push(...missingBases(history));
+  findings.damage.push(...missingFullBackups(timeline));
 }
 
 /**
  * An outage is damage only if no base follows it, because then the newest state cannot be restored.
  */
 function explainGap(
-  { bases }: History,
+  { fullBackups }: Timeline,
   { last, next }: { readonly last: Piece; readonly next: Piece },
   { lostFrom, areOfNewest }: Outages,
   { damage, outages }: Findings,
@@ -138,8 +138,8 @@ function explainGap(
   if (neverSaved === next.first) return;
   const entries = `entries ${neverSaved} to ${next.first - 1}`;
   const outage = `${times} the backup could not be written: ${entries} were never saved`;
-  const hasBase = bases.some(({ index }) => index >= next.first - 1);
-  if (hasBase || !areOfNewest) outages.push(outage);
+  const hasFullBackup = fullBackups.some(({ index }) => index >= next.first - 1);
+  if (hasFullBackup || !areOfNewest) outages.push(outage);
   else damage.push(`${outage}, and without a new base nothing after them can be restored`);
 }
 
@@ -147,14 +147,14 @@ function explainGap(
  * Finds directories whose base is missing and whose segments do not follow an older base either.
  * Segments before the first base, and between an outage and the next base, never had one.
  */
-function missingBases(history: History): string[] {
-  const chains = chainsOf(history);
-  const indexes = new Set(history.bases.map(({ index }) => index));
+function missingFullBackups(timeline: Timeline): string[] {
+  const chains = chainsOf(timeline);
+  const indexes = new Set(timeline.fullBackups.map(({ index }) => index));
   const directories = new Set<string>();
-  for (const segment of history.segments) {
+  for (const segment of timeline.segments) {
     if (segment.directory === 0 || indexes.has(segment.directory)) continue;
     const isInChain = chains.some(
-      ({ base, end }) => segment.index > base.index && segment.index <= end.index,
+      ({ full, end }) => segment.index > full.index && segment.index <= end.index,
     );
     if (!isInChain) directories.add(dirname(segment.name));
   }

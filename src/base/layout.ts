@@ -50,13 +50,13 @@ export interface MemberLayout {
   /** What a start is working on; of no use afterwards. */
   readonly scratchDirectory: string;
   /** Empty. Until the next start, it shows that the member has begun to bootstrap its cluster. */
-  readonly foundingMark: string;
+  readonly bootstrapMark: string;
   /** The moment of a backup that the first start has restored. */
   readonly originFile: string;
   /** Empty. It shows `backup follow` that its standby has become this member. */
   readonly promotedMark: string;
   /** The lineage of the backup that this data continues, or the text `restored`. */
-  readonly descentFile: string;
+  readonly lineageFile: string;
   /** The size that `kvorum resize` has last asked this member for. */
   readonly sizeFile: string;
   /** The term and index of its last entry at that time. Earlier versions allow only a number in `sizeFile`. */
@@ -92,10 +92,10 @@ export function memberLayoutOf(memberDirectory: string, walDir = ''): MemberLayo
     backendPath: join(memberDirectory, 'backend'),
     damagedBackend: join(memberDirectory, 'backend.damaged'),
     scratchDirectory: join(memberDirectory, 'scratch'),
-    foundingMark: join(memberDirectory, 'founding'),
+    bootstrapMark: join(memberDirectory, 'founding'),
     originFile: join(memberDirectory, 'origin'),
     promotedMark: join(memberDirectory, 'promoted'),
-    descentFile: join(memberDirectory, 'descent'),
+    lineageFile: join(memberDirectory, 'descent'),
     sizeFile: join(memberDirectory, 'size'),
     sizeAskedFile: join(memberDirectory, 'size-asked'),
     removedMark: join(memberDirectory, 'removed'),

@@ -21,11 +21,11 @@ export const nowhere = (label: string, port = 2380): string[] => [
   `http://${label}.invalid:${port}`,
 ];
 
-/** See `FoundingOptions`. */
+/** See `InitialClusterOptions`. */
 export interface MemberLists {
   readonly initialMembers: readonly NamedMember[];
   readonly firstMembers?: readonly NamedMember[] | undefined;
-  readonly foundedAs?: readonly NamedMember[] | undefined;
+  readonly originalMembers?: readonly NamedMember[] | undefined;
 }
 
 interface MovedMember extends MemberLists {
@@ -47,7 +47,7 @@ export function movedLists(member: MovedMember): MemberLists | undefined {
     return {
       initialMembers: numberedMembers(newAddresses, initialMembers.length),
       firstMembers: numberedMembers(newAddresses, firstMembers.length),
-      foundedAs: firstMembers,
+      originalMembers: firstMembers,
     };
   }
   if (hasJoinedSince(member)) return undefined;
@@ -59,7 +59,7 @@ export function movedLists(member: MovedMember): MemberLists | undefined {
           ? advertisePeerUrls
           : (urlsOf(newAddresses, each.name) ?? nowhere(`unlisted-${index}`)),
     })),
-    foundedAs: initialMembers,
+    originalMembers: initialMembers,
   };
 }
 
@@ -81,9 +81,9 @@ export const unlistedText = (name: string, advertised: readonly string[]): strin
 
 /** Why a member without data cannot go by its {@link movedLists}; undefined if it can. */
 export function listProblemOf(member: MovedMember): string | undefined {
-  const { name, advertisePeerUrls, foundedAs, firstMembers, newAddresses } = member;
-  if (foundedAs === undefined || firstMembers !== undefined) return undefined;
-  const others = foundedAs.map((each) => each.name).filter((each) => each !== name);
+  const { name, advertisePeerUrls, originalMembers, firstMembers, newAddresses } = member;
+  if (originalMembers === undefined || firstMembers !== undefined) return undefined;
+  const others = originalMembers.map((each) => each.name).filter((each) => each !== name);
   const own = newAddresses?.find(({ peerUrls }) => areSameUrls(peerUrls, advertisePeerUrls));
   if (own === undefined || others.includes(own.name)) return unlistedText(name, advertisePeerUrls);
   // Some founders may have left before the move.
@@ -92,12 +92,12 @@ export function listProblemOf(member: MovedMember): string | undefined {
 }
 
 /** The way back: a restore with these keeps the cluster's id, and its first start moves it again. */
-export function asFounded<Member extends MovedMember>(member: Member): Member {
-  const { name, foundedAs, firstMembers } = member;
-  if (foundedAs === undefined) return member;
+export function withOriginalUrls<Member extends MovedMember>(member: Member): Member {
+  const { name, originalMembers, firstMembers } = member;
+  if (originalMembers === undefined) return member;
   const { length } = member.initialMembers;
-  const initialMembers = firstMembers ? numberedMembers(foundedAs, length) : foundedAs;
+  const initialMembers = firstMembers ? numberedMembers(originalMembers, length) : originalMembers;
   const advertisePeerUrls = urlsOf(initialMembers, name);
   if (initialMembers.length !== length || advertisePeerUrls === undefined) return member;
-  return { ...member, initialMembers, firstMembers: firstMembers && foundedAs, advertisePeerUrls };
+  return { ...member, initialMembers, firstMembers: firstMembers && originalMembers, advertisePeerUrls };
 }

@@ -117,7 +117,7 @@ export function usesDiscovery({ discovery }: Config): boolean {
  * list with exactly the peer URLs that it advertises, and no URL may occur twice. If the data directory
  * already has a write-ahead log, these settings are not used.
  *
- * URLs are compared as text; `verifyFounder` (src/discovery) compares their addresses.
+ * URLs are compared as text; `verifyInitialMember` (src/discovery) compares their addresses.
  * @throws StartError
  */
 export function verifyBootstrap(config: Config): InitialCluster {

@@ -16,7 +16,7 @@ import {
   startFailed,
 } from '../config/index.js';
 import { hasLog } from '../config/load.js';
-import { verifyFounder } from '../discovery/own-urls.js';
+import { verifyInitialMember } from '../discovery/own-urls.js';
 import { openAuditLog } from '../logging/audit-file.js';
 import {
   createLogger,
@@ -183,7 +183,7 @@ async function checkDataDirectory(config: Config, logger: DaemonLogger): Promise
     : 'Initialize and start etcd server';
   logger.info(message, fields);
   if (hasLog(layoutOf(dataDir, config.walDir).walDirectory)) return;
-  await verifyFounder(config, { clock: systemClock, logger });
+  await verifyInitialMember(config, { clock: systemClock, logger });
 }
 
 let stopping = false;

@@ -22,14 +22,14 @@ const RETRY_MS = 1000;
  * are resolved only if nothing else differs.
  * @throws StartError
  */
-export async function verifyFounder(
+export async function verifyInitialMember(
   config: Config,
   dependencies: OwnUrlDependencies,
 ): Promise<InitialCluster> {
   const listed = presentCluster(config).get(config.name) ?? [];
   const own = config.initialAdvertisePeerUrls;
-  const isFounder = config.initialClusterState === 'new';
-  const isSame = isFounder && (await sameUrls(own, listed, dependencies));
+  const isInitialMember = config.initialClusterState === 'new';
+  const isSame = isInitialMember && (await sameUrls(own, listed, dependencies));
   return verifyBootstrap(isSame ? { ...config, initialAdvertisePeerUrls: listed } : config);
 }
 

@@ -23,7 +23,7 @@ export function peerHandlerOf(
       return await server.membershipChanges.promoteLocally(id);
     },
     facts: () => factsOf(server),
-    standing: (question) => server.history.answer(question),
+    standing: (question) => server.timelineGuard.answer(question),
     replace: (request) => server.replacements.replace(request),
     resize: (request) => server.replacements.resize(request),
     donor: server.donor,
@@ -43,7 +43,7 @@ function factsOf(server: GuardedServer): MemberFacts {
   return {
     version: KVORUM_VERSION,
     id: server.memberId,
-    standing: server.history.standing,
+    standing: server.timelineGuard.standing,
     hasHadLeader: server.hasHadLeader,
     leader: server.leaderId,
     followers: server.followers ?? null,

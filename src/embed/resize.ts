@@ -15,7 +15,7 @@ const QUERY_TIMEOUT_MS = 5000;
  */
 export async function resize(config: Config, size: number): Promise<string[]> {
   const { initialMembers } = memberLists(config);
-  const { firstMembers = [], foundedAs } = memberLists({ ...config, clusterSize: size });
+  const { firstMembers = [], originalMembers } = memberLists({ ...config, clusterSize: size });
   const tools = { clock, logger: silentLogger, random: systemRandom };
   // Before a first installation, there is neither a cluster nor a certificate.
   const tls: PeerTls = (url) => connectTls(tlsOptions('peer', config, tools), tools)(url);
@@ -23,7 +23,7 @@ export async function resize(config: Config, size: number): Promise<string[]> {
   const queries = new ClusterQueries({ timeoutMs: QUERY_TIMEOUT_MS }, { clock, network });
   try {
     return await resizeCluster(
-      { ...config, initialMembers, firstMembers, foundedAs, size },
+      { ...config, initialMembers, firstMembers, originalMembers, size },
       { clock, queries },
     );
   } finally {

@@ -10,7 +10,7 @@ export const nameOf = ({ name, id }: Member): string => name || formatId(id);
 /** The ids of this member and of those that it reaches. */
 export function reachedBy(server: GuardedServer): Set<bigint> {
   const { memberId, peerStatistics } = server;
-  const ignored = server.history.others;
+  const ignored = server.timelineGuard.others;
   const active = [...peerStatistics].filter(
     ([id, peer]) => peer.activeSinceMs !== undefined && !ignored.includes(id),
   );
@@ -41,7 +41,7 @@ export function judgeQuorum(server: GuardedServer): { verdict: string; found: Fo
       .map(absenceOf),
   );
   const inState = (state: string): string | false => witness?.state === state && witness.reason;
-  const ignored = server.history.others.flatMap((id) => cluster.member(id) ?? []);
+  const ignored = server.timelineGuard.others.flatMap((id) => cluster.member(id) ?? []);
   const found: Found = {
     other_history: anyOf(ignored.map((member) => placeOf(member, true))),
     [server.hasHadLeader ? 'no_quorum' : 'waiting_for_members']: lacksQuorum && absent,
@@ -61,7 +61,7 @@ export function judgeQuorum(server: GuardedServer): { verdict: string; found: Fo
 
 /** A member whose log names no members yet knows them only from its flags. */
 function judgeNewMember(server: GuardedServer): { verdict: string; found: Found } {
-  const { founderGate: gate, options } = server;
+  const { bootstrapGate: gate, options } = server;
   if (gate === undefined) {
     const verdict = 'this member is new, and has not got the list of members yet';
     const others = options.initialMembers.flatMap(({ name }) =>
@@ -107,7 +107,7 @@ export function positionOf(server: GuardedServer, found: Found): Position {
       name: isSurvivor ? name : '',
       clientUrls: isSurvivor ? [...clientUrls] : [],
       isLearner,
-      hasOtherHistory: server.history.others.includes(id),
+      hasOtherHistory: server.timelineGuard.others.includes(id),
     })),
     logEnd: isSurvivor ? server.logEnd : undefined,
   };

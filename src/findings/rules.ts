@@ -15,7 +15,7 @@ const INCOMPLETE_COMPARISONS = 2;
 
 export type BackupState = Pick<
   Backup,
-  'behindMs' | 'failure' | 'damage' | 'conflict' | 'hasBase' | 'baseUnixMs'
+  'behindMs' | 'failure' | 'damage' | 'conflict' | 'hasFullBackup' | 'fullBackupUnixMs'
 >;
 
 const seconds = (durationMs: number): string => `${Math.round(durationMs / 1000)} s`;
@@ -32,16 +32,16 @@ export function ofBackup({ behindMs, failure, damage, conflict }: BackupState): 
 /** The state of the backup in a few words. It is coarse, so that all members say the same. */
 export function backupText(backup: BackupState | undefined): string {
   if (backup === undefined) return 'none (no --backup-url)';
-  const { behindMs, failure, damage, conflict, hasBase, baseUnixMs } = backup;
+  const { behindMs, failure, damage, conflict, hasFullBackup, fullBackupUnixMs } = backup;
   const states = [
     failure !== undefined && 'failing',
     damage !== undefined && 'damaged',
     conflict !== undefined && 'in conflict',
-    !hasBase && 'no full backup yet',
-    hasBase && behindMs > BACKUP_CURRENT_MS && `${seconds(behindMs)} behind`,
+    !hasFullBackup && 'no full backup yet',
+    hasFullBackup && behindMs > BACKUP_CURRENT_MS && `${seconds(behindMs)} behind`,
   ];
   const base =
-    baseUnixMs === undefined ? '' : `; last full backup ${new Date(baseUnixMs).toISOString()}`;
+    fullBackupUnixMs === undefined ? '' : `; last full backup ${new Date(fullBackupUnixMs).toISOString()}`;
   return `${states.filter(Boolean).join(', ') || 'up to date'}${base}`;
 }
 

@@ -12,7 +12,7 @@ export type HealthSource = Pick<
   'alarms' | 'isLearner' | 'linearizableRead' | 'metrics' | 'store'
 >;
 
-type BackupHealth = Pick<Backup, 'behindMs' | 'failure' | 'damage' | 'hasBase' | 'conflict'>;
+type BackupHealth = Pick<Backup, 'behindMs' | 'failure' | 'damage' | 'hasFullBackup' | 'conflict'>;
 
 /** The result of a check that has found a problem, but must not make the member unready. */
 class Warning {
@@ -108,13 +108,13 @@ function backupResult({
   behindMs,
   failure,
   damage,
-  hasBase,
+  hasFullBackup,
   conflict,
 }: BackupHealth): string | Warning {
   const behind = `${(behindMs / 1000).toFixed(1)} s behind`;
   const problems: string[] = [];
   if (damage !== undefined) problems.push(`it cannot be restored: ${damage}`);
-  else if (!hasBase) problems.push('it has no base yet');
+  else if (!hasFullBackup) problems.push('it has no base yet');
   if (failure !== undefined) problems.push(`its location cannot be used: ${failure}`);
   if (conflict !== undefined) problems.push(conflict);
   return problems.length === 0 ? behind : new Warning([behind, ...problems].join('; '));

@@ -49,15 +49,15 @@ export class Inbox {
 /** Sorts the appends in `batch` by term and index; other messages keep their positions. */
 export function orderAppends(batch: Message[]): void {
   const places: number[] = [];
-  let isOrdered = true;
+  let isListed = true;
   let last: Message | undefined;
   batch.forEach((message, place) => {
     if (message.type !== MessageType.append) return;
-    if (last !== undefined && compareAppends(last, message) > 0) isOrdered = false;
+    if (last !== undefined && compareAppends(last, message) > 0) isListed = false;
     last = message;
     places.push(place);
   });
-  if (isOrdered) return;
+  if (isListed) return;
   const appends = places.map((place) => batch[place] as Message).sort(compareAppends);
   places.forEach((place, rank) => {
     batch[place] = appends[rank] as Message;

@@ -1,5 +1,5 @@
 import { dirname } from 'node:path';
-import type { BackupSource, BaseImage, Descent, Position, StoreHash } from '../backup/index.js';
+import type { BackupSource, StoreImage, Provenance, Position, StoreHash } from '../backup/index.js';
 import type { Clock } from '../base/clock.js';
 import { type MemberLayout, memberLayoutOf } from '../base/layout.js';
 import { formatId } from '../membership/index.js';
@@ -15,11 +15,11 @@ import { DatabaseSnapshot } from './snapshots/database-snapshot.js';
 import type { LogHolds } from './snapshots/index.js';
 import { isForcedRemoval } from './state/log-membership.js';
 
-/** The content of `descentFile` until the member has a history in a backup. */
+/** The content of `lineageFile` until the member has a history in a backup. */
 export const RESTORED = 'restored';
 
 /** The lineage file has twenty bytes, so this is ample. */
-const MAX_DESCENT_BYTES = 1024;
+const MAX_LINEAGE_BYTES = 1024;
 
 export interface MemberBackupSourceDependencies {
   readonly holds: LogHolds;
@@ -119,11 +119,11 @@ export class MemberBackupSource implements BackupSource {
     return found.slice(0, last - first + 1);
   }
 
-  async recallDescent(): Promise<Descent> {
+  async readProvenance(): Promise<Provenance> {
     const { disk, log } = this.#data;
-    const { descentFile, originFile, promotedMark } = this.#layout;
-    if (log.bootstrapPeers.length > 0) return 'founded';
-    const bytes = await readWholeFile(disk, descentFile, MAX_DESCENT_BYTES).catch(() => []);
+    const { lineageFile, originFile, promotedMark } = this.#layout;
+    if (log.bootstrapPeers.length > 0) return 'bootstrapped';
+    const bytes = await readWholeFile(disk, lineageFile, MAX_LINEAGE_BYTES).catch(() => []);
     const text = Buffer.from(bytes).toString();
     if (text !== RESTORED) return /^[0-9TZ.]+$/.test(text) ? { root: text } : 'unknown';
     if (await disk.exists(originFile)) return 'unattended';
@@ -131,7 +131,7 @@ export class MemberBackupSource implements BackupSource {
   }
 
   rememberRoot(root: string): Promise<void> {
-    return writeSmallFile(this.#data.disk, this.#layout.descentFile, root);
+    return writeSmallFile(this.#data.disk, this.#layout.lineageFile, root);
   }
 
   get #layout(): MemberLayout {
@@ -154,7 +154,7 @@ export class MemberBackupSource implements BackupSource {
     return this.#data.state.store.hashByRevision(0);
   }
 
-  async openBase(): Promise<BaseImage> {
+  async openImage(): Promise<StoreImage> {
     const { clock } = this.#dependencies;
     const frozen = await this.#data.state.backend.freeze();
     // Writes went on until then: the position is that of the state, or one soon after.

@@ -24,6 +24,6 @@ export { KvorumServer } from './server.js';
 export type { WitnessStatus } from './services/witness/index.js';
 export { DatabaseSnapshot } from './snapshots/database-snapshot.js';
 export { AlarmType } from './state/alarms.js';
-export { clusterIdOf } from './state/founding.js';
+export { clusterIdOf } from './state/initial-cluster.js';
 export { leaseGrantCost, putCost, txnCost } from './state/quota.js';
-export { announcedVersion, isKnownAt } from './state/releases.js';
+export { announcedVersion, supports } from './state/releases.js';

@@ -52,10 +52,10 @@ export const CONFIG_OPTIONS = [
 export interface ServerOptions extends Pick<Config, (typeof CONFIG_OPTIONS)[number]> {
   /** The founding members of a new cluster, including this one. Ignored if a log exists. */
   readonly initialMembers: readonly InitialMember[];
-  /** Only with `--cluster-size`; see `FoundingOptions`. */
+  /** Only with `--cluster-size`; see `InitialClusterOptions`. */
   readonly firstMembers?: readonly InitialMember[] | undefined;
-  /** Only with `--new-addresses`; see `FoundingOptions`. */
-  readonly foundedAs?: readonly InitialMember[] | undefined;
+  /** Only with `--new-addresses`; see `InitialClusterOptions`. */
+  readonly originalMembers?: readonly InitialMember[] | undefined;
   /** Where the members are now (`start/new-addresses.ts`). */
   readonly newAddresses?: readonly InitialMember[] | undefined;
   readonly newAddressesBackup?: string | undefined;

@@ -16,7 +16,7 @@ import {
 } from '../proto/generated/membershippb.js';
 import { RequestKind } from '../proto/internal-request.js';
 import type { ProposalCallback, Proposals } from './replication/proposals.js';
-import { isKnownAt } from './state/releases.js';
+import { supports } from './state/releases.js';
 
 export interface OwnRequestsDependencies {
   readonly proposals: Pick<Proposals, 'submit' | 'submitInBothForms' | 'proposeAsLeader'>;
@@ -46,7 +46,7 @@ export class OwnRequests {
     const { proposals, auth } = this.#dependencies;
     const kind = RequestKind.clusterVersionSet;
     const body = ClusterVersionSetRequest.encode({ ver });
-    if (isKnownAt(ver, 'clusterRequests') === true) return this.#submit(kind, body);
+    if (supports(ver, 'clusterRequests') === true) return this.#submit(kind, body);
     return applied((settle) => proposals.submitInBothForms(kind, body, auth.ownRequester, settle));
   }
 

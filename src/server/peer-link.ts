@@ -40,7 +40,7 @@ export interface PeerLinkDependencies {
   readonly leaderLoss: Pick<LeaderLoss, 'refused'>;
 }
 
-/** Decides whose messages reach Raft (`start/history-guard.ts`). */
+/** Decides whose messages reach Raft (`start/timeline-guard.ts`). */
 export interface MessageGuard {
   /** Those that pass now. It may pass others to {@link PeerLink.deliver} later. */
   admit(messages: readonly Message[]): readonly Message[];

@@ -59,7 +59,7 @@ import { StateDonor } from './snapshots/state-donor.js';
 import type { Alarms } from './state/alarms.js';
 import type { DowngradeState } from './state/downgrade-state.js';
 import type { Quota } from './state/quota.js';
-import { announcedVersion, isKnownAt } from './state/releases.js';
+import { announcedVersion, supports } from './state/releases.js';
 import { Downgrades, VersionMonitor } from './version/index.js';
 
 /** Timeout of requests to other members. */
@@ -435,7 +435,7 @@ export class KvorumServer {
       callback(new EtcdError('UserEmpty'), undefined);
       return;
     }
-    const isReadByAll = isKnownAt(this.cluster.version, 'unusualEncodings') === true;
+    const isReadByAll = supports(this.cluster.version, 'unusualEncodings') === true;
     const request = isReadByAll ? body : canonicalRequest(kind, body);
     this.raft.proposals.submit(kind, request, requester, callback);
   }

@@ -2,7 +2,7 @@
 
 import { dirname, join, resolve, sep } from 'node:path';
 import { DAMAGED_MEMBER, layoutOf, memberLayoutOf, UNFINISHED_MEMBER } from '../base/layout.js';
-import { asFounded } from '../base/new-addresses.js';
+import { withOriginalUrls } from '../base/new-addresses.js';
 import { shellLine } from '../base/shell-line.js';
 import type { ServerOptions } from '../server/options.js';
 import { syncMarkPath, walExists } from '../storage/wal/index.js';
@@ -78,14 +78,14 @@ async function lastCopyAdvice(
   mayHaveOthers: boolean,
 ): Promise<Record<'salvage' | 'restore', string>> {
   const { name, advertisePeerUrls: peerUrls, backupUrl, dataDir, initialClusterToken } = options;
-  const { founders, isExisting } = flags;
+  const { initialNames, isExisting } = flags;
   // Restore with the same initial members if possible. That keeps the cluster id, by which peers,
   // backup and standbys know the cluster.
   const isOneOfSeveral =
     (mayHaveOthers || flags.isNumbered) &&
     !isExisting &&
-    founders.length > 1 &&
-    founders.includes(name);
+    initialNames.length > 1 &&
+    initialNames.includes(name);
   const member = isOneOfSeveral ? options : { ...options, initialMembers: [{ name, peerUrls }] };
   const whole = isOneOfSeveral
     ? 'the cluster (stop all founders, and run it on each, with its name and URLs)'
@@ -102,8 +102,8 @@ async function lastCopyAdvice(
   const steps = [restoreLine(`snapshot restore ${file} ${RAISE_REVISIONS}`, member, situation)];
   // A restored member would continue the main lineage of its backup. The salvaged data may belong
   // to another lineage, so keep the file that records it.
-  if (backupUrl && (await disk.exists(layout.descentFile)))
-    steps.push(shellLine('cp', memberLayoutOf(aside).descentFile, layout.descentFile));
+  if (backupUrl && (await disk.exists(layout.lineageFile)))
+    steps.push(shellLine('cp', memberLayoutOf(aside).lineageFile, layout.lineageFile));
   const saved = backupUrl
     ? backupSource(options, [backupUrl])
     : `snapshot restore FILE ${RAISE_REVISIONS}`;
@@ -206,7 +206,7 @@ function directoryFlags({ dataDir, walDir }: AdviceOptions): string {
 }
 
 function memberFlags(present: ServerOptions): string {
-  const options = asFounded(present);
+  const options = withOriginalUrls(present);
   const { firstMembers, initialMembers } = options;
   const cluster = (firstMembers ?? initialMembers).flatMap(({ name, peerUrls }) =>
     peerUrls.map((url) => `${name}=${url}`),

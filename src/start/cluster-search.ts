@@ -4,7 +4,7 @@ import { formatId } from '../membership/index.js';
 import type { SavedCluster } from '../server/options.js';
 import { decodeRecord, RECORD_NAME } from '../server/services/witness/stored-record.js';
 import { TimedRecords } from '../server/services/witness/timed-records.js';
-import { changedSizeOf, foundingOf } from '../server/state/founding.js';
+import { changedSizeOf, initialClusterOf } from '../server/state/initial-cluster.js';
 import type { Start } from './context.js';
 import { NOTHING, type PeerFacts, type Surroundings } from './facts.js';
 import { identify } from './identity.js';
@@ -69,9 +69,9 @@ export class ClusterSearch {
         isQuiet = await this.#askAll();
       }
       this.#isBackupRead = isQuiet && this.#known.backupProblem === '';
-      if (isQuiet) this.#learn({ hasSeenFounding: true });
+      if (isQuiet) this.#learn({ hasSeenBootstrap: true });
     }
-    if (!flags.isExisting && flags.founders.length === 1) await this.#askWitness();
+    if (!flags.isExisting && flags.initialNames.length === 1) await this.#askWitness();
     return this.#known;
   }
 
@@ -93,7 +93,7 @@ export class ClusterSearch {
     }
     const { calls = [] } = announcer ?? {};
     await this.#remember(withCalls(this.#remembered, calls, options));
-    const foreign = calls.find(({ clusterId }) => clusterId !== foundingOf(options).clusterId);
+    const foreign = calls.find(({ clusterId }) => clusterId !== initialClusterOf(options).clusterId);
     if (isFirst && this.#remembered === undefined && foreign !== undefined) {
       const fields = {
         'remote-peer-urls': foreign.peerUrls,
@@ -153,7 +153,7 @@ export class ClusterSearch {
 
   async #ask(member: Named): Promise<PeerFacts> {
     const { options, queries } = this.#start;
-    const { clusterId } = foundingOf(options);
+    const { clusterId } = initialClusterOf(options);
     let problem = '';
     for (const url of member.peerUrls) {
       try {
@@ -171,7 +171,7 @@ export class ClusterSearch {
         if (stage === 'running' && this.#known.knownClusterIds?.includes(standing.clusterId))
           return answer;
         if (stage === 'blank' && member.namedBy !== 'flags')
-          return { ...answer, foundsOther: standing.founds === true };
+          return { ...answer, bootstrapsOther: standing.founds === true };
         problem = `its cluster, ${formatId(standing.clusterId)}, has another --initial-cluster or token`;
       } catch (error) {
         problem = errorText(error);
@@ -184,7 +184,7 @@ export class ClusterSearch {
     const start = this.#start;
     const { backup, options, layout, scope, logger } = start;
     if (backup === undefined) return 'none';
-    const own = formatId(foundingOf(options).clusterId);
+    const own = formatId(initialClusterOf(options).clusterId);
     const find = async (): Promise<Surroundings['backup']> => {
       for await (const _ of listPieces(backup, scope, own)) return 'saved';
       return 'none';
@@ -195,10 +195,10 @@ export class ClusterSearch {
     if (found === undefined) return 'unreadable';
     this.#savedId = found === 'saved' ? own : '';
     try {
-      const histories = await readCatalog(backup, scope);
+      const timelines = await readCatalog(backup, scope);
       const other = await findSavedCluster(
         backup,
-        histories,
+        timelines,
         options,
         layout.scratchDirectory,
         start,
@@ -240,7 +240,7 @@ export class ClusterSearch {
   async #askWitness(): Promise<void> {
     const { witness, options, logger, scope } = this.#start;
     if (witness === undefined) return;
-    const { memberId } = foundingOf(options);
+    const { memberId } = initialClusterOf(options);
     try {
       const found = await new TimedRecords(witness.records, scope).read(RECORD_NAME);
       const listed = (found && decodeRecord(found.bytes))?.members ?? [];
@@ -267,7 +267,7 @@ export function announceOrigin(
   progress.origin = origin;
   const stage = origin === '' ? 'blank' : 'prepared';
   announcer?.announce({
-    clusterId: foundingOf(options).clusterId,
+    clusterId: initialClusterOf(options).clusterId,
     stage,
     origin,
     size: changedSizeOf(options),

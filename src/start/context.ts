@@ -61,7 +61,7 @@ export function beginStart(options: ServerOptions, dependencies: MemberDataDepen
     ...{ options, layout, disk, metrics, snapshotter, queries, scope },
     flags: {
       name: options.name,
-      founders: options.initialMembers.map(({ name }) => name).sort(),
+      initialNames: options.initialMembers.map(({ name }) => name).sort(),
       isExisting: options.initialClusterState === 'existing',
       autoReplace: options.autoReplace === true,
       isNumbered: options.firstMembers !== undefined,

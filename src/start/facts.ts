@@ -14,14 +14,14 @@ export const UNKNOWN_ORIGIN = 'unknown';
 /**
  * The origin of the same state with authentication enabled (`initial-auth.ts`), and the reverse.
  */
-export const closedOrigin = (origin: string): string => `closed ${origin}`;
+export const originWithAuth = (origin: string): string => `closed ${origin}`;
 export const plainOrigin = (origin: string): string => origin.replace(/^closed /, '');
 
 /** The directory of a member that has never voted or acknowledged an entry. */
 export interface BlankDirectory {
   readonly kind: 'blank';
   /** An earlier start began to bootstrap a cluster, with other flags than today's. */
-  readonly hasOtherFounding: boolean;
+  readonly hasOtherBootstrap: boolean;
 }
 
 export interface WholeDirectory {
@@ -36,11 +36,11 @@ export interface WholeDirectory {
   /** Set if its cluster continues on another timeline: how this member found that out. */
   readonly outdatedBy?: string | undefined;
   /** The value of `--force-new-cluster-once` that matches the end of its Raft log. */
-  readonly occasion: string;
+  readonly forceToken: string;
   /**
    * Whether `--force-new-cluster-once` is unset, matches the end of this member's log, or does not.
    */
-  readonly order: 'none' | 'current' | 'outdated';
+  readonly forceOnce: 'none' | 'current' | 'outdated';
   readonly address?: ChangedAddress | undefined;
 }
 
@@ -55,11 +55,11 @@ export interface ChangedAddress {
    * - `move`: it lists the advertised URLs, so the member moves there.
    * - `mistaken`: it has not been applied, and does not list them.
    */
-  readonly order: 'none' | 'move' | 'mistaken';
+  readonly flag: 'none' | 'move' | 'mistaken';
   /** The names of all members. */
   readonly members: readonly string[];
   /** The value that `--new-addresses-backup` must be set to; '' if it already has it. */
-  readonly missingBackupWord: string;
+  readonly requiredBackupConfirmation: string;
 }
 
 /** The answer from one address of `--new-addresses`. */
@@ -71,7 +71,7 @@ export interface MoveAnswer extends InitialMember {
    * - `diverged`: it is on another timeline.
    * - `silent`: no member of this cluster with data answers there.
    */
-  readonly says: 'yes' | 'come' | 'no' | 'parted' | 'nothing';
+  readonly reply: 'same-list' | 'expects-us' | 'other-list' | 'diverged' | 'silent';
   /** It has completed the move without this member. */
   readonly hasArrived?: boolean;
   readonly problem: string;
@@ -91,7 +91,7 @@ export interface DamagedDirectory {
    * - `complete`: it was truncated, but its files still have every entry.
    * - `partial`: the first entries are gone.
    */
-  readonly history: 'short' | 'complete' | 'partial';
+  readonly wal: 'short' | 'complete' | 'partial';
   readonly hasOthers: boolean;
 }
 
@@ -115,7 +115,7 @@ export type DirectoryFacts =
 export interface StartFlags {
   readonly name: string;
   /** The names of `--initial-cluster`, sorted. */
-  readonly founders: readonly string[];
+  readonly initialNames: readonly string[];
   readonly isExisting: boolean;
   readonly autoReplace: boolean;
   /** `--cluster-size` */
@@ -140,7 +140,7 @@ export interface PeerFacts extends InitialMember {
   readonly problem: string;
   readonly clusterId?: bigint;
   /** It has no data either, and its flags would bootstrap another cluster than this member's. */
-  readonly foundsOther?: boolean;
+  readonly bootstrapsOther?: boolean;
   /**
    * It serves a cluster that has replaced this member's, by a restore or by removing this member.
    */
@@ -171,7 +171,7 @@ export interface Surroundings {
    */
   readonly clusterWithout: '' | 'as-new' | 'older';
   /** Since this start began, all other members have reported that they never had a leader. */
-  readonly hasSeenFounding: boolean;
+  readonly hasSeenBootstrap: boolean;
   /** This directory is a copy: its member is running at another address. */
   readonly isCopy?: boolean;
   /** It has not moved: its old and new URLs lead to the same address. */
@@ -194,7 +194,7 @@ export const NOTHING: Surroundings = {
   witnessed: [],
   isReplaceable: false,
   clusterWithout: '',
-  hasSeenFounding: false,
+  hasSeenBootstrap: false,
 };
 
 export type RepairKind = 'repair-from-log' | 'repair-from-peer' | 'repair-from-backup';

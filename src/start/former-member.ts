@@ -4,7 +4,7 @@
  */
 import type { Scope } from '../base/scope.js';
 import type { ClusterQueries } from '../peer/index.js';
-import { clusterIdOf, type FoundingOptions } from '../server/state/founding.js';
+import { clusterIdOf, type InitialClusterOptions } from '../server/state/initial-cluster.js';
 import { identify, type OwnData } from './identity.js';
 
 /** Members that start at the same time need this long before they answer each other. */
@@ -17,7 +17,7 @@ const PATIENCE_MS = 3000;
  */
 export function findClusterWithout(
   data: OwnData,
-  options: FoundingOptions & { readonly believesFirst: boolean },
+  options: InitialClusterOptions & { readonly trustsFirstAnswer: boolean },
   { queries, scope }: { readonly queries: ClusterQueries; readonly scope: Scope },
 ): Promise<number | undefined> {
   return new Promise((resolve) => {
@@ -28,12 +28,12 @@ export function findClusterWithout(
     };
     const isWithout = async (url: string): Promise<boolean> => {
       const { relation, standing } = await identify(url, data, queries);
-      if (relation === 'other-history') return true;
+      if (relation === 'other-timeline') return true;
       // This disk may be from a cluster with an earlier token.
       if (relation === 'other-cluster') return standing.clusterId === clusterIdOf(options);
       const { members } = await queries.members(url);
       const isListed = members.some(({ id }) => id === data.log.memberId);
-      if (isListed && options.believesFirst) end();
+      if (isListed && options.trustsFirstAnswer) end();
       return !isListed && standing.clusterId === clusterIdOf(options);
     };
     const ask = async (url: string): Promise<void> => {

@@ -5,10 +5,10 @@ import type { ServerDependencies, ServerOptions } from '../server/options.js';
 import { KvorumServer } from '../server/server.js';
 import { outdatedAdvice } from './advice.js';
 import { findClusterWithout } from './former-member.js';
-import { FounderGate } from './founders.js';
-import { HistoryGuard } from './history-guard.js';
+import { BootstrapGate } from './bootstrap-gate.js';
+import { TimelineGuard } from './timeline-guard.js';
 import { rememberCluster } from './known-cluster.js';
-import { occasionOf } from './occasion.js';
+import { forceTokenOf } from './force-token.js';
 import { openMemberData } from './open-member.js';
 import { hasHadLeader } from './raft-log.js';
 
@@ -20,8 +20,8 @@ const ASK_IF_REMOVED_MS = 1000;
  */
 export class GuardedServer extends KvorumServer {
   /** Knows which members are on this member's timeline, and answers their questions about it. */
-  readonly history: HistoryGuard;
-  #gate: FounderGate | undefined;
+  readonly timelineGuard: TimelineGuard;
+  #gate: BootstrapGate | undefined;
 
   /**
    * Opens the data directory. The member then answers requests of other members, but does not take part in the
@@ -49,12 +49,12 @@ export class GuardedServer extends KvorumServer {
     super(options, dependencies, data);
     const { scope, logger, queries } = this;
     const { driver, peers, diskLog } = this.raft;
-    this.history = new HistoryGuard(
+    this.timelineGuard = new TimelineGuard(
       options,
       { log: data.log, state: data.state, diskLog },
       { scope, logger, queries, driver, peers, exclude: (reason) => this.#exclude(reason) },
     );
-    peers.attach(this.history);
+    peers.attach(this.timelineGuard);
   }
 
   /**
@@ -66,7 +66,7 @@ export class GuardedServer extends KvorumServer {
   async start(): Promise<void> {
     const { options, scope, raft } = this;
     // 1. Find out who is on another timeline. Until then, this member does not campaign.
-    const identified = this.history.start();
+    const identified = this.timelineGuard.start();
     scope.spawn(identified);
     // 2. Check the data and the witness. That may wait for a silent member, so dial the others now: one that
     //    has lost its data learns from our calls that its cluster exists.
@@ -91,7 +91,7 @@ export class GuardedServer extends KvorumServer {
   }
 
   /** Set while this member has no data, and waits for the answers of the other initial members. */
-  get founderGate(): Pick<FounderGate, 'failureOf' | 'hasFoundData'> | undefined {
+  get bootstrapGate(): Pick<BootstrapGate, 'failureOf' | 'hasFoundData'> | undefined {
     return this.#gate;
   }
 
@@ -104,13 +104,13 @@ export class GuardedServer extends KvorumServer {
   get logEnd(): { readonly term: number; readonly index: number; readonly occasion: string } {
     const { storage } = this.data.log;
     const index = storage.lastIndex();
-    const occasion = occasionOf(this.options.name, storage, this.store.revision);
+    const occasion = forceTokenOf(this.options.name, storage, this.store.revision);
     return { term: storage.term(index) ?? 0, index, occasion };
   }
 
   /** While there is no leader, asks every second whether this member was removed. */
   #stopIfRemoved(): void {
-    const options = { ...this.options, believesFirst: false };
+    const options = { ...this.options, trustsFirstAnswer: false };
     this.scope.setTimeout(async () => {
       if (this.hasRecentLeader) return;
       if ((await findClusterWithout(this.data, options, this)) === undefined) this.#stopIfRemoved();
@@ -124,7 +124,7 @@ export class GuardedServer extends KvorumServer {
       rememberCluster({ clusterId, members: [] }, { options, disk });
     const tools = { ...this.dependencies, clock: scope, remember };
     try {
-      this.#gate = new FounderGate(options, this.data.log, tools);
+      this.#gate = new BootstrapGate(options, this.data.log, tools);
       const hasRestored = await this.#gate.opened();
       this.#gate = undefined;
       if (scope.isClosed) return;

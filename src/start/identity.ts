@@ -17,7 +17,7 @@ import type { Random } from '../base/random.js';
 import { clusterId, type Landmark, memberId } from '../membership/index.js';
 import type { ClusterQueries, CommittedEntry, Standing, StandingQuestion } from '../peer/index.js';
 import { type Entry, EntryType, type MemoryStorage, NO_NODE } from '../raft/index.js';
-import { FOUNDING_TERM } from '../recovery/directory/founding-log.js';
+import { BOOTSTRAP_TERM } from '../recovery/directory/initial-wal.js';
 import type { MemberData, RaftLog } from '../server/member-data.js';
 import type { DiskLog } from '../server/replication/disk-log.js';
 import { RESTORE_KEY } from '../server/state/state.js';
@@ -25,9 +25,9 @@ import { Bucket } from '../storage/backend/index.js';
 import { EMPTY_ORIGIN } from './facts.js';
 
 /** The smallest jump of the term: more than a cluster reaches by elections. */
-export const LEAST_LEAP = 1_000_000;
+export const MIN_TERM_JUMP = 1_000_000;
 /** A random part of the jump, so that two copies of one cluster reach different terms. */
-const LEAP_SPREAD = 100_000_000;
+const TERM_JUMP_SPREAD = 100_000_000;
 /** Restored clusters begin between this term and its double, beyond all others and within 31 bits. */
 const RESTORED_TERMS = 1_000_000_000;
 /**
@@ -35,7 +35,7 @@ const RESTORED_TERMS = 1_000_000_000;
  */
 const SAME_RESTORE_TERMS = 1000;
 /** Keeps an answer short. The entry of the last move is always included. */
-const MAX_TOLD_TERMS = 16;
+const MAX_REPORTED_TERMS = 16;
 /**
  * A new leader appends an empty entry. The search for the last request skips at most this many
  * entries.
@@ -54,7 +54,7 @@ export interface Identified {
    *   compared.
    * - `no-data`: it has this cluster's id, but neither data nor a leader so far.
    */
-  readonly relation: 'same' | 'no-data' | 'other-history' | 'other-cluster';
+  readonly relation: 'same' | 'no-data' | 'other-timeline' | 'other-cluster';
   readonly standing: Standing;
 }
 
@@ -79,8 +79,8 @@ export async function identify(
       : Number.POSITIVE_INFINITY,
   };
   const index = before?.landmarks.find(({ checksum }) => checksum !== undefined)?.index;
-  const told = await queries.standing(url, { asker: data && introduce(data), index });
-  const standing: Standing = told ?? {
+  const reported = await queries.standing(url, { asker: data && introduce(data), index });
+  const standing: Standing = reported ?? {
     clusterId: (await queries.members(url)).clusterId,
     stage: 'running',
     origin: '',
@@ -92,7 +92,7 @@ export async function identify(
   const { landmarks = [], history } = standing;
   const asked = landmarks.filter(({ checksum }) => checksum !== undefined);
   const entries = await Promise.all(asked.map((each) => readLandmark(data, each.index)));
-  const isParted =
+  const hasDiverged =
     contradict([...before.landmarks, ...entries.flat()], landmarks) ||
     // We had already served at an index at which it says that we never had, so its cluster was
     // bootstrapped again. This shows even if both WALs are truncated.
@@ -106,7 +106,7 @@ export async function identify(
         { revision: data.state.cluster.restoredRevision, landmarks: before.landmarks },
         { revision: history.restoredRevision, landmarks },
       ));
-  return answer(isParted ? 'other-history' : 'same');
+  return answer(hasDiverged ? 'other-timeline' : 'same');
 }
 
 function introduce({
@@ -150,16 +150,16 @@ interface Beginning {
 function areOfTwoRestores(a: Beginning, b: Beginning): boolean {
   const [termOfA = 0, termOfB = 0] = [a, b].map(({ revision, landmarks }) => {
     const term = landmarks.at(-1)?.term ?? 0;
-    return term > FOUNDING_TERM || revision === 0 ? term : restoredTerm(revision);
+    return term > BOOTSTRAP_TERM || revision === 0 ? term : restoredTerm(revision);
   });
   if (a.revision === b.revision || Math.abs(termOfA - termOfB) < SAME_RESTORE_TERMS) return false;
   if (a.revision > 0 && b.revision > 0) return true;
   const [revision, term] = a.revision > 0 ? [a.revision, termOfB] : [b.revision, termOfA];
-  return term > FOUNDING_TERM && term < restoredTerm(revision);
+  return term > BOOTSTRAP_TERM && term < restoredTerm(revision);
 }
 
 /** What the WAL shows of a member's timeline when its store is damaged. */
-export interface LogHistory {
+export interface LogSummary {
   /** The term of its last vote or leader. */
   readonly term: number;
   readonly committedIndex: number;
@@ -168,11 +168,11 @@ export interface LogHistory {
 }
 
 /** Whether a store that ends with this entry must be from another timeline than the log. */
-export function isForeignState(entry: Landmark, log: LogHistory): boolean {
+export function isForeignState(entry: Landmark, log: LogSummary): boolean {
   const index = Math.min(entry.index, log.committedIndex);
   const term = log.termOf(index);
   if (term !== undefined && contradict([{ index, term }], [entry])) return true;
-  if (log.termOf(entry.index) === entry.term || log.mayMove || log.term <= FOUNDING_TERM)
+  if (log.termOf(entry.index) === entry.term || log.mayMove || log.term <= BOOTSTRAP_TERM)
     return false;
   return isOfRestore(Math.max(entry.term, log.term)) && !isNear(entry.term, log.term);
 }
@@ -180,7 +180,7 @@ export function isForeignState(entry: Landmark, log: LogHistory): boolean {
 export const isOfRestore = (term: number): boolean => term >= RESTORED_TERMS;
 
 /** Whether two terms are so close that no jump lies between them. */
-export const isNear = (a: number, b: number): boolean => Math.abs(a - b) < LEAST_LEAP / 2;
+export const isNear = (a: number, b: number): boolean => Math.abs(a - b) < MIN_TERM_JUMP / 2;
 
 /**
  * Whether a cluster with these members may have been bootstrapped with this token. If not, the
@@ -208,7 +208,7 @@ const lastTermOf = (storage: MemoryStorage): number => storage.term(storage.last
 /** A term that no other copy of this log will reach. */
 export function distantTerm(storage: MemoryStorage, random: Random): number {
   const from = Math.max(storage.initialState().hardState.term, lastTermOf(storage));
-  return from + LEAST_LEAP + random.below(LEAP_SPREAD);
+  return from + MIN_TERM_JUMP + random.below(TERM_JUMP_SPREAD);
 }
 
 /**
@@ -222,7 +222,7 @@ const restoredTerm = (revision: number): number =>
  * Raises the term durably. This is safe: to Raft, it looks like many elections in which this member
  * did not vote.
  */
-export async function leapTo(term: number, { storage, wal }: RaftLog): Promise<void> {
+export async function jumpToTerm(term: number, { storage, wal }: RaftLog): Promise<void> {
   const { hardState: before } = storage.initialState();
   if (before.term >= term) return;
   const hardState = { term, vote: NO_NODE, commit: before.commit };
@@ -237,9 +237,9 @@ export async function leapTo(term: number, { storage, wal }: RaftLog): Promise<v
  * Begins a new timeline for restored data. The first start does this, because the restore itself
  * may have been made by etcd's `etcdutl`. It can be repeated until there is a leader.
  */
-export async function beginRestoredHistory({ log, state }: OwnData): Promise<void> {
+export async function beginRestoredTimeline({ log, state }: OwnData): Promise<void> {
   const { backend, cluster, store } = state;
-  await leapTo(restoredTerm(store.revision), log);
+  await jumpToTerm(restoredTerm(store.revision), log);
   if (cluster.restoredRevision === store.revision) return;
   backend.put(Bucket.cluster, RESTORE_KEY, Buffer.from(String(store.revision)));
   backend.closeGroup();
@@ -258,7 +258,7 @@ export function landmarksOf({ log: { storage }, state }: OwnData): CommittedEntr
   let index = Math.min(storage.initialState().hardState.commit, storage.lastIndex());
   const request = lastRequest(storage, Math.max(index, backend.consistentIndex));
   if (request !== undefined) found.push(landmarkOf(request));
-  for (let count = 0; count < MAX_TOLD_TERMS && index > 0; count++) {
+  for (let count = 0; count < MAX_REPORTED_TERMS && index > 0; count++) {
     const term = storage.term(index);
     if (term === undefined) break;
     const first = firstOfTerm(storage, { index, term });
@@ -323,10 +323,10 @@ function firstOfTerm(storage: MemoryStorage, { index, term }: Landmark): number 
  */
 export function compareAge(
   data: OwnData,
-  told: readonly Landmark[],
+  reported: readonly Landmark[],
 ): 'behind' | 'ahead' | 'unproven' {
   const { storage } = data.log;
-  const last = told.at(-1);
+  const last = reported.at(-1);
   if (last === undefined) return 'behind';
   const hasNoMore = landmarksOf(data).every(({ index }) => index <= last.index);
   if (lastTermOf(storage) <= last.term && hasNoMore) return 'behind';
@@ -355,7 +355,7 @@ export function hasTakenOver(
   if (history?.leader !== 'now' || relation === 'no-data') return false;
   if (relation !== 'other-cluster' && history.hasRemovedAsker) return true;
   const hasToken =
-    relation === 'other-history' || standing.clusterId === loneId(history.peerUrls, token);
+    relation === 'other-timeline' || standing.clusterId === loneId(history.peerUrls, token);
   // A cached DNS answer may lead to a member of any cluster.
   const isThatVoter = history.peerUrls.some((url) => peerUrls.includes(url));
   const isOtherRestore = ![0, state.cluster.restoredRevision].includes(history.restoredRevision);

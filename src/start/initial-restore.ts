@@ -2,14 +2,14 @@ import {
   BackupError,
   type BackupStorage,
   findForeignFiles,
-  type History,
+  type Timeline,
   hasPiece,
   type Moment,
   MomentError,
   newestRevisionOf,
   planRestore,
   readCatalog,
-  withoutIdleHistories,
+  withoutIdleTimelines,
 } from '../backup/index.js';
 import type { Clock } from '../base/clock.js';
 import type { Logger } from '../base/logger.js';
@@ -18,7 +18,7 @@ import { restoreBackup } from '../recovery/backup/restore-backup.js';
 import { chooseRevisionBump } from '../recovery/backup/revision-bump.js';
 import { BootstrapError } from '../server/errors.js';
 import type { Restorer, SavedCluster } from '../server/options.js';
-import { foundingOf } from '../server/state/founding.js';
+import { initialClusterOf } from '../server/state/initial-cluster.js';
 import type { Disk } from '../storage/disk.js';
 import { type AddressOptions, findSavedCluster, readSavedCluster } from './saved-cluster.js';
 import { findSuccessor } from './successor.js';
@@ -84,7 +84,7 @@ export class InitialRestore implements Restorer {
     if (!this.#options.isOptional) return false;
     const { storage, hiddenStorage, clock, logger } = this.#dependencies;
     return await explained(async () => {
-      const saved = await withoutIdleHistories(storage, await readCatalog(storage, clock));
+      const saved = await withoutIdleTimelines(storage, await readCatalog(storage, clock));
       if (saved.length > 0 || (await readCatalog(hiddenStorage, clock)).length > 0) return false;
       const { notes, unknown } = await this.#findForeignFiles();
       if (unknown !== undefined) return false;
@@ -124,20 +124,20 @@ export class InitialRestore implements Restorer {
 
   savedCluster(scratchDirectory: string): Promise<SavedCluster | undefined> {
     const { storage, clock } = this.#dependencies;
-    const { clusterId, members } = foundingOf(this.#options);
+    const { clusterId, members } = initialClusterOf(this.#options);
     const ownUrls = members.flatMap(({ peerUrls }) => peerUrls);
     return explained(async () => {
-      const histories = await readCatalog(storage, clock);
-      if (histories.length === 0) return undefined;
+      const timelines = await readCatalog(storage, clock);
+      if (timelines.length === 0) return undefined;
       const options = this.#options;
       this.#atAddress = await findSavedCluster(
         storage,
-        histories,
+        timelines,
         options,
         scratchDirectory,
         this.#dependencies,
       );
-      const cluster = this.#chooseCluster(histories, formatId(clusterId));
+      const cluster = this.#chooseCluster(timelines, formatId(clusterId));
       this.#cluster = cluster;
       const saved = await readSavedCluster(storage, cluster, scratchDirectory, this.#dependencies);
       const savedUrls = saved?.members.flatMap(({ peerUrls }) => peerUrls) ?? [];
@@ -158,10 +158,10 @@ export class InitialRestore implements Restorer {
     const all = await readCatalog(storage, clock);
     const choice = origin === undefined ? await this.#choose(all) : choiceOf(origin);
     const { cluster, moment, revisionBump } = choice;
-    const histories = all.filter((history) => history.cluster === cluster);
+    const timelines = all.filter((timeline) => timeline.cluster === cluster);
     const { unixMs, index, revision } = await restoreBackup(
       storage,
-      { ...this.#options, dataDir, walDir: '', moment, histories, newestRevision: 0, revisionBump },
+      { ...this.#options, dataDir, walDir: '', moment, timelines, newestRevision: 0, revisionBump },
       this.#dependencies,
     );
     const point: Point = { cluster, unixMs, index, revision, revisionBump };
@@ -176,37 +176,37 @@ export class InitialRestore implements Restorer {
     return restored;
   }
 
-  async #choose(readable: readonly History[]): Promise<Choice> {
+  async #choose(readable: readonly Timeline[]): Promise<Choice> {
     const { storage, hiddenStorage, clock } = this.#dependencies;
     const hidden = await readCatalog(hiddenStorage, clock);
-    const used = await withoutIdleHistories(storage, readable);
+    const used = await withoutIdleTimelines(storage, readable);
     const all = [...used, ...hidden].sort((a, b) => (a.name < b.name ? -1 : 1));
     if (all.length === 0) await this.#checkNoForeignFiles();
-    const ownCluster = formatId(foundingOf(this.#options).clusterId);
+    const ownCluster = formatId(initialClusterOf(this.#options).clusterId);
     const cluster = this.#chooseCluster(all, ownCluster);
     const moment = { unixMs: this.#options.unixMs };
-    const isChosen = (history: History): boolean => history.cluster === cluster;
+    const isChosen = (timeline: Timeline): boolean => timeline.cluster === cluster;
     if (this.#options.cluster === '') this.#checkNotSucceeded(all, cluster);
-    const begun = all.filter((history) => isChosen(history) && hasBegun(history, moment));
-    if (hidden.some((history) => history === begun.at(-1))) {
+    const begun = all.filter((timeline) => isChosen(timeline) && hasBegun(timeline, moment));
+    if (hidden.some((timeline) => timeline === begun.at(-1))) {
       throw new BackupError(
         'the state to restore was saved with another setting of --backup-encryption-key-file',
       );
     }
-    checkHasBase(all, cluster);
-    const { base } = await planRestore(storage, readable.filter(isChosen), moment);
+    checkHasFullBackup(all, cluster);
+    const { full } = await planRestore(storage, readable.filter(isChosen), moment);
     // Clients may also have seen the revisions of this cluster's earlier histories.
     const seen = [...readable, ...hidden].filter(
-      (history) => isChosen(history) || history.cluster === ownCluster,
+      (timeline) => isChosen(timeline) || timeline.cluster === ownCluster,
     );
     // No member runs while this one chooses the revision bump for all, so the rule for a single
     // member applies.
     const alone = this.#options.initialMembers.slice(0, 1);
-    const revisionBump = chooseRevisionBump(base.revision, newestRevisionOf(seen), alone);
+    const revisionBump = chooseRevisionBump(full.revision, newestRevisionOf(seen), alone);
     return { cluster, moment, revisionBump };
   }
 
-  #checkNotSucceeded(all: readonly History[], cluster: string): void {
+  #checkNotSucceeded(all: readonly Timeline[], cluster: string): void {
     const successor = this.#options.unixMs === undefined && findSuccessor(all, this.#options);
     if (successor) {
       throw new BackupError(
@@ -223,8 +223,8 @@ export class InitialRestore implements Restorer {
     );
   }
 
-  #chooseCluster(histories: readonly History[], ownCluster: string): string {
-    const saved = [...new Set(histories.map(({ cluster }) => cluster))];
+  #chooseCluster(timelines: readonly Timeline[], ownCluster: string): string {
+    const saved = [...new Set(timelines.map(({ cluster }) => cluster))];
     const [first] = saved;
     if (first === undefined) {
       throw new BackupError(
@@ -244,8 +244,8 @@ export class InitialRestore implements Restorer {
   }
 }
 
-function checkHasBase(all: readonly History[], cluster: string): void {
-  const whole = all.filter(({ bases }) => bases.length > 0).map((history) => history.cluster);
+function checkHasFullBackup(all: readonly Timeline[], cluster: string): void {
+  const whole = all.filter(({ fullBackups }) => fullBackups.length > 0).map((timeline) => timeline.cluster);
   if (whole.includes(cluster)) return;
   const advice = whole.length > 0 ? `set --initial-restore-cluster=${whole.at(-1)}` : BEGIN_EMPTY;
   throw new BackupError(
@@ -253,8 +253,8 @@ function checkHasBase(all: readonly History[], cluster: string): void {
   );
 }
 
-function hasBegun(history: History, { unixMs = Number.POSITIVE_INFINITY }: Moment): boolean {
-  return hasPiece(history, (piece) => piece.unixMs <= unixMs);
+function hasBegun(timeline: Timeline, { unixMs = Number.POSITIVE_INFINITY }: Moment): boolean {
+  return hasPiece(timeline, (piece) => piece.unixMs <= unixMs);
 }
 
 function choiceOf(origin: string): Choice {

@@ -19,7 +19,7 @@ import { restoreSnapshot } from '../recovery/restore/restore-snapshot.js';
 import { SECTOR_BYTES, SnapshotFile } from '../recovery/restore/snapshot-file.js';
 import { BootstrapError, RestoreError } from '../server/errors.js';
 import type { Restorer, SavedCluster, ServerOptions, SnapshotFacts } from '../server/options.js';
-import { foundingOf } from '../server/state/founding.js';
+import { initialClusterOf } from '../server/state/initial-cluster.js';
 import { Bucket } from '../storage/backend/index.js';
 import { BoltCorruptError } from '../storage/bolt/index.js';
 import { type Disk, hasCode } from '../storage/disk.js';
@@ -104,7 +104,7 @@ export class InitialSnapshot extends InitialRestore implements Restorer {
   }
 
   get #ownCluster(): string {
-    return formatId(foundingOf(this.#options).clusterId);
+    return formatId(initialClusterOf(this.#options).clusterId);
   }
 
   get #isNamedAsFile(): boolean {
@@ -147,7 +147,7 @@ export class InitialSnapshot extends InitialRestore implements Restorer {
     for (const backup of ownBackups) {
       const all = await readCatalog(backup, clock).catch(refuseUnchecked);
       const own = all.filter(({ cluster }) => cluster === this.#ownCluster);
-      if (own.some(({ bases }) => bases.length > 0) && newestRevisionOf(own) > EMPTY_REVISION) {
+      if (own.some(({ fullBackups }) => fullBackups.length > 0) && newestRevisionOf(own) > EMPTY_REVISION) {
         return (
           '--backup-url has data of this cluster, which may be newer. To go on with that, start all ' +
           `founders with ${shellLine(`--initial-restore-url=${backup.url}`)}; to give it up for the ` +

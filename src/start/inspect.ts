@@ -15,7 +15,7 @@ import type { RaftLog } from '../server/member-data.js';
 import { findEtcdDatabase } from '../server/member-marker.js';
 import { appliedPosition } from '../server/raft-node.js';
 import { recoverStagedBackend } from '../server/snapshots/index.js';
-import { clusterIdOf } from '../server/state/founding.js';
+import { clusterIdOf } from '../server/state/initial-cluster.js';
 import type { MemberAddress } from '../server/state/log-membership.js';
 import { type MemberState, openBackend, restoreState } from '../server/state/state.js';
 import {
@@ -46,8 +46,8 @@ import {
 } from './facts.js';
 import { votersOf } from './force-new-cluster.js';
 import { announceDamaged, findChangedAddress } from './new-addresses.js';
-import { judgeOrder, occasionOf } from './occasion.js';
-import { isUnusedFounding, reopenLog } from './raft-log.js';
+import { checkForceToken, forceTokenOf } from './force-token.js';
+import { isUnusedBootstrap, reopenLog } from './raft-log.js';
 import { readOwnLog } from './repair/own-log.js';
 import { MissingStoreError, StoreRepair } from './repair/store-repair.js';
 
@@ -179,19 +179,19 @@ async function inspectLog(opened: OpenBackend, start: Start): Promise<Inspected>
   const { backend, failed } = opened;
   if (!(await walExists(disk, layout.walDirectory))) {
     await checkNeverHadLog(backend, start);
-    return { ...opened, kind: 'blank', hasOtherFounding: false };
+    return { ...opened, kind: 'blank', hasOtherBootstrap: false };
   }
   const log = await reopenLog(backend.consistentIndex, { ...start, failed });
   let state: MemberState | undefined;
   try {
-    if (backend.consistentIndex === 0 && (await isUnusedFounding(log, start))) {
+    if (backend.consistentIndex === 0 && (await isUnusedBootstrap(log, start))) {
       await log.wal.close();
-      const hasOtherFounding = !start.flags.isExisting && clusterIdOf(options) !== log.clusterId;
-      return { ...opened, kind: 'blank', hasOtherFounding };
+      const hasOtherBootstrap = !start.flags.isExisting && clusterIdOf(options) !== log.clusterId;
+      return { ...opened, kind: 'blank', hasOtherBootstrap };
     }
     checkConsistency(log, backend, layout);
     state = await restoreState(options, start, backend, log.clusterId);
-    const [exclusion, oldOrder] = (await readExclusion(start))?.split('\n') ?? [];
+    const [exclusion, oldToken] = (await readExclusion(start))?.split('\n') ?? [];
     const isJustRestored = !['', EMPTY_ORIGIN, UNKNOWN_ORIGIN].includes(log.origin);
     return {
       ...opened,
@@ -203,13 +203,13 @@ async function inspectLog(opened: OpenBackend, start: Start): Promise<Inspected>
       isRemoved: state.cluster.isRemoved(log.memberId) || exclusion === '',
       hasOnlyHeard: !state.cluster.isRemoved(log.memberId),
       outdatedBy: exclusion || undefined,
-      occasion: occasionOf(options.name, log.storage, state.store.revision),
+      forceToken: forceTokenOf(options.name, log.storage, state.store.revision),
       hasCluster: log.storage.lastIndex() > 0 && !isJustRestored,
       address: await findChangedAddress({ log, state }, start),
-      order:
-        oldOrder && oldOrder === options.forceNewClusterOnce
+      forceOnce:
+        oldToken && oldToken === options.forceNewClusterOnce
           ? 'outdated'
-          : judgeOrder(options, log.storage, state.store.revision),
+          : checkForceToken(options, log.storage, state.store.revision),
     };
   } catch (error) {
     await state?.store.close().catch(() => {});
@@ -239,12 +239,12 @@ async function inspectDamage(error: unknown, start: Start): Promise<Inspected> {
   if (repairs !== undefined) repairs.isUnderWay = true;
   const log = await readOwnLog(start);
   if (log.mayMove) announceDamaged(log, start);
-  const cutHistory = log.reachIndex === 0 ? 'complete' : 'partial';
+  const reach = log.reachIndex === 0 ? 'complete' : 'partial';
   return {
     kind: 'damaged',
     problem,
     damage,
-    history: log.isShort ? 'short' : cutHistory,
+    wal: log.isShort ? 'short' : reach,
     hasOthers: log.peerUrls.length > 0,
     repair: new StoreRepair(log, damage, start),
   };

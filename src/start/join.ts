@@ -10,7 +10,7 @@ import {
 } from '../peer/index.js';
 import { BootstrapError } from '../server/errors.js';
 import type { InitialMember } from '../server/options.js';
-import type { Identity } from '../server/state/founding.js';
+import type { Identity } from '../server/state/initial-cluster.js';
 import { MIN_CLUSTER_VERSION, NEWEST_RELEASE } from '../server/state/releases.js';
 import { refuseIfUsed } from './used-id.js';
 

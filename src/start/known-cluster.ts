@@ -9,7 +9,7 @@ import { areSameUrls } from '../base/new-addresses.js';
 import { formatId } from '../membership/index.js';
 import { type Call, parseId } from '../peer/index.js';
 import type { InitialMember, ServerOptions } from '../server/options.js';
-import { foundingOf } from '../server/state/founding.js';
+import { initialClusterOf } from '../server/state/initial-cluster.js';
 import { type Disk, readWholeFile } from '../storage/disk.js';
 import { writeSmallFile } from '../storage/write-blocks.js';
 import { mayHaveToken } from './identity.js';
@@ -65,7 +65,7 @@ export function withMembers(
 
 function isEvidence(call: Call, options: ServerOptions): boolean {
   const { initialMembers, advertisePeerUrls, initialClusterToken } = options;
-  const { clusterId, memberId } = foundingOf(options);
+  const { clusterId, memberId } = initialClusterOf(options);
   if (call.clusterId === clusterId) {
     // The caller has another member id for this address, so this member was replaced at some time.
     if (call.to !== undefined && call.to !== memberId) return true;
@@ -103,7 +103,7 @@ export async function recallCluster({
 }: Dependencies): Promise<KnownCluster | undefined> {
   const path = layoutOf(options.dataDir).knownClusterFile;
   if (!(await disk.exists(path))) return undefined;
-  const unreadable = { clusterId: foundingOf(options).clusterId, members: [] };
+  const unreadable = { clusterId: initialClusterOf(options).clusterId, members: [] };
   try {
     const json = JSON.parse(
       Buffer.from(await readWholeFile(disk, path, MAX_FILE_BYTES)).toString(),

@@ -12,7 +12,7 @@ import { ClusterQueries, type Standing } from '../peer/index.js';
 import type { MemberData } from '../server/member-data.js';
 import type { InitialMember, ServerOptions } from '../server/options.js';
 import { appliedPosition } from '../server/raft-node.js';
-import type { Identity } from '../server/state/founding.js';
+import type { Identity } from '../server/state/initial-cluster.js';
 import { addressesAfter, isMove, type MemberAddress } from '../server/state/log-membership.js';
 import type { Start } from './context.js';
 import type { ChangedAddress, MoveAnswer, Surroundings } from './facts.js';
@@ -36,11 +36,11 @@ type Data = Pick<MemberData, 'log' | 'state'>;
  * The value that `--new-addresses-backup` needs. It depends on the list, so a value that a copy has
  * inherited with the configuration does not count.
  */
-export const backupWordOf = (list: readonly InitialMember[]): string =>
+export const backupConfirmationOf = (list: readonly InitialMember[]): string =>
   `keep-${crc32c(Buffer.from(listText(list))).toString(16)}`;
 
 /** `--new-addresses`, if it lists this member at its advertised URLs. */
-export function orderedList(
+export function listWithMember(
   { name, newAddresses, advertisePeerUrls }: ServerOptions,
   id: bigint,
 ): readonly InitialMember[] | undefined {
@@ -67,7 +67,7 @@ function withMove(
   memberId: bigint,
   isUnderWay: boolean,
 ): Standing {
-  const list = orderedList(options, memberId);
+  const list = listWithMember(options, memberId);
   return list ? { ...standing, move: { list: listText(list), memberId, isUnderWay } } : standing;
 }
 
@@ -101,14 +101,14 @@ export async function findChangedAddress(
   const { members } = readLogEnd(data);
   const known = members.find(({ id }) => id === memberId)?.peerUrls;
   const { advertisePeerUrls: advertised, newAddresses = [] } = options;
-  const order = await judgeList(members, data, start);
-  if (order === 'none' && (known === undefined || areSameUrls(known, advertised))) return undefined;
-  const word = backupWordOf(newAddresses);
+  const flag = await judgeList(members, data, start);
+  if (flag === 'none' && (known === undefined || areSameUrls(known, advertised))) return undefined;
+  const confirmation = backupConfirmationOf(newAddresses);
   return {
     ...{ id: formatId(memberId), known: known ?? [], advertised },
-    order,
+    flag,
     members: members.map(({ id, name }) => name || formatId(id)).sort(),
-    missingBackupWord: options.newAddressesBackup === word ? '' : word,
+    requiredBackupConfirmation: options.newAddressesBackup === confirmation ? '' : confirmation,
   };
 }
 
@@ -120,16 +120,16 @@ async function judgeList(
   members: readonly MemberAddress[],
   data: Data,
   start: Start,
-): Promise<ChangedAddress['order']> {
+): Promise<ChangedAddress['flag']> {
   const { options } = start;
   const { memberId } = data.log;
   const { advertisePeerUrls: advertised, newAddresses = [] } = options;
   const known = members.find(({ id }) => id === memberId)?.peerUrls;
-  const isOrdered = orderedList(options, memberId) !== undefined;
+  const isListed = listWithMember(options, memberId) !== undefined;
   // A member that has just joined knows no addresses.
-  if (known === undefined) return isOrdered ? 'move' : 'none';
+  if (known === undefined) return isListed ? 'move' : 'none';
   const isUnchanged = areSameUrls(known, advertised);
-  if (newAddresses.length === 0 || (isOrdered && isUnchanged)) return 'none';
+  if (newAddresses.length === 0 || (isListed && isUnchanged)) return 'none';
   const listed = members.flatMap(({ id, name, peerUrls, moved }) => {
     const urls =
       urlsOf(newAddresses, formatId(id)) ??
@@ -144,20 +144,20 @@ async function judgeList(
         ]
       : [];
   });
-  const wasCarriedOut =
+  const wasApplied =
     listed.some(({ wasSent }) => wasSent) && listed.every(({ wasSent }) => wasSent !== false);
   // A restore, or the replacement of all members, erases the record of a move. Then only the
   // addresses show it: at least half of the members are where the list has them.
   const there = listed.filter(({ isThere }) => isThere);
   const isHalfThere = 2 * there.length >= listed.length;
-  if (!isOrdered) {
+  if (!isListed) {
     if (listed.length === 0 && !isUnchanged) return 'mistaken';
-    return wasCarriedOut || isHalfThere || there.some(({ id }) => id === memberId)
+    return wasApplied || isHalfThere || there.some(({ id }) => id === memberId)
       ? 'none'
       : 'mistaken';
   }
-  if (wasCarriedOut && isHalfThere) return 'none';
-  if (!wasCarriedOut && !isHalfThere) return 'move';
+  if (wasApplied && isHalfThere) return 'none';
+  if (!wasApplied && !isHalfThere) return 'move';
   // The evidence conflicts. The members may be returning to the addresses of an old list, or the
   // URLs may only be spelled differently. If the stored URL leads to this process, it has not
   // moved.
@@ -169,8 +169,8 @@ function checkLeadsHere(urls: readonly string[], { log }: Data, start: Start): P
   const caller = start.random.bytes(8).toString('hex');
   start.announcer?.announce({ ...standingOf(log, start.options), caller });
   return withQueries(OLD_ADDRESS_TIMEOUT_MS, start, async (queries) => {
-    const told = await Promise.all(urls.map((url) => queries.standing(url).catch(() => undefined)));
-    return told.some((standing) => standing?.caller === caller);
+    const reported = await Promise.all(urls.map((url) => queries.standing(url).catch(() => undefined)));
+    return reported.some((standing) => standing?.caller === caller);
   });
 }
 
@@ -215,11 +215,11 @@ export async function askAboutMove(data: Data, start: Start): Promise<Surroundin
   const answers = await withQueries(ASK_TIMEOUT_MS, start, (queries) => {
     const asked = (options.newAddresses ?? []).map(async (listed): Promise<MoveAnswer> => {
       const { peerUrls } = listed;
-      const told = await Promise.any(peerUrls.map((url) => ask(url, data, options, queries))).catch(
-        (all: AggregateError): Told => ({ says: 'nothing', problem: errorText(all.errors[0]) }),
+      const reported = await Promise.any(peerUrls.map((url) => ask(url, data, options, queries))).catch(
+        (all: AggregateError): Reply => ({ reply: 'silent', problem: errorText(all.errors[0]) }),
       );
       const isOwn = areSameUrls(peerUrls, options.advertisePeerUrls);
-      return { ...listed, ...told, isOwn, isOld: peerUrls.some((url) => oldUrls.includes(url)) };
+      return { ...listed, ...reported, isOwn, isOld: peerUrls.some((url) => oldUrls.includes(url)) };
     });
     return Promise.all(asked);
   });
@@ -231,7 +231,7 @@ export async function askAboutMove(data: Data, start: Start): Promise<Surroundin
   return { answers, unlisted: unlisted.map(({ id, name }) => `${name} (${formatId(id)})`) };
 }
 
-type Told = Pick<MoveAnswer, 'says' | 'problem' | 'id' | 'hasArrived'>;
+type Reply = Pick<MoveAnswer, 'reply' | 'problem' | 'id' | 'hasArrived'>;
 
 /** @throws if no member of this cluster with data answers */
 async function ask(
@@ -239,51 +239,51 @@ async function ask(
   data: Data,
   { newAddresses = [], advertisePeerUrls }: ServerOptions,
   queries: ClusterQueries,
-): Promise<Told> {
+): Promise<Reply> {
   const { memberId } = data.log;
   const { relation, standing } = await identify(url, data, queries);
   const { move, clusterId, landmarks = [] } = standing;
   if (relation === 'other-cluster')
     throw new Error(`it is of another cluster, ${formatId(clusterId)}`);
   if (relation === 'no-data') throw new Error('it has no data');
-  const answer = (says: Told['says'], problem = ''): Told => ({
-    says,
+  const answer = (reply: Reply['reply'], problem = ''): Reply => ({
+    reply,
     problem,
     id: move?.memberId,
   });
   const hasSameList = move?.list === listText(newAddresses);
-  if (move?.isUnderWay && !hasSameList) return answer('no', `has --new-addresses=${move.list}`);
-  if (move?.memberId === memberId) return answer('no', 'has the data of this same member');
-  if (relation === 'other-history') {
+  if (move?.isUnderWay && !hasSameList) return answer('other-list', `has --new-addresses=${move.list}`);
+  if (move?.memberId === memberId) return answer('other-list', 'has the data of this same member');
+  if (relation === 'other-timeline') {
     // Both are moving. If we have already jumped to a later term and it has not, its data is from
     // another copy; treat it as silent.
-    const hasLeapt = landmarksOf(data).some((own) =>
+    const hasJumped = landmarksOf(data).some((own) =>
       landmarks.every(({ term }) => term < own.term),
     );
-    if (move?.isUnderWay && hasLeapt) throw new Error('its data is of another copy');
-    return answer('parted', 'has committed other entries');
+    if (move?.isUnderWay && hasJumped) throw new Error('its data is of another copy');
+    return answer('diverged', 'has committed other entries');
   }
   // A member that is still waiting in its start does not answer this.
   const listed = await queries.members(url).catch(() => undefined);
   const known = listed?.members.find(({ id }) => id === memberId)?.peerUrls;
   if (areSameUrls(known, advertisePeerUrls)) {
-    if (move?.isUnderWay) return answer('come');
+    if (move?.isUnderWay) return answer('expects-us');
     const age = compareAge(data, landmarks);
-    if (age !== 'unproven') return { ...answer('come'), hasArrived: age === 'behind' };
+    if (age !== 'unproven') return { ...answer('expects-us'), hasArrived: age === 'behind' };
     return answer(
-      'no',
+      'other-list',
       'has older data: this directory has gone on in another cluster, or that member has missed a ' +
         'move, and must be stopped until the others have arrived',
     );
   }
-  if (move?.isUnderWay) return answer('yes');
+  if (move?.isUnderWay) return answer('same-list');
   if (await queries.fact([url], 'leader').catch(() => undefined)) {
     const update = `kvorum member update ${formatId(memberId)} --peer-urls=${advertisePeerUrls.join()}`;
     const has = `has this member at ${known?.join()}; unless this directory is a copy, run: ${update}`;
-    return answer('no', `is in a working cluster that ${known ? has : 'lacks this member'}`);
+    return answer('other-list', `is in a working cluster that ${known ? has : 'lacks this member'}`);
   }
   // It has no leader and is not moving, so its address stays the same.
-  return hasSameList ? answer('yes') : answer('no', 'runs without this --new-addresses');
+  return hasSameList ? answer('same-list') : answer('other-list', 'runs without this --new-addresses');
 }
 
 async function withQueries<Result>(

@@ -20,7 +20,7 @@ export async function finishOpening(files: OpenFiles, start: Start): Promise<Mem
     for (const path of [layout.initialRestore, layout.scratchDirectory]) {
       if (await disk.exists(path)) await disk.removeTree(path);
     }
-    if (!start.flags.isNumbered) warnIfFoundedAlone(options, log, state.cluster, logger);
+    if (!start.flags.isNumbered) warnIfBootstrappedAlone(options, log, state.cluster, logger);
     const etcdRollback = await findEtcdRollback(await findEtcdDatabase(snapDirectory, disk), log, {
       disk,
       logger: logger.child('server/migration'),
@@ -51,7 +51,7 @@ export async function finishOpening(files: OpenFiles, start: Start): Promise<Mem
  * `--initial-cluster` counts only at the first start. Members that were started before it was set
  * have each bootstrapped a cluster of one, and all of them look healthy.
  */
-function warnIfFoundedAlone(
+function warnIfBootstrappedAlone(
   { initialMembers, dataDir }: Pick<ServerOptions, 'initialMembers' | 'dataDir'>,
   { memberId }: Pick<RaftLog, 'memberId'>,
   cluster: Pick<Cluster, 'members' | 'removedIds'>,

@@ -130,21 +130,21 @@ export function planStart(
  * could not move all of its data, and a missing WAL may only be a volume that is not mounted.
  */
 export function mayReplaceItself(flags: StartFlags): boolean {
-  const { autoReplace, founders, name, hasWalDir } = flags;
-  return autoReplace && founders.length > 1 && founders.includes(name) && !hasWalDir;
+  const { autoReplace, initialNames, name, hasWalDir } = flags;
+  return autoReplace && initialNames.length > 1 && initialNames.includes(name) && !hasWalDir;
 }
 
-export function isOrderedToForce(directory: WholeDirectory, flags: StartFlags): boolean {
+export function isAskedToForce(directory: WholeDirectory, flags: StartFlags): boolean {
   if (flags.isRestart) return false;
-  return directory.order === 'current' || (flags.isForced && directory.hasCluster);
+  return directory.forceOnce === 'current' || (flags.isForced && directory.hasCluster);
 }
 
-export function isBeyondSize({ isNumbered, founders, name }: StartFlags): boolean {
-  return isNumbered && !founders.includes(name);
+export function isBeyondSize({ isNumbered, initialNames, name }: StartFlags): boolean {
+  return isNumbered && !initialNames.includes(name);
 }
 
-function refuseBeyondSize({ name, founders }: StartFlags): Plan {
-  return refuse(`${name} is not within --cluster-size=${founders.length}`);
+function refuseBeyondSize({ name, initialNames }: StartFlags): Plan {
+  return refuse(`${name} is not within --cluster-size=${initialNames.length}`);
 }
 
 /** For the data of a numbered member that has left its cluster; undefined for any other. */
@@ -191,18 +191,18 @@ function planAtAddress(
   const { address } = directory;
   const plan = planWithData(directory, flags, surroundings);
   if (address === undefined || plan.kind === 'refuse') return plan;
-  const { id, order, members, missingBackupWord } = address;
+  const { id, flag, members, requiredBackupConfirmation } = address;
   const [known, advertised] = [address.known.join(), address.advertised.join()];
-  if (order === 'move') {
-    if (flags.hasBackupUrl && missingBackupWord !== '') {
+  if (flag === 'move') {
+    if (flags.hasBackupUrl && requiredBackupConfirmation !== '') {
       return refuse(
         'a copy of a cluster must not write to the backup of its original. If the cluster is gone from its old ' +
-          `addresses, or this --backup-url is a new one, add on all members: --new-addresses-backup=${missingBackupWord}`,
+          `addresses, or this --backup-url is a new one, add on all members: --new-addresses-backup=${requiredBackupConfirmation}`,
       );
     }
-    return plan.kind === 'force' ? plan : planMove(address, directory.occasion, surroundings);
+    return plan.kind === 'force' ? plan : planMove(address, directory.forceToken, surroundings);
   }
-  if (order === 'mistaken') return refuse(unlistedText(flags.name, address.advertised));
+  if (flag === 'mistaken') return refuse(unlistedText(flags.name, address.advertised));
   const list = members.map((name) => `${name}=${name === flags.name ? advertised : 'URL'}`).join();
   const move = `start each with --new-addresses=${list}`;
   // A copy may be forced: it removes the other members before it contacts them.
@@ -231,11 +231,11 @@ function planAtAddress(
  */
 function planMove(
   { advertised }: ChangedAddress,
-  occasion: string,
+  forceToken: string,
   { move, peers }: Surroundings,
 ): Plan {
   const { answers = [], unlisted = [] } = move ?? {};
-  const told = (some: readonly MoveAnswer[]): string =>
+  const describe = (some: readonly MoveAnswer[]): string =>
     some
       .map(({ name, peerUrls, problem }) => `${name} at ${peerUrls.join()} (${problem})`)
       .join(', ');
@@ -244,48 +244,48 @@ function planMove(
   const uncertified = answers.filter(({ problem }) =>
     /certificate is (not )?valid for/.test(problem),
   );
-  const renew = `make a peer certificate with the new address, and put it in the place of the old one, for ${told(uncertified)}`;
+  const renew = `make a peer certificate with the new address, and put it in the place of the old one, for ${describe(uncertified)}`;
   if (uncertified.some(({ isOwn }) => isOwn)) return hold(renew);
-  const saying = (word: MoveAnswer['says']): MoveAnswer[] =>
-    answers.filter(({ says, isOwn }) => says === word && !isOwn);
-  if (saying('parted').length > 0) {
+  const replying = (wanted: MoveAnswer['reply']): MoveAnswer[] =>
+    answers.filter(({ reply, isOwn }) => reply === wanted && !isOwn);
+  if (replying('diverged').length > 0) {
     return refuse(
-      `this directory has gone on in another cluster since the others were copied or moved: see ${told(saying('parted'))}. ` +
+      `this directory has gone on in another cluster since the others were copied or moved: see ${describe(replying('diverged'))}. ` +
         'Copy all directories again before any of them starts, or give up the data of this one',
       'replace',
     );
   }
-  const silent = saying('nothing');
-  const without = silent.length === 0 ? '' : `, for now without ${told(silent)}`;
+  const silent = replying('silent');
+  const without = silent.length === 0 ? '' : `, for now without ${describe(silent)}`;
   const plan: Plan = {
     kind: 'move',
     reason: `this member moves to ${advertised.join()}${without}`,
   };
   // A running member already expects this one here. Trust that, because our own list of members may
   // be outdated.
-  if (saying('come').length > 0) return plan;
-  if (saying('no').length > 0)
-    return hold(`all members need the same list, but see ${told(saying('no'))}`);
+  if (replying('expects-us').length > 0) return plan;
+  if (replying('other-list').length > 0)
+    return hold(`all members need the same list, but see ${describe(replying('other-list'))}`);
   if (unlisted.length > 0)
     return hold(`--new-addresses lacks ${unlisted.join(', ')}: list every member, by name or id`);
   if (uncertified.length > 0) return hold(renew);
   const doubtful = silent.filter(({ isOld }) => isOld);
   if (doubtful.length > 0) {
     return hold(
-      `an old address is used only if its member agrees, so start ${told(doubtful)}, or list an unused address for it`,
+      `an old address is used only if its member agrees, so start ${describe(doubtful)}, or list an unused address for it`,
     );
   }
-  if (saying('yes').length > 0 || peers.length === 0) return plan;
+  if (replying('same-list').length > 0 || peers.length === 0) return plan;
   return hold(
-    `it waits for ${told(silent)}; if all others are lost for good, add --force-new-cluster-once=${occasion}`,
+    `it waits for ${describe(silent)}; if all others are lost for good, add --force-new-cluster-once=${forceToken}`,
   );
 }
 
 /** `peers` are the other voters. */
 function planWithData(directory: WholeDirectory, flags: StartFlags, { peers }: Surroundings): Plan {
-  if (!isOrderedToForce(directory, flags)) {
+  if (!isAskedToForce(directory, flags)) {
     const remark = '; --force-new-cluster-once is for another occasion, and has no effect';
-    const reason = `this member has data${directory.order === 'outdated' ? remark : ''}`;
+    const reason = `this member has data${directory.forceOnce === 'outdated' ? remark : ''}`;
     return { kind: 'restart', reason };
   }
   const alive = peers.filter(({ stage }) => stage !== 'silent').length;
@@ -310,16 +310,16 @@ function planWithData(directory: WholeDirectory, flags: StartFlags, { peers }: S
 
 /** Tries the sources of a repair, the cheapest first. */
 function planRepair(
-  { problem, history, hasOthers }: DamagedDirectory,
+  { problem, wal, hasOthers }: DamagedDirectory,
   flags: StartFlags,
   { failures, repairs }: Readonly<StartProgress>,
 ): Plan {
   const remedies = FOR_LOST_DATA.filter((remedy) => hasOthers || remedy !== 'replace');
   if (repairs >= MAX_REPAIRS) return refuse(problem, ...remedies);
   const ways: RepairKind[] = [];
-  if (history === 'short') ways.push('repair-from-log');
+  if (wal === 'short') ways.push('repair-from-log');
   if (hasOthers) ways.push('repair-from-peer');
-  if (history === 'complete') ways.push('repair-from-log');
+  if (wal === 'complete') ways.push('repair-from-log');
   if (flags.hasBackupUrl) ways.push('repair-from-backup');
   const kind = ways.find((way) => failures[way] === undefined);
   if (kind !== undefined)
@@ -338,7 +338,7 @@ export function asksFirst(
   flags: StartFlags,
   { backup, knownClusterIds = [] }: Pick<Surroundings, 'backup' | 'knownClusterIds'>,
 ): boolean {
-  if (flags.autoReplace && flags.founders.length > 1) return true;
+  if (flags.autoReplace && flags.initialNames.length > 1) return true;
   if (knownClusterIds.length > 0) return true;
   return !flags.isExisting && (flags.hasRestoreUrl || flags.hasRootPassword || backup === 'saved');
 }
@@ -347,11 +347,11 @@ export function asksFirst(
  * Whether a member without data searches for an existing cluster. It need not if its flags say that
  * it joins one, and name another member.
  */
-export const looksForCluster = ({ isExisting, founders }: StartFlags): boolean =>
-  !isExisting || founders.length === 1;
+export const looksForCluster = ({ isExisting, initialNames }: StartFlags): boolean =>
+  !isExisting || initialNames.length === 1;
 
 function planWithoutData(
-  { hasOtherFounding }: BlankDirectory,
+  { hasOtherBootstrap }: BlankDirectory,
   flags: StartFlags,
   surroundings: Surroundings,
   progress: Readonly<StartProgress>,
@@ -372,8 +372,8 @@ function planWithoutData(
       ...fromBackup,
     );
   }
-  const isAlone = flags.founders.length === 1;
-  if (isAlone && hasOtherFounding) {
+  const isAlone = flags.initialNames.length === 1;
+  if (isAlone && hasOtherBootstrap) {
     return refuse(
       'this member has not yet founded the cluster of its first start: repeat the ' +
         '--initial-cluster of then, or empty its data directory to found a cluster of one',
@@ -397,7 +397,7 @@ function planWithoutData(
   }
   // After `kubeadm upgrade`, each control plane names only itself in --initial-cluster. If several
   // have lost their disks, each would bootstrap a cluster of its own.
-  const rivals = peers.filter(({ foundsOther }) => foundsOther).map(({ name }) => name);
+  const rivals = peers.filter(({ bootstrapsOther }) => bootstrapsOther).map(({ name }) => name);
   if (rivals.length > 0) {
     const reason = `this member has no data, nor has ${rivals.join(', ')}, with another --initial-cluster`;
     return waitForMembers(`${reason}: only one of them may found the cluster`, ...overrides);
@@ -412,7 +412,7 @@ function planWithoutData(
       'replace',
     );
   }
-  if (!asks) return foundEmpty(surroundings);
+  if (!asks) return bootstrapEmpty(surroundings);
   return withSnapshot(planAgreement(flags, surroundings, progress.origin), surroundings);
 }
 
@@ -440,19 +440,19 @@ const WAITS_FOR = 'this member has no data, and waits for';
  */
 function planAgreement(flags: StartFlags, surroundings: Surroundings, prepared: string): Plan {
   const { peers, allowsEmpty } = surroundings;
-  const founders = peers.filter(({ namedBy, stage }) => namedBy === 'flags' || stage === 'founded');
-  const behind = founders.filter(({ origin }) => origin === '' || origin !== prepared);
+  const initial = peers.filter(({ namedBy, stage }) => namedBy === 'flags' || stage === 'founded');
+  const behind = initial.filter(({ origin }) => origin === '' || origin !== prepared);
   if (prepared !== '' && behind.length === 0) {
-    if (prepared === EMPTY_ORIGIN) return foundEmpty(surroundings);
+    if (prepared === EMPTY_ORIGIN) return bootstrapEmpty(surroundings);
     const data = plainOrigin(prepared);
     const restored = { reason: `all founders have restored ${data}` };
     if (data === prepared) return { kind: 'found-restored', ...restored };
-    const plan = data === EMPTY_ORIGIN ? foundEmpty(surroundings) : restored;
+    const plan = data === EMPTY_ORIGIN ? bootstrapEmpty(surroundings) : restored;
     return { ...plan, kind: 'found-closed', reason: `${plan.reason}; authentication is on` };
   }
   const lead =
-    founders.find(({ stage }) => stage === 'founded') ??
-    founders.find(({ name }) => name === flags.founders[0]);
+    initial.find(({ stage }) => stage === 'founded') ??
+    initial.find(({ name }) => name === flags.initialNames[0]);
   if (lead === undefined && prepared === '') {
     return { kind: allowsEmpty ? 'offer-empty' : 'restore', reason: 'no member has data' };
   }
@@ -486,7 +486,7 @@ function planAgreement(flags: StartFlags, surroundings: Surroundings, prepared: 
  * Earlier data at `--backup-url` causes only a warning. Operators reuse the URL for new clusters,
  * and a member must be able to start without its backup.
  */
-function foundEmpty({ backup }: Surroundings): Plan {
+function bootstrapEmpty({ backup }: Surroundings): Plan {
   const reason = 'no member is known to have data, so the cluster starts without keys';
   if (backup === 'none') return { kind: 'found', reason };
   const doubt = backup === 'saved' ? 'has earlier data of it' : 'cannot be read';

@@ -8,16 +8,16 @@ import { PeerRequestError } from '../peer/index.js';
 import { takeOverEtcdData } from '../recovery/migration/take-over.js';
 import { BootstrapError } from '../server/errors.js';
 import { appliedPosition } from '../server/raft-node.js';
-import { type Founding, foundingOf } from '../server/state/founding.js';
+import { type InitialCluster, initialClusterOf } from '../server/state/initial-cluster.js';
 import { restoreState } from '../server/state/state.js';
 import { assertNotInUse } from '../storage/backend/index.js';
 import { writeSmallFile } from '../storage/write-blocks.js';
-import { closePrepared } from './closed-founding.js';
+import { enableInitialAuth } from './initial-auth.js';
 import { announceOrigin } from './cluster-search.js';
 import type { Start } from './context.js';
 import { EMPTY_ORIGIN, type Surroundings } from './facts.js';
 import { forceNewCluster } from './force-new-cluster.js';
-import { beginRestoredHistory, distantTerm, leapTo } from './identity.js';
+import { beginRestoredTimeline, distantTerm, jumpToTerm } from './identity.js';
 import { closeDirectory, type Inspected, type OpenBackend, type OpenFiles } from './inspect.js';
 import { type Joining, joinCluster } from './join.js';
 import { listedDestination, loggedDestination } from './new-addresses.js';
@@ -29,7 +29,7 @@ import { rejoin } from './rejoin.js';
  * Initial members usually agree quickly, so the first pauses are short. They grow, because each
  * attempt costs a TLS handshake or a read index.
  */
-const FOUNDING_PAUSES = { firstMs: 25, longestMs: 500 };
+const BOOTSTRAP_PAUSES = { firstMs: 25, longestMs: 500 };
 const REPAIR_PAUSES = { firstMs: 250, longestMs: 10_000 };
 
 export type Prepared = OpenFiles | 'ask again' | 'inspect again';
@@ -43,7 +43,7 @@ export async function prepare(
   const { layout, progress } = start;
   if (plan.kind === 'wait')
     return await pause(
-      directory.kind === 'blank' || surroundings.move ? FOUNDING_PAUSES : REPAIR_PAUSES,
+      directory.kind === 'blank' || surroundings.move ? BOOTSTRAP_PAUSES : REPAIR_PAUSES,
       start,
     );
   if (directory.kind === 'blank') return await prepareBlank(plan, directory, surroundings, start);
@@ -57,14 +57,14 @@ export async function prepare(
   }
   invariant(directory.kind === 'whole', 'an unusable directory is refused');
   await resumeLog(directory, start);
-  if (directory.isRestored) await beginRestoredHistory(directory);
+  if (directory.isRestored) await beginRestoredTimeline(directory);
   const { cluster } = directory.state;
   if (surroundings.move !== undefined) {
     const staying = surroundings.move.answers.filter(({ isOwn }) => isOwn || plan.kind === 'move');
     cluster.destination = listedDestination(directory, staying);
     // If the others have already moved, keep the term: a jump would depose their leader.
     if (!staying.some(({ hasArrived }) => hasArrived))
-      await leapTo(distantTerm(directory.log.storage, start.random), directory.log);
+      await jumpToTerm(distantTerm(directory.log.storage, start.random), directory.log);
   } else if (directory.address === undefined) cluster.destination = loggedDestination(directory);
   if (plan.kind === 'force') {
     await forceNewCluster(directory.log, appliedPosition(directory.backend), start);
@@ -101,7 +101,7 @@ async function prepareBlank(
   start: Start,
 ): Promise<Prepared> {
   const { options, layout, disk, restorer, queries, logger, progress } = start;
-  if (kind === 'found') return await beginMember(foundingOf(options), 'founds', opened, start);
+  if (kind === 'found') return await beginMember(initialClusterOf(options), 'bootstraps', opened, start);
   if (kind === 'join')
     return await beginMember(await joinCluster(options, queries, logger), 'joins', opened, start);
   if (kind === 'found-restored' || kind === 'found-closed') {
@@ -120,7 +120,7 @@ async function prepareBlank(
     invariant(kind.startsWith('restore') && restorer !== undefined, 'a restore has a source');
     prepared = await restorer.restore(layout.initialRestore, origin);
   }
-  if (options.initialRootPasswordFile) prepared = await closePrepared(prepared, start);
+  if (options.initialRootPasswordFile) prepared = await enableInitialAuth(prepared, start);
   if (prepared !== EMPTY_ORIGIN) {
     await writeSmallFile(disk, layoutOf(layout.initialRestore).originFile, prepared);
   }
@@ -130,8 +130,8 @@ async function prepareBlank(
 }
 
 async function beginMember(
-  cluster: Founding,
-  role: 'founds' | 'joins',
+  cluster: InitialCluster,
+  role: 'bootstraps' | 'joins',
   opened: OpenBackend,
   start: Start,
 ): Promise<OpenFiles> {
@@ -153,7 +153,7 @@ async function beginMember(
  * none can do so now.
  */
 async function rejoinByAny(
-  { peers, hasSeenFounding, knownClusterIds }: Surroundings,
+  { peers, hasSeenBootstrap, knownClusterIds }: Surroundings,
   start: Start,
 ): Promise<Joining | undefined> {
   const { options, progress } = start;
@@ -161,7 +161,7 @@ async function rejoinByAny(
   const problems: string[] = [];
   for (const url of new Set(others.flatMap(({ peerUrls }) => peerUrls))) {
     try {
-      return await rejoin(url, { ...options, hasSeenFounding, knownClusterIds }, start);
+      return await rejoin(url, { ...options, hasSeenBootstrap, knownClusterIds }, start);
     } catch (error) {
       if (error instanceof BootstrapError) throw error;
       const isRefusal = error instanceof PeerRequestError && error.body !== '';

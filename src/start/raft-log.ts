@@ -7,11 +7,11 @@ import type { MemberData, RaftLog } from '../server/member-data.js';
 import { decodeMetadata, encodeMetadata } from '../server/replication/log-metadata.js';
 import {
   changedSizeOf,
-  type Founding,
-  type FoundingOptions,
-  foundingOf,
-  foundingPeers,
-} from '../server/state/founding.js';
+  type InitialCluster,
+  type InitialClusterOptions,
+  initialClusterOf,
+  bootstrapPeersOf,
+} from '../server/state/initial-cluster.js';
 import { readWholeFile } from '../storage/disk.js';
 import {
   createWal,
@@ -26,7 +26,7 @@ import {
 import { writeSmallFile } from '../storage/write-blocks.js';
 import type { Start } from './context.js';
 import { EMPTY_ORIGIN, UNKNOWN_ORIGIN } from './facts.js';
-import { occasionOf } from './occasion.js';
+import { forceTokenOf } from './force-token.js';
 
 /** An origin is one short line of JSON, so this is ample. */
 const MAX_ORIGIN_BYTES = 4096;
@@ -58,16 +58,16 @@ export function walParts(start: Start): [WalOptions, WalDependencies] {
 
 /** Creates the WAL of a member without data. An unused WAL of an earlier start is replaced. */
 export async function createLog(
-  cluster: Founding,
-  role: 'founds' | 'joins',
+  cluster: InitialCluster,
+  role: 'bootstraps' | 'joins',
   start: Start,
 ): Promise<RaftLog> {
   const { layout, disk, logger } = start;
   const { memberId, clusterId, members } = cluster;
-  const isFounder = role === 'founds';
+  const isInitialMember = role === 'bootstraps';
   if (await walExists(disk, layout.walDirectory)) await removeWal(disk, layout.walDirectory);
-  if (isFounder) await writeSmallFile(disk, layout.foundingMark, '');
-  else await disk.removeTree(layout.foundingMark);
+  if (isInitialMember) await writeSmallFile(disk, layout.bootstrapMark, '');
+  else await disk.removeTree(layout.bootstrapMark);
   const wal = await createWal(...walParts(start), encodeMetadata(memberId, clusterId));
   logger.info('starting local member', {
     'local-member-id': formatId(memberId),
@@ -78,9 +78,9 @@ export async function createLog(
     memberId,
     clusterId,
     storage: new MemoryStorage(),
-    bootstrapPeers: isFounder ? foundingPeers(cluster) : [],
-    remotes: isFounder ? [] : members.filter(({ id }) => id !== memberId),
-    origin: isFounder ? EMPTY_ORIGIN : '',
+    bootstrapPeers: isInitialMember ? bootstrapPeersOf(cluster) : [],
+    remotes: isInitialMember ? [] : members.filter(({ id }) => id !== memberId),
+    origin: isInitialMember ? EMPTY_ORIGIN : '',
     confState: EMPTY_CONF_STATE,
     snapshotIndex: 0,
   };
@@ -129,14 +129,14 @@ async function originOf(storage: MemoryStorage, { layout, disk }: Start): Promis
  * anew: otherwise the member would skip the checks of a bootstrap, and keep ids from the old flags.
  * A member that has joined or voted keeps its WAL.
  */
-export async function isUnusedFounding(log: RaftLog, start: Start): Promise<boolean> {
+export async function isUnusedBootstrap(log: RaftLog, start: Start): Promise<boolean> {
   const { options, flags, layout, disk } = start;
   if (log.snapshotIndex > 0 || log.storage.initialState().hardState.term > 0) return false;
-  if (await disk.exists(layout.foundingMark)) return true;
+  if (await disk.exists(layout.bootstrapMark)) return true;
   // etcd writes no such mark, so compare the ids with the flags. A member that has joined may not
   // be in --initial-cluster at all.
-  if (!flags.founders.includes(flags.name)) return false;
-  const { memberId, clusterId } = foundingOf(options);
+  if (!flags.initialNames.includes(flags.name)) return false;
+  const { memberId, clusterId } = initialClusterOf(options);
   return memberId === log.memberId && clusterId === log.clusterId;
 }
 
@@ -146,7 +146,7 @@ export async function resumeLog(
   { options, layout, disk, logger }: Start,
 ): Promise<void> {
   const { storage, snapshotIndex } = log;
-  await disk.removeTree(layout.foundingMark);
+  await disk.removeTree(layout.bootstrapMark);
   await disk.removeTree(layout.knownClusterFile);
   logger.info('restarting local member', {
     'cluster-id': formatId(log.clusterId),
@@ -157,7 +157,7 @@ export async function resumeLog(
     // Of several survivors of a lost quorum, the one with the newest last entry has the most writes.
     'last-term': storage.term(storage.lastIndex()),
     'last-index': storage.lastIndex(),
-    occasion: occasionOf(options.name, storage, state.store.revision),
+    occasion: forceTokenOf(options.name, storage, state.store.revision),
   });
 }
 
@@ -165,7 +165,7 @@ export async function resumeLog(
 export const hasHadLeader = ({ storage }: RaftLog): boolean =>
   (storage.term(storage.lastIndex()) ?? 0) > 1;
 
-export function standingOf(log: RaftLog, options: FoundingOptions): Standing {
+export function standingOf(log: RaftLog, options: InitialClusterOptions): Standing {
   const { clusterId, origin } = log;
   if (hasHadLeader(log) || origin === '') return { clusterId, stage: 'running', origin: '' };
   return { clusterId, stage: 'founded', origin, size: changedSizeOf(options) };

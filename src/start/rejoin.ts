@@ -8,9 +8,9 @@ import {
 } from '../peer/index.js';
 import { BootstrapError } from '../server/errors.js';
 import type { ServerOptions } from '../server/options.js';
-import { foundingOf } from '../server/state/founding.js';
+import { initialClusterOf } from '../server/state/initial-cluster.js';
 import type { Surroundings } from './facts.js';
-import { confirmWithQuorum } from './founders.js';
+import { confirmWithQuorum } from './bootstrap-gate.js';
 import { checkVersions, findByUrls, type Joining, type JoinOptions, joinCluster } from './join.js';
 import { checkAcknowledged, hasPublished, notListedError, usedIdError } from './used-id.js';
 
@@ -39,15 +39,15 @@ const WITHOUT_FLAG: ReadonlySet<number | undefined> = new Set([403, 404]);
  */
 export async function rejoin(
   url: string,
-  options: RejoinOptions & Pick<Surroundings, 'hasSeenFounding' | 'knownClusterIds'>,
+  options: RejoinOptions & Pick<Surroundings, 'hasSeenBootstrap' | 'knownClusterIds'>,
   { queries, logger }: RejoinDependencies,
 ): Promise<Joining> {
-  const { name, initialMembers, initialClusterState, hasSeenFounding } = options;
+  const { name, initialMembers, initialClusterState, hasSeenBootstrap } = options;
   const ownUrls = initialMembers.find((member) => member.name === name)?.peerUrls ?? [];
   const { knownClusterIds = [] } = options;
   const listOwnCluster = async (): Promise<ListedCluster> => {
     const listed = await queries.members(url);
-    const isOwn = [foundingOf(options).clusterId, ...knownClusterIds].includes(listed.clusterId);
+    const isOwn = [initialClusterOf(options).clusterId, ...knownClusterIds].includes(listed.clusterId);
     if (isOwn || initialClusterState === 'existing') return listed;
     throw new PeerRequestError(`it belongs to another cluster, ${formatId(listed.clusterId)}`);
   };
@@ -74,7 +74,7 @@ export async function rejoin(
     if (asBefore !== undefined) return asBefore;
     const { message } = old ? usedIdError(old) : notListedError({ name, peerUrls: ownUrls });
     const isOfFlags =
-      initialClusterState === 'existing' || listed.clusterId === foundingOf(options).clusterId;
+      initialClusterState === 'existing' || listed.clusterId === initialClusterOf(options).clusterId;
     throw new BootstrapError(
       isOfFlags
         ? message
@@ -85,7 +85,7 @@ export async function rejoin(
   // An initial member may have voted and then lost its disk before it published itself. So an id
   // that looks unused is safe only if we saw the bootstrap ourselves, or it comes from `member
   // add`.
-  if (asBefore !== undefined && (hasSeenFounding || old?.name === '')) return asBefore;
+  if (asBefore !== undefined && (hasSeenBootstrap || old?.name === '')) return asBefore;
   try {
     return await replace(url, listed, { name, ownUrls, old }, { queries, logger });
   } catch (error) {

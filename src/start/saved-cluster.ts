@@ -3,12 +3,12 @@ import {
   BackupError,
   type BackupStorage,
   farthest,
-  type History,
+  type Timeline,
   type Piece,
   piecesOf,
   planRestore,
   REVISION_STEP,
-  readBaseFile,
+  readFullBackup,
   readCatalog,
   readSegment,
   skipDamage,
@@ -24,7 +24,7 @@ import { ClusterMemberAttrSetRequest } from '../proto/generated/membershippb.js'
 import { decodeInternalRequest, RequestKind } from '../proto/internal-request.js';
 import { type Entry, EntryType } from '../raft/index.js';
 import type { InitialMember, SavedCluster, ServerOptions } from '../server/options.js';
-import { type FoundingOptions, foundingOf } from '../server/state/founding.js';
+import { type InitialClusterOptions, initialClusterOf } from '../server/state/initial-cluster.js';
 import {
   addressesAfter,
   isForcedRemoval,
@@ -39,12 +39,12 @@ import { mayHaveToken } from './identity.js';
 
 /** The search downloads one full backup for each timeline, so it looks only at the newest ones. */
 const MAX_SEARCHED_CLUSTERS = 8;
-const MAX_SEARCHED_HISTORIES = 3;
+const MAX_SEARCHED_TIMELINES = 3;
 /** A restore without flags gives its member these URLs. They do not identify a machine. */
 const DEFAULT_PEER_URL = 'http://localhost:2380';
 const DEFAULT_CLIENT_URL = 'http://localhost:2379';
 
-export type AddressOptions = FoundingOptions & Partial<Pick<ServerOptions, 'advertiseClientUrls'>>;
+export type AddressOptions = InitialClusterOptions & Partial<Pick<ServerOptions, 'advertiseClientUrls'>>;
 
 type SavedMember = MemberAddress & { readonly clientUrls: readonly string[] };
 
@@ -62,14 +62,14 @@ interface Dependencies {
  */
 export async function findSavedCluster(
   storage: BackupStorage,
-  histories: readonly History[],
+  timelines: readonly Timeline[],
   options: AddressOptions,
   scratchDirectory: string,
   dependencies: Dependencies,
   patienceMs = Number.POSITIVE_INFINITY,
 ): Promise<string | undefined> {
-  const { clusterId, memberId, members: founders } = foundingOf(options);
-  const ownUrls = founders.find(({ id }) => id === memberId)?.peerUrls ?? [];
+  const { clusterId, memberId, members: initial } = initialClusterOf(options);
+  const ownUrls = initial.find(({ id }) => id === memberId)?.peerUrls ?? [];
   const isHere = ({ peerUrls }: SavedMember): boolean =>
     peerUrls.some((url) => url !== DEFAULT_PEER_URL && ownUrls.includes(url));
   const hasPublishedHere = ({ name, peerUrls, clientUrls }: SavedMember): boolean =>
@@ -80,7 +80,7 @@ export async function findSavedCluster(
       (url) => url !== DEFAULT_CLIENT_URL && options.advertiseClientUrls?.includes(url),
     );
   const endsMs = new Map(
-    histories.map((each) => [each.cluster, farthest(piecesOf(each))?.unixMs ?? 0]),
+    timelines.map((each) => [each.cluster, farthest(piecesOf(each))?.unixMs ?? 0]),
   );
   const newestFirst = [...endsMs].sort(([, a], [, b]) => b - a).slice(0, MAX_SEARCHED_CLUSTERS);
   const ownEndMs = endsMs.get(formatId(clusterId));
@@ -89,24 +89,24 @@ export async function findSavedCluster(
     if (cluster === formatId(clusterId)) return undefined;
     // Unrelated clusters may use the same URLs. So if the cluster of our flags has a backup, only a
     // later restore can have replaced it.
-    const [first] = histories.filter((each) => each.cluster === cluster);
-    const isRestored = first?.bases.some(({ revision }) => revision > REVISION_STEP) === true;
+    const [first] = timelines.filter((each) => each.cluster === cluster);
+    const isRestored = first?.fullBackups.some(({ revision }) => revision > REVISION_STEP) === true;
     if (ownEndMs !== undefined && !(isRestored && first.name > timeName(ownEndMs))) continue;
     // A forced start or a restore begins a timeline without the lost members. This may be one of
     // them, so search earlier timelines too.
-    const searched = histories
+    const searched = timelines
       .filter((each) => each.cluster === cluster)
-      .slice(-MAX_SEARCHED_HISTORIES);
-    for (const history of searched.toReversed()) {
+      .slice(-MAX_SEARCHED_TIMELINES);
+    for (const timeline of searched.toReversed()) {
       if (dependencies.clock.nowMs() > endMs) throw new BackupError('the search takes too long');
       dependencies.logger.info('looking for this member in the backup', {
         cluster,
-        history: history.name,
+        history: timeline.name,
       });
       // Another cluster's files may have another key.
       const members = await membersAtEnd(
         storage,
-        history,
+        timeline,
         scratchDirectory,
         dependencies,
         true,
@@ -132,19 +132,19 @@ export async function readSavedCluster(
   scratchDirectory: string,
   dependencies: Dependencies,
 ): Promise<SavedCluster | undefined> {
-  const histories = await readCatalog(storage, dependencies.clock, cluster);
-  const newest = histories.at(-1);
+  const timelines = await readCatalog(storage, dependencies.clock, cluster);
+  const newest = timelines.at(-1);
   if (newest === undefined) return undefined;
   // A restore may use an older timeline than the newest. The members of both may be alive, so
   // return all of them.
-  const plan = await planRestore(storage, histories, {}).catch(() => undefined);
-  const restored = histories.find(({ name }) => name === plan?.base.history);
+  const plan = await planRestore(storage, timelines, {}).catch(() => undefined);
+  const restored = timelines.find(({ name }) => name === plan?.full.timeline);
   const named = new Map<string, InitialMember>();
-  for (const history of new Set([
+  for (const timeline of new Set([
     newest,
-    restored ?? histories.findLast(({ bases }) => bases.length > 0) ?? newest,
+    restored ?? timelines.findLast(({ fullBackups }) => fullBackups.length > 0) ?? newest,
   ])) {
-    const members = await membersAtEnd(storage, history, scratchDirectory, dependencies);
+    const members = await membersAtEnd(storage, timeline, scratchDirectory, dependencies);
     for (const { name, peerUrls } of members) {
       // Skip a single member at the default URL: it cannot be reached, and may be this one.
       if (members.length === 1 && peerUrls.join() === DEFAULT_PEER_URL) continue;
@@ -160,26 +160,26 @@ export async function readSavedCluster(
  */
 async function membersAtEnd(
   storage: BackupStorage,
-  history: History,
+  timeline: Timeline,
   scratchDirectory: string,
   dependencies: Dependencies,
   keepsLost = false,
 ): Promise<SavedMember[]> {
   let members: SavedMember[] = [];
-  let baseIndex = 0;
+  let fullIndex = 0;
   let damage: unknown;
   const skip = (error: unknown): undefined => {
     skipDamage(error);
     damage ??= error;
   };
-  for (const base of history.bases.toReversed()) {
-    const read = await membersOfBase(storage, base, scratchDirectory, dependencies).catch(skip);
+  for (const full of timeline.fullBackups.toReversed()) {
+    const read = await membersOfFullBackup(storage, full, scratchDirectory, dependencies).catch(skip);
     if (read === undefined) continue;
-    [members, baseIndex] = [read, base.index];
+    [members, fullIndex] = [read, full.index];
     break;
   }
-  for (const segment of history.segments) {
-    if (segment.index <= baseIndex) continue;
+  for (const segment of timeline.segments) {
+    if (segment.index <= fullIndex) continue;
     const content = await readSegment(storage, segment).catch(skip);
     const entries =
       content?.entries.filter((entry) => !(keepsLost && isForcedRemoval(entry))) ?? [];
@@ -212,16 +212,16 @@ function membersAfter(before: readonly SavedMember[], entries: readonly Entry[])
   }));
 }
 
-async function membersOfBase(
+async function membersOfFullBackup(
   storage: BackupStorage,
-  base: Piece,
+  full: Piece,
   scratchDirectory: string,
   { disk }: Dependencies,
 ): Promise<SavedMember[]> {
   await makeDurableDirectory(scratchDirectory, disk);
   const file = await disk.open(join(scratchDirectory, DATABASE), 'create');
   try {
-    await writeBlocks(file, readBaseFile(storage, base));
+    await writeBlocks(file, readFullBackup(storage, full));
     const buckets = await (await BoltFile.open(file)).buckets();
     const members: SavedMember[] = [];
     for await (const batch of buckets.find(({ name }) => name === Bucket.members)?.scan() ?? []) {

@@ -1,8 +1,8 @@
 /** Finds a cluster that has replaced this one under a new id. */
-import { farthest, type History, mainLineOf, piecesOf, timeName } from '../backup/index.js';
+import { farthest, type Timeline, mainLineageOf, piecesOf, timeName } from '../backup/index.js';
 import { formatId } from '../membership/index.js';
 import { isBumpedFrom } from '../recovery/backup/revision-bump.js';
-import { type FoundingOptions, foundingOf } from '../server/state/founding.js';
+import { type InitialClusterOptions, initialClusterOf } from '../server/state/initial-cluster.js';
 
 /**
  * The token for a restore while some old member is unreachable. With the old token the ids would
@@ -17,18 +17,18 @@ export const successorToken = (token: string): string => `${token}-restored`;
  * may be test copies.
  */
 export function findSuccessor(
-  all: readonly History[],
-  options: FoundingOptions,
+  all: readonly Timeline[],
+  options: InitialClusterOptions,
 ): string | undefined {
   const idWith = (initialClusterToken: string): string =>
-    formatId(foundingOf({ ...options, initialClusterToken }).clusterId);
+    formatId(initialClusterOf({ ...options, initialClusterToken }).clusterId);
   const own = idWith(options.initialClusterToken);
   const restored = idWith(successorToken(options.initialClusterToken));
-  const last = mainLineOf(all.filter(({ cluster }) => cluster === own)).at(-1);
+  const last = mainLineageOf(all.filter(({ cluster }) => cluster === own)).at(-1);
   const end = last && farthest(piecesOf(last));
   if (end === undefined) return undefined;
-  return all.findLast(({ cluster, name, line, bases: [base] }) => {
-    if (cluster === own || name <= timeName(end.unixMs) || base === undefined) return false;
-    return cluster === restored || (line?.kind === 'promoted' && isBumpedFrom(end.revision, base));
+  return all.findLast(({ cluster, name, lineage, fullBackups: [full] }) => {
+    if (cluster === own || name <= timeName(end.unixMs) || full === undefined) return false;
+    return cluster === restored || (lineage?.kind === 'promoted' && isBumpedFrom(end.revision, full));
   })?.cluster;
 }

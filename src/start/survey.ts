@@ -1,5 +1,5 @@
 import type { InitialMember } from '../server/options.js';
-import { foundingOf } from '../server/state/founding.js';
+import { initialClusterOf } from '../server/state/initial-cluster.js';
 import { ClusterSearch } from './cluster-search.js';
 import type { Start } from './context.js';
 import { NOTHING, type PeerFacts, type Surroundings } from './facts.js';
@@ -8,7 +8,7 @@ import { hasTakenOver, identify, type OwnData } from './identity.js';
 import type { Inspected } from './inspect.js';
 import { findByUrls } from './join.js';
 import { askAboutMove, askForOriginal, checkInPlace, finderOf } from './new-addresses.js';
-import { isBeyondSize, isOrderedToForce, mayReplaceItself } from './plan.js';
+import { isBeyondSize, isAskedToForce, mayReplaceItself } from './plan.js';
 
 /**
  * Asks peers, backup and witness, but only the questions that the plan for this directory needs.
@@ -34,7 +34,7 @@ export class Survey {
         this.#learn({ clusterWithout: await this.#askIfLeft(directory) });
       if (this.#known.clusterWithout !== '') return this.#known;
     }
-    if (directory.kind === 'whole' && directory.address?.order === 'move')
+    if (directory.kind === 'whole' && directory.address?.flag === 'move')
       return await this.#askAboutMove(directory);
     if (directory.kind === 'whole') return await this.#askWithData(directory);
     if (flags.listProblem) return NOTHING;
@@ -49,8 +49,8 @@ export class Survey {
   async #askWithData(directory: Inspected & { kind: 'whole' }): Promise<Surroundings> {
     const start = this.#start;
     const { address, otherVoters } = directory;
-    const voters = isOrderedToForce(directory, start.flags) ? otherVoters : [];
-    const isElsewhere = address?.order === 'none' && address.members.length > 1;
+    const voters = isAskedToForce(directory, start.flags) ? otherVoters : [];
+    const isElsewhere = address?.flag === 'none' && address.members.length > 1;
     const [peers, isCopy, isInPlace] = await Promise.all([
       this.#askVoters(voters, directory),
       isElsewhere && askForOriginal(directory, start),
@@ -63,11 +63,11 @@ export class Survey {
     const move = await askAboutMove(directory, this.#start);
     const find = finderOf(move?.answers ?? [], directory);
     const peers = directory.otherVoters.map((voter): PeerFacts => {
-      const { says = 'nothing', problem = '' } = find(voter) ?? {};
+      const { reply = 'silent', problem = '' } = find(voter) ?? {};
       return {
         ...voter,
         namedBy: 'log',
-        stage: says === 'nothing' ? 'silent' : 'running',
+        stage: reply === 'silent' ? 'silent' : 'running',
         origin: '',
         problem,
       };
@@ -83,7 +83,7 @@ export class Survey {
     if (directory.isVoter && directory.otherVoters.length === 0) return '';
     const options = {
       ...this.#start.options,
-      believesFirst: !directory.isRemoved && !directory.outdatedBy,
+      trustsFirstAnswer: !directory.isRemoved && !directory.outdatedBy,
     };
     const revision = await findClusterWithout(directory, options, this.#start);
     if (revision === undefined) return '';
@@ -108,7 +108,7 @@ export class Survey {
     // A leader's answer has more evidence than a follower's. If the leader is on another timeline,
     // so are the members that have a leader now.
     const isLedAway = answers.some(
-      (answer) => answer?.relation === 'other-history' && answer.standing.history?.leads,
+      (answer) => answer?.relation === 'other-timeline' && answer.standing.history?.leads,
     );
     return voters.map((voter, at): PeerFacts => {
       const answer = answers[at];
@@ -134,7 +134,7 @@ export class Survey {
       // current.
       await queries.isDowngradeEnabled(url);
       const { clusterId, members } = await queries.members(url);
-      if (!flags.isExisting && clusterId !== foundingOf(options).clusterId) return false;
+      if (!flags.isExisting && clusterId !== initialClusterOf(options).clusterId) return false;
       // If this member never served in that cluster, its directory may have data that the cluster
       // lacks.
       const own = await findByUrls(members, options.advertisePeerUrls, queries);

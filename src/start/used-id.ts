@@ -9,7 +9,7 @@ import { formatId } from '../membership/index.js';
 import { type ClusterQueries, type ListedMember, PeerRequestError } from '../peer/index.js';
 import { BootstrapError } from '../server/errors.js';
 import type { InitialMember } from '../server/options.js';
-import type { Identity } from '../server/state/founding.js';
+import type { Identity } from '../server/state/initial-cluster.js';
 import { joinAdvice } from './advice.js';
 
 export const hasPublished = ({ clientUrls }: ListedMember): boolean => clientUrls.length > 0;

@@ -3,7 +3,7 @@ import test from 'node:test';
 import {
   type BackupStorage,
   findDamage,
-  type History,
+  type Timeline,
   planRestore,
   readCatalog,
   readSegment,
@@ -32,16 +32,16 @@ async function savedOrigins(storage: BackupStorage): Promise<string[]> {
 /** The last entries at the times that are named when a time is refused. */
 async function namedInstead(
   storage: BackupStorage,
-  histories: readonly History[],
+  timelines: readonly Timeline[],
   unixMs: number,
 ): Promise<(number | undefined)[]> {
-  const refusal = await planRestore(storage, histories, { unixMs }).then(
+  const refusal = await planRestore(storage, timelines, { unixMs }).then(
     () => assert.fail('it gave an older state'),
     (error: Error) => error.message,
   );
   const times = refusal.match(/\d{4}-\S+Z/g)?.map((time) => Date.parse(time)) ?? [];
   const plans = await Promise.all(
-    times.map((time) => planRestore(storage, histories, { unixMs: time })),
+    times.map((time) => planRestore(storage, timelines, { unixMs: time })),
   );
   return plans.map(({ last }) => last?.index);
 }
@@ -55,11 +55,11 @@ test('every write is saved within seconds, behind one whole store', async () => 
   await live([member], 3000);
   // The log goes on until the first base is stored.
   assert.match((await savedRanges(storage)).join(), /^\d-103$/);
-  assert.equal(member.bases, 1);
+  assert.equal(member.fullBackups, 1);
   assert.equal(member.backup.behindMs, 0);
-  const [history] = await readCatalog(storage, systemClock);
+  const [timeline] = await readCatalog(storage, systemClock);
   const contents: string[] = [];
-  for (const piece of history?.segments ?? []) {
+  for (const piece of timeline?.segments ?? []) {
     const { entries, marks } = await readSegment(storage, piece);
     for (const { data } of entries) contents.push(Buffer.from(data).toString());
     assert.equal(marks.at(-1)?.index, piece.index);
@@ -80,7 +80,7 @@ test('of several members one writes, and the next goes on when it dies', async (
   await live([second], 6000);
   const ranges = await savedRanges(storage);
   assert.match(ranges.join(), /^\d-401$/);
-  assert.equal(first.bases + second.bases, 1);
+  assert.equal(first.fullBackups + second.fullBackups, 1);
 });
 
 test('the backup is never more than five seconds behind, whenever its writer dies', async () => {
@@ -107,9 +107,9 @@ test('after a pause in which its clocks stood still, a member moves no moment', 
   await live([paused, other], 5000, () => log.write());
   await live([other], 20_000, () => log.write());
   await live([paused, other], 10_000, () => log.write());
-  const histories = await readCatalog(storage, systemClock);
+  const timelines = await readCatalog(storage, systemClock);
   for (const seconds of [4, 8, 15, 22, 28]) {
-    const plan = await planRestore(storage, histories, { unixMs: startMs + seconds * 1000 });
+    const plan = await planRestore(storage, timelines, { unixMs: startMs + seconds * 1000 });
     const index = plan.last?.index ?? 0;
     assert.ok(Math.abs(index - seconds * 10) <= 2, `${seconds} s: ${index}`);
   }
@@ -136,11 +136,11 @@ test('what a member has no longer in its log is not missing if another one has s
   // It was given a leader's snapshot.
   first.firstIndex = log.entries.length;
   await live([first, second], 10_000, () => log.write());
-  const [history] = await readCatalog(storage, systemClock);
-  for (const piece of history?.segments ?? []) {
+  const [timeline] = await readCatalog(storage, systemClock);
+  for (const piece of timeline?.segments ?? []) {
     assert.equal((await readSegment(storage, piece)).lostFrom, undefined);
   }
-  assert.equal(first.bases + second.bases, 1);
+  assert.equal(first.fullBackups + second.fullBackups, 1);
 });
 
 test('members that begin at once agree on one history, and nothing of it is missing', async () => {
@@ -241,16 +241,16 @@ test('a time is refused if its writes were lost because the member was restarted
   again.firstIndex = 200;
   again.clock.aheadMs = endMs;
   await live([again], 40_000, () => log.write());
-  const histories = await readCatalog(storage, systemClock);
-  assert.equal(histories.length, 2);
+  const timelines = await readCatalog(storage, systemClock);
+  assert.equal(timelines.length, 2);
   await assert.rejects(
-    planRestore(storage, histories, { unixMs: endMs - 10_000 }),
+    planRestore(storage, timelines, { unixMs: endMs - 10_000 }),
     /are missing in the backup/,
   );
-  const [before = 0, after = 0] = await namedInstead(storage, histories, endMs - 10_000);
+  const [before = 0, after = 0] = await namedInstead(storage, timelines, endMs - 10_000);
   assert.ok(before > 0 && before <= 50, `${before}`);
   assert.ok(after >= 250, `${after}`);
-  assert.ok(((await planRestore(storage, histories, {})).last?.index ?? 0) > 250);
+  assert.ok(((await planRestore(storage, timelines, {})).last?.index ?? 0) > 250);
 });
 
 test('as long as the whole store is not there, the backup is behind, and a later start sees to it', async () => {
@@ -267,7 +267,7 @@ test('as long as the whole store is not there, the backup is behind, and a later
   storage.takesBases = true;
   const again = new SavedMember(storage, log);
   await live([again], 40_000);
-  assert.equal(again.bases, 1);
+  assert.equal(again.fullBackups, 1);
   assert.equal(again.backup.behindMs, 0);
 });
 
@@ -293,8 +293,8 @@ test('what was written while nobody looked at the clock counts as of when somebo
   const startMs = later.clock.unixMs();
   log.write(1000);
   await live([later], 10_000);
-  const [history] = await readCatalog(storage, systemClock);
-  const unseen = [...(history?.segments ?? [])].filter(({ index }) => index > 50);
+  const [timeline] = await readCatalog(storage, systemClock);
+  const unseen = [...(timeline?.segments ?? [])].filter(({ index }) => index > 50);
   assert.ok(unseen.length >= 10);
   assert.ok(unseen.every(({ unixMs }) => unixMs >= startMs));
 });
@@ -308,7 +308,7 @@ test('a member that starts again goes on where the backup ends', async () => {
   await live([again], 3000);
   const ranges = await savedRanges(storage);
   assert.match(ranges.join(), /^\d-100$/);
-  assert.equal(again.bases, 0);
+  assert.equal(again.fullBackups, 0);
 });
 
 test('a member whose store lost entries goes on where the backup ends', async () => {
@@ -336,7 +336,7 @@ test('a member that starts again saves once more what is in a damaged log', asyn
   await live([again], 5000, () => log.write());
   await live([again], 3000);
   // Restores do not need the damaged log, and without it nothing is missing.
-  assert.equal(again.bases, 1);
+  assert.equal(again.fullBackups, 1);
   storage.files.delete(damaged);
   assert.match((await savedRanges(storage)).join(), /^\d-150$/);
 });
@@ -360,8 +360,8 @@ test('a disk that was put back begins a new history, also if the storage fails o
   const storage = new MemoryStorage();
   const log = new SharedLog('a');
   await live([new SavedMember(storage, log)], 10_000, () => log.write());
-  const [history] = await readCatalog(storage, systemClock);
-  const newest = [...(history?.segments ?? [])].at(-1) ?? assert.fail();
+  const [timeline] = await readCatalog(storage, systemClock);
+  const newest = [...(timeline?.segments ?? [])].at(-1) ?? assert.fail();
   // Only the newest log tells that there was something else.
   const back = new SharedLog('b');
   back.entries.push(...log.entries.slice(0, newest.first));
@@ -444,10 +444,10 @@ test('a cluster in which nothing happens is not saved again and again', async ()
   const member = new SavedMember(storage, log);
   await live([member], 5000, () => log.write());
   await live([member], 5000);
-  assert.equal(member.bases, 1);
+  assert.equal(member.fullBackups, 1);
   member.clock.advance(HOUR_MS);
   await live([member], 10_000);
-  assert.ok(member.bases <= 2, `${member.bases} bases in ten seconds`);
+  assert.ok(member.fullBackups <= 2, `${member.fullBackups} bases in ten seconds`);
 });
 
 test('a cluster is not saved again and again if its last write came between a log and a whole store', async () => {
@@ -459,10 +459,10 @@ test('a cluster is not saved again and again if its last write came between a lo
   await live([member], 10_000, () => {
     if (member.clock.nowMs() < endMs) log.write();
   });
-  const { bases } = member;
+  const { fullBackups } = member;
   member.clock.advance(3_600_000);
   await live([member], 5000);
-  assert.ok(member.bases <= bases + 1, `${member.bases - bases} whole stores`);
+  assert.ok(member.fullBackups <= fullBackups + 1, `${member.fullBackups - fullBackups} whole stores`);
 });
 
 test('no entry is missing between the segments before a base and those after it', async () => {
@@ -475,7 +475,7 @@ test('no entry is missing between the segments before a base and those after it'
   await live([member], 30_000, () => log.write());
   await live([member], 5000);
   const { damage } = await findDamage(storage, await readCatalog(storage, systemClock), check);
-  assert.deepEqual([member.bases, damage], [2, []]);
+  assert.deepEqual([member.fullBackups, damage], [2, []]);
 });
 
 test('no entry of a cluster of one is missing, whenever the base is saved', async () => {
@@ -514,14 +514,14 @@ test('a base for which the storage takes nothing more is closed, and saved later
   const member = new SavedMember(storage, log);
   storage.isHanging = true;
   await live([member], 10_000, () => log.write());
-  assert.deepEqual([member.bases, member.openBases], [1, 1]);
+  assert.deepEqual([member.fullBackups, member.openBases], [1, 1]);
   member.clock.advance(1_200_000);
   await live([member], 1000);
   assert.equal(member.openBases, 0);
   storage.isHanging = false;
   await live([member], 40_000, () => log.write());
   await live([member], 5000);
-  assert.deepEqual([member.bases, member.openBases], [2, 0]);
+  assert.deepEqual([member.fullBackups, member.openBases], [2, 0]);
   assert.match((await savedRanges(storage)).join(), /-500$/);
 });
 
@@ -538,10 +538,10 @@ test('a time is refused if a restart has lost what was written by then, and time
   const again = new SavedMember(storage, log, 0, true, { index: last, unixMs: endMs });
   again.clock.aheadMs = endMs;
   await live([again], 5000, () => log.write());
-  const histories = await readCatalog(storage, systemClock);
-  const [before, after] = await namedInstead(storage, histories, endMs - 5000);
+  const timelines = await readCatalog(storage, systemClock);
+  const [before, after] = await namedInstead(storage, timelines, endMs - 5000);
   const offMs = endMs + 500_000;
-  assert.equal((await planRestore(storage, histories, { unixMs: offMs })).last?.index, last);
+  assert.equal((await planRestore(storage, timelines, { unixMs: offMs })).last?.index, last);
   assert.ok((before ?? last) <= 50);
   assert.equal(after, last);
 });
@@ -560,9 +560,9 @@ test('a time is refused if the member that saves the writes was cut off then', a
   await live([member], 3000, () => log.write());
   storage.isAway = false;
   await live([member], 5000, () => log.write());
-  const histories = await readCatalog(storage, systemClock);
+  const timelines = await readCatalog(storage, systemClock);
   const lastAt = async (seconds: number): Promise<number | undefined> =>
-    (await planRestore(storage, histories, { unixMs: startMs + seconds * 1000 })).last?.index;
+    (await planRestore(storage, timelines, { unixMs: startMs + seconds * 1000 })).last?.index;
   await assert.rejects(lastAt(30), /nobody recorded their times/);
   for (const seconds of [7, 40]) {
     const index = (await lastAt(seconds)) ?? 0;
@@ -582,9 +582,9 @@ test('a cluster that was off for a night, or idle, has the same state at every t
   await live([again], 1000);
   again.clock.advance(3_600_000);
   await live([again], 5000, () => log.write());
-  const histories = await readCatalog(storage, systemClock);
+  const timelines = await readCatalog(storage, systemClock);
   for (const hours of [3, 8.5]) {
-    const plan = await planRestore(storage, histories, { unixMs: offMs + hours * 3_600_000 });
+    const plan = await planRestore(storage, timelines, { unixMs: offMs + hours * 3_600_000 });
     assert.equal(plan.last?.index, 50);
   }
 });
@@ -604,8 +604,8 @@ test('several members that were off for a night have the same state at every tim
   again.isUpToDate = true;
   await live([again], 3000);
   await live([again], 5000, () => log.write());
-  const histories = await readCatalog(storage, systemClock);
-  const plan = await planRestore(storage, histories, { unixMs: offMs + 3 * 3_600_000 });
+  const timelines = await readCatalog(storage, systemClock);
+  const plan = await planRestore(storage, timelines, { unixMs: offMs + 3 * 3_600_000 });
   assert.equal(plan.last?.index, index);
 });
 

@@ -5,7 +5,7 @@ import { writeHash } from '../../src/backup/hash-record.js';
 import {
   type BackupStorage,
   planRestore,
-  readBaseFile,
+  readFullBackup,
   readCatalog,
   readNewestHash,
   readSegment,
@@ -18,7 +18,7 @@ import { live, MemoryStorage, SavedMember, SharedLog } from './saved-member.js';
 /** Reads all that a restore of the newest state reads; returns its last entry. */
 async function restoredIndex(storage: BackupStorage): Promise<number | undefined> {
   const plan = await planRestore(storage, await readCatalog(storage, systemClock), {});
-  for await (const _ of readBaseFile(storage, plan.base));
+  for await (const _ of readFullBackup(storage, plan.full));
   for (const segment of plan.segments) await readSegment(storage, segment);
   return plan.last?.index;
 }
@@ -72,7 +72,7 @@ test('a damaged base is replaced although nothing was written after it', async (
   await live([member], 3000);
   HARMS['a damaged base']?.(storage);
   await live([member], 20_000);
-  assert.deepEqual([member.bases, await restoredIndex(storage)], [2, 3]);
+  assert.deepEqual([member.fullBackups, await restoredIndex(storage)], [2, 3]);
 });
 
 test('a member that does not write reports a loss, too, and leaves the base to the writer', async () => {
@@ -90,7 +90,7 @@ test('a member that does not write reports a loss, too, and leaves the base to t
   await live(members, 35_000);
   for (const { backup } of members) assert.equal(backup.damage, undefined);
   for (const { backup } of members) assert.deepEqual(findingsOf(backup), []);
-  assert.deepEqual([members[1]?.bases, await restoredIndex(storage)], [0, 70]);
+  assert.deepEqual([members[1]?.fullBackups, await restoredIndex(storage)], [0, 70]);
 });
 
 test('an idle member notices that its storage is away, and takes that for no damage', async () => {
@@ -102,22 +102,22 @@ test('an idle member notices that its storage is away, and takes that for no dam
   assert.ok((member.backup.restorableUnixMs ?? Infinity) <= awayMs);
   storage.isAway = false;
   await live([member], 15_000);
-  assert.deepEqual([member.backup.failure, member.bases], [undefined, 1]);
+  assert.deepEqual([member.backup.failure, member.fullBackups], [undefined, 1]);
 });
 
 test('a storage that damages every base gets them ever more rarely', async () => {
   const { storage, member } = await savedMember();
   await live([member], 100_000, () => HARMS['a damaged base']?.(storage));
-  assert.equal(member.bases, 5);
+  assert.equal(member.fullBackups, 5);
   assert.match(member.backup.damage ?? '', /is damaged/);
 });
 
 test('the hash of the store is recorded again after it has changed', async () => {
   const { storage, log, member } = await savedMember();
   await live([member], 40_000);
-  const { base } = await planRestore(storage, await readCatalog(storage, systemClock), {});
-  assert.equal((await readNewestHash(storage, base, 70))?.hashRevision, log.revision);
-  assert.ok(((await readNewestHash(storage, base, 69))?.hashRevision ?? Infinity) < log.revision);
+  const { full } = await planRestore(storage, await readCatalog(storage, systemClock), {});
+  assert.equal((await readNewestHash(storage, full, 70))?.hashRevision, log.revision);
+  assert.ok(((await readNewestHash(storage, full, 69))?.hashRevision ?? Infinity) < log.revision);
   assert.equal([...storage.files.keys()].filter((name) => name.includes('/hash-')).length, 2);
 });
 

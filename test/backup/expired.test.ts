@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { BaseWriter } from '../../src/backup/base-writer.js';
-import { listBases } from '../../src/backup/catalog.js';
+import { FullBackupWriter } from '../../src/backup/full-backup-writer.js';
+import { listFullBackups } from '../../src/backup/catalog.js';
 import { expiredFiles } from '../../src/backup/expired.js';
 import {
   type BackupStorage,
@@ -49,14 +49,14 @@ test('a member removes what has expired after its start', async () => {
   const clock = new Scope({ ...systemClock, unixMs: () => midnightMs + 9 * HOUR_MS });
   const known = new KnownPieces({ storage, cluster: 'c1', clock, logger: silentLogger });
   await known.refresh(async () => undefined);
-  const openBase = (): never => assert.fail('no base is due');
-  const writer = new BaseWriter(
+  const openImage = (): never => assert.fail('no base is due');
+  const writer = new FullBackupWriter(
     { baseIntervalMs: BASE_INTERVAL_MS, retentionMs: 1.5 * HOUR_MS },
     {
       storage,
-      source: { cluster: 'c1', openBase },
+      source: { cluster: 'c1', openImage },
       known,
-      lineage: { writeAgain: openBase },
+      ownLineage: { writeAgain: openImage },
       clock,
       logger: silentLogger,
     },
@@ -70,28 +70,28 @@ test('a member removes what has expired after its start', async () => {
 
 test('bases are found behind many segments, also if their files are encrypted', async () => {
   const files = new MemoryStorage();
-  const at = { cluster: 'c1', history: '20261217T000000.000Z', sizeBytes: 0 };
-  const save = (kind: 'base' | 'segment', directory: number, index: number): void => {
+  const at = { cluster: 'c1', timeline: '20261217T000000.000Z', sizeBytes: 0 };
+  const save = (kind: 'full' | 'segment', directory: number, index: number): void => {
     const { name } = namedPiece({ ...at, ...positionAt(index), kind, directory, first: index });
     files.files.set(`${name}.enc`, Buffer.alloc(0));
   };
   for (const directory of [0, 1500]) {
-    save('base', directory, directory);
+    save('full', directory, directory);
     for (let index = directory + 1; index <= directory + 1500; index++)
       save('segment', directory, index);
   }
   const found: number[] = [];
   const storage = new EncryptedStorage(files, Buffer.alloc(32));
-  for await (const { index } of listBases(storage, systemClock)) found.push(index);
+  for await (const { index } of listFullBackups(storage, systemClock)) found.push(index);
   assert.deepEqual(found, [0, 1500]);
 });
 
 test('a clock that is wrong after each start deletes nothing that is needed', async () => {
   const storage = new MemoryStorage();
   const at = {
-    kind: 'base',
+    kind: 'full',
     cluster: 'c1',
-    history: '20261217T000000.000Z',
+    timeline: '20261217T000000.000Z',
     sizeBytes: 0,
   } as const;
   const save = (index: number, unixMs: number): void => {
@@ -148,8 +148,8 @@ function savedByChance(
     if (!savedMs.has(index)) savedMs.set(index, unixMs);
     const isWrong = step >= wrongFrom && step < wrongTo;
     const { name } = namedPiece({
-      ...{ kind: isBase ? 'base' : 'segment', cluster: 'c1', first, index, revision: index },
-      history: `2026121${Math.floor(step / 80)}T000000.000Z`,
+      ...{ kind: isBase ? 'full' : 'segment', cluster: 'c1', first, index, revision: index },
+      timeline: `2026121${Math.floor(step / 80)}T000000.000Z`,
       directory: isBase || below(9) > 0 ? directory : olderDirectory,
       unixMs: unixMs + (isWrong ? wrongMs : 0),
       sizeBytes: 0,
@@ -171,8 +171,8 @@ test('every moment within the retention can still be restored, also if a clock w
     const oldest = revisions.findLast((revision) => (savedMs.get(revision) ?? 0) <= sinceMs) ?? 0;
     const needed = [oldest, Math.max(...revisions)];
     const plans = async (): Promise<RestorePlan[]> => {
-      const histories = await readCatalog(storage, systemClock);
-      return Promise.all(needed.map((revision) => planRestore(storage, histories, { revision })));
+      const timelines = await readCatalog(storage, systemClock);
+      return Promise.all(needed.map((revision) => planRestore(storage, timelines, { revision })));
     };
     const before = await plans();
     const names = await expired(storage, retentionMs);

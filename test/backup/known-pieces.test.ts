@@ -15,10 +15,10 @@ const ownEntry = async (index: number): Promise<Entry> => {
 
 test('the log before a damaged one tells whose history it is, unless there is a base behind it', async () => {
   const ownerships: string[] = [];
-  for (const baseIndex of [20, 25]) {
+  for (const fullIndex of [20, 25]) {
     const storage = new MemoryStorage();
     await saveSegment(storage, 1, 20);
-    await saveBase(storage, baseIndex);
+    await saveBase(storage, fullIndex);
     const { name } = await saveSegment(storage, 21, 30);
     storage.files.set(name, Buffer.alloc(100));
     const known = new KnownPieces({

@@ -3,14 +3,14 @@ import { randomBytes } from 'node:crypto';
 import test from 'node:test';
 import { expiredFiles } from '../../src/backup/expired.js';
 import {
-  ANY_LINE,
+  ANY_LINEAGE,
   type BackupStorage,
-  type Descent,
+  type Provenance,
   planRestore,
   readCatalog,
-  writeLine,
+  writeLineage,
 } from '../../src/backup/index.js';
-import { type HistoryLine, parseLineName } from '../../src/backup/line.js';
+import { type Lineage, parseLineageName } from '../../src/backup/lineage.js';
 import { EncryptedStorage } from '../../src/backup/storage/encrypted.js';
 import { systemClock } from '../../src/base/clock.js';
 import { findingsOf } from '../findings/backup-findings.js';
@@ -20,10 +20,10 @@ import { live, MemoryStorage, SavedMember, SharedLog, savedRanges } from './save
 let startedMs = 0;
 
 /** A cluster of one, started after all earlier ones, that has saved some writes. */
-async function saved(storage: BackupStorage, descent: Descent, writes: number, firstIndex = 1) {
+async function saved(storage: BackupStorage, provenance: Provenance, writes: number, firstIndex = 1) {
   startedMs += HOUR_MS;
   const log = new SharedLog(`${startedMs}`);
-  log.descent = descent;
+  log.provenance = provenance;
   log.write(writes);
   const member = new SavedMember(storage, log);
   member.clock.aheadMs = startedMs;
@@ -45,8 +45,8 @@ for (const [what, writes, firstIndex] of [
 ] as const) {
   test(`a cluster that came back empty does not displace the data (writes: ${what})`, async () => {
     const storage = new MemoryStorage();
-    await saved(storage, 'founded', 20);
-    const { backup } = await saved(storage, 'founded', writes, firstIndex);
+    await saved(storage, 'bootstrapped', 20);
+    const { backup } = await saved(storage, 'bootstrapped', writes, firstIndex);
     assert.equal(await restored(storage), 20);
     assert.match(backup.conflict ?? '', /run: etcdutl backup accept memory: --history=\S+Z$/);
     assert.equal(backup.restorableUnixMs, undefined);
@@ -55,63 +55,63 @@ for (const [what, writes, firstIndex] of [
 
 test('it stays unrelated in its next history, until a person accepts it', async () => {
   const storage = new MemoryStorage();
-  await saved(storage, 'founded', 20);
-  const { log } = await saved(storage, 'founded', 3);
-  const { member, backup } = await saved(storage, log.descent, 50, 40);
+  await saved(storage, 'bootstrapped', 20);
+  const { log } = await saved(storage, 'bootstrapped', 3);
+  const { member, backup } = await saved(storage, log.provenance, 50, 40);
   assert.equal(await restored(storage), 20);
   const {
     cluster,
     name,
-    line = ANY_LINE,
+    lineage = ANY_LINEAGE,
   } = (await readCatalog(storage, systemClock)).at(-1) ?? assert.fail();
-  await writeLine(storage, { cluster, history: name }, { ...line, kind: 'accepted' });
+  await writeLineage(storage, { cluster, timeline: name }, { ...lineage, kind: 'accepted' });
   await live([member], 11_000);
   assert.deepEqual([await restored(storage), backup.conflict], [50, undefined]);
 });
 
 test('it stays unrelated if its files are deleted while it runs', async () => {
   const storage = new MemoryStorage();
-  await saved(storage, 'founded', 20);
+  await saved(storage, 'bootstrapped', 20);
   const { size } = storage.files;
-  const { member } = await saved(storage, 'founded', 3);
+  const { member } = await saved(storage, 'bootstrapped', 3);
   await storage.remove([...storage.files.keys()].slice(size));
   await live([member], 15_000);
-  assert.deepEqual([member.bases, await restored(storage)], [2, 20]);
+  assert.deepEqual([member.fullBackups, await restored(storage)], [2, 20]);
 });
 
 test('restored and forced clusters continue the data, although they have less of it', async () => {
   const storage = new MemoryStorage();
-  const { log } = await saved(storage, 'founded', 20);
-  await saved(storage, 'founded', 3);
-  for (const [descent, writes] of [
-    [log.descent, 15],
+  const { log } = await saved(storage, 'bootstrapped', 20);
+  await saved(storage, 'bootstrapped', 3);
+  for (const [provenance, writes] of [
+    [log.provenance, 15],
     ['restored', 10],
     ['unattended', 5],
   ] as const) {
-    const { backup } = await saved(storage, descent, writes);
+    const { backup } = await saved(storage, provenance, writes);
     assert.deepEqual([await restored(storage), backup.conflict], [writes, undefined]);
   }
 });
 
 test('a backup without keys needs no protection', async () => {
   const storage = new MemoryStorage();
-  await saved(storage, 'founded', 0);
-  await saved(storage, 'founded', 3);
+  await saved(storage, 'bootstrapped', 0);
+  await saved(storage, 'bootstrapped', 3);
   assert.equal(await restored(storage), 3);
 });
 
 test('of the histories of earlier versions, the newest one with keys is restored', async () => {
   const storage = new MemoryStorage();
-  for (const writes of [20, 3, 0]) await saved(storage, 'founded', writes);
-  await storage.remove([...storage.files.keys()].filter(parseLineName));
+  for (const writes of [20, 3, 0]) await saved(storage, 'bootstrapped', writes);
+  await storage.remove([...storage.files.keys()].filter(parseLineageName));
   assert.equal(await restored(storage), 3);
-  await saved(storage, 'founded', 7);
+  await saved(storage, 'bootstrapped', 7);
   assert.equal(await restored(storage), 3);
 });
 
 test('an idle cluster takes its backup back from a member that has restored beside it', async () => {
   const storage = new MemoryStorage();
-  const cluster = await saved(storage, 'founded', 20);
+  const cluster = await saved(storage, 'bootstrapped', 20);
   const stray = await saved(storage, 'unattended', 3);
   await live([cluster.member, stray.member], 40_000);
   assert.deepEqual([await restored(storage), cluster.backup.conflict], [20, undefined]);
@@ -121,7 +121,7 @@ test('an idle cluster takes its backup back from a member that has restored besi
 
 test('an idle cluster that a person has replaced only warns, until it is written to', async () => {
   const storage = new MemoryStorage();
-  const { member, backup, log } = await saved(storage, 'founded', 20);
+  const { member, backup, log } = await saved(storage, 'bootstrapped', 20);
   await saved(storage, 'restored', 3);
   await live([member], 11_000);
   assert.equal(await restored(storage), 3);
@@ -135,10 +135,10 @@ test('an idle cluster that a person has replaced only warns, until it is written
 
 test('files expire only within their line', async () => {
   const storage = new MemoryStorage();
-  const expiredAfter = async (day: number, kind: HistoryLine['kind']): Promise<string[]> => {
-    const history = `2026122${day}T000000.000Z`;
-    await writeLine(storage, { cluster: 'c1', history }, { root: history, kind });
-    for (let hour = 0; hour < 5; hour++) await saveBase(storage, (day * 24 + hour) * 60, history);
+  const expiredAfter = async (day: number, kind: Lineage['kind']): Promise<string[]> => {
+    const timeline = `2026122${day}T000000.000Z`;
+    await writeLineage(storage, { cluster: 'c1', timeline }, { root: timeline, kind });
+    for (let hour = 0; hour < 5; hour++) await saveBase(storage, (day * 24 + hour) * 60, timeline);
     const options = { retentionMs: HOUR_MS, baseIntervalMs: HOUR_MS };
     const days = new Set<string>();
     for await (const names of expiredFiles(storage, 'c1', systemClock, options)) {
@@ -154,9 +154,9 @@ test('files expire only within their line', async () => {
 
 test('a member that was forced before it knew its history continues it, but not its last base', async () => {
   const storage = new MemoryStorage();
-  const { log } = await saved(storage, 'founded', 20);
+  const { log } = await saved(storage, 'bootstrapped', 20);
   await saveBase(storage, 25, (await readCatalog(storage, systemClock))[0]?.name);
-  log.descent = 'unknown';
+  log.provenance = 'unknown';
   log.write(2);
   await live([new SavedMember(storage, log)], 3000);
   assert.equal(await restored(storage), 22);
@@ -166,8 +166,8 @@ test('a moment that only an unrelated cluster has is restored, also by those who
   const storage = new MemoryStorage();
   const times: number[] = [];
   for (const writes of [20, 30, 0])
-    times.push((await saved(storage, 'founded', writes)).member.clock.unixMs());
-  const histories = await readCatalog(storage, systemClock);
+    times.push((await saved(storage, 'bootstrapped', writes)).member.clock.unixMs());
+  const timelines = await readCatalog(storage, systemClock);
   const found: number[] = [];
   for (const moment of [
     {},
@@ -175,25 +175,25 @@ test('a moment that only an unrelated cluster has is restored, also by those who
     { revision: 21 },
     { revision: 31 },
   ]) {
-    const { base, last = base } = await planRestore(storage, histories, moment);
-    assert.equal((await planRestore(storage, histories, { unixMs: last.unixMs })).base, base);
-    found.push(base.index);
+    const { full, last = full } = await planRestore(storage, timelines, moment);
+    assert.equal((await planRestore(storage, timelines, { unixMs: last.unixMs })).full, full);
+    found.push(full.index);
   }
   assert.deepEqual(found, [20, 20, 30, 30, 20, 30]);
 });
 
 test('founders that have begun one history with different roots continue each other', async () => {
   const storage = new MemoryStorage();
-  const { log } = await saved(storage, 'founded', 20);
-  const { cluster, name: history } = (await readCatalog(storage, systemClock))[0] ?? assert.fail();
+  const { log } = await saved(storage, 'bootstrapped', 20);
+  const { cluster, name: timeline } = (await readCatalog(storage, systemClock))[0] ?? assert.fail();
   const other = { root: '19690101T000000.000Z', kind: 'main' } as const;
-  await writeLine(storage, { cluster, history }, other);
-  for (const [descent, writes] of [
-    [log.descent, 15],
+  await writeLineage(storage, { cluster, timeline }, other);
+  for (const [provenance, writes] of [
+    [log.provenance, 15],
     [other, 10],
-    [log.descent, 5],
+    [log.provenance, 5],
   ] as const) {
-    const { backup } = await saved(storage, descent, writes);
+    const { backup } = await saved(storage, provenance, writes);
     assert.deepEqual([await restored(storage), backup.conflict], [writes, undefined]);
   }
 });
@@ -204,19 +204,19 @@ test('a founder whose first history was abandoned continues the next one after a
     [3, 1, 20],
   ] as const) {
     const storage = new MemoryStorage();
-    const { log } = await saved(storage, 'founded', 0);
-    await saved(storage, 'founded', 20);
-    await saved(storage, log.descent, writes, firstIndex);
+    const { log } = await saved(storage, 'bootstrapped', 0);
+    await saved(storage, 'bootstrapped', 20);
+    await saved(storage, log.provenance, writes, firstIndex);
     assert.equal(await restored(storage), expected);
   }
 });
 
 /** A founder's note until it has seen the history that another founder has begun. */
-const FOUNDERS_NOTE: Descent = { root: '20991231T000000.000Z' };
+const FOUNDERS_NOTE: Provenance = { root: '20991231T000000.000Z' };
 
 /** Saves 60 writes, in more segments than a member compares at the end of a history. */
-async function savedInSegments(storage: MemoryStorage, descent: Descent): Promise<SharedLog> {
-  const { log, member } = await saved(storage, descent, 3);
+async function savedInSegments(storage: MemoryStorage, provenance: Provenance): Promise<SharedLog> {
+  const { log, member } = await saved(storage, provenance, 3);
   while (log.entries.length < 60) {
     log.write(3);
     await live([member], 3000);
@@ -225,9 +225,9 @@ async function savedInSegments(storage: MemoryStorage, descent: Descent): Promis
 }
 
 /** A member that has only the first `shared` entries of a log goes on alone, with two writes. */
-function survivorOf(storage: MemoryStorage, of: SharedLog, shared: number, descent: Descent) {
+function survivorOf(storage: MemoryStorage, of: SharedLog, shared: number, provenance: Provenance) {
   const log = new SharedLog('survivor');
-  log.descent = descent;
+  log.provenance = provenance;
   log.entries.push(...of.entries.slice(0, shared));
   log.revision += shared;
   log.write(2);
@@ -243,13 +243,13 @@ for (const [what, shared, firstIndex] of [
   ['with other entries at its end', 59, 1],
 ] as const) {
   test(`a forced member that has not noted its history continues it: ${what}`, async () => {
-    for (const descent of [FOUNDERS_NOTE, 'unknown'] as const) {
+    for (const provenance of [FOUNDERS_NOTE, 'unknown'] as const) {
       const storage = new MemoryStorage();
       const member = survivorOf(
         storage,
-        await savedInSegments(storage, 'founded'),
+        await savedInSegments(storage, 'bootstrapped'),
         shared,
-        descent,
+        provenance,
       );
       member.firstIndex = firstIndex;
       await live([member], 3000);
@@ -260,24 +260,24 @@ for (const [what, shared, firstIndex] of [
 
 test('a forced member finds its history behind that of another cluster', async () => {
   const storage = new MemoryStorage();
-  const { log } = await saved(storage, 'founded', 20);
-  await saved(storage, 'founded', 3);
+  const { log } = await saved(storage, 'bootstrapped', 20);
+  await saved(storage, 'bootstrapped', 3);
   await live([survivorOf(storage, log, 20, FOUNDERS_NOTE)], 3000);
   assert.equal(await restored(storage), 22);
 });
 
 test('a forced member of a cluster that came back empty stays in that line', async () => {
   const storage = new MemoryStorage();
-  await saved(storage, 'founded', 20);
-  await live([survivorOf(storage, await savedInSegments(storage, 'founded'), 30, 'unknown')], 3000);
+  await saved(storage, 'bootstrapped', 20);
+  await live([survivorOf(storage, await savedInSegments(storage, 'bootstrapped'), 30, 'unknown')], 3000);
   const [, empty, forced] = await readCatalog(storage, systemClock);
-  assert.equal(forced?.line?.kind, 'unrelated');
-  assert.deepEqual([forced.line, await restored(storage)], [empty?.line, 20]);
+  assert.equal(forced?.lineage?.kind, 'unrelated');
+  assert.deepEqual([forced.lineage, await restored(storage)], [empty?.lineage, 20]);
 });
 
 test('the search for its history passes a damaged segment over, and waits for a busy storage', async () => {
   const storage = new MemoryStorage();
-  const log = await savedInSegments(storage, 'founded');
+  const log = await savedInSegments(storage, 'bootstrapped');
   const first = [...storage.files.keys()].find((name) => name.endsWith('.gz')) ?? assert.fail();
   storage.files.get(first)?.fill(0);
   storage.failingReads = 3;
@@ -290,8 +290,8 @@ test('a history with another key does not keep a new cluster from saving its own
   const conflicts: boolean[] = [];
   for (const writes of [20, 3]) {
     const encrypted = new EncryptedStorage(storage, randomBytes(32));
-    const { member, backup } = await saved(encrypted, 'founded', writes);
-    assert.deepEqual([member.bases, backup.failure], [1, undefined]);
+    const { member, backup } = await saved(encrypted, 'bootstrapped', writes);
+    assert.deepEqual([member.fullBackups, backup.failure], [1, undefined]);
     conflicts.push(backup.conflict !== undefined);
   }
   assert.deepEqual(conflicts, [false, true]);

@@ -12,17 +12,17 @@ const LOGS = 5000;
 
 /** Names of files, of which each is made when it is listed. */
 function* namesAfter(after: string): Generator<string> {
-  const piece = { cluster: 'c1', history: '20261217T000000.000Z', sizeBytes: 1 };
+  const piece = { cluster: 'c1', timeline: '20261217T000000.000Z', sizeBytes: 1 };
   for (let directory = 0; directory < DIRECTORIES * LOGS; directory += LOGS) {
     const at = { ...piece, ...positionAt(directory), directory, first: directory };
-    const base = namedPiece({ ...at, kind: 'base' }).name;
-    if (base <= after) continue;
+    const full = namedPiece({ ...at, kind: 'full' }).name;
+    if (full <= after) continue;
     for (let index = directory + 1; index <= directory + LOGS; index++) {
       const log = { ...at, ...positionAt(index), first: index };
       const { name } = namedPiece({ ...log, kind: 'segment' });
       if (name > after) yield name;
     }
-    yield base;
+    yield full;
   }
 }
 
@@ -62,10 +62,10 @@ async function countExpired() {
 }
 
 async function findWay() {
-  const histories = await readCatalog(storage, clock);
-  const { base, segments } = await planRestore(storage, histories, { revision: 2.5 * LOGS });
-  const ends = histories.flatMap(chainsOf).map(({ end }) => end.index);
-  return { base: base.index, segments: segments.length, ends };
+  const timelines = await readCatalog(storage, clock);
+  const { full, segments } = await planRestore(storage, timelines, { revision: 2.5 * LOGS });
+  const ends = timelines.flatMap(chainsOf).map(({ end }) => end.index);
+  return { full: full.index, segments: segments.length, ends };
 }
 
 parentPort?.postMessage(await (workerData === 'expired' ? countExpired() : findWay()));

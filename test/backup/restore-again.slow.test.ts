@@ -15,11 +15,11 @@ const MEMBERS = ['a', 'b', 'c'].map((name, storage) => `${name}=http://127.0.0.1
 /** Saves a log as a restored cluster does that already runs, up to a revision. */
 async function saveRestoredLife(url: string, revision: number): Promise<void> {
   const [chain] = await savedChains(url);
-  const { cluster } = chain?.base ?? assert.fail();
+  const { cluster } = chain?.full ?? assert.fail();
   const piece = {
     kind: 'segment',
     cluster,
-    history: '20991217T000000.000Z',
+    timeline: '20991217T000000.000Z',
     directory: 0,
   } as const;
   const position = { first: 4, index: 9, revision, unixMs: Date.parse('2099-12-17') };

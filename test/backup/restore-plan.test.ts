@@ -32,7 +32,7 @@ async function way(storage: BackupStorage, moment: Moment): Promise<string> {
     const last = found.last === undefined ? [] : [`to ${found.last.index}`];
     const next = found.nextUnixMs === undefined ? [] : [`until ${timeText(found.nextUnixMs)}`];
     const late = found.isLate ? ['late', ...next] : [];
-    return [found.base.index, ...segments, ...last, ...late].join(' ');
+    return [found.full.index, ...segments, ...last, ...late].join(' ');
   } catch (error) {
     return (error as Error).message;
   }
@@ -262,7 +262,7 @@ test('a log of an early build is read, but does not tell when its first writes w
   const piece = await saveSegment(storage, 1, 60);
   const records = gunzipSync(storage.files.get(piece.name) ?? assert.fail());
   // The first record, of the log's origin, did not exist.
-  const originBytes = 25 + `${piece.cluster}/${piece.history}`.length;
+  const originBytes = 25 + `${piece.cluster}/${piece.timeline}`.length;
   const file = gzipSync(records.subarray(originBytes));
   storage.files.clear();
   await saveBase(storage, 0);

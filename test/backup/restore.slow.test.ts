@@ -96,9 +96,9 @@ test('what is damaged or missing is found and named', async (context) => {
 
   const names = readdirSync(root, { recursive: true, encoding: 'utf8' }).sort();
   const segments = names.filter((name) => name.endsWith('.gz'));
-  const [base = ''] = names.filter((name) => name.endsWith('.db'));
+  const [full = ''] = names.filter((name) => name.endsWith('.db'));
   const [damaged = '', missing = ''] = segments.slice(-3);
-  for (const name of [damaged, base]) {
+  for (const name of [damaged, full]) {
     const content = readFileSync(join(root, name));
     content.writeUInt8(content.readUInt8(content.length >> 1) ^ 1, content.length >> 1);
     writeFileSync(join(root, name), content);
@@ -108,7 +108,7 @@ test('what is damaged or missing is found and named', async (context) => {
   assert.equal(exitCode, 1);
   const lines = found.trim().split('\n');
   assert.equal(lines.length, 3);
-  assert.ok(lines[0]?.startsWith(`${base} is damaged`));
+  assert.ok(lines[0]?.startsWith(`${full} is damaged`));
   assert.ok(lines[1]?.startsWith(`${damaged} is damaged`));
   assert.match(lines[2] ?? '', /^entries \d+ to \d+ are missing/);
 

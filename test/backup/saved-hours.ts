@@ -17,15 +17,15 @@ export const positionAt = (index: number): Position => {
 export async function saveBase(
   storage: BackupStorage,
   index: number,
-  history = FIRST_HISTORY,
+  timeline = FIRST_HISTORY,
   unixMs = positionAt(index).unixMs,
 ): Promise<Piece> {
   const position = { ...positionAt(index), unixMs };
   const digest = createHash('sha256').digest();
   const piece = {
-    kind: 'base',
+    kind: 'full',
     cluster: 'c1',
-    history,
+    timeline,
     directory: index,
     first: index,
   } as const;
@@ -40,7 +40,7 @@ export async function saveSegment(
   first: number,
   last: number,
   timeOf: (index: number) => number = (index) => positionAt(index).unixMs,
-  history = FIRST_HISTORY,
+  timeline = FIRST_HISTORY,
   lostFrom?: number,
 ): Promise<Piece> {
   const indexes = Array.from({ length: last - first + 1 }, (_, count) => first + count);
@@ -49,9 +49,9 @@ export async function saveSegment(
   });
   const marks = indexes.map((index) => ({ ...positionAt(index), unixMs: timeOf(index) }));
   const part = Buffer.concat(
-    await encodeSegment({ entries, marks, lostFrom }, { cluster: 'c1', history }),
+    await encodeSegment({ entries, marks, lostFrom }, { cluster: 'c1', timeline }),
   );
-  const piece = { kind: 'segment', cluster: 'c1', history, directory: 0, first } as const;
+  const piece = { kind: 'segment', cluster: 'c1', timeline, directory: 0, first } as const;
   const position = { ...positionAt(last), unixMs: timeOf(last) };
   const named = namedPiece({ ...piece, ...position, sizeBytes: part.length });
   await storage.write(named.name, [part], part.length);

@@ -6,7 +6,7 @@ import {
   type BackupSource,
   type BackupStorage,
   chainsOf,
-  type Descent,
+  type Provenance,
   readCatalog,
 } from '../../src/backup/index.js';
 import type { Position } from '../../src/backup/pieces.js';
@@ -74,7 +74,7 @@ export class SharedLog {
   /** The revision after all entries. */
   revision = 1;
   /** What its members have on their disks. */
-  descent: Descent = 'unknown';
+  provenance: Provenance = 'unknown';
   readonly #origin: string;
 
   /** Two histories of a cluster have other content at the same indexes. */
@@ -109,7 +109,7 @@ export class SavedMember implements BackupSource {
   entriesAtOnce = Number.POSITIVE_INFINITY;
   /** Whether it has a quorum behind it. */
   isUpToDate = true;
-  bases = 0;
+  fullBackups = 0;
   openBases = 0;
   rank: number;
   readonly isAlone: boolean;
@@ -168,20 +168,20 @@ export class SavedMember implements BackupSource {
     return { hash: revision * 7, hashRevision: revision, compactRevision: -1 };
   }
 
-  async recallDescent(): Promise<Descent> {
-    return this.#log.descent;
+  async readProvenance(): Promise<Provenance> {
+    return this.#log.provenance;
   }
 
   async rememberRoot(root: string): Promise<void> {
-    this.#log.descent = { root };
+    this.#log.provenance = { root };
   }
 
   hold(): () => void {
     return () => {};
   }
 
-  async openBase() {
-    this.bases++;
+  async openImage() {
+    this.fullBackups++;
     this.openBases++;
     let isOpen = true;
     const content = Buffer.from('the whole store');
@@ -213,10 +213,10 @@ export async function live(
 
 /** What can be restored, as ranges of entries, by history. */
 export async function savedRanges(storage: BackupStorage): Promise<string[]> {
-  const histories = await readCatalog(storage, systemClock);
-  return histories.map((history) =>
-    chainsOf(history)
-      .map(({ base, end }) => `${base.index}-${end.index}`)
+  const timelines = await readCatalog(storage, systemClock);
+  return timelines.map((timeline) =>
+    chainsOf(timeline)
+      .map(({ full, end }) => `${full.index}-${end.index}`)
       .join(),
   );
 }

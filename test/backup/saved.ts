@@ -25,10 +25,10 @@ export async function untilSaved(
 ): Promise<void> {
   const storage = await openStorage(url, variables, key);
   await waitUntil(`revision ${revision} in the backup`, async () => {
-    const histories = await readCatalog(storage, systemClock);
-    return histories.some((history) => {
-      const lastIndex = chainsOf(history).at(-1)?.end.index ?? -1;
-      return [...history.segments].some(
+    const timelines = await readCatalog(storage, systemClock);
+    return timelines.some((timeline) => {
+      const lastIndex = chainsOf(timeline).at(-1)?.end.index ?? -1;
+      return [...timeline.segments].some(
         (log) => log.revision >= revision && log.index <= lastIndex,
       );
     });

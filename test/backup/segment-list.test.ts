@@ -5,7 +5,7 @@ import { SegmentList } from '../../src/backup/segment-list.js';
 import { positionAt } from './saved-hours.js';
 
 test('segments are listed by their first entry, whatever directory they are in, with everything in their names', () => {
-  const of = { cluster: 'c1', history: '20261217T000000.000Z' };
+  const of = { cluster: 'c1', timeline: '20261217T000000.000Z' };
   const log = (directory: number, first: number, index: number) =>
     namedPiece({ ...of, ...positionAt(index), kind: 'segment', directory, first, sizeBytes: 7 });
   const sorted = [log(0, 1, 9), log(0, 10, 15), log(9, 10, 19), log(0, 16, 30), log(9, 20, 21)];

@@ -25,11 +25,11 @@ test('every time shortly before the clock was set back is known to have occurred
   member.clock.aheadMs = -HOUR_MS;
   await live([member], 5000, () => log.write());
   await live([member], 3000);
-  const histories = await readCatalog(storage, systemClock);
+  const timelines = await readCatalog(storage, systemClock);
   for (let beforeMs = 0; beforeMs <= 4000; beforeMs += 200) {
     const unixMs = setBackMs - beforeMs;
     await assert.rejects(
-      planRestore(storage, histories, { unixMs }),
+      planRestore(storage, timelines, { unixMs }),
       /occurred twice/,
       `${beforeMs} ms`,
     );
@@ -50,8 +50,8 @@ async function restartedWithOldFileTime() {
   again.clock.aheadMs = HOUR_MS / 2;
   again.cutOff(true);
   await live([again], 5000);
-  const histories = await readCatalog(storage, systemClock);
-  return { fileMs, plan: (moment: Moment) => planRestore(storage, histories, moment) };
+  const timelines = await readCatalog(storage, systemClock);
+  return { fileMs, plan: (moment: Moment) => planRestore(storage, timelines, moment) };
 }
 
 test('an old time of the log file is not taken for that of the last writes', async () => {

@@ -11,7 +11,7 @@ import {
 import { dirname, join } from 'node:path';
 import test, { type TestContext } from 'node:test';
 import { pathToFileURL } from 'node:url';
-import { openStorage, writeLine } from '../../src/backup/index.js';
+import { openStorage, writeLineage } from '../../src/backup/index.js';
 import { systemClock } from '../../src/base/clock.js';
 import { silentLogger } from '../../src/base/logger.js';
 import { openParts } from '../../src/cli/etcdutl/backup-parts.js';
@@ -101,15 +101,15 @@ test('a standby keeps the data of a lost member', async (t) => {
 
   await t.test('when the backup was lost too', async () => {
     const [cluster = ''] = readdirSync(dir);
-    const history = readdirSync(join(dir, cluster)).at(-1) ?? '';
+    const timeline = readdirSync(join(dir, cluster)).at(-1) ?? '';
     rmSync(join(wiped, cluster), { recursive: true });
     const filter = (path: string): boolean => !path.endsWith('-unrelated');
-    cpSync(join(dir, cluster, history), join(wiped, cluster, history), {
+    cpSync(join(dir, cluster, timeline), join(wiped, cluster, timeline), {
       recursive: true,
       filter,
     });
     const storage = await openStorage(pathToFileURL(wiped).href, {});
-    await writeLine(storage, { cluster, history }, { root: history, kind: 'main' });
+    await writeLineage(storage, { cluster, timeline }, { root: timeline, kind: 'main' });
     await assert.rejects(lone.follow(), /does not continue the data/);
     assert.equal(await lone.promote(), 4);
   });
@@ -258,8 +258,8 @@ test('a standby keeps writes that the backup has lost', async (t) => {
 
   await t.test('but follows once its history has expired', async () => {
     const standby = await standbyBefore(restored);
-    const { cluster, history } = (await standby.directory.readState()) ?? assert.fail();
-    rmSync(join(standby.dir, cluster, history), { recursive: true });
+    const { cluster, timeline } = (await standby.directory.readState()) ?? assert.fail();
+    rmSync(join(standby.dir, cluster, timeline), { recursive: true });
     assert.equal((await standby.follow()).state?.revision, RESTORED_REVISION);
     assert.match(await salvage(standby), /holds all of revision 3\b/);
   });

@@ -52,11 +52,11 @@ test('a restore asks for the key, or for none, only if the requested state needs
   const plain = await openBackup(url, '');
   const encrypted = await openBackup(url, keyPath);
   for (const early of [{ unixMs: positionAt(10).unixMs }, { revision: 11 }]) {
-    assert.equal(chooseCluster(plain, '', early).histories.length, 1);
+    assert.equal(chooseCluster(plain, '', early).timelines.length, 1);
     assert.throws(() => chooseCluster(encrypted, '', early), /state is not encrypted: omit --/);
   }
   for (const late of [{}, { unixMs: positionAt(30).unixMs }, { revision: 31 }]) {
-    assert.equal(chooseCluster(encrypted, '', late).histories.length, 1);
+    assert.equal(chooseCluster(encrypted, '', late).timelines.length, 1);
     assert.throws(() => chooseCluster(plain, '', late), /state is encrypted: set its key with --/);
   }
 });
@@ -70,7 +70,7 @@ test('an encrypted cluster in the same storage does not hide another one', async
   const opened = await openBackup(url, '');
   assert.throws(() => chooseCluster(opened, '', {}), /several clusters are saved there/);
   assert.deepEqual(
-    chooseCluster(opened, 'c2', {}).histories.map(({ cluster }) => cluster),
+    chooseCluster(opened, 'c2', {}).timelines.map(({ cluster }) => cluster),
     ['c2'],
   );
 });

@@ -11,8 +11,8 @@ import { saveBase, saveSegment } from './saved-hours.js';
 import { MemoryStorage } from './saved-member.js';
 
 async function check(storage: BackupStorage): Promise<Findings> {
-  const histories = await readCatalog(storage, systemClock);
-  return findDamage(storage, histories, { clock: systemClock, onRead: () => {} });
+  const timelines = await readCatalog(storage, systemClock);
+  return findDamage(storage, timelines, { clock: systemClock, onRead: () => {} });
 }
 
 /** A base and twenty entries, then an outage up to entry 40. */

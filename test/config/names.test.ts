@@ -7,7 +7,7 @@ import { splitEndpoint } from '../../src/base/go/endpoint.js';
 import { silentLogger } from '../../src/base/logger.js';
 import { type NameSources, SystemNames } from '../../src/base/system-names.js';
 import { defaultConfig } from '../../src/config/index.js';
-import { verifyFounder } from '../../src/discovery/own-urls.js';
+import { verifyInitialMember } from '../../src/discovery/own-urls.js';
 import { DnsServer } from '../cluster/support/dns-server.js';
 
 const HOSTS = '10.0.0.1 one.db.test One # first\r\n::ffff:10.0.0.1\tuno\n10.0.0.2 two\n';
@@ -34,7 +34,7 @@ function verify(advertised: string[], listed: string[], names = namesOf()) {
     initialCluster: listed.map((address) => `default=http://${address}`).join(),
   });
   const clock = { setTimeout: (callback: () => void) => systemClock.setTimeout(callback, 0) };
-  return verifyFounder(config, { clock, logger: silentLogger, names });
+  return verifyInitialMember(config, { clock, logger: silentLogger, names });
 }
 
 test('the advertised URL and the listed one may be two spellings of an address', async () => {

@@ -10,7 +10,7 @@ const member = { name: 'm1', initialCluster, initialAdvertisePeerUrls: ['http://
 test('the founders are looked for at their new addresses, and the old ones give the id', () => {
   const lists = memberLists({ ...member, newAddresses: NEW.replace(',', ',\n  ') });
   assert.equal(listText(lists.initialMembers), NEW);
-  assert.equal(listText(lists.foundedAs ?? []), initialCluster);
+  assert.equal(listText(lists.originalMembers ?? []), initialCluster);
 });
 
 test('further numbered members follow the new pattern', () => {

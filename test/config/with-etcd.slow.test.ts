@@ -11,7 +11,7 @@ import { type TestContext, test } from 'node:test';
 import { systemClock } from '../../src/base/clock.js';
 import { silentLogger } from '../../src/base/logger.js';
 import { defaultConfig, loadConfig, StartError } from '../../src/config/index.js';
-import { verifyFounder } from '../../src/discovery/own-urls.js';
+import { verifyInitialMember } from '../../src/discovery/own-urls.js';
 import { temporaryDirectory } from '../support/directories.js';
 import fc from '../support/fast-check.js';
 import { etcdVersion, missingProgramNotice, oracleServer, programAt } from '../support/programs.js';
@@ -106,7 +106,7 @@ test('URLs that are the same address for etcd are so here', options, async (t) =
     ];
     const error = errorOf(restorer, 'snapshot', 'restore', 'none.db', '--data-dir=new', ...flags);
     const config = defaultConfig({ initialCluster, initialAdvertisePeerUrls: advertised });
-    const ours = await verifyFounder(config, { clock: systemClock, logger: silentLogger }).then(
+    const ours = await verifyInitialMember(config, { clock: systemClock, logger: silentLogger }).then(
       () => true,
       () => false,
     );

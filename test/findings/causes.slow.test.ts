@@ -291,7 +291,7 @@ test('the flags of a member would create another cluster after the loss of its d
   const usual = { initialMembers, initialClusterToken, initialClusterState: 'new' } as const;
   const alone = { initialMembers: initialMembers.slice(0, 1) };
   const noticeWith = async (changes: Partial<ServerOptions>) => {
-    const unset = { backupUrl: '', firstMembers: undefined, foundedAs: undefined };
+    const unset = { backupUrl: '', firstMembers: undefined, originalMembers: undefined };
     await restart(cluster.a, { ...usual, ...unset, ...changes });
     const findings = new Findings({ server: serverOf(cluster.a), logger: silentLogger });
     return findings.report().notices[0]?.detail;
@@ -305,7 +305,7 @@ test('the flags of a member would create another cluster after the loss of its d
   assert.equal(await noticeWith({ initialMembers: [] }), undefined);
   const changed = { initialMembers: initialMembers.slice(0, 2) };
   assert.equal(await noticeWith({ ...changed, firstMembers: initialMembers }), undefined);
-  assert.equal(await noticeWith({ ...changed, foundedAs: initialMembers }), undefined);
+  assert.equal(await noticeWith({ ...changed, originalMembers: initialMembers }), undefined);
 });
 
 test('a member advertises another peer URL than its cluster lists', async () => {

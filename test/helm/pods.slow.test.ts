@@ -32,8 +32,8 @@ async function untilSaved(pod: Pod): Promise<void> {
     'the backup',
     async () => {
       const text = await (await fetch(`http://${pod.at('metrics')}/metrics`)).text();
-      const hasBase = /^kvorum_backup_last_base_timestamp_seconds [1-9]/m.test(text);
-      return hasBase && /^kvorum_backup_behind_seconds 0$/m.test(text);
+      const hasFullBackup = /^kvorum_backup_last_base_timestamp_seconds [1-9]/m.test(text);
+      return hasFullBackup && /^kvorum_backup_behind_seconds 0$/m.test(text);
     },
     WAIT_MS,
   );

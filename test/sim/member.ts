@@ -287,7 +287,7 @@ export class SimMachine {
   /** Who wants the backup restored names it instead of the file, once it has a base. */
   #snapshotRestorer(options: ServerOptions, tools: Tools): Restorer | undefined {
     const { bucket, restoresAtFirst } = this.#world;
-    if (!this.mounts.has(SNAPSHOT_FILE) || (restoresAtFirst && bucket?.hasBase)) return undefined;
+    if (!this.mounts.has(SNAPSHOT_FILE) || (restoresAtFirst && bucket?.hasFullBackup)) return undefined;
     const storage = { ...HIDDEN_STORAGE, url: `file://${SNAPSHOT_FILE}` };
     const ownBackups = bucket ? [bucket.storageFor(tools.clock)] : [];
     return new InitialSnapshot(

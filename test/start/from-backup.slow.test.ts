@@ -39,7 +39,7 @@ async function withSeveralBases() {
   return { cluster, a, bucket, keys, id };
 }
 
-for (const kind of ['base', 'segment'] as const) {
+for (const kind of ['full', 'segment'] as const) {
   test(`a member repairs itself from a backup whose newest ${kind} is damaged`, async () => {
     const { cluster, a, bucket, keys } = await withSeveralBases();
     bucket.damageNewest(kind);
@@ -52,7 +52,7 @@ for (const kind of ['base', 'segment'] as const) {
 
 test('a backup whose newest base is damaged still names its members', async () => {
   const { cluster, a, bucket, id } = await withSeveralBases();
-  bucket.damageNewest('base');
+  bucket.damageNewest('full');
   const saved = await cluster.settle(
     a.runCommand('backup restore', (tools) =>
       readSavedCluster(bucket.storageFor(tools.clock), id, '/scratch', tools),
@@ -64,7 +64,7 @@ test('a backup whose newest base is damaged still names its members', async () =
 
 test('a restore that meets a damaged base tells how to go on with every write', async () => {
   const { cluster, a, bucket, keys } = await withSeveralBases();
-  bucket.damageNewest('base');
+  bucket.damageNewest('full');
   a.loseDisk();
   cluster.forgetHistory();
   const refusal = String(await cluster.settle(new Restore(bucket).run(a)).catch(String));

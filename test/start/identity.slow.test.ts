@@ -204,7 +204,7 @@ for (const [logs, server] of Object.entries({ long: LONG_LOG, short: SHORT_LOG }
     for (const machine of [b, c]) machine.loseDisk();
     await start(cluster, b, c);
     await assertStayOut(cluster, a);
-    assert.ok(a.server?.history.others.length);
+    assert.ok(a.server?.timelineGuard.others.length);
     await force(cluster, a);
     assert.deepEqual(await cluster.keysAt(a), keys);
     await assertStayOut(cluster, b, c);
@@ -496,7 +496,7 @@ test('a member that is restored by another program, and keeps the revision of an
   for (const machine of [a, b]) machine.kill();
   await start(cluster, a, b);
   await cluster.put('last', c);
-  assert.deepEqual(a.server?.history.others, []);
+  assert.deepEqual(a.server?.timelineGuard.others, []);
 });
 
 test('an older copy does not vote for another one that cannot reach the member with more', async () => {

@@ -6,7 +6,7 @@ import { silentLogger } from '../../src/base/logger.js';
 import { formatId } from '../../src/membership/index.js';
 import { KV } from '../../src/proto/generated/etcdserverpb.js';
 import type { ServerOptions } from '../../src/server/index.js';
-import { backupWordOf } from '../../src/start/new-addresses.js';
+import { backupConfirmationOf } from '../../src/start/new-addresses.js';
 import { SimClient } from '../sim/client.js';
 import { SimMachine } from '../sim/member.js';
 import { damageStore } from '../sim/store-changes.js';
@@ -28,7 +28,7 @@ function readdress(machines: readonly SimMachine[], list = NEW): void {
     machine.address = {
       advertisePeerUrls,
       newAddresses,
-      newAddressesBackup: backupWordOf(newAddresses),
+      newAddressesBackup: backupConfirmationOf(newAddresses),
     };
   }
 }

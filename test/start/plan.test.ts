@@ -23,7 +23,7 @@ function plan(directory: object, { flags, around, progress }: Changes = {}): Pla
     directory as DirectoryFacts,
     {
       name: 'b',
-      founders: ['a', 'b', 'c'],
+      initialNames: ['a', 'b', 'c'],
       isExisting: false,
       autoReplace: false,
       isNumbered: false,
@@ -43,7 +43,7 @@ function plan(directory: object, { flags, around, progress }: Changes = {}): Pla
       witnessed: [],
       isReplaceable: false,
       clusterWithout: '',
-      hasSeenFounding: false,
+      hasSeenBootstrap: false,
       ...around,
     },
     { origin: '', failures: {}, repairs: 0, waits: 0, hasConverted: false, ...progress },
@@ -91,21 +91,21 @@ test('a directory that cannot be opened as it is', () => {
       replace: EITHER,
       quorum: EITHER,
       walDir: EITHER,
-      founders: 'b ab ac',
+      initialNames: 'b ab ac',
     },
     `kind=etcd                                                    → take-over
      kind=broken-log replace=yes quorum=yes walDir=no founders=ab → set-aside
                                                                   → refuse`,
-    ({ kind, replace, quorum, walDir, founders = '' }) =>
+    ({ kind, replace, quorum, walDir, initialNames = '' }) =>
       plan(
         { kind, problem: '' },
         {
           flags: {
-            autoReplace: replace === 'yes',
-            hasWalDir: walDir === 'yes',
-            founders: [...founders],
+            autoReplace: replace === 'same-list',
+            hasWalDir: walDir === 'same-list',
+            initialNames: [...initialNames],
           },
-          around: { isReplaceable: quorum === 'yes' },
+          around: { isReplaceable: quorum === 'same-list' },
         },
       ),
   );
@@ -114,7 +114,7 @@ test('a directory that cannot be opened as it is', () => {
 test('a member with data', () => {
   check(
     {
-      order: 'none current outdated',
+      flag: 'none current outdated',
       forced: EITHER,
       restart: EITHER,
       cluster: EITHER,
@@ -128,14 +128,14 @@ test('a member with data', () => {
      alive=1/2|2/4 voter=no          → force
      forced=yes                      → refuse
                                      → restart`,
-    ({ order, forced, restart, cluster, voter, alive = '' }) => {
+    ({ flag, forced, restart, cluster, voter, alive = '' }) => {
       const [running = 0, length = 0] = alive.split('/').map(Number);
       const peers = Array.from({ length }, (_, i) =>
         peer(`m${i}`, i < running ? 'running' : 'silent', 'log'),
       ).flat();
       return plan(
-        { kind: 'whole', order, hasCluster: cluster === 'yes', isVoter: voter === 'yes' },
-        { flags: { isForced: forced === 'yes', isRestart: restart === 'yes' }, around: { peers } },
+        { kind: 'whole', flag, hasCluster: cluster === 'same-list', isVoter: voter === 'same-list' },
+        { flags: { isForced: forced === 'same-list', isRestart: restart === 'same-list' }, around: { peers } },
       );
     },
   );
@@ -143,19 +143,19 @@ test('a member with data', () => {
 
 test('a member that its cluster has left behind', () => {
   check(
-    { mark: '- removed outdated', order: 'none current', successor: EITHER },
+    { mark: '- removed outdated', flag: 'none current', successor: EITHER },
     `order=current successor=no → force
      mark=-                     → restart
                                 → refuse`,
-    ({ mark, order, successor }) => {
+    ({ mark, flag, successor }) => {
       const [other] = peer('a', 'silent', 'log') as [PeerFacts];
       const marks = {
         isRemoved: mark === 'removed',
         outdatedBy: mark === 'outdated' ? 'why' : undefined,
       };
       return plan(
-        { kind: 'whole', order, hasCluster: true, isVoter: true, ...marks },
-        { around: { peers: [{ ...other, hasTakenOver: successor === 'yes' }] } },
+        { kind: 'whole', flag, hasCluster: true, isVoter: true, ...marks },
+        { around: { peers: [{ ...other, hasTakenOver: successor === 'same-list' }] } },
       );
     },
   );
@@ -165,7 +165,7 @@ test('a numbered member', () => {
   check(
     {
       kind: 'whole blank',
-      founders: 'a abc',
+      initialNames: 'a abc',
       removed: EITHER,
       without: '- as-new older',
       walDir: EITHER,
@@ -176,15 +176,15 @@ test('a numbered member', () => {
      without=-|older                 → wait
      walDir=yes                      → refuse
                                      → set-aside`,
-    ({ kind, founders = '', removed, without = '', walDir }) =>
+    ({ kind, initialNames = '', removed, without = '', walDir }) =>
       plan(
-        { kind, order: 'none', isRemoved: removed === 'yes' },
+        { kind, flag: 'none', isRemoved: removed === 'same-list' },
         {
           flags: {
             isNumbered: true,
             autoReplace: true,
-            founders: [...founders],
-            hasWalDir: walDir === 'yes',
+            initialNames: [...initialNames],
+            hasWalDir: walDir === 'same-list',
           },
           around: { clusterWithout: without.replace(/^-/, '') as Surroundings['clusterWithout'] },
         },
@@ -217,12 +217,12 @@ test('a member with a damaged store', () => {
         .filter((way) => given[way] === 'failed' || given[way] === 'hopeless')
         .map((way) => [`repair-from-${way}`, { text: '', isFinal: given[way] === 'hopeless' }]);
       const made = plan(
-        { kind: 'damaged', problem: '', history: given.history, hasOthers: given.peer !== '-' },
+        { kind: 'damaged', problem: '', wal: given.history, hasOthers: given.peer !== '-' },
         {
           flags: {
             hasBackupUrl: given.backup !== '-',
-            isForced: given.forced === 'yes',
-            isRestart: given.restart === 'yes',
+            isForced: given.forced === 'same-list',
+            isRestart: given.restart === 'same-list',
           },
           progress: { failures: Object.fromEntries(failures), repairs: Number(given.repairs) },
         },
@@ -244,29 +244,29 @@ const WITHOUT_DATA = {
   prepared: '- empty x',
 };
 
-function planBlank(given: Case, name: string, founders: string[]): Plan {
+function planBlank(given: Case, name: string, initialNames: string[]): Plan {
   const { existing, replace, restore, backup, later, rejected, prepared = '', other } = given;
-  const [otherName = ''] = founders.filter((founder) => founder !== name);
+  const [otherName = ''] = initialNames.filter((founder) => founder !== name);
   return plan(
-    { kind: 'blank', hasOtherFounding: given.begun === 'yes' },
+    { kind: 'blank', hasOtherBootstrap: given.begun === 'same-list' },
     {
       flags: {
         name,
-        founders,
-        isExisting: existing === 'yes',
-        autoReplace: replace === 'yes',
-        hasRestoreUrl: restore !== 'no',
+        initialNames,
+        isExisting: existing === 'same-list',
+        autoReplace: replace === 'same-list',
+        hasRestoreUrl: restore !== 'other-list',
       },
       around: {
         peers: [...peer(otherName, other), ...peer('z', later, 'backup')],
         backup: (backup === 'stuck' ? 'saved' : backup) as Surroundings['backup'],
         backupProblem: backup === 'stuck' ? 'no answer' : '',
-        allowsEmpty: restore !== 'yes',
-        witnessed: given.witnessed === 'yes' ? ['2a'] : [],
+        allowsEmpty: restore !== 'same-list',
+        witnessed: given.witnessed === 'same-list' ? ['2a'] : [],
       },
       progress: {
         origin: prepared.replace('-', ''),
-        failures: rejected === 'yes' ? { rejoin: { text: '', isFinal: false } } : {},
+        failures: rejected === 'same-list' ? { rejoin: { text: '', isFinal: false } } : {},
       },
     },
   );
@@ -315,7 +315,7 @@ test('a member without data beside another founder', () => {
      first=no other=prepared:empty restore=no|optional                → offer-empty
      first=no other=prepared:x restore=optional|yes                   → restore
                                                                       → wait`,
-    (given) => planBlank(given, given.first === 'yes' ? 'a' : 'b', ['a', 'b']),
+    (given) => planBlank(given, given.first === 'same-list' ? 'a' : 'b', ['a', 'b']),
   );
 });
 
@@ -334,14 +334,14 @@ test('founders with a root password or a snapshot file', () => {
                                               → wait`,
     ({ password, file, lead = '', prepared }) => {
       const origin = lead.replace('_', ' ');
-      const hasRestoreUrl = file !== 'no';
+      const hasRestoreUrl = file !== 'other-list';
       const snapshot = { url: '', obstacle: file === 'outdated' ? 'old' : '' };
       return plan(
         { kind: 'blank' },
         {
-          flags: { autoReplace: true, hasRestoreUrl, hasRootPassword: password === 'yes' },
+          flags: { autoReplace: true, hasRestoreUrl, hasRootPassword: password === 'same-list' },
           around: { peers: peer('a', `prepared:${origin}`), allowsEmpty: !hasRestoreUrl, snapshot },
-          progress: { origin: prepared === 'yes' ? origin : '' },
+          progress: { origin: prepared === 'same-list' ? origin : '' },
         },
       );
     },
@@ -352,7 +352,7 @@ test('a member at another address', () => {
   const answers = 'yes come no nothing old uncertified';
   check(
     {
-      order: 'none mistaken move',
+      flag: 'none mistaken move',
       copy: EITHER,
       backup: 'none unconfirmed confirmed',
       own: 'no nothing uncertified',
@@ -370,23 +370,23 @@ test('a member at another address', () => {
      a=yes c=yes|nothing      → move
      a=nothing c=yes          → move
                               → wait`,
-    ({ order, copy, backup, own, unlisted, a, c }) => {
-      const missingBackupWord = backup === 'confirmed' ? '' : 'keep-1';
-      const address = { order, missingBackupWord, known: [], advertised: [], members: [] };
+    ({ flag, copy, backup, own, unlisted, a, c }) => {
+      const requiredBackupConfirmation = backup === 'confirmed' ? '' : 'keep-1';
+      const address = { flag, requiredBackupConfirmation, known: [], advertised: [], members: [] };
       const answerOf = (word: string | undefined, index: number): MoveAnswer => ({
         ...{ name: '', peerUrls: [], isOwn: index === 0, isOld: word === 'old' },
-        says: word === 'yes' || word === 'come' || word === 'no' ? word : 'nothing',
+        reply: word === 'same-list' || word === 'expects-us' || word === 'other-list' ? word : 'silent',
         problem: word === 'uncertified' ? 'certificate is valid for x, not y' : '',
       });
       const move = {
         answers: [own, a, c].map(answerOf),
-        unlisted: unlisted === 'yes' ? ['d'] : [],
+        unlisted: unlisted === 'same-list' ? ['d'] : [],
       };
       return plan(
-        { kind: 'whole', order: 'none', address },
+        { kind: 'whole', flag: 'none', address },
         {
           flags: { hasBackupUrl: backup !== 'none' },
-          around: { move, isCopy: copy === 'yes', peers: peer('a', 'silent') },
+          around: { move, isCopy: copy === 'same-list', peers: peer('a', 'silent') },
         },
       );
     },

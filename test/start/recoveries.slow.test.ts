@@ -1,7 +1,7 @@
 /** Recoveries that meet each other, in virtual time. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { parseLineName } from '../../src/backup/line.js';
+import { parseLineageName } from '../../src/backup/lineage.js';
 import type { StateRequest } from '../../src/peer/state-transfer.js';
 import { StateDonor } from '../../src/server/snapshots/state-donor.js';
 import type { SimMachine } from '../sim/member.js';
@@ -370,7 +370,7 @@ test('founders begin one history of the backup', async () => {
   for (let seed = 1; seed <= 5; seed++) {
     const cluster = await SimCluster.serving({ backup: 'saves', seed });
     await cluster.run(SAVE_MS);
-    assert.equal(cluster.bucket?.names.filter(parseLineName).length, 1, `seed ${seed}`);
+    assert.equal(cluster.bucket?.names.filter(parseLineageName).length, 1, `seed ${seed}`);
   }
 });
 

@@ -11,7 +11,7 @@ import { SimCluster } from './sim-cluster.js';
 
 const SAVE_MS = 5000;
 
-/** All disks are lost, and the newest history has only its log. */
+/** All disks are lost, and the newest timeline has only its log. */
 async function loseBeforeBase(cluster: SimCluster): Promise<void> {
   const { a, machines, bucket = assert.fail() } = cluster;
   await cluster.run(SAVE_MS);
@@ -19,10 +19,10 @@ async function loseBeforeBase(cluster: SimCluster): Promise<void> {
   await cluster.run(1000);
   const pieces = bucket.names.flatMap((name) => parsePiece(name) ?? []);
   const newest = pieces
-    .map(({ history }) => history)
+    .map(({ timeline }) => timeline)
     .sort()
     .at(-1);
-  const bases = pieces.filter(({ history, kind }) => history === newest && kind === 'base');
+  const bases = pieces.filter(({ timeline, kind }) => timeline === newest && kind === 'full');
   const names = bases.map(({ name }) => name);
   await cluster.settle(
     a.runCommand('backup restore', ({ clock }) => bucket.storageFor(clock).remove(names)),

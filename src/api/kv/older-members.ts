@@ -1,5 +1,5 @@
 import type { TxnRequest } from '../../proto/generated/etcdserverpb.js';
-import { checkRevision, isKnownAt, type KvorumServer } from '../../server/index.js';
+import { checkRevision, supports, type KvorumServer } from '../../server/index.js';
 import type { CallContext } from '../../transport/index.js';
 import { checkTxn } from './permitted-read.js';
 
@@ -15,7 +15,7 @@ export function checkForOlderMembers(
   request: TxnRequest,
   context: CallContext,
 ): Promise<void> | undefined {
-  const areRangesKept = isKnownAt(server.cluster.version, 'rangesOfTransactions');
+  const areRangesKept = supports(server.cluster.version, 'rangesOfTransactions');
   if (areRangesKept === true) return undefined;
   // Both branches: which one runs is decided only when the entry is applied.
   const ops = areRangesKept === false ? [...request.success, ...request.failure] : [];

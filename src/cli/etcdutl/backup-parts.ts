@@ -1,12 +1,12 @@
 import {
   BackupError,
   type BackupStorage,
-  type History,
+  type Timeline,
   hasPiece,
-  historiesOf,
-  isSameLine,
+  timelinesOf,
+  isSameLineage,
   isUrl,
-  lineAt,
+  lineageAt,
   type Moment,
   newestRevisionOf,
   openStorage,
@@ -80,9 +80,9 @@ export async function openParts(
 export interface OpenBackup {
   readonly storage: BackupStorage;
   /** All that can be read with the given key, or without one. */
-  readonly histories: readonly History[];
+  readonly timelines: readonly Timeline[];
   /** The other part, of which only the names can be read. */
-  readonly hidden: readonly History[];
+  readonly hidden: readonly Timeline[];
   /** Why the other part is hidden, and how to read it: `is encrypted: …`. */
   readonly whyHidden: string;
 }
@@ -93,21 +93,21 @@ export interface OpenBackup {
  */
 export async function openBackup(url: string, keyPath: string): Promise<OpenBackup> {
   const { storage, hiddenStorage } = await openParts(url, keyPath);
-  const [histories, hidden] = await Promise.all([
+  const [timelines, hidden] = await Promise.all([
     readCatalog(storage, systemClock),
     readCatalog(hiddenStorage, systemClock),
   ]).catch(async (error: unknown) => {
     if (!/^s3:/i.test(url)) await refuseOtherSource(url);
     throw error;
   });
-  if (histories.length + hidden.length === 0) await refuseOtherSource(url);
+  if (timelines.length + hidden.length === 0) await refuseOtherSource(url);
   const whyHidden = keyPath
     ? `is not encrypted: omit --${KEY_OPTION.name}`
     : `is encrypted: set its key with --${KEY_OPTION.name}`;
-  if (histories.length === 0 && hidden.length > 0) {
+  if (timelines.length === 0 && hidden.length > 0) {
     throw new BackupError(`the backup ${whyHidden}`);
   }
-  return { storage, histories, hidden, whyHidden };
+  return { storage, timelines, hidden, whyHidden };
 }
 
 /** @throws BackupError if a location without a backup is a file, or a path that does not exist */
@@ -124,9 +124,9 @@ async function refuseOtherSource(location: string): Promise<void> {
 }
 
 /** Whether the newest state of a cluster is in the hidden part. */
-export function isNewestHidden({ histories, hidden }: OpenBackup): boolean {
+export function isNewestHidden({ timelines, hidden }: OpenBackup): boolean {
   return hidden.some(({ cluster, name }) => {
-    const newest = histories.findLast((history) => history.cluster === cluster);
+    const newest = timelines.findLast((timeline) => timeline.cluster === cluster);
     return newest !== undefined && newest.name < name;
   });
 }
@@ -137,34 +137,34 @@ export function isNewestHidden({ histories, hidden }: OpenBackup): boolean {
  * @throws BackupError if there are several to choose from, or if the moment is in the hidden part
  */
 export function chooseCluster(
-  { storage, histories, hidden, whyHidden }: OpenBackup,
+  { storage, timelines, hidden, whyHidden }: OpenBackup,
   cluster: string,
   moment: Moment,
   last = '',
-): { readonly histories: readonly History[]; readonly newestRevision: number } {
-  const all = [...histories, ...hidden].sort((a, b) => (a.name < b.name ? -1 : 1));
-  const named = last === '' ? undefined : namedHistory(all, cluster, last, storage.url);
-  const ofCluster = historiesOf(all, named?.cluster ?? cluster);
+): { readonly timelines: readonly Timeline[]; readonly newestRevision: number } {
+  const all = [...timelines, ...hidden].sort((a, b) => (a.name < b.name ? -1 : 1));
+  const named = last === '' ? undefined : namedTimeline(all, cluster, last, storage.url);
+  const ofCluster = timelinesOf(all, named?.cluster ?? cluster);
   const chosen = ofCluster.filter(
-    ({ name, line }) => named === undefined || (name <= last && isSameLine(line, named.line)),
+    ({ name, lineage }) => named === undefined || (name <= last && isSameLineage(lineage, named.lineage)),
   );
-  const wanted = historyWith(lineAt(chosen, moment), moment);
+  const wanted = timelineWith(lineageAt(chosen, moment), moment);
   if (wanted !== undefined && hidden.includes(wanted)) {
     throw new BackupError(`the requested state ${whyHidden}`);
   }
   const newestRevision = newestRevisionOf(ofCluster);
-  return { histories: chosen.filter((history) => histories.includes(history)), newestRevision };
+  return { timelines: chosen.filter((timeline) => timelines.includes(timeline)), newestRevision };
 }
 
 /** @throws BackupError if there is none of this name, or several clusters have one */
-export function namedHistory(
-  all: readonly History[],
+export function namedTimeline(
+  all: readonly Timeline[],
   cluster: string,
   name: string,
   url: string,
-): History {
-  const [named] = historiesOf(
-    all.filter((history) => history.name === name),
+): Timeline {
+  const [named] = timelinesOf(
+    all.filter((timeline) => timeline.name === name),
     cluster,
   );
   if (named !== undefined) return named;
@@ -173,16 +173,16 @@ export function namedHistory(
 }
 
 /** The newest history that has a moment; if none has it, the newest one that had begun. */
-function historyWith(
-  histories: readonly History[],
+function timelineWith(
+  timelines: readonly Timeline[],
   { unixMs = Number.POSITIVE_INFINITY, revision }: Moment,
-): History | undefined {
+): Timeline | undefined {
   const distance = (piece: Piece): number =>
     revision === undefined ? piece.unixMs - unixMs : piece.revision - revision;
   const isBefore = (piece: Piece): boolean => distance(piece) <= 0;
   const isAfter = (piece: Piece): boolean => distance(piece) >= 0;
   return (
-    histories.findLast((history) => history.bases.some(isBefore) && hasPiece(history, isAfter)) ??
-    histories.findLast((history) => hasPiece(history, isBefore))
+    timelines.findLast((timeline) => timeline.fullBackups.some(isBefore) && hasPiece(timeline, isAfter)) ??
+    timelines.findLast((timeline) => hasPiece(timeline, isBefore))
   );
 }

@@ -14,12 +14,12 @@ import type { UtlContext } from './context.js';
  * @throws BackupError
  */
 export async function rehearse(
-  { storage, histories: all }: OpenBackup,
+  { storage, timelines: all }: OpenBackup,
   tempDir: string,
   { terminal, logger }: UtlContext,
 ): Promise<void> {
-  for (const cluster of new Set(all.map((history) => history.cluster))) {
-    const histories = all.filter((history) => history.cluster === cluster);
+  for (const cluster of new Set(all.map((timeline) => timeline.cluster))) {
+    const timelines = all.filter((timeline) => timeline.cluster === cluster);
     const dataDir = await mkdtemp(join(tempDir || tmpdir(), 'kvorum-rehearsal-'));
     const remove = (): void => rmSync(dataDir, { recursive: true, force: true, maxRetries: 3 });
     // The directory has the whole store, without encryption.
@@ -31,7 +31,7 @@ export async function rehearse(
       const tools = { disk: nodeDisk, clock: systemClock, logger };
       const { revision, unixMs, matched } = await rehearseRestore(
         storage,
-        { histories, dataDir },
+        { timelines, dataDir },
         tools,
       );
       terminal.write(`cluster ${cluster}: restored revision ${revision}, of ${timeText(unixMs)}\n`);

@@ -32,8 +32,8 @@ function dataDirOf({ options }: Invocation): string {
 function positionOf({ options }: Invocation): StandbyPosition | undefined {
   const text = options.text('position');
   if (text === '') return undefined;
-  const [, history, index] = /^([0-9TZ.]+)\/(\d{1,15})$/.exec(text) ?? [];
-  if (history !== undefined) return { history, index: Number(index) };
+  const [, timeline, index] = /^([0-9TZ.]+)\/(\d{1,15})$/.exec(text) ?? [];
+  if (timeline !== undefined) return { timeline, index: Number(index) };
   throw new UsageError(
     `--position takes what the first promotion has printed, not ${JSON.stringify(text)}`,
   );
@@ -60,9 +60,9 @@ async function savedCluster(invocation: Invocation): Promise<string> {
   const { options } = invocation;
   const url = onlyUrl(invocation);
   const opened = await openBackup(url, options.text(KEY_OPTION.name));
-  const [history] = chooseCluster(opened, options.text(CLUSTER_OPTION.name), {}).histories;
-  if (history === undefined) throw new BackupError(`there is no backup to follow at ${url}`);
-  return history.cluster;
+  const [timeline] = chooseCluster(opened, options.text(CLUSTER_OPTION.name), {}).timelines;
+  if (timeline === undefined) throw new BackupError(`there is no backup to follow at ${url}`);
+  return timeline.cluster;
 }
 
 export const follow: Command<UtlContext> = {
@@ -119,14 +119,14 @@ export const promote: Command<UtlContext> = {
         timeoutMs: context.options.duration('timeout'),
       };
       const dependencies = await dependenciesOf(context, invocation);
-      const { history, index, revision, unixMs, revisionBump } = await promoteStandby(
+      const { timeline, index, revision, unixMs, revisionBump } = await promoteStandby(
         { ...request, handOver: prepareHandOver(request.dataDir, request.walDir, context.logger) },
         dependencies,
       );
       const { terminal } = context;
       terminal.write(`${request.dataDir} holds revision ${revision}, of ${timeText(unixMs)}\n`);
       if (request.initialMembers.length === 1) return;
-      const same = `--position=${history}/${index} --bump-revision=${revisionBump}`;
+      const same = `--position=${timeline}/${index} --bump-revision=${revisionBump}`;
       terminal.write(`promote the other members with ${same}\n`);
     }),
 };

@@ -1,24 +1,24 @@
 import {
-  ANY_LINE,
+  ANY_LINEAGE,
   BackupError,
   chainsOf,
   findDamage,
-  type History,
-  historiesOf,
+  type Timeline,
+  timelinesOf,
   isUnrelated,
-  lineAt,
+  lineageAt,
   type Moment,
-  mainLineOf,
+  mainLineageOf,
   passedOver,
   readCatalog,
   unrelatedText,
-  writeLine,
+  writeLineage,
 } from '../../backup/index.js';
 import { systemClock } from '../../base/clock.js';
 import { parseAge, parseTime, wantedTime } from '../../base/parse-time.js';
 import { shellLine } from '../../base/shell-line.js';
 import { type Restored, restoreBackup } from '../../recovery/backup/index.js';
-import { foundingOf } from '../../server/state/founding.js';
+import { initialClusterOf } from '../../server/state/initial-cluster.js';
 import { alignColumns } from '../etcdctl/output/columns.js';
 import { encodeGoJson } from '../etcdctl/output/go-json.js';
 import { formatBytes } from '../etcdctl/output/rows.js';
@@ -39,7 +39,7 @@ import {
   explained,
   isNewestHidden,
   KEY_OPTION,
-  namedHistory,
+  namedTimeline,
   type OpenBackup,
   onlyUrl,
   openBackup,
@@ -67,24 +67,24 @@ function onBackup(
 }
 
 /** A period without a gap, in which every moment can be restored. */
-function rangesOf(histories: readonly History[]) {
-  return histories.flatMap((history) =>
-    chainsOf(history).map(({ base, segmentBytes, end }) => {
-      const bases = history.bases.filter(({ index }) => index >= base.index && index <= end.index);
+function rangesOf(timelines: readonly Timeline[]) {
+  return timelines.flatMap((timeline) =>
+    chainsOf(timeline).map(({ full, segmentBytes, end }) => {
+      const fullBackups = timeline.fullBackups.filter(({ index }) => index >= full.index && index <= end.index);
       return {
-        cluster: history.cluster,
-        from: timeText(base.unixMs),
+        cluster: timeline.cluster,
+        from: timeText(full.unixMs),
         to: timeText(end.unixMs),
-        firstRevision: base.revision,
+        firstRevision: full.revision,
         lastRevision: end.revision,
-        bases: bases.map(({ name, unixMs, revision, sizeBytes }) => ({
+        bases: fullBackups.map(({ name, unixMs, revision, sizeBytes }) => ({
           ...{ name, revision },
           time: timeText(unixMs),
           size: sizeBytes,
         })),
-        size: bases.reduce((sum, { sizeBytes }) => sum + sizeBytes, segmentBytes),
-        history: history.name,
-        unrelated: isUnrelated(history.line),
+        size: fullBackups.reduce((sum, { sizeBytes }) => sum + sizeBytes, segmentBytes),
+        history: timeline.name,
+        unrelated: isUnrelated(timeline.lineage),
       };
     }),
   );
@@ -93,11 +93,11 @@ function rangesOf(histories: readonly History[]) {
 /** A line for each cluster whose newest history is passed over. */
 function unrelatedNotes({
   storage,
-  histories,
-}: Pick<OpenBackup, 'storage' | 'histories'>): string[] {
-  return [...new Set(histories.map(({ cluster }) => cluster))].flatMap((cluster) => {
-    const history = passedOver(historiesOf(histories, cluster));
-    return history === undefined ? [] : `note: ${unrelatedText(storage.url, history.name)}\n`;
+  timelines,
+}: Pick<OpenBackup, 'storage' | 'timelines'>): string[] {
+  return [...new Set(timelines.map(({ cluster }) => cluster))].flatMap((cluster) => {
+    const timeline = passedOver(timelinesOf(timelines, cluster));
+    return timeline === undefined ? [] : `note: ${unrelatedText(storage.url, timeline.name)}\n`;
   });
 }
 
@@ -118,11 +118,11 @@ const accept: Command<UtlContext> = {
       const { storage, hiddenStorage } = await openParts(url, options.text(KEY_OPTION.name));
       const hidden = await readCatalog(hiddenStorage, systemClock);
       const all = [...(await readCatalog(storage, systemClock)), ...hidden];
-      const named = namedHistory(all, options.text('cluster'), options.text('history'), url);
-      const { cluster, line: { root } = ANY_LINE } = named;
-      const histories = historiesOf(all, cluster);
-      const own = histories.filter((history) => history === named || history.line?.root === root);
-      const later = mainLineOf(histories).find((other) =>
+      const named = namedTimeline(all, options.text('cluster'), options.text('history'), url);
+      const { cluster, lineage: { root } = ANY_LINEAGE } = named;
+      const timelines = timelinesOf(all, cluster);
+      const own = timelines.filter((timeline) => timeline === named || timeline.lineage?.root === root);
+      const later = mainLineageOf(timelines).find((other) =>
         own.every(({ name }) => name < other.name),
       );
       if (later !== undefined) {
@@ -131,9 +131,9 @@ const accept: Command<UtlContext> = {
           `history ${later.name} has come after it. To get its data, run: ${restore}`,
         );
       }
-      for (const history of own.toReversed()) {
-        const part = hidden.includes(history) ? hiddenStorage : storage;
-        await writeLine(part, { cluster, history: history.name }, { root, kind: 'accepted' });
+      for (const timeline of own.toReversed()) {
+        const part = hidden.includes(timeline) ? hiddenStorage : storage;
+        await writeLineage(part, { cluster, timeline: timeline.name }, { root, kind: 'accepted' });
       }
       terminal.write(
         `restores and standbys follow history ${named.name}; earlier ones will expire\n`,
@@ -145,10 +145,10 @@ const list: Command<UtlContext> = {
   usage: 'backup list <url>',
   summary: 'Shows which moments can be restored',
   options: [KEY_OPTION],
-  run: onBackup(async ({ storage, histories, hidden, whyHidden }, { terminal, options }) => {
-    for (const note of unrelatedNotes({ storage, histories })) terminal.writeError(note);
+  run: onBackup(async ({ storage, timelines, hidden, whyHidden }, { terminal, options }) => {
+    for (const note of unrelatedNotes({ storage, timelines })) terminal.writeError(note);
     if (hidden.length > 0) terminal.writeError(`note: another part of the backup ${whyHidden}\n`);
-    const ranges = rangesOf(histories);
+    const ranges = rangesOf(timelines);
     const format = options.text('write-out');
     if (format === 'json') {
       terminal.write(`${encodeGoJson(ranges)}\n`);
@@ -184,8 +184,8 @@ const verify: Command<UtlContext> = {
     let files = 0;
     let bytes = 0;
     let lastMs = 0;
-    const { storage, histories, hidden, whyHidden } = opened;
-    const { damage, outages } = await findDamage(storage, histories, {
+    const { storage, timelines, hidden, whyHidden } = opened;
+    const { damage, outages } = await findDamage(storage, timelines, {
       clock: systemClock,
       onRead({ sizeBytes, unixMs }) {
         files++;
@@ -264,18 +264,18 @@ const restore: Command<UtlContext> = {
     const { options } = invocation;
     const name = options.text('name');
     const dataDir = options.text('data-dir') || `${name}.etcd`;
-    const history = options.text('history');
+    const timeline = options.text('history');
     const moment = wantedMoment(options, 'revision');
     const members = await initialMembers(invocation, logger);
     const initialClusterToken = options.text('initial-cluster-token');
     const founding = { name, ...members, initialClusterToken };
-    const own = foundingOf(founding).clusterId.toString(16);
-    const saved = new Set(opened.histories.map(({ cluster }) => cluster));
-    if (saved.size > 1 && saved.has(own) && history === '' && options.text('cluster') === '')
+    const own = initialClusterOf(founding).clusterId.toString(16);
+    const saved = new Set(opened.timelines.map(({ cluster }) => cluster));
+    if (saved.size > 1 && saved.has(own) && timeline === '' && options.text('cluster') === '')
       terminal.writeError(`note: the given members and token have --cluster=${own}\n`);
     const request = {
       ...{ ...founding, dataDir, moment },
-      ...chooseCluster(opened, options.text('cluster'), moment, history),
+      ...chooseCluster(opened, options.text('cluster'), moment, timeline),
       walDir: options.text('wal-dir'),
       revisionBump: options.isGiven('bump-revision') ? options.integer('bump-revision') : undefined,
     };
@@ -284,14 +284,14 @@ const restore: Command<UtlContext> = {
     );
     const { revision, unixMs, isLate } = restored;
     terminal.write(`${dataDir} holds revision ${revision}, of ${timeText(unixMs)}\n`);
-    const passed = passedOver(request.histories);
-    if (passed !== undefined && !lineAt(request.histories, moment).includes(passed)) {
+    const passed = passedOver(request.timelines);
+    if (passed !== undefined && !lineageAt(request.timelines, moment).includes(passed)) {
       terminal.write(
         `note: a later history is unrelated to this data; --history=${passed.name} restores that\n`,
       );
     } else if (isLate) terminal.write(`note: ${lateNote(restored)}\n`);
     if (members.initialMembers.length > 1) {
-      const named = history === '' ? '' : `--history=${history} `;
+      const named = timeline === '' ? '' : `--history=${timeline} `;
       terminal.write(`restore the other members with ${named}${sameState(moment, restored)}\n`);
     }
   }),

@@ -3,7 +3,7 @@ import type { Logger } from '../../base/logger.js';
 import { memberLists } from '../../config/bootstrap.js';
 import { StartError } from '../../config/errors.js';
 import { defaultConfig } from '../../config/index.js';
-import { verifyFounder } from '../../discovery/own-urls.js';
+import { verifyInitialMember } from '../../discovery/own-urls.js';
 import type { Invocation } from '../framework/command.js';
 import { CommandError, EXIT } from '../framework/exit.js';
 import { integerOption, type OptionSpec, textOption } from '../framework/options.js';
@@ -31,7 +31,7 @@ export async function initialMembers({ options }: Invocation, logger: Logger) {
       initialClusterState: 'new',
       initialAdvertisePeerUrls: options.text('initial-advertise-peer-urls').split(','),
     });
-    await verifyFounder(config, { clock: systemClock, logger });
+    await verifyInitialMember(config, { clock: systemClock, logger });
     return memberLists(config);
   } catch (error) {
     if (error instanceof StartError) throw new CommandError(EXIT.error, error.message);

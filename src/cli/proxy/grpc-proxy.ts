@@ -112,7 +112,7 @@ async function startGrpcProxy(options: OptionValues, logger: Logger): Promise<Gr
         keepaliveWithoutCalls: options.boolean('permit-without-stream'),
       },
       namespace: options.text('namespace'),
-      isOrdered: options.boolean('experimental-serializable-ordering'),
+      isListed: options.boolean('experimental-serializable-ordering'),
       members: {
         advertisedUrl: options.text('advertise-client-url'),
         prefix: options.text('resolver-prefix'),

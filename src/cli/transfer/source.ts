@@ -193,14 +193,14 @@ export class Source {
     const moment = this.#moment;
     const opened = await openBackup(this.#from, this.#options.text(KEY_OPTION.name));
     const { storage } = opened;
-    const hasOwn = [...opened.histories, ...opened.hidden].some(
+    const hasOwn = [...opened.timelines, ...opened.hidden].some(
       ({ cluster }) => cluster === clusterId,
     );
     const named = this.#options.text('cluster');
-    const { histories } = chooseCluster(opened, named || (hasOwn ? clusterId : ''), moment);
-    const plan = await planRestore(storage, histories, moment);
+    const { timelines } = chooseCluster(opened, named || (hasOwn ? clusterId : ''), moment);
+    const plan = await planRestore(storage, timelines, moment);
     if (named === '' && clusterId !== '' && !hasOwn) {
-      const other = histories[0]?.cluster;
+      const other = timelines[0]?.cluster;
       throw new Error(
         `the backup is of cluster ${other}, but this is ${clusterId}. To use it all the same, add --cluster=${other}`,
       );
@@ -216,10 +216,10 @@ export class Source {
       moment.unixMs > last.unixMs &&
       moment.expectedRevision === undefined
     ) {
-      const later = await planRestore(storage, histories, {
+      const later = await planRestore(storage, timelines, {
         unixMs: moment.unixMs + MARK_INTERVAL_MS,
       }).catch(skipRefusal);
-      if (later?.base.name === plan.base.name && (later.last?.index ?? 0) > last.index) {
+      if (later?.full.name === plan.full.name && (later.last?.index ?? 0) > last.index) {
         let [revision, compacted] = [0, 0];
         const observer = {
           reached(replay: Replay): undefined {
@@ -228,16 +228,16 @@ export class Source {
           },
           ended: async () => {},
         };
-        await replayTo({ moment: {}, histories, observer }, path, later, tools);
+        await replayTo({ moment: {}, timelines, observer }, path, later, tools);
         if (compacted <= revision) return { origin: originAt(last.unixMs), revision };
         await rm(path, { recursive: true });
       }
     }
-    return { origin: originAt((await replayTo({ moment, histories }, path, plan, tools)).unixMs) };
+    return { origin: originAt((await replayTo({ moment, timelines }, path, plan, tools)).unixMs) };
   }
 
-  #say(line: string): void {
-    this.#terminal.writeError(`${line}\n`);
+  #say(lineage: string): void {
+    this.#terminal.writeError(`${lineage}\n`);
   }
 }
 

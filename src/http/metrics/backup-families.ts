@@ -13,7 +13,7 @@ export function backupFamilies(backup: Backup | undefined): Family[] {
     gauge(
       'kvorum_backup_last_base_timestamp_seconds',
       'Time of the last backup of the whole store; 0 if unknown.',
-      () => (backup.baseUnixMs ?? 0) / 1000,
+      () => (backup.fullBackupUnixMs ?? 0) / 1000,
     ),
     gauge(
       'kvorum_backup_restorable_timestamp_seconds',

@@ -48,7 +48,7 @@ export interface GrpcProxyOptions {
   readonly upstream: UpstreamOptions;
   /** The prefix added to all keys of clients; empty: none. */
   readonly namespace: string;
-  readonly isOrdered: boolean;
+  readonly isListed: boolean;
   readonly members: ProxyMembersOptions;
 }
 
@@ -98,7 +98,7 @@ export class GrpcProxy {
       { clock: this.#scope, logger },
     );
     const own = [this.#members.method(), watches.method()];
-    const methods = withPrecedence(allMethods(own, upstream, namespace, options.isOrdered));
+    const methods = withPrecedence(allMethods(own, upstream, namespace, options.isListed));
     const counted = this.#calls.count(methods);
     this.#transport = createHttp2Transport(options.transport, counted, { logger, clock });
     const handler = proxyHttp({ upstream, watches, calls: this.#calls, clock, logger });
@@ -174,10 +174,10 @@ function allMethods(
   own: readonly RpcMethod[],
   upstream: Upstream,
   namespace: Namespace | undefined,
-  isOrdered: boolean,
+  isListed: boolean,
 ): RpcMethod[] {
   const rewritings = namespace?.rewritings() ?? new Map();
-  const special = [...own, ...(isOrdered ? orderedMethods(upstream, rewritings) : [])];
+  const special = [...own, ...(isListed ? orderedMethods(upstream, rewritings) : [])];
   const known = new Set(special.map(({ path }) => path));
   const relayed = [...declaredMethods().keys()]
     .filter((path) => !known.has(path))

@@ -2,7 +2,7 @@ import {
   BackupError,
   type BackupStorage,
   type HashRecord,
-  type History,
+  type Timeline,
   type Position,
   planRestore,
   readNewestHash,
@@ -17,7 +17,7 @@ const MEMBER = { name: 'rehearsal', peerUrls: ['http://localhost:2380'] };
 
 export interface RehearsalOptions {
   /** The timelines of one cluster. */
-  readonly histories: readonly History[];
+  readonly timelines: readonly Timeline[];
   /** An empty directory for the restored member. The caller removes it. */
   readonly dataDir: string;
 }
@@ -38,16 +38,16 @@ const hashText = ({ hash, hashRevision }: StoreHash): string =>
  */
 export async function rehearseRestore(
   storage: BackupStorage,
-  { histories, dataDir }: RehearsalOptions,
+  { timelines, dataDir }: RehearsalOptions,
   dependencies: ReplayDependencies,
 ): Promise<Rehearsal> {
-  const { base, last = base } = await planRestore(storage, histories, {});
-  const recorded = await readNewestHash(storage, base, last.index);
+  const { full, last = full } = await planRestore(storage, timelines, {});
+  const recorded = await readNewestHash(storage, full, last.index);
   const observer = new HashComparison(recorded);
   const { index, revision, unixMs } = await restoreBackup(
     storage,
     {
-      ...{ histories, moment: {}, observer, newestRevision: 0, revisionBump: 0 },
+      ...{ timelines, moment: {}, observer, newestRevision: 0, revisionBump: 0 },
       ...{ dataDir, walDir: '', name: MEMBER.name, initialMembers: [MEMBER] },
       initialClusterToken: MEMBER.name,
     },

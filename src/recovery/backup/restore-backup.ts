@@ -2,25 +2,25 @@ import {
   BackupError,
   type BackupStorage,
   DamageError,
-  type History,
+  type Timeline,
   isUnrelated,
-  lineAt,
+  lineageAt,
   type Moment,
   type Piece,
   type Position,
   passedOver,
   planRestore,
   type RestorePlan,
-  readBaseFile,
+  readFullBackup,
   readSegment,
   unrelatedText,
 } from '../../backup/index.js';
 import { convertDatabase } from '../../server/snapshots/convert.js';
-import { foundingOf } from '../../server/state/founding.js';
+import { initialClusterOf } from '../../server/state/initial-cluster.js';
 import { nodeDisk } from '../../storage/disk.js';
 import { writeBlocks } from '../../storage/write-blocks.js';
 import { checkRestoreTargets, NewMember } from '../directory/new-member.js';
-import { refoundStore } from '../directory/refound.js';
+import { bootstrapStore } from '../directory/bootstrap-store.js';
 import type { RestoreDependencies, RestoreOptions } from '../restore/restore-snapshot.js';
 import { Replay, type ReplayDependencies } from './replay.js';
 import { chooseRevisionBump } from './revision-bump.js';
@@ -29,7 +29,7 @@ export interface BackupRestoreOptions
   extends Omit<RestoreOptions, 'snapshotPath' | 'skipHashCheck' | 'revisionBump'> {
   readonly moment: Moment;
   /** The timelines of one cluster in the storage. */
-  readonly histories: readonly History[];
+  readonly timelines: readonly Timeline[];
   /** The newest revision that the cluster is known to have had. */
   readonly newestRevision: number;
   /** By default, revisions continue after all that clients can have seen. */
@@ -66,26 +66,26 @@ export async function restoreBackup(
 ): Promise<Restored> {
   const { disk = nodeDisk, clock, random, logger } = dependencies;
   const tools = { disk, clock, random, logger: logger.child('server/backup') };
-  const { dataDir, walDir, histories, newestRevision, initialMembers, moment } = options;
-  const cluster = foundingOf(options);
+  const { dataDir, walDir, timelines, newestRevision, initialMembers, moment } = options;
+  const cluster = initialClusterOf(options);
   await checkRestoreTargets(dataDir, walDir, disk);
-  const { name } = passedOver(histories) ?? {};
-  const chosen = lineAt(histories, moment).at(-1);
-  if (isUnrelated(chosen?.line)) {
+  const { name } = passedOver(timelines) ?? {};
+  const chosen = lineageAt(timelines, moment).at(-1);
+  if (isUnrelated(chosen?.lineage)) {
     logger.warn('restoring a cluster that began empty, without the data that was saved before it', {
       history: chosen?.name,
     });
   } else if (name !== undefined) {
     logger.warn('the newest history is not restored', { reason: unrelatedText(storage.url, name) });
   }
-  const plan = await planRestore(storage, histories, moment);
-  const { revisionBump = chooseRevisionBump(plan.base.revision, newestRevision, initialMembers) } =
+  const plan = await planRestore(storage, timelines, moment);
+  const { revisionBump = chooseRevisionBump(plan.full.revision, newestRevision, initialMembers) } =
     options;
   return NewMember.build(options, disk, async (member) => {
     const { backendPath } = member.layout;
-    logger.info('reading the last base before that moment', { name: plan.base.name });
+    logger.info('reading the last base before that moment', { name: plan.full.name });
     const position = await replayTo(options, backendPath, plan, { ...tools, storage });
-    await refoundStore(member, { cluster, revision: position.revision, revisionBump }, tools);
+    await bootstrapStore(member, { cluster, revision: position.revision, revisionBump }, tools);
     const { isLate, nextUnixMs } = plan;
     return { ...position, isLate, nextUnixMs, revisionBump };
   });
@@ -96,8 +96,8 @@ export async function restoreBackup(
  * done.
  * @throws DamageError
  */
-export async function unpackBase(
-  base: Piece,
+export async function unpackFullBackup(
+  full: Piece,
   backendPath: string,
   tools: ReplayDependencies & { readonly storage: BackupStorage },
 ): Promise<void> {
@@ -105,24 +105,24 @@ export async function unpackBase(
   const path = `${backendPath}.db`;
   const file = await disk.open(path, 'create');
   try {
-    await writeBlocks(file, readBaseFile(storage, base));
+    await writeBlocks(file, readFullBackup(storage, full));
   } finally {
     await file.close();
   }
-  await convertDatabase(path, backendPath, { index: base.index, term: 0 }, tools);
+  await convertDatabase(path, backendPath, { index: full.index, term: 0 }, tools);
   await disk.removeTree(path);
 }
 
 /** Makes a backend with the state at the end of a plan. */
 export async function replayTo(
-  { moment, observer, histories }: Pick<BackupRestoreOptions, 'moment' | 'observer' | 'histories'>,
+  { moment, observer, timelines }: Pick<BackupRestoreOptions, 'moment' | 'observer' | 'timelines'>,
   backendPath: string,
-  { base, segments, last }: RestorePlan,
+  { full, segments, last }: RestorePlan,
   tools: ReplayDependencies & { readonly storage: BackupStorage },
 ): Promise<Position> {
   const { storage, logger } = tools;
-  await unpackBase(base, backendPath, tools).catch((error: unknown) => {
-    const hasOlder = histories.some(({ bases }) => bases.indexOf(base) > 0);
+  await unpackFullBackup(full, backendPath, tools).catch((error: unknown) => {
+    const hasOlder = timelines.some(({ fullBackups }) => fullBackups.indexOf(full) > 0);
     if (!(error instanceof DamageError && hasOlder)) throw error;
     throw new DamageError(
       `${error.message}. To start from the base before, move it out of the backup`,
@@ -132,8 +132,8 @@ export async function replayTo(
   const { revision: lastRevision = Number.POSITIVE_INFINITY } = moment;
   const lastIndex = last?.index ?? Number.POSITIVE_INFINITY;
   try {
-    let { unixMs } = last ?? base;
-    logger.info('applying the log', { files: segments.length, from: base.revision });
+    let { unixMs } = last ?? full;
+    logger.info('applying the log', { files: segments.length, from: full.revision });
     await observer?.reached(replay);
     for (const segment of segments) {
       const { entries, marks } = await readSegment(storage, segment);

@@ -1,6 +1,6 @@
 import { decodeMember, type Member } from '../../membership/index.js';
 import { readPosition } from '../../server/snapshots/convert.js';
-import { isKnownAt } from '../../server/state/releases.js';
+import { supports } from '../../server/state/releases.js';
 import { Bucket, CONSISTENT_INDEX_KEY, TERM_KEY } from '../../storage/backend/index.js';
 import { type BoltBucket, BoltCorruptError, BoltFile } from '../../storage/bolt/index.js';
 import type { Disk } from '../../storage/disk.js';
@@ -53,7 +53,7 @@ export async function readDatabaseFacts(disk: Disk, path: string): Promise<Datab
       index: positionOf(meta.get(CONSISTENT_INDEX_KEY.toString())),
       // Earlier versions do not update the term. It may be left over from a later version, or from a backup
       // of one.
-      term: isKnownAt(clusterVersion, 'storedTerm') ? positionOf(meta.get(TERM_KEY.toString())) : 0,
+      term: supports(clusterVersion, 'storedTerm') ? positionOf(meta.get(TERM_KEY.toString())) : 0,
       clusterVersion,
       storageVersion: meta.get('storageVersion')?.toString(),
       members: [...members.values()].map(readMember),

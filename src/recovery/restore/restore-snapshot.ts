@@ -3,10 +3,10 @@ import type { Logger } from '../../base/logger.js';
 import { mainOfRevisionKey } from '../../mvcc/revision-key.js';
 import type { InitialMember } from '../../server/options.js';
 import { convertDatabase } from '../../server/snapshots/convert.js';
-import { foundingOf } from '../../server/state/founding.js';
+import { initialClusterOf } from '../../server/state/initial-cluster.js';
 import { type Disk, nodeDisk } from '../../storage/disk.js';
 import { checkRestoreTargets, NewMember, type Targets } from '../directory/new-member.js';
-import { refoundStore } from '../directory/refound.js';
+import { bootstrapStore } from '../directory/bootstrap-store.js';
 import { SnapshotFile } from './snapshot-file.js';
 
 export interface RestoreOptions extends Targets {
@@ -46,7 +46,7 @@ export async function restoreSnapshot(
 ): Promise<void> {
   const { dataDir, walDir, snapshotPath, revisionBump } = options;
   const { disk = nodeDisk, logger, onProgress } = dependencies;
-  const cluster = foundingOf(options);
+  const cluster = initialClusterOf(options);
   await checkRestoreTargets(dataDir, walDir, disk);
   const file = await SnapshotFile.open(snapshotPath, disk);
   try {
@@ -65,7 +65,7 @@ export async function restoreSnapshot(
     const tools = { ...dependencies, disk, checkRecord };
     await convertDatabase(snapshotPath, member.layout.backendPath, {}, tools);
     onProgress?.(file.sizeBytes, file.sizeBytes);
-    await refoundStore(member, { cluster, revision, revisionBump }, tools);
+    await bootstrapStore(member, { cluster, revision, revisionBump }, tools);
   });
   logger.info('restored snapshot', fields);
 }

@@ -3,12 +3,12 @@ import { dirname, join } from 'node:path';
 import { DATABASE } from '../../base/layout.js';
 import { RestoreError } from '../../server/errors.js';
 import { DatabaseSnapshot } from '../../server/snapshots/database-snapshot.js';
-import { foundingOf } from '../../server/state/founding.js';
+import { initialClusterOf } from '../../server/state/initial-cluster.js';
 import type { Backend } from '../../storage/backend/index.js';
 import { writeBlocks } from '../../storage/write-blocks.js';
 import type { ReplayDependencies } from '../backup/replay.js';
 import { checkRestoreTargets, NewMember } from '../directory/new-member.js';
-import { changeStore, refoundStore } from '../directory/refound.js';
+import { changeStore, bootstrapStore } from '../directory/bootstrap-store.js';
 import type { RestoreOptions } from '../restore/restore-snapshot.js';
 import { salvageCommand } from '../restore/snapshot-file.js';
 import { Salvage, type Salvaged, type SalvageOptions } from './salvage.js';
@@ -69,7 +69,7 @@ export async function restoreMemberDirectory(
   dependencies: ReplayDependencies,
 ): Promise<void> {
   const { disk, logger } = dependencies;
-  const cluster = foundingOf(options);
+  const cluster = initialClusterOf(options);
   await checkRestoreTargets(options.dataDir, options.walDir, disk);
   const salvage = await Salvage.open(
     { dataDir: memberDirectory, walDir: '', skipsGaps: false },
@@ -92,6 +92,6 @@ export async function restoreMemberDirectory(
       );
     await disk.rename(backendPath, member.layout.backendPath);
     await disk.removeTree(work);
-    await refoundStore(member, { ...options, cluster, revision }, dependencies);
+    await bootstrapStore(member, { ...options, cluster, revision }, dependencies);
   });
 }

@@ -18,7 +18,7 @@ import { isUnreadable } from '../../storage/read-past-errors.js';
 import { LogRemains } from '../../storage/wal/log-remains.js';
 import { Replay, type ReplayDependencies } from '../backup/replay.js';
 import type { Targets } from '../directory/new-member.js';
-import { changeStore, SCHEDULED_COMPACTION_KEY } from '../directory/refound.js';
+import { changeStore, SCHEDULED_COMPACTION_KEY } from '../directory/bootstrap-store.js';
 import type { SalvageSource } from './source.js';
 import { findRemains } from './source.js';
 

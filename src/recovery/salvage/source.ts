@@ -33,7 +33,7 @@ export async function findRemains(
       : [...(await standby.listStores()), (await standby.readState())?.store ?? []].flat();
   const directories = new Set([
     layoutOf(dataDir).memberDirectory,
-    ...stores.reverse().map((store) => join(standby.directory, store)),
+    ...stores.reverse().map((store) => join(standby.path, store)),
     ...names
       .filter((name) => name.startsWith(DAMAGED_MEMBER))
       .reverse()

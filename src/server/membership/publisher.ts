@@ -4,7 +4,7 @@ import { type Cluster, formatId, type Member } from '../../membership/index.js';
 import { ClusterMemberAttrSetRequest } from '../../proto/generated/membershippb.js';
 import { NOBODY, RequestKind } from '../../proto/internal-request.js';
 import type { ProposalCallback, Proposals } from '../replication/proposals.js';
-import { isKnownAt } from '../state/releases.js';
+import { supports } from '../state/releases.js';
 
 /** Delay before the member tries again to publish its name. */
 const RETRY_MS = 500;
@@ -94,7 +94,7 @@ export class Publisher {
       scope.setTimeout(() => this.start(), RETRY_MS);
     };
     const kind = RequestKind.clusterMemberAttrSet;
-    const isKnownToAll = isKnownAt(cluster.version, 'clusterRequests') === true;
+    const isKnownToAll = supports(cluster.version, 'clusterRequests') === true;
     if (isKnownToAll) proposals.submit(kind, body, NOBODY, answered);
     else proposals.submitInBothForms(kind, body, NOBODY, answered);
   }

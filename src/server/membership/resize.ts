@@ -4,7 +4,7 @@ import { errorText } from '../../base/errors.js';
 import { MAX_CLUSTER_SIZE, numberedMembers } from '../../base/numbered-members.js';
 import { type ClusterQueries, PeerRequestError } from '../../peer/index.js';
 import type { InitialMember } from '../options.js';
-import { clusterIdOf } from '../state/founding.js';
+import { clusterIdOf } from '../state/initial-cluster.js';
 import { membersBeyond } from './cluster-size.js';
 
 /** Outlasts a DNS cache of 30 s, and the time until a connection counts as steady. */
@@ -13,7 +13,7 @@ const RETRY_MS = 1000;
 
 export interface ResizeOptions {
   readonly firstMembers: readonly InitialMember[];
-  readonly foundedAs?: readonly InitialMember[] | undefined;
+  readonly originalMembers?: readonly InitialMember[] | undefined;
   /** The members at the present size. */
   readonly initialMembers: readonly InitialMember[];
   readonly initialClusterToken: string;
@@ -67,7 +67,7 @@ async function attempt(options: ResizeOptions, dependencies: Dependencies): Prom
       (all: AggregateError) => void problems.push(problemOf(member, all.errors[0])),
     );
     if (listed === undefined) return;
-    checkFounders(listed.clusterId, options);
+    checkInitialMembers(listed.clusterId, options);
     removes ||= membersBeyond(listed.members, firstMembers, size).length > 0;
     answering.push(member);
   });
@@ -103,11 +103,11 @@ async function announce(
 }
 
 /** It is an easy mistake to change `--initial-cluster` with the size. */
-function checkFounders(clusterId: bigint, options: ResizeOptions): void {
+function checkInitialMembers(clusterId: bigint, options: ResizeOptions): void {
   for (let count = 1; count <= MAX_CLUSTER_SIZE; count++) {
-    const firstMembers = numberedMembers(options.foundedAs ?? options.firstMembers, count);
+    const firstMembers = numberedMembers(options.originalMembers ?? options.firstMembers, count);
     if (count === options.firstMembers.length) continue;
-    if (clusterIdOf({ ...options, foundedAs: firstMembers }) !== clusterId) continue;
+    if (clusterIdOf({ ...options, originalMembers: firstMembers }) !== clusterId) continue;
     throw new ResizeError(
       `--initial-cluster must keep the ${count} with which this cluster began: in the Helm chart, ` +
         `set initialMembers=${count}`,

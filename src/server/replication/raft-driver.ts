@@ -29,7 +29,7 @@ export interface RaftDriverOptions {
 }
 
 /** Why a member must not campaign. Each reason has one owner, who alone lifts it. */
-export type CampaignBan = 'log hangs' | 'store hangs' | 'no data' | 'history';
+export type CampaignBan = 'log hangs' | 'store hangs' | 'no data' | 'timeline';
 
 /** The owner of the log and the state. */
 export interface DriverOwner extends ApplyOwner, SnapshotOwner {

@@ -1,5 +1,5 @@
 import { compareMinor, parseVersion, type SemanticVersion } from '../../peer/index.js';
-import { isKnownAt, NEWEST_RELEASE } from './releases.js';
+import { supports, NEWEST_RELEASE } from './releases.js';
 
 /**
  * The cluster version is higher than this member's version, so other members may write data that it does not
@@ -35,7 +35,7 @@ export function downgradeTarget({ major, minor }: SemanticVersion): SemanticVers
  * the same token.
  */
 export function tokenIndex(appliedIndex: number, clusterVersion: string | undefined): number {
-  return isKnownAt(clusterVersion, 'lateIndex') === false ? appliedIndex + 1 : appliedIndex;
+  return supports(clusterVersion, 'lateIndex') === false ? appliedIndex + 1 : appliedIndex;
 }
 
 /**
@@ -44,7 +44,7 @@ export function tokenIndex(appliedIndex: number, clusterVersion: string | undefi
  */
 export function storageVersionFor(clusterVersion: string): string | undefined {
   const parsed = parseVersion(clusterVersion);
-  const hasOne = isKnownAt(clusterVersion, 'storageVersion') === true;
+  const hasOne = supports(clusterVersion, 'storageVersion') === true;
   return parsed !== undefined && hasOne ? clusterVersionText(parsed) : undefined;
 }
 

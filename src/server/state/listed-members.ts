@@ -1,5 +1,5 @@
 import { encodeV2Store, type V2Membership } from '../../storage/snap/index.js';
-import { isKnownAt } from './releases.js';
+import { supports } from './releases.js';
 
 const NOTHING = Buffer.alloc(0);
 
@@ -8,6 +8,6 @@ const NOTHING = Buffer.alloc(0);
  * more.
  */
 export function listedMembers(membership: V2Membership): Buffer {
-  const needsNoList = isKnownAt(membership.clusterVersion, 'snapshotsWithoutMembers') === true;
+  const needsNoList = supports(membership.clusterVersion, 'snapshotsWithoutMembers') === true;
   return needsNoList ? NOTHING : encodeV2Store(membership);
 }

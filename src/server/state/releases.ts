@@ -55,7 +55,7 @@ let lastAsked: { readonly version?: string; readonly parsed?: SemanticVersion | 
  * Whether a release, or all members of a cluster with that version, support something; undefined if the
  * version is invalid or not decided yet.
  */
-export function isKnownAt(
+export function supports(
   version: string | undefined,
   what: keyof typeof KNOWN_SINCE,
 ): boolean | undefined {

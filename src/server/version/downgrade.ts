@@ -5,7 +5,7 @@ import type { OwnRequests } from '../own-requests.js';
 import type { LinearizableReads } from '../replication/linearizable-reads.js';
 import { clusterVersionText, downgradeTarget, majorMinorText } from '../state/cluster-version.js';
 import type { DowngradeState } from '../state/downgrade-state.js';
-import { isKnownAt } from '../state/releases.js';
+import { supports } from '../state/releases.js';
 
 export interface DowngradesDependencies {
   readonly cluster: Pick<Cluster, 'version'>;
@@ -79,7 +79,7 @@ export class Downgrades {
     const current = parseVersion(version ?? '');
     if (current === undefined) throw new EtcdError('ClusterVersionUnavailable');
     // In a cluster of the lower version, members must know what is written, too.
-    const isSupported = isKnownAt(clusterVersionText(target), 'clusterRequests') === true;
+    const isSupported = supports(clusterVersionText(target), 'clusterRequests') === true;
     if (!isSupported || compareMinor(target, downgradeTarget(current)) !== 0) {
       throw new EtcdError('InvalidDowngradeTargetVersion');
     }

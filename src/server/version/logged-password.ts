@@ -1,7 +1,7 @@
 import type { Random } from '../../base/random.js';
 import type { Cluster } from '../../membership/index.js';
 import type { PeerLink } from '../peer-link.js';
-import { isKnownAt } from '../state/releases.js';
+import { supports } from '../state/releases.js';
 import type { VersionSource } from './version-monitor.js';
 
 export interface LoggedPasswordDependencies {
@@ -25,7 +25,7 @@ export async function loggedPassword(
   password: string,
   { cluster, peers, queries, random }: LoggedPasswordDependencies,
 ): Promise<string> {
-  const areHashesKnown = isKnownAt(cluster.version, 'passwordHashes');
+  const areHashesKnown = supports(cluster.version, 'passwordHashes');
   if (areHashesKnown !== undefined) return areHashesKnown ? '' : password;
   const connected = cluster.members().filter(({ id }) => peers.activeSinceMs(id) !== undefined);
   const answers = await Promise.allSettled(
@@ -33,7 +33,7 @@ export async function loggedPassword(
   );
   const hasOldMember = answers.some(
     (answer) =>
-      answer.status === 'fulfilled' && isKnownAt(answer.value.server, 'passwordHashes') === false,
+      answer.status === 'fulfilled' && supports(answer.value.server, 'passwordHashes') === false,
   );
   return hasOldMember ? password : random.bytes(DECOY_BYTES).toString('hex');
 }

@@ -1,7 +1,7 @@
 import { compareMinor, parseVersion, type SemanticVersion } from '../../peer/index.js';
 import { clusterVersionText, downgradeTarget } from '../state/cluster-version.js';
 import type { DowngradeInfo } from '../state/downgrade-state.js';
-import { isKnownAt, MIN_CLUSTER_VERSION } from '../state/releases.js';
+import { supports, MIN_CLUSTER_VERSION } from '../state/releases.js';
 
 /** The facts on which a leader bases its decision. */
 export interface VersionFacts {
@@ -46,7 +46,7 @@ function decideDowngrade(
   if (compareMinor(target, current) === 0) return KEEP;
   const isValid =
     // etcd accepts the request, but its members end when the version falls below 3.5.
-    isKnownAt(downgrade.targetVersion, 'clusterRequests') === true &&
+    supports(downgrade.targetVersion, 'clusterRequests') === true &&
     compareMinor(target, downgradeTarget(current)) === 0 &&
     compareMinor(target, downgradeTarget(lowest)) === 0;
   return isValid ? { kind: 'set', version: clusterVersionText(target) } : INVALID;

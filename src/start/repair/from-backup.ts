@@ -2,8 +2,8 @@ import {
   BackupError,
   type BackupStorage,
   farthest,
-  type History,
-  identifiesHistory,
+  type Timeline,
+  identifiesTimeline,
   type Piece,
   readCatalog,
   readSegment,
@@ -13,7 +13,7 @@ import {
 import { formatId } from '../../membership/index.js';
 import type { Entry } from '../../raft/index.js';
 import { entriesSizeBytes } from '../../raft/index.js';
-import { unpackBase } from '../../recovery/backup/restore-backup.js';
+import { unpackFullBackup } from '../../recovery/backup/restore-backup.js';
 import { readEntries } from '../../storage/wal/index.js';
 import type { Start } from '../context.js';
 import type { OwnLog, StoreCopy } from './own-log.js';
@@ -32,16 +32,16 @@ export async function copyFromBackup(
   log: OwnLog,
   start: Start,
 ): Promise<StoreCopy> {
-  const histories = await readCatalog(storage, start.clock, formatId(log.clusterId));
+  const timelines = await readCatalog(storage, start.clock, formatId(log.clusterId));
   let damage: unknown;
-  for (const history of histories.reverse()) {
-    const sharedIndex = await lastSharedIndex(storage, history, log, start);
+  for (const timeline of timelines.reverse()) {
+    const sharedIndex = await lastSharedIndex(storage, timeline, log, start);
     // A later full backup may contain writes that a forced start has discarded.
-    for (const base of history.bases.filter(({ index }) => index <= sharedIndex).reverse()) {
-      if ((farthest(segmentsAfter(history, base)) ?? base).index < log.reachIndex) break;
+    for (const full of timeline.fullBackups.filter(({ index }) => index <= sharedIndex).reverse()) {
+      if ((farthest(segmentsAfter(timeline, full)) ?? full).index < log.reachIndex) break;
       try {
-        await unpackBase(base, path, { ...start, storage });
-        return { path, source: storage.url, following: entriesAfter(storage, history, base, log) };
+        await unpackFullBackup(full, path, { ...start, storage });
+        return { path, source: storage.url, following: entriesAfter(storage, timeline, full, log) };
       } catch (error) {
         skipDamage(error);
         damage ??= error;
@@ -53,11 +53,11 @@ export async function copyFromBackup(
 
 async function* entriesAfter(
   storage: BackupStorage,
-  history: History,
-  base: Piece,
+  timeline: Timeline,
+  full: Piece,
   { reachIndex }: OwnLog,
 ): AsyncGenerator<readonly Entry[]> {
-  for (const segment of segmentsAfter(history, base)) {
+  for (const segment of segmentsAfter(timeline, full)) {
     if (segment.first > reachIndex) return;
     yield (await readSegment(storage, segment)).entries;
   }
@@ -69,12 +69,12 @@ async function* entriesAfter(
  */
 async function lastSharedIndex(
   storage: BackupStorage,
-  history: History,
+  timeline: Timeline,
   { reachIndex, committedIndex }: OwnLog,
   { layout, disk }: Start,
 ): Promise<number> {
   const shared: Piece[] = [];
-  for (const segment of history.segments) {
+  for (const segment of timeline.segments) {
     if (segment.index <= reachIndex || segment.first > committedIndex) continue;
     if (shared.unshift(segment) > COMPARED_SEGMENTS) shared.pop();
   }
@@ -95,7 +95,7 @@ async function lastSharedIndex(
       own[position]?.term === term && Buffer.compare(own[position].data, data) === 0;
     if (!saved.every(isOwn)) break;
     sharedIndex = Math.max(sharedIndex, last);
-    if (saved.some(identifiesHistory)) return sharedIndex;
+    if (saved.some(identifiesTimeline)) return sharedIndex;
   }
   return -1;
 }

@@ -1,7 +1,7 @@
 import { areSameUrls } from '../../base/new-addresses.js';
 import type { Entry, NodeId } from '../../raft/index.js';
 import { decodeMetadata } from '../../server/replication/log-metadata.js';
-import type { Identity } from '../../server/state/founding.js';
+import type { Identity } from '../../server/state/initial-cluster.js';
 import { addressesAfter } from '../../server/state/log-membership.js';
 import { decodeV2Members } from '../../storage/snap/index.js';
 import {
@@ -12,11 +12,11 @@ import {
   type WalSnapshot,
 } from '../../storage/wal/index.js';
 import type { Start } from '../context.js';
-import type { LogHistory } from '../identity.js';
-import { orderedList } from '../new-addresses.js';
+import type { LogSummary } from '../identity.js';
+import { listWithMember } from '../new-addresses.js';
 
 /** What a member's WAL shows without its store. */
-export interface OwnLog extends Identity, LogHistory {
+export interface OwnLog extends Identity, LogSummary {
   /** The store has to reach this entry. */
   readonly snapshot: WalSnapshot;
   /** The WAL was never truncated, so a normal start rebuilds an empty store from it. */
@@ -57,7 +57,7 @@ export async function readOwnLog({ options, layout, disk, snapshotter }: Start):
   const known = members.find(({ id }) => id === ids.memberId)?.peerUrls;
   const moved = areSameUrls(known, options.advertisePeerUrls)
     ? undefined
-    : orderedList(options, ids.memberId);
+    : listWithMember(options, ids.memberId);
   const isAlone = confState !== undefined && others.length === 0;
   const flagged = options.initialMembers.filter(({ name }) => name !== options.name);
   // With --new-addresses, ask only there: a copy must not fetch the state of its original.

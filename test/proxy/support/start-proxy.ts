@@ -42,7 +42,7 @@ export async function startProxy(
         ...(maxCalls !== undefined && { maxCalls }),
       },
       namespace: '',
-      isOrdered: false,
+      isListed: false,
       members: { advertisedUrl: '', prefix: '', ttlSeconds: 0 },
       ...options,
     },

@@ -47,8 +47,8 @@ const fromSnapshot: Command = (dataDir, disk, walDir = '') =>
 
 const fromBackup: Command = async (dataDir, disk, walDir = '') => {
   const place = await openStorage(backupUrl, {});
-  const histories = await readCatalog(place, systemClock);
-  const wanted = { histories, moment: { revision: 2 }, newestRevision: 2 };
+  const timelines = await readCatalog(place, systemClock);
+  const wanted = { timelines, moment: { revision: 2 }, newestRevision: 2 };
   return restoreBackup(place, { ...FOUNDING, ...wanted, dataDir, walDir }, toolsWith(disk));
 };
 

@@ -10,7 +10,7 @@ import { checkRestoreTargets } from '../../../src/recovery/directory/new-member.
 import { restoreSnapshot } from '../../../src/recovery/restore/index.js';
 import { DatabaseSnapshot } from '../../../src/server/snapshots/database-snapshot.js';
 import { AlarmType } from '../../../src/server/state/alarms.js';
-import { foundingOf } from '../../../src/server/state/founding.js';
+import { initialClusterOf } from '../../../src/server/state/initial-cluster.js';
 import { Backend, Bucket } from '../../../src/storage/backend/index.js';
 import { nodeDisk } from '../../../src/storage/disk.js';
 import { writeBlocks } from '../../../src/storage/write-blocks.js';
@@ -76,7 +76,7 @@ test('a restored cluster does not wait for members of the old one to have room a
   };
   const initialMembers = [{ name: 'a', peerUrls: ['http://localhost:2380'] }];
   const founding = { name: 'a', initialMembers, initialClusterToken: 'restored' };
-  const { memberId } = foundingOf(founding);
+  const { memberId } = initialClusterOf(founding);
   assert.equal((await alarmKeys(join(directory, 'old'), [7n, memberId])).length, 2);
   const dataDir = join(directory, 'data');
   const snapshotPath = join(directory, 'snapshot.db');

@@ -17,7 +17,7 @@ import {
 } from '../../../src/raft/index.js';
 import { membersAfter } from '../../../src/server/state/log-membership.js';
 import { forceNewCluster } from '../../../src/start/force-new-cluster.js';
-import { LEAST_LEAP } from '../../../src/start/identity.js';
+import { MIN_TERM_JUMP } from '../../../src/start/identity.js';
 import { createWal, nodeDisk, openWal } from '../../../src/storage/wal/index.js';
 import { temporaryDirectory } from '../../support/directories.js';
 
@@ -90,6 +90,6 @@ test('a forced new cluster starts again after a power loss that kept an entry of
     [2, 2, 2, 3, 3, 3],
   );
   assert.deepEqual([hardState.vote, hardState.commit], [0n, 6]);
-  assert.ok(hardState.term >= 3 + LEAST_LEAP);
+  assert.ok(hardState.term >= 3 + MIN_TERM_JUMP);
   assert.deepEqual(storage.initialState().hardState, hardState);
 });

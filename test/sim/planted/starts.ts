@@ -1,6 +1,6 @@
 /** What has gone wrong where two ways to start meet. */
 
-import { Lineage } from '../../../src/backup/lineage.js';
+import { OwnLineage } from '../../../src/backup/own-lineage.js';
 import { InitialRestore } from '../../../src/start/initial-restore.js';
 import { InitialSnapshot } from '../../../src/start/initial-snapshot.js';
 import { Restarts } from '../../../src/start/restarts.js';
@@ -41,7 +41,7 @@ export const START_BUGS: Readonly<Record<string, PlantedBug>> = {
     },
   },
   'a standby follows a cluster that has come back empty': {
-    plant: instead(Lineage.prototype, 'choose', {
+    plant: instead(OwnLineage.prototype, 'choose', {
       value: async () => ({ root: '0', kind: 'accepted' }),
     }),
     bias: {

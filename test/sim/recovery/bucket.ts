@@ -51,13 +51,13 @@ export class SimBucket {
     return [...this.#files.keys()].sort();
   }
 
-  get hasBase(): boolean {
-    return this.#written.some(({ kind }) => kind === 'base');
+  get hasFullBackup(): boolean {
+    return this.#written.some(({ kind }) => kind === 'full');
   }
 
   /** Whether there is a base, and nothing up to this entry was ever saved in a segment. */
   beginsAfter(index: number): boolean {
-    return this.hasBase && this.#written.every(({ first }) => first > index);
+    return this.hasFullBackup && this.#written.every(({ first }) => first > index);
   }
 
   /** The keys of the ledger that were ever in a base, or in segments that follow one without a gap. */
@@ -66,9 +66,9 @@ export class SimBucket {
     const ends = new Map<string, number>();
     // A segment can begin before the base that it continues, but it ends after it.
     for (const piece of this.#written.toSorted((a, b) => a.index - b.index)) {
-      const history = `${piece.cluster}/${piece.history}`;
-      if (piece.kind === 'segment' && piece.first > (ends.get(history) ?? -1) + 1) continue;
-      ends.set(history, piece.index);
+      const timeline = `${piece.cluster}/${piece.timeline}`;
+      if (piece.kind === 'segment' && piece.first > (ends.get(timeline) ?? -1) + 1) continue;
+      ends.set(timeline, piece.index);
       for (const key of piece.keys) saved.add(key);
     }
     return saved;
@@ -135,9 +135,9 @@ export class SimBucket {
     this.#files.set(name, bytes);
     const piece = parsePiece(name);
     if (piece === undefined) return;
-    const text = (piece.kind === 'base' ? bytes : gunzipSync(bytes)).toString('latin1');
+    const text = (piece.kind === 'full' ? bytes : gunzipSync(bytes)).toString('latin1');
     // Members can begin histories at the same moment. Only the last one counts, and all go on there.
-    const isAbandoned = this.#written.some(({ history }) => history > piece.history);
+    const isAbandoned = this.#written.some(({ timeline }) => timeline > piece.timeline);
     this.#written.push({ ...piece, keys: isAbandoned ? [] : (text.match(LEDGER_KEYS) ?? []) });
   }
 }

@@ -1,7 +1,7 @@
 /** `etcdutl`, as a person uses it: again after a failure, with the options that its error names. */
 
 import { type Moment, readCatalog } from '../../../src/backup/index.js';
-import { asFounded } from '../../../src/base/new-addresses.js';
+import { withOriginalUrls } from '../../../src/base/new-addresses.js';
 import { restoreBackup } from '../../../src/recovery/backup/restore-backup.js';
 import { type Promoted, promoteStandby } from '../../../src/recovery/backup/standby/promote.js';
 import { RestoreError, restoreSnapshot } from '../../../src/recovery/restore/index.js';
@@ -50,16 +50,16 @@ export class Restore {
   #restore(machine: SimMachine, flags: Partial<Founder>): ReturnType<typeof restoreBackup> {
     return machine.runCommand('backup restore', async (tools) => {
       const storage = this.#bucket.storageFor(tools.clock);
-      const histories = await readCatalog(storage, tools.clock);
-      const pieces = histories.flatMap(({ bases, segments }) => [...bases, ...segments]);
+      const timelines = await readCatalog(storage, tools.clock);
+      const pieces = timelines.flatMap(({ fullBackups, segments }) => [...fullBackups, ...segments]);
       const newestRevision = Math.max(0, ...pieces.map(({ revision }) => revision));
       const choice = { moment: this.#moment, revisionBump: this.#revisionBump };
       const options = {
-        ...asFounded(machine.options),
+        ...withOriginalUrls(machine.options),
         ...flags,
         ...TARGETS,
         ...choice,
-        histories,
+        timelines,
         newestRevision,
       };
       return restoreBackup(storage, options, tools);
@@ -91,7 +91,7 @@ export async function restoreFile(machine: SimMachine, file: SimFile): Promise<v
   const source = { snapshotPath: `/${SNAPSHOT}`, skipHashCheck: false, revisionBump: 1e9 };
   try {
     await machine.runCommand('snapshot restore', (tools) =>
-      restoreSnapshot({ ...asFounded(machine.options), ...source }, tools),
+      restoreSnapshot({ ...withOriginalUrls(machine.options), ...source }, tools),
     );
   } catch (error) {
     emptyIfComplete(machine, error);

@@ -1,4 +1,4 @@
-import { backupWordOf } from '../../../src/start/new-addresses.js';
+import { backupConfirmationOf } from '../../../src/start/new-addresses.js';
 import type { Dice } from '../../durability/support/dice.js';
 import type { SimMachine } from '../member.js';
 import type { Simulation } from '../simulation.js';
@@ -32,7 +32,7 @@ export class Relocation {
     const urlOf = (name: string): string =>
       `http://${name}${this.#site === 0 ? '' : `.site${this.#site}`}:2380`;
     const newAddresses = machines.map(({ name }) => ({ name, peerUrls: [urlOf(name)] }));
-    const newAddressesBackup = backupWordOf(newAddresses);
+    const newAddressesBackup = backupConfirmationOf(newAddresses);
     this.#simulation.note(`the machines move to site ${this.#site}`);
     for (const machine of this.#all) {
       machine.address = {

@@ -1,4 +1,4 @@
-import { asFounded } from '../../../src/base/new-addresses.js';
+import { withOriginalUrls } from '../../../src/base/new-addresses.js';
 import { DataDirectoryError, REMOVED_TEXT } from '../../../src/server/errors.js';
 import { FIRST_REVISION } from '../../cluster/support/revisions.js';
 import type { SimDisk } from '../disk.js';
@@ -106,7 +106,7 @@ export class Rescuer {
     this.#acceptBackup();
     // Members must not go back to their snapshot file while the backup has more.
     const beginsEmpty = !restores && !this.#simulation.has('snapshot file');
-    this.#ledger.isSuspended = bucket?.hasBase === true && beginsEmpty;
+    this.#ledger.isSuspended = bucket?.hasFullBackup === true && beginsEmpty;
     this.#expectsSelfHelp =
       restores &&
       isChangeSaved &&
@@ -239,7 +239,7 @@ export class Rescuer {
   async #salvage(): Promise<SalvagedFile | undefined> {
     const { machines, bucket, dice } = this.#simulation;
     const machine = dice.pick(machines.filter(({ hasServed }) => hasServed));
-    if (machine === undefined || (bucket?.hasBase && dice.chance(50))) return undefined;
+    if (machine === undefined || (bucket?.hasFullBackup && dice.chance(50))) return undefined;
     const salvaged = await this.#insist(`salvages ${machine.name}`, () => salvage(machine));
     if (salvaged === undefined || salvaged.revision <= FIRST_REVISION) return undefined;
     const { isExact, revision, notes } = salvaged;
@@ -294,9 +294,9 @@ export class Rescuer {
     if (salvaged !== undefined) {
       for (const each of founders) {
         await this.#insist(`restores ${each.name}`, () => restoreFile(each, salvaged.file));
-        copyDescent(setAside.get(each), each.disk);
+        copyLineage(setAside.get(each), each.disk);
       }
-    } else if (bucket?.hasBase !== true) {
+    } else if (bucket?.hasFullBackup !== true) {
       this.#note('founds an empty cluster');
       bucket?.empty();
       witness.empty();
@@ -322,7 +322,7 @@ export class Rescuer {
     const disks = [];
     try {
       for (const { standby, founder } of pairs) {
-        const promote = (): Promise<boolean> => promotion.run(standby, asFounded(founder.options));
+        const promote = (): Promise<boolean> => promotion.run(standby, withOriginalUrls(founder.options));
         if (!(await this.#insist(`promotes ${standby.name}`, promote))) return false;
         disks.push({ founder, disk: standby.disk });
         standby.loseDisk();
@@ -373,7 +373,7 @@ export class Rescuer {
 }
 
 /** The end of the printed salvage. */
-function copyDescent(from: SimDisk | undefined, to: SimDisk): void {
+function copyLineage(from: SimDisk | undefined, to: SimDisk): void {
   const file = from?.find('/data/member/descent');
   if (file) to.directory('/data/member').change((entries) => entries.set('descent', file));
 }

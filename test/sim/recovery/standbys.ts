@@ -32,9 +32,9 @@ export class Standbys {
   #follow(tools: Tools): Promise<boolean> {
     const storage = this.#bucket.storageFor(tools.clock);
     const chooseCluster = async (): Promise<string> => {
-      const [history] = await readCatalog(storage, tools.clock);
-      if (history === undefined) throw new BackupError('there is no backup');
-      return history.cluster;
+      const [timeline] = await readCatalog(storage, tools.clock);
+      if (timeline === undefined) throw new BackupError('there is no backup');
+      return timeline.cluster;
     };
     const { signal } = new AbortController();
     return followBackup(

@@ -39,7 +39,7 @@ const REQUEST_MS = 30_000;
 /** What a standby holds. The store has at least this position, and may be ahead of it. */
 export interface StandbyState extends Position {
   readonly cluster: string;
-  readonly history: string;
+  readonly timeline: string;
   /** The directory with the store, which is named after the base that it was made of. */
   readonly store: string;
   /** The name of the last applied segment, after which listings begin; '' for the whole cluster. */
@@ -50,20 +50,23 @@ export interface StandbyState extends Position {
   readonly revisionBump?: number;
 }
 
+/** The content of `state.json`, in which the timeline is called `history`. */
+type StoredState = Omit<StandbyState, 'timeline'> & { readonly history: string };
+
 /** The data directory of a standby. An empty `member.part` keeps a member from starting here without data. */
 export class StandbyDirectory {
   readonly dataDir: string;
-  readonly directory: string;
+  readonly path: string;
   readonly #dependencies: ReplayDependencies;
 
   constructor(dataDir: string, dependencies: ReplayDependencies) {
     this.dataDir = dataDir;
-    this.directory = join(dataDir, STANDBY_DIRECTORY);
+    this.path = join(dataDir, STANDBY_DIRECTORY);
     this.#dependencies = dependencies;
   }
 
   backendOf({ store }: Pick<StandbyState, 'store'>): string {
-    return memberLayoutOf(join(this.directory, store)).backendPath;
+    return memberLayoutOf(join(this.path, store)).backendPath;
   }
 
   /** @throws BackupError if the directory has other content */
@@ -73,7 +76,7 @@ export class StandbyDirectory {
     const hasMember = await disk.exists(memberDirectory);
     const isUsable =
       !hasMember &&
-      ((await disk.exists(this.directory)) ||
+      ((await disk.exists(this.path)) ||
         (await isVacant({ dataDir: this.dataDir, walDir: '' }, disk)));
     if (isUsable) return;
     const advice = hasMember
@@ -86,13 +89,13 @@ export class StandbyDirectory {
 
   async create(): Promise<void> {
     await makeDurableDirectory(join(this.dataDir, UNFINISHED_MEMBER), this.#dependencies.disk);
-    await makeDurableDirectory(this.directory, this.#dependencies.disk);
+    await makeDurableDirectory(this.path, this.#dependencies.disk);
   }
 
   /** Returns the function that releases the lock; undefined if another process has it. */
   async lock(): Promise<(() => Promise<void>) | undefined> {
     try {
-      const path = join(this.directory, STANDBY_LOCK);
+      const path = join(this.path, STANDBY_LOCK);
       const lock = await Backend.open({ path }, this.#dependencies).catch(
         async (error: unknown) => {
           if (damageBehind(error) === undefined) throw error;
@@ -111,7 +114,7 @@ export class StandbyDirectory {
   /** Undefined if the standby has no store yet, or the file is lost or damaged. */
   async readState(): Promise<StandbyState | undefined> {
     const { disk } = this.#dependencies;
-    const path = join(this.directory, STANDBY_STATE);
+    const path = join(this.path, STANDBY_STATE);
     if (!(await disk.exists(path))) return undefined;
     if ((await disk.fileSizeBytes(path)) > MAX_STATE_BYTES) return undefined;
     return parseState(Buffer.from(await readWholeFile(disk, path, MAX_STATE_BYTES)));
@@ -119,12 +122,12 @@ export class StandbyDirectory {
 
   /** Forgets the store, so the next command builds a new one. */
   async removeState(): Promise<void> {
-    await this.#dependencies.disk.removeTree(join(this.directory, STANDBY_STATE));
+    await this.#dependencies.disk.removeTree(join(this.path, STANDBY_STATE));
   }
 
   /** The directories of all stores, those of older histories first. */
   async listStores(): Promise<string[]> {
-    return (await this.#namesIn(this.directory)).filter((name) => STORE_NAME.test(name));
+    return (await this.#namesIn(this.path)).filter((name) => STORE_NAME.test(name));
   }
 
   /**
@@ -132,8 +135,8 @@ export class StandbyDirectory {
    */
   async keepStore(store: string): Promise<void> {
     const { disk } = this.#dependencies;
-    await disk.rename(join(this.directory, store), this.keptPathOf(store));
-    for (const directory of [this.dataDir, this.directory]) await disk.syncDirectory(directory);
+    await disk.rename(join(this.path, store), this.keptPathOf(store));
+    for (const directory of [this.dataDir, this.path]) await disk.syncDirectory(directory);
   }
 
   keptPathOf(store: string): string {
@@ -164,7 +167,7 @@ export class StandbyDirectory {
   }
 
   /** The history of the standby's data, which is also known without its state. */
-  async readHistory(): Promise<string | undefined> {
+  async readTimeline(): Promise<string | undefined> {
     const store = (await this.readState())?.store ?? (await this.listStores()).at(-1);
     return STORE_NAME.exec(store ?? '')?.[1];
   }
@@ -173,10 +176,10 @@ export class StandbyDirectory {
   async findCluster(storage: BackupStorage): Promise<string | undefined> {
     const state = await this.readState();
     if (state !== undefined) return state.cluster;
-    const history = await this.readHistory();
-    if (history === undefined) return undefined;
+    const timeline = await this.readTimeline();
+    if (timeline === undefined) return undefined;
     const saved = await readCatalog(storage, this.#dependencies.clock).catch(() => []);
-    const clusters = saved.filter(({ name }) => name === history).map(({ cluster }) => cluster);
+    const clusters = saved.filter(({ name }) => name === timeline).map(({ cluster }) => cluster);
     return clusters.length === 1 ? clusters[0] : undefined;
   }
 
@@ -184,56 +187,57 @@ export class StandbyDirectory {
    * Builds a store under a temporary name. Returns its final name, which it gets when `fill` has
    * made it durable.
    */
-  async addStore(base: Piece, fill: (backendPath: string) => Promise<void>): Promise<string> {
+  async addStore(full: Piece, fill: (backendPath: string) => Promise<void>): Promise<string> {
     const { disk } = this.#dependencies;
     const part = `${STANDBY_STORE}part`;
     const taken = await this.listStores();
-    let store = `${STANDBY_STORE}${base.history}-${base.index}`;
+    let store = `${STANDBY_STORE}${full.timeline}-${full.index}`;
     while (taken.includes(store) || (await disk.exists(this.keptPathOf(store)))) store += '-2';
     try {
       await this.removeStore(part);
-      await makeDurableDirectory(join(this.directory, part), disk);
+      await makeDurableDirectory(join(this.path, part), disk);
       await fill(this.backendOf({ store: part }));
     } catch (error) {
       await this.removeStore(part);
       throw error;
     }
-    await disk.rename(join(this.directory, part), join(this.directory, store));
-    await disk.syncDirectory(this.directory);
+    await disk.rename(join(this.path, part), join(this.path, store));
+    await disk.syncDirectory(this.path);
     return store;
   }
 
   removeStore(store: string): Promise<void> {
-    return this.#dependencies.disk.removeTree(join(this.directory, store));
+    return this.#dependencies.disk.removeTree(join(this.path, store));
   }
 
-  async writeState(state: StandbyState): Promise<void> {
+  async writeState({ cluster, timeline, ...rest }: StandbyState): Promise<void> {
     const { disk } = this.#dependencies;
-    const text = `${JSON.stringify(state, undefined, 2)}\n`;
-    await writeSmallFile(disk, join(this.directory, STANDBY_STATE), text);
+    const stored: StoredState = { cluster, history: timeline, ...rest };
+    const text = `${JSON.stringify(stored, undefined, 2)}\n`;
+    await writeSmallFile(disk, join(this.path, STANDBY_STATE), text);
   }
 
   /** Removes the stores that were replaced or never completed. */
   async removeStoresExcept(store: string | undefined): Promise<void> {
     const { disk } = this.#dependencies;
-    for (const name of await disk.readDirectory(this.directory)) {
+    for (const name of await disk.readDirectory(this.path)) {
       if (name.startsWith(STANDBY_STORE) && name !== store)
-        await disk.removeTree(join(this.directory, name));
+        await disk.removeTree(join(this.path, name));
     }
   }
 
   async requestPromotion(): Promise<void> {
-    await writeSmallFile(this.#dependencies.disk, join(this.directory, PROMOTION_REQUEST), '');
+    await writeSmallFile(this.#dependencies.disk, join(this.path, PROMOTION_REQUEST), '');
   }
 
   async withdrawRequest(): Promise<void> {
-    await this.#dependencies.disk.removeTree(join(this.directory, PROMOTION_REQUEST));
+    await this.#dependencies.disk.removeTree(join(this.path, PROMOTION_REQUEST));
   }
 
   async checkRequested(): Promise<boolean> {
     const { disk, clock } = this.#dependencies;
     const writtenMs = await disk
-      .writtenUnixMs(join(this.directory, PROMOTION_REQUEST))
+      .writtenUnixMs(join(this.path, PROMOTION_REQUEST))
       .catch(() => undefined);
     return writtenMs !== undefined && Math.abs(clock.unixMs() - writtenMs) < REQUEST_MS;
   }
@@ -256,7 +260,7 @@ export class StandbyDirectory {
       await disk.rename(memberLayoutOf(former).promotedMark, promotedMark).catch(() => {});
       return true;
     }
-    if (await disk.exists(this.directory)) return false;
+    if (await disk.exists(this.path)) return false;
     // If nothing shows that a member is being replaced or restored, the operator may want a standby
     // again. A member would start empty here.
     return former === replacedMember || disk.exists(join(this.dataDir, UNFINISHED_MEMBER));
@@ -271,13 +275,13 @@ export class StandbyDirectory {
       layoutOf(this.dataDir).memberDirectory,
     );
     this.#dependencies.logger.warn('the promoted member was set aside: this is a standby again', {
-      advice: `to let a member join its cluster from here instead, stop this command, and run: ${shellLine('mv', this.directory, former)} && ${open}`,
+      advice: `to let a member join its cluster from here instead, stop this command, and run: ${shellLine('mv', this.path, former)} && ${open}`,
     });
   }
 
   /** Removes all that only a standby needs. */
   async remove(): Promise<void> {
-    await this.#dependencies.disk.removeTree(this.directory);
+    await this.#dependencies.disk.removeTree(this.path);
     await this.#dependencies.disk.removeTree(join(this.dataDir, UNFINISHED_MEMBER));
   }
 
@@ -300,13 +304,14 @@ export class StandbyDirectory {
 
 function parseState(bytes: Buffer): StandbyState | undefined {
   try {
-    const state: StandbyState = JSON.parse(bytes.toString());
-    const { index, revision, unixMs, newestRevision, cluster, history, cursor, store } = state;
+    const { history: timeline, ...rest }: StoredState = JSON.parse(bytes.toString());
+    const state = { ...rest, timeline };
+    const { index, revision, unixMs, newestRevision, cluster, cursor, store } = state;
     const isValid =
       [index, revision, unixMs, newestRevision].every(Number.isFinite) &&
-      [cluster, history, cursor].every((text) => typeof text === 'string') &&
-      STORE_NAME.exec(store)?.[1] === history &&
-      (cursor === '' || cursor.startsWith(`${cluster}/${history}/`));
+      [cluster, timeline, cursor].every((text) => typeof text === 'string') &&
+      STORE_NAME.exec(store)?.[1] === timeline &&
+      (cursor === '' || cursor.startsWith(`${cluster}/${timeline}/`));
     return isValid ? state : undefined;
   } catch {
     return undefined;

@@ -109,9 +109,9 @@ async function keepUp(
           await standby.checkRightStorage();
           storageCheckMs = clock.nowMs() + REPORT_INTERVAL_MS;
         }
-        const { history = '', revision, unixMs = 0 } = standby.state ?? {};
+        const { timeline = '', revision, unixMs = 0 } = standby.state ?? {};
         const fields = { revision, time: new Date(unixMs).toISOString() };
-        if (isReportDue(history)) logger.info('the standby has all that is saved', fields);
+        if (isReportDue(timeline)) logger.info('the standby has all that is saved', fields);
       } else if (clock.nowMs() >= resynchronizeMs && !(await limit.checkInterrupted())) {
         resynchronizeMs = clock.nowMs() + backOffMs(STUCK, ++attempts);
         await standby.resynchronize(limit);

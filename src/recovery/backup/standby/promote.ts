@@ -4,11 +4,11 @@ import { sleep } from '../../../base/clock.js';
 import { errorText } from '../../../base/errors.js';
 import { DAMAGED_MEMBER, layoutOf } from '../../../base/layout.js';
 import { shellLine } from '../../../base/shell-line.js';
-import { type Founding, type FoundingOptions, foundingOf } from '../../../server/state/founding.js';
+import { type InitialCluster, type InitialClusterOptions, initialClusterOf } from '../../../server/state/initial-cluster.js';
 import { damageBehind } from '../../../storage/backend/index.js';
 import { writeSmallFile } from '../../../storage/write-blocks.js';
 import { LOST_AND_FOUND, NewMember, type Targets } from '../../directory/new-member.js';
-import { refoundStore } from '../../directory/refound.js';
+import { bootstrapStore } from '../../directory/bootstrap-store.js';
 import { salvageCommand } from '../../restore/snapshot-file.js';
 import { Replay } from '../replay.js';
 import { chooseRevisionBump } from '../revision-bump.js';
@@ -23,9 +23,9 @@ const LIST_INTERVAL_MS = 500;
 const LOCK_INTERVAL_MS = 50;
 
 /** The last entry of a promoted standby. All members of a new cluster need the same. */
-export type StandbyPosition = Pick<StandbyState, 'history' | 'index'>;
+export type StandbyPosition = Pick<StandbyState, 'timeline' | 'index'>;
 
-export interface PromoteOptions extends Targets, FoundingOptions {
+export interface PromoteOptions extends Targets, InitialClusterOptions {
   /** Promote even if the cluster still writes, or the backup's newest state cannot be reached. */
   readonly isForced: boolean;
   /** The position of the member that was promoted first; undefined for the newest. */
@@ -54,7 +54,7 @@ export interface Promoted extends Position, StandbyPosition {
  * 2. The follower releases the directory, and the last segments are applied.
  * 3. `state.json` notes the promotion. If it fails before this, the follower goes on; after this,
  *    only another promotion can complete it.
- * 4. The store gets its new revision and members, and a log (`refoundStore`).
+ * 4. The store gets its new revision and members, and a log (`bootstrapStore`).
  * 5. A rename makes it the member.
  *
  * @throws BackupError if it is refused
@@ -64,7 +64,7 @@ export async function promoteStandby(
   dependencies: StandbyDependencies,
 ): Promise<Promoted> {
   const directory = new StandbyDirectory(options.dataDir, dependencies);
-  const cluster = foundingOf(options);
+  const cluster = initialClusterOf(options);
   const completed = await completePromoted(directory);
   if (completed !== undefined) return completed;
   const seen = await readProgress(directory, options, dependencies);
@@ -82,7 +82,7 @@ export async function promoteStandby(
     throw new BackupError(`${errorText(error)}: ${advice}`, { cause: error });
   } finally {
     await unlock();
-    for (const path of [directory.directory, ...(await directory.listKeptPaths())])
+    for (const path of [directory.path, ...(await directory.listKeptPaths())])
       await options.handOver(path);
     await directory.withdrawRequest();
     await directory.warnOfKept();
@@ -103,18 +103,18 @@ async function completePromoted(directory: StandbyDirectory): Promise<Promoted |
 
 async function promoteLocked(
   directory: StandbyDirectory,
-  cluster: Founding,
+  cluster: InitialCluster,
   options: PromoteOptions,
   dependencies: StandbyDependencies,
 ): Promise<Promoted> {
   const found = await directory.readState();
   const isResumed = found?.revisionBump !== undefined;
   const state = isResumed ? found : await catchUp(directory, options, dependencies);
-  const { history, index, revision, unixMs, newestRevision } = state;
+  const { timeline, index, revision, unixMs, newestRevision } = state;
   const { position = state } = options;
-  if (position.history !== history || position.index !== index) {
+  if (position.timeline !== timeline || position.index !== index) {
     throw new BackupError(
-      `this standby is at ${history}/${index}, not at --position. Promote the one that is ` +
+      `this standby is at ${timeline}/${index}, not at --position. Promote the one that is ` +
         'furthest first, or add this member to the new cluster without data',
     );
   }
@@ -126,17 +126,17 @@ async function promoteLocked(
     throw new BackupError(`an interrupted promotion has used --bump-revision=${revisionBump}`);
   }
   await directory.writeState({ ...state, revisionBump });
-  const dir = join(directory.directory, state.store);
+  const dir = join(directory.path, state.store);
   const { walDir } = options;
   await NewMember.complete(dir, options, dependencies.disk, async (member) => {
     const { backendPath, promotedMark } = member.layout;
     // After an interruption the checkpoint may exist, and then none would become due.
     const whenRaised = isResumed ? undefined : () => writeCheckpoint(backendPath, dependencies);
-    await refoundStore(member, { cluster, revision, revisionBump, whenRaised }, dependencies);
+    await bootstrapStore(member, { cluster, revision, revisionBump, whenRaised }, dependencies);
     await writeSmallFile(dependencies.disk, promotedMark, '');
     for (const path of walDir === '' ? [dir] : [dir, walDir]) await options.handOver(path);
   });
-  return { history, index, revision, unixMs, revisionBump };
+  return { timeline, index, revision, unixMs, revisionBump };
 }
 
 /** Writes a checkpoint of the index. Without it, the first start would read the whole store. */
@@ -167,8 +167,8 @@ async function readProgress(
     throw new BackupError(`${problem}: add this member to the new cluster without data`);
   const aside = join(dataDir, DAMAGED_MEMBER + Math.floor(clock.unixMs() / 1000));
   const steps = [
-    ...((await disk.exists(directory.directory))
-      ? [shellLine('mv', directory.directory, aside)]
+    ...((await disk.exists(directory.path))
+      ? [shellLine('mv', directory.path, aside)]
       : []),
     shellLine('etcdutl', 'backup', 'restore', storage.url, ...keyFlags, ...restoreFlags),
     shellLine('touch', layoutOf(dataDir).promotedMark),
@@ -244,7 +244,7 @@ async function takeLock(
     if (unlock !== undefined) return unlock;
     await sleep(clock, LOCK_INTERVAL_MS);
   } while (clock.nowMs() < endMs);
-  await handOver(directory.directory);
+  await handOver(directory.path);
   await directory.withdrawRequest();
   throw new BackupError(`"backup follow" does not release ${directory.dataDir}: stop it first`);
 }

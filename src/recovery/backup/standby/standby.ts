@@ -1,17 +1,17 @@
 import { join } from 'node:path';
 import {
-  ANY_LINE,
+  ANY_LINEAGE,
   BackupError,
   type BackupStorage,
   chainsOf,
   DamageError,
   EMPTY_REVISION,
   farthest,
-  type History,
+  type Timeline,
   hasKeys,
   hasPiece,
   listPieces,
-  mainLineOf,
+  mainLineageOf,
   newestRevisionOf,
   type Piece,
   parsePiece,
@@ -26,7 +26,7 @@ import { errorText } from '../../../base/errors.js';
 import { shellLine } from '../../../base/shell-line.js';
 import { BackendCorruptError, damageBehind } from '../../../storage/backend/index.js';
 import { Replay, type ReplayDependencies } from '../replay.js';
-import { unpackBase } from '../restore-backup.js';
+import { unpackFullBackup } from '../restore-backup.js';
 import type { StandbyDirectory, StandbyState } from './directory.js';
 
 /** Damaged files that are remembered, so that they are not downloaded again and again. */
@@ -124,11 +124,11 @@ export class Standby {
   async applyNext(limit: Limit = {}): Promise<boolean> {
     const { storage, clock } = this.#dependencies;
     if (this.state === undefined) return false;
-    const { history, cursor } = this.state;
+    const { timeline, cursor } = this.state;
     let lastIndex = 0;
     for await (const piece of listPieces(storage, clock, this.#cluster, cursor)) {
-      if (piece.history < history) continue;
-      if (piece.history > history) return false;
+      if (piece.timeline < timeline) continue;
+      if (piece.timeline > timeline) return false;
       lastIndex = Math.max(lastIndex, piece.index);
       if (piece.kind === 'segment' && !(await this.#apply(piece, limit))) return false;
     }
@@ -144,42 +144,42 @@ export class Standby {
     // Try damaged segments again, because the operator may have replaced them. Full backups are too
     // large for that.
     for (const [name, kind] of this.#damaged) if (kind === 'segment') this.#damaged.delete(name);
-    const histories = await readCatalog(storage, clock, this.#cluster);
-    const withBases = histories.filter(({ bases }) => bases.length > 0);
-    const restorable = await this.#chooseHistory(withBases).catch(() => undefined);
-    const newest = await this.#chooseHistory(histories);
-    const newestRevision = Math.max(this.state?.newestRevision ?? 0, newestRevisionOf(histories));
+    const timelines = await readCatalog(storage, clock, this.#cluster);
+    const withFullBackups = timelines.filter(({ fullBackups }) => fullBackups.length > 0);
+    const restorable = await this.#chooseTimeline(withFullBackups).catch(() => undefined);
+    const newest = await this.#chooseTimeline(timelines);
+    const newestRevision = Math.max(this.state?.newestRevision ?? 0, newestRevisionOf(timelines));
     if (this.state !== undefined) this.state = { ...this.state, newestRevision };
     // The newest history may never get a base. Then the end of the one before is the best there is.
     if (restorable !== undefined && restorable !== newest)
-      await this.#reachEnd(restorable, histories, limit);
-    if (await this.#reachEnd(newest, histories, limit)) await this.#removeOldStores();
+      await this.#reachEnd(restorable, timelines, limit);
+    if (await this.#reachEnd(newest, timelines, limit)) await this.#removeOldStores();
   }
 
   /** False if it was interrupted. */
-  async #reachEnd(history: History, all: readonly History[], limit: Limit): Promise<boolean> {
+  async #reachEnd(timeline: Timeline, all: readonly Timeline[], limit: Limit): Promise<boolean> {
     const { storage, keyFlags = [] } = this.#dependencies;
-    const lastIndex = limit.index ?? farthest(piecesOf(history))?.index ?? 0;
+    const lastIndex = limit.index ?? farthest(piecesOf(timeline))?.index ?? 0;
     // Try each full backup once. Otherwise a disk that damages every store would make this loop
     // endless.
     for (const tried = new Set<Piece>(); ; ) {
       const damaged = this.#damaged.size;
-      const index = await this.#applyChain(history, limit);
+      const index = await this.#applyChain(timeline, limit);
       if (index >= lastIndex) return true;
       if (await limit.checkInterrupted?.()) return false;
       // Another member may have saved the entries of a damaged segment, too.
       if (this.#damaged.size > damaged) continue;
-      const base = history.bases.findLast(
+      const full = timeline.fullBackups.findLast(
         (some) => some.index > index && some.index <= lastIndex && !this.#damaged.has(some.name),
       );
-      if (base === undefined || tried.has(base)) {
+      if (full === undefined || tried.has(full)) {
         throw new BackupError(
           'the backup has later writes, but files that lead to them are missing or damaged; ' +
             `"${shellLine('etcdutl', 'backup', 'verify', storage.url, ...keyFlags)}" lists them`,
         );
       }
-      tried.add(base);
-      await this.#replaceStore(base, all, limit);
+      tried.add(full);
+      await this.#replaceStore(full, all, limit);
     }
   }
 
@@ -190,17 +190,17 @@ export class Standby {
    */
   async checkRightStorage(): Promise<void> {
     const { storage, hiddenStorage, clock } = this.#dependencies;
-    const history = `${this.#cluster}/${this.state?.history ?? ''}`;
+    const timeline = `${this.#cluster}/${this.state?.timeline ?? ''}`;
     const hasPieceAfter = async (part: BackupStorage, after: string): Promise<boolean> => {
       for await (const _ of listPieces(part, clock, this.#cluster, after)) return true;
       return false;
     };
-    if (await hasPieceAfter(hiddenStorage, `${history}/~`)) {
+    if (await hasPieceAfter(hiddenStorage, `${timeline}/~`)) {
       throw new BackupError(
         'the newest state was saved with another setting of --backup-encryption-key-file',
       );
     }
-    if (!(await hasPieceAfter(storage, history))) throw this.#withoutHistory();
+    if (!(await hasPieceAfter(storage, timeline))) throw this.#withoutTimeline();
   }
 
   async close(): Promise<void> {
@@ -239,7 +239,7 @@ export class Standby {
   async #removeOldStores(): Promise<void> {
     if (this.state === undefined) return;
     for (const old of this.#ahead) {
-      if (old.history !== this.state.history || old.index > this.state.index) continue;
+      if (old.timeline !== this.state.timeline || old.index > this.state.index) continue;
       await this.#dependencies.disk.removeTree(this.#directory.keptPathOf(old.store));
       this.#ahead.delete(old);
     }
@@ -249,17 +249,17 @@ export class Standby {
   }
 
   /** @throws BackupError if no history continues the standby's data */
-  async #chooseHistory(histories: readonly History[]): Promise<History> {
+  async #chooseTimeline(timelines: readonly Timeline[]): Promise<Timeline> {
     const { url } = this.#dependencies.storage;
-    const newest = mainLineOf(histories).at(-1);
-    const passed = passedOver(histories);
+    const newest = mainLineageOf(timelines).at(-1);
+    const passed = passedOver(timelines);
     this.warning = passed && unrelatedText(url, passed.name);
     const isEmpty = (this.state?.revision ?? Infinity) <= EMPTY_REVISION;
-    const held = isEmpty ? undefined : await this.#directory.readHistory();
-    if (newest === undefined || newest.name < (held ?? '')) throw this.#withoutHistory();
-    const { root, kind } = newest.line ?? ANY_LINE;
+    const held = isEmpty ? undefined : await this.#directory.readTimeline();
+    if (newest === undefined || newest.name < (held ?? '')) throw this.#withoutTimeline();
+    const { root, kind } = newest.lineage ?? ANY_LINEAGE;
     if (held === undefined || newest.name === held || kind === 'accepted') return newest;
-    if (this.state !== undefined && isRestoredWithout(this.state, mainLineOf(histories))) {
+    if (this.state !== undefined && isRestoredWithout(this.state, mainLineageOf(timelines))) {
       const accept = shellLine('etcdutl', 'backup', 'accept', url, `--history=${newest.name}`);
       throw new BackupError(
         `the backup has lost the standby's revision ${this.state.revision}, and the cluster has ` +
@@ -269,20 +269,20 @@ export class Standby {
     // If the backup was lost together with the cluster, a new empty cluster calls itself the main
     // lineage. So follow a new timeline only if it has keys, and the backup still has ours or its
     // lineage is at least as old.
-    const isSaved = histories.some(({ name, bases }) => name === held && bases.length > 0);
+    const isSaved = timelines.some(({ name, fullBackups }) => name === held && fullBackups.length > 0);
     if (kind !== 'unrelated' && hasKeys(newest) && (isSaved || root <= held)) return newest;
     throw new BackupError(unrelatedText(url, newest.name));
   }
 
-  #withoutHistory(): BackupError {
+  #withoutTimeline(): BackupError {
     const { url } = this.#dependencies.storage;
     return new BackupError(`${url} has no files of the history that the standby follows`);
   }
 
   /** Returns the last entry that the store has of this history; -1 if it is of another one. */
-  async #applyChain(history: History, limit: Limit): Promise<number> {
-    if (this.state?.history !== history.name) return -1;
-    const segments = this.#withoutDamaged(history.segments);
+  async #applyChain(timeline: Timeline, limit: Limit): Promise<number> {
+    if (this.state?.timeline !== timeline.name) return -1;
+    const segments = this.#withoutDamaged(timeline.segments);
     for (const segment of segmentsAfter({ segments }, this.state)) {
       if (!(await this.#apply(segment, limit))) break;
     }
@@ -339,33 +339,33 @@ export class Standby {
   /** The stores that must be kept when one of this base takes the place of `old`. */
   async #findNeeded(
     old: StandbyState | undefined,
-    base: Piece,
-    all: readonly History[],
+    full: Piece,
+    all: readonly Timeline[],
   ): Promise<string[]> {
     const stores = await this.#directory.listStores();
     if (old === undefined) return stores;
-    const saved = all.filter(({ name }) => name === old.history);
-    const end = base.history === old.history ? base : saved.flatMap(chainsOf).at(-1)?.end;
+    const saved = all.filter(({ name }) => name === old.timeline);
+    const end = full.timeline === old.timeline ? full : saved.flatMap(chainsOf).at(-1)?.end;
     return stores.filter((store) => store !== old.store || old.index > (end?.index ?? -1));
   }
 
   /** The old store can be promoted until the new one is complete. */
-  async #replaceStore(base: Piece, all: readonly History[], limit: Limit): Promise<void> {
+  async #replaceStore(full: Piece, all: readonly Timeline[], limit: Limit): Promise<void> {
     const directory = this.#directory;
     await this.#removeOldStores();
     const old = this.state ?? (await directory.readState());
-    const needed = await this.#findNeeded(old, base, all);
+    const needed = await this.#findNeeded(old, full, all);
     const kept = await directory.listKeptPaths();
-    kept.push(...needed.map((store) => join(directory.directory, store)));
+    kept.push(...needed.map((store) => join(directory.path, store)));
     if (needed.length > 0 && kept.length > (limit.keptStores ?? Infinity)) {
       throw new BackupError(
         `too many old stores: delete or move away one of ${shellLine(...kept)}`,
       );
     }
-    this.#dependencies.logger.info('reading a base', { name: base.name });
+    this.#dependencies.logger.info('reading a base', { name: full.name });
     const store = await directory
-      .addStore(base, (path) => unpackBase(base, path, this.#dependencies))
-      .catch((error: unknown) => this.#noteDamage(base, error));
+      .addStore(full, (path) => unpackFullBackup(full, path, this.#dependencies))
+      .catch((error: unknown) => this.#noteDamage(full, error));
     if (store === undefined) return;
     this.#mayHaveOldStores = true;
     try {
@@ -377,11 +377,11 @@ export class Standby {
       await this.#storeFailed(error).finally(() => directory.removeStore(store));
       return this.#openStore();
     }
-    const { cluster, history, index, unixMs } = base;
+    const { cluster, timeline, index, unixMs } = full;
     // A base can have slightly less than its name says.
     const { revision } = this.#replay;
     const newestRevision = Math.max(old?.newestRevision ?? 0, newestRevisionOf(all));
-    this.state = { cluster, history, index, revision, unixMs, store, cursor: '', newestRevision };
+    this.state = { cluster, timeline, index, revision, unixMs, store, cursor: '', newestRevision };
     try {
       for (const each of needed) await directory.keepStore(each);
       await directory.writeState(this.state);
@@ -405,12 +405,12 @@ export class Standby {
  * Whether the backup lacks the standby's last revision, and the cluster has since restored itself
  * without the operator's confirmation.
  */
-function isRestoredWithout({ history, revision }: StandbyState, line: readonly History[]): boolean {
+function isRestoredWithout({ timeline, revision }: StandbyState, lineage: readonly Timeline[]): boolean {
   const hasRevision = (piece: Piece): boolean => piece.revision >= revision;
   return (
-    line.some((later) => later.name > history && later.line?.kind === 'unattended') &&
+    lineage.some((later) => later.name > timeline && later.lineage?.kind === 'unattended') &&
     // Without a full backup that old, the revision may simply have expired.
-    line.some(({ name, bases }) => name <= history && bases.length > 0) &&
-    !line.some((own) => own.name === history && hasPiece(own, hasRevision))
+    lineage.some(({ name, fullBackups }) => name <= timeline && fullBackups.length > 0) &&
+    !lineage.some((own) => own.name === timeline && hasPiece(own, hasRevision))
   );
 }

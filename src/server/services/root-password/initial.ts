@@ -46,7 +46,7 @@ export async function readInitialPassword(path: string, disk: Disk): Promise<str
 }
 
 /**
- * Gives root its first password in a cluster that was founded closed (`start/closed-founding.ts`). Call
+ * Gives root its first password in a cluster that was founded closed (`start/initial-auth.ts`). Call
  * it when the member has caught up; it resolves when the member may serve, or stops.
  *
  * The store itself tells whether the password is still to be set, so a crash at any step only repeats

@@ -8,21 +8,21 @@ import { RESTORED } from '../../server/backup-source.js';
 import { writeMarker } from '../../server/member-marker.js';
 import { AlarmType } from '../../server/state/alarms.js';
 import { CONF_STATE_KEY, confStateJson } from '../../server/state/conf-state.js';
-import type { Founding } from '../../server/state/founding.js';
+import type { InitialCluster } from '../../server/state/initial-cluster.js';
 import { RESTORE_KEY } from '../../server/state/state.js';
 import { Backend, Bucket } from '../../storage/backend/index.js';
 import type { Disk } from '../../storage/disk.js';
 import { Snapshotter } from '../../storage/snap/index.js';
 import { simpleConfState } from '../../storage/wal/index.js';
 import { writeSmallFile } from '../../storage/write-blocks.js';
-import { FOUNDING_TERM, restoredIndex, writeFoundingLog } from './founding-log.js';
+import { BOOTSTRAP_TERM, restoredIndex, writeInitialWal } from './initial-wal.js';
 import type { NewMember } from './new-member.js';
 
 export const SCHEDULED_COMPACTION_KEY = Buffer.from('scheduledCompactRev');
 const CLUSTER_VERSION_KEY = Buffer.from('clusterVersion');
 
-export interface RefoundOptions {
-  readonly cluster: Founding;
+export interface BootstrapStoreOptions {
+  readonly cluster: InitialCluster;
   /** The newest revision of the old cluster. */
   readonly revision: number;
   /** Revisions continue this much higher, and all earlier ones count as compacted. 0 keeps them. */
@@ -34,7 +34,7 @@ export interface RefoundOptions {
   readonly whenRaised?: (() => Promise<void>) | undefined;
 }
 
-export interface RefoundDependencies {
+export interface BootstrapStoreDependencies {
   readonly disk: Disk;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -44,10 +44,10 @@ export interface RefoundDependencies {
  * Turns the closed store of `member` into that of a new cluster, in place, and creates its WAL.
  * Every restore and promotion ends here. Each step is durable, and can be repeated.
  */
-export async function refoundStore(
+export async function bootstrapStore(
   member: NewMember,
-  options: RefoundOptions,
-  dependencies: RefoundDependencies,
+  options: BootstrapStoreOptions,
+  dependencies: BootstrapStoreDependencies,
 ): Promise<void> {
   const { cluster, revision, revisionBump } = options;
   const { disk, logger } = dependencies;
@@ -69,7 +69,7 @@ export async function refoundStore(
   const clusterVersion = await changeStore(backendPath, dependencies, async (backend) => {
     await replaceMembers(backend, cluster);
     if (revisionBump > 0) backend.put(Bucket.meta, SCHEDULED_COMPACTION_KEY, raised);
-    backend.closeEntry(restoredIndex(cluster), FOUNDING_TERM);
+    backend.closeEntry(restoredIndex(cluster), BOOTSTRAP_TERM);
     return backend.getSync(Bucket.cluster, CLUSTER_VERSION_KEY)?.toString();
   });
   for (const left of [snapDirectory, walDirectory]) await disk.removeTree(left);
@@ -78,9 +78,9 @@ export async function refoundStore(
   await writeMarker(snapDirectory, disk);
   // Only a store with keys counts as restored. An empty one must not become the main lineage of a
   // backup.
-  if (revision > EMPTY_REVISION) await writeSmallFile(disk, member.layout.descentFile, RESTORED);
+  if (revision > EMPTY_REVISION) await writeSmallFile(disk, member.layout.lineageFile, RESTORED);
   const tools = { ...dependencies, snapshotter, clusterVersion };
-  await writeFoundingLog(await member.claimWalDirectory(), cluster, tools);
+  await writeInitialWal(await member.claimWalDirectory(), cluster, tools);
   for (const { id, peerUrls } of cluster.members) {
     logger.info('added member', { 'member-id': formatId(id), 'peer-urls': peerUrls });
   }
@@ -89,7 +89,7 @@ export async function refoundStore(
 /** Opens a store for one durable change. */
 export async function changeStore<Result>(
   path: string,
-  dependencies: RefoundDependencies,
+  dependencies: BootstrapStoreDependencies,
   write: (backend: Backend) => Result | Promise<Result>,
 ): Promise<Result> {
   const backend = await Backend.open({ path }, dependencies);
@@ -102,7 +102,7 @@ export async function changeStore<Result>(
   }
 }
 
-async function replaceMembers(backend: Backend, cluster: Founding): Promise<void> {
+async function replaceMembers(backend: Backend, cluster: InitialCluster): Promise<void> {
   for (const bucket of [Bucket.members, Bucket.membersRemoved, Bucket.alarm]) {
     for await (const batch of backend.scan(bucket)) {
       for (const [key] of batch) {
@@ -125,7 +125,7 @@ async function replaceMembers(backend: Backend, cluster: Founding): Promise<void
 }
 
 /** Only the member itself clears its NOSPACE alarm. Alarms of old members would block writes forever. */
-function isLeftAlarm(key: Buffer, { members }: Founding): boolean {
+function isLeftAlarm(key: Buffer, { members }: InitialCluster): boolean {
   const { memberId, alarm } = AlarmMember.decode(key);
   return alarm === AlarmType.noSpace && members.every(({ id }) => id !== memberId);
 }

@@ -2,17 +2,17 @@ import type { Clock } from '../../base/clock.js';
 import type { Logger } from '../../base/logger.js';
 import { ConfChangeType, EMPTY_BYTES, EntryType, encodeConfChange } from '../../raft/index.js';
 import { encodeMetadata } from '../../server/replication/log-metadata.js';
-import { type Founding, foundingPeers } from '../../server/state/founding.js';
+import { type InitialCluster, bootstrapPeersOf } from '../../server/state/initial-cluster.js';
 import type { Disk } from '../../storage/disk.js';
 import type { Snapshotter } from '../../storage/snap/index.js';
 import { encodeV2Store } from '../../storage/snap/index.js';
 import { createWal, simpleConfState, type Wal } from '../../storage/wal/index.js';
 
 /** The term of the initial entries. */
-export const FOUNDING_TERM = 1;
+export const BOOTSTRAP_TERM = 1;
 
-/** The position of the restored state: see {@link writeFoundingLog}. */
-export const restoredIndex = ({ members }: Founding): number => members.length + 1;
+/** The position of the restored state: see {@link writeInitialWal}. */
+export const restoredIndex = ({ members }: InitialCluster): number => members.length + 1;
 
 /**
  * Writes the WAL of a member that starts with a restored state. It has the entries that add all
@@ -24,9 +24,9 @@ export const restoredIndex = ({ members }: Founding): number => members.length +
  * not serve its empty store. And a WAL of the old cluster, which may be left in `--wal-dir`, has a
  * later term at this index, and is refused.
  */
-export async function writeFoundingLog(
+export async function writeInitialWal(
   walDirectory: string,
-  cluster: Founding,
+  cluster: InitialCluster,
   dependencies: {
     readonly disk: Disk;
     readonly clock: Clock;
@@ -45,17 +45,17 @@ export async function writeFoundingLog(
     encodeMetadata(cluster.memberId, cluster.clusterId),
   );
   try {
-    const entries = foundingPeers(cluster).map(({ id, context }, position) => ({
+    const entries = bootstrapPeersOf(cluster).map(({ id, context }, position) => ({
       type: EntryType.confChange,
-      term: FOUNDING_TERM,
+      term: BOOTSTRAP_TERM,
       index: position + 1,
       data: encodeConfChange({ id: 0n, type: ConfChangeType.addNode, nodeId: id, context }),
     }));
-    const empty = { type: EntryType.normal, term: FOUNDING_TERM, index: commit, data: EMPTY_BYTES };
-    const hardState = { term: FOUNDING_TERM, vote: ids[0] ?? 0n, commit };
+    const empty = { type: EntryType.normal, term: BOOTSTRAP_TERM, index: commit, data: EMPTY_BYTES };
+    const hardState = { term: BOOTSTRAP_TERM, vote: ids[0] ?? 0n, commit };
     await done((callback) => wal.append(hardState, [...entries, empty], callback));
     const confState = simpleConfState(ids);
-    const snapshot = { index: commit, term: FOUNDING_TERM, confState };
+    const snapshot = { index: commit, term: BOOTSTRAP_TERM, confState };
     const data = encodeV2Store({ members, removedIds: [], clusterVersion });
     await snapshotter.save({ ...snapshot, data });
     await done((callback) => wal.saveSnapshot(snapshot, callback));

@@ -14,7 +14,7 @@ import {
   type Identified,
   identify,
   isNear,
-  LEAST_LEAP,
+  MIN_TERM_JUMP,
   lacksEntries,
   type OwnData,
   readLandmark,
@@ -37,7 +37,7 @@ const FROM_LEADERS: ReadonlySet<MessageType> = new Set([
   MessageType.snapshot,
 ]);
 
-export interface HistoryGuardDependencies {
+export interface TimelineGuardDependencies {
   readonly scope: Scope;
   readonly logger: Logger;
   readonly queries: Pick<ClusterQueries, 'standing' | 'members'>;
@@ -54,7 +54,7 @@ export interface HistoryGuardDependencies {
 }
 
 /** What is known of another member. */
-interface Acquaintance {
+interface PeerState {
   /** Its last answer; undefined if it is silent. */
   answer?: Identified | undefined;
   /** Its messages pass while their terms are near this one. */
@@ -80,11 +80,11 @@ interface Acquaintance {
  *    other.
  * 3. The member stops for good if its cluster has continued without it.
  */
-export class HistoryGuard implements MessageGuard {
+export class TimelineGuard implements MessageGuard {
   readonly #options: ServerOptions;
   readonly #data: OwnData;
-  readonly #dependencies: HistoryGuardDependencies;
-  readonly #known = new Map<NodeId, Acquaintance>();
+  readonly #dependencies: TimelineGuardDependencies;
+  readonly #known = new Map<NodeId, PeerState>();
   /** The end of the log at the start, and the other voters there. */
   readonly #logged: { readonly index: number; readonly voters: readonly MemberAddress[] };
   #isListening = false;
@@ -96,7 +96,7 @@ export class HistoryGuard implements MessageGuard {
   #lacked: Landmark | undefined;
   #behindRounds = 0;
 
-  constructor(options: ServerOptions, data: OwnData, dependencies: HistoryGuardDependencies) {
+  constructor(options: ServerOptions, data: OwnData, dependencies: TimelineGuardDependencies) {
     this.#options = options;
     this.#data = data;
     this.#dependencies = dependencies;
@@ -189,7 +189,7 @@ export class HistoryGuard implements MessageGuard {
     const member = cluster.member(id);
     if (cluster.restoredRevision === 0 || member === undefined) this.#dependencies.exclude();
     else {
-      this.#acquaintance(id).claimsRemoval = true;
+      this.#stateOf(id).claimsRemoval = true;
       void this.#ask(member);
     }
   }
@@ -218,7 +218,7 @@ export class HistoryGuard implements MessageGuard {
     return this.#options.electionTicks * this.#options.tickMs;
   }
 
-  #acquaintance(id: NodeId): Acquaintance {
+  #stateOf(id: NodeId): PeerState {
     const known = this.#known.get(id) ?? {
       isOther: false,
       claimsRemoval: false,
@@ -254,7 +254,7 @@ export class HistoryGuard implements MessageGuard {
     if (from === log.memberId || state.cluster.isRemoved(from)) return true;
     const member = state.cluster.member(from);
     if (member === undefined) return this.#screenStranger(message);
-    const known = this.#acquaintance(from);
+    const known = this.#stateOf(from);
     if (known.isOther) return false;
     if (!this.#hasData) {
       // Without data we cannot compare, so trust the sender. That holds only near its present term,
@@ -284,7 +284,7 @@ export class HistoryGuard implements MessageGuard {
     // Members left over from before a restore or a forced start are harmless, as long as they have
     // no leader.
     const isLeftOver =
-      driver.term >= LEAST_LEAP && !isNear(term, driver.term) && !FROM_LEADERS.has(type);
+      driver.term >= MIN_TERM_JUMP && !isNear(term, driver.term) && !FROM_LEADERS.has(type);
     if (isSure && !isLeftOver) {
       exclude(
         `this member is the only one in its data, but member ${formatId(from)} takes it for one of its cluster: ` +
@@ -295,7 +295,7 @@ export class HistoryGuard implements MessageGuard {
   }
 
   async #release(member: Member, term: number): Promise<void> {
-    const { held } = this.#acquaintance(member.id);
+    const { held } = this.#stateOf(member.id);
     await this.#decide(member, term);
     this.#dependencies.peers.deliver(held.splice(0).filter((message) => this.#isTrusted(message)));
   }
@@ -303,7 +303,7 @@ export class HistoryGuard implements MessageGuard {
   /** Decides whether to trust a member that has sent a message of this term. */
   async #decide(member: Member, sentTerm: number): Promise<void> {
     const { driver } = this.#dependencies;
-    const known = this.#acquaintance(member.id);
+    const known = this.#stateOf(member.id);
     const term = sentTerm || driver.term;
     known.answer = undefined;
     await this.#askAll([member]);
@@ -331,7 +331,7 @@ export class HistoryGuard implements MessageGuard {
 
   #ask(member: Member): Promise<void> {
     const { queries, scope } = this.#dependencies;
-    const known = this.#acquaintance(member.id);
+    const known = this.#stateOf(member.id);
     known.asking ??= Promise.any(member.peerUrls.map((url) => identify(url, this.#data, queries)))
       .catch(() => undefined)
       .then((answer) => {
@@ -342,10 +342,10 @@ export class HistoryGuard implements MessageGuard {
     return known.asking;
   }
 
-  #learn(member: Member, known: Acquaintance, { relation, standing }: Identified): void {
+  #learn(member: Member, known: PeerState, { relation, standing }: Identified): void {
     const { peers, logger, exclude } = this.#dependencies;
     const { history, landmarks } = standing;
-    const isOther = relation === 'other-history';
+    const isOther = relation === 'other-timeline';
     if (isOther && !known.isOther) {
       logger.warn('ignoring a member whose data is of another history', {
         'remote-peer-id': formatId(member.id),
@@ -451,7 +451,7 @@ export class HistoryGuard implements MessageGuard {
   #updateBan(): void {
     this.#dependencies.driver.allowCampaigns(
       !this.#isListening && this.#lacked === undefined,
-      'history',
+      'timeline',
     );
   }
 }

@@ -14,7 +14,7 @@ import {
   isConfChangeV2,
   type MemoryStorage,
 } from '../raft/index.js';
-import { FOUNDING_TERM } from '../recovery/directory/founding-log.js';
+import { BOOTSTRAP_TERM } from '../recovery/directory/initial-wal.js';
 import type { ServerOptions } from '../server/options.js';
 import type { WholeDirectory } from './facts.js';
 
@@ -24,16 +24,16 @@ import type { WholeDirectory } from './facts.js';
  */
 const SEARCHED_ENTRIES = 100;
 
-export function occasionOf(name: string, storage: MemoryStorage, revision: number): string {
+export function forceTokenOf(name: string, storage: MemoryStorage, revision: number): string {
   const index = storage.lastIndex();
   return `${name}@${storage.term(index) ?? 0}.${index}${checksumAt(storage, index, revision)}`;
 }
 
-export function judgeOrder(
+export function checkForceToken(
   { name, forceNewClusterOnce = '' }: Pick<ServerOptions, 'name' | 'forceNewClusterOnce'>,
   storage: MemoryStorage,
   revision: number,
-): WholeDirectory['order'] {
+): WholeDirectory['forceOnce'] {
   const [, member, term, digits, checksum] =
     /^(.*)@(\d+)\.(\d+)(\.\w+)?$/s.exec(forceNewClusterOnce) ?? [];
   if (member === undefined) return 'none';
@@ -53,7 +53,7 @@ export function judgeOrder(
  * log has no requests, so the store's revision is used instead.
  */
 function checksumAt(storage: MemoryStorage, last: number, revision: number): string {
-  if (storage.term(last) === FOUNDING_TERM) return `.${revision.toString(16)}`;
+  if (storage.term(last) === BOOTSTRAP_TERM) return `.${revision.toString(16)}`;
   const first = Math.max(storage.firstIndex(), last - SEARCHED_ENTRIES);
   for (let index = last; index >= first; index--) {
     const data = entryOf(storage, index)?.data;

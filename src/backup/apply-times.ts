@@ -19,7 +19,7 @@ interface Mark extends Position {
 }
 
 /** The times at which unsaved entries were applied. */
-export class Timeline {
+export class ApplyTimes {
   #marks: Mark[] = [];
   #last: Position | undefined;
   #timedFrom = Number.POSITIVE_INFINITY;

@@ -3,8 +3,8 @@ import { test } from 'node:test';
 import { silentLogger } from '../../src/base/logger.js';
 import type { Answer, PeerRequests } from '../../src/peer/index.js';
 import { PeerRequestError } from '../../src/peer/index.js';
-import { foundingOf } from '../../src/server/state/founding.js';
-import { FounderGate } from '../../src/start/founders.js';
+import { initialClusterOf } from '../../src/server/state/initial-cluster.js';
+import { BootstrapGate } from '../../src/start/bootstrap-gate.js';
 import { ManualClock } from '../support/manual-clock.js';
 
 const OPTIONS = {
@@ -12,7 +12,7 @@ const OPTIONS = {
   initialClusterToken: 'token',
   initialMembers: ['a', 'b', 'c'].map((name) => ({ name, peerUrls: [`http://${name}:2380`] })),
 };
-const FOUNDING = foundingOf(OPTIONS);
+const FOUNDING = initialClusterOf(OPTIONS);
 
 /** Another founder. It never answers if it has no `clusterId`. */
 interface Other {
@@ -40,7 +40,7 @@ async function mayTakePart(others: Readonly<Record<string, Other>>): Promise<boo
     createRequests: () => ({ exchange, close() {} }),
     addressOf: async (host: string) => host,
   };
-  const gate = new FounderGate(OPTIONS, FOUNDING, {
+  const gate = new BootstrapGate(OPTIONS, FOUNDING, {
     clock,
     logger: silentLogger,
     network,

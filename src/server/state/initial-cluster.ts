@@ -9,11 +9,11 @@ export interface Identity {
 }
 
 /** The founding members of a cluster, ordered by id, and which of them this one is. */
-export interface Founding extends Identity {
+export interface InitialCluster extends Identity {
   readonly members: readonly Member[];
 }
 
-export interface FoundingOptions {
+export interface InitialClusterOptions {
   readonly name: string;
   readonly initialMembers: readonly InitialMember[];
   /**
@@ -25,7 +25,7 @@ export interface FoundingOptions {
    * With `--new-addresses`, both lists above have the new URLs. This is `--initial-cluster` as
    * given, from which the cluster id is computed.
    */
-  readonly foundedAs?: readonly InitialMember[] | undefined;
+  readonly originalMembers?: readonly InitialMember[] | undefined;
   readonly initialClusterToken: string;
 }
 
@@ -33,18 +33,18 @@ export interface FoundingOptions {
 export function changedSizeOf({
   initialMembers,
   firstMembers = initialMembers,
-}: FoundingOptions): number | undefined {
+}: InitialClusterOptions): number | undefined {
   return initialMembers.length === firstMembers.length ? undefined : initialMembers.length;
 }
 
-export function clusterIdOf(options: Omit<FoundingOptions, 'name'>): bigint {
+export function clusterIdOf(options: Omit<InitialClusterOptions, 'name'>): bigint {
   const {
     initialMembers,
     firstMembers = initialMembers,
-    foundedAs = firstMembers,
+    originalMembers = firstMembers,
     initialClusterToken,
   } = options;
-  const ids = foundedAs.map(({ peerUrls }) => memberId(peerUrls, initialClusterToken));
+  const ids = originalMembers.map(({ peerUrls }) => memberId(peerUrls, initialClusterToken));
   return clusterId(ids.sort((a, b) => (a < b ? -1 : 1)));
 }
 
@@ -52,7 +52,7 @@ export function clusterIdOf(options: Omit<FoundingOptions, 'name'>): bigint {
  * Determines the members of a new cluster. Every member computes the same result: ids depend only on the peer
  * URLs and the token, and members are ordered by id.
  */
-export function foundingOf(options: FoundingOptions): Founding {
+export function initialClusterOf(options: InitialClusterOptions): InitialCluster {
   const { initialClusterToken, initialMembers, name: ownName } = options;
   const members = initialMembers.map(
     ({ name, peerUrls }): Member => ({
@@ -70,7 +70,7 @@ export function foundingOf(options: FoundingOptions): Founding {
 }
 
 /** The entries with which the log of every founding member starts, in Raft's form. */
-export function foundingPeers({ members }: Founding): BootstrapPeer[] {
+export function bootstrapPeersOf({ members }: InitialCluster): BootstrapPeer[] {
   return members.map((member) => ({
     id: member.id,
     context: Buffer.from(encodeMember(member), 'utf8'),

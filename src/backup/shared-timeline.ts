@@ -1,12 +1,12 @@
 import type { Clock } from '../base/clock.js';
 import { listPieces } from './catalog.js';
 import { DamageError, WrongKeyError } from './errors.js';
-import { COMPARED_SEGMENTS, identifiesHistory } from './known-pieces.js';
+import { COMPARED_SEGMENTS, identifiesTimeline } from './known-pieces.js';
 import { readSegment } from './segment.js';
 import { type BackupSource, entryAt } from './source.js';
 import type { BackupStorage } from './storage/storage.js';
 
-export interface KinshipDependencies {
+export interface SharedTimelineDependencies {
   readonly storage: BackupStorage;
   readonly source: Pick<BackupSource, 'cluster' | 'position' | 'entries'>;
   readonly clock: Pick<Clock, 'setImmediate'>;
@@ -17,20 +17,20 @@ export interface KinshipDependencies {
  * later.
  * @throws the storage's error: a timeline that cannot be read now may still be the member's
  */
-export async function findKin(
-  histories: readonly string[],
-  dependencies: KinshipDependencies,
+export async function findSharedTimeline(
+  timelines: readonly string[],
+  dependencies: SharedTimelineDependencies,
 ): Promise<string | undefined> {
-  if (histories.length === 0) return undefined;
+  if (timelines.length === 0) return undefined;
   const firstIndex = await findFirstIndex(dependencies.source);
-  for (const history of histories.toReversed()) {
-    if (await sharesRequest(history, firstIndex, dependencies)) return history;
+  for (const timeline of timelines.toReversed()) {
+    if (await sharesRequest(timeline, firstIndex, dependencies)) return timeline;
   }
   return undefined;
 }
 
 /** Where the member's log begins, including the part that is only on its disk. */
-async function findFirstIndex(source: KinshipDependencies['source']): Promise<number> {
+async function findFirstIndex(source: SharedTimelineDependencies['source']): Promise<number> {
   let [low, high] = [1, source.position.index + 1];
   while (low < high) {
     const middle = Math.floor((low + high) / 2);
@@ -45,19 +45,19 @@ async function findFirstIndex(source: KinshipDependencies['source']): Promise<nu
  * compare the first request that both have.
  */
 async function sharesRequest(
-  history: string,
+  timeline: string,
   firstIndex: number,
-  { storage, source, clock }: KinshipDependencies,
+  { storage, source, clock }: SharedTimelineDependencies,
 ): Promise<boolean> {
   let compared = 0;
-  for await (const piece of listPieces(storage, clock, `${source.cluster}/${history}`)) {
-    if (piece.kind === 'base' || piece.index < firstIndex) continue;
+  for await (const piece of listPieces(storage, clock, `${source.cluster}/${timeline}`)) {
+    if (piece.kind === 'full' || piece.index < firstIndex) continue;
     if (piece.first > source.position.index || ++compared > COMPARED_SEGMENTS) break;
     const segment = await readSegment(storage, piece).catch((error: unknown) => {
       if (!(error instanceof DamageError || error instanceof WrongKeyError)) throw error;
     });
     const saved = segment?.entries.find(
-      (entry) => entry.index >= firstIndex && identifiesHistory(entry),
+      (entry) => entry.index >= firstIndex && identifiesTimeline(entry),
     );
     const own = saved && (await entryAt(source, saved.index));
     if (saved !== undefined && own !== undefined) {

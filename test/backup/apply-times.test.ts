@@ -1,14 +1,14 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { Timeline } from '../../src/backup/timeline.js';
+import { ApplyTimes } from '../../src/backup/apply-times.js';
 
 test('after a day without the storage, all its times are known to some seconds', () => {
-  const timeline = new Timeline();
+  const applyTimes = new ApplyTimes();
   const daySeconds = 86_400;
   for (let index = 0; index <= daySeconds; index++) {
-    timeline.add({ index, revision: index, unixMs: index * 1000 }, index * 1000);
+    applyTimes.add({ index, revision: index, unixMs: index * 1000 }, index * 1000);
   }
-  const marks = timeline.upTo(daySeconds);
+  const marks = applyTimes.upTo(daySeconds);
   const seconds = marks.map(({ index }, storage) => index - (marks[storage - 1]?.index ?? 0));
   assert.ok(Math.max(...seconds) <= 15, `${Math.max(...seconds)} s between two marks`);
   assert.ok(marks.length < 20_000, `${marks.length} marks`);
@@ -16,11 +16,11 @@ test('after a day without the storage, all its times are known to some seconds',
 });
 
 test('only entries that are not saved yet tell where the clock was set back', () => {
-  const timeline = new Timeline();
+  const applyTimes = new ApplyTimes();
   const times = [10_000, 20_000, 1000, 2000, 500_000, 3000];
   for (const [index, unixMs] of times.entries()) {
-    timeline.add({ index, revision: index, unixMs }, index);
+    applyTimes.add({ index, revision: index, unixMs }, index);
   }
-  const ends = [0, 1, 2, 4, 5].map((first) => timeline.lastBeforeSetBack(first));
+  const ends = [0, 1, 2, 4, 5].map((first) => applyTimes.lastBeforeSetBack(first));
   assert.deepEqual(ends, [1, 1, 4, 4, undefined]);
 });

@@ -4,9 +4,9 @@ import type { Logger } from '../base/logger.js';
 import { type BackOff, backOffMs, type Scope } from '../base/scope.js';
 import { expiredFiles, type RetentionOptions } from './expired.js';
 import type { KnownPieces } from './known-pieces.js';
-import type { Lineage } from './lineage.js';
+import type { OwnLineage } from './own-lineage.js';
 import { namedPiece } from './pieces.js';
-import type { BackupSource, BaseImage } from './source.js';
+import type { BackupSource, StoreImage } from './source.js';
 import type { BackupStorage } from './storage/storage.js';
 
 /**
@@ -36,22 +36,22 @@ const REPAIR: BackOff = { firstMs: 10_000, longestMs: 3_600_000 };
  */
 const STALL_MS = 600_000;
 
-export interface BaseWriterDependencies {
+export interface FullBackupWriterDependencies {
   readonly storage: BackupStorage;
-  readonly source: Pick<BackupSource, 'cluster' | 'openBase'>;
+  readonly source: Pick<BackupSource, 'cluster' | 'openImage'>;
   readonly known: KnownPieces;
-  readonly lineage: Pick<Lineage, 'writeAgain'>;
+  readonly ownLineage: Pick<OwnLineage, 'writeAgain'>;
   /** Its close cancels the current write. */
   readonly clock: Scope;
   readonly logger: Logger;
 }
 
 /** Saves the whole store regularly, and then removes files that are no longer needed. */
-export class BaseWriter {
+export class FullBackupWriter {
   readonly #options: RetentionOptions;
-  readonly #dependencies: BaseWriterDependencies;
+  readonly #dependencies: FullBackupWriterDependencies;
   #saving: Promise<void> | undefined;
-  #image: BaseImage | undefined;
+  #image: StoreImage | undefined;
   /** When the storage last accepted data of the full backup. */
   #takenMs = 0;
   #notBeforeMs = Number.NEGATIVE_INFINITY;
@@ -68,7 +68,7 @@ export class BaseWriter {
   failures = 0;
   writtenBytes = 0;
 
-  constructor(options: RetentionOptions, dependencies: BaseWriterDependencies) {
+  constructor(options: RetentionOptions, dependencies: FullBackupWriterDependencies) {
     this.#options = options;
     this.#dependencies = dependencies;
   }
@@ -114,23 +114,23 @@ export class BaseWriter {
 
   #isDue(): boolean {
     const { clock, known } = this.#dependencies;
-    const { base, lacksBase, damage, segmentBytes, lastSegment } = known;
-    if (base === undefined || lacksBase) return true;
+    const { full, lacksFullBackup, damage, segmentBytes, lastSegment } = known;
+    if (full === undefined || lacksFullBackup) return true;
     if (damage !== undefined)
       return clock.nowMs() >= this.#repair.savedMs + backOffMs(REPAIR, this.#repair.count);
     // Nothing was written since then: another base would be the same.
-    if (lastSegment === undefined || lastSegment.index <= base.index) return false;
+    if (lastSegment === undefined || lastSegment.index <= full.index) return false;
     // If the base is from the future, the clock was wrong when it was saved.
-    const isOld = Math.abs(clock.unixMs() - base.unixMs) >= this.#options.baseIntervalMs;
-    return isOld || segmentBytes > Math.max(base.sizeBytes, MIN_SEGMENT_BYTES);
+    const isOld = Math.abs(clock.unixMs() - full.unixMs) >= this.#options.baseIntervalMs;
+    return isOld || segmentBytes > Math.max(full.sizeBytes, MIN_SEGMENT_BYTES);
   }
 
   async #save(): Promise<void> {
     const { storage, source, known, clock, logger } = this.#dependencies;
-    const { history } = known;
+    const { timeline } = known;
     const startMs = clock.nowMs();
-    if (known.damage !== undefined) await this.#dependencies.lineage.writeAgain();
-    const image = await source.openBase();
+    if (known.damage !== undefined) await this.#dependencies.ownLineage.writeAgain();
+    const image = await source.openImage();
     this.#image = image;
     this.#takenMs = clock.nowMs();
     const cancelWatch = clock.setInterval(() => this.#giveUpIfStalled(image), STALL_MS);
@@ -141,17 +141,17 @@ export class BaseWriter {
       // damaged one, even if that was saved with a wrong clock.
       const unixMs = Math.max(
         image.unixMs,
-        known.base?.index === index ? known.base.unixMs + 1 : 0,
+        known.full?.index === index ? known.full.unixMs + 1 : 0,
       );
       const piece = namedPiece({
-        ...{ kind: 'base', cluster: source.cluster, history, directory: index, first: index },
+        ...{ kind: 'full', cluster: source.cluster, timeline, directory: index, first: index },
         ...{ index, revision, unixMs, sizeBytes: image.sizeBytes + DIGEST_BYTES },
       });
       await storage.write(piece.name, this.#fileOf(image), piece.sizeBytes);
       this.writtenBytes += piece.sizeBytes;
       if (known.damage !== undefined) this.#noteRepair();
       // From now on, segments are written to its directory.
-      if (known.history === history) known.add(piece);
+      if (known.timeline === timeline) known.add(piece);
       const took = `${((clock.nowMs() - startMs) / 1000).toFixed(1)}s`;
       const fields = { name: piece.name, revision, bytes: piece.sizeBytes, took };
       logger.info('the backup has a new base', fields);
@@ -169,7 +169,7 @@ export class BaseWriter {
     this.#repair = { savedMs, count: isAgain ? this.#repair.count + 1 : 1 };
   }
 
-  #giveUpIfStalled(image: BaseImage): void {
+  #giveUpIfStalled(image: StoreImage): void {
     const { clock, logger, storage } = this.#dependencies;
     if (this.#image !== image || clock.nowMs() - this.#takenMs < STALL_MS) return;
     this.#image = undefined;
@@ -178,7 +178,7 @@ export class BaseWriter {
   }
 
   /** The database and its digest, at limited speed. */
-  async *#fileOf(image: BaseImage): AsyncGenerator<Buffer> {
+  async *#fileOf(image: StoreImage): AsyncGenerator<Buffer> {
     const { clock } = this.#dependencies;
     const digest = createHash('sha256');
     const startMs = clock.nowMs();

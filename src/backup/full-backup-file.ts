@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { DIGEST_BYTES } from './base-writer.js';
+import { DIGEST_BYTES } from './full-backup-writer.js';
 import { DamageError } from './errors.js';
 import type { Piece } from './pieces.js';
 import type { BackupStorage } from './storage/storage.js';
@@ -8,7 +8,7 @@ import type { BackupStorage } from './storage/storage.js';
  * Yields the blocks of a base file, which ends with its digest.
  * @throws DamageError after the last block if the file is damaged
  */
-export async function* readBaseFile(
+export async function* readFullBackup(
   storage: BackupStorage,
   { name, sizeBytes }: Piece,
 ): AsyncGenerator<Buffer> {

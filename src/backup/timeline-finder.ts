@@ -1,5 +1,5 @@
-import { identifiesHistory, type OwnEntry } from './known-pieces.js';
-import type { Lineage } from './lineage.js';
+import { identifiesTimeline, type OwnEntry } from './known-pieces.js';
+import type { OwnLineage } from './own-lineage.js';
 import type { Position } from './pieces.js';
 import {
   OTHERS_SAVE_MS,
@@ -11,16 +11,16 @@ import { entryAt } from './source.js';
 /** How far back to search for an entry that identifies a new history. */
 const SEARCHED_ENTRIES = 100;
 
-export interface HistoryFinderDependencies extends SegmentWriterDependencies {
+export interface TimelineFinderDependencies extends SegmentWriterDependencies {
   readonly segments: SegmentWriter;
-  readonly lineage: Lineage;
+  readonly ownLineage: OwnLineage;
 }
 
 /**
  * Finds where the member's log continues the backup: at the end of its history, or in a new one.
  */
-export class HistoryFinder {
-  readonly #dependencies: HistoryFinderDependencies;
+export class TimelineFinder {
+  readonly #dependencies: TimelineFinderDependencies;
   readonly #ownEntry: OwnEntry;
   /** A history that may not belong to this member's log, and since when it has not grown. */
   #unknown = { name: '', sinceMs: 0 };
@@ -29,7 +29,7 @@ export class HistoryFinder {
   /** When the storage was last listed. */
   listedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(dependencies: HistoryFinderDependencies) {
+  constructor(dependencies: TimelineFinderDependencies) {
     this.#dependencies = dependencies;
     this.#ownEntry = (index) => entryAt(dependencies.source, index);
   }
@@ -40,13 +40,13 @@ export class HistoryFinder {
    * its entries are `patienceMs` old.
    */
   async find(patienceMs: number): Promise<boolean> {
-    const { source, known, recorder, segments, lineage, clock } = this.#dependencies;
+    const { source, known, recorder, segments, ownLineage, clock } = this.#dependencies;
     recorder.mark();
-    await lineage.load();
+    await ownLineage.load();
     const ownership = await known.refresh(this.#ownEntry);
     this.listedMs = clock.nowMs();
     if (ownership === 'own') {
-      await lineage.learn();
+      await ownLineage.learn();
       this.displacedSinceMs = undefined;
       const { beforeDamage } = known;
       const end = beforeDamage ?? (await this.#findEnd());
@@ -60,19 +60,19 @@ export class HistoryFinder {
     const isUndecided = ownership === 'unknown' && !(await this.#checkAheadOfCluster());
     if (isUndecided && this.#mayOverlapSoon()) return false;
     let waitedMs = recorder.unsavedMs;
-    if (segments.hasPosition && recorder.timeline.oldestMs === undefined) {
+    if (segments.hasPosition && recorder.applyTimes.oldestMs === undefined) {
       if (!(await source.isCurrent())) return false;
       this.displacedSinceMs ??= clock.nowMs();
       // The operator may have replaced this cluster on purpose. While it is idle, it begins no
       // newer timeline, which would hide that replacement from restores.
-      if (!(await lineage.checkStray())) return false;
+      if (!(await ownLineage.checkStray())) return false;
       waitedMs = clock.nowMs() - this.displacedSinceMs;
     }
     const isInTurn = (): boolean => source.rank === 0 || waitedMs >= patienceMs;
     // Restores use the newest timeline, so a member that is cut off must not begin one. Check the
     // rank again afterwards: until an initial member has applied the others' entries, it sees
     // itself as the first.
-    return isInTurn() && (await source.isCurrent()) && isInTurn() && this.#beginHistory();
+    return isInTurn() && (await source.isCurrent()) && isInTurn() && this.#beginTimeline();
   }
 
   /**
@@ -90,14 +90,14 @@ export class HistoryFinder {
   }
 
   /** False if another member has just begun one, or the old one is this member's after all. */
-  async #beginHistory(): Promise<boolean> {
-    const { source, known, segments, lineage, clock, logger } = this.#dependencies;
+  async #beginTimeline(): Promise<boolean> {
+    const { source, known, segments, ownLineage, clock, logger } = this.#dependencies;
     const { url } = this.#dependencies.storage;
-    const { history } = known;
+    const { timeline } = known;
     // Compare again. After a power failure, the member can compare the saved entries only once it
     // has reapplied them.
     const ownership = await known.refresh(this.#ownEntry);
-    if (ownership === 'own' || known.history !== history) return false;
+    if (ownership === 'own' || known.timeline !== timeline) return false;
     const { last } = known;
     if (ownership === 'other' && segments.hasPosition) {
       const fields = { url, advice: 'give each cluster a URL of its own' };
@@ -116,12 +116,12 @@ export class HistoryFinder {
       );
     }
     const unixMs = clock.unixMs();
-    const name = known.nextHistory(unixMs);
-    const line = await lineage.choose(name, ownership);
+    const name = known.nextTimeline(unixMs);
+    const lineage = await ownLineage.choose(name, ownership);
     // Choosing the lineage took several listings. Another member may have begun a timeline
     // meanwhile.
-    if ((await known.refresh(this.#ownEntry)) === 'own' || known.history !== history) return false;
-    await lineage.begin(name, line);
+    if ((await known.refresh(this.#ownEntry)) === 'own' || known.timeline !== timeline) return false;
+    await ownLineage.begin(name, lineage);
     known.begin(name);
     this.displacedSinceMs = undefined;
     const lostFrom = hasGap ? last.index + 1 : undefined;
@@ -134,7 +134,7 @@ export class HistoryFinder {
     for (let index = last; index > last - SEARCHED_ENTRIES; index--) {
       const entry = await this.#ownEntry(index);
       if (entry === undefined) break;
-      if (identifiesHistory(entry)) return index;
+      if (identifiesTimeline(entry)) return index;
     }
     return last + 1;
   }
@@ -151,12 +151,12 @@ export class HistoryFinder {
   #mayOverlapSoon(): boolean {
     const { source, known, recorder, clock } = this.#dependencies;
     if (source.isAlone) return false;
-    const { last, history } = known;
-    const name = last?.name ?? history;
+    const { last, timeline } = known;
+    const name = last?.name ?? timeline;
     if (name !== this.#unknown.name) this.#unknown = { name, sinceMs: clock.nowMs() };
     if (source.position.index === last?.index) {
       // Nothing has changed since. The next entry will show whether the history is this member's.
-      recorder.timeline.saved(last.index);
+      recorder.applyTimes.saved(last.index);
       return true;
     }
     return clock.nowMs() - this.#unknown.sinceMs < OTHERS_SAVE_MS * (source.rank + 1);

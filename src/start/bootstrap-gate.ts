@@ -4,10 +4,10 @@ import type { Logger } from '../base/logger.js';
 import { Scope } from '../base/scope.js';
 import { formatId } from '../membership/index.js';
 import { ClusterQueries, type PeerNetwork, PeerRequestError } from '../peer/index.js';
-import { FOUNDING_TERM } from '../recovery/directory/founding-log.js';
+import { BOOTSTRAP_TERM } from '../recovery/directory/initial-wal.js';
 import { BootstrapError } from '../server/errors.js';
 import type { InitialMember } from '../server/options.js';
-import type { Identity } from '../server/state/founding.js';
+import type { Identity } from '../server/state/initial-cluster.js';
 import { EMPTY_ORIGIN } from './facts.js';
 import { identify, mayHaveToken } from './identity.js';
 import { findByUrls, type JoinOptions } from './join.js';
@@ -17,7 +17,7 @@ import { hasPublished, notListedError, refuseIfUsed, usedIdError } from './used-
  * Timeout of a request to another initial member. Over a slow network, a TLS handshake alone may
  * take seconds.
  */
-const FOUNDING_TIMEOUT_MS = 10_000;
+const ASK_TIMEOUT_MS = 10_000;
 const RETRY_MS = 100;
 /** Once a majority has answered, wait this long for the rest. */
 const STRAGGLERS_MS = 1000;
@@ -29,9 +29,9 @@ const REPORT_AFTER_MS = 3000;
  * - `has served`: it has data that an empty cluster must not replace.
  * - `admits`: a quorum confirms that this member has never served.
  */
-type FounderAnswer = 'empty' | 'restored' | 'has served' | 'admits';
+type MemberAnswer = 'empty' | 'restored' | 'has served' | 'admits';
 
-export interface FounderGateDependencies {
+export interface BootstrapGateDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly network: Pick<PeerNetwork, 'createRequests' | 'addressOf'>;
@@ -45,7 +45,7 @@ export interface FounderGateDependencies {
  * one of two things: a running cluster confirms that it has never served, or most initial members
  * answer and none knows of a leader.
  */
-export class FounderGate {
+export class BootstrapGate {
   readonly #options: JoinOptions;
   readonly #identity: Identity;
   readonly #scope: Scope;
@@ -58,16 +58,16 @@ export class FounderGate {
   /**
    * The last answer of each initial member, by name. It stays valid if that member stops answering.
    */
-  readonly #answers = new Map<string, FounderAnswer>();
+  readonly #answers = new Map<string, MemberAnswer>();
   readonly #failures = new Map<string, string>();
 
-  constructor(options: JoinOptions, identity: Identity, dependencies: FounderGateDependencies) {
+  constructor(options: JoinOptions, identity: Identity, dependencies: BootstrapGateDependencies) {
     const { clock, logger, network } = dependencies;
     this.#options = options;
     this.#identity = identity;
     this.#scope = new Scope(clock);
     this.#logger = logger;
-    this.#queries = new ClusterQueries({ timeoutMs: FOUNDING_TIMEOUT_MS }, { clock, network });
+    this.#queries = new ClusterQueries({ timeoutMs: ASK_TIMEOUT_MS }, { clock, network });
     this.#scope.onClose(() => this.#queries.close());
     this.#reportAtMs = clock.nowMs() + REPORT_AFTER_MS;
     this.#remember = dependencies.remember;
@@ -101,27 +101,27 @@ export class FounderGate {
     return this.#count('has served') > 0;
   }
 
-  #count(answer: FounderAnswer): number {
+  #count(answer: MemberAnswer): number {
     return [...this.#answers.values()].filter((each) => each === answer).length;
   }
 
-  get #mayFound(): boolean {
+  get #mayBootstrap(): boolean {
     const withoutLeader = 1 + this.#count('empty') + this.#count('restored');
     return (
       this.#count('has served') === 0 && 2 * withoutLeader > this.#options.initialMembers.length
     );
   }
 
-  async #askUntilOpen(founder: InitialMember, all: readonly InitialMember[]): Promise<void> {
+  async #askUntilOpen(initialMember: InitialMember, all: readonly InitialMember[]): Promise<void> {
     for (;;) {
-      await this.#ask(founder);
-      if (this.#mayFound && this.#count('admits') === 0) {
+      await this.#ask(initialMember);
+      if (this.#mayBootstrap && this.#count('admits') === 0) {
         // The majority may have lost their disks, and only answered sooner than the member that has
         // the data. Give that one a moment.
         const asked = Promise.all(all.map((other) => this.#ask(other)));
         await Promise.race([asked, this.#scope.sleep(STRAGGLERS_MS)]);
       }
-      if (this.#mayFound || this.#count('admits') > 0) return;
+      if (this.#mayBootstrap || this.#count('admits') > 0) return;
       await this.#scope.sleep(RETRY_MS);
     }
   }
@@ -142,7 +142,7 @@ export class FounderGate {
     }
   }
 
-  async #askAt(url: string, note: (answer: FounderAnswer) => void): Promise<void> {
+  async #askAt(url: string, note: (answer: MemberAnswer) => void): Promise<void> {
     const queries = this.#queries;
     const { memberId, clusterId } = this.#identity;
     const { relation, standing } = await identify(url, clusterId, queries);
@@ -157,7 +157,7 @@ export class FounderGate {
     if (stage === 'blank' || stage === 'prepared') throw new PeerRequestError('it has no data yet');
     if (stage === 'founded') return note(origin === EMPTY_ORIGIN ? 'empty' : 'restored');
     // Record this now. The requests below may take longer than the majority waits.
-    if ((landmarks?.at(-1)?.term ?? 0) > FOUNDING_TERM) note('has served');
+    if ((landmarks?.at(-1)?.term ?? 0) > BOOTSTRAP_TERM) note('has served');
     const { members } = await queries.members(url);
     if (!((await queries.hasHadLeader(url)) ?? members.some(hasPublished))) return note('empty');
     note('has served');

@@ -7,30 +7,30 @@ import { closingRecords } from '../auth/index.js';
 import { timeName } from '../backup/index.js';
 import { layoutOf } from '../base/layout.js';
 import { NewMember } from '../recovery/directory/new-member.js';
-import { changeStore, refoundStore } from '../recovery/directory/refound.js';
+import { changeStore, bootstrapStore } from '../recovery/directory/bootstrap-store.js';
 import { readInitialPassword } from '../server/services/root-password/initial.js';
-import { foundingOf } from '../server/state/founding.js';
+import { initialClusterOf } from '../server/state/initial-cluster.js';
 import { writeSmallFile } from '../storage/write-blocks.js';
 import type { Start } from './context.js';
-import { closedOrigin, EMPTY_ORIGIN } from './facts.js';
+import { originWithAuth, EMPTY_ORIGIN } from './facts.js';
 
 /**
  * Enables authentication in the state that an initial member has prepared, and returns the origin
  * of the result.
  * @throws BootstrapError if root needs a password, and the file has none
  */
-export async function closePrepared(origin: string, start: Start): Promise<string> {
+export async function enableInitialAuth(origin: string, start: Start): Promise<string> {
   const { options, layout, disk, clock, logger } = start;
   const dataDir = layout.initialRestore;
   const tools = { disk, clock, logger };
   if (origin === EMPTY_ORIGIN) {
-    const empty = { cluster: foundingOf(options), revision: 0, revisionBump: 0 };
+    const empty = { cluster: initialClusterOf(options), revision: 0, revisionBump: 0 };
     await NewMember.build({ dataDir, walDir: '' }, disk, (member) =>
-      refoundStore(member, empty, tools),
+      bootstrapStore(member, empty, tools),
     );
     // An empty cluster does not continue earlier backups, so it begins a lineage of its own
     // (`backup/lineage.ts`).
-    await writeSmallFile(disk, layoutOf(dataDir).descentFile, timeName(clock.unixMs()));
+    await writeSmallFile(disk, layoutOf(dataDir).lineageFile, timeName(clock.unixMs()));
   }
   await changeStore(layoutOf(dataDir).backendPath, tools, async (backend) => {
     const records = closingRecords(backend);
@@ -41,5 +41,5 @@ export async function closePrepared(origin: string, start: Start): Promise<strin
     for (const { bucket, key, value } of records) if (value) backend.put(bucket, key, value);
     backend.closeGroup();
   });
-  return closedOrigin(origin);
+  return originWithAuth(origin);
 }

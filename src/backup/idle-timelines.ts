@@ -6,10 +6,10 @@
 import { decodeInternalRequest, RequestKind } from '../proto/internal-request.js';
 import { WireError } from '../proto/wire.js';
 import type { Entry } from '../raft/index.js';
-import { farthest, type History, piecesOf } from './catalog.js';
+import { farthest, type Timeline, piecesOf } from './catalog.js';
 import { skipDamage } from './errors.js';
-import { identifiesHistory } from './known-pieces.js';
-import { EMPTY_REVISION } from './line.js';
+import { identifiesTimeline } from './known-pieces.js';
+import { EMPTY_REVISION } from './lineage.js';
 import { REVISION_STEP } from './pieces.js';
 import { readSegment } from './segment.js';
 import type { BackupStorage } from './storage/storage.js';
@@ -26,30 +26,30 @@ const WITHOUT_DATA: ReadonlySet<RequestKind> = new Set([
  * Leaves out the histories that have no base, begin where the cluster's previous one ends, and have
  * no write. A cluster's first history may begin empty, or where another cluster ends.
  */
-export async function withoutIdleHistories(
+export async function withoutIdleTimelines(
   storage: BackupStorage,
-  histories: readonly History[],
-): Promise<History[]> {
-  const kept: History[] = [];
-  for (const history of histories) {
-    if (history.bases.length === 0) {
-      const previous = kept.findLast(({ cluster }) => cluster === history.cluster);
+  timelines: readonly Timeline[],
+): Promise<Timeline[]> {
+  const kept: Timeline[] = [];
+  for (const timeline of timelines) {
+    if (timeline.fullBackups.length === 0) {
+      const previous = kept.findLast(({ cluster }) => cluster === timeline.cluster);
       const ends = previous ? [endOf(previous)] : [EMPTY_REVISION, ...kept.map(endOf)];
-      const revision = endOf(history);
+      const revision = endOf(timeline);
       const continues = ends.some(
         (end) => revision >= end && (revision - end) % REVISION_STEP === 0,
       );
-      if (continues && (await lacksWrites(storage, history))) continue;
+      if (continues && (await lacksWrites(storage, timeline))) continue;
     }
-    kept.push(history);
+    kept.push(timeline);
   }
   return kept;
 }
 
-const endOf = (history: History): number => farthest(piecesOf(history))?.revision ?? 0;
+const endOf = (timeline: Timeline): number => farthest(piecesOf(timeline))?.revision ?? 0;
 
 /** Also false if entries are missing or damaged, because those may be writes. */
-async function lacksWrites(storage: BackupStorage, { segments }: History): Promise<boolean> {
+async function lacksWrites(storage: BackupStorage, { segments }: Timeline): Promise<boolean> {
   let next: number | undefined;
   for (const piece of segments) {
     if (piece.first > (next ?? piece.first)) return false;
@@ -62,7 +62,7 @@ async function lacksWrites(storage: BackupStorage, { segments }: History): Promi
 
 function isWrite(entry: Entry): boolean {
   try {
-    return identifiesHistory(entry) && !WITHOUT_DATA.has(decodeInternalRequest(entry.data).kind);
+    return identifiesTimeline(entry) && !WITHOUT_DATA.has(decodeInternalRequest(entry.data).kind);
   } catch (error) {
     if (error instanceof WireError) return true;
     throw error;

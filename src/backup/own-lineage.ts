@@ -1,0 +1,183 @@
+import type { Clock } from '../base/clock.js';
+import { errorText } from '../base/errors.js';
+import type { Logger } from '../base/logger.js';
+import { listFullBackups } from './catalog.js';
+import { findSharedTimeline } from './shared-timeline.js';
+import type { KnownPieces, Ownership } from './known-pieces.js';
+import {
+  ANY_LINEAGE,
+  EMPTY_REVISION,
+  type Lineage,
+  isUnrelated,
+  readLineage,
+  unrelatedText,
+  writeLineage,
+} from './lineage.js';
+import { timeName } from './pieces.js';
+import type { BackupSource, Provenance } from './source.js';
+import type { BackupStorage } from './storage/storage.js';
+
+export interface OwnLineageDependencies {
+  readonly storage: BackupStorage;
+  readonly source: Pick<
+    BackupSource,
+    'cluster' | 'position' | 'entries' | 'readProvenance' | 'rememberRoot'
+  >;
+  readonly known: Pick<KnownPieces, 'timeline' | 'last' | 'hasSeenKeys'>;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/**
+ * Knows the lineage (`lineage.ts`) of this member's data. The member stores it in its data
+ * directory. Comparing logs is not enough: after a gap, or once the shared entries have expired,
+ * its log has nothing in common with the backup.
+ */
+export class OwnLineage {
+  readonly #dependencies: OwnLineageDependencies;
+  #provenance: Provenance | undefined;
+  /** The last history that was found to be this member's. */
+  #own: { readonly timeline: string; readonly lineage: Lineage } | undefined;
+
+  constructor(dependencies: OwnLineageDependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  /** Why restores skip this member's timeline; undefined if they do not. */
+  get warning(): string | undefined {
+    if (this.#own === undefined || !isUnrelated(this.#own.lineage)) return undefined;
+    return unrelatedText(this.#dependencies.storage.url, this.#own.timeline);
+  }
+
+  /**
+   * Call this before the storage is used. A new cluster must store its lineage even if the storage
+   * is unavailable until the next start.
+   */
+  async load(): Promise<void> {
+    const { source, clock } = this.#dependencies;
+    this.#provenance ??= await source.readProvenance();
+    if (this.#provenance === 'bootstrapped') await this.#remember(timeName(clock.unixMs()));
+  }
+
+  /**
+   * Call this when the newest timeline is this member's. An unrelated one is read again each time,
+   * because the operator may accept it.
+   */
+  async learn(): Promise<void> {
+    const { timeline } = this.#dependencies.known;
+    if (timeline === this.#own?.timeline && !isUnrelated(this.#own.lineage)) return;
+    await this.#enter(timeline, await this.#read(timeline));
+  }
+
+  /** The line for a new history of this name. */
+  async choose(name: string, ownership: Ownership): Promise<Lineage> {
+    const { storage, source, known, clock } = this.#dependencies;
+    const saved = new Map<string, Lineage>();
+    let lastWithRoot = '';
+    const read = async (timeline: string): Promise<void> => {
+      const lineage = await readLineage(storage, { cluster: source.cluster, timeline }, (root) => {
+        if (root === this.#root) lastWithRoot = timeline;
+      });
+      saved.set(timeline, lineage);
+    };
+    for await (const { timeline } of listFullBackups(storage, clock, source.cluster)) {
+      if (!saved.has(timeline)) await read(timeline);
+    }
+    const hasData = saved.size > 0 && known.hasSeenKeys;
+    if (known.timeline !== '') await read(known.timeline);
+    const lineages = [...saved.values()];
+    const main = lineages.findLast((lineage) => !isUnrelated(lineage)) ?? ANY_LINEAGE;
+    const continued: Lineage = main.kind === 'accepted' ? main : { ...main, kind: 'main' };
+    if (this.#provenance === 'unattended') return { ...main, kind: 'unattended' };
+    if (this.#provenance === 'promoted') return hasData ? continued : { ...main, kind: 'promoted' };
+    const root = this.#root;
+    if (this.#provenance === 'restored' || root === ANY_LINEAGE.root) return continued;
+    // The stored root may be outdated, because a member learns of a new timeline only when it lists
+    // the storage. So compare the later timelines with our log.
+    const later = [...saved.keys()].filter((timeline) => timeline > lastWithRoot);
+    const shown = saved.get((await findSharedTimeline(later, this.#dependencies)) ?? lastWithRoot);
+    // Another initial member may have begun the main lineage at the same moment, under its own
+    // root.
+    const isOvertaken = shown?.kind === 'main' && main.kind === 'main' && shown.root !== main.root;
+    const guessed = this.#guess(lineages, ownership);
+    const own = isOvertaken && guessed === main ? main : (shown ?? guessed);
+    if (own !== undefined && !isUnrelated(own)) {
+      if (own.root === main.root || [own.root, main.root].includes(ANY_LINEAGE.root)) return continued;
+    }
+    const begun = root !== undefined && root < name ? root : name;
+    return { root: own?.root ?? begun, kind: hasData ? 'unrelated' : 'main' };
+  }
+
+  /**
+   * Writes the lineage file of a new timeline. It must come before all other files of that
+   * timeline.
+   */
+  async begin(timeline: string, lineage: Lineage): Promise<void> {
+    const { storage, source } = this.#dependencies;
+    await writeLineage(storage, { cluster: source.cluster, timeline }, lineage);
+    await this.#enter(timeline, lineage);
+  }
+
+  /**
+   * Writes the lineage file again if it is missing; it may have been lost together with a full
+   * backup.
+   */
+  async writeAgain(): Promise<void> {
+    const { storage, source } = this.#dependencies;
+    if (this.#own === undefined || this.#own.lineage === ANY_LINEAGE) return;
+    const { timeline, lineage } = this.#own;
+    if ((await this.#read(timeline)) !== ANY_LINEAGE) return;
+    await writeLineage(storage, { cluster: source.cluster, timeline }, lineage);
+  }
+
+  /**
+   * Whether the newest timeline has displaced this member's without the operator's confirmation.
+   */
+  async checkStray(): Promise<boolean> {
+    if (isUnrelated(this.#own?.lineage)) return false;
+    const { kind } = await this.#read(this.#dependencies.known.timeline);
+    return kind === 'unrelated' || kind === 'unattended';
+  }
+
+  get #root(): string | undefined {
+    return typeof this.#provenance === 'object' ? this.#provenance.root : undefined;
+  }
+
+  /**
+   * Guesses the lineage if the member has none stored, and its log shares no request with the
+   * backup.
+   */
+  #guess(lineages: readonly Lineage[], ownership: Ownership): Lineage | undefined {
+    const { source, known } = this.#dependencies;
+    const { index, revision } = source.position;
+    const { last } = known;
+    // A timeline that began before this cluster's bootstrap cannot be this member's.
+    if (last === undefined || last.timeline < (this.#root ?? '')) return undefined;
+    const isAfterGap = ownership === 'unknown' && index >= last.index && revision >= last.revision;
+    if (isAfterGap) return lineages.at(-1);
+    // An entry creates at most one revision. With more revisions than entries, the store was
+    // restored, and so continues the main lineage.
+    return revision > EMPTY_REVISION + index ? ANY_LINEAGE : undefined;
+  }
+
+  #read(timeline: string): Promise<Lineage> {
+    const { storage, source } = this.#dependencies;
+    return readLineage(storage, { cluster: source.cluster, timeline });
+  }
+
+  async #enter(timeline: string, lineage: Lineage): Promise<void> {
+    // A missing `line-` file is damage, not an operator's decision. Write it again.
+    if (lineage === ANY_LINEAGE && timeline === this.#own?.timeline) return this.writeAgain();
+    this.#own = { timeline, lineage };
+    if (lineage.root !== this.#root) await this.#remember(lineage.root);
+  }
+
+  async #remember(root: string): Promise<void> {
+    const { source, logger } = this.#dependencies;
+    this.#provenance = { root };
+    // Continue if this fails: a member whose disk is full needs its backup most.
+    await source.rememberRoot(root).catch((error: unknown) => {
+      logger.warn("cannot note which backup is this member's", { error: errorText(error) });
+    });
+  }
+}
