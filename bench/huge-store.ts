@@ -62,7 +62,7 @@ function tellState(what: string, { pid = 0, dataDirectory }: Member): void {
   );
 }
 
-/** A member that does not run yet. Its peer URL is known to the founder of its cluster, if there is one. */
+/** A member that does not run yet. Its peer URL is known to the initial member of its cluster, if there is one. */
 async function newMember(cleanup: CleanupList, founder?: Member): Promise<Member> {
   const [clientPort = 0, peerPort = 0] = await freePorts(2);
   const name = founder === undefined ? 'default' : 'newcomer';

@@ -1,4 +1,4 @@
-/** Root's password where no client sets it: at the founding of a cluster, and when it is lost. */
+/** Root's password where no client sets it: at the bootstrap of a cluster, and when it is lost. */
 import { compareSync, encodeBase64, hashSync } from 'bcryptjs';
 import type { Random } from '../base/random.js';
 import { decodeSecret } from '../base/secrets.js';
@@ -21,7 +21,7 @@ const SALT_BYTES = 16;
 
 /**
  * The records that switch authentication on in a store; none if it is on. They hold nothing of the
- * password, so they are the same for all founders, whatever their files say.
+ * password, so they are the same for all initial members, whatever their files say.
  */
 export function closingRecords(store: Pick<Backend, 'getSync'>): AuthRecord[] {
   return isClosed(store) ? [] : lockedRootRecords(store);

@@ -2,15 +2,15 @@ import type { Clock } from '../base/clock.js';
 import { errorText } from '../base/errors.js';
 import type { LogFields, Logger } from '../base/logger.js';
 import { Scope } from '../base/scope.js';
-import { FullBackupWriter } from './full-backup-writer.js';
 import { ChainChecker } from './chain-checker.js';
-import { TimelineFinder } from './timeline-finder.js';
+import { FullBackupWriter } from './full-backup-writer.js';
 import { KnownPieces } from './known-pieces.js';
 import { OwnLineage } from './own-lineage.js';
 import { Recorder } from './recorder.js';
 import { SegmentWriter } from './segment-writer.js';
 import type { BackupSource } from './source.js';
 import type { BackupStorage } from './storage/storage.js';
+import { TimelineFinder } from './timeline-finder.js';
 
 /**
  * Interval at which the store's position is recorded. This is the precision of a restore to a time.
@@ -24,11 +24,11 @@ const SEGMENT_AGE_MS = 2000;
 const RANK_DELAY_MS = 1000;
 /** A member whose clock is behind the last saved time waits this much longer, for another one. */
 const CLOCK_BEHIND_DELAY_MS = 10_000;
-/** Interval at which a single member checks whether another cluster has started a new history. */
+/** Interval at which a single member checks whether another cluster has started a new timeline. */
 const LIST_INTERVAL_MS = 30_000;
 /** The same for members that have nothing to write. */
 const IDLE_LIST_INTERVAL_MS = 10_000;
-/** If a base is missing, each member waits this long for the previous one to save it. */
+/** If a full backup is missing, each member waits this long for the previous one to save it. */
 const FULL_BACKUP_RANK_DELAY_MS = 900_000;
 /** Pause between attempts while the storage is unavailable. */
 const RETRY_MS = 2000;
@@ -41,7 +41,7 @@ const LATE_MS = 60_000;
 const STOP_MS = 3000;
 
 export interface BackupOptions {
-  /** Interval at which a new base is saved. */
+  /** Interval at which a new full backup is saved. */
   readonly baseIntervalMs: number;
   /** Older moments can no longer be restored, because their files are deleted; 0 keeps all. */
   readonly retentionMs: number;
@@ -65,7 +65,7 @@ interface Jobs {
 }
 
 /**
- * Continuously backs up a cluster (`--backup-url`): regularly the whole store (a base), and all
+ * Continuously backs up a cluster (`--backup-url`): regularly the whole store (a full backup), and all
  * entries of the Raft log in between (segments), so that every moment can be restored. This class
  * decides when each job runs, and sums up their health.
  *
@@ -75,7 +75,7 @@ interface Jobs {
  * too: entries that it saved again after a pause would get wrong times.
  *
  * No request waits for the backup. While the storage is unavailable, entries stay in the log and
- * are saved later. If the log was truncated in the meantime, the backup continues with a new base,
+ * are saved later. If the log was truncated in the meantime, the backup continues with a new full backup,
  * and the moments in between cannot be restored.
  */
 export class Backup {
@@ -83,7 +83,7 @@ export class Backup {
   readonly #scope: Scope;
   readonly #known: KnownPieces;
   readonly #jobs: Jobs;
-  /** Since when the newest entries have had no base, so that they cannot be restored. */
+  /** Since when the newest entries have had no full backup, so that they cannot be restored. */
   #noFullBackupSinceMs: number | undefined;
   #failure: string | undefined;
   #failures = 0;
@@ -97,7 +97,13 @@ export class Backup {
     this.#known = new KnownPieces({ ...dependencies, cluster: dependencies.source.cluster });
     const recorder = new Recorder(dependencies);
     const ownLineage = new OwnLineage({ ...dependencies, known: this.#known });
-    const shared = { ...dependencies, known: this.#known, recorder, ownLineage, clock: this.#scope };
+    const shared = {
+      ...dependencies,
+      known: this.#known,
+      recorder,
+      ownLineage,
+      clock: this.#scope,
+    };
     const segments = new SegmentWriter(shared);
     this.#jobs = {
       recorder,
@@ -169,7 +175,7 @@ export class Backup {
   get conflict(): string | undefined {
     if (this.#jobs.finder.displacedSinceMs === undefined) return this.#jobs.ownLineage.warning;
     return (
-      `history ${this.#known.timeline} of another cluster with the same id is newer than this one's, ` +
+      `timeline ${this.#known.timeline} of another cluster with the same id is newer than this one's, ` +
       'until the next write here: stop one of the two, or give each a URL of its own'
     );
   }
@@ -184,12 +190,12 @@ export class Backup {
     return this.conflict === undefined ? this.#jobs.checker.restorableUnixMs : undefined;
   }
 
-  /** Bytes of bases and segments that this member has written since its start. */
+  /** Bytes of full backups and segments that this member has written since its start. */
   get writtenBytes(): number {
     return this.#jobs.segments.writtenBytes + this.#jobs.fullBackups.writtenBytes;
   }
 
-  /** The time of the newest saved base; undefined if none is known. */
+  /** The time of the newest saved full backup; undefined if none is known. */
   get fullBackupUnixMs(): number | undefined {
     return this.#known.full?.unixMs;
   }
@@ -232,7 +238,8 @@ export class Backup {
     const patienceMs = SEGMENT_AGE_MS + RANK_DELAY_MS * source.rank;
     const isSettled = segments.isInNewestTimeline;
     if (isSettled) {
-      const mustStepIn = this.#noFullBackupMs > LIST_INTERVAL_MS + FULL_BACKUP_RANK_DELAY_MS * source.rank;
+      const mustStepIn =
+        this.#noFullBackupMs > LIST_INTERVAL_MS + FULL_BACKUP_RANK_DELAY_MS * source.rank;
       if (segments.isWriter || mustStepIn) fullBackups.saveIfDue();
       // In an idle cluster, nobody may have written since the start.
       checker.checkIfDue(segments.isWriter || source.rank === 0);

@@ -4,9 +4,9 @@ import { BackupError } from './errors.js';
 import {
   decisiveLineage,
   EMPTY_REVISION,
-  type Lineage,
   isSameLineage,
   isUnrelated,
+  type Lineage,
   parseLineageName,
 } from './lineage.js';
 import { type Piece, type Position, parsePiece } from './pieces.js';
@@ -18,7 +18,7 @@ const NAMES_PER_TURN = 500;
 /** Segments that are listed before the rest of their directory is skipped. */
 const LISTED_SEGMENTS = 1000;
 
-/** The saved files of one history of a cluster. A restored cluster starts a new history. */
+/** The saved files of one timeline of a cluster. A restored cluster starts a new timeline. */
 export interface Timeline {
   readonly cluster: string;
   readonly name: string;
@@ -30,7 +30,7 @@ export interface Timeline {
   readonly segments: Iterable<Piece>;
 }
 
-/** A base, and the segments that follow it without a gap. */
+/** A full backup, and the segments that follow it without a gap. */
 export interface Chain {
   readonly full: Piece;
   /** The last position that can be restored from them. */
@@ -39,7 +39,7 @@ export interface Chain {
   readonly segmentBytes: number;
 }
 
-/** The pieces in a directory of a storage; see {@link BackupStorage.list}. */
+/** The files in a directory of a storage; see {@link BackupStorage.list}. */
 export function listPieces(
   storage: BackupStorage,
   clock: Pick<Clock, 'setImmediate'>,
@@ -68,7 +68,7 @@ export async function* listParsed<File>(
 }
 
 /**
- * The bases in a directory of a storage, ascending. Most segments are skipped: a directory can have tens
+ * The full backups in a directory of a storage, ascending. Most segments are skipped: a directory can have tens
  * of thousands, of which S3 lists a thousand in a call.
  */
 export async function* listFullBackups(
@@ -83,7 +83,7 @@ export async function* listFullBackups(
     for await (const piece of pieces) {
       if (piece.kind === 'full') yield piece;
       else if (++segments === LISTED_SEGMENTS) {
-        // The name of the base, `snapshot-…`, comes after all segments of the directory.
+        // The name of the full backup, `snapshot-…`, comes after all segments of the directory.
         after = `${dirname(piece.name)}/s`;
         break;
       }
@@ -91,7 +91,7 @@ export async function* listFullBackups(
   }
 }
 
-/** All histories of a storage, the oldest first. */
+/** All timelines of a storage, the oldest first. */
 export async function readCatalog(
   storage: BackupStorage,
   clock: Pick<Clock, 'setImmediate'>,
@@ -135,7 +135,7 @@ export async function readCatalog(
 export const hasKeys = (timeline: Timeline): boolean =>
   hasPiece(timeline, ({ revision }) => revision > EMPTY_REVISION);
 
-/** Of a cluster's histories, those that restores and standbys use. Without a main line, that is the oldest. */
+/** Of a cluster's timelines, those that restores and standbys use. Without a main lineage, that is the oldest. */
 export function mainLineageOf(timelines: readonly Timeline[]): Timeline[] {
   const first = timelines.find(({ lineage }) => !isUnrelated(lineage)) ?? timelines[0];
   return timelines.filter(({ lineage }) => isSameLineage(lineage, first?.lineage));
@@ -155,7 +155,7 @@ export function newestRevisionOf(timelines: readonly Timeline[]): number {
 }
 
 /**
- * The bases and segments of a history. There can be millions, so do not turn them into an array.
+ * The full backups and segments of a timeline. There can be millions, so do not turn them into an array.
  */
 export function* piecesOf({ fullBackups, segments }: Timeline): Generator<Piece> {
   yield* fullBackups;
@@ -174,7 +174,7 @@ export function farthest<Found extends Position>(
   return best;
 }
 
-/** The first base that meets a condition; if there is none, the first segment. */
+/** The first full backup that meets a condition; if there is none, the first segment. */
 export function findPiece(
   timeline: Timeline,
   condition: (piece: Piece) => boolean,
@@ -183,13 +183,13 @@ export function findPiece(
   return undefined;
 }
 
-/** Whether any piece of a history meets a condition. */
+/** Whether any file of a timeline meets a condition. */
 export function hasPiece(timeline: Timeline, condition: (piece: Piece) => boolean): boolean {
   return findPiece(timeline, condition) !== undefined;
 }
 
 /**
- * The histories of one cluster, or of the only one.
+ * The timelines of one cluster, or of the only one.
  * @throws BackupError if there are several to choose from
  */
 export function timelinesOf(timelines: readonly Timeline[], cluster: string): readonly Timeline[] {
@@ -201,7 +201,7 @@ export function timelinesOf(timelines: readonly Timeline[], cluster: string): re
   );
 }
 
-/** The segments that follow a base without a gap. */
+/** The segments that follow a full backup without a gap. */
 export function* segmentsAfter(
   { segments }: Pick<Timeline, 'segments'>,
   full: Pick<Position, 'index'>,
@@ -225,7 +225,7 @@ function chainFrom(timeline: Timeline, full: Piece): Chain {
   return { full, end, segmentBytes };
 }
 
-/** All chains of a history. Between two chains, entries are missing. */
+/** All chains of a timeline. Between two chains, entries are missing. */
 export function chainsOf(timeline: Timeline): Chain[] {
   const chains: Chain[] = [];
   for (const full of timeline.fullBackups) {

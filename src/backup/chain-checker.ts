@@ -1,7 +1,7 @@
 import { errorText } from '../base/errors.js';
-import { readFullBackup } from './full-backup-file.js';
 import { listPieces, segmentsAfter } from './catalog.js';
 import { DamageError } from './errors.js';
+import { readFullBackup } from './full-backup-file.js';
 import { writeHash } from './hash-record.js';
 import type { Damage } from './known-pieces.js';
 import { PeriodicJob } from './periodic-job.js';
@@ -17,7 +17,7 @@ import type { SegmentWriterDependencies } from './segment-writer.js';
 const LIST_REST_MS = 10_000;
 const LIST_REST_MS_PER_FILE = 2;
 const MAX_LIST_RETRY_MS = 4000;
-/** The pace of reading back: an eighth of that of writing a base, and 20 files a second. */
+/** The pace of reading back: an eighth of that of writing a full backup, and 20 files a second. */
 const READ_BYTES_PER_MS = 8000;
 const READ_MS_PER_FILE = 50;
 /**
@@ -28,14 +28,14 @@ const READ_REST_MS = 15_000;
 const READ_REST_BYTES_PER_MS = 50;
 const READ_REST_MS_PER_FILE = 1000;
 const MAX_READ_REST_MS = 86_400_000;
-/** Each attempt reads the base from its start. */
+/** Each attempt reads the full backup from its start. */
 const MAX_READ_RETRY_MS = 600_000;
 
 /** The files that a restore of the newest state reads, as they were listed. */
 interface ListedChain {
   readonly full: Piece;
   readonly segments: SegmentList;
-  /** The last piece that follows the base without a gap. */
+  /** The last file that follows the full backup without a gap. */
   readonly end: Piece;
   readonly files: number;
 }
@@ -44,10 +44,10 @@ interface ListedChain {
  * Checks again and again that the newest state could be restored. A write that has succeeded proves
  * little: disks are replaced, lifecycle rules delete, bits flip.
  *
- * - Every member **lists** the chain from the newest base to the newest segment that it knows.
+ * - Every member **lists** the chain from the newest full backup to the newest segment that it knows.
  * - One member also **reads** it **back**, and records a hash of its store for rehearsals.
  *
- * What is missing or damaged becomes `KnownPieces.damage`, which makes a new base due.
+ * What is missing or damaged becomes `KnownPieces.damage`, which makes a new full backup due.
  */
 export class ChainChecker {
   readonly #dependencies: SegmentWriterDependencies;
@@ -57,7 +57,7 @@ export class ChainChecker {
   #startAfter = '';
   /** The chain from the last listing in which no file was missing. */
   #chain: ListedChain | undefined;
-  /** The bases with which each job last began, and the last hash. A new base is checked at once. */
+  /** The full backups with which each job last began, and the last hash. A new full backup is checked at once. */
   readonly #done = { listed: '', read: '', hashed: '' };
   /** The newest moment for which all files were found, and none damaged. */
   restorableUnixMs: number | undefined;
@@ -77,7 +77,7 @@ export class ChainChecker {
     return this.#listing.failures + this.#reading.failures;
   }
 
-  /** Starts the checks that are due. Call it only while the newest history is this member's. */
+  /** Starts the checks that are due. Call it only while the newest timeline is this member's. */
   checkIfDue(readsBack: boolean): void {
     const { full, last, lacksFullBackup, damage } = this.#dependencies.known;
     if (full === undefined || last === undefined || lacksFullBackup) return;
@@ -93,7 +93,7 @@ export class ChainChecker {
     this.#reading.startIfDue(() => this.#readBack(chain), this.#done.read !== full.name);
   }
 
-  /** Both pieces were stored before the listing begins, so it must show them. */
+  /** Both files were stored before the listing begins, so it must show them. */
   async #checkPresence(full: Piece, last: Piece): Promise<number> {
     const { source, known, recorder, clock, logger, storage } = this.#dependencies;
     this.#done.listed = full.name;
@@ -114,12 +114,13 @@ export class ChainChecker {
         known.damage = undefined;
         logger.info('the missing files of the backup are back', { url: storage.url });
       }
-      if (!known.needsFullBackup) this.restorableUnixMs = isAllSaved ? startUnixMs : chain.end.unixMs;
+      if (!known.needsFullBackup)
+        this.restorableUnixMs = isAllSaved ? startUnixMs : chain.end.unixMs;
     }
     return LIST_REST_MS + (chain?.files ?? 0) * LIST_REST_MS_PER_FILE;
   }
 
-  /** Undefined if the base is not there. */
+  /** Undefined if the full backup is not there. */
   async #list(full: Piece, after: string): Promise<ListedChain | undefined> {
     const { storage, clock } = this.#dependencies;
     const segments = new SegmentList(full);
@@ -196,6 +197,6 @@ export class ChainChecker {
     known.damage = damage;
     this.damageCount++;
     const fields = { url: storage.url, error: damage.text };
-    logger.error('the backup cannot be restored until a new base is saved', fields);
+    logger.error('the backup cannot be restored until a new full backup is saved', fields);
   }
 }

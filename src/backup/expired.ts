@@ -5,8 +5,8 @@ import { parseHashName } from './hash-record.js';
 import {
   decisiveLineage,
   EMPTY_REVISION,
-  type Lineage,
   isSameLineage,
+  type Lineage,
   parseLineageName,
   readLineage,
 } from './lineage.js';
@@ -17,7 +17,7 @@ import type { BackupStorage } from './storage/storage.js';
 const FILES_AT_ONCE = 500;
 
 export interface RetentionOptions {
-  /** The longest time between two bases of a cluster that is in use. */
+  /** The longest time between two full backups of a cluster that is in use. */
   readonly baseIntervalMs: number;
   readonly retentionMs: number;
 }
@@ -81,19 +81,19 @@ export async function* expiredFiles(
   while (lineageFiles.length > 0) yield lineageFiles.splice(0, FILES_AT_ONCE);
 }
 
-/** A base, and the one before it whose time is not later. */
+/** A full backup, and the one before it whose time is not later. */
 interface Step {
   readonly full: Piece;
   readonly before: Step | undefined;
 }
 
 /**
- * Returns the last base before the retention time; undefined if there is none.
+ * Returns the last full backup before the retention time; undefined if there is none.
  *
- * Any clock may be wrong, so no time is trusted by itself: the times between bases are added up,
- * and none counts for more than the interval at which bases are saved. So if a clock is wrong for a
+ * Any clock may be wrong, so no time is trusted by itself: the times between full backups are added up,
+ * and none counts for more than the interval at which full backups are saved. So if a clock is wrong for a
  * while, everything before seems at most one interval older than it is. That much more is kept. A
- * clock that is wrong after each start would count each time, so bases whose times do not fit the
+ * clock that is wrong after each start would count each time, so full backups whose times do not fit the
  * others are left out.
  */
 function lastFullBackupBefore(
@@ -116,7 +116,7 @@ function longestAscending(fullBackups: readonly Piece[]): Step | undefined {
   // For each length, the subsequence that ends with the earliest time.
   const ends: Step[] = [];
   for (const full of fullBackups) {
-    // Most bases follow the last one.
+    // Most full backups follow the last one.
     const slot = ends.findLastIndex((end) => end.full.unixMs <= full.unixMs);
     ends[slot + 1] = { full, before: ends[slot] };
   }

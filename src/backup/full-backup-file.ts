@@ -1,11 +1,11 @@
 import { createHash } from 'node:crypto';
-import { DIGEST_BYTES } from './full-backup-writer.js';
 import { DamageError } from './errors.js';
+import { DIGEST_BYTES } from './full-backup-writer.js';
 import type { Piece } from './pieces.js';
 import type { BackupStorage } from './storage/storage.js';
 
 /**
- * Yields the blocks of a base file, which ends with its digest.
+ * Yields the blocks of a full backup file, which ends with its digest.
  * @throws DamageError after the last block if the file is damaged
  */
 export async function* readFullBackup(

@@ -15,18 +15,18 @@ import type { BackupStorage } from './storage/storage.js';
 export const DIGEST_BYTES = 32;
 const WRITE_BYTES = 1 << 18;
 /**
- * Speed limit for writing a base, so that disk, network and processor stay free for clients. 30 GB
+ * Speed limit for writing a full backup, so that disk, network and processor stay free for clients. 30 GB
  * take eight minutes.
  */
 const BYTES_PER_MS = 64_000;
 /**
- * A new base is saved when the segments are larger than the last one, but not before they reach
+ * A new full backup is saved when the segments are larger than the last one, but not before they reach
  * this size.
  */
 const MIN_SEGMENT_BYTES = 64 << 20;
 const RETRY: BackOff = { firstMs: 2000, longestMs: 30_000 };
 /**
- * A storage that damages every base gets the next one after a pause, which doubles up to an hour.
+ * A storage that damages every full backup gets the next one after a pause, which doubles up to an hour.
  */
 const REPAIR: BackOff = { firstMs: 10_000, longestMs: 3_600_000 };
 /**
@@ -74,7 +74,7 @@ export class FullBackupWriter {
   }
 
   /**
-   * Starts saving a base if the last one is too old or the log has grown too much, or deletes
+   * Starts saving a full backup if the last one is too old or the log has grown too much, or deletes
    * expired files.
    */
   saveIfDue(): void {
@@ -107,7 +107,7 @@ export class FullBackupWriter {
     await this.#saving;
   }
 
-  /** Closes the base that is being written. */
+  /** Closes the full backup that is being written. */
   async closeImage(): Promise<void> {
     await this.#image?.close();
   }
@@ -118,9 +118,9 @@ export class FullBackupWriter {
     if (full === undefined || lacksFullBackup) return true;
     if (damage !== undefined)
       return clock.nowMs() >= this.#repair.savedMs + backOffMs(REPAIR, this.#repair.count);
-    // Nothing was written since then: another base would be the same.
+    // Nothing was written since then: another full backup would be the same.
     if (lastSegment === undefined || lastSegment.index <= full.index) return false;
-    // If the base is from the future, the clock was wrong when it was saved.
+    // If the full backup is from the future, the clock was wrong when it was saved.
     const isOld = Math.abs(clock.unixMs() - full.unixMs) >= this.#options.baseIntervalMs;
     return isOld || segmentBytes > Math.max(full.sizeBytes, MIN_SEGMENT_BYTES);
   }
@@ -154,7 +154,7 @@ export class FullBackupWriter {
       if (known.timeline === timeline) known.add(piece);
       const took = `${((clock.nowMs() - startMs) / 1000).toFixed(1)}s`;
       const fields = { name: piece.name, revision, bytes: piece.sizeBytes, took };
-      logger.info('the backup has a new base', fields);
+      logger.info('the backup has a new full backup', fields);
     } finally {
       cancelWatch();
       this.#image = undefined;
@@ -173,7 +173,9 @@ export class FullBackupWriter {
     const { clock, logger, storage } = this.#dependencies;
     if (this.#image !== image || clock.nowMs() - this.#takenMs < STALL_MS) return;
     this.#image = undefined;
-    logger.warn('the backup gives up a base: its storage takes nothing more', { url: storage.url });
+    logger.warn('a full backup is abandoned: the storage accepts no more data', {
+      url: storage.url,
+    });
     void image.close();
   }
 
@@ -209,7 +211,7 @@ export class FullBackupWriter {
   }
 
   /**
-   * Removes files that are no longer needed, until a new base is due: removing millions can take
+   * Removes files that are no longer needed, until a new full backup is due: removing millions can take
    * hours.
    */
   async #removeOld(): Promise<void> {
@@ -220,7 +222,7 @@ export class FullBackupWriter {
         clock.signal.throwIfAborted();
         await storage.remove(names);
         files += names.length;
-        // The rest is removed after that base.
+        // The rest is removed after that full backup.
         if (this.#isDue()) break;
       }
     }

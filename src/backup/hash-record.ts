@@ -10,7 +10,7 @@ const NAME = /^[0-9a-f]+\/([0-9TZ.]+)\/(\d{16})\/hash-(\d{16})\.json$/;
 /** A record has a tenth of this. */
 const MAX_RECORD_BYTES = 1024;
 
-/** The store had this hash after some entry between the base of its directory and `index`. */
+/** The store had this hash after some entry between the full backup of its directory and `index`. */
 export interface HashRecord extends StoreHash {
   readonly index: number;
 }
@@ -34,7 +34,7 @@ export async function writeHash(
 }
 
 /**
- * The newest hash between a base and an entry; undefined if none was recorded.
+ * The newest hash between a full backup and an entry; undefined if none was recorded.
  * @throws DamageError
  */
 export async function readNewestHash(

@@ -6,7 +6,7 @@
 import { decodeInternalRequest, RequestKind } from '../proto/internal-request.js';
 import { WireError } from '../proto/wire.js';
 import type { Entry } from '../raft/index.js';
-import { farthest, type Timeline, piecesOf } from './catalog.js';
+import { farthest, piecesOf, type Timeline } from './catalog.js';
 import { skipDamage } from './errors.js';
 import { identifiesTimeline } from './known-pieces.js';
 import { EMPTY_REVISION } from './lineage.js';
@@ -23,8 +23,8 @@ const WITHOUT_DATA: ReadonlySet<RequestKind> = new Set([
 ]);
 
 /**
- * Leaves out the histories that have no base, begin where the cluster's previous one ends, and have
- * no write. A cluster's first history may begin empty, or where another cluster ends.
+ * Leaves out the timelines that have no full backup, begin where the cluster's previous one ends, and have
+ * no write. A cluster's first timeline may begin empty, or where another cluster ends.
  */
 export async function withoutIdleTimelines(
   storage: BackupStorage,

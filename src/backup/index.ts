@@ -5,20 +5,17 @@
  * const backup = new Backup(options, { storage: openStorage('file:///backups'), source, clock, logger });
  * backup.start();
  * …
- * const { base, segments } = await planRestore(storage, await readCatalog(storage, clock), { unixMs });
+ * const { full backup, segments } = await planRestore(storage, await readCatalog(storage, clock), { unixMs });
  * ```
  */
 export { Backup, type BackupOptions, MARK_INTERVAL_MS } from './backup.js';
-export { readFullBackup } from './full-backup-file.js';
 export { isSingleObject } from './bucket-object.js';
 export {
   type Chain,
   chainsOf,
   farthest,
-  type Timeline,
   hasKeys,
   hasPiece,
-  timelinesOf,
   listPieces,
   mainLineageOf,
   newestRevisionOf,
@@ -26,9 +23,12 @@ export {
   piecesOf,
   readCatalog,
   segmentsAfter,
+  type Timeline,
+  timelinesOf,
 } from './catalog.js';
 export { BackupError, DamageError, MomentError, skipDamage, WrongKeyError } from './errors.js';
 export { findForeignFiles } from './foreign-files.js';
+export { readFullBackup } from './full-backup-file.js';
 export { type HashRecord, readNewestHash } from './hash-record.js';
 export { withoutIdleTimelines } from './idle-timelines.js';
 export { identifiesTimeline } from './known-pieces.js';
@@ -48,7 +48,7 @@ export {
   type RestorePlan,
 } from './restore-plan.js';
 export { readSegment, type Segment } from './segment.js';
-export type { BackupSource, StoreImage, Provenance, StoreHash } from './source.js';
+export type { BackupSource, Provenance, StoreHash, StoreImage } from './source.js';
 export { readKey } from './storage/encrypted.js';
 export { type OpenRecords, openRecords, openStorage } from './storage/open.js';
 export type { ConditionalRecords, Replacement, VersionedRecord } from './storage/records.js';

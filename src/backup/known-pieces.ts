@@ -10,7 +10,7 @@ import type { BackupSource } from './source.js';
 import type { BackupStorage } from './storage/storage.js';
 
 /**
- * Limit of segments that are searched for an entry that shows to which history of the cluster they
+ * Limit of segments that are searched for an entry that shows to which timeline of the cluster they
  * belong.
  */
 export const COMPARED_SEGMENTS = 16;
@@ -28,7 +28,7 @@ export const identifiesTimeline = ({ type, data }: Entry): boolean =>
 export type OwnEntry = (index: number) => Promise<Entry | undefined>;
 
 /**
- * To which history a backup belongs: to that of this member's log, to another one, or unknown
+ * To which timeline a backup belongs: to that of this member's log, to another one, or unknown
  * because its entries and this member's log do not overlap.
  */
 export type Ownership = 'own' | 'other' | 'unknown';
@@ -37,7 +37,7 @@ export type Ownership = 'own' | 'other' | 'unknown';
 export interface Damage {
   readonly kind: 'missing' | 'unreadable';
   readonly text: string;
-  /** A new base from this entry on replaces what is lost. */
+  /** A new full backup from this entry on replaces what is lost. */
   readonly index: number;
 }
 
@@ -51,7 +51,7 @@ export interface KnownPiecesDependencies {
 }
 
 /**
- * What a member knows about the newest history of its cluster in the backup, whichever member
+ * What a member knows about the newest timeline of its cluster in the backup, whichever member
  * writes it.
  */
 export class KnownPieces {
@@ -64,13 +64,13 @@ export class KnownPieces {
   /** The name of the last known file. */
   #newestName = '';
   timeline = '';
-  /** Whether any history has had a key. */
+  /** Whether any timeline has had a key. */
   hasSeenKeys = false;
-  /** The directory for new files: that of the newest base, or 0 before the first one. */
+  /** The directory for new files: that of the newest full backup, or 0 before the first one. */
   directory = 0;
-  /** The newest base in the history. */
+  /** The newest full backup in the timeline. */
   full: Piece | undefined;
-  /** Total size of the segments since that base. */
+  /** Total size of the segments since that full backup. */
   segmentBytes = 0;
   /** The last segment before damaged ones, whose entries must be saved again. */
   beforeDamage: Piece | undefined;
@@ -85,14 +85,14 @@ export class KnownPieces {
     return this.#segments.at(-1);
   }
 
-  /** The piece with the latest position. */
+  /** The file with the latest position. */
   get last(): Piece | undefined {
     const { lastSegment, full } = this;
     return (lastSegment?.index ?? -1) < (full?.index ?? -1) ? full : lastSegment;
   }
 
   /**
-   * Whether the newest segments do not follow a base, so that they cannot be used until there is a
+   * Whether the newest segments do not follow a full backup, so that they cannot be used until there is a
    * new one.
    */
   get needsFullBackup(): boolean {
@@ -104,13 +104,13 @@ export class KnownPieces {
     return this.full === undefined || this.full.index + 1 < this.#gapEnd;
   }
 
-  /** The name of a new history. It sorts after the previous one, whatever the clocks say. */
+  /** The name of a new timeline. It sorts after the previous one, whatever the clocks say. */
   nextTimeline(unixMs: number): string {
     const lastMs = this.timeline === '' ? 0 : parseTimeName(this.timeline);
     return timeName(Math.max(unixMs, lastMs + 1));
   }
 
-  /** Starts a new history for this member's log. */
+  /** Starts a new timeline for this member's log. */
   begin(timeline: string): void {
     this.#enter(timeline);
     this.#isOwn = true;
@@ -121,7 +121,7 @@ export class KnownPieces {
     this.#gapEnd = index;
   }
 
-  /** Adds a piece. */
+  /** Adds a file. */
   add(piece: Piece): void {
     this.hasSeenKeys ||= piece.revision > EMPTY_REVISION;
     if (piece.timeline < this.timeline) return;
@@ -139,7 +139,7 @@ export class KnownPieces {
     }
   }
 
-  /** Lists the files written since the last call, and determines to which history they belong. */
+  /** Lists the files written since the last call, and determines to which timeline they belong. */
   async refresh(ownEntry: OwnEntry): Promise<Ownership> {
     const { storage, cluster, clock } = this.#dependencies;
     const list = listPieces(storage, clock, cluster, this.#newestName);
@@ -150,7 +150,7 @@ export class KnownPieces {
     return ownership;
   }
 
-  /** In an idle cluster, the replacement of a damaged base has the same index, and a later time. */
+  /** In an idle cluster, the replacement of a damaged full backup has the same index, and a later time. */
   #addFullBackup(full: Piece): void {
     if (full.name <= (this.full?.name ?? '')) return;
     this.full = full;
@@ -203,7 +203,7 @@ export class KnownPieces {
   }
 
   /**
-   * Makes the member save the entries of a damaged segment again, and then a base, which restores
+   * Makes the member save the entries of a damaged segment again, and then a full backup, which restores
    * can use instead.
    */
   #forget(segment: Piece, error: DamageError): void {

@@ -43,7 +43,7 @@ const directoryOf = ({ cluster, timeline }: TimelineName): string =>
 
 export const isUnrelated = (lineage: Lineage | undefined): boolean => lineage?.kind === 'unrelated';
 
-/** Whether both are the main line, or the same unrelated one. */
+/** Whether both are the main lineage, or the same unrelated one. */
 export const isSameLineage = (a = ANY_LINEAGE, b = ANY_LINEAGE): boolean =>
   isUnrelated(a) ? isUnrelated(b) && a.root === b.root : !isUnrelated(b);
 
@@ -91,7 +91,7 @@ export async function readLineage(
 export function unrelatedText(url: string, timeline: string): string {
   const accept = shellLine('etcdutl', 'backup', 'accept', url, `--history=${timeline}`);
   return (
-    `history ${timeline} does not continue the data that was saved before it, so restores and ` +
-    `standbys pass it over. To give up that data for it, run: ${accept}`
+    `timeline ${timeline} does not continue the data that was saved before it, so restores and ` +
+    `standbys skip it. To give up that data for it, run: ${accept}`
   );
 }

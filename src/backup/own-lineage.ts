@@ -2,18 +2,18 @@ import type { Clock } from '../base/clock.js';
 import { errorText } from '../base/errors.js';
 import type { Logger } from '../base/logger.js';
 import { listFullBackups } from './catalog.js';
-import { findSharedTimeline } from './shared-timeline.js';
 import type { KnownPieces, Ownership } from './known-pieces.js';
 import {
   ANY_LINEAGE,
   EMPTY_REVISION,
-  type Lineage,
   isUnrelated,
+  type Lineage,
   readLineage,
   unrelatedText,
   writeLineage,
 } from './lineage.js';
 import { timeName } from './pieces.js';
+import { findSharedTimeline } from './shared-timeline.js';
 import type { BackupSource, Provenance } from './source.js';
 import type { BackupStorage } from './storage/storage.js';
 
@@ -36,7 +36,7 @@ export interface OwnLineageDependencies {
 export class OwnLineage {
   readonly #dependencies: OwnLineageDependencies;
   #provenance: Provenance | undefined;
-  /** The last history that was found to be this member's. */
+  /** The last timeline that was found to be this member's. */
   #own: { readonly timeline: string; readonly lineage: Lineage } | undefined;
 
   constructor(dependencies: OwnLineageDependencies) {
@@ -69,7 +69,7 @@ export class OwnLineage {
     await this.#enter(timeline, await this.#read(timeline));
   }
 
-  /** The line for a new history of this name. */
+  /** The line for a new timeline of this name. */
   async choose(name: string, ownership: Ownership): Promise<Lineage> {
     const { storage, source, known, clock } = this.#dependencies;
     const saved = new Map<string, Lineage>();
@@ -102,7 +102,8 @@ export class OwnLineage {
     const guessed = this.#guess(lineages, ownership);
     const own = isOvertaken && guessed === main ? main : (shown ?? guessed);
     if (own !== undefined && !isUnrelated(own)) {
-      if (own.root === main.root || [own.root, main.root].includes(ANY_LINEAGE.root)) return continued;
+      if (own.root === main.root || [own.root, main.root].includes(ANY_LINEAGE.root))
+        return continued;
     }
     const begun = root !== undefined && root < name ? root : name;
     return { root: own?.root ?? begun, kind: hasData ? 'unrelated' : 'main' };

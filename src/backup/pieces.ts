@@ -3,18 +3,18 @@
  * index file that could be lost:
  *
  * ```
- * <cluster>/<history>/<index>/log-<first index>-<last index>-r<revision>-<time>-<bytes>.gz
- * <cluster>/<history>/<index>/snapshot-<index>-r<revision>-<time>-<bytes>.db
- * <cluster>/<history>/<index>/hash-<index>.json
- * <cluster>/<history>/<zeros>/line-<time>-<kind>
+ * <cluster>/<timeline>/<index>/log-<first index>-<last index>-r<revision>-<time>-<bytes>.gz
+ * <cluster>/<timeline>/<index>/snapshot-<index>-r<revision>-<time>-<bytes>.db
+ * <cluster>/<timeline>/<index>/hash-<index>.json
+ * <cluster>/<timeline>/<zeros>/line-<time>-<kind>
  * ```
  *
- * A segment contains entries of the Raft log. A base contains the whole store after one of them, in
- * the format of `etcdctl snapshot save`. A new history starts when a cluster is restored, because
+ * A segment contains entries of the Raft log. A full backup contains the whole store after one of them, in
+ * the format of `etcdctl snapshot save`. A new timeline starts when a cluster is restored, because
  * the same indexes and revisions then occur again with other content. Its directories keep the lists of
- * files short; each starts with a base. Sorted by name, a base comes after the segments of its
- * directory, so a listing of all files after the last segment also contains a new base. Restores do
- * not need hashes (`hash-record.ts`). For lines, see `line.ts`.
+ * files short; each starts with a full backup. Sorted by name, a full backup comes after the segments of its
+ * directory, so a listing of all files after the last segment also contains a new full backup. Restores do
+ * not need hashes (`hash-record.ts`). For lines, see `lineage.ts`.
  */
 
 /** Smaller differences between clocks are ignored. */
@@ -46,7 +46,7 @@ export interface Piece extends Position {
   readonly timeline: string;
   /** The index in the name of its directory. */
   readonly directory: number;
-  /** For a segment, its first entry; for a base, its index. */
+  /** For a segment, its first entry; for a full backup, its index. */
   readonly first: number;
   readonly sizeBytes: number;
 }
@@ -67,7 +67,7 @@ export function parseTimeName(text: string): number {
   return Date.parse(text.replace(TIME, '$1-$2-$3T$4:$5:$6Z'));
 }
 
-/** Adds the name to a piece. */
+/** Adds the name to a file. */
 export function namedPiece(piece: Omit<Piece, 'name'>): Piece {
   const { cluster, timeline, directory, kind, first, index, revision, unixMs, sizeBytes } = piece;
   const range = kind === 'segment' ? `log-${sortable(first)}` : 'snapshot';

@@ -1,7 +1,7 @@
 import type { Clock } from '../base/clock.js';
+import { ApplyTimes } from './apply-times.js';
 import { MAX_CLOCK_DIFFERENCE_MS, type Position } from './pieces.js';
 import type { BackupSource } from './source.js';
-import { ApplyTimes } from './apply-times.js';
 
 /** Interval at which a member confirms that it has applied all that its cluster has committed. */
 const CONFIRM_INTERVAL_MS = 3000;

@@ -3,12 +3,12 @@ import {
   chainsOf,
   farthest,
   findPiece,
-  type Timeline,
   hasKeys,
   hasPiece,
   mainLineageOf,
   piecesOf,
   segmentsAfter,
+  type Timeline,
 } from './catalog.js';
 import { BackupError, MomentError } from './errors.js';
 import { withoutIdleTimelines } from './idle-timelines.js';
@@ -29,7 +29,7 @@ export interface Moment {
 }
 
 /**
- * The files needed to restore a moment: the segments are applied to the base up to an entry or a
+ * The files needed to restore a moment: the segments are applied to the full backup up to an entry or a
  * revision.
  */
 export interface RestorePlan {
@@ -40,13 +40,13 @@ export interface RestorePlan {
   /** The moment is later than the last saved write. */
   readonly isLate: boolean;
   /**
-   * When the backup continues after that with a new history. The cluster may have been restored in
+   * When the backup continues after that with a new timeline. The cluster may have been restored in
    * the meantime, and written to without a backup.
    */
   readonly nextUnixMs?: number | undefined;
 }
 
-/** A state that the store had at the requested time, and the history that leads to it. */
+/** A state that the store had at the requested time, and the timeline that leads to it. */
 interface End extends Position {
   readonly timeline: Timeline;
 }
@@ -87,7 +87,9 @@ export function lineageAt(
     farthest(piecesOf(timeline), isBefore)?.unixMs ?? 0;
   const [lastWritten] = all.filter(hasKeys).sort((a, b) => writtenMs(b) - writtenMs(a));
   const named = revision === undefined ? lastWritten : all.findLast(hasMoment);
-  return named === undefined ? main : all.filter(({ lineage }) => isSameLineage(lineage, named.lineage));
+  return named === undefined
+    ? main
+    : all.filter(({ lineage }) => isSameLineage(lineage, named.lineage));
 }
 
 const hasRevision = (timeline: Timeline, revision: number): boolean =>
@@ -106,7 +108,7 @@ export async function planRestore(
 ): Promise<RestorePlan> {
   const timelines = lineageAt(all, { unixMs, revision });
   if (!timelines.some(({ fullBackups }) => fullBackups.length > 0)) {
-    throw new BackupError('the backup does not have a base yet');
+    throw new BackupError('the backup does not have a full backup yet');
   }
   if (revision !== undefined) return planToRevision(timelines, revision);
   return planToTime(
@@ -131,7 +133,7 @@ async function planToTime(
   const timeline = timelineAt(storage, timelines, unixMs);
   const known = farthest(piecesOf(timeline), isBefore) as Piece;
   const next: Piece[] = [];
-  // The nearest piece after the known ones.
+  // The nearest file after the known ones.
   let after: Piece | undefined;
   for (const piece of piecesOf(timeline)) {
     if (piece.index <= known.index) continue;
@@ -161,7 +163,7 @@ async function planToTime(
 }
 
 /**
- * Returns when the backup continues after the end of a history; undefined if it does not.
+ * Returns when the backup continues after the end of a timeline; undefined if it does not.
  * @throws BackupError if writes in between are known to be missing, because the backup was away for
  * too long
  */
@@ -189,7 +191,7 @@ async function isBehindLoss(storage: BackupStorage, segment: Piece): Promise<boo
 }
 
 /**
- * The next base in a history or after it. Segments in front of it cannot be restored if there is a
+ * The next full backup in a timeline or after it. Segments in front of it cannot be restored if there is a
  * gap before them.
  */
 function fullBackupAfter(
@@ -198,14 +200,17 @@ function fullBackupAfter(
   { index }: Position,
 ): Piece | undefined {
   const later = timelines.slice(timelines.indexOf(timeline) + 1);
-  return timeline.fullBackups.find((full) => full.index > index) ?? later.flatMap(({ fullBackups }) => fullBackups)[0];
+  return (
+    timeline.fullBackups.find((full) => full.index > index) ??
+    later.flatMap(({ fullBackups }) => fullBackups)[0]
+  );
 }
 
 function withoutWrites(last: Position, next: Position | undefined): BackupError {
   const from = timeText(last.unixMs);
   return new MomentError(({ at }) =>
     next === undefined
-      ? `the writes after ${from} are missing in the backup, and nothing later can be restored without a new base: use ` +
+      ? `the writes after ${from} are missing in the backup, and nothing later can be restored without a new full backup: use ` +
         `that time with ${at}`
       : `the writes between ${from} and ${timeText(next.unixMs)} are missing in the backup: use one of these two times ` +
         `with ${at}`,
@@ -277,7 +282,7 @@ async function endsBeforeReturns(
   const ends: (End | undefined)[] = [];
   const begin = findPiece(newest.timeline, (piece) => piece.unixMs <= unixMs) ?? known;
   // A restored cluster uses the same indexes again, but all that it writes comes after the older
-  // histories.
+  // timelines.
   const afterOlder = { ...begin, first: Infinity, index: Infinity };
   for (const timeline of timelines.slice(0, timelines.indexOf(newest.timeline) + 1)) {
     const isOlder = timeline !== newest.timeline;
@@ -297,7 +302,7 @@ async function endsBeforeReturns(
  * counts as both before and after it.
  */
 function* segmentsBeforeReturns(pieces: Iterable<Piece>, unixMs: number): Generator<Piece> {
-  // Of the later segments that end before the current piece, which can be millions, only the first
+  // Of the later segments that end before the current file, which can be millions, only the first
   // and the newest time count.
   let ended: { readonly first: Piece; readonly newestMs: number } | undefined;
   let others: Piece[] = [];
@@ -332,7 +337,7 @@ async function endBefore(
   );
 }
 
-/** The segments that begin up to a piece, and then that piece. */
+/** The segments that begin up to a file, and then that file. */
 function* piecesUpTo(timeline: Timeline, last: Piece): Generator<Piece> {
   for (const segment of timeline.segments) {
     if (segment.first > last.index) break;
@@ -341,7 +346,7 @@ function* piecesUpTo(timeline: Timeline, last: Piece): Generator<Piece> {
   yield last;
 }
 
-/** The segments that lead from a base to a position; undefined if some are missing. */
+/** The segments that lead from a full backup to a position; undefined if some are missing. */
 function segmentsTo(
   timeline: Timeline,
   full: Piece | undefined,
@@ -376,20 +381,24 @@ function checkTimed(last: Position, segments: readonly Piece[], parts: readonly 
   const after = nearest([...marks, ...segments.filter(isLater)]) as Position;
   throw new MomentError(
     ({ at, revision }) =>
-      `the backup does not tell which writes between ${timeText(last.unixMs)} and ${timeText(after.unixMs)} had been made ` +
+      `the backup does not show which writes between ${timeText(last.unixMs)} and ${timeText(after.unixMs)} had been made ` +
       `by then, because nobody recorded their times: use one of these two times with ${at}, or a revision with ${revision}`,
   );
 }
 
 /**
- * The newest history at a time; if it had no base yet, an older one that was still being written.
+ * The newest timeline at a time; if it had no full backup yet, an older one that was still being written.
  */
-function timelineAt(storage: BackupStorage, timelines: readonly Timeline[], unixMs: number): Timeline {
+function timelineAt(
+  storage: BackupStorage,
+  timelines: readonly Timeline[],
+  unixMs: number,
+): Timeline {
   const isBefore = (position: Position): boolean => position.unixMs <= unixMs;
   const begun = timelines.filter((timeline) => hasPiece(timeline, isBefore));
   const newest = begun.at(-1);
   if (newest === undefined) throw beginsLater(timelines);
-  // Only the index of a base is exact: its time is when it was certainly complete, and writes may
+  // Only the index of a full backup is exact: its time is when it was certainly complete, and writes may
   // have been made meanwhile.
   const hasFullBackup = (timeline: Timeline): boolean => {
     const known = farthest(piecesOf(timeline), isBefore) as Piece;
@@ -407,10 +416,10 @@ function timelineAt(storage: BackupStorage, timelines: readonly Timeline[], unix
 }
 
 function planToRevision(timelines: readonly Timeline[], revision: number): RestorePlan {
-  // A restored cluster can use revisions again; the newest history takes precedence.
+  // A restored cluster can use revisions again; the newest timeline takes precedence.
   const timeline = timelines.findLast((some) => hasRevision(some, revision));
   const full = timeline?.fullBackups.findLast((some) => some.revision <= revision);
-  // The base may not have its last revision yet, so the next segment is always needed.
+  // The full backup may not have its last revision yet, so the next segment is always needed.
   const segments = timeline && segmentsTo(timeline, full, (piece) => piece.revision >= revision);
   if (full === undefined || segments === undefined) throw withoutRevision(timelines, revision);
   return { full, segments, last: undefined, isLate: false };

@@ -39,7 +39,7 @@ class ListedSegment implements Piece {
 }
 
 /**
- * The segments of a history, ascending by first entry. A year can have 15 million, so only the
+ * The segments of a timeline, ascending by first entry. A year can have 15 million, so only the
  * numbers in their names are stored: 48 bytes for each, outside of the heap, instead of about 770.
  * Do not turn the whole list into an array.
  */

@@ -21,10 +21,10 @@ export interface SegmentWriterDependencies {
   readonly logger: Logger;
 }
 
-/** Saves the entries of the member's log, from where the history ends. */
+/** Saves the entries of the member's log, from where the timeline ends. */
 export class SegmentWriter {
   readonly #dependencies: SegmentWriterDependencies;
-  /** All entries up to this one are in that history, or can no longer be saved. */
+  /** All entries up to this one are in that timeline, or can no longer be saved. */
   #saved: { readonly position: Position; readonly timeline: string } | undefined;
   #release: (() => void) | undefined;
   /** The first entry that was lost before it was saved; reset by the next segment. */
@@ -33,7 +33,7 @@ export class SegmentWriter {
    * Since when this member has waited for others to save entries that its own log no longer has.
    */
   #leftSinceMs: number | undefined;
-  /** This member wrote the newest segments, so it saves the bases too. */
+  /** This member wrote the newest segments, so it saves the full backups too. */
   isWriter = false;
   writtenBytes = 0;
 
@@ -41,25 +41,25 @@ export class SegmentWriter {
     this.#dependencies = dependencies;
   }
 
-  /** Whether it has found its position in some history. */
+  /** Whether it has found its position in some timeline. */
   get hasPosition(): boolean {
     return this.#saved !== undefined;
   }
 
-  /** Whether that is the newest history. Another cluster may have begun one of its own. */
+  /** Whether that is the newest timeline. Another cluster may have begun one of its own. */
   get isInNewestTimeline(): boolean {
     return this.#saved?.timeline === this.#dependencies.known.timeline;
   }
 
   /** Continues after what another member, or an earlier process, has saved. */
   continueAfter(end: Position): void {
-    // Entries that were saved in another history must be saved in this one too.
+    // Entries that were saved in another timeline must be saved in this one too.
     if (this.isInNewestTimeline && end.index <= (this.#saved?.position.index ?? -1)) return;
     this.#savedUpTo(end);
     this.isWriter = false;
   }
 
-  /** Writes the first segment of a new history, which identifies it for the other members. */
+  /** Writes the first segment of a new timeline, which identifies it for the other members. */
   async begin(before: Position, lostFrom: number | undefined): Promise<void> {
     this.#lostFrom = lostFrom ?? this.#lostFrom;
     this.#savedUpTo(before);
@@ -136,7 +136,7 @@ export class SegmentWriter {
     const ownership = await known.refresh((index) => entryAt(source, index));
     const { last } = known;
     if (ownership !== 'own') {
-      // The next turn determines which history that is.
+      // The next turn determines which timeline that is.
       this.#saved = undefined;
       return false;
     }

@@ -26,7 +26,7 @@ export interface Segment {
 }
 
 const MARK = 0xff;
-/** The first record, which identifies the history. */
+/** The first record, which identifies the timeline. */
 const ORIGIN = 0xfe;
 /** The size of a record's header: its kind and three numbers. */
 const HEAD_BYTES = 1 + 3 * 8;

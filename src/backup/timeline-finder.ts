@@ -8,7 +8,7 @@ import {
 } from './segment-writer.js';
 import { entryAt } from './source.js';
 
-/** How far back to search for an entry that identifies a new history. */
+/** How far back to search for an entry that identifies a new timeline. */
 const SEARCHED_ENTRIES = 100;
 
 export interface TimelineFinderDependencies extends SegmentWriterDependencies {
@@ -17,14 +17,14 @@ export interface TimelineFinderDependencies extends SegmentWriterDependencies {
 }
 
 /**
- * Finds where the member's log continues the backup: at the end of its history, or in a new one.
+ * Finds where the member's log continues the backup: at the end of its timeline, or in a new one.
  */
 export class TimelineFinder {
   readonly #dependencies: TimelineFinderDependencies;
   readonly #ownEntry: OwnEntry;
-  /** A history that may not belong to this member's log, and since when it has not grown. */
+  /** A timeline that may not belong to this member's log, and since when it has not grown. */
   #unknown = { name: '', sinceMs: 0 };
-  /** Since when the newest history is known to be that of another cluster, and not this member's. */
+  /** Since when the newest timeline is known to be that of another cluster, and not this member's. */
   displacedSinceMs: number | undefined;
   /** When the storage was last listed. */
   listedMs = Number.NEGATIVE_INFINITY;
@@ -36,7 +36,7 @@ export class TimelineFinder {
 
   /**
    * Lists what other members have written, and tells the segment writer where to continue. Returns
-   * false if this member must wait before it writes. Only the first member begins a history before
+   * false if this member must wait before it writes. Only the first member begins a timeline before
    * its entries are `patienceMs` old.
    */
   async find(patienceMs: number): Promise<boolean> {
@@ -120,7 +120,8 @@ export class TimelineFinder {
     const lineage = await ownLineage.choose(name, ownership);
     // Choosing the lineage took several listings. Another member may have begun a timeline
     // meanwhile.
-    if ((await known.refresh(this.#ownEntry)) === 'own' || known.timeline !== timeline) return false;
+    if ((await known.refresh(this.#ownEntry)) === 'own' || known.timeline !== timeline)
+      return false;
     await ownLineage.begin(name, lineage);
     known.begin(name);
     this.displacedSinceMs = undefined;
@@ -139,7 +140,7 @@ export class TimelineFinder {
     return last + 1;
   }
 
-  /** Whether the history has more entries than this cluster has committed, as after a restore. */
+  /** Whether the timeline has more entries than this cluster has committed, as after a restore. */
   async #checkAheadOfCluster(): Promise<boolean> {
     const { source, known } = this.#dependencies;
     const { last } = known;
@@ -147,7 +148,7 @@ export class TimelineFinder {
     return isAhead() && (await source.isCurrent()) && isAhead();
   }
 
-  /** Whether it is worth waiting for the history and this member's log to share an entry. */
+  /** Whether it is worth waiting for the timeline and this member's log to share an entry. */
   #mayOverlapSoon(): boolean {
     const { source, known, recorder, clock } = this.#dependencies;
     if (source.isAlone) return false;
@@ -155,7 +156,7 @@ export class TimelineFinder {
     const name = last?.name ?? timeline;
     if (name !== this.#unknown.name) this.#unknown = { name, sinceMs: clock.nowMs() };
     if (source.position.index === last?.index) {
-      // Nothing has changed since. The next entry will show whether the history is this member's.
+      // Nothing has changed since. The next entry will show whether the timeline is this member's.
       recorder.applyTimes.saved(last.index);
       return true;
     }

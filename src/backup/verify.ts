@@ -1,9 +1,9 @@
 import { dirname } from 'node:path';
 import type { Clock } from '../base/clock.js';
 import { errorText } from '../base/errors.js';
-import { readFullBackup } from './full-backup-file.js';
-import { chainsOf, farthest, type Timeline, piecesOf } from './catalog.js';
+import { chainsOf, farthest, piecesOf, type Timeline } from './catalog.js';
 import { BackupError } from './errors.js';
+import { readFullBackup } from './full-backup-file.js';
 import { isSameLineage } from './lineage.js';
 import type { Piece } from './pieces.js';
 import { readSegment } from './segment.js';
@@ -58,18 +58,21 @@ export async function findDamage(
 /** Whether the cluster has not been restored since. */
 const isNewest = (timeline: Timeline, timelines: readonly Timeline[]): boolean =>
   timelines.findLast(
-    ({ cluster, lineage }) => cluster === timeline.cluster && isSameLineage(lineage, timeline.lineage),
+    ({ cluster, lineage }) =>
+      cluster === timeline.cluster && isSameLineage(lineage, timeline.lineage),
   ) === timeline;
 
 /**
- * A history without a base cannot be restored. That is damage only for the newest one; others were
+ * A timeline without a full backup cannot be restored. That is damage only for the newest one; others were
  * replaced.
  */
 function findUseless(timelines: readonly Timeline[], { damage, outages }: Findings): void {
   for (const timeline of timelines) {
     if (timeline.fullBackups.length > 0) continue;
     const list = isNewest(timeline, timelines) ? damage : outages;
-    list.push(`${timeline.cluster}/${timeline.name} has no base: nothing of it can be restored`);
+    list.push(
+      `${timeline.cluster}/${timeline.name} has no full backup: nothing of it can be restored`,
+    );
   }
 }
 
@@ -80,12 +83,12 @@ interface Outages {
    * saved.
    */
   readonly lostFrom: ReadonlyMap<number, number>;
-  /** Whether the history has the newest state of its cluster. */
+  /** Whether the timeline has the newest state of its cluster. */
   readonly areOfNewest: boolean;
 }
 
 /**
- * Finds entries that are missing since the last history: an outage may have ended with a restart of
+ * Finds entries that are missing since the last timeline: an outage may have ended with a restart of
  * the members.
  */
 function findGapBefore(
@@ -120,7 +123,7 @@ function findGaps(timeline: Timeline, outages: Outages, findings: Findings): voi
 }
 
 /**
- * An outage is damage only if no base follows it, because then the newest state cannot be restored.
+ * An outage is damage only if no full backup follows it, because then the newest state cannot be restored.
  */
 function explainGap(
   { fullBackups }: Timeline,
@@ -140,12 +143,12 @@ function explainGap(
   const outage = `${times} the backup could not be written: ${entries} were never saved`;
   const hasFullBackup = fullBackups.some(({ index }) => index >= next.first - 1);
   if (hasFullBackup || !areOfNewest) outages.push(outage);
-  else damage.push(`${outage}, and without a new base nothing after them can be restored`);
+  else damage.push(`${outage}, and without a new full backup nothing after them can be restored`);
 }
 
 /**
- * Finds directories whose base is missing and whose segments do not follow an older base either.
- * Segments before the first base, and between an outage and the next base, never had one.
+ * Finds directories whose full backup is missing and whose segments do not follow an older full backup either.
+ * Segments before the first full backup, and between an outage and the next full backup, never had one.
  */
 function missingFullBackups(timeline: Timeline): string[] {
   const chains = chainsOf(timeline);

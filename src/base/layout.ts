@@ -1,7 +1,7 @@
 /** Every path in a data directory. Earlier versions and other programs know them: none may change. */
 import { join, resolve } from 'node:path';
 
-/** In the data directory, followed by a time: what a person has set aside on a member's advice. */
+/** In the data directory, followed by a time: what the operator has set aside on a member's advice. */
 export const DAMAGED_MEMBER = 'member.damaged-';
 /** Before the name of a standby's old store. It sorts first, so a salvage prefers a member that was set aside. */
 export const KEPT_STORE = `${DAMAGED_MEMBER}0-`;
@@ -15,7 +15,7 @@ export const STANDBY_STATE = 'state.json';
 export const STANDBY_LOCK = 'lock';
 /** In that directory: asks the follower to release the lock. */
 export const PROMOTION_REQUEST = 'promote';
-/** In that directory, followed by the history and entry of a base: has a backend, and becomes `member`. */
+/** In that directory, followed by the timeline and entry of a full backup: has a backend, and becomes `member`. */
 export const STANDBY_STORE = 'store-';
 /**
  * etcd ignores `member.part` and would start without data. But it takes a data directory with this
@@ -74,7 +74,7 @@ export interface MemberLayout {
 }
 
 export interface Layout extends MemberLayout {
-  /** A data directory with the restore of a first start, until all founders have agreed on it. */
+  /** A data directory with the restore of a first start, until all initial members have agreed on it. */
   readonly initialRestore: string;
   /** The last member that has replaced itself because of its log, or because it had left. */
   readonly replacedMember: string;

@@ -86,7 +86,7 @@ export function listProblemOf(member: MovedMember): string | undefined {
   const others = originalMembers.map((each) => each.name).filter((each) => each !== name);
   const own = newAddresses?.find(({ peerUrls }) => areSameUrls(peerUrls, advertisePeerUrls));
   if (own === undefined || others.includes(own.name)) return unlistedText(name, advertisePeerUrls);
-  // Some founders may have left before the move.
+  // Some initial members may have left before the move.
   if (others.length === 0 || others.some((each) => urlsOf(newAddresses, each))) return undefined;
   return `this member has no data, so --new-addresses must list the members of --initial-cluster by name: it lacks ${others.join(', ')}`;
 }
@@ -99,5 +99,10 @@ export function withOriginalUrls<Member extends MovedMember>(member: Member): Me
   const initialMembers = firstMembers ? numberedMembers(originalMembers, length) : originalMembers;
   const advertisePeerUrls = urlsOf(initialMembers, name);
   if (initialMembers.length !== length || advertisePeerUrls === undefined) return member;
-  return { ...member, initialMembers, firstMembers: firstMembers && originalMembers, advertisePeerUrls };
+  return {
+    ...member,
+    initialMembers,
+    firstMembers: firstMembers && originalMembers,
+    advertisePeerUrls,
+  };
 }

@@ -9,7 +9,7 @@ export interface NamedMember {
 
 /**
  * The first `count` members of the row that begins with `founders`, in their order. Empty unless the
- * founders are such a row, and their hosts are named after them.
+ * initial members are such a row, and their hosts are named after them.
  */
 export function numberedMembers(founders: readonly NamedMember[], count: number): NamedMember[] {
   const [first] = founders.toSorted((a, b) => (a.name < b.name ? -1 : 1));

@@ -29,7 +29,7 @@ const FAILED_STARTS = [
 const LOG_FLAG = /^--?log-(?:format|outputs|level)(?:=|$)/;
 const LOG_VARIABLES = ['ETCD_LOG_FORMAT', 'ETCD_LOG_OUTPUTS', 'ETCD_LOG_LEVEL'];
 
-/** Whether a person started the server on a terminal and has not configured the log. */
+/** Whether the operator started the server on a terminal and has not configured the log. */
 export function isInteractiveStart(
   argv: readonly string[],
   environment: Environment,

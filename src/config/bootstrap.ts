@@ -113,7 +113,7 @@ export function usesDiscovery({ discovery }: Config): boolean {
 }
 
 /**
- * Checks the settings of a member without data before it founds or joins a cluster: its name must be in the
+ * Checks the settings of a member without data before it bootstraps or joins a cluster: its name must be in the
  * list with exactly the peer URLs that it advertises, and no URL may occur twice. If the data directory
  * already has a write-ahead log, these settings are not used.
  *

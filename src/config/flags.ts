@@ -145,7 +145,7 @@ const CLUSTERING = {
   'initial-cluster': text(`default=${LOCAL_PEER}`, 'members of a new cluster: name=url,name=url'),
   'initial-cluster-state': choice(
     ['new', 'existing'],
-    'found a new cluster, or join an existing one',
+    'bootstrap a new cluster, or join an existing one',
   ),
   'initial-cluster-token': text(
     'etcd-cluster',
@@ -331,7 +331,7 @@ const UNSAFE = {
   'force-new-cluster': toggle(false, 'become the only member of a new cluster'),
   'force-new-cluster-once': text(
     '',
-    'the same for one occasion, as a member logs it; may stay set (not in etcd)',
+    'the same, but only once: takes the force token that "status --cluster" prints; may stay set (not in etcd)',
   ),
   'unsafe-no-fsync': toggle(false, 'do not wait for the disk: a crash may lose acknowledged data'),
 };

@@ -1,4 +1,4 @@
-/** A founder's advertised peer URLs may be spelled differently in `--initial-cluster`. */
+/** An initial member's advertised peer URLs may be spelled differently in `--initial-cluster`. */
 import { type Clock, sleep } from '../base/clock.js';
 import { errorText } from '../base/errors.js';
 import type { Logger } from '../base/logger.js';

@@ -78,7 +78,7 @@ export class ClusterRegistry {
   }
 
   /**
-   * Registers this member and waits for the others, without a time limit. Resolves to the founding members in
+   * Registers this member and waits for the others, without a time limit. Resolves to the initial members in
    * the form of `--initial-cluster`.
    * @throws RegistryError if the registry has no cluster size, or the cluster is already full
    */

@@ -26,7 +26,7 @@ export interface SrvDependencies {
 const DEFAULT_PORTS: Readonly<Record<string, string>> = { 'http:': '80', 'https:': '443' };
 
 /**
- * Finds the founding members of a cluster in a domain's SRV records, and returns them in the form of
+ * Finds the initial members of a cluster in a domain's SRV records, and returns them in the form of
  * `--initial-cluster`. The records are `_etcd-server-ssl._tcp` for `https` URLs and `_etcd-server._tcp` for
  * `http`. The record that leads to an advertised URL of this member gets this member's name; the others are
  * numbered.

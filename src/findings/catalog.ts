@@ -82,7 +82,7 @@ export const CATALOG = {
   ),
   backup_damaged: critical(
     'Files of the backup are missing or damaged',
-    'The members save a new base. `etcdutl backup verify` tells which moments are lost.',
+    'The members save a new full backup. `etcdutl backup verify` shows which moments are lost.',
   ),
   backup_conflict: critical(
     "A restore of the backup may not give this cluster's data",

@@ -32,7 +32,7 @@ export class OwnAddress {
     const strange = this.#server.options.advertisePeerUrls.filter(
       (url) => url !== DEFAULT_URL && !urls.includes(url),
     );
-    // A founder may have a name in --initial-cluster, and advertise its address.
+    // An initial member may have a name in --initial-cluster, and advertise its address.
     const known = strange.length > 0 ? await this.#resolve(urls) : [];
     const isKnown = (await this.#resolve(strange)).every((url) => known.includes(url));
     this.#compared = { listed, isKnown };

@@ -41,7 +41,9 @@ export function backupText(backup: BackupState | undefined): string {
     hasFullBackup && behindMs > BACKUP_CURRENT_MS && `${seconds(behindMs)} behind`,
   ];
   const base =
-    fullBackupUnixMs === undefined ? '' : `; last full backup ${new Date(fullBackupUnixMs).toISOString()}`;
+    fullBackupUnixMs === undefined
+      ? ''
+      : `; last full backup ${new Date(fullBackupUnixMs).toISOString()}`;
   return `${states.filter(Boolean).join(', ') || 'up to date'}${base}`;
 }
 

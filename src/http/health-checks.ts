@@ -114,7 +114,7 @@ function backupResult({
   const behind = `${(behindMs / 1000).toFixed(1)} s behind`;
   const problems: string[] = [];
   if (damage !== undefined) problems.push(`it cannot be restored: ${damage}`);
-  else if (!hasFullBackup) problems.push('it has no base yet');
+  else if (!hasFullBackup) problems.push('it has no full backup yet');
   if (failure !== undefined) problems.push(`its location cannot be used: ${failure}`);
   if (conflict !== undefined) problems.push(conflict);
   return problems.length === 0 ? behind : new Warning([behind, ...problems].join('; '));

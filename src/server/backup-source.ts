@@ -1,5 +1,5 @@
 import { dirname } from 'node:path';
-import type { BackupSource, StoreImage, Provenance, Position, StoreHash } from '../backup/index.js';
+import type { BackupSource, Position, Provenance, StoreHash, StoreImage } from '../backup/index.js';
 import type { Clock } from '../base/clock.js';
 import { type MemberLayout, memberLayoutOf } from '../base/layout.js';
 import { formatId } from '../membership/index.js';
@@ -15,7 +15,7 @@ import { DatabaseSnapshot } from './snapshots/database-snapshot.js';
 import type { LogHolds } from './snapshots/index.js';
 import { isForcedRemoval } from './state/log-membership.js';
 
-/** The content of `lineageFile` until the member has a history in a backup. */
+/** The content of `lineageFile` until the member has a timeline in a backup. */
 export const RESTORED = 'restored';
 
 /** The lineage file has twenty bytes, so this is ample. */

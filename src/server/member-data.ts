@@ -29,11 +29,11 @@ export interface RaftLog {
   readonly storage: MemoryStorage;
   readonly memberId: bigint;
   readonly clusterId: bigint;
-  /** The founding members if a new cluster starts now; otherwise empty. */
+  /** The initial members if a new cluster starts now; otherwise empty. */
   readonly bootstrapPeers: readonly BootstrapPeer[];
   /** The other members if this member joins a cluster now; otherwise empty. */
   readonly remotes: readonly ListedMember[];
-  /** The state with which this member has founded its cluster; '' if it has joined one. */
+  /** The state with which this member has bootstrapped its cluster; '' if it has joined one. */
   readonly origin: string;
   /** The configuration and index at which the log starts. */
   readonly confState: ConfState;

@@ -7,7 +7,7 @@ import type { Config } from '../config/index.js';
 import type { Call, PeerNetwork, Standing } from '../peer/index.js';
 import type { Disk } from '../storage/disk.js';
 
-/** A founding member of the cluster. */
+/** A initial member of the cluster. */
 export interface InitialMember {
   readonly name: string;
   readonly peerUrls: readonly string[];
@@ -50,7 +50,7 @@ export const CONFIG_OPTIONS = [
 
 /** The options of a member; see the flags of the same names. */
 export interface ServerOptions extends Pick<Config, (typeof CONFIG_OPTIONS)[number]> {
-  /** The founding members of a new cluster, including this one. Ignored if a log exists. */
+  /** The initial members of a new cluster, including this one. Ignored if a log exists. */
   readonly initialMembers: readonly InitialMember[];
   /** Only with `--cluster-size`; see `InitialClusterOptions`. */
   readonly firstMembers?: readonly InitialMember[] | undefined;

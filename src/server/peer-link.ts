@@ -143,7 +143,7 @@ export class PeerLink {
   async #save(message: Message, database: AsyncIterable<Buffer>): Promise<void> {
     const { from } = message;
     if (this.#takesPart && (await this.#guard?.admitSnapshot(message)) === false)
-      throw new Error('the sender is not known to have the history of this member');
+      throw new Error("the sender is not known to be on this member's timeline");
     this.receivedSnapshots.began(from);
     let isSaved = false;
     try {
@@ -214,7 +214,7 @@ export class PeerLink {
     return this.#transport.activeSinceMs(id) !== undefined;
   }
 
-  /** Since when a member has been reachable, on the monotonic clock; undefined if it is not, or has another history. */
+  /** Since when a member has been reachable, on the monotonic clock; undefined if it is not, or has another timeline. */
   activeSinceMs(id: NodeId): number | undefined {
     return this.isOfOtherHistory(id) ? undefined : this.#transport.activeSinceMs(id);
   }

@@ -363,7 +363,7 @@ export class Replica implements DriverOwner, ApplyObserver {
 
   /**
    * Once other members are reachable, an existing leader would be heard within one or two heartbeats. So most
-   * of the first election timeout can be skipped. A new cluster has no leader yet, so one of its founders starts the first
+   * of the first election timeout can be skipped. A new cluster has no leader yet, so one of its initial members starts the first
    * election at once.
    */
   #advanceTicks(attemptsLeft = TICK_ADVANCE_ATTEMPTS): void {

@@ -9,7 +9,7 @@ const JOINING = 'it asks to join its cluster';
 const ACTIVITIES: Record<Exclude<PlanKind, 'wait' | 'refuse'>, string> = {
   restart: LOADING,
   move: 'it moves to its new addresses',
-  force: 'it leaves the other members, as ordered',
+  force: 'it forces a new cluster without the other members',
   'take-over': "it converts etcd's data",
   found: CREATING,
   join: JOINING,

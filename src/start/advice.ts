@@ -49,10 +49,10 @@ export async function adviceFor(
       'if the quorum is lost for good, run "kvorum status --cluster" beside a member that has data, ' +
       'and start the one that it names with the --force-new-cluster-once that it prints',
     'begin-empty':
-      'to begin empty without the others, start the founders with a new --initial-cluster-token, ' +
+      'to begin empty without the others, start the initial members with a new --initial-cluster-token, ' +
       'and without --auto-replace, --cluster-size and the --initial-restore flags' +
       (start.flags.hasRootPassword
-        ? '; --initial-root-password-file needs all founders, so name only those that run in --initial-cluster'
+        ? '; --initial-root-password-file needs all initial members, so name only those that run in --initial-cluster'
         : ''),
     'restore-all': remedies.includes('restore-all')
       ? restoreAllAdvice(
@@ -66,7 +66,9 @@ export async function adviceFor(
   };
   const advice = remedies.map((remedy) => texts[remedy]);
   if (start.flags.hasRootPassword && remedies.includes('restore-all'))
-    advice.unshift('data that etcdutl restores is not closed by --initial-root-password-file');
+    advice.unshift(
+      'data that etcdutl restores gets no authentication from --initial-root-password-file',
+    );
   // A waiting member is still running, and would keep writing to the moved files.
   return kind === 'refuse' ? advice : ['stop this member before you move its files', ...advice];
 }
@@ -88,14 +90,14 @@ async function lastCopyAdvice(
     initialNames.includes(name);
   const member = isOneOfSeveral ? options : { ...options, initialMembers: [{ name, peerUrls }] };
   const whole = isOneOfSeveral
-    ? 'the cluster (stop all founders, and run it on each, with its name and URLs)'
+    ? 'the cluster (stop all initial members, and run it on each, with its name and URLs)'
     : 'a cluster of one';
   const caution = mayHaveOthers
     ? 'after the following, no member may ever start with its old data, so if one is out of reach, ' +
       `change the token to ${successorToken(initialClusterToken)} in the command and the flags; `
     : '';
   const choice = isOneOfSeveral
-    ? 'all founders need the same file, so give each a copy of the file with the highest revision; '
+    ? 'all initial members need the same file, so give each a copy of the file with the highest revision; '
     : '';
   const aside = asidePath(dataDir, situation.unixMs);
   const file = shellLine(`${aside}.db`);
@@ -147,10 +149,10 @@ function restoreAllAdvice(
     );
   }
   if (!mayOthersHaveData)
-    return `to go on with the backup instead, stop all founders, and on each run: ${restoreLine(source, options, situation)}`;
+    return `to go on with the backup instead, stop all initial members, and on each run: ${restoreLine(source, options, situation)}`;
   const initialClusterToken = successorToken(options.initialClusterToken);
   return (
-    'if the quorum is lost for good and you prefer the backup, stop all members, give the founders ' +
+    'if the quorum is lost for good and you prefer the backup, stop all members, give the initial members ' +
     `the --initial-cluster-token ${initialClusterToken}, which keeps old ` +
     `members out, and on each run: ${restoreLine(source, { ...options, initialClusterToken }, situation)}`
   );

@@ -93,7 +93,9 @@ export class ClusterSearch {
     }
     const { calls = [] } = announcer ?? {};
     await this.#remember(withCalls(this.#remembered, calls, options));
-    const foreign = calls.find(({ clusterId }) => clusterId !== initialClusterOf(options).clusterId);
+    const foreign = calls.find(
+      ({ clusterId }) => clusterId !== initialClusterOf(options).clusterId,
+    );
     if (isFirst && this.#remembered === undefined && foreign !== undefined) {
       const fields = {
         'remote-peer-urls': foreign.peerUrls,

@@ -4,13 +4,13 @@ import type { MemberData } from '../server/member-data.js';
 import type { ServerDependencies, ServerOptions } from '../server/options.js';
 import { KvorumServer } from '../server/server.js';
 import { outdatedAdvice } from './advice.js';
-import { findClusterWithout } from './former-member.js';
 import { BootstrapGate } from './bootstrap-gate.js';
-import { TimelineGuard } from './timeline-guard.js';
-import { rememberCluster } from './known-cluster.js';
 import { forceTokenOf } from './force-token.js';
+import { findClusterWithout } from './former-member.js';
+import { rememberCluster } from './known-cluster.js';
 import { openMemberData } from './open-member.js';
 import { hasHadLeader } from './raft-log.js';
+import { TimelineGuard } from './timeline-guard.js';
 
 const ASK_IF_REMOVED_MS = 1000;
 

@@ -6,13 +6,13 @@
 import { closingRecords } from '../auth/index.js';
 import { timeName } from '../backup/index.js';
 import { layoutOf } from '../base/layout.js';
+import { bootstrapStore, changeStore } from '../recovery/directory/bootstrap-store.js';
 import { NewMember } from '../recovery/directory/new-member.js';
-import { changeStore, bootstrapStore } from '../recovery/directory/bootstrap-store.js';
 import { readInitialPassword } from '../server/services/root-password/initial.js';
 import { initialClusterOf } from '../server/state/initial-cluster.js';
 import { writeSmallFile } from '../storage/write-blocks.js';
 import type { Start } from './context.js';
-import { originWithAuth, EMPTY_ORIGIN } from './facts.js';
+import { EMPTY_ORIGIN, originWithAuth } from './facts.js';
 
 /**
  * Enables authentication in the state that an initial member has prepared, and returns the origin

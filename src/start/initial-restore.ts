@@ -2,13 +2,13 @@ import {
   BackupError,
   type BackupStorage,
   findForeignFiles,
-  type Timeline,
   hasPiece,
   type Moment,
   MomentError,
   newestRevisionOf,
   planRestore,
   readCatalog,
+  type Timeline,
   withoutIdleTimelines,
 } from '../backup/index.js';
 import type { Clock } from '../base/clock.js';
@@ -56,7 +56,7 @@ interface Choice {
   readonly revisionBump: number;
 }
 
-const BEGIN_EMPTY = 'start all founders once without the --initial-restore flags';
+const BEGIN_EMPTY = 'start all initial members once without the --initial-restore flags';
 /** A server has no flag for a revision. */
 const MOMENT_FLAGS = {
   at: '--initial-restore-at',
@@ -195,7 +195,7 @@ export class InitialRestore implements Restorer {
     }
     checkHasFullBackup(all, cluster);
     const { full } = await planRestore(storage, readable.filter(isChosen), moment);
-    // Clients may also have seen the revisions of this cluster's earlier histories.
+    // Clients may also have seen the revisions of this cluster's earlier timelines.
     const seen = [...readable, ...hidden].filter(
       (timeline) => isChosen(timeline) || timeline.cluster === ownCluster,
     );
@@ -245,11 +245,13 @@ export class InitialRestore implements Restorer {
 }
 
 function checkHasFullBackup(all: readonly Timeline[], cluster: string): void {
-  const whole = all.filter(({ fullBackups }) => fullBackups.length > 0).map((timeline) => timeline.cluster);
+  const whole = all
+    .filter(({ fullBackups }) => fullBackups.length > 0)
+    .map((timeline) => timeline.cluster);
   if (whole.includes(cluster)) return;
   const advice = whole.length > 0 ? `set --initial-restore-cluster=${whole.at(-1)}` : BEGIN_EMPTY;
   throw new BackupError(
-    `the backup has writes of cluster ${cluster}, but does not have a base yet. To give them up, ${advice}`,
+    `the backup has writes of cluster ${cluster}, but does not have a full backup yet. To give them up, ${advice}`,
   );
 }
 

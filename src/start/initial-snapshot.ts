@@ -147,10 +147,13 @@ export class InitialSnapshot extends InitialRestore implements Restorer {
     for (const backup of ownBackups) {
       const all = await readCatalog(backup, clock).catch(refuseUnchecked);
       const own = all.filter(({ cluster }) => cluster === this.#ownCluster);
-      if (own.some(({ fullBackups }) => fullBackups.length > 0) && newestRevisionOf(own) > EMPTY_REVISION) {
+      if (
+        own.some(({ fullBackups }) => fullBackups.length > 0) &&
+        newestRevisionOf(own) > EMPTY_REVISION
+      ) {
         return (
           '--backup-url has data of this cluster, which may be newer. To go on with that, start all ' +
-          `founders with ${shellLine(`--initial-restore-url=${backup.url}`)}; to give it up for the ` +
+          `initial members with ${shellLine(`--initial-restore-url=${backup.url}`)}; to give it up for the ` +
           'file, start them with a new --initial-cluster-token'
         );
       }
@@ -177,7 +180,7 @@ export class InitialSnapshot extends InitialRestore implements Restorer {
     const own = await originOf(path, disk);
     if (origin !== undefined && own !== origin) {
       throw new RestoreError(
-        `it is ${own}, but another member has restored ${origin}: give all founders the same file, and restart them`,
+        `it is ${own}, but another member has restored ${origin}: give all initial members the same file, and restart them`,
       );
     }
     const source = { snapshotPath: path, skipHashCheck: !hasDigest, revisionBump: REVISION_STEP };

@@ -45,8 +45,8 @@ import {
   type WholeDirectory,
 } from './facts.js';
 import { votersOf } from './force-new-cluster.js';
-import { announceDamaged, findChangedAddress } from './new-addresses.js';
 import { checkForceToken, forceTokenOf } from './force-token.js';
+import { announceDamaged, findChangedAddress } from './new-addresses.js';
 import { isUnusedBootstrap, reopenLog } from './raft-log.js';
 import { readOwnLog } from './repair/own-log.js';
 import { MissingStoreError, StoreRepair } from './repair/store-repair.js';

@@ -169,7 +169,9 @@ function checkLeadsHere(urls: readonly string[], { log }: Data, start: Start): P
   const caller = start.random.bytes(8).toString('hex');
   start.announcer?.announce({ ...standingOf(log, start.options), caller });
   return withQueries(OLD_ADDRESS_TIMEOUT_MS, start, async (queries) => {
-    const reported = await Promise.all(urls.map((url) => queries.standing(url).catch(() => undefined)));
+    const reported = await Promise.all(
+      urls.map((url) => queries.standing(url).catch(() => undefined)),
+    );
     return reported.some((standing) => standing?.caller === caller);
   });
 }
@@ -215,11 +217,18 @@ export async function askAboutMove(data: Data, start: Start): Promise<Surroundin
   const answers = await withQueries(ASK_TIMEOUT_MS, start, (queries) => {
     const asked = (options.newAddresses ?? []).map(async (listed): Promise<MoveAnswer> => {
       const { peerUrls } = listed;
-      const reported = await Promise.any(peerUrls.map((url) => ask(url, data, options, queries))).catch(
+      const reported = await Promise.any(
+        peerUrls.map((url) => ask(url, data, options, queries)),
+      ).catch(
         (all: AggregateError): Reply => ({ reply: 'silent', problem: errorText(all.errors[0]) }),
       );
       const isOwn = areSameUrls(peerUrls, options.advertisePeerUrls);
-      return { ...listed, ...reported, isOwn, isOld: peerUrls.some((url) => oldUrls.includes(url)) };
+      return {
+        ...listed,
+        ...reported,
+        isOwn,
+        isOld: peerUrls.some((url) => oldUrls.includes(url)),
+      };
     });
     return Promise.all(asked);
   });
@@ -252,7 +261,8 @@ async function ask(
     id: move?.memberId,
   });
   const hasSameList = move?.list === listText(newAddresses);
-  if (move?.isUnderWay && !hasSameList) return answer('other-list', `has --new-addresses=${move.list}`);
+  if (move?.isUnderWay && !hasSameList)
+    return answer('other-list', `has --new-addresses=${move.list}`);
   if (move?.memberId === memberId) return answer('other-list', 'has the data of this same member');
   if (relation === 'other-timeline') {
     // Both are moving. If we have already jumped to a later term and it has not, its data is from
@@ -280,10 +290,15 @@ async function ask(
   if (await queries.fact([url], 'leader').catch(() => undefined)) {
     const update = `kvorum member update ${formatId(memberId)} --peer-urls=${advertisePeerUrls.join()}`;
     const has = `has this member at ${known?.join()}; unless this directory is a copy, run: ${update}`;
-    return answer('other-list', `is in a working cluster that ${known ? has : 'lacks this member'}`);
+    return answer(
+      'other-list',
+      `is in a working cluster that ${known ? has : 'lacks this member'}`,
+    );
   }
   // It has no leader and is not moving, so its address stays the same.
-  return hasSameList ? answer('same-list') : answer('other-list', 'runs without this --new-addresses');
+  return hasSameList
+    ? answer('same-list')
+    : answer('other-list', 'runs without this --new-addresses');
 }
 
 async function withQueries<Result>(

@@ -284,7 +284,8 @@ function planMove(
 /** `peers` are the other voters. */
 function planWithData(directory: WholeDirectory, flags: StartFlags, { peers }: Surroundings): Plan {
   if (!isAskedToForce(directory, flags)) {
-    const remark = '; --force-new-cluster-once is for another occasion, and has no effect';
+    const remark =
+      '; --force-new-cluster-once does not match the end of this log, and has no effect';
     const reason = `this member has data${directory.forceOnce === 'outdated' ? remark : ''}`;
     return { kind: 'restart', reason };
   }
@@ -293,7 +294,7 @@ function planWithData(directory: WholeDirectory, flags: StartFlags, { peers }: S
   const count = `${alive} of the ${peers.length} other members answer`;
   const successor = peers.find(({ hasTakenOver }) => hasTakenOver);
   if (successor === undefined && (alive === 0 || 2 * (alive + own) <= peers.length + own)) {
-    return { kind: 'force', reason: `a new cluster is ordered, and ${count}` };
+    return { kind: 'force', reason: `a new cluster is forced, and ${count}` };
   }
   const lives = successor
     ? `${successor.name} serves a cluster that has gone on without this member`
@@ -375,8 +376,8 @@ function planWithoutData(
   const isAlone = flags.initialNames.length === 1;
   if (isAlone && hasOtherBootstrap) {
     return refuse(
-      'this member has not yet founded the cluster of its first start: repeat the ' +
-        '--initial-cluster of then, or empty its data directory to found a cluster of one',
+      'this member has not yet bootstrapped the cluster of its first start: repeat the ' +
+        '--initial-cluster of that start, or empty its data directory to bootstrap a cluster of one',
     );
   }
   const overrides: Remedy[] = ['begin-empty', ...fromBackup];
@@ -387,7 +388,7 @@ function planWithoutData(
     const whom = silent.map(
       ({ name, namedBy, problem }) => `${name} (in the ${namedBy}: ${problem})`,
     );
-    const reason = `${WAITS_FOR} ${whom.join(', ')}: a cluster is founded only when all answer`;
+    const reason = `${WAITS_FOR} ${whom.join(', ')}: a cluster is bootstrapped only when all answer`;
     // Without a sign of an earlier cluster, this is a normal first start.
     const hasRun =
       backup === 'saved' ||
@@ -400,10 +401,10 @@ function planWithoutData(
   const rivals = peers.filter(({ bootstrapsOther }) => bootstrapsOther).map(({ name }) => name);
   if (rivals.length > 0) {
     const reason = `this member has no data, nor has ${rivals.join(', ')}, with another --initial-cluster`;
-    return waitForMembers(`${reason}: only one of them may found the cluster`, ...overrides);
+    return waitForMembers(`${reason}: only one of them may bootstrap the cluster`, ...overrides);
   }
   if (backupProblem !== '') {
-    return wait(`${WAITS_FOR} the backup to tell its members: ${backupProblem}`, ...overrides);
+    return wait(`${WAITS_FOR} the list of members in the backup: ${backupProblem}`, ...overrides);
   }
   if (isAlone && peers.length === 0 && witnessed.length > 0) {
     return waitForMembers(
@@ -445,7 +446,7 @@ function planAgreement(flags: StartFlags, surroundings: Surroundings, prepared: 
   if (prepared !== '' && behind.length === 0) {
     if (prepared === EMPTY_ORIGIN) return bootstrapEmpty(surroundings);
     const data = plainOrigin(prepared);
-    const restored = { reason: `all founders have restored ${data}` };
+    const restored = { reason: `all initial members have restored ${data}` };
     if (data === prepared) return { kind: 'found-restored', ...restored };
     const plan = data === EMPTY_ORIGIN ? bootstrapEmpty(surroundings) : restored;
     return { ...plan, kind: 'found-closed', reason: `${plan.reason}; authentication is on` };
@@ -470,7 +471,7 @@ function planAgreement(flags: StartFlags, surroundings: Surroundings, prepared: 
   if (flags.hasRootPassword !== (origin !== lead.origin)) {
     return hindered(
       `begins ${flags.hasRootPassword ? 'without' : 'with'} --initial-root-password-file: set that on ` +
-        'all founders, and start them with empty data directories',
+        'all initial members, and start them with empty data directories',
     );
   }
   if (origin === EMPTY_ORIGIN) {

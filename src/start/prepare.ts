@@ -12,12 +12,12 @@ import { type InitialCluster, initialClusterOf } from '../server/state/initial-c
 import { restoreState } from '../server/state/state.js';
 import { assertNotInUse } from '../storage/backend/index.js';
 import { writeSmallFile } from '../storage/write-blocks.js';
-import { enableInitialAuth } from './initial-auth.js';
 import { announceOrigin } from './cluster-search.js';
 import type { Start } from './context.js';
 import { EMPTY_ORIGIN, type Surroundings } from './facts.js';
 import { forceNewCluster } from './force-new-cluster.js';
 import { beginRestoredTimeline, distantTerm, jumpToTerm } from './identity.js';
+import { enableInitialAuth } from './initial-auth.js';
 import { closeDirectory, type Inspected, type OpenBackend, type OpenFiles } from './inspect.js';
 import { type Joining, joinCluster } from './join.js';
 import { listedDestination, loggedDestination } from './new-addresses.js';
@@ -101,7 +101,8 @@ async function prepareBlank(
   start: Start,
 ): Promise<Prepared> {
   const { options, layout, disk, restorer, queries, logger, progress } = start;
-  if (kind === 'found') return await beginMember(initialClusterOf(options), 'bootstraps', opened, start);
+  if (kind === 'found')
+    return await beginMember(initialClusterOf(options), 'bootstraps', opened, start);
   if (kind === 'join')
     return await beginMember(await joinCluster(options, queries, logger), 'joins', opened, start);
   if (kind === 'found-restored' || kind === 'found-closed') {

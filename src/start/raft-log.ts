@@ -6,11 +6,11 @@ import { EMPTY_CONF_STATE, MemoryStorage } from '../raft/index.js';
 import type { MemberData, RaftLog } from '../server/member-data.js';
 import { decodeMetadata, encodeMetadata } from '../server/replication/log-metadata.js';
 import {
+  bootstrapPeersOf,
   changedSizeOf,
   type InitialCluster,
   type InitialClusterOptions,
   initialClusterOf,
-  bootstrapPeersOf,
 } from '../server/state/initial-cluster.js';
 import { readWholeFile } from '../storage/disk.js';
 import {

@@ -9,8 +9,8 @@ import {
 import { BootstrapError } from '../server/errors.js';
 import type { ServerOptions } from '../server/options.js';
 import { initialClusterOf } from '../server/state/initial-cluster.js';
-import type { Surroundings } from './facts.js';
 import { confirmWithQuorum } from './bootstrap-gate.js';
+import type { Surroundings } from './facts.js';
 import { checkVersions, findByUrls, type Joining, type JoinOptions, joinCluster } from './join.js';
 import { checkAcknowledged, hasPublished, notListedError, usedIdError } from './used-id.js';
 
@@ -47,7 +47,9 @@ export async function rejoin(
   const { knownClusterIds = [] } = options;
   const listOwnCluster = async (): Promise<ListedCluster> => {
     const listed = await queries.members(url);
-    const isOwn = [initialClusterOf(options).clusterId, ...knownClusterIds].includes(listed.clusterId);
+    const isOwn = [initialClusterOf(options).clusterId, ...knownClusterIds].includes(
+      listed.clusterId,
+    );
     if (isOwn || initialClusterState === 'existing') return listed;
     throw new PeerRequestError(`it belongs to another cluster, ${formatId(listed.clusterId)}`);
   };
@@ -74,7 +76,8 @@ export async function rejoin(
     if (asBefore !== undefined) return asBefore;
     const { message } = old ? usedIdError(old) : notListedError({ name, peerUrls: ownUrls });
     const isOfFlags =
-      initialClusterState === 'existing' || listed.clusterId === initialClusterOf(options).clusterId;
+      initialClusterState === 'existing' ||
+      listed.clusterId === initialClusterOf(options).clusterId;
     throw new BootstrapError(
       isOfFlags
         ? message

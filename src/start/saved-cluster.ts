@@ -3,15 +3,15 @@ import {
   BackupError,
   type BackupStorage,
   farthest,
-  type Timeline,
   type Piece,
   piecesOf,
   planRestore,
   REVISION_STEP,
-  readFullBackup,
   readCatalog,
+  readFullBackup,
   readSegment,
   skipDamage,
+  type Timeline,
   timeName,
   WrongKeyError,
 } from '../backup/index.js';
@@ -44,7 +44,8 @@ const MAX_SEARCHED_TIMELINES = 3;
 const DEFAULT_PEER_URL = 'http://localhost:2380';
 const DEFAULT_CLIENT_URL = 'http://localhost:2379';
 
-export type AddressOptions = InitialClusterOptions & Partial<Pick<ServerOptions, 'advertiseClientUrls'>>;
+export type AddressOptions = InitialClusterOptions &
+  Partial<Pick<ServerOptions, 'advertiseClientUrls'>>;
 
 type SavedMember = MemberAddress & { readonly clientUrls: readonly string[] };
 
@@ -173,7 +174,9 @@ async function membersAtEnd(
     damage ??= error;
   };
   for (const full of timeline.fullBackups.toReversed()) {
-    const read = await membersOfFullBackup(storage, full, scratchDirectory, dependencies).catch(skip);
+    const read = await membersOfFullBackup(storage, full, scratchDirectory, dependencies).catch(
+      skip,
+    );
     if (read === undefined) continue;
     [members, fullIndex] = [read, full.index];
     break;

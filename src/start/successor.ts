@@ -1,5 +1,5 @@
 /** Finds a cluster that has replaced this one under a new id. */
-import { farthest, type Timeline, mainLineageOf, piecesOf, timeName } from '../backup/index.js';
+import { farthest, mainLineageOf, piecesOf, type Timeline, timeName } from '../backup/index.js';
 import { formatId } from '../membership/index.js';
 import { isBumpedFrom } from '../recovery/backup/revision-bump.js';
 import { type InitialClusterOptions, initialClusterOf } from '../server/state/initial-cluster.js';
@@ -29,6 +29,8 @@ export function findSuccessor(
   if (end === undefined) return undefined;
   return all.findLast(({ cluster, name, lineage, fullBackups: [full] }) => {
     if (cluster === own || name <= timeName(end.unixMs) || full === undefined) return false;
-    return cluster === restored || (lineage?.kind === 'promoted' && isBumpedFrom(end.revision, full));
+    return (
+      cluster === restored || (lineage?.kind === 'promoted' && isBumpedFrom(end.revision, full))
+    );
   })?.cluster;
 }

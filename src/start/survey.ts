@@ -8,7 +8,7 @@ import { hasTakenOver, identify, type OwnData } from './identity.js';
 import type { Inspected } from './inspect.js';
 import { findByUrls } from './join.js';
 import { askAboutMove, askForOriginal, checkInPlace, finderOf } from './new-addresses.js';
-import { isBeyondSize, isAskedToForce, mayReplaceItself } from './plan.js';
+import { isAskedToForce, isBeyondSize, mayReplaceItself } from './plan.js';
 
 /**
  * Asks peers, backup and witness, but only the questions that the plan for this directory needs.

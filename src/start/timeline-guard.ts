@@ -14,8 +14,8 @@ import {
   type Identified,
   identify,
   isNear,
-  MIN_TERM_JUMP,
   lacksEntries,
+  MIN_TERM_JUMP,
   type OwnData,
   readLandmark,
 } from './identity.js';
@@ -347,7 +347,7 @@ export class TimelineGuard implements MessageGuard {
     const { history, landmarks } = standing;
     const isOther = relation === 'other-timeline';
     if (isOther && !known.isOther) {
-      logger.warn('ignoring a member whose data is of another history', {
+      logger.warn('ignoring a member whose data is from another timeline', {
         'remote-peer-id': formatId(member.id),
         'remote-peer-urls': member.peerUrls,
       });

@@ -3,10 +3,10 @@ import test from 'node:test';
 import {
   type BackupStorage,
   findDamage,
-  type Timeline,
   planRestore,
   readCatalog,
   readSegment,
+  type Timeline,
 } from '../../src/backup/index.js';
 import { EncryptedStorage } from '../../src/backup/storage/encrypted.js';
 import { systemClock } from '../../src/base/clock.js';
@@ -263,7 +263,7 @@ test('as long as the whole store is not there, the backup is behind, and a later
   assert.ok(member.backup.behindMs > 60_000);
   const check = { clock: systemClock, onRead: () => {} };
   const { damage } = await findDamage(storage, await readCatalog(storage, systemClock), check);
-  assert.match(damage.join(), /^c1.* has no base: nothing of it can be restored$/);
+  assert.match(damage.join(), /^c1.* has no full backup: nothing of it can be restored$/);
   storage.takesBases = true;
   const again = new SavedMember(storage, log);
   await live([again], 40_000);
@@ -462,7 +462,10 @@ test('a cluster is not saved again and again if its last write came between a lo
   const { fullBackups } = member;
   member.clock.advance(3_600_000);
   await live([member], 5000);
-  assert.ok(member.fullBackups <= fullBackups + 1, `${member.fullBackups - fullBackups} whole stores`);
+  assert.ok(
+    member.fullBackups <= fullBackups + 1,
+    `${member.fullBackups - fullBackups} whole stores`,
+  );
 });
 
 test('no entry is missing between the segments before a base and those after it', async () => {

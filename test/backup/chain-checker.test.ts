@@ -5,8 +5,8 @@ import { writeHash } from '../../src/backup/hash-record.js';
 import {
   type BackupStorage,
   planRestore,
-  readFullBackup,
   readCatalog,
+  readFullBackup,
   readNewestHash,
   readSegment,
 } from '../../src/backup/index.js';

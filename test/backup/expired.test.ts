@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { FullBackupWriter } from '../../src/backup/full-backup-writer.js';
 import { listFullBackups } from '../../src/backup/catalog.js';
 import { expiredFiles } from '../../src/backup/expired.js';
+import { FullBackupWriter } from '../../src/backup/full-backup-writer.js';
 import {
   type BackupStorage,
   planRestore,

@@ -25,13 +25,13 @@ const dice = new Dice(seed);
 /** Writes for a random time, then kills the member; everything that clients were told before. */
 async function writeAndKill(member: Member, url: string, round: number): Promise<Write[]> {
   const client = new EtcdClient(member.clientAddress);
-  const timeline: Write[] = [];
+  const history: Write[] = [];
   const writing = Array.from({ length: WRITERS }, (_, writer) =>
-    writeUntilGone(client, `${round}/${writer}`, timeline),
+    writeUntilGone(client, `${round}/${writer}`, history),
   );
   // Twice, so that there are times between a saved write and the backup's end.
-  await untilNextSaved(url, timeline);
-  await untilNextSaved(url, timeline);
+  await untilNextSaved(url, history);
+  await untilNextSaved(url, history);
   // The moment of the kill is random on purpose.
   await new Promise((resolve) =>
     setTimeout(resolve, dice.below(sized({ quick: 1000, full: 7000 }))),
@@ -39,7 +39,7 @@ async function writeAndKill(member: Member, url: string, round: number): Promise
   await member.kill();
   await Promise.all(writing);
   client.close();
-  return timeline;
+  return history;
 }
 
 /** Restores a moment and compares it with what clients know of it; returns its revision. */
@@ -47,7 +47,7 @@ async function restoreAndCompare(
   context: TestContext,
   url: string,
   dataDirectory: string,
-  timeline: readonly Write[],
+  history: readonly Write[],
   ...moment: string[]
 ): Promise<number> {
   const result = await etcdutl('backup', 'restore', url, `--data-dir=${dataDirectory}`, ...moment);
@@ -59,7 +59,7 @@ async function restoreAndCompare(
   client.close();
   await member.kill();
   rmSync(dataDirectory, { recursive: true });
-  assertAsKnown(kvs, timeline, restored);
+  assertAsKnown(kvs, history, restored);
   return restored;
 }
 
@@ -71,28 +71,28 @@ test('what a killed member has left in its backup is what clients know', async (
   // The log is cut all the time: after a start the backup has to go on from its files.
   const flags = ['--snapshot-count=100', '--snapshot-catchup-entries=10'];
   const member = await startMember(context, { flags: [`--backup-url=${url}`, ...flags] });
-  const timeline: Write[] = [];
+  const history: Write[] = [];
   for (let round = 0; round < ROUNDS; round++) {
     if (!member.isRunning) await member.start();
-    timeline.push(...(await writeAndKill(member, url, round)));
+    history.push(...(await writeAndKill(member, url, round)));
     const dataDirectory = join(directory, 'restored');
-    const newest = await restoreAndCompare(context, url, dataDirectory, timeline);
-    assertOfTime(timeline, newest, Date.now());
+    const newest = await restoreAndCompare(context, url, dataDirectory, history);
+    assertOfTime(history, newest, Date.now());
 
     const [{ full, end } = assert.fail()] = await savedChains(url);
     const revision = dice.between(full.revision, end.revision);
     const byRevision = `--revision=${revision}`;
     assert.equal(
-      await restoreAndCompare(context, url, dataDirectory, timeline, byRevision),
+      await restoreAndCompare(context, url, dataDirectory, history, byRevision),
       revision,
     );
     // Also one at which no member was alive.
-    const firstSavedMs = timeline.find(({ savedMs }) => savedMs)?.savedMs ?? assert.fail();
+    const firstSavedMs = history.find(({ savedMs }) => savedMs)?.savedMs ?? assert.fail();
     const unixMs = dice.between(firstSavedMs, end.unixMs);
     const at = `--at=${new Date(unixMs).toISOString()}`;
     assertOfTime(
-      timeline,
-      await restoreAndCompare(context, url, dataDirectory, timeline, at),
+      history,
+      await restoreAndCompare(context, url, dataDirectory, history, at),
       unixMs,
     );
   }

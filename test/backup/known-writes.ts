@@ -20,7 +20,7 @@ export interface Write {
 export async function writeUntilGone(
   client: EtcdClient,
   key: string,
-  timeline: Write[],
+  history: Write[],
   pauseMs = sized({ quick: 40, full: 0 }),
 ): Promise<void> {
   for (let count = 0; ; count++) {
@@ -29,9 +29,9 @@ export async function writeUntilGone(
     const sentMs = Date.now();
     try {
       const revision = await client.put(key, value);
-      timeline.push({ key, value, revision, sentMs });
+      history.push({ key, value, revision, sentMs });
     } catch {
-      timeline.push({ key, value, revision: undefined, sentMs });
+      history.push({ key, value, revision: undefined, sentMs });
       return;
     }
   }
@@ -40,12 +40,12 @@ export async function writeUntilGone(
 /** Waits until the backup has a write that is yet to be sent, and notes that. Returns the time. */
 export async function untilNextSaved(
   url: string,
-  timeline: readonly Write[],
+  history: readonly Write[],
   variables: NodeJS.ProcessEnv = {},
 ): Promise<number> {
   const startMs = Date.now();
   const write = await waitUntil('a write', () =>
-    timeline.find(({ sentMs, revision }) => sentMs > startMs && revision !== undefined),
+    history.find(({ sentMs, revision }) => sentMs > startMs && revision !== undefined),
   );
   await untilSaved(url, write.revision ?? assert.fail(), undefined, variables);
   write.savedMs = Date.now();
@@ -56,12 +56,12 @@ export async function untilNextSaved(
  * The state of a time has all that was saved by then, and nothing that was sent later. How soon a
  * write is saved depends on the machine: backup.slow.test.ts shows that in virtual time.
  */
-export function assertOfTime(timeline: readonly Write[], restored: number, unixMs: number): void {
-  const saved = timeline.filter(({ savedMs = Infinity }) => savedMs <= unixMs);
+export function assertOfTime(history: readonly Write[], restored: number, unixMs: number): void {
+  const saved = history.filter(({ savedMs = Infinity }) => savedMs <= unixMs);
   assert.notEqual(saved.length, 0, 'nothing is known of that time');
   const missing = saved.find(({ revision = 0 }) => revision > restored);
   assert.equal(missing, undefined, 'a write from before that time is missing');
-  const later = timeline.find(
+  const later = history.find(
     ({ sentMs, revision = Infinity }) => sentMs > unixMs && revision <= restored,
   );
   assert.equal(later, undefined, 'a write from after that time is there');
@@ -70,12 +70,12 @@ export function assertOfTime(timeline: readonly Write[], restored: number, unixM
 /** What was restored must be what the writers know of that revision. */
 export function assertAsKnown(
   kvs: readonly Pick<KeyValue, 'key' | 'value'>[],
-  timeline: readonly Write[],
+  history: readonly Write[],
   restored: number,
 ): void {
   const found = new Map(kvs.map(({ key, value }) => [key.toString(), value.toString()]));
-  for (const key of new Set(timeline.map((known) => known.key))) {
-    const writes = timeline.filter((known) => known.key === key);
+  for (const key of new Set(history.map((known) => known.key))) {
+    const writes = history.filter((known) => known.key === key);
     const expected = writes.findLast(({ revision = Infinity }) => revision <= restored);
     const inDoubt = writes.find(({ revision }) => revision === undefined);
     const value = found.get(key);

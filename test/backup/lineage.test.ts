@@ -20,7 +20,12 @@ import { live, MemoryStorage, SavedMember, SharedLog, savedRanges } from './save
 let startedMs = 0;
 
 /** A cluster of one, started after all earlier ones, that has saved some writes. */
-async function saved(storage: BackupStorage, provenance: Provenance, writes: number, firstIndex = 1) {
+async function saved(
+  storage: BackupStorage,
+  provenance: Provenance,
+  writes: number,
+  firstIndex = 1,
+) {
   startedMs += HOUR_MS;
   const log = new SharedLog(`${startedMs}`);
   log.provenance = provenance;
@@ -211,7 +216,7 @@ test('a founder whose first history was abandoned continues the next one after a
   }
 });
 
-/** A founder's note until it has seen the history that another founder has begun. */
+/** An initial member's note until it has seen the history that another initial member has begun. */
 const FOUNDERS_NOTE: Provenance = { root: '20991231T000000.000Z' };
 
 /** Saves 60 writes, in more segments than a member compares at the end of a history. */
@@ -269,7 +274,10 @@ test('a forced member finds its history behind that of another cluster', async (
 test('a forced member of a cluster that came back empty stays in that line', async () => {
   const storage = new MemoryStorage();
   await saved(storage, 'bootstrapped', 20);
-  await live([survivorOf(storage, await savedInSegments(storage, 'bootstrapped'), 30, 'unknown')], 3000);
+  await live(
+    [survivorOf(storage, await savedInSegments(storage, 'bootstrapped'), 30, 'unknown')],
+    3000,
+  );
   const [, empty, forced] = await readCatalog(storage, systemClock);
   assert.equal(forced?.lineage?.kind, 'unrelated');
   assert.deepEqual([forced.lineage, await restored(storage)], [empty?.lineage, 20]);

@@ -49,19 +49,19 @@ async function killWriter(
 async function writeAndKill(
   members: readonly Member[],
   round: number,
-  timeline: Write[],
+  history: Write[],
   environment: Record<string, string>,
 ): Promise<number> {
   const clients = members.map((member) => new EtcdClient(member.clientAddress));
   const writing = clients.map((client, writer) =>
-    writeUntilGone(client, `${round}/${writer}`, timeline),
+    writeUntilGone(client, `${round}/${writer}`, history),
   );
-  const firstSavedMs = await untilNextSaved(URL, timeline, environment);
+  const firstSavedMs = await untilNextSaved(URL, history, environment);
   // The moments of both kills are random on purpose.
   await sleep(dice.below(LONGEST_LIFE_MS));
   await killWriter(members, clients);
   const unixMs = dice.between(firstSavedMs, Date.now());
-  await untilNextSaved(URL, timeline, environment);
+  await untilNextSaved(URL, history, environment);
   await sleep(dice.below(LONGEST_LIFE_MS));
   await Promise.all(members.map((member) => member.kill()));
   await Promise.all(writing);
@@ -151,22 +151,22 @@ test('three members are lost with their disks, and restored from a bucket', asyn
   const environment = await startS3Server(context);
   if (environment === undefined) return;
   const cluster = new Cluster(context, await freePorts(2 * NAMES.length), environment);
-  let timeline: Write[] = [];
+  let history: Write[] = [];
   for (let round = 0; round < ROUNDS; round++) {
-    const unixMs = await writeAndKill(await cluster.start(), round, timeline, environment);
+    const unixMs = await writeAndKill(await cluster.start(), round, history, environment);
     cluster.loseDisks();
 
     const revision = await cluster.restore();
-    assertOfTime(timeline, revision, Date.now());
+    assertOfTime(history, revision, Date.now());
 
     const past = await cluster.lookBack(unixMs);
-    assertAsKnown(past.kvs, timeline, past.revision);
-    assertOfTime(timeline, past.revision, unixMs);
-    timeline = timeline.filter((write) => (write.revision ?? 0) <= revision);
+    assertAsKnown(past.kvs, history, past.revision);
+    assertOfTime(history, past.revision, unixMs);
+    history = history.filter((write) => (write.revision ?? 0) <= revision);
   }
   const [restored] = await cluster.start();
   const client = new EtcdClient(restored?.clientAddress ?? '');
   context.after(() => client.close());
-  assertAsKnown((await client.range('')).kvs, timeline, Number.MAX_SAFE_INTEGER);
+  assertAsKnown((await client.range('')).kvs, history, Number.MAX_SAFE_INTEGER);
   assert.ok((await client.put('on', 'it goes')) > 1_000_000_000);
 });

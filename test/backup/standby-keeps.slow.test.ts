@@ -145,7 +145,7 @@ test('a standby keeps the data of a lost member', async (t) => {
 
   await t.test('until a person runs the printed command, and the next store is whole', async () => {
     const [, command = ''] = /run: etcdutl (.*)/.exec((await moved.follow()).warning ?? '') ?? [];
-    assert.match((await etcdutl('backup', 'accept', url, '--history=1')).stderr, /no history "1"/);
+    assert.match((await etcdutl('backup', 'accept', url, '--history=1')).stderr, /no timeline "1"/);
     assert.equal((await etcdutl(...command.split(' '))).exitCode, 0);
     const removeTree = (path: string): Promise<void> => {
       // The file of the base goes when the store is made.

@@ -69,16 +69,16 @@ describe('a standby', { concurrency: 3 }, () => {
     const { url, member, client } = await startSaved(t);
     await client.call(Lease.methods.leaseGrant, { ttl: 600, id: 7n });
     const dataDirectory = temporaryDirectory(t);
-    const timeline: Write[] = [];
-    const writing = writeUntilGone(client, 'load', timeline);
+    const history: Write[] = [];
+    const writing = writeUntilGone(client, 'load', history);
     const follower = follow(t, url, dataDirectory);
     await untilFollowed(dataDirectory, 10);
     await client.call(KV.methods.compact, { revision: 5 });
 
     const refused = await promote(url, dataDirectory);
     assert.match(refused.stderr, /still writes to the backup: stop it first.* add --force/);
-    await untilFollowed(dataDirectory, timeline.at(-1)?.revision ?? assert.fail());
-    await untilNextSaved(url, timeline);
+    await untilFollowed(dataDirectory, history.at(-1)?.revision ?? assert.fail());
+    await untilNextSaved(url, history);
     await member.kill();
     await writing;
 
@@ -87,12 +87,12 @@ describe('a standby', { concurrency: 3 }, () => {
     assert.equal((await follower.end()).exitCode, 0);
     assert.deepEqual(readdirSync(dataDirectory), ['member']);
     assert.match(readFileSync(join(dataDirectory, 'member/snap/db'), 'utf8'), /a member of kvorum/);
-    assertOfTime(timeline, revision, Date.now());
+    assertOfTime(history, revision, Date.now());
 
     const promoted = await startMember(t, { dataDirectory });
     assert.doesNotMatch(promoted.output, /reading all records/);
     const next = connect(t, promoted);
-    assertAsKnown((await next.range('load')).kvs, timeline, revision);
+    assertAsKnown((await next.range('load')).kvs, history, revision);
     assert.equal(await next.put('on', 'it goes'), revision + BUMP + 1);
     await assert.rejects(
       next.call(KV.methods.range, { key: Buffer.from('a'), revision }),
@@ -177,7 +177,7 @@ describe('a standby', { concurrency: 3 }, () => {
     mkdirSync(directory);
     assert.match(
       (await promote(url, dataDirectory)).stderr,
-      /no files of the history.* add --force/,
+      /no files of the timeline.* add --force/,
     );
     assert.equal((await promote(url, dataDirectory, '--force')).exitCode, 0);
     const next = connect(t, await startMember(t, { dataDirectory }));

@@ -29,7 +29,7 @@ test('a backup is not whole while there is no base after an outage', async () =>
   const { damage } = await check(storage);
   assert.match(
     damage.join(),
-    /: entries 21 to 40 were never saved, and without a new base nothing after/,
+    /: entries 21 to 40 were never saved, and without a new full backup nothing after/,
   );
   await saveBase(storage, 50);
   const { damage: noDamage, outages } = await check(storage);

@@ -157,7 +157,7 @@ export async function losses(namespace: Namespace): Promise<void> {
     });
     for (const uid of await uids()) assert.ok(!old.includes(uid), 'a claim has survived');
   };
-  // Pod 0 has founded the cluster, and must not do so again.
+  // Pod 0 has bootstrapped the cluster, and must not do so again.
   await lose('lose one volume', [0]);
   await lose('lose two volumes', [0, 2], () => continueWithSurvivor(namespace, `${NAME}-1`));
   await lose('lose all volumes', [0, 1, 2]);

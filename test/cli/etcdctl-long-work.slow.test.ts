@@ -1,4 +1,4 @@
-/** Commands that take a while: what they say at the end, and what a person at a terminal sees meanwhile. */
+/** Commands that take a while: what they say at the end, and what the operator at a terminal sees meanwhile. */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
@@ -8,7 +8,7 @@ import { EtcdClient } from '../support/etcd-client.js';
 import { type Member, startMember } from '../support/member.js';
 
 interface Settings {
-  /** Whether a person looks at standard error. */
+  /** Whether the operator looks at standard error. */
   readonly showsProgress: boolean;
   /** When they press Ctrl-C; never if not given. */
   readonly interruptAfterMs?: number;

@@ -1,4 +1,4 @@
-/** `bin/kvorum`: all programs under one name, and what a person on a terminal is told. */
+/** `bin/kvorum`: all programs under one name, and what the operator on a terminal is told. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,4 +1,4 @@
-/** While a founder is missing, the cluster has only a placeholder for its version. */
+/** While an initial member is missing, the cluster has only a placeholder for its version. */
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';

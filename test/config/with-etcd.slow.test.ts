@@ -106,7 +106,10 @@ test('URLs that are the same address for etcd are so here', options, async (t) =
     ];
     const error = errorOf(restorer, 'snapshot', 'restore', 'none.db', '--data-dir=new', ...flags);
     const config = defaultConfig({ initialCluster, initialAdvertisePeerUrls: advertised });
-    const ours = await verifyInitialMember(config, { clock: systemClock, logger: silentLogger }).then(
+    const ours = await verifyInitialMember(config, {
+      clock: systemClock,
+      logger: silentLogger,
+    }).then(
       () => true,
       () => false,
     );

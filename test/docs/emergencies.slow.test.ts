@@ -151,7 +151,7 @@ test('when the quorum is lost, a survivor goes on alone with all data, and the o
   await UNDER_SYSTEMD.force(first);
   await type(first.shell, `grep -c '"plan":"force"' log`, '1');
   await first.run('systemctl restart etcd');
-  await type(first.shell, `grep -c 'is for another occasion' log`, '1');
+  await type(first.shell, `grep -c 'does not match the end of this log' log`, '1');
   const others = sampled([third, second], 2);
   for (const other of others) await UNDER_SYSTEMD.add(first, other);
   await assertRecovered([first, ...others]);

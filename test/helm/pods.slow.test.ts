@@ -164,7 +164,11 @@ test('three pods with mutual TLS, users and an encrypted backup in S3', async (t
       for (const pod of pods) {
         pod.output = '';
         pod.start(order);
-        await waitUntil('its plan', () => /is for another occasion/.test(pod.output), WAIT_MS);
+        await waitUntil(
+          'its plan',
+          () => /does not match the end of this log/.test(pod.output),
+          WAIT_MS,
+        );
         await pod.kill();
       }
       await bringUp(pods);

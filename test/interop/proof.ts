@@ -16,7 +16,7 @@ const WRITERS = 4;
 
 export interface ProofOptions {
   readonly founders: Program;
-  /** Founds the cluster together with `founders`, in turn. */
+  /** Bootstraps the cluster together with `founders`, in turn. */
   readonly coFounders?: Program;
   readonly founderFlags: readonly string[];
   readonly seed: number;
@@ -37,7 +37,7 @@ export class Proof {
     this.watch = new WatchAcross(cluster, dice, 1);
   }
 
-  /** Founds a cluster of three members. */
+  /** Bootstraps a cluster of three members. */
   static async start(cleanup: Cleanup, report: Report, options: ProofOptions): Promise<Proof> {
     const { founders, coFounders = founders, founderFlags: flags, seed } = options;
     const programs = [founders, coFounders];

@@ -17,7 +17,7 @@ export interface JoinOptions extends ProofOptions {
   readonly catchUp: 'log' | 'snapshot';
 }
 
-/** More than the founders keep of their log where they are told to keep little … */
+/** More than the initial members keep of their log where they are told to keep little … */
 const WRITES_BEFORE_JOIN = 600;
 /** … and few enough that etcd still has the first entry: it drops that after 100. */
 const WRITES_STILL_IN_LOG = 20;
@@ -58,7 +58,7 @@ export async function join(cleanup: Cleanup, report: Report, options: JoinOption
   await proof.finish();
 }
 
-/** How members of the founders' release come into the cluster again that has risen above it, or would. */
+/** How members of the initial members' release come into the cluster again that has risen above it, or would. */
 export type WayBack = 'as it is' | 'after a downgrade' | 'while one stays';
 
 export interface ReplaceOptions extends ProofOptions {

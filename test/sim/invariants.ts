@@ -27,7 +27,7 @@ export function isDefect(failure: unknown): boolean {
   return DEFECTS.some((type) => failure instanceof type);
 }
 
-/** For a cluster that was founded with `--initial-root-password-file`. */
+/** For a cluster that was bootstrapped with `--initial-root-password-file`. */
 export function checkClosed(machines: readonly SimMachine[]): void {
   for (const { life, server, service } of machines) {
     if (server === undefined || service === undefined) continue;

@@ -56,7 +56,7 @@ export interface World {
   readonly bucket?: SimBucket | undefined;
   /** The bucket is also the `--initial-restore-url`, which is optional. */
   readonly restoresAtFirst?: boolean;
-  /** Backup and witness always answer a lone founder without data, which would found an empty cluster otherwise. */
+  /** Backup and witness always answer a lone initial member without data, which would found an empty cluster otherwise. */
   readonly sparesLoneFounders?: boolean;
   /** How long a member takes to read its keys. */
   readonly loadMs: number | undefined;
@@ -287,7 +287,8 @@ export class SimMachine {
   /** Who wants the backup restored names it instead of the file, once it has a base. */
   #snapshotRestorer(options: ServerOptions, tools: Tools): Restorer | undefined {
     const { bucket, restoresAtFirst } = this.#world;
-    if (!this.mounts.has(SNAPSHOT_FILE) || (restoresAtFirst && bucket?.hasFullBackup)) return undefined;
+    if (!this.mounts.has(SNAPSHOT_FILE) || (restoresAtFirst && bucket?.hasFullBackup))
+      return undefined;
     const storage = { ...HIDDEN_STORAGE, url: `file://${SNAPSHOT_FILE}` };
     const ownBackups = bucket ? [bucket.storageFor(tools.clock)] : [];
     return new InitialSnapshot(

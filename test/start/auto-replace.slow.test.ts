@@ -111,7 +111,7 @@ test('two members without data wait until the survivor gets --force-new-cluster'
   a.kill();
   cluster.wipe(b, c);
   await cluster.run(20_000);
-  assert.match(cluster.log.join('\n'), /^b: .* founded only when all answer/m);
+  assert.match(cluster.log.join('\n'), /^b: .* bootstrapped only when all answer/m);
   a.start();
   await cluster.run(20_000);
   assert.deepEqual([b.server, c.server], [undefined, undefined]);

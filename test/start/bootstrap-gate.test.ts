@@ -14,7 +14,7 @@ const OPTIONS = {
 };
 const FOUNDING = initialClusterOf(OPTIONS);
 
-/** Another founder. It never answers if it has no `clusterId`. */
+/** Another initial member. It never answers if it has no `clusterId`. */
 interface Other {
   clusterId?: bigint;
   hasHadLeader?: boolean;

@@ -115,7 +115,7 @@ test('the flag does not undo "auth disable", but closes a restore of that', asyn
   await restart(cluster);
   await cluster.run(5000);
   assert.equal(cluster.a.server?.auth.isEnabled, false);
-  assert.match(cluster.log.join(), /closes only a new cluster/);
+  assert.match(cluster.log.join(), /applies only to a new cluster/);
   cluster.wipe(...cluster.machines);
   await cluster.untilWhole();
   assert.ok(hasPassword(cluster, 'first'));
@@ -142,7 +142,7 @@ test('founders with different snapshots do not found together', async () => {
   cluster.startAll();
   await cluster.run(10_000);
   assert.ok(!isServing(cluster));
-  assert.match(String(cluster.c.failure), /give all founders the same file/);
+  assert.match(String(cluster.c.failure), /give all initial members the same file/);
 });
 
 test("the snapshot does not win over the cluster's backup, unless the token is new", async () => {

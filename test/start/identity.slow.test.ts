@@ -166,7 +166,7 @@ test('control planes that have all lost their disks do not restore three cluster
   await assertStayOut(cluster, ...cluster.machines);
   assert.match(
     cluster.log.join('\n'),
-    /only one of them may found the cluster.* on this one alone run/,
+    /only one of them may bootstrap the cluster.* on this one alone run/,
   );
 });
 

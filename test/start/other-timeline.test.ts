@@ -3,9 +3,9 @@ import { type TestContext, test } from 'node:test';
 import type { PeerHandlers, PeerNetwork } from '../../src/peer/index.js';
 import { createMessage, type Message, MessageType } from '../../src/raft/index.js';
 import { GuardedServer } from '../../src/start/index.js';
+import { memberDependencies, memberOptions } from '../server/snapshots/support.js';
 import { temporaryDirectory } from '../support/directories.js';
 import { until } from '../support/wait.js';
-import { memberDependencies, memberOptions } from '../server/snapshots/support.js';
 
 /** A member that is its whole cluster, and a way to send it what others would. */
 async function openLoneMember(context: TestContext) {

@@ -134,8 +134,16 @@ test('a member with data', () => {
         peer(`m${i}`, i < running ? 'running' : 'silent', 'log'),
       ).flat();
       return plan(
-        { kind: 'whole', flag, hasCluster: cluster === 'same-list', isVoter: voter === 'same-list' },
-        { flags: { isForced: forced === 'same-list', isRestart: restart === 'same-list' }, around: { peers } },
+        {
+          kind: 'whole',
+          flag,
+          hasCluster: cluster === 'same-list',
+          isVoter: voter === 'same-list',
+        },
+        {
+          flags: { isForced: forced === 'same-list', isRestart: restart === 'same-list' },
+          around: { peers },
+        },
       );
     },
   );
@@ -375,7 +383,8 @@ test('a member at another address', () => {
       const address = { flag, requiredBackupConfirmation, known: [], advertised: [], members: [] };
       const answerOf = (word: string | undefined, index: number): MoveAnswer => ({
         ...{ name: '', peerUrls: [], isOwn: index === 0, isOld: word === 'old' },
-        reply: word === 'same-list' || word === 'expects-us' || word === 'other-list' ? word : 'silent',
+        reply:
+          word === 'same-list' || word === 'expects-us' || word === 'other-list' ? word : 'silent',
         problem: word === 'uncertified' ? 'certificate is valid for x, not y' : '',
       });
       const move = {

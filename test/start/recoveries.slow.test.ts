@@ -136,7 +136,7 @@ test('an order is completed after power failures', async () => {
   assert.deepEqual(await cluster.keysAt(cluster.a), ['kept']);
 });
 
-/** `a` founds the cluster alone, and keeps those flags. */
+/** `a` bootstraps the cluster alone, and keeps those flags. */
 async function grown(options: SimClusterOptions): Promise<SimCluster> {
   const cluster = new SimCluster({ ...options, server: { strictReconfigCheck: false } });
   const { a, machines } = cluster;

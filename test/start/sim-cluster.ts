@@ -41,7 +41,7 @@ export class SimCluster {
   onLine: (machine: SimMachine, message: string) => void = () => {};
   /** What the latest start has logged. */
   occasion = '';
-  /** A person has made two clusters of it, so its members differ. */
+  /** The operator has made two clusters of it, so its members differ. */
   isSplit = false;
   #invariants = new Invariants();
 

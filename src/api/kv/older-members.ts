@@ -1,5 +1,5 @@
 import type { TxnRequest } from '../../proto/generated/etcdserverpb.js';
-import { checkRevision, supports, type KvorumServer } from '../../server/index.js';
+import { checkRevision, type KvorumServer, supports } from '../../server/index.js';
 import type { CallContext } from '../../transport/index.js';
 import { checkTxn } from './permitted-read.js';
 

@@ -5,7 +5,7 @@ import { writeBlocks } from '../../storage/write-blocks.js';
 import { BackupError, MissingFileError } from '../errors.js';
 import type { BackupStorage, FileContent } from './storage.js';
 
-/** Parts of a name: cluster, history, directory and file. */
+/** Parts of a name: cluster, timeline, directory and file. */
 const NAME_PARTS = 4;
 /**
  * The suffix of files that are being written. If the process dies, its file remains until the

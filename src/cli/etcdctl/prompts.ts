@@ -9,7 +9,7 @@ export interface Asker {
 
 /**
  * Shows a question on standard error, since standard output is for data. Only `etcdctl` uses standard output, because
- * scripts expect etcd's bytes there, and not even then if a person must answer and would not see it.
+ * scripts expect etcd's bytes there, and not even then if the operator must answer and would not see it.
  */
 export function showPrompt({ terminal, promptsLikeEtcd }: Asker, text: string): void {
   const isUnseen = terminal.stdin instanceof ReadStream && !isatty(1);

@@ -1,9 +1,7 @@
 import {
   BackupError,
   type BackupStorage,
-  type Timeline,
   hasPiece,
-  timelinesOf,
   isSameLineage,
   isUrl,
   lineageAt,
@@ -14,6 +12,8 @@ import {
   readCatalog,
   readKey,
   sourceUrl,
+  type Timeline,
+  timelinesOf,
 } from '../../backup/index.js';
 import { systemClock } from '../../base/clock.js';
 import { shellLine } from '../../base/shell-line.js';
@@ -133,7 +133,7 @@ export function isNewestHidden({ timelines, hidden }: OpenBackup): boolean {
 
 /**
  * Chooses a cluster, by default the only one. Returns what can be read of it, and the newest revision of both parts.
- * `last` names a history: then only its line counts, up to it.
+ * `last` names a timeline: then only its line counts, up to it.
  * @throws BackupError if there are several to choose from, or if the moment is in the hidden part
  */
 export function chooseCluster(
@@ -146,7 +146,8 @@ export function chooseCluster(
   const named = last === '' ? undefined : namedTimeline(all, cluster, last, storage.url);
   const ofCluster = timelinesOf(all, named?.cluster ?? cluster);
   const chosen = ofCluster.filter(
-    ({ name, lineage }) => named === undefined || (name <= last && isSameLineage(lineage, named.lineage)),
+    ({ name, lineage }) =>
+      named === undefined || (name <= last && isSameLineage(lineage, named.lineage)),
   );
   const wanted = timelineWith(lineageAt(chosen, moment), moment);
   if (wanted !== undefined && hidden.includes(wanted)) {
@@ -169,10 +170,10 @@ export function namedTimeline(
   );
   if (named !== undefined) return named;
   const list = shellLine('etcdutl', 'backup', 'list', url, '--write-out=json');
-  throw new BackupError(`there is no history ${JSON.stringify(name)}. To see them, run: ${list}`);
+  throw new BackupError(`there is no timeline ${JSON.stringify(name)}. To see them, run: ${list}`);
 }
 
-/** The newest history that has a moment; if none has it, the newest one that had begun. */
+/** The newest timeline that has a moment; if none has it, the newest one that had begun. */
 function timelineWith(
   timelines: readonly Timeline[],
   { unixMs = Number.POSITIVE_INFINITY, revision }: Moment,
@@ -182,7 +183,8 @@ function timelineWith(
   const isBefore = (piece: Piece): boolean => distance(piece) <= 0;
   const isAfter = (piece: Piece): boolean => distance(piece) >= 0;
   return (
-    timelines.findLast((timeline) => timeline.fullBackups.some(isBefore) && hasPiece(timeline, isAfter)) ??
-    timelines.findLast((timeline) => hasPiece(timeline, isBefore))
+    timelines.findLast(
+      (timeline) => timeline.fullBackups.some(isBefore) && hasPiece(timeline, isAfter),
+    ) ?? timelines.findLast((timeline) => hasPiece(timeline, isBefore))
   );
 }

@@ -37,7 +37,7 @@ export async function rehearse(
       terminal.write(`cluster ${cluster}: restored revision ${revision}, of ${timeText(unixMs)}\n`);
       terminal.write(
         matched === undefined
-          ? 'note: no member has recorded a hash since the last base, so none was compared\n'
+          ? 'note: no member has recorded a hash since the last full backup, so none was compared\n'
           : `its hash at revision ${matched.hashRevision} is the member's: ${matched.hash}\n`,
       );
     } finally {

@@ -3,14 +3,14 @@ import {
   BackupError,
   chainsOf,
   findDamage,
-  type Timeline,
-  timelinesOf,
   isUnrelated,
   lineageAt,
   type Moment,
   mainLineageOf,
   passedOver,
   readCatalog,
+  type Timeline,
+  timelinesOf,
   unrelatedText,
   writeLineage,
 } from '../../backup/index.js';
@@ -70,7 +70,9 @@ function onBackup(
 function rangesOf(timelines: readonly Timeline[]) {
   return timelines.flatMap((timeline) =>
     chainsOf(timeline).map(({ full, segmentBytes, end }) => {
-      const fullBackups = timeline.fullBackups.filter(({ index }) => index >= full.index && index <= end.index);
+      const fullBackups = timeline.fullBackups.filter(
+        ({ index }) => index >= full.index && index <= end.index,
+      );
       return {
         cluster: timeline.cluster,
         from: timeText(full.unixMs),
@@ -90,7 +92,7 @@ function rangesOf(timelines: readonly Timeline[]) {
   );
 }
 
-/** A line for each cluster whose newest history is passed over. */
+/** A line for each cluster whose newest timeline is passed over. */
 function unrelatedNotes({
   storage,
   timelines,
@@ -121,14 +123,16 @@ const accept: Command<UtlContext> = {
       const named = namedTimeline(all, options.text('cluster'), options.text('history'), url);
       const { cluster, lineage: { root } = ANY_LINEAGE } = named;
       const timelines = timelinesOf(all, cluster);
-      const own = timelines.filter((timeline) => timeline === named || timeline.lineage?.root === root);
+      const own = timelines.filter(
+        (timeline) => timeline === named || timeline.lineage?.root === root,
+      );
       const later = mainLineageOf(timelines).find((other) =>
         own.every(({ name }) => name < other.name),
       );
       if (later !== undefined) {
         const restore = shellLine('etcdutl', 'backup', 'restore', url, `--history=${named.name}`);
         throw new BackupError(
-          `history ${later.name} has come after it. To get its data, run: ${restore}`,
+          `timeline ${later.name} has come after it. To get its data, run: ${restore}`,
         );
       }
       for (const timeline of own.toReversed()) {
@@ -136,7 +140,7 @@ const accept: Command<UtlContext> = {
         await writeLineage(part, { cluster, timeline: timeline.name }, { root, kind: 'accepted' });
       }
       terminal.write(
-        `restores and standbys follow history ${named.name}; earlier ones will expire\n`,
+        `restores and standbys follow timeline ${named.name}; earlier ones will expire\n`,
       );
     }),
 };
@@ -158,7 +162,7 @@ const list: Command<UtlContext> = {
       throw new CommandError(EXIT.badFeature, `${format} not supported as output format`);
     }
     const rows = {
-      header: ['FROM', 'TO', 'REVISIONS', 'BASES', 'SIZE', 'CLUSTER'],
+      header: ['FROM', 'TO', 'REVISIONS', 'FULL BACKUPS', 'SIZE', 'CLUSTER'],
       rows: ranges.map(({ from, to, firstRevision, lastRevision, bases, size, cluster }) => [
         ...[from, to, `${firstRevision}-${lastRevision}`, String(bases.length)],
         ...[formatBytes(size), cluster],
@@ -251,7 +255,7 @@ const RESTORE_OPTIONS: readonly OptionSpec[] = [
     help: 'the last revision to restore; with --at: the one that the store must have had then',
   },
   CLUSTER_OPTION,
-  textOption('history', '', 'the last history to use, even if it is unrelated to the others'),
+  textOption('history', '', 'the last timeline to use, even if it is unrelated to the others'),
   BUMP_OPTION,
   ...MEMBER_OPTIONS,
 ];
@@ -287,7 +291,7 @@ const restore: Command<UtlContext> = {
     const passed = passedOver(request.timelines);
     if (passed !== undefined && !lineageAt(request.timelines, moment).includes(passed)) {
       terminal.write(
-        `note: a later history is unrelated to this data; --history=${passed.name} restores that\n`,
+        `note: a later timeline is unrelated to this data; --history=${passed.name} restores that\n`,
       );
     } else if (isLate) terminal.write(`note: ${lateNote(restored)}\n`);
     if (members.initialMembers.length > 1) {

@@ -3,7 +3,7 @@ import { type Family, gauges } from './family.js';
 
 export const FINDING_METRIC = {
   name: 'kvorum_finding',
-  help: '1 for each finding that holds; `kvorum status` tells what to do.',
+  help: '1 for each finding that holds; `kvorum status` shows what to do.',
 } as const;
 
 export function findingFamilies(

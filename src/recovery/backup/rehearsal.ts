@@ -2,11 +2,11 @@ import {
   BackupError,
   type BackupStorage,
   type HashRecord,
-  type Timeline,
   type Position,
   planRestore,
   readNewestHash,
   type StoreHash,
+  type Timeline,
 } from '../../backup/index.js';
 import { backendDirectory } from '../../base/layout.js';
 import { Replay, type ReplayDependencies } from './replay.js';
@@ -24,7 +24,7 @@ export interface RehearsalOptions {
 
 /** A restore that has worked. */
 export interface Rehearsal extends Position {
-  /** The member's hash that it has matched; undefined if none was recorded since the base. */
+  /** The member's hash that it has matched; undefined if none was recorded since the full backup. */
   readonly matched: StoreHash | undefined;
 }
 

@@ -2,7 +2,6 @@ import {
   BackupError,
   type BackupStorage,
   DamageError,
-  type Timeline,
   isUnrelated,
   lineageAt,
   type Moment,
@@ -13,14 +12,15 @@ import {
   type RestorePlan,
   readFullBackup,
   readSegment,
+  type Timeline,
   unrelatedText,
 } from '../../backup/index.js';
 import { convertDatabase } from '../../server/snapshots/convert.js';
 import { initialClusterOf } from '../../server/state/initial-cluster.js';
 import { nodeDisk } from '../../storage/disk.js';
 import { writeBlocks } from '../../storage/write-blocks.js';
-import { checkRestoreTargets, NewMember } from '../directory/new-member.js';
 import { bootstrapStore } from '../directory/bootstrap-store.js';
+import { checkRestoreTargets, NewMember } from '../directory/new-member.js';
 import type { RestoreDependencies, RestoreOptions } from '../restore/restore-snapshot.js';
 import { Replay, type ReplayDependencies } from './replay.js';
 import { chooseRevisionBump } from './revision-bump.js';
@@ -39,7 +39,7 @@ export interface BackupRestoreOptions
 
 /** Sees the states that a restore passes. What it throws ends the restore. */
 export interface ReplayObserver {
-  /** Called for the base, and after each entry. */
+  /** Called for the full backup, and after each entry. */
   reached(replay: Replay): Promise<void> | undefined;
   /** Called for the state that is restored. */
   ended(replay: Replay): Promise<void>;
@@ -76,14 +76,16 @@ export async function restoreBackup(
       history: chosen?.name,
     });
   } else if (name !== undefined) {
-    logger.warn('the newest history is not restored', { reason: unrelatedText(storage.url, name) });
+    logger.warn('the newest timeline is not restored', {
+      reason: unrelatedText(storage.url, name),
+    });
   }
   const plan = await planRestore(storage, timelines, moment);
   const { revisionBump = chooseRevisionBump(plan.full.revision, newestRevision, initialMembers) } =
     options;
   return NewMember.build(options, disk, async (member) => {
     const { backendPath } = member.layout;
-    logger.info('reading the last base before that moment', { name: plan.full.name });
+    logger.info('reading the last full backup before that moment', { name: plan.full.name });
     const position = await replayTo(options, backendPath, plan, { ...tools, storage });
     await bootstrapStore(member, { cluster, revision: position.revision, revisionBump }, tools);
     const { isLate, nextUnixMs } = plan;
@@ -125,7 +127,7 @@ export async function replayTo(
     const hasOlder = timelines.some(({ fullBackups }) => fullBackups.indexOf(full) > 0);
     if (!(error instanceof DamageError && hasOlder)) throw error;
     throw new DamageError(
-      `${error.message}. To start from the base before, move it out of the backup`,
+      `${error.message}. To start from the full backup before it, move it out of the backup`,
     );
   });
   const replay = await Replay.open(backendPath, tools);

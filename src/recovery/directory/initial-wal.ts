@@ -2,7 +2,7 @@ import type { Clock } from '../../base/clock.js';
 import type { Logger } from '../../base/logger.js';
 import { ConfChangeType, EMPTY_BYTES, EntryType, encodeConfChange } from '../../raft/index.js';
 import { encodeMetadata } from '../../server/replication/log-metadata.js';
-import { type InitialCluster, bootstrapPeersOf } from '../../server/state/initial-cluster.js';
+import { bootstrapPeersOf, type InitialCluster } from '../../server/state/initial-cluster.js';
 import type { Disk } from '../../storage/disk.js';
 import type { Snapshotter } from '../../storage/snap/index.js';
 import { encodeV2Store } from '../../storage/snap/index.js';
@@ -51,7 +51,12 @@ export async function writeInitialWal(
       index: position + 1,
       data: encodeConfChange({ id: 0n, type: ConfChangeType.addNode, nodeId: id, context }),
     }));
-    const empty = { type: EntryType.normal, term: BOOTSTRAP_TERM, index: commit, data: EMPTY_BYTES };
+    const empty = {
+      type: EntryType.normal,
+      term: BOOTSTRAP_TERM,
+      index: commit,
+      data: EMPTY_BYTES,
+    };
     const hardState = { term: BOOTSTRAP_TERM, vote: ids[0] ?? 0n, commit };
     await done((callback) => wal.append(hardState, [...entries, empty], callback));
     const confState = simpleConfState(ids);

@@ -5,8 +5,8 @@ import type { InitialMember } from '../../server/options.js';
 import { convertDatabase } from '../../server/snapshots/convert.js';
 import { initialClusterOf } from '../../server/state/initial-cluster.js';
 import { type Disk, nodeDisk } from '../../storage/disk.js';
-import { checkRestoreTargets, NewMember, type Targets } from '../directory/new-member.js';
 import { bootstrapStore } from '../directory/bootstrap-store.js';
+import { checkRestoreTargets, NewMember, type Targets } from '../directory/new-member.js';
 import { SnapshotFile } from './snapshot-file.js';
 
 export interface RestoreOptions extends Targets {

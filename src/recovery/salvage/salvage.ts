@@ -17,8 +17,8 @@ import { BoltCorruptError } from '../../storage/bolt/index.js';
 import { isUnreadable } from '../../storage/read-past-errors.js';
 import { LogRemains } from '../../storage/wal/log-remains.js';
 import { Replay, type ReplayDependencies } from '../backup/replay.js';
-import type { Targets } from '../directory/new-member.js';
 import { changeStore, SCHEDULED_COMPACTION_KEY } from '../directory/bootstrap-store.js';
+import type { Targets } from '../directory/new-member.js';
 import type { SalvageSource } from './source.js';
 import { findRemains } from './source.js';
 

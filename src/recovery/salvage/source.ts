@@ -66,7 +66,7 @@ async function storesOf(
   return current.revision === 0 ? [damagedBackend] : [backendPath, damagedBackend];
 }
 
-/** A person may have moved the log of `--wal-dir` here. */
+/** The operator may have moved the log of `--wal-dir` here. */
 async function dataIn(directory: string, disk: Disk): Promise<MemberLayout[]> {
   const layout = memberLayoutOf(directory);
   const inside = (await namesIn(directory, disk))

@@ -108,7 +108,7 @@ export async function convertDatabase(
 
 /**
  * A member in the configuration was not removed. A restore by etcd 3.4 leaves the removed ids of the old
- * cluster in the database, and its founding members have their old ids again. etcd 3.4 and 3.5 do not read them.
+ * cluster in the database, and its initial members have their old ids again. etcd 3.4 and 3.5 do not read them.
  */
 function forgetRemovals(backend: Backend, { voters, learners }: ConfState): void {
   for (const id of [...voters, ...learners]) {

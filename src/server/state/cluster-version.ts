@@ -1,5 +1,5 @@
 import { compareMinor, parseVersion, type SemanticVersion } from '../../peer/index.js';
-import { supports, NEWEST_RELEASE } from './releases.js';
+import { NEWEST_RELEASE, supports } from './releases.js';
 
 /**
  * The cluster version is higher than this member's version, so other members may write data that it does not

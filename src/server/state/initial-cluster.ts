@@ -8,7 +8,7 @@ export interface Identity {
   readonly clusterId: bigint;
 }
 
-/** The founding members of a cluster, ordered by id, and which of them this one is. */
+/** The initial members of a cluster, ordered by id, and which of them this one is. */
 export interface InitialCluster extends Identity {
   readonly members: readonly Member[];
 }
@@ -69,7 +69,7 @@ export function initialClusterOf(options: InitialClusterOptions): InitialCluster
   return { members, memberId: own.id, clusterId: clusterIdOf(options) };
 }
 
-/** The entries with which the log of every founding member starts, in Raft's form. */
+/** The entries with which the log of every initial member starts, in Raft's form. */
 export function bootstrapPeersOf({ members }: InitialCluster): BootstrapPeer[] {
   return members.map((member) => ({
     id: member.id,

@@ -1,7 +1,7 @@
 import { compareMinor, parseVersion, type SemanticVersion } from '../../peer/index.js';
 import { clusterVersionText, downgradeTarget } from '../state/cluster-version.js';
 import type { DowngradeInfo } from '../state/downgrade-state.js';
-import { supports, MIN_CLUSTER_VERSION } from '../state/releases.js';
+import { MIN_CLUSTER_VERSION, supports } from '../state/releases.js';
 
 /** The facts on which a leader bases its decision. */
 export interface VersionFacts {

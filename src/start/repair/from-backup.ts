@@ -2,13 +2,13 @@ import {
   BackupError,
   type BackupStorage,
   farthest,
-  type Timeline,
   identifiesTimeline,
   type Piece,
   readCatalog,
   readSegment,
   segmentsAfter,
   skipDamage,
+  type Timeline,
 } from '../../backup/index.js';
 import { formatId } from '../../membership/index.js';
 import type { Entry } from '../../raft/index.js';

@@ -108,7 +108,7 @@ async function stage(
   };
   const { offer, pieces } = await fetchState(queries, url, request, waitsLong);
   if (isForeignState(offer, log)) {
-    throw new PeerRequestError(`its entry ${offer.index} is of another history`);
+    throw new PeerRequestError(`its entry ${offer.index} is from another timeline`);
   }
   const incoming = new IncomingSnapshots(layout, {
     ...{ staging, disk, clock, logger },

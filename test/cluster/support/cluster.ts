@@ -20,17 +20,17 @@ import { type AcceptedConnection, processBehind } from './sockets.js';
 
 export interface ClusterOptions {
   size: number;
-  /** So many of the last founders are not started; default 0. */
+  /** So many of the last initial members are not started; default 0. */
   lateCount?: number;
   program?: Program;
-  /** One for each founding member, in turn, instead of `program`. */
+  /** One for each initial member, in turn, instead of `program`. */
   programs?: readonly Program[];
   /** Flags of every member. */
   flags?: readonly string[];
-  /** One list for each founding member, in turn, instead of `flags`. */
+  /** One list for each initial member, in turn, instead of `flags`. */
   memberFlags?: readonly (readonly string[])[];
   /**
-   * The position of the founder that wins the first election. The others campaign only after most of a
+   * The position of the initial member that wins the first election. The others campaign only after most of a
    * minute, so use {@link Cluster.lead} before this one goes.
    */
   leader?: number;

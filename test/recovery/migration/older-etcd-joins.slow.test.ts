@@ -1,5 +1,5 @@
 /**
- * An etcd 3.6 joins a cluster that was founded at a later version and has gone down to 3.6. KVORUM_ETCD_RELEASE or
+ * An etcd 3.6 joins a cluster that was bootstrapped at a later version and has gone down to 3.6. KVORUM_ETCD_RELEASE or
  * KVORUM_ETCD_ORACLE names one.
  */
 import assert from 'node:assert/strict';

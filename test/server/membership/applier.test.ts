@@ -30,7 +30,7 @@ const newMember = (id: bigint, isLearner = false, port = id): Member => ({
   clientUrls: [],
 });
 
-/** Member 1 of the founders, with a real Raft node, and a record of what it does. */
+/** Member 1 of the initial members, with a real Raft node, and a record of what it does. */
 class AppliedLog {
   readonly entries: Entry[] = [];
   readonly connections: string[] = [];

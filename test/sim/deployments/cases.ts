@@ -5,7 +5,7 @@ import type { Dice } from '../../durability/support/dice.js';
  * - `kubeadm init`: one control plane.
  * - `kubeadm join`: three. The first lists only itself, each other one those that were there before it.
  * - `kubeadm upgrade`: three, of which each lists only itself, with the state `new`.
- * - `unit`: three founders under `deploy/etcd.service`.
+ * - `unit`: three initial members under `deploy/etcd.service`.
  * - `chart`: `--cluster-size=3`. Its backup is also its `--initial-restore-url`.
  */
 export const DEPLOYMENTS = [

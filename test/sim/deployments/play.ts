@@ -157,7 +157,7 @@ class Emergency {
     if (up('kept').length === 0 && 2 * up('older').length > site.machines.length) {
       writer.keepOnly(({ key }) => inCopies.some((write) => write.key === key));
     }
-    // Undecidable: no member with data runs, and there is no backup. With one, only founders of its
+    // Undecidable: no member with data runs, and there is no backup. With one, only initial members of its
     // whole cluster begin empty, which is how people begin anew.
     if (up('kept').length + up('older').length === 0) {
       const areAllEmpty = up('lost').length === site.machines.length;

@@ -98,7 +98,7 @@ export class Recipes {
     });
   }
 
-  /** What a member that waits prints as the way to begin empty. Returns the founders. */
+  /** What a member that waits prints as the way to begin empty. Returns the initial members. */
   async beginEmpty(): Promise<readonly SimMachine[]> {
     const site = this.#site;
     const founders = site.isKubeadm ? site.machines.slice(0, 1) : site.machines;

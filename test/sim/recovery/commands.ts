@@ -1,4 +1,4 @@
-/** `etcdutl`, as a person uses it: again after a failure, with the options that its error names. */
+/** `etcdutl`, as the operator uses it: again after a failure, with the options that its error names. */
 
 import { type Moment, readCatalog } from '../../../src/backup/index.js';
 import { withOriginalUrls } from '../../../src/base/new-addresses.js';
@@ -51,7 +51,10 @@ export class Restore {
     return machine.runCommand('backup restore', async (tools) => {
       const storage = this.#bucket.storageFor(tools.clock);
       const timelines = await readCatalog(storage, tools.clock);
-      const pieces = timelines.flatMap(({ fullBackups, segments }) => [...fullBackups, ...segments]);
+      const pieces = timelines.flatMap(({ fullBackups, segments }) => [
+        ...fullBackups,
+        ...segments,
+      ]);
       const newestRevision = Math.max(0, ...pieces.map(({ revision }) => revision));
       const choice = { moment: this.#moment, revisionBump: this.#revisionBump };
       const options = {

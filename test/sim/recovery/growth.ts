@@ -85,7 +85,7 @@ export class Growth {
     const { autoReplace, learnerReads, initialClusterState, initialMembers } = machine.options;
     if (machine.options.firstMembers !== undefined) machine.enable();
     if (machine.isDisabled) return false;
-    // It has founded or restored the cluster with the others.
+    // It has bootstrapped or restored the cluster with the others.
     if (isListed && machine.server?.isVoter && machine.server.hasHadLeader) return true;
     if (autoReplace !== true || (learnerReads && initialClusterState === 'existing')) return false;
     const others = this.#simulation.machines.filter((each) => !this.missing.has(each));

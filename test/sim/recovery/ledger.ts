@@ -27,7 +27,7 @@ export interface Receipt {
 export class Ledger {
   /** Without those whose loss was accepted. */
   owed: readonly Receipt[] = [];
-  /** The members may have founded an empty cluster, which the operator is going to discard. */
+  /** The members may have bootstrapped an empty cluster, which the operator is going to discard. */
   isSuspended = false;
   failure: unknown;
   readonly #simulation: Simulation;

@@ -278,7 +278,7 @@ export class Rescuer {
     startOthers();
   }
 
-  /** The founders get their first flags again, so the cluster has the same id. */
+  /** The initial members get their first flags again, so the cluster has the same id. */
   async #beginAnew(
     salvaged: SalvagedFile | undefined,
     setAside: ReadonlyMap<SimMachine, SimDisk>,
@@ -313,7 +313,7 @@ export class Rescuer {
     }
   }
 
-  /** The standbys take the founders' addresses, and new ones are set up. */
+  /** The standbys take the initial members' addresses, and new ones are set up. */
   async #promote(bucket: SimBucket): Promise<boolean> {
     const { founders, standbys } = this.#simulation;
     if (standbys.length < founders.length) return false;
@@ -322,7 +322,8 @@ export class Rescuer {
     const disks = [];
     try {
       for (const { standby, founder } of pairs) {
-        const promote = (): Promise<boolean> => promotion.run(standby, withOriginalUrls(founder.options));
+        const promote = (): Promise<boolean> =>
+          promotion.run(standby, withOriginalUrls(founder.options));
         if (!(await this.#insist(`promotes ${standby.name}`, promote))) return false;
         disks.push({ founder, disk: standby.disk });
         standby.loseDisk();

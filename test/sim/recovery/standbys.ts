@@ -8,7 +8,7 @@ const RESTART_MS = 1000;
 
 /** Machines at another site, on which a service manager keeps `backup follow` running. */
 export class Standbys {
-  /** One for each founder. */
+  /** One for each initial member. */
   readonly machines: readonly SimMachine[];
   readonly #bucket: SimBucket;
 

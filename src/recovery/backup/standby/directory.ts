@@ -40,7 +40,7 @@ const REQUEST_MS = 30_000;
 export interface StandbyState extends Position {
   readonly cluster: string;
   readonly timeline: string;
-  /** The directory with the store, which is named after the base that it was made of. */
+  /** The directory with the store, which is named after the full backup that it was made of. */
   readonly store: string;
   /** The name of the last applied segment, after which listings begin; '' for the whole cluster. */
   readonly cursor: string;
@@ -125,7 +125,7 @@ export class StandbyDirectory {
     await this.#dependencies.disk.removeTree(join(this.path, STANDBY_STATE));
   }
 
-  /** The directories of all stores, those of older histories first. */
+  /** The directories of all stores, those of older timelines first. */
   async listStores(): Promise<string[]> {
     return (await this.#namesIn(this.path)).filter((name) => STORE_NAME.test(name));
   }
@@ -166,13 +166,13 @@ export class StandbyDirectory {
     }
   }
 
-  /** The history of the standby's data, which is also known without its state. */
+  /** The timeline of the standby's data, which is also known without its state. */
   async readTimeline(): Promise<string | undefined> {
     const store = (await this.readState())?.store ?? (await this.listStores()).at(-1);
     return STORE_NAME.exec(store ?? '')?.[1];
   }
 
-  /** The cluster of that history; undefined if neither the state nor the backup tells it. */
+  /** The cluster of that timeline; undefined if neither the state nor the backup tells it. */
   async findCluster(storage: BackupStorage): Promise<string | undefined> {
     const state = await this.readState();
     if (state !== undefined) return state.cluster;

@@ -4,11 +4,15 @@ import { sleep } from '../../../base/clock.js';
 import { errorText } from '../../../base/errors.js';
 import { DAMAGED_MEMBER, layoutOf } from '../../../base/layout.js';
 import { shellLine } from '../../../base/shell-line.js';
-import { type InitialCluster, type InitialClusterOptions, initialClusterOf } from '../../../server/state/initial-cluster.js';
+import {
+  type InitialCluster,
+  type InitialClusterOptions,
+  initialClusterOf,
+} from '../../../server/state/initial-cluster.js';
 import { damageBehind } from '../../../storage/backend/index.js';
 import { writeSmallFile } from '../../../storage/write-blocks.js';
-import { LOST_AND_FOUND, NewMember, type Targets } from '../../directory/new-member.js';
 import { bootstrapStore } from '../../directory/bootstrap-store.js';
+import { LOST_AND_FOUND, NewMember, type Targets } from '../../directory/new-member.js';
 import { salvageCommand } from '../../restore/snapshot-file.js';
 import { Replay } from '../replay.js';
 import { chooseRevisionBump } from '../revision-bump.js';
@@ -160,16 +164,14 @@ async function readProgress(
   const cluster = await directory.findCluster(storage);
   if (cluster !== undefined) return { cluster, cursor: '' };
   if ((await directory.listStores()).length > 0)
-    throw beyondRepair(directory, 'its history is not there');
+    throw beyondRepair(directory, 'its timeline is not there');
   const problem = `${dataDir} has no store of "backup follow"`;
   // A restore might give it another state than the first member has.
   if (position)
     throw new BackupError(`${problem}: add this member to the new cluster without data`);
   const aside = join(dataDir, DAMAGED_MEMBER + Math.floor(clock.unixMs() / 1000));
   const steps = [
-    ...((await disk.exists(directory.path))
-      ? [shellLine('mv', directory.path, aside)]
-      : []),
+    ...((await disk.exists(directory.path)) ? [shellLine('mv', directory.path, aside)] : []),
     shellLine('etcdutl', 'backup', 'restore', storage.url, ...keyFlags, ...restoreFlags),
     shellLine('touch', layoutOf(dataDir).promotedMark),
   ];

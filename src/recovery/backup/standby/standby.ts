@@ -7,7 +7,6 @@ import {
   DamageError,
   EMPTY_REVISION,
   farthest,
-  type Timeline,
   hasKeys,
   hasPiece,
   listPieces,
@@ -20,6 +19,7 @@ import {
   readCatalog,
   readSegment,
   segmentsAfter,
+  type Timeline,
   unrelatedText,
 } from '../../../backup/index.js';
 import { errorText } from '../../../base/errors.js';
@@ -150,7 +150,7 @@ export class Standby {
     const newest = await this.#chooseTimeline(timelines);
     const newestRevision = Math.max(this.state?.newestRevision ?? 0, newestRevisionOf(timelines));
     if (this.state !== undefined) this.state = { ...this.state, newestRevision };
-    // The newest history may never get a base. Then the end of the one before is the best there is.
+    // The newest timeline may never get a full backup. Then the end of the one before is the best there is.
     if (restorable !== undefined && restorable !== newest)
       await this.#reachEnd(restorable, timelines, limit);
     if (await this.#reachEnd(newest, timelines, limit)) await this.#removeOldStores();
@@ -248,7 +248,7 @@ export class Standby {
     this.#mayHaveOldStores = false;
   }
 
-  /** @throws BackupError if no history continues the standby's data */
+  /** @throws BackupError if no timeline continues the standby's data */
   async #chooseTimeline(timelines: readonly Timeline[]): Promise<Timeline> {
     const { url } = this.#dependencies.storage;
     const newest = mainLineageOf(timelines).at(-1);
@@ -269,17 +269,19 @@ export class Standby {
     // If the backup was lost together with the cluster, a new empty cluster calls itself the main
     // lineage. So follow a new timeline only if it has keys, and the backup still has ours or its
     // lineage is at least as old.
-    const isSaved = timelines.some(({ name, fullBackups }) => name === held && fullBackups.length > 0);
+    const isSaved = timelines.some(
+      ({ name, fullBackups }) => name === held && fullBackups.length > 0,
+    );
     if (kind !== 'unrelated' && hasKeys(newest) && (isSaved || root <= held)) return newest;
     throw new BackupError(unrelatedText(url, newest.name));
   }
 
   #withoutTimeline(): BackupError {
     const { url } = this.#dependencies.storage;
-    return new BackupError(`${url} has no files of the history that the standby follows`);
+    return new BackupError(`${url} has no files of the timeline that the standby follows`);
   }
 
-  /** Returns the last entry that the store has of this history; -1 if it is of another one. */
+  /** Returns the last entry that the store has of this timeline; -1 if it is of another one. */
   async #applyChain(timeline: Timeline, limit: Limit): Promise<number> {
     if (this.state?.timeline !== timeline.name) return -1;
     const segments = this.#withoutDamaged(timeline.segments);
@@ -336,7 +338,7 @@ export class Standby {
     await this.#directory.writeState(this.state);
   }
 
-  /** The stores that must be kept when one of this base takes the place of `old`. */
+  /** The stores that must be kept when one of this full backup takes the place of `old`. */
   async #findNeeded(
     old: StandbyState | undefined,
     full: Piece,
@@ -362,7 +364,7 @@ export class Standby {
         `too many old stores: delete or move away one of ${shellLine(...kept)}`,
       );
     }
-    this.#dependencies.logger.info('reading a base', { name: full.name });
+    this.#dependencies.logger.info('reading a full backup', { name: full.name });
     const store = await directory
       .addStore(full, (path) => unpackFullBackup(full, path, this.#dependencies))
       .catch((error: unknown) => this.#noteDamage(full, error));
@@ -378,7 +380,7 @@ export class Standby {
       return this.#openStore();
     }
     const { cluster, timeline, index, unixMs } = full;
-    // A base can have slightly less than its name says.
+    // A full backup can have slightly less than its name says.
     const { revision } = this.#replay;
     const newestRevision = Math.max(old?.newestRevision ?? 0, newestRevisionOf(all));
     this.state = { cluster, timeline, index, revision, unixMs, store, cursor: '', newestRevision };
@@ -405,7 +407,10 @@ export class Standby {
  * Whether the backup lacks the standby's last revision, and the cluster has since restored itself
  * without the operator's confirmation.
  */
-function isRestoredWithout({ timeline, revision }: StandbyState, lineage: readonly Timeline[]): boolean {
+function isRestoredWithout(
+  { timeline, revision }: StandbyState,
+  lineage: readonly Timeline[],
+): boolean {
   const hasRevision = (piece: Piece): boolean => piece.revision >= revision;
   return (
     lineage.some((later) => later.name > timeline && later.lineage?.kind === 'unattended') &&

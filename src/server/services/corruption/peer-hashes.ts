@@ -54,7 +54,7 @@ export class PeerHashes {
   async #ask(peer: Member, revision: number, timeoutMs?: number): Promise<PeerHash> {
     const { queries, cluster } = this.#dependencies;
     if (this.#dependencies.peers?.isOfOtherHistory(peer.id))
-      return { peer, hash: undefined, error: new Error('its data is of another history') };
+      return { peer, hash: undefined, error: new Error('its data is from another timeline') };
     let lastError: unknown;
     for (const url of peer.peerUrls) {
       try {

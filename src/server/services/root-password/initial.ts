@@ -46,11 +46,11 @@ export async function readInitialPassword(path: string, disk: Disk): Promise<str
 }
 
 /**
- * Gives root its first password in a cluster that was founded closed (`start/initial-auth.ts`). Call
+ * Gives root its first password in a cluster that was bootstrapped closed (`start/initial-auth.ts`). Call
  * it when the member has caught up; it resolves when the member may serve, or stops.
  *
  * The store itself tells whether the password is still to be set, so a crash at any step only repeats
- * it. Only a leader proposes it: a forwarded proposal could arrive after a person's change.
+ * it. Only a leader proposes it: a forwarded proposal could arrive after the operator's change.
  */
 export async function settleRootPassword(
   options: ServerOptions,
@@ -59,9 +59,12 @@ export async function settleRootPassword(
   const { initialRootPasswordFile: path, dataDir } = options;
   const { auth, disk, logger, scope } = dependencies;
   if (path && !auth.isEnabled) {
-    logger.warn('authentication is off: --initial-root-password-file closes only a new cluster', {
-      advice: 'etcdctl user add root (if it exists: user passwd root); etcdctl auth enable',
-    });
+    logger.warn(
+      'authentication is off: --initial-root-password-file applies only to a new cluster',
+      {
+        advice: 'etcdctl user add root (if it exists: user passwd root); etcdctl auth enable',
+      },
+    );
   }
   if (!isRootLocked(auth)) return;
   const command = shellLine('etcdutl', 'reset-root-password', `--data-dir=${dataDir}`);
