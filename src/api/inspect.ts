@@ -1,13 +1,28 @@
 import { EtcdError, GrpcCode, RpcError } from '../base/errors.js';
-import { ALL_KEYS, type KeyInterval } from '../mvcc/index.js';
 import {
+  ALL_KEYS,
+  type BrowseItem,
+  type KeyInterval,
+  type KeySummary,
+  type KeyVersion,
+  type PrefixUsage,
+  type RevisionSummary,
+  type UsageOrder,
+} from '../mvcc/index.js';
+import {
+  type BrowseEntry,
   BrowseRequest,
   BrowseResponse,
+  type FolderUsage,
   HistoryRequest,
   HistoryResponse,
   Inspect,
+  type KeySummary as KeySummaryMessage,
+  type KeyVersion as KeyVersionMessage,
+  UsageRequest_Order as Order,
   RevisionAtRequest,
   RevisionAtResponse,
+  type RevisionSummary as RevisionSummaryMessage,
   RevisionsRequest,
   RevisionsResponse,
   SearchRequest,
@@ -16,17 +31,10 @@ import {
   UsageResponse,
 } from '../proto/generated/kvorumpb.js';
 import type { Requester } from '../proto/internal-request.js';
+import type { Init } from '../proto/wire.js';
 import type { KvorumServer } from '../server/index.js';
 import type { RpcMethod } from '../transport/index.js';
 import { type Caller, cancellableUnary } from './concurrency/cancellable-call.js';
-import {
-  browseEntry,
-  keySummary,
-  keyVersion,
-  ORDERS,
-  prefixUsage,
-  revisionSummary,
-} from './inspect-messages.js';
 import type { ResponseHeaders } from './response-header.js';
 
 const DEFAULT_DELIMITER = '/';
@@ -268,4 +276,55 @@ function isRestricted(prefix: string, allowed: readonly KeyInterval[]): boolean 
   const first = prefix === '' ? '\0' : prefix;
   const end = `${prefix}\u0100`;
   return !allowed.some((interval) => interval.start <= first && interval.end >= end);
+}
+
+/** Converts results of the store to messages of the Inspect service. */
+
+type RevisionTime = ReturnType<KvorumServer['revisionTimes']['of']>;
+
+/** The sort orders of the store by their numbers in requests. A client can send any other number, too. */
+const ORDERS: Readonly<Record<number, UsageOrder>> = {
+  [Order.BYTES]: 'bytes',
+  [Order.WRITES]: 'writes',
+  [Order.KEYS]: 'keys',
+  [Order.OLD_VERSIONS]: 'oldVersions',
+};
+
+function prefixUsage(usage: PrefixUsage): FolderUsage {
+  return { ...usage, name: Buffer.from(usage.name, 'latin1') };
+}
+
+function keySummary(summary: KeySummary): KeySummaryMessage {
+  return { ...summary, key: Buffer.from(summary.key, 'latin1') };
+}
+
+function browseEntry(entry: BrowseItem): Init<BrowseEntry> {
+  return 'child' in entry
+    ? { folder: Buffer.from(entry.child, 'latin1'), keys: entry.keys }
+    : { key: keySummary(entry.key) };
+}
+
+/** A version of a key with the time at which it was written. */
+function keyVersion(
+  { isDeletion, ...version }: KeyVersion,
+  { afterUnixMs, byUnixMs }: RevisionTime,
+): KeyVersionMessage {
+  return {
+    ...version,
+    deleted: isDeletion,
+    writtenAfterUnixMs: afterUnixMs,
+    writtenByUnixMs: byUnixMs,
+  };
+}
+
+function revisionSummary(
+  summary: RevisionSummary,
+  { afterUnixMs, byUnixMs }: RevisionTime,
+): RevisionSummaryMessage {
+  return {
+    ...summary,
+    firstKey: Buffer.from(summary.firstKey, 'latin1'),
+    writtenAfterUnixMs: afterUnixMs,
+    writtenByUnixMs: byUnixMs,
+  };
 }

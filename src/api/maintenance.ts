@@ -1,9 +1,12 @@
 import type { Clock } from '../base/clock.js';
 import { GrpcCode, RpcError } from '../base/errors.js';
 import {
+  DowngradeRequest_DowngradeAction as Action,
   AlarmRequest_AlarmAction as AlarmAction,
   AlarmRequest,
   AlarmResponse,
+  DowngradeRequest,
+  DowngradeResponse,
   HashKVRequest,
   HashKVResponse,
   HashResponse,
@@ -14,9 +17,8 @@ import {
 } from '../proto/generated/etcdserverpb.js';
 import { RequestKind } from '../proto/internal-request.js';
 import { type Alarm, AlarmType, announcedVersion, type KvorumServer } from '../server/index.js';
-import type { CallContext, RpcMethod } from '../transport/index.js';
+import type { CallContext, RpcMethod, UnaryMethod } from '../transport/index.js';
 import { defragmentMethod } from './defragment.js';
-import { downgradeMethod } from './downgrade.js';
 import type { ServingState } from './health.js';
 import type { ResponseHeaders } from './response-header.js';
 import { type Reply, unary } from './rpc.js';
@@ -151,5 +153,43 @@ function statusResponse(server: KvorumServer, headers: ResponseHeaders): Buffer 
     storageVersion: server.cluster.storageVersion ?? '',
     dbSizeQuota: server.quota.reportedBytes,
     downgradeInfo: { ...server.downgrade.info },
+  });
+}
+
+/** Carries out downgrades; implemented by Downgrades in the server module. */
+interface DowngradeService {
+  validate(version: string): Promise<string>;
+  enable(version: string): Promise<string>;
+  cancel(): Promise<string>;
+}
+
+interface DowngradeSource {
+  readonly downgrades: DowngradeService;
+  readonly currentRevision: () => number;
+}
+
+/** Maintenance.Downgrade. */
+function downgradeMethod(source: DowngradeSource, headers: ResponseHeaders): UnaryMethod {
+  const { downgrades, currentRevision } = source;
+  const carryOut = ({ action, version }: DowngradeRequest): Promise<string> => {
+    switch (action) {
+      case Action.VALIDATE:
+        return downgrades.validate(version);
+      case Action.ENABLE:
+        return downgrades.enable(version);
+      case Action.CANCEL:
+        return downgrades.cancel();
+      default:
+        throw new RpcError(GrpcCode.unknown, 'etcdserver: unknown method');
+    }
+  };
+  return unary(Maintenance.methods.downgrade.path, 'admin', (bytes, reply) => {
+    carryOut(DowngradeRequest.decode(bytes)).then(
+      (version) => {
+        const header = headers.message(currentRevision());
+        reply(null, DowngradeResponse.encode({ header, version }));
+      },
+      (error: unknown) => reply(error),
+    );
   });
 }

@@ -1,7 +1,19 @@
 import type { Clock } from '../base/clock.js';
 import { EtcdError, type RpcError } from '../base/errors.js';
 import { visibleJson } from '../base/invisible.js';
+import {
+  AlarmRequest,
+  AlarmRequest_AlarmAction,
+  Auth,
+  Cluster,
+  KV,
+  Lease,
+  Maintenance,
+} from '../proto/generated/etcdserverpb.js';
+import { Election } from '../proto/generated/v3electionpb.js';
+import { Lock } from '../proto/generated/v3lockpb.js';
 import type { Requester } from '../proto/internal-request.js';
+import { ProtoReader } from '../proto/wire.js';
 import type {
   CallContext,
   Message,
@@ -11,9 +23,7 @@ import type {
   StreamMethod,
   UnaryMethod,
 } from '../transport/index.js';
-import { readHead } from './answer-head.js';
-import { changesOf, quoted } from './changes.js';
-import { detailsOf, hasDetails, isReading } from './details.js';
+import { changesOf, keyText, quoted } from './changes.js';
 
 export interface AuditLogDependencies {
   readonly clock: Pick<Clock, 'unixMs'>;
@@ -177,4 +187,89 @@ function describe(
     // A malformed request changes nothing and will be refused.
     return '';
   }
+}
+
+const HEADER_FIELD = 1 * 8 + 2;
+const SUCCEEDED_FIELD = 2 * 8;
+const REVISION_FIELD = 3 * 8;
+
+/** The facts about a write that the beginning of its response contains. */
+interface AnswerHead {
+  readonly revision: number;
+  /** For a transaction: whether its compares succeeded. */
+  readonly succeeded: boolean;
+}
+
+function readHead(answer: Message): AnswerHead {
+  return decodeHead(Buffer.isBuffer(answer) ? answer : (answer.head ?? Buffer.alloc(0)));
+}
+
+function decodeHead(bytes: Buffer): AnswerHead {
+  const reader = new ProtoReader(bytes);
+  if (reader.tag() !== HEADER_FIELD) return { revision: 0, succeeded: false };
+  const end = reader.uint32() + reader.position;
+  let revision = 0;
+  while (reader.position < end) {
+    // All fields of a header are numbers.
+    const tag = reader.tag();
+    const value = reader.int64Number();
+    if (tag === REVISION_FIELD) revision = value;
+  }
+  return { revision, succeeded: bytes[end] === SUCCEEDED_FIELD && bytes[end + 1] === 1 };
+}
+
+/** Methods other than KV that change something, or change keys in another way. */
+const METHODS = [
+  KV.methods.compact,
+  ...[Lease.methods.leaseGrant, Lease.methods.leaseRevoke],
+  ...[Cluster.methods.memberAdd, Cluster.methods.memberRemove, Cluster.methods.memberUpdate],
+  Cluster.methods.memberPromote,
+  ...[Maintenance.methods.moveLeader, Maintenance.methods.downgrade, Maintenance.methods.alarm],
+  ...[Auth.methods.authEnable, Auth.methods.authDisable],
+  ...[Auth.methods.userAdd, Auth.methods.userDelete, Auth.methods.userChangePassword],
+  ...[Auth.methods.userGrantRole, Auth.methods.userRevokeRole],
+  ...[Auth.methods.roleAdd, Auth.methods.roleDelete],
+  ...[Auth.methods.roleGrantPermission, Auth.methods.roleRevokePermission],
+  ...[Lock.methods.lock, Lock.methods.unlock],
+  ...[Election.methods.campaign, Election.methods.proclaim, Election.methods.resign],
+];
+
+const DECODERS = new Map<string, (request: Buffer) => object>(
+  METHODS.map(({ path, request }) => [path, (bytes) => request.decode(bytes)]),
+);
+
+/** Fields that are never logged. */
+const SECRETS: ReadonlySet<string> = new Set(['password', 'hashedPassword', 'value']);
+
+/** Whether a method is one of these. */
+function hasDetails(path: string): boolean {
+  return DECODERS.has(path);
+}
+
+/** Whether a request to one of these methods only reads. The Alarm method both lists and clears alarms. */
+function isReading(path: string, request: Buffer): boolean {
+  if (path !== Maintenance.methods.alarm.path) return false;
+  return AlarmRequest.decode(request).action === AlarmRequest_AlarmAction.GET;
+}
+
+/** The content of a request without values and passwords; ids are formatted as in etcdctl. */
+function detailsOf(path: string, request: Buffer): unknown {
+  return shown(DECODERS.get(path)?.(request));
+}
+
+function shown(value: unknown): unknown {
+  if (Buffer.isBuffer(value)) return keyText(value);
+  if (typeof value === 'bigint') return BigInt.asUintN(64, value).toString(16);
+  if (Array.isArray(value)) return value.map(shown);
+  if (typeof value !== 'object' || value === null) return value;
+  const fields = Object.entries(value).filter(
+    ([name, field]) => !SECRETS.has(name) && !isEmpty(field),
+  );
+  return Object.fromEntries(fields.map(([name, field]) => [name, shown(field)]));
+}
+
+/** Empty fields are omitted. */
+function isEmpty(value: unknown): boolean {
+  if (Buffer.isBuffer(value) || Array.isArray(value)) return value.length === 0;
+  return value === undefined || value === '' || value === 0 || value === 0n || value === false;
 }

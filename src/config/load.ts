@@ -1,18 +1,19 @@
-import { existsSync, readdirSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
+import { networkInterfaces } from 'node:os';
 import { asError } from '../base/errors.js';
-import { goQuote } from '../base/go/text.js';
+import { FlagValueError, goQuote, parseGoBoolean } from '../base/go/text.js';
 import { layoutOf } from '../base/layout.js';
+import { didYouMean, misspelledName } from '../base/spelling.js';
 import { buildConfig } from './build.js';
-import { adviceForPositional, parseCommandLine } from './command-line.js';
 import type { Config } from './config.js';
-import { detectDefaultHost } from './default-host.js';
 import { applyEnvironment, type Environment } from './environment.js';
-import { invalidConfig, type Notice, StartError } from './errors.js';
+import { adviceOf, invalidConfig, type Notice, StartError, usageError } from './errors.js';
 import { gatesNotNeeded } from './feature-gates.js';
 import { applyFile } from './file.js';
 import { FlagSet } from './flag-set.js';
 import { FLAG_NAMES, FLAG_TABLE, type FlagValues } from './flags.js';
+import { USAGE } from './help.js';
 import { foreignPasswordNotices, replacedPasswordNotices } from './root-password.js';
 import { parseUrls } from './urls.js';
 import { DEFAULT_NAME, validate } from './validate.js';
@@ -200,4 +201,88 @@ function notNeeded({ values }: FlagSet): Notice[] {
 /** A complete configuration: the defaults with `overrides`. For programs that embed the server. */
 export function defaultConfig(overrides: Partial<Config> = {}): Config {
   return Object.freeze({ ...buildConfig(new FlagSet().values), ...overrides });
+}
+
+// Not commander: Go's flag package has other rules, such as `-name` and the stop at the first word.
+
+/** The command line's content other than flag values. */
+interface CommandLine {
+  readonly helpWanted: boolean;
+  /** The first argument that is not a flag. Parsing stops there, as in Go's flag package. */
+  readonly positional: string | undefined;
+}
+
+/**
+ * Parses the arguments into `flags` with the rules of Go's flag package: one dash or two, `-f v` or `-f=v`,
+ * booleans with or without a value, `--` ends the flags, and the last of repeated flags wins.
+ * @throws StartError exit code 2, with the reason and the usage on stderr
+ */
+function parseCommandLine(argv: readonly string[], flags: FlagSet): CommandLine {
+  for (let index = 0; index < argv.length; index++) {
+    const argument = argv[index] as string;
+    if (argument.length < 2 || !argument.startsWith('-')) {
+      return { helpWanted: false, positional: argument };
+    }
+    if (argument === '--') return { helpWanted: false, positional: argv[index + 1] };
+    const body = argument.slice(argument.startsWith('--') ? 2 : 1);
+    if (/^[-=]/.test(body)) throw usageError(`bad flag syntax: ${argument}`, USAGE);
+    const equals = body.indexOf('=');
+    const name = equals < 0 ? body : body.slice(0, equals);
+    let value = equals < 0 ? undefined : body.slice(equals + 1);
+    const flag = flags.lookup(name);
+    if (flag === undefined) {
+      if (name === 'help' || name === 'h') return { helpWanted: true, positional: undefined };
+      const advice = didYouMean(name, [...FLAG_NAMES, 'help'], '--');
+      throw usageError(`flag provided but not defined: -${name}`, USAGE, advice);
+    }
+    if (flag.isBoolean) value ??= 'true';
+    if (value === undefined) {
+      index++;
+      value = argv[index];
+    }
+    if (value === undefined) throw usageError(`flag needs an argument: -${name}`, USAGE);
+    setFlag(flags, name, value, flag.isBoolean);
+  }
+  return { helpWanted: false, positional: undefined };
+}
+
+function setFlag(flags: FlagSet, name: string, value: string, isBoolean: boolean): void {
+  try {
+    flags.set(name, value);
+  } catch (error) {
+    if (!(error instanceof FlagValueError)) throw error;
+    const problem = isBoolean ? 'invalid boolean value' : 'invalid value';
+    const where = isBoolean ? `-${name}` : `flag -${name}`;
+    const reason = `${problem} ${goQuote(value)} for ${where}: ${error.message}`;
+    throw usageError(reason, USAGE, adviceOf(error));
+  }
+}
+
+/** What a user may have meant by a word that is not a flag. */
+function adviceForPositional(word: string): string | undefined {
+  if (parseGoBoolean(word) !== undefined) return `Write a boolean flag as --flag=${word}.`;
+  const [name = ''] = word.split('=');
+  const command = misspelledName(name, ['gateway', 'grpc-proxy']);
+  if (command !== undefined) return `Did you mean ${command}, as the first word?`;
+  const flag = misspelledName(name, [...FLAG_NAMES, 'help']);
+  return flag === undefined ? undefined : `Did you mean --${flag}?`;
+}
+
+/**
+ * The IPv4 address of the network interface with the default route (the one with the lowest metric). etcd
+ * advertises it instead of the default `localhost`. Undefined if there is none.
+ */
+function detectDefaultHost(): string | undefined {
+  try {
+    const routes = readFileSync('/proc/net/route', 'utf8')
+      .split('\n')
+      .slice(1)
+      .map((line) => line.split(/\s+/))
+      .filter((fields) => fields[1] === '00000000' && fields[7] === '00000000')
+      .sort((left, right) => Number(left[6]) - Number(right[6]));
+    const name = routes[0]?.[0] ?? '';
+    return networkInterfaces()[name]?.find((entry) => entry.family === 'IPv4')?.address;
+  } catch {
+    return undefined; // not Linux, or the routes cannot be read: keep localhost
+  }
 }

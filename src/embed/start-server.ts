@@ -1,4 +1,4 @@
-import type { BackupStorage } from '../backup/index.js';
+import { Backup, BackupError, type BackupStorage, openStorage, readKey } from '../backup/index.js';
 import { type Clock, systemClock } from '../base/clock.js';
 import { type Logger, silentLogger } from '../base/logger.js';
 import { maxOpenFiles } from '../base/process-limits.js';
@@ -7,19 +7,17 @@ import { type Config, startFailed } from '../config/index.js';
 import { discoverCluster, type Resolver, systemResolver } from '../discovery/index.js';
 import { Findings } from '../findings/index.js';
 import { MemberHttp } from '../http/index.js';
+import type { MvccStore } from '../mvcc/index.js';
 import { HttpPeerNetwork, NodePeerConnector } from '../peer/index.js';
-import type { Repairs } from '../server/index.js';
+import type { KvorumServer, Repairs } from '../server/index.js';
 import { GuardedServer } from '../start/index.js';
 import { requiresClientCertificates } from '../transport/index.js';
-import { backupStorage, startBackup } from './backup.js';
-import type { ServeDependencies } from './client-service.js';
-import { createClientService } from './client-service.js';
+import { createClientService, type ServeDependencies } from './client-service.js';
 import { connectionBudget } from './connection-budget.js';
 import { serveProfiles, startTracing } from './diagnostics.js';
 import { emptyStore } from './empty-store.js';
 import { warnOfOpenDataDirectory, warnOfOpenPeerPort } from './exposure.js';
 import { firstStartDependencies } from './first-start.js';
-import { checkKubeadmConfig } from './kubeadm-check.js';
 import type { ServedAddress } from './listeners.js';
 import { answerMachineFlags, localAddress } from './machine.js';
 import { httpOptions, serverOptions } from './server-options.js';
@@ -266,3 +264,61 @@ async function serveClients(
 }
 
 const webUiUrl = (address: ServedAddress): string => `${servedUrl(address)}/ui`;
+
+/**
+ * Opens the backup location of `--backup-url`; undefined if backups are disabled.
+ * @throws StartError for an unsupported URL or an invalid key
+ */
+async function backupStorage({
+  backup,
+}: Pick<Config, 'backup'>): Promise<BackupStorage | undefined> {
+  if (backup.url === '') return undefined;
+  try {
+    const { encryptionKeyFile } = backup;
+    const key = encryptionKeyFile === '' ? undefined : await readKey(encryptionKeyFile);
+    return await openStorage(backup.url, process.env, key);
+  } catch (error) {
+    if (error instanceof BackupError) throw startFailed(`--backup-url: ${error.message}`);
+    throw error;
+  }
+}
+
+/** Starts continuous backups, which run until the member stops. */
+function startBackup(
+  storage: BackupStorage,
+  { backup: options }: Pick<Config, 'backup'>,
+  dependencies: { readonly server: KvorumServer; readonly clock: Clock; readonly logger: Logger },
+): Backup {
+  const { server, clock, logger } = dependencies;
+  const backup = new Backup(options, {
+    ...{ storage, source: server.backupSource, clock },
+    logger: logger.child('backup'),
+  });
+  backup.start();
+  return backup;
+}
+
+/** Where an API server stores the ConfigMap from which kubeadm writes its manifests. */
+const CONFIG_MAP_KEY = '/registry/configmaps/kube-system/kubeadm-config';
+/** What is indented below `etcd:`. The stored object has its YAML as plain text. */
+const ETCD_SECTION = /etcd:\n((?: .*\n)+)/;
+
+/**
+ * Warns a member in kubeadm's static pod if only the pod's manifest names kvorum's image. A later
+ * `kubeadm upgrade` would start etcd on this data. An encrypted ConfigMap causes no warning.
+ */
+function checkKubeadmConfig(
+  { clientTls }: Pick<Config, 'clientTls'>,
+  store: Pick<MvccStore, 'isReadable' | 'range'>,
+  logger: Logger,
+): void {
+  if (!clientTls.certFile.endsWith('/etcd/server.crt') || !store.isReadable) return;
+  const [record] = store.range({ start: CONFIG_MAP_KEY, end: '' }).records;
+  const [, section = ''] = ETCD_SECTION.exec(record?.toString('latin1') ?? '') ?? [];
+  if (!/^ +local:/m.test(section) || /\bimage(?:Repository|Tag):/.test(section)) return;
+  logger.warn(
+    'the ConfigMap kubeadm-config names no image for etcd, so "kubeadm upgrade" will replace kvorum by etcd, ' +
+      'which cannot start on this data: set etcd.local.imageRepository and imageTag with ' +
+      '"kubectl -n kube-system edit configmap kubeadm-config"',
+  );
+}

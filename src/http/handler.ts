@@ -4,6 +4,7 @@ import type { Backup } from '../backup/index.js';
 import type { Clock } from '../base/clock.js';
 import type { Logger } from '../base/logger.js';
 import type { Findings } from '../findings/index.js';
+import { formatId } from '../membership/index.js';
 import type { KvorumServer } from '../server/index.js';
 import type { RpcMethod } from '../transport/index.js';
 import { Access, type AccessOptions } from './access.js';
@@ -14,7 +15,6 @@ import {
   sendText,
   versionText,
 } from './answers.js';
-import { handleDebugVars } from './debug-vars.js';
 import { GATEWAY_PREFIX, type Gateway } from './gateway/gateway.js';
 import { HealthEndpoint } from './health.js';
 import { HealthChecks, livenessChecks, readinessChecks } from './health-checks.js';
@@ -24,6 +24,7 @@ import { healthFamilies } from './metrics/health-families.js';
 import { type FeatureState, memberFamilies } from './metrics/member-families.js';
 import { PeerRoundTrips, peerFamilies, snapshotFamilies } from './metrics/peer-families.js';
 import { processFamilies, scrapeFamilies } from './metrics/process-families.js';
+import { memoryFigures, processFigures } from './metrics/process-figures.js';
 import type { MetricsRegistry } from './metrics/registry.js';
 import { type RpcCallOptions, RpcCalls } from './metrics/rpc-calls.js';
 import { rpcFamilies } from './metrics/rpc-families.js';
@@ -238,4 +239,52 @@ function answerVersion(
   if (refuseOtherMethods(request, response)) return;
   response.writeHead(200, { 'Content-Type': 'application/json' });
   response.end(versionText(server.cluster));
+}
+
+/** `GET /debug/vars`: the variables that Go programs publish, as far as this process has similar values. */
+function handleDebugVars(
+  server: KvorumServer,
+  request: IncomingMessage,
+  response: ServerResponse,
+): void {
+  if (refuseOtherMethods(request, response)) return;
+  const { heapBytes, usedHeapBytes, externalBytes, residentBytes } = memoryFigures();
+  const variables = {
+    cmdline: process.argv,
+    file_descriptor_limit: processFigures().maxFileDescriptors ?? 0,
+    memstats: {
+      Alloc: usedHeapBytes,
+      Sys: residentBytes ?? 0,
+      HeapAlloc: usedHeapBytes,
+      HeapSys: heapBytes,
+      HeapInuse: usedHeapBytes,
+      HeapIdle: heapBytes - usedHeapBytes,
+      OtherSys: externalBytes,
+    },
+    'raft.status': raftStatus(server),
+  };
+  const lines = Object.entries(variables).map(
+    ([name, value]) => `${JSON.stringify(name)}: ${JSON.stringify(value)}`,
+  );
+  // Write in pieces, so that the response is chunked like etcd's.
+  response.writeHead(200, { 'Content-Type': 'application/json; charset=utf-8' });
+  response.write('{\n');
+  response.write(lines.join(',\n'));
+  response.end('\n}\n');
+}
+
+function raftStatus(server: KvorumServer) {
+  return {
+    id: formatId(server.memberId),
+    term: server.term,
+    commit: server.committedIndex,
+    lead: formatId(server.leaderId),
+    raftState: roleOf(server),
+    applied: server.appliedIndex,
+  };
+}
+
+function roleOf(server: KvorumServer): string {
+  if (server.isLeader) return 'StateLeader';
+  return server.leaderId === 0n ? 'StateCandidate' : 'StateFollower';
 }

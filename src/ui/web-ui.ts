@@ -1,11 +1,11 @@
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
+import { isIP } from 'node:net';
 import type { Clock } from '../base/clock.js';
 import { GrpcCode } from '../base/errors.js';
 import { LimitedLog } from '../base/limited-log.js';
 import type { Logger } from '../base/logger.js';
 import { GATEWAY_PREFIX, type Gateway, hostOf, ignoreBody, sendText } from '../http/index.js';
 import { Assets } from './assets.js';
-import { type VisitorOptions, Visitors } from './visitors.js';
 
 /** The web UI's address. */
 const UI_PATH = '/ui';
@@ -101,5 +101,44 @@ export class WebUi {
     const isFile = path === UI_PATH || path.startsWith(`${UI_PATH}/`);
     if (isFile && this.#assets.answer(name, request, response)) return;
     sendText(response, 404, '404 page not found\n');
+  }
+}
+
+interface VisitorOptions {
+  /** Allowed host names for this machine, in addition to `localhost` and IP addresses. */
+  readonly hostNames: readonly string[];
+}
+
+/**
+ * Distinguishes the web UI's own requests from those of other web sites in the same browser. Other sites must
+ * not read the data, neither with direct requests nor by pointing their host name to this address (DNS
+ * rebinding).
+ */
+class Visitors {
+  readonly #hostNames: ReadonlySet<string>;
+
+  constructor({ hostNames }: VisitorOptions) {
+    this.#hostNames = new Set(hostNames);
+  }
+
+  /** With TLS, the certificate already limits the host names. */
+  isHostAllowed(request: IncomingMessage): boolean {
+    const host = hostOf(request);
+    const isLocal = host === 'localhost' || host.endsWith('.localhost');
+    return (
+      'encrypted' in request.socket || isLocal || isIP(host) !== 0 || this.#hostNames.has(host)
+    );
+  }
+
+  /**
+   * Whether a request comes from the web UI itself or from no web page at all. Browsers report this, and web
+   * pages cannot change it.
+   */
+  isOwn(request: IncomingMessage): boolean {
+    const { origin, host, 'sec-fetch-site': site } = request.headers;
+    if (site !== undefined && site !== 'same-origin' && site !== 'none') return false;
+    if (origin === undefined) return true;
+    const scheme = 'encrypted' in request.socket ? 'https' : 'http';
+    return origin === `${scheme}://${host ?? request.headers[':authority']}`;
   }
 }

@@ -1,6 +1,6 @@
 import { WATCH_BYTES } from '../../base/client-limits.js';
 import type { Clock } from '../../base/clock.js';
-import { EtcdError } from '../../base/errors.js';
+import { EtcdError, errorText, GrpcCode, RpcError } from '../../base/errors.js';
 import type { WatchSink, WatchStream } from '../../mvcc/index.js';
 import {
   WatchCreateRequest_FilterType as FilterType,
@@ -8,14 +8,20 @@ import {
   type WatchCreateRequest,
   WatchRequest,
 } from '../../proto/generated/etcdserverpb.js';
+import type { Requester } from '../../proto/internal-request.js';
 import type { KvorumServer } from '../../server/index.js';
-import type { Message, RpcMethod, StreamCall, StreamReceiver } from '../../transport/index.js';
+import type {
+  CallContext,
+  Message,
+  RpcMethod,
+  StreamCall,
+  StreamReceiver,
+} from '../../transport/index.js';
 import type { Limits } from '../limits/limits.js';
 import type { ResponseHeaders } from '../response-header.js';
 import { toStreamError } from '../rpc.js';
 import { WatchOutbox, WatchTurn } from './watch-outbox.js';
 import { encodeWatchResponse, type WatchResponseFields } from './watch-responses.js';
-import { WatchRights } from './watch-rights.js';
 
 /** Fragments may exceed the maximum request size by this much. */
 const FRAGMENT_MARGIN_BYTES = 512 * 1024;
@@ -218,5 +224,70 @@ class WatchCall implements StreamReceiver, WatchSink {
     if (this.#isClosed) return;
     this.#outbox.deliver();
     if (!this.#isClosed) this.#call.write(encodeWatchResponse(this.#headers, response));
+  }
+}
+
+/** Go's names of the status codes with which a watch can be refused. */
+const CODE_NAMES: Readonly<Partial<Record<GrpcCode, string>>> = {
+  [GrpcCode.invalidArgument]: 'InvalidArgument',
+  [GrpcCode.permissionDenied]: 'PermissionDenied',
+  [GrpcCode.unauthenticated]: 'Unauthenticated',
+};
+
+/**
+ * Checks what the client of one stream may watch. The error texts are etcd's: by these texts, clients decide
+ * whether to log in again and retry, or to give up.
+ */
+class WatchRights {
+  readonly #server: Pick<KvorumServer, 'auth' | 'callers'>;
+  readonly #call: CallContext;
+  /** The user's name at the last check; undefined if there was none. */
+  #userName: string | undefined;
+
+  constructor(server: Pick<KvorumServer, 'auth' | 'callers'>, call: CallContext) {
+    this.#server = server;
+    this.#call = call;
+  }
+
+  /** Returns why the client may not start a watch on a range; undefined if it may. */
+  refusalOf(start: string, end: string): string | undefined {
+    if (!this.#server.auth.isEnabled) return undefined;
+    return this.#refusalOf(start, end, () => {
+      const caller = this.#server.callers.of(this.#call);
+      this.#userName = caller.userName;
+      return caller;
+    });
+  }
+
+  /**
+   * Returns why the client may not continue to watch a range; undefined if it may. The token may have expired
+   * meanwhile; only the permissions of the user count.
+   */
+  refusalToContinue(start: string, end: string): string | undefined {
+    return this.#refusalOf(start, end, () => this.#currentRequester());
+  }
+
+  /** True if the client may watch every key, so its watches need no check. */
+  get coversAllKeys(): boolean {
+    const { auth } = this.#server;
+    return (
+      !auth.isEnabled || (this.#userName !== undefined && auth.isAdmin(this.#currentRequester()))
+    );
+  }
+
+  #currentRequester(): Requester {
+    const { auth, callers } = this.#server;
+    if (this.#userName === undefined) return callers.of(this.#call);
+    return { userName: this.#userName, authRevision: auth.revision };
+  }
+
+  #refusalOf(start: string, end: string, who: () => Requester): string | undefined {
+    try {
+      this.#server.auth.checkKeys(who(), 'read', start, end);
+      return undefined;
+    } catch (error) {
+      if (!(error instanceof RpcError)) return errorText(error);
+      return `rpc error: code = ${CODE_NAMES[error.code] ?? 'Unknown'} desc = ${error.message}`;
+    }
   }
 }

@@ -1,3 +1,4 @@
+import { accessSync, constants } from 'node:fs';
 import { asError } from '../../base/errors.js';
 import { splitAddresses } from '../../base/go/endpoint.js';
 import { Auth } from '../../proto/generated/etcdserverpb.js';
@@ -7,7 +8,6 @@ import type { Terminal } from '../framework/terminal.js';
 import type { Connection } from './connection.js';
 import { GLOBAL_OPTIONS, variableName } from './global-options.js';
 import type { TlsSettings } from './grpc/tls-socket.js';
-import { kubeadmTls } from './kubeadm.js';
 import { writeInBlocks } from './output/pieces.js';
 import { createPrinter, type Printer } from './output/printer.js';
 import type { Result } from './output/result.js';
@@ -245,4 +245,42 @@ interface User {
   readonly user: string;
   readonly password: string;
   ask(): Promise<string>;
+}
+
+const DIRECTORY = '/etc/kubernetes/pki/etcd';
+
+/** The client certificate that kubeadm puts into the pod of etcd. */
+const FILES = {
+  caFile: `${DIRECTORY}/ca.crt`,
+  certFile: `${DIRECTORY}/healthcheck-client.crt`,
+  keyFile: `${DIRECTORY}/healthcheck-client.key`,
+};
+
+/** Whoever sets one of these has chosen a server or an identity, and gets no other. */
+const CHOICES = [
+  ...['endpoints', 'discovery-srv', 'cert', 'key', 'cacert'],
+  ...['insecure-transport', 'insecure-skip-tls-verify'],
+];
+
+/**
+ * The TLS settings for the member on this machine if kubeadm has set it up, so that `kubectl exec`
+ * needs no options. Undefined if the user has chosen anything, or may not read the files.
+ * @throws CommandError if they are damaged
+ */
+async function kubeadmTls(options: OptionValues): Promise<TlsSettings | undefined> {
+  if (CHOICES.some((name) => options.isSet(name))) return undefined;
+  if (!Object.values(FILES).every(isReadable)) return undefined;
+  const { tlsSettings } = await import('./tls.js');
+  const checks = { insecureTransport: false, insecureSkipVerify: false, serverName: '' };
+  const settings = tlsSettings({ ...FILES, ...checks });
+  return settings && { ...settings, isGuess: true };
+}
+
+function isReadable(path: string): boolean {
+  try {
+    accessSync(path, constants.R_OK);
+    return true;
+  } catch {
+    return false;
+  }
 }

@@ -1,3 +1,7 @@
+import { rmSync } from 'node:fs';
+import { mkdtemp } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import {
   ANY_LINEAGE,
   BackupError,
@@ -17,8 +21,9 @@ import {
 import { systemClock } from '../../base/clock.js';
 import { parseAge, parseTime, wantedTime } from '../../base/parse-time.js';
 import { shellLine } from '../../base/shell-line.js';
-import { type Restored, restoreBackup } from '../../recovery/backup/index.js';
+import { type Restored, rehearseRestore, restoreBackup } from '../../recovery/backup/index.js';
 import { initialClusterOf } from '../../server/state/initial-cluster.js';
+import { nodeDisk } from '../../storage/disk.js';
 import { alignColumns } from '../etcdctl/output/columns.js';
 import { encodeGoJson } from '../etcdctl/output/go-json.js';
 import { formatBytes } from '../etcdctl/output/rows.js';
@@ -46,7 +51,6 @@ import {
   openParts,
   timeText,
 } from './backup-parts.js';
-import { rehearse } from './backup-rehearsal.js';
 import { follow, promote } from './backup-standby.js';
 import type { UtlContext } from './context.js';
 import { initialMembers, MEMBER_OPTIONS } from './new-member.js';
@@ -306,3 +310,41 @@ export const backup: CommandGroup<UtlContext> = {
   options: [],
   commands: { accept, follow, list, promote, restore, verify },
 };
+
+/**
+ * Restores the newest state of each cluster in a temporary directory, for `backup verify --restore`.
+ * @throws BackupError
+ */
+async function rehearse(
+  { storage, timelines: all }: OpenBackup,
+  tempDir: string,
+  { terminal, logger }: UtlContext,
+): Promise<void> {
+  for (const cluster of new Set(all.map((timeline) => timeline.cluster))) {
+    const timelines = all.filter((timeline) => timeline.cluster === cluster);
+    const dataDir = await mkdtemp(join(tempDir || tmpdir(), 'kvorum-rehearsal-'));
+    const remove = (): void => rmSync(dataDir, { recursive: true, force: true, maxRetries: 3 });
+    // The directory has the whole store, without encryption.
+    const stopListening = terminal.onInterrupt?.(() => {
+      remove();
+      process.exit(EXIT.interrupted);
+    });
+    try {
+      const tools = { disk: nodeDisk, clock: systemClock, logger };
+      const { revision, unixMs, matched } = await rehearseRestore(
+        storage,
+        { timelines, dataDir },
+        tools,
+      );
+      terminal.write(`cluster ${cluster}: restored revision ${revision}, of ${timeText(unixMs)}\n`);
+      terminal.write(
+        matched === undefined
+          ? 'note: no member has recorded a hash since the last full backup, so none was compared\n'
+          : `its hash at revision ${matched.hashRevision} is the member's: ${matched.hash}\n`,
+      );
+    } finally {
+      stopListening?.();
+      remove();
+    }
+  }
+}

@@ -14,6 +14,7 @@ import { systemClock } from '../../base/clock.js';
 import { silentLogger } from '../../base/logger.js';
 import { parseAge } from '../../base/parse-time.js';
 import { Inspect } from '../../proto/generated/kvorumpb.js';
+import { KeyValue } from '../../proto/generated/mvccpb.js';
 import { Replay, replayTo } from '../../recovery/backup/index.js';
 import { SnapshotFile } from '../../recovery/restore/snapshot-file.js';
 import { convertDatabase } from '../../server/snapshots/convert.js';
@@ -21,6 +22,7 @@ import { BoltCorruptError } from '../../storage/bolt/index.js';
 import { nodeDisk } from '../../storage/disk.js';
 import { openErrorText } from '../etcdctl/file-errors.js';
 import { isUnknownMethod } from '../etcdctl/inspect-queries.js';
+import type { KeyRange } from '../etcdctl/ranges.js';
 import { lateNote, TIME_EXAMPLES, wantedMoment } from '../etcdutl/backup.js';
 import {
   CLUSTER_OPTION,
@@ -34,10 +36,9 @@ import { UsageError } from '../framework/arguments.js';
 import { integerOption, type OptionValues, textOption } from '../framework/options.js';
 import type { Terminal } from '../framework/terminal.js';
 import { type Cluster, HistoryState, isRefusal } from './cluster.js';
-import { savedRevisions, savedState } from './saved-state.js';
 import type { Selection } from './selection.js';
 import type { State } from './state.js';
-import { checkDecided, MAX_UNTIMED_MS } from './unclear-time.js';
+import { checkDecided, MAX_UNTIMED_MS, type RevisionFinder } from './unclear-time.js';
 
 export const TEMP_OPTION = textOption(
   'temp-dir',
@@ -262,3 +263,52 @@ async function revisionsAround(cluster: Cluster, unixMs: number) {
   const isOpen = found.nextRevision > found.revision && unixMs > found.unixMs;
   return { ...found, isOpen, isVague: unixMs - found.unixMs > MAX_UNTIMED_MS };
 }
+
+/** Reads the temporary store that was made of a backup or a snapshot. */
+
+const PART_BYTES = 1024 * 1024;
+
+/** @throws Error if the store lacks the revision */
+function savedState(replay: Replay, revision: number): State {
+  const oldest = Math.max(replay.compactedRevision, 1);
+  if (revision < oldest || revision > replay.revision) {
+    throw new Error(`the snapshot has only the revisions ${oldest} to ${replay.revision}`);
+  }
+  const optionsOf = ({ key, rangeEnd }: KeyRange) => ({
+    ...{ start: key.toString('latin1'), end: rangeEnd.toString('latin1'), revision },
+  });
+  // Records are views of the store's memory.
+  const decode = (record: Buffer): KeyValue => KeyValue.decode(Buffer.copyBytesFrom(record));
+  return {
+    revision,
+    async probe(range) {
+      const { records, count } = replay.keys.range({
+        ...optionsOf(range),
+        limit: 1,
+        keysOnly: true,
+      });
+      return { first: records.map(decode)[0]?.key, count };
+    },
+    async *read(range, keysOnly) {
+      const reader = replay.keys.openRangeReader({ ...optionsOf(range), keysOnly });
+      for (;;) {
+        const { records, end } = await reader.next(PART_BYTES);
+        yield Array.from(records, decode);
+        if (end !== undefined) return;
+      }
+    },
+  };
+}
+
+const savedRevisions =
+  (replay: Replay): RevisionFinder =>
+  async ({ key, rangeEnd, limit, afterRevision: after, beforeRevision: before }) => {
+    const range = { start: key.toString('latin1'), end: rangeEnd.toString('latin1') };
+    const options = { ...range, limit, after, before };
+    const found = await replay.keys.inspector.revisions(options, { isGone: false });
+    const revisions = found.revisions.map((one) => ({
+      ...one,
+      firstKey: Buffer.from(one.firstKey, 'latin1'),
+    }));
+    return { revisions, more: found.more };
+  };

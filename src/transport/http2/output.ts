@@ -1,6 +1,5 @@
 import type { Socket } from 'node:net';
 import type { MessageSource } from '../handler.js';
-import { CHUNK_BYTES, releaseChunk, takeChunk } from './chunk-pool.js';
 import { FRAME_HEADER_BYTES } from './protocol.js';
 
 /** Data up to this size is copied; for more it is cheaper to pass a reference. */
@@ -211,4 +210,23 @@ export function putFrameHeader(
   target[at + 6] = streamId >>> 16;
   target[at + 7] = streamId >>> 8;
   target[at + 8] = streamId;
+}
+
+/** The size of an output chunk: enough for some hundred small responses, or the frames of large ones. */
+const CHUNK_BYTES = 32 * 1024;
+/**
+ * Number of chunks kept for reuse, 8 MiB. If more are needed at once, they are allocated and then discarded.
+ */
+const MAX_FREE = 256;
+
+const free: Buffer[] = [];
+
+/** Returns a chunk of {@link CHUNK_BYTES} with undefined content. */
+function takeChunk(): Buffer {
+  return free.pop() ?? Buffer.allocUnsafeSlow(CHUNK_BYTES);
+}
+
+/** Returns a chunk to the pool. It must not be used any more. */
+function releaseChunk(chunk: Buffer): void {
+  if (free.length < MAX_FREE) free.push(chunk);
 }
