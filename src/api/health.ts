@@ -48,7 +48,9 @@ export function healthMethods(state: ServingState): RpcMethod[] {
       reply(null, HealthListResponse.encode({ statuses }));
     }),
     {
-      ...{ kind: 'server', path: watch.path, accessLevel: 'open' },
+      kind: 'server',
+      path: watch.path,
+      accessLevel: 'open',
       open: (call) => new HealthWatch(call, state),
     },
   ];

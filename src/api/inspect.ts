@@ -110,7 +110,9 @@ class Inspection {
     const { result, allowed } = await this.#answer(request, caller, async (requester) => {
       const allowed = this.#readableKeys(requester);
       const options = {
-        ...{ order, allowed, descend: request.descend },
+        order,
+        allowed,
+        descend: request.descend,
         prefix: latin1(request.prefix),
         delimiter: delimiterOf(request.delimiter),
         limit: limitOf(request.limit),
@@ -144,7 +146,9 @@ class Inspection {
       access.checkRange(requester, { key, rangeEnd: Buffer.alloc(0) });
       isAdmin = auth.isAdmin(requester);
       const options = {
-        ...{ key: latin1(key), keysOnly, before: beforeRevision },
+        key: latin1(key),
+        keysOnly,
+        before: beforeRevision,
         limit: limitOf(request.limit),
         maxBytes: MAX_HISTORY_BYTES,
       };
@@ -169,8 +173,10 @@ class Inspection {
     const result = await this.#answer(request, caller, (requester) => {
       access.checkRange(requester, request);
       const options = {
-        ...{ start: latin1(request.key), end: latin1(request.rangeEnd) },
-        ...{ after: request.afterRevision, before: request.beforeRevision },
+        start: latin1(request.key),
+        end: latin1(request.rangeEnd),
+        after: request.afterRevision,
+        before: request.beforeRevision,
         limit: limitOf(request.limit),
       };
       return store.inspector.revisions(options, caller);
@@ -200,7 +206,9 @@ class Inspection {
     const { result, allowed } = await this.#answer(request, caller, async (requester) => {
       const allowed = this.#readableKeys(requester);
       const options = {
-        ...{ allowed, descend: request.descend, from: latin1(request.from) },
+        allowed,
+        descend: request.descend,
+        from: latin1(request.from),
         prefix: latin1(request.prefix),
         delimiter: delimiterOf(request.delimiter),
         limit: limitOf(request.limit),
@@ -225,7 +233,9 @@ class Inspection {
     const { result, allowed } = await this.#answer(request, caller, async (requester) => {
       const allowed = this.#readableKeys(requester);
       const options = {
-        ...{ allowed, ignoreCase: request.ignoreCase, from: latin1(request.from) },
+        allowed,
+        ignoreCase: request.ignoreCase,
+        from: latin1(request.from),
         prefix: latin1(request.prefix),
         text: latin1(request.text),
         limit: limitOf(request.limit),

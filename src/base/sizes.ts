@@ -1,7 +1,13 @@
 const FACTORS: Readonly<Record<string, number>> = {
   '': 1,
-  ...{ k: 1e3, m: 1e6, g: 1e9, t: 1e12 },
-  ...{ ki: 2 ** 10, mi: 2 ** 20, gi: 2 ** 30, ti: 2 ** 40 },
+  k: 1e3,
+  m: 1e6,
+  g: 1e9,
+  t: 1e12,
+  ki: 2 ** 10,
+  mi: 2 ** 20,
+  gi: 2 ** 30,
+  ti: 2 ** 40,
 };
 
 /** For error messages. */

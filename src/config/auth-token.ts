@@ -4,8 +4,19 @@ import { startFailed } from './errors.js';
 
 /** Signing methods, by their names in tokens (RFC 7518 §3.1, RFC 8037 §3.1). */
 const SIGNING_METHODS: ReadonlySet<string> = new Set([
-  ...['RS256', 'RS384', 'RS512', 'PS256', 'PS384', 'PS512'],
-  ...['ES256', 'ES384', 'ES512', 'EdDSA', 'HS256', 'HS384', 'HS512'],
+  'RS256',
+  'RS384',
+  'RS512',
+  'PS256',
+  'PS384',
+  'PS512',
+  'ES256',
+  'ES384',
+  'ES512',
+  'EdDSA',
+  'HS256',
+  'HS384',
+  'HS512',
 ]);
 const JWT_OPTIONS: ReadonlySet<string> = new Set(['sign-method', 'priv-key', 'pub-key', 'ttl']);
 const DEFAULT_JWT_TTL = '5m';

@@ -66,8 +66,12 @@ const NESTED: Readonly<Record<string, Readonly<Record<string, FlagName>>>> = {
  */
 const NOT_TOP_LEVEL: ReadonlySet<string> = new Set([
   ...Object.values(NESTED).flatMap((keys) => Object.values(keys)),
-  ...['config-file', 'version', 'client-crl-file', 'peer-crl-file'],
-  ...['raft-read-timeout', 'raft-write-timeout'],
+  'config-file',
+  'version',
+  'client-crl-file',
+  'peer-crl-file',
+  'raft-read-timeout',
+  'raft-write-timeout',
 ]);
 
 function typeName(value: YamlValue): string {

@@ -27,8 +27,11 @@ const LOCAL_CLIENT = 'http://localhost:2379';
 const ROTATION =
   '{"maxsize": 100, "maxage": 0, "maxbackups": 0, "localtime": false, "compress": false}';
 const V2_STAGES = [
-  ...['not-yet', 'write-only', 'write-only-skip-check'],
-  ...['write-only-drop-data', 'gone'],
+  'not-yet',
+  'write-only',
+  'write-only-skip-check',
+  'write-only-drop-data',
+  'gone',
 ] as const;
 
 /** The command-line flags of etcd 3.7, grouped as in its help. */

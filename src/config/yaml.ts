@@ -40,8 +40,13 @@ export async function parseYaml(given: string): Promise<YamlFile> {
   const lineCounter = new yaml.LineCounter();
   const lineageAt = (offset: number): number => lineCounter.linePos(offset).line;
   const [first, ...others] = yaml.parseAllDocuments(withStrictLayout(text, yaml), {
-    ...{ version: '1.1', schema: 'failsafe', merge: false, uniqueKeys: false },
-    ...{ strict: false, prettyErrors: false, lineCounter },
+    version: '1.1',
+    schema: 'failsafe',
+    merge: false,
+    uniqueKeys: false,
+    strict: false,
+    prettyErrors: false,
+    lineCounter,
   });
   const error = first?.errors[0];
   if (error !== undefined) throw syntaxError(lineageAt(error.pos[0]), error.message);

@@ -44,7 +44,12 @@ export async function bindAll(config: Config, dependencies: SocketDependencies):
   ): Promise<Listeners> => {
     const tls = side === 'peer' ? peerTls : clientTls;
     const listeners = await Listeners.bind(urls, {
-      ...{ clock, logger, isBackground, isRepairing, activity, limit: limits[side] },
+      clock,
+      logger,
+      isBackground,
+      isRepairing,
+      activity,
+      limit: limits[side],
       acceptTls: acceptTls(side, urls, tls, config, { clock, logger }),
       sharesPorts: config.socketReusePort,
       answersProbes: side !== 'peer',

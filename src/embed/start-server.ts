@@ -100,7 +100,12 @@ export async function startMember(
   const { repairs, witness } = run;
   const activity = { text: 'it looks for the other members', waitsForMembers: false };
   const sockets = await bindAll(run.listening ?? config, {
-    ...{ ...tools, limits, peerTls, clientTls, isBackground, activity },
+    ...tools,
+    limits,
+    peerTls,
+    clientTls,
+    isBackground,
+    activity,
     isRepairing: () => repairs.isUnderWay,
   });
   run.listening ??= withBoundPorts(config, sockets);
@@ -192,7 +197,10 @@ async function serve(
   });
   findings.start();
   const http = new MemberHttp(httpOptions(config), {
-    ...{ server, backup, findings, clock: server.scope },
+    server,
+    backup,
+    findings,
+    clock: server.scope,
     logger: logger.child('http'),
   });
   if (config.enablePprof) serveProfiles(config, http, server, tools);
@@ -291,7 +299,9 @@ function startBackup(
 ): Backup {
   const { server, clock, logger } = dependencies;
   const backup = new Backup(options, {
-    ...{ storage, source: server.backupSource, clock },
+    storage,
+    source: server.backupSource,
+    clock,
     logger: logger.child('backup'),
   });
   backup.start();

@@ -51,7 +51,9 @@ export function lifecycleOf(value: Uint8Array): Lifecycle | 'opaque' | undefined
   if (kind === 'Secret' && typeof account === 'string')
     owners.push({ id: account, kind: 'ServiceAccount' });
   return {
-    ...{ id: idOf(object.kind, metadata), kind, owners },
+    id: idOf(object.kind, metadata),
+    kind,
+    owners,
     finalizers: textsOf(metadata.finalizers),
     isBeingDeleted: typeof metadata.deletionTimestamp === 'string',
     addresses: kind === 'Service' ? addressesOf(fieldsOf(object.spec)) : [],

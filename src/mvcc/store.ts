@@ -104,7 +104,10 @@ export class MvccStore {
     this.listViews = new ListViews({ space, store: recordStore, clock });
     this.inspector = new Inspector({ space, store: this, clock });
     this.hashes = new Hashes({
-      ...{ space, store: recordStore, pins, clock },
+      space,
+      store: recordStore,
+      pins,
+      clock,
       whenReadable: () => this.whenReadable(),
     });
     const marks = new CompactionMarks(recordStore);
@@ -114,7 +117,11 @@ export class MvccStore {
         sleepIntervalMs: options.compactionSleepIntervalMs,
       },
       {
-        ...{ space, store: recordStore, pins, clock, hashes: this.hashes },
+        space,
+        store: recordStore,
+        pins,
+        clock,
+        hashes: this.hashes,
         marks,
         hashDemand: {
           areHashesWanted: async () => (await this.hashDemand?.areHashesWanted()) ?? true,

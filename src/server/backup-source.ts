@@ -162,7 +162,10 @@ export class MemberBackupSource implements BackupSource {
     const unixMs = clock.unixMs();
     const database = await DatabaseSnapshot.of(frozen);
     return {
-      ...{ index: database.consistentIndex, revision, unixMs, sizeBytes: database.sizeBytes },
+      index: database.consistentIndex,
+      revision,
+      unixMs,
+      sizeBytes: database.sizeBytes,
       blocks: () => database.blocks(),
       close: () => database.close(),
     };

@@ -94,7 +94,11 @@ export class MemberSnapshots {
       },
     );
     this.#installer = new SnapshotInstaller({
-      ...{ staging, snapshotter, state, clock, logger },
+      staging,
+      snapshotter,
+      state,
+      clock,
+      logger,
       truncator: this.#truncator,
       switched: (snapshot) => {
         this.#truncator.noteInstalled(snapshot.metadata.index);

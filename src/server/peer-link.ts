@@ -89,7 +89,9 @@ export class PeerLink {
     });
     this.#commitHold = new CommitHold({ clock: scope, transport: this.#transport });
     this.#outgoing = new OutgoingSnapshots({
-      ...{ scope, driver, transport: this.#transport },
+      scope,
+      driver,
+      transport: this.#transport,
       backend: dependencies.backend,
       holds: dependencies.holds,
       formats: dependencies.formats,

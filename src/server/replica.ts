@@ -173,8 +173,15 @@ export class Replica implements DriverOwner, ApplyObserver {
         ioTimeoutMs: this.#options.peerTimeoutMs,
       },
       {
-        ...{ scope, logger, network, cluster: state.cluster, backend: state.backend },
-        ...{ driver: this.driver, incoming, holds, leaderLoss: this.#leaderLoss },
+        scope,
+        logger,
+        network,
+        cluster: state.cluster,
+        backend: state.backend,
+        driver: this.driver,
+        incoming,
+        holds,
+        leaderLoss: this.#leaderLoss,
         formats,
       },
     );
@@ -205,7 +212,10 @@ export class Replica implements DriverOwner, ApplyObserver {
     const confChanges = new ConfChangeApplier(
       { localId: log.memberId },
       {
-        ...{ node, cluster, connections: this.peers, logger: logger.child('server/membership') },
+        node,
+        cluster,
+        connections: this.peers,
+        logger: logger.child('server/membership'),
         saveConfState: (confState) => saveConfState(backend, confState),
       },
       start,

@@ -17,8 +17,12 @@ const TWO_32 = 2 ** 32;
 
 /** Errors caused by the server and not by the client (OpenTelemetry's conventions for gRPC servers). */
 const OWN_FAILURES: ReadonlySet<number> = new Set([
-  ...[GrpcCode.unknown, GrpcCode.deadlineExceeded, GrpcCode.unimplemented],
-  ...[GrpcCode.internal, GrpcCode.unavailable, GrpcCode.dataLoss],
+  GrpcCode.unknown,
+  GrpcCode.deadlineExceeded,
+  GrpcCode.unimplemented,
+  GrpcCode.internal,
+  GrpcCode.unavailable,
+  GrpcCode.dataLoss,
 ]);
 
 const CODE_NAMES = new Map(
@@ -131,7 +135,9 @@ export class Tracer {
     const ended = (error: RpcError | null): void => {
       const code = error?.code ?? GrpcCode.ok;
       const common = {
-        ...{ traceId, startUnixMs, durationMs: clock.nowMs() - startMs },
+        traceId,
+        startUnixMs,
+        durationMs: clock.nowMs() - startMs,
         failure: error !== null && OWN_FAILURES.has(code) ? error.message : undefined,
       };
       if (details !== undefined) {

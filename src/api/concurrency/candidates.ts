@@ -210,8 +210,15 @@ class KeyDeletions implements WatchSink {
     this.#stream ??= this.#store.openWatchStream(this);
     const stream = this.#stream;
     const { watchId } = stream.create({
-      ...{ id: 0n, start: key, end: '', startRevision: revision + 1 },
-      ...{ noPut: true, noDelete: false, prevKv: false, progressNotify: false, fragment: false },
+      id: 0n,
+      start: key,
+      end: '',
+      startRevision: revision + 1,
+      noPut: true,
+      noDelete: false,
+      prevKv: false,
+      progressNotify: false,
+      fragment: false,
     });
     this.#waiting.set(watchId, notify);
     return () => {

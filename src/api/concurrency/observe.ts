@@ -134,8 +134,14 @@ export class ObserveCall implements StreamReceiver, WatchSink {
 
   #watch(range: { start: string; end: string }, revision: number, noDelete: boolean): void {
     const { watchId } = this.#stream.create({
-      ...{ id: 0n, ...range, startRevision: revision + 1, noPut: false, noDelete },
-      ...{ prevKv: false, progressNotify: false, fragment: false },
+      id: 0n,
+      ...range,
+      startRevision: revision + 1,
+      noPut: false,
+      noDelete,
+      prevKv: false,
+      progressNotify: false,
+      fragment: false,
     });
     this.#watchId = watchId;
   }

@@ -62,8 +62,19 @@ const CURVES: Readonly<Record<string, string>> = {
 
 /** The methods that tokens can be signed with. */
 export const SIGNING_METHODS: readonly string[] = [
-  ...['RS256', 'RS384', 'RS512', 'PS256', 'PS384', 'PS512'],
-  ...['ES256', 'ES384', 'ES512', 'EdDSA', 'HS256', 'HS384', 'HS512'],
+  'RS256',
+  'RS384',
+  'RS512',
+  'PS256',
+  'PS384',
+  'PS512',
+  'ES256',
+  'ES384',
+  'ES512',
+  'EdDSA',
+  'HS256',
+  'HS384',
+  'HS512',
 ];
 
 /** `method`: one of {@link SIGNING_METHODS}. Throws JwtKeyError. */

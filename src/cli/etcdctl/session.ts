@@ -258,8 +258,13 @@ const FILES = {
 
 /** Whoever sets one of these has chosen a server or an identity, and gets no other. */
 const CHOICES = [
-  ...['endpoints', 'discovery-srv', 'cert', 'key', 'cacert'],
-  ...['insecure-transport', 'insecure-skip-tls-verify'],
+  'endpoints',
+  'discovery-srv',
+  'cert',
+  'key',
+  'cacert',
+  'insecure-transport',
+  'insecure-skip-tls-verify',
 ];
 
 /**

@@ -79,7 +79,8 @@ export const follow: Command<UtlContext> = {
         for (const part of [dependencies.storage, dependencies.hiddenStorage]) part.close?.();
       });
       const options = {
-        ...{ dataDir, signal: stopping.signal },
+        dataDir,
+        signal: stopping.signal,
         cluster: invocation.options.text(CLUSTER_OPTION.name),
         chooseCluster: () => savedCluster(invocation),
       };

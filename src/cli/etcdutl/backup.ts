@@ -84,7 +84,8 @@ function rangesOf(timelines: readonly Timeline[]) {
         firstRevision: full.revision,
         lastRevision: end.revision,
         bases: fullBackups.map(({ name, unixMs, revision, sizeBytes }) => ({
-          ...{ name, revision },
+          name,
+          revision,
           time: timeText(unixMs),
           size: sizeBytes,
         })),
@@ -168,8 +169,12 @@ const list: Command<UtlContext> = {
     const rows = {
       header: ['FROM', 'TO', 'REVISIONS', 'FULL BACKUPS', 'SIZE', 'CLUSTER'],
       rows: ranges.map(({ from, to, firstRevision, lastRevision, bases, size, cluster }) => [
-        ...[from, to, `${firstRevision}-${lastRevision}`, String(bases.length)],
-        ...[formatBytes(size), cluster],
+        from,
+        to,
+        `${firstRevision}-${lastRevision}`,
+        String(bases.length),
+        formatBytes(size),
+        cluster,
       ]),
     };
     terminal.write(format === 'table' ? draw(rows) : alignColumns(rows));
@@ -282,7 +287,9 @@ const restore: Command<UtlContext> = {
     if (saved.size > 1 && saved.has(own) && timeline === '' && options.text('cluster') === '')
       terminal.writeError(`note: the given members and token have --cluster=${own}\n`);
     const request = {
-      ...{ ...founding, dataDir, moment },
+      ...founding,
+      dataDir,
+      moment,
       ...chooseCluster(opened, options.text('cluster'), moment, timeline),
       walDir: options.text('wal-dir'),
       revisionBump: options.isGiven('bump-revision') ? options.integer('bump-revision') : undefined,

@@ -42,12 +42,15 @@ async function returnToEtcdData(
   const progress = new ProgressBar(terminal, 'Writing the database');
   try {
     const request = {
-      ...{ dataDir, outputDir },
+      dataDir,
+      outputDir,
       walDir: options.text('wal-dir'),
       targetVersion: options.text('target-version') || undefined,
     };
     const tools = {
-      ...{ disk: nodeDisk, clock: systemClock, logger },
+      disk: nodeDisk,
+      clock: systemClock,
+      logger,
       onProgress: (written: number, all: number) => progress.show(written, all),
     };
     const handOver = prepareHandOver(dataDir, outputDir, logger);

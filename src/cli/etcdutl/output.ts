@@ -47,7 +47,9 @@ export function hashRow(hash: {
   readonly compactRevision: number;
 }): Row {
   const cell = (json: string, field: string, value: number): Cell => ({
-    ...{ json, field, value },
+    json,
+    field,
+    value,
     column: field.toLowerCase(),
     shown: String(value),
   });
@@ -62,7 +64,9 @@ export function hashRow(hash: {
 export function migrationCheckRow({ hash, members, ...found }: MigrationCheck): Row {
   const version = found.clusterVersion ?? '';
   const cell = (json: string, field: string, value: string | number, shown?: string): Cell => ({
-    ...{ json, field, value },
+    json,
+    field,
+    value,
     column: field.toLowerCase(),
     shown: shown ?? String(value),
   });

@@ -275,7 +275,9 @@ function savedState(replay: Replay, revision: number): State {
     throw new Error(`the snapshot has only the revisions ${oldest} to ${replay.revision}`);
   }
   const optionsOf = ({ key, rangeEnd }: KeyRange) => ({
-    ...{ start: key.toString('latin1'), end: rangeEnd.toString('latin1'), revision },
+    start: key.toString('latin1'),
+    end: rangeEnd.toString('latin1'),
+    revision,
   });
   // Records are views of the store's memory.
   const decode = (record: Buffer): KeyValue => KeyValue.decode(Buffer.copyBytesFrom(record));

@@ -45,7 +45,9 @@ export class Gateway {
     this.#options = options;
     const { maxReceiveBytes, maxConcurrentCalls } = options;
     this.#dependencies = {
-      ...{ clock, memory, maxReceiveBytes },
+      clock,
+      memory,
+      maxReceiveBytes,
       // etcd's gateway is a client of its member, so --max-concurrent-streams limits it. Connections limit what waits.
       slots: new Semaphore(maxConcurrentCalls),
       turns: new TurnQueue({ clock }),

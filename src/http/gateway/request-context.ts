@@ -5,8 +5,12 @@ import type { Exchange } from './exchange.js';
 
 const METADATA_PREFIX = 'grpc-metadata-';
 const UNIT_MS: Readonly<Record<string, number>> = {
-  ...{ H: 3_600_000, M: 60_000, S: 1000 },
-  ...{ m: 1, u: 1e-3, n: 1e-6 },
+  H: 3_600_000,
+  M: 60_000,
+  S: 1000,
+  m: 1,
+  u: 1e-3,
+  n: 1e-6,
 };
 
 /** A connection's client, for calls that may use the name in its certificate and for those that may not. */

@@ -121,8 +121,13 @@ export class RpcCalls {
       called.kind !== 'unary' && called.isUnaryForClients === true ? 'unary' : called.kind;
     const handling = this.#options.measuresLatency ? new Histogram(HANDLING_BOUNDS) : undefined;
     const calls = {
-      ...{ service, method, type: TYPES[kind], handling },
-      ...{ started: 0, messagesReceived: 0, messagesSent: 0 },
+      service,
+      method,
+      type: TYPES[kind],
+      handling,
+      started: 0,
+      messagesReceived: 0,
+      messagesSent: 0,
       handled: new Array<number>(CODE_COUNT).fill(0),
     };
     this.methods.push(calls);

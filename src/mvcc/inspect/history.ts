@@ -91,7 +91,9 @@ export function* readHistory(
     first = readVersion(space, oldest, true, slice);
   }
   return {
-    ...{ revision, compactedRevision, versions },
+    revision,
+    compactedRevision,
+    versions,
     more: page.more,
     isComplete: first === undefined ? compactedRevision <= 0 : first.version === 1,
     missingVersions: Math.max(0, (first?.version ?? 0) - 1),
@@ -140,8 +142,14 @@ function readVersion(
   const sizeBytes = sizeOf(sized);
   if (isTombstoneCode(codeOf(sized))) {
     return {
-      ...{ revision: main, isDeletion: true, createRevision: 0, version: 0, lease: 0n },
-      ...{ value: NO_VALUE, valueBytes: 0, sizeBytes },
+      revision: main,
+      isDeletion: true,
+      createRevision: 0,
+      version: 0,
+      lease: 0n,
+      value: NO_VALUE,
+      valueBytes: 0,
+      sizeBytes,
     };
   }
   const { records } = space;
@@ -152,7 +160,13 @@ function readVersion(
   const { createRevision, version, lease, valueOffset, valueLength } = meta;
   const value = keysOnly ? NO_VALUE : record.subarray(valueOffset, valueOffset + valueLength);
   return {
-    ...{ revision: main, isDeletion: false, createRevision, version, lease },
-    ...{ value, valueBytes: valueLength, sizeBytes },
+    revision: main,
+    isDeletion: false,
+    createRevision,
+    version,
+    lease,
+    value,
+    valueBytes: valueLength,
+    sizeBytes,
   };
 }

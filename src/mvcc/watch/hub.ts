@@ -52,13 +52,19 @@ export class WatchHub implements StreamHub {
     this.scope = clock;
     this.space = space;
     this.catchUp = new CatchUp(options, {
-      ...{ space, store, clock, logger },
+      space,
+      store,
+      clock,
+      logger,
       onSynced: (watcher) => this.makeSynced(watcher),
       onCompacted: (watcher) => this.reportCompacted(watcher),
       onFailed: (watcher) => this.reportFailed(watcher),
     });
     this.announcer = new Announcer({
-      ...{ space, synced: this.synced, clock, logger },
+      space,
+      synced: this.synced,
+      clock,
+      logger,
       fellBehind: (watcher, revision) => this.makeUnsynced(watcher, revision),
       failed: (watcher) => this.reportFailed(watcher),
     });

@@ -88,7 +88,10 @@ export class Namespace {
   /** The changes to the messages of each method, by its path. */
   rewritings(): ReadonlyMap<string, Rewriting> {
     return new Map([
-      ...[...this.#ofKv(), ...this.#ofLease(), ...this.#ofLock(), ...this.#ofElection()],
+      ...this.#ofKv(),
+      ...this.#ofLease(),
+      ...this.#ofLock(),
+      ...this.#ofElection(),
       ...this.#ofInspect(),
     ]);
   }

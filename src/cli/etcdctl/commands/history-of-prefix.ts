@@ -35,7 +35,8 @@ async function ask(session: Session, { prefix, ...query }: Query): Promise<Revis
   const revisions: RevisionSummary[] = [];
   for (;;) {
     const request = {
-      ...{ ...keyRange(prefix, { prefix: true }), serializable: query.serializable },
+      ...keyRange(prefix, { prefix: true }),
+      serializable: query.serializable,
       limit: Math.min(limit - revisions.length, PAGE_REVISIONS),
       beforeRevision: revisions.at(-1)?.revision ?? 0,
     };
@@ -83,7 +84,10 @@ function remarkFor({ revisions, more, compactRevision }: RevisionsResponse): str
 }
 
 const revisionJson = (one: RevisionSummary): GoJson => ({
-  ...{ revision: one.revision, puts: one.puts, deletions: one.deletions, first_key: one.firstKey },
+  revision: one.revision,
+  puts: one.puts,
+  deletions: one.deletions,
+  first_key: one.firstKey,
   written_after_unix_ms: one.writtenAfterUnixMs,
   written_by_unix_ms: one.writtenByUnixMs,
 });

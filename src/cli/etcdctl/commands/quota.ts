@@ -30,8 +30,14 @@ const badArguments = (message: string): CommandError =>
 
 const FACTORS: Readonly<Record<string, number>> = {
   '': 1,
-  ...{ k: 1e3, m: 1e6, g: 1e9, t: 1e12 },
-  ...{ ki: 2 ** 10, mi: 2 ** 20, gi: 2 ** 30, ti: 2 ** 40 },
+  k: 1e3,
+  m: 1e6,
+  g: 1e9,
+  t: 1e12,
+  ki: 2 ** 10,
+  mi: 2 ** 20,
+  gi: 2 ** 30,
+  ti: 2 ** 40,
 };
 
 /** Parses a size such as `500`, `20M`, `1.5GB` or `2Gi`; undefined if it is invalid. */
@@ -91,8 +97,12 @@ async function usageOf(session: Session, connection: Connection, prefix: Buffer)
   const { total, writesWindowMs, restricted } = await connection.unary(
     Inspect.methods.usage,
     {
-      ...{ prefix, delimiter: Buffer.from('/'), limit: 1, serializable: false },
-      ...{ order: UsageRequest_Order.BYTES, descend: false },
+      prefix,
+      delimiter: Buffer.from('/'),
+      limit: 1,
+      serializable: false,
+      order: UsageRequest_Order.BYTES,
+      descend: false,
     },
     session.commandTimeoutMs,
   );

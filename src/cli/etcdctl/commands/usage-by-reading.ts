@@ -111,8 +111,12 @@ class UsageReader {
     this.#close();
     return {
       ...UsageResponse.decode(Buffer.alloc(0)),
-      ...{ header, prefix: this.#prefix, folders: this.#largest.take() },
-      ...{ total: this.#total, rest: this.#rest, restFolders: this.#restCount },
+      header,
+      prefix: this.#prefix,
+      folders: this.#largest.take(),
+      total: this.#total,
+      rest: this.#rest,
+      restFolders: this.#restCount,
     };
   }
 
@@ -155,8 +159,14 @@ const keysOf = ({ keys }: FolderUsage): number => keys;
 
 function emptyUsage(name: Buffer, isKey: boolean): FolderUsage {
   return {
-    ...{ name, isKey, keys: 0, liveBytes: 0 },
-    ...{ oldVersions: 0, oldBytes: 0, writes: 0, newestRevision: 0 },
+    name,
+    isKey,
+    keys: 0,
+    liveBytes: 0,
+    oldVersions: 0,
+    oldBytes: 0,
+    writes: 0,
+    newestRevision: 0,
   };
 }
 

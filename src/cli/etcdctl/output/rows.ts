@@ -28,9 +28,22 @@ export function healthRows(endpoints: readonly EndpointHealth[]): Rows {
 }
 
 const STATUS_HEADER = [
-  ...['endpoint', 'ID', 'version', 'storage version', 'db size', 'in use'],
-  ...['percentage not in use', 'quota', 'is leader', 'is learner', 'raft term', 'raft index'],
-  ...['raft applied index', 'errors', 'downgrade target version', 'downgrade enabled'],
+  'endpoint',
+  'ID',
+  'version',
+  'storage version',
+  'db size',
+  'in use',
+  'percentage not in use',
+  'quota',
+  'is leader',
+  'is learner',
+  'raft term',
+  'raft index',
+  'raft applied index',
+  'errors',
+  'downgrade target version',
+  'downgrade enabled',
 ];
 
 export function statusRows(endpoints: readonly EndpointStatus[]): Rows {

@@ -51,8 +51,12 @@ const PROGRESS_INTERVAL_MS = 50;
 const CATCH_UP_CHECK_MS = 1000;
 /** With these codes a member refuses the watch for good. After all others, another member is tried. */
 const FINAL_CODES: ReadonlySet<number> = new Set([
-  ...[GrpcCode.invalidArgument, GrpcCode.notFound, GrpcCode.permissionDenied],
-  ...[GrpcCode.failedPrecondition, GrpcCode.unimplemented, GrpcCode.unauthenticated],
+  GrpcCode.invalidArgument,
+  GrpcCode.notFound,
+  GrpcCode.permissionDenied,
+  GrpcCode.failedPrecondition,
+  GrpcCode.unimplemented,
+  GrpcCode.unauthenticated,
 ]);
 
 /**

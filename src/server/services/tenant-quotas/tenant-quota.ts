@@ -74,8 +74,13 @@ export class TenantQuota implements WatchSink {
       const [prefix, allowed] = typeof keys === 'string' ? [keys, ALL_KEYS] : ['', keys];
       const { total, revision } = await store.inspector.usage(
         {
-          ...{ prefix, delimiter: '/', limit: 1, order: 'bytes', descend: false },
-          ...{ allowed, writesSince: () => 0 },
+          prefix,
+          delimiter: '/',
+          limit: 1,
+          order: 'bytes',
+          descend: false,
+          allowed,
+          writesSince: () => 0,
         },
         { isGone: false },
       );
@@ -93,8 +98,14 @@ export class TenantQuota implements WatchSink {
     this.#stream = this.#dependencies.store.openWatchStream(this);
     for (const range of watchedRanges(this.#keys)) {
       this.#stream.create({
-        ...{ id: 0n, ...range, startRevision },
-        ...{ noPut: false, noDelete: false, prevKv: false, progressNotify: false, fragment: false },
+        id: 0n,
+        ...range,
+        startRevision,
+        noPut: false,
+        noDelete: false,
+        prevKv: false,
+        progressNotify: false,
+        fragment: false,
       });
     }
   }
