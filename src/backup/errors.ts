@@ -3,6 +3,9 @@ export class BackupError extends Error {
   override readonly name = 'BackupError';
 }
 
+/** Its message ends with a command, so nothing may follow on that line. */
+export class AdvisedError extends BackupError {}
+
 /** A file of a backup does not hold what was written into it. */
 export class DamageError extends BackupError {}
 

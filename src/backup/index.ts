@@ -26,7 +26,14 @@ export {
   type Timeline,
   timelinesOf,
 } from './catalog.js';
-export { BackupError, DamageError, MomentError, skipDamage, WrongKeyError } from './errors.js';
+export {
+  AdvisedError,
+  BackupError,
+  DamageError,
+  MomentError,
+  skipDamage,
+  WrongKeyError,
+} from './errors.js';
 export { findForeignFiles } from './foreign-files.js';
 export { readFullBackup } from './full-backup-file.js';
 export { type HashRecord, readNewestHash } from './hash-record.js';

@@ -178,3 +178,26 @@ export function errorText(error: unknown): string {
 export function asError(error: unknown): Error {
   return error instanceof Error ? error : new Error(String(error));
 }
+
+/** Records what has caused an error whose constructor takes no cause. */
+export function withCause<Failure extends Error>(error: Failure, cause: unknown): Failure {
+  return Object.defineProperty(error, 'cause', {
+    value: cause,
+    writable: true,
+    configurable: true,
+  });
+}
+
+/** More than any code wraps an error; it ends a cycle of causes. */
+const MAX_CAUSES = 16;
+
+/** An error and its causes, the outermost first. */
+export function causesOf(error: unknown): NodeJS.ErrnoException[] {
+  const causes: Error[] = [];
+  for (let next = error; next instanceof Error && causes.length < MAX_CAUSES; next = next.cause)
+    causes.push(next);
+  return causes;
+}
+
+/** The `code` of the error for a server whose certificate is not valid for the name that was dialed. */
+export const WRONG_HOST_CODE = 'KVORUM_CERT_WRONG_HOST';

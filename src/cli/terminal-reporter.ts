@@ -1,4 +1,5 @@
 import { type Clock, systemClock } from '../base/clock.js';
+import { eventOf } from '../base/log-events.js';
 import type { LogFields } from '../base/logger.js';
 import { shellLine } from '../base/shell-line.js';
 import { type Config, type Environment, reachable } from '../config/index.js';
@@ -11,20 +12,6 @@ import { ownCommand } from './own-command.js';
 
 /** After this time without output, a user wonders whether anything is happening. */
 const PATIENCE_MS = 3000;
-
-/** Messages that are not shown: warnings about missing flags. */
-const HIDDEN_MESSAGES = [
-  'Running http and grpc server on single port',
-  "it isn't recommended to use default name",
-  "'data-dir' was empty",
-];
-
-/** etcd's log messages for failed starts; the second one is only a warning there. */
-const FAILED_STARTS = [
-  'discovery failed',
-  'failed to verify flags',
-  'cannot start on the data directory',
-];
 
 const LOG_FLAG = /^--?log-(?:format|outputs|level)(?:=|$)/;
 const LOG_VARIABLES = ['ETCD_LOG_FORMAT', 'ETCD_LOG_OUTPUTS', 'ETCD_LOG_LEVEL'];
@@ -78,14 +65,16 @@ export class TerminalReporter implements UserReporter {
     const line =
       (title: string) =>
       (message: string, fields: LogFields = {}): void => {
-        if (HIDDEN_MESSAGES.some((beginning) => message.startsWith(beginning))) return;
+        // A user who has set no flags needs no warning about the defaults.
+        const event = eventOf(fields);
+        if (event === 'single-port' || event === 'default-setting') return;
         this.#write(describe(title, message, fields));
       };
     const logger: DaemonLogger = {
       debug() {},
-      info: (message) => {
+      info: (message, fields) => {
         this.#lastStep = message;
-        if (message === 'closed etcd server') this.#write('Stopped; the data is on disk.\n');
+        if (eventOf(fields) === 'stopped') this.#write('Stopped; the data is on disk.\n');
       },
       warn: line('Warning'),
       error: line('Error'),
@@ -136,7 +125,7 @@ function firstCommand(
 /** A message with those fields that explain its cause. */
 function describe(title: string, message: string, fields: LogFields): string {
   const { error, advice, ...others } = fields;
-  const isOver = FAILED_STARTS.includes(message);
+  const isOver = eventOf(fields) === 'start-failed';
   const subject = isOver ? 'kvorum cannot start' : message;
   const details = Object.entries(others).map(([name, value]) => `${name} ${String(value)}`);
   const list = details.length === 0 ? '' : ` (${details.join(', ')})`;

@@ -1,4 +1,5 @@
 import { FlagValueError } from '../base/go/text.js';
+import { eventFields } from '../base/log-events.js';
 import type { LogFields } from '../base/logger.js';
 
 /** A log line created before the logger exists. The program writes it later. */
@@ -42,7 +43,10 @@ export function invalidConfig(reason: string, advice?: string): StartError {
   const line = {
     level: 'warn',
     message: 'failed to verify flags',
-    fields: advice === undefined ? { error: reason } : { error: reason, advice },
+    fields: eventFields(
+      'start-failed',
+      advice === undefined ? { error: reason } : { error: reason, advice },
+    ),
   } as const;
   return new StartError(reason, 1, { line }, advice);
 }
@@ -59,7 +63,7 @@ export function dataRefused(reason: string): StartError {
 
 function failedWith(message: string, reason: string): StartError {
   return new StartError(reason, 1, {
-    line: { level: 'fatal', message, fields: { error: reason } },
+    line: { level: 'fatal', message, fields: eventFields('start-failed', { error: reason }) },
   });
 }
 

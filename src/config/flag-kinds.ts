@@ -4,6 +4,7 @@ import {
   goQuote,
   INT64,
   type IntegerRange,
+  OutOfRangeError,
   parseGoBoolean,
   parseGoInteger,
   UINT32,
@@ -151,8 +152,7 @@ export function unsigned32(defaultValue: number, help: string): Flag<number> {
       try {
         return Number(parseGoInteger(given, UINT32));
       } catch (error) {
-        const outOfRange = error instanceof FlagValueError && error.message !== 'parse error';
-        const reason = outOfRange ? 'value out of range' : 'invalid syntax';
+        const reason = error instanceof OutOfRangeError ? error.message : 'invalid syntax';
         throw new FlagValueError(`strconv.ParseUint: parsing ${goQuote(given)}: ${reason}`);
       }
     },

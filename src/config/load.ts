@@ -1,7 +1,8 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { networkInterfaces } from 'node:os';
-import { asError } from '../base/errors.js';
+import { asError, withCause } from '../base/errors.js';
+import { eventFields } from '../base/log-events.js';
 import { FlagValueError, goQuote, parseGoBoolean } from '../base/go/text.js';
 import { layoutOf } from '../base/layout.js';
 import { didYouMean, misspelledName } from '../base/spelling.js';
@@ -92,15 +93,23 @@ function fileNotice(path: string): Notice {
   return { level: 'info', message, fields: { path } };
 }
 
+/** In Go's wording. */
+const READ_FAILURES = new Map<unknown, string>([
+  ['ENOENT', 'no such file or directory'],
+  ['EACCES', 'permission denied'],
+  ['EISDIR', 'is a directory'],
+]);
+
 async function readConfigFile(path: string, dependencies: LoadDependencies): Promise<string> {
   try {
     return await dependencies.readTextFile(path);
   } catch (error) {
     const code = error instanceof Error && 'code' in error ? error.code : undefined;
-    if (code === 'ENOENT') throw invalidConfig(`open ${path}: no such file or directory`);
-    if (code === 'EACCES') throw invalidConfig(`open ${path}: permission denied`);
-    if (code === 'EISDIR') throw invalidConfig(`read ${path}: is a directory`);
-    throw invalidConfig(`open ${path}: ${asError(error).message}`);
+    const reason = READ_FAILURES.get(code) ?? asError(error).message;
+    throw withCause(
+      invalidConfig(`${code === 'EISDIR' ? 'read' : 'open'} ${path}: ${reason}`),
+      error,
+    );
   }
 }
 
@@ -129,7 +138,7 @@ function start(
     notices.push(...applyDefaultHost(values, dependencies));
     followName(values);
     if (values['data-dir'] === '') {
-      const fields = { 'data-dir': `${values.name}.etcd` };
+      const fields = eventFields('default-setting', { 'data-dir': `${values.name}.etcd` });
       notices.push({ level: 'warn', message: "'data-dir' was empty; using default", fields });
     }
     return { action: 'start', config: buildConfig(values), notices };

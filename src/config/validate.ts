@@ -1,5 +1,6 @@
 import { formatDuration } from '../base/go/duration.js';
 import { FlagValueError, goQuote } from '../base/go/text.js';
+import { eventFields } from '../base/log-events.js';
 import { didYouMean } from '../base/spelling.js';
 import { invalidConfig, type Notice, StartError } from './errors.js';
 import { resolveGates } from './feature-gates.js';
@@ -28,7 +29,9 @@ export function validate(values: FlagValues, advertiseMissing: boolean): Notice[
   checkBindUrls(values['listen-client-http-urls'].urls);
   if (values['listen-client-http-urls'].urls.length === 0) {
     const advice = 'This is not recommended for production.';
-    notices.push(warning(`Running http and grpc server on single port. ${advice}`));
+    notices.push(
+      warning(`Running http and grpc server on single port. ${advice}`, eventFields('single-port')),
+    );
   }
   checkBindUrls(values['listen-metrics-urls'].urls);
   checkBindUrls(values['listen-ui-urls'].urls);
@@ -52,7 +55,7 @@ export function validate(values: FlagValues, advertiseMissing: boolean): Notice[
       warning(
         "it isn't recommended to use default name, please set a value for --name. " +
           'Note that etcd might run into issue when multiple members have the same default name',
-        { name: values.name },
+        eventFields('default-setting', { name: values.name }),
       ),
     );
   }

@@ -1,6 +1,6 @@
 import { existsSync, readdirSync, writeSync } from 'node:fs';
 import { type Clock, systemClock } from '../base/clock.js';
-import { asError } from '../base/errors.js';
+import { asError, withCause } from '../base/errors.js';
 import { DAMAGED_MEMBER, layoutOf, MEMBER_DIRECTORY } from '../base/layout.js';
 import type { Logger } from '../base/logger.js';
 import { type Random, systemRandom } from '../base/random.js';
@@ -110,7 +110,10 @@ function openLog(config: Config, reporter: UserReporter): DaemonLogger {
   } catch (error) {
     const { path = '' } = error as NodeJS.ErrnoException;
     const reason = reasonOfOpenFailure(error);
-    throw invalidConfig(`open sink ${JSON.stringify(path)}: open ${path}: ${reason}`);
+    throw withCause(
+      invalidConfig(`open sink ${JSON.stringify(path)}: open ${path}: ${reason}`),
+      error,
+    );
   }
 }
 

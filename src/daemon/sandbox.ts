@@ -1,7 +1,9 @@
-/** What the sandbox of a systemd service keeps from a member, and the lines that open it (systemd.exec(5)). */
+/** Finds the paths that the sandbox of a systemd service blocks, and the settings that allow them (systemd.exec(5)). */
+
 import { readFileSync, readlinkSync } from 'node:fs';
 import { basename, dirname, isAbsolute, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { causesOf } from '../base/errors.js';
 import type { Config, Environment } from '../config/index.js';
 
 /** A path that the member reads, or for which it writes to `directory`. */
@@ -19,7 +21,7 @@ export interface Obstacle {
 const MAX_LINKS = 40;
 const STREAMS = ['stdout', 'stderr', 'systemd/journal'];
 
-/** It goes by the mounts, so it is right for every unit and its drop-ins. */
+/** It reads the mounts of this process, not the unit file, so it works with any unit and its drop-ins. */
 export class Sandbox {
   /** The deepest first; of several at one point, the one on top. */
   readonly #mounts: readonly { root: string; point: string; isReadOnly: boolean }[];
@@ -56,15 +58,14 @@ export class Sandbox {
 
   /** Advice for a failed start, if the error is about a path that the sandbox keeps from the member. */
   adviceFor(error: unknown, config: Config | undefined): string | undefined {
-    if (!(error instanceof Error)) return undefined;
-    const { message, path: failed } = error as NodeJS.ErrnoException;
-    if (!/read-only|permission denied|no such file/i.test(message)) return undefined;
-    const known = (config === undefined ? [] : this.obstacles(config)).find(
-      ({ path }) => message.includes(path) || (failed !== undefined && isWithin(path, failed)),
+    const failed = causesOf(error).flatMap(refusedPaths);
+    if (failed.length === 0) return undefined;
+    const known = (config === undefined ? [] : this.obstacles(config)).find(({ path }) =>
+      failed.some((each) => each.includes(path) || isWithin(path, each)),
     );
-    // Certificates, keys and the configuration file are read at the start, and errors name them.
-    const named = message.match(/(?<=[\s'"])\/[^\s'":]+/g) ?? [];
-    return (known ?? named.flatMap((path) => this.#obstacle({ path }) ?? [])[0])?.advice;
+    // Certificates, keys and the configuration file are not among the known paths.
+    const others = failed.filter(isAbsolute).flatMap((path) => this.#obstacle({ path }) ?? []);
+    return (known ?? others[0])?.advice;
   }
 
   #obstacle({ path, directory }: Use): Obstacle | undefined {
@@ -92,6 +93,16 @@ export class Sandbox {
     if (!mount.isReadOnly || directory === undefined) return undefined;
     return advise('read-only, by its mount or only for this service');
   }
+}
+
+/** The paths that an error of the operating system reports as read-only, forbidden or missing. */
+function refusedPaths(error: NodeJS.ErrnoException & { address?: string }): string[] {
+  const { code = '', path = error.address, message } = error;
+  if (['EROFS', 'EACCES', 'ENOENT'].includes(code)) return path === undefined ? [] : [path];
+  // LevelDB reports the cause and the path only in its text.
+  const isRefused =
+    code.startsWith('LEVEL_') && /read-only|permission denied|no such file/i.test(message);
+  return (isRefused && message.match(/(?<=\s)\/[^\s:]+/g)) || [];
 }
 
 function writeSetting(directory: string): string {

@@ -1,4 +1,5 @@
 import type { Clock } from '../base/clock.js';
+import { eventOf } from '../base/log-events.js';
 import type { LogFields, Logger } from '../base/logger.js';
 
 /** Each message costs a process, which may take this long. A quick start sends none. */
@@ -6,7 +7,7 @@ const INTERVAL_MS = 5000;
 /** systemd drops a message of more than 4096 bytes. */
 const MAX_LENGTH = 1000;
 
-/** Tells `systemctl status` what a start is doing. It learns that from the log, at any log level. */
+/** Shows in `systemctl status` what a start is doing. It follows the log, at any log level. */
 export class StartStatus {
   readonly #send: (status: string) => Promise<void>;
   readonly #clock: Pick<Clock, 'setTimeout'>;
@@ -44,13 +45,14 @@ export class StartStatus {
   }
 
   #note(message: string, fields: LogFields = {}): void {
-    if (message === 'start plan') {
+    const event = eventOf(fields);
+    if (event === 'start-plan') {
       this.#isWaiting = fields.plan === 'wait';
       this.#show(String(fields.reason));
-    } else if (message.startsWith('failed to publish local member')) {
+    } else if (event === 'waiting-for-quorum') {
       this.#isWaiting = true;
       this.#show('waiting for a quorum, or catching up with it; see docs/emergencies.md');
-    } else if (message.startsWith('waiting for')) {
+    } else if (event === 'waiting-for-members') {
       this.#isWaiting = true;
       this.#show(message);
     } else if (!this.#isWaiting) this.#show(`starting: ${message}`);
@@ -61,7 +63,7 @@ export class StartStatus {
     this.#status = status;
     this.#cancelTimer ??= this.#clock.setTimeout(() => {
       this.#cancelTimer = undefined;
-      // A second line would be another order to systemd.
+      // A second line would be another command to systemd.
       const line = this.#status.replace(/\s+/g, ' ').slice(0, MAX_LENGTH);
       this.#sent = this.#sent.then(() => this.#send(line));
     }, INTERVAL_MS);

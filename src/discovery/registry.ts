@@ -1,6 +1,7 @@
 import { posix } from 'node:path';
 import { type Clock, sleep } from '../base/clock.js';
 import { errorText } from '../base/errors.js';
+import { eventFields } from '../base/log-events.js';
 import type { Logger } from '../base/logger.js';
 import { formatId } from '../membership/index.js';
 
@@ -157,7 +158,10 @@ export class ClusterRegistry {
       clusterSize: size,
       'found-peers': found.count,
     });
-    this.#logger.info('waiting for peers from discovery service', counts());
+    this.#logger.info(
+      'waiting for peers from discovery service',
+      eventFields('waiting-for-members', counts()),
+    );
     let next = revision + 1;
     while (found.count < size) {
       await this.#registry.watch(this.#membersPrefix, next, (entry) => {

@@ -8,7 +8,7 @@ import {
 } from '../backup/index.js';
 import { KEY_BYTES } from '../backup/storage/encrypted.js';
 import type { Clock } from '../base/clock.js';
-import { errorText } from '../base/errors.js';
+import { errorText, withCause } from '../base/errors.js';
 import type { Logger } from '../base/logger.js';
 import { systemRandom } from '../base/random.js';
 import { type Config, startFailed } from '../config/index.js';
@@ -56,7 +56,8 @@ export async function firstStartDependencies(
     const restorer = new InitialSnapshot(settings, { ...tools, file, ownBackups });
     return { announcer, restorer };
   } catch (error) {
-    if (error instanceof BackupError) throw startFailed(`--initial-restore-url: ${error.message}`);
+    if (error instanceof BackupError)
+      throw withCause(startFailed(`--initial-restore-url: ${error.message}`), error);
     throw error;
   }
 }

@@ -1,5 +1,7 @@
+import { withCause } from '../base/errors.js';
 import { Backup, BackupError, type BackupStorage, openStorage, readKey } from '../backup/index.js';
 import { type Clock, systemClock } from '../base/clock.js';
+import { eventFields } from '../base/log-events.js';
 import { type Logger, silentLogger } from '../base/logger.js';
 import { maxOpenFiles } from '../base/process-limits.js';
 import { type Random, systemRandom } from '../base/random.js';
@@ -236,7 +238,10 @@ async function serve(
       await closeAll(sockets);
       await server.stop();
       await tracing?.stop();
-      log.info('closed etcd server', { name: config.name, 'data-dir': config.dataDir });
+      log.info(
+        'closed etcd server',
+        eventFields('stopped', { name: config.name, 'data-dir': config.dataDir }),
+      );
     },
     stopped,
   };
@@ -286,7 +291,7 @@ async function backupStorage({
     const key = encryptionKeyFile === '' ? undefined : await readKey(encryptionKeyFile);
     return await openStorage(backup.url, process.env, key);
   } catch (error) {
-    if (error instanceof BackupError) throw startFailed(`--backup-url: ${error.message}`);
+    if (error instanceof BackupError) throw withCause(startFailed(`--backup-url: ${error.message}`), error);
     throw error;
   }
 }

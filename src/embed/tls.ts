@@ -1,4 +1,5 @@
 import type { Clock } from '../base/clock.js';
+import { withCause } from '../base/errors.js';
 import { certificateDirectory } from '../base/layout.js';
 import type { Logger } from '../base/logger.js';
 import { type Config, type ListenUrl, startFailed, type TlsConfig } from '../config/index.js';
@@ -238,7 +239,7 @@ function translateErrors<Result>(act: () => Result): Result {
   try {
     return act();
   } catch (error) {
-    if (error instanceof TlsError) throw startFailed(error.message);
+    if (error instanceof TlsError) throw withCause(startFailed(error.message), error);
     throw error;
   }
 }

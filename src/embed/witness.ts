@@ -1,4 +1,5 @@
 import { BackupError, type OpenRecords, openRecords } from '../backup/index.js';
+import { withCause } from '../base/errors.js';
 import { type Config, startFailed } from '../config/index.js';
 import type { WitnessPlace } from '../server/index.js';
 
@@ -16,7 +17,8 @@ export async function openWitness({
     const place = await openRecords(url, process.env);
     return { url, records: place.records, close: () => place.close?.() };
   } catch (error) {
-    if (error instanceof BackupError) throw startFailed(`--witness-url: ${error.message}`);
+    if (error instanceof BackupError)
+      throw withCause(startFailed(`--witness-url: ${error.message}`), error);
     throw error;
   }
 }

@@ -1,3 +1,4 @@
+import { eventOf } from '../base/log-events.js';
 import {
   type Config,
   type FlagSettings,
@@ -25,9 +26,6 @@ export interface Settings {
 
 /** A free port that only this machine can reach. */
 export const FREE_URL = 'http://127.0.0.1:0';
-
-/** Every server that serves gRPC and plain HTTP on the same port logs this. */
-const USUAL_NOTICE = 'Running http and grpc server on single port';
 
 /**
  * The configuration of a server started by a program: `defaults`, overridden by the given flags.
@@ -61,7 +59,7 @@ export async function settingsOf(
   return {
     config: request.config,
     notices: isLogged
-      ? request.notices.filter(({ message }) => !message.startsWith(USUAL_NOTICE))
+      ? request.notices.filter(({ fields }) => eventOf(fields) !== 'single-port')
       : undefined,
     settle: (config, bound) => ({ ...config, ...advertised(config, bound, given) }),
   };

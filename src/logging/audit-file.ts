@@ -1,4 +1,5 @@
 import { type Clock, systemClock } from '../base/clock.js';
+import { withCause } from '../base/errors.js';
 import type { Logger } from '../base/logger.js';
 import { type Config, invalidConfig, type LogRotation } from '../config/index.js';
 import { type Destination, openOutput, reasonOfOpenFailure } from './log.js';
@@ -61,6 +62,9 @@ export function openAuditLog(
     // It contains keys and users, which not everybody may know.
     return inBatches(openOutput(auditLog, ROTATION, warn, 0o600), systemClock);
   } catch (error) {
-    throw invalidConfig(`--audit-log: open ${auditLog}: ${reasonOfOpenFailure(error)}`);
+    throw withCause(
+      invalidConfig(`--audit-log: open ${auditLog}: ${reasonOfOpenFailure(error)}`),
+      error,
+    );
   }
 }

@@ -1,5 +1,6 @@
 import type { Clock } from '../base/clock.js';
 import { errorText } from '../base/errors.js';
+import { eventFields } from '../base/log-events.js';
 import type { Logger } from '../base/logger.js';
 import { Scope } from '../base/scope.js';
 import { formatId } from '../membership/index.js';
@@ -191,7 +192,7 @@ export class BootstrapGate {
       : 'start them with the same --initial-cluster';
     this.#logger.warn(
       `waiting for other members: this one has no data, and most of them must confirm that it has never served; ${advice}`,
-      { address: url, error },
+      eventFields('waiting-for-members', { address: url, error }),
     );
   }
 }

@@ -75,6 +75,8 @@ export interface MoveAnswer extends InitialMember {
   /** It has completed the move without this member. */
   readonly hasArrived?: boolean;
   readonly problem: string;
+  /** Its peer certificate is not valid for this address. */
+  readonly lacksCertificate?: boolean;
   readonly id?: bigint | undefined;
   readonly isOwn: boolean;
   /** Before the move, some member had this address. */

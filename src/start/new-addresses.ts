@@ -5,7 +5,7 @@
  * carries out the move.
  */
 import { crc32c } from '../base/crc32c.js';
-import { errorText } from '../base/errors.js';
+import { causesOf, errorText, WRONG_HOST_CODE } from '../base/errors.js';
 import { areSameUrls, listText, nowhere, urlsOf } from '../base/new-addresses.js';
 import { type Destination, formatId } from '../membership/index.js';
 import { ClusterQueries, type Standing } from '../peer/index.js';
@@ -220,7 +220,11 @@ export async function askAboutMove(data: Data, start: Start): Promise<Surroundin
       const reported = await Promise.any(
         peerUrls.map((url) => ask(url, data, options, queries)),
       ).catch(
-        (all: AggregateError): Reply => ({ reply: 'silent', problem: errorText(all.errors[0]) }),
+        ({ errors: [error] }: AggregateError): Reply => ({
+          reply: 'silent',
+          problem: errorText(error),
+          lacksCertificate: causesOf(error).some(({ code }) => code === WRONG_HOST_CODE),
+        }),
       );
       const isOwn = areSameUrls(peerUrls, options.advertisePeerUrls);
       return {
@@ -240,7 +244,7 @@ export async function askAboutMove(data: Data, start: Start): Promise<Surroundin
   return { answers, unlisted: unlisted.map(({ id, name }) => `${name} (${formatId(id)})`) };
 }
 
-type Reply = Pick<MoveAnswer, 'reply' | 'problem' | 'id' | 'hasArrived'>;
+type Reply = Pick<MoveAnswer, 'reply' | 'problem' | 'id' | 'hasArrived' | 'lacksCertificate'>;
 
 /** @throws if no member of this cluster with data answers */
 async function ask(

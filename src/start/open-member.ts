@@ -1,3 +1,4 @@
+import { eventFields } from '../base/log-events.js';
 import { BootstrapError, DataDirectoryError } from '../server/errors.js';
 import type { MemberData } from '../server/member-data.js';
 import type { ServerOptions, StartActivity } from '../server/options.js';
@@ -85,6 +86,9 @@ function planReporter({ clock, logger, startedMs }: Start): (plan: Plan, reason:
     reported.set(kind, { reason, atMs });
     logger
       .child('server/start')
-      [isAlarming ? 'warn' : 'info']('start plan', { plan: kind, reason });
+      [isAlarming ? 'warn' : 'info'](
+        'start plan',
+        eventFields('start-plan', { plan: kind, reason }),
+      );
   };
 }

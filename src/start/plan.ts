@@ -241,9 +241,7 @@ function planMove(
       .join(', ');
   const hold = (reason: string): Plan =>
     waitForMembers(`the move to new addresses has changed nothing yet: ${reason}`);
-  const uncertified = answers.filter(({ problem }) =>
-    /certificate is (not )?valid for/.test(problem),
-  );
+  const uncertified = answers.filter(({ lacksCertificate }) => lacksCertificate);
   const renew = `make a peer certificate with the new address, and put it in the place of the old one, for ${describe(uncertified)}`;
   if (uncertified.some(({ isOwn }) => isOwn)) return hold(renew);
   const replying = (wanted: MoveAnswer['reply']): MoveAnswer[] =>

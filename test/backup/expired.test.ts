@@ -38,7 +38,7 @@ async function removedAfter(hours: number): Promise<string[]> {
 test('only what no moment within the retention needs is removed', async () => {
   // The newest base is of eight o'clock, and one interval more than the retention is kept.
   assert.deepEqual(await removedAfter(10), [
-    ...['base 0', 'base 120', 'segment 120', 'segment 180', 'segment 240', 'segment 60'],
+    ...['full 0', 'full 120', 'segment 120', 'segment 180', 'segment 240', 'segment 60'],
   ]);
   assert.deepEqual(await removedAfter(2), []);
 });

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { type Config, loadConfig } from '../../src/config/index.js';
 import { Sandbox } from '../../src/daemon/sandbox.js';
+import { readKeyPair } from '../../src/transport/index.js';
 import { temporaryDirectory } from '../support/directories.js';
 
 const MOUNTS = `
@@ -60,9 +61,23 @@ test('a link counts as the place to which it leads', async (t) => {
 
 test('a failed start is blamed on the sandbox only for the path that has failed', async () => {
   const config = await configWith('--wal-dir=/srv/a/wal');
-  const advice = (message: string, path?: string): string =>
-    sandbox.adviceFor(Object.assign(new Error(message), { path }), config) ?? '';
-  assert.match(advice("EROFS: read-only file system, mkdir '/srv/a'", '/srv/a'), /ReadWritePaths/);
-  assert.match(advice('open /home/a/m1.crt: permission denied'), /ProtectHome/);
-  assert.equal(advice('open /etc/m1.crt: permission denied'), '');
+  const advice = (fields: object, message = ''): string => {
+    const cause = Object.assign(new Error(message), fields);
+    return sandbox.adviceFor(new Error('any text', { cause }), config) ?? '';
+  };
+  assert.match(advice({ code: 'EROFS', path: '/srv/a' }), /ReadWritePaths/);
+  assert.match(advice({ code: 'EACCES', path: '/home/a/m1.crt' }), /ProtectHome/);
+  assert.equal(advice({ code: 'EACCES', path: '/etc/m1.crt' }), '');
+  assert.equal(advice({ code: 'EIO', path: '/home/a/m1.crt' }), '');
+  const ofLevelDb = 'IO error: /srv/a/wal/LOCK: Read-only file system';
+  assert.match(advice({ code: 'LEVEL_IO_ERROR' }, ofLevelDb), /ReadWritePaths/);
+});
+
+test('a certificate or a configuration file that the sandbox hides gets advice', async () => {
+  const adviceOf = async (read: () => unknown): Promise<string> =>
+    sandbox.adviceFor(await (async () => read())().catch((error: unknown) => error), undefined) ??
+    '';
+  const path = '/home/kvorum-no-such-user/file';
+  assert.match(await adviceOf(() => readKeyPair(path, path)), /ProtectHome/);
+  assert.match(await adviceOf(() => loadConfig([`--config-file=${path}`], {})), /ProtectHome/);
 });

@@ -94,18 +94,18 @@ test('a directory that cannot be opened as it is', () => {
       initialNames: 'b ab ac',
     },
     `kind=etcd                                                    → take-over
-     kind=broken-log replace=yes quorum=yes walDir=no founders=ab → set-aside
+     kind=broken-log replace=yes quorum=yes walDir=no initialNames=ab → set-aside
                                                                   → refuse`,
     ({ kind, replace, quorum, walDir, initialNames = '' }) =>
       plan(
         { kind, problem: '' },
         {
           flags: {
-            autoReplace: replace === 'same-list',
-            hasWalDir: walDir === 'same-list',
+            autoReplace: replace === 'yes',
+            hasWalDir: walDir === 'yes',
             initialNames: [...initialNames],
           },
-          around: { isReplaceable: quorum === 'same-list' },
+          around: { isReplaceable: quorum === 'yes' },
         },
       ),
   );
@@ -122,8 +122,8 @@ test('a member with data', () => {
       alive: '0/0 0/1 1/1 0/2 1/2 2/2 1/3 2/3 1/4 2/4 3/4',
     },
     `restart=yes                     → restart
-     order=none|outdated forced=no   → restart
-     order=none|outdated cluster=no  → restart
+     flag=none|outdated forced=no   → restart
+     flag=none|outdated cluster=no  → restart
      alive=0/0|0/1|0/2|1/3|1/4       → force
      alive=1/2|2/4 voter=no          → force
      forced=yes                      → refuse
@@ -136,12 +136,12 @@ test('a member with data', () => {
       return plan(
         {
           kind: 'whole',
-          flag,
-          hasCluster: cluster === 'same-list',
-          isVoter: voter === 'same-list',
+          forceOnce: flag,
+          hasCluster: cluster === 'yes',
+          isVoter: voter === 'yes',
         },
         {
-          flags: { isForced: forced === 'same-list', isRestart: restart === 'same-list' },
+          flags: { isForced: forced === 'yes', isRestart: restart === 'yes' },
           around: { peers },
         },
       );
@@ -152,7 +152,7 @@ test('a member with data', () => {
 test('a member that its cluster has left behind', () => {
   check(
     { mark: '- removed outdated', flag: 'none current', successor: EITHER },
-    `order=current successor=no → force
+    `flag=current successor=no → force
      mark=-                     → restart
                                 → refuse`,
     ({ mark, flag, successor }) => {
@@ -162,8 +162,8 @@ test('a member that its cluster has left behind', () => {
         outdatedBy: mark === 'outdated' ? 'why' : undefined,
       };
       return plan(
-        { kind: 'whole', flag, hasCluster: true, isVoter: true, ...marks },
-        { around: { peers: [{ ...other, hasTakenOver: successor === 'same-list' }] } },
+        { kind: 'whole', forceOnce: flag, hasCluster: true, isVoter: true, ...marks },
+        { around: { peers: [{ ...other, hasTakenOver: successor === 'yes' }] } },
       );
     },
   );
@@ -179,20 +179,20 @@ test('a numbered member', () => {
       walDir: EITHER,
     },
     `kind=whole removed=no without=- → restart
-     founders=a                      → refuse
+     initialNames=a                      → refuse
      kind=blank                      → offer-empty
      without=-|older                 → wait
      walDir=yes                      → refuse
                                      → set-aside`,
     ({ kind, initialNames = '', removed, without = '', walDir }) =>
       plan(
-        { kind, flag: 'none', isRemoved: removed === 'same-list' },
+        { kind, forceOnce: 'none', isRemoved: removed === 'yes' },
         {
           flags: {
             isNumbered: true,
             autoReplace: true,
             initialNames: [...initialNames],
-            hasWalDir: walDir === 'same-list',
+            hasWalDir: walDir === 'yes',
           },
           around: { clusterWithout: without.replace(/^-/, '') as Surroundings['clusterWithout'] },
         },
@@ -229,8 +229,8 @@ test('a member with a damaged store', () => {
         {
           flags: {
             hasBackupUrl: given.backup !== '-',
-            isForced: given.forced === 'same-list',
-            isRestart: given.restart === 'same-list',
+            isForced: given.forced === 'yes',
+            isRestart: given.restart === 'yes',
           },
           progress: { failures: Object.fromEntries(failures), repairs: Number(given.repairs) },
         },
@@ -256,25 +256,25 @@ function planBlank(given: Case, name: string, initialNames: string[]): Plan {
   const { existing, replace, restore, backup, later, rejected, prepared = '', other } = given;
   const [otherName = ''] = initialNames.filter((founder) => founder !== name);
   return plan(
-    { kind: 'blank', hasOtherBootstrap: given.begun === 'same-list' },
+    { kind: 'blank', hasOtherBootstrap: given.begun === 'yes' },
     {
       flags: {
         name,
         initialNames,
-        isExisting: existing === 'same-list',
-        autoReplace: replace === 'same-list',
-        hasRestoreUrl: restore !== 'other-list',
+        isExisting: existing === 'yes',
+        autoReplace: replace === 'yes',
+        hasRestoreUrl: restore !== 'no',
       },
       around: {
         peers: [...peer(otherName, other), ...peer('z', later, 'backup')],
         backup: (backup === 'stuck' ? 'saved' : backup) as Surroundings['backup'],
         backupProblem: backup === 'stuck' ? 'no answer' : '',
-        allowsEmpty: restore !== 'same-list',
-        witnessed: given.witnessed === 'same-list' ? ['2a'] : [],
+        allowsEmpty: restore !== 'yes',
+        witnessed: given.witnessed === 'yes' ? ['2a'] : [],
       },
       progress: {
         origin: prepared.replace('-', ''),
-        failures: rejected === 'same-list' ? { rejoin: { text: '', isFinal: false } } : {},
+        failures: rejected === 'yes' ? { rejoin: { text: '', isFinal: false } } : {},
       },
     },
   );
@@ -323,7 +323,7 @@ test('a member without data beside another founder', () => {
      first=no other=prepared:empty restore=no|optional                → offer-empty
      first=no other=prepared:x restore=optional|yes                   → restore
                                                                       → wait`,
-    (given) => planBlank(given, given.first === 'same-list' ? 'a' : 'b', ['a', 'b']),
+    (given) => planBlank(given, given.first === 'yes' ? 'a' : 'b', ['a', 'b']),
   );
 });
 
@@ -342,14 +342,14 @@ test('founders with a root password or a snapshot file', () => {
                                               → wait`,
     ({ password, file, lead = '', prepared }) => {
       const origin = lead.replace('_', ' ');
-      const hasRestoreUrl = file !== 'other-list';
+      const hasRestoreUrl = file !== 'no';
       const snapshot = { url: '', obstacle: file === 'outdated' ? 'old' : '' };
       return plan(
         { kind: 'blank' },
         {
-          flags: { autoReplace: true, hasRestoreUrl, hasRootPassword: password === 'same-list' },
+          flags: { autoReplace: true, hasRestoreUrl, hasRootPassword: password === 'yes' },
           around: { peers: peer('a', `prepared:${origin}`), allowsEmpty: !hasRestoreUrl, snapshot },
-          progress: { origin: prepared === 'same-list' ? origin : '' },
+          progress: { origin: prepared === 'yes' ? origin : '' },
         },
       );
     },
@@ -357,26 +357,26 @@ test('founders with a root password or a snapshot file', () => {
 });
 
 test('a member at another address', () => {
-  const answers = 'yes come no nothing old uncertified';
+  const answers = 'same-list expects-us other-list silent old uncertified';
   check(
     {
       flag: 'none mistaken move',
       copy: EITHER,
       backup: 'none unconfirmed confirmed',
-      own: 'no nothing uncertified',
+      own: 'other-list silent uncertified',
       unlisted: EITHER,
       a: answers,
       c: answers,
     },
-    `order=none copy=no       → restart
-     order=none|mistaken      → refuse
+    `flag=none copy=no       → restart
+     flag=none|mistaken      → refuse
      backup=unconfirmed       → refuse
      own=uncertified          → wait
-     a=come                   → move
-     c=come                   → move
+     a=expects-us             → move
+     c=expects-us             → move
      unlisted=yes             → wait
-     a=yes c=yes|nothing      → move
-     a=nothing c=yes          → move
+     a=same-list c=same-list|silent → move
+     a=silent c=same-list     → move
                               → wait`,
     ({ flag, copy, backup, own, unlisted, a, c }) => {
       const requiredBackupConfirmation = backup === 'confirmed' ? '' : 'keep-1';
@@ -385,17 +385,18 @@ test('a member at another address', () => {
         ...{ name: '', peerUrls: [], isOwn: index === 0, isOld: word === 'old' },
         reply:
           word === 'same-list' || word === 'expects-us' || word === 'other-list' ? word : 'silent',
-        problem: word === 'uncertified' ? 'certificate is valid for x, not y' : '',
+        problem: '',
+        lacksCertificate: word === 'uncertified',
       });
       const move = {
         answers: [own, a, c].map(answerOf),
-        unlisted: unlisted === 'same-list' ? ['d'] : [],
+        unlisted: unlisted === 'yes' ? ['d'] : [],
       };
       return plan(
-        { kind: 'whole', flag: 'none', address },
+        { kind: 'whole', forceOnce: 'none', address },
         {
           flags: { hasBackupUrl: backup !== 'none' },
-          around: { move, isCopy: copy === 'same-list', peers: peer('a', 'silent') },
+          around: { move, isCopy: copy === 'yes', peers: peer('a', 'silent') },
         },
       );
     },

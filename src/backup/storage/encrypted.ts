@@ -29,7 +29,9 @@ export async function readKey(path: string): Promise<Buffer> {
     // The key itself was given in place of a path. The usual error would print it.
     if (KEY_TEXT.test(path.trim()))
       throw new BackupError('the key of the backup must be in a file: give its path');
-    throw new BackupError(`the key of the backup cannot be read: ${errorText(error)}`);
+    throw new BackupError(`the key of the backup cannot be read: ${errorText(error)}`, {
+      cause: error,
+    });
   });
   const text = decodeSecret(bytes)?.trim() ?? '';
   if (KEY_TEXT.test(text)) return Buffer.from(text, 'hex');

@@ -8,6 +8,12 @@ export class FlagValueError extends Error {
   }
 }
 
+export class OutOfRangeError extends FlagValueError {
+  constructor() {
+    super('value out of range');
+  }
+}
+
 const ESCAPES: Readonly<Record<string, string>> = {
   '"': '\\"',
   '\\': '\\\\',
@@ -110,7 +116,7 @@ export function parseGoInteger(text: string, range: IntegerRange): bigint {
   const magnitude = BigInt(/^0[0-7]+$/.test(plain) ? `0o${plain.slice(1)}` : plain);
   const value = signed && text.startsWith('-') ? -magnitude : magnitude;
   if (value < range.minimum || value > range.maximum) {
-    throw new FlagValueError('value out of range');
+    throw new OutOfRangeError();
   }
   return value;
 }

@@ -2,7 +2,13 @@
 import { Command, type ErrorOptions, Option, type ParseOptionsResult } from 'commander';
 import { asError } from '../../base/errors.js';
 import { parseDurationNanoseconds } from '../../base/go/duration.js';
-import { goQuote, INT64, parseGoBoolean, parseGoInteger } from '../../base/go/text.js';
+import {
+  goQuote,
+  INT64,
+  OutOfRangeError,
+  parseGoBoolean,
+  parseGoInteger,
+} from '../../base/go/text.js';
 import { parseSizeWithUnit, SIZE_EXAMPLES } from '../../base/sizes.js';
 import { didYouMean } from '../../base/spelling.js';
 import type { Invocation } from './command.js';
@@ -24,8 +30,7 @@ export class UsageError extends CommandError {
 
 /** Go's number texts: `strconv.ParseInt: parsing "x": invalid syntax`. */
 export function strconvReason(parser: string, text: string, error: unknown): string {
-  const isRange = error instanceof Error && error.message === 'value out of range';
-  const reason = isRange ? 'value out of range' : 'invalid syntax';
+  const reason = error instanceof OutOfRangeError ? error.message : 'invalid syntax';
   return `strconv.${parser}: parsing ${goQuote(text)}: ${reason}`;
 }
 

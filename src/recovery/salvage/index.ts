@@ -72,7 +72,12 @@ export async function restoreMemberDirectory(
   const cluster = initialClusterOf(options);
   await checkRestoreTargets(options.dataDir, options.walDir, disk);
   const salvage = await Salvage.open(
-    { dataDir: memberDirectory, walDir: '', skipsGaps: false },
+    {
+      dataDir: memberDirectory,
+      walDir: '',
+      skipsGaps: false,
+      skipGapsAdvice: `run: ${salvageCommand(memberDirectory)} --skip-gaps`,
+    },
     dependencies,
   );
   await NewMember.build(options, disk, async (member) => {
@@ -86,10 +91,7 @@ export async function restoreMemberDirectory(
       );
     }
     const { backendPath, revision, notes } = salvaged;
-    for (const note of notes)
-      logger.warn(
-        note.replace('add --skip-gaps', `run: ${salvageCommand(memberDirectory)} --skip-gaps`),
-      );
+    for (const note of notes) logger.warn(note);
     await disk.rename(backendPath, member.layout.backendPath);
     await disk.removeTree(work);
     await bootstrapStore(member, { ...options, cluster, revision }, dependencies);

@@ -25,6 +25,8 @@ import { findRemains } from './source.js';
 export interface SalvageOptions extends Targets {
   /** Also apply entries that follow missing ones. */
   readonly skipsGaps: boolean;
+  /** How the user gets `skipsGaps`; by default `add --skip-gaps`. */
+  readonly skipGapsAdvice?: string;
 }
 
 /** A store that was made of a damaged member. */
@@ -215,7 +217,7 @@ export class Salvage {
       );
     } else if (made.index < lastIndex) {
       notes.push(
-        `the log goes on to entry ${lastIndex}, but does not continue this state at entry ${made.index}: to apply what it has anyway, add --skip-gaps`,
+        `the log goes on to entry ${lastIndex}, but does not continue this state at entry ${made.index}: to apply what it has anyway, ${this.#options.skipGapsAdvice ?? 'add --skip-gaps'}`,
       );
     }
     if (result.revision <= EMPTY_REVISION && !(result.isExact && result.index >= lastIndex)) {

@@ -1,3 +1,4 @@
+import { eventFields } from '../../base/log-events.js';
 import type { Logger } from '../../base/logger.js';
 import type { Scope } from '../../base/scope.js';
 import { type Cluster, formatId, type Member } from '../../membership/index.js';
@@ -87,9 +88,10 @@ export class Publisher {
         return;
       }
       if (scope.isClosed) return;
-      logger.warn('failed to publish local member to cluster through raft', {
-        error: error.message,
-      });
+      logger.warn(
+        'failed to publish local member to cluster through raft',
+        eventFields('waiting-for-quorum', { error: error.message }),
+      );
       // Never retry at once: a refusal is reported within the call, and would be repeated.
       scope.setTimeout(() => this.start(), RETRY_MS);
     };

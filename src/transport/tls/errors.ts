@@ -1,9 +1,6 @@
 /** TLS cannot be set up, or a connection was refused. The message gives the reason in Go's wording. */
 export class TlsError extends Error {
-  constructor(message: string) {
-    super(message);
-    this.name = 'TlsError';
-  }
+  override readonly name = 'TlsError';
 }
 
 /** Adds the file that is at fault to the errors of `read`, which Go's wording leaves out. */
@@ -11,6 +8,8 @@ export function inFile<Result>(path: string, read: () => Result): Result {
   try {
     return read();
   } catch (error) {
-    throw error instanceof TlsError ? new TlsError(`${error.message} (${path})`) : error;
+    throw error instanceof TlsError
+      ? new TlsError(`${error.message} (${path})`, { cause: error })
+      : error;
   }
 }

@@ -23,7 +23,7 @@ export function readTlsFile(path: string): Buffer {
     if (error instanceof TlsError) throw error;
     const { code = '', message } = error as NodeJS.ErrnoException;
     const [call, reason] = READ_FAILURES[code] ?? ['open', message];
-    throw new TlsError(`${call} ${path}: ${reason}`);
+    throw new TlsError(`${call} ${path}: ${reason}`, { cause: error });
   }
 }
 

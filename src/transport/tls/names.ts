@@ -1,5 +1,6 @@
 import type { X509Certificate } from 'node:crypto';
 import { isIP, SocketAddress } from 'node:net';
+import { WRONG_HOST_CODE } from '../../base/errors.js';
 import { certificateFields } from './certificate.js';
 import { TlsError } from './errors.js';
 import { NameKind, readExtensions } from './extensions.js';
@@ -86,7 +87,6 @@ export function checkServerName(host: string, certificate: X509Certificate): Tls
   const { dnsNames, ipAddresses } = certificateNames(certificate);
   const names = [...dnsNames, ...ipAddresses].join(', ');
   const valid = names === '' ? 'not valid for any names' : `valid for ${names}`;
-  return new TlsError(
-    `tls: failed to verify certificate: x509: certificate is ${valid}, not ${host}`,
-  );
+  const message = `tls: failed to verify certificate: x509: certificate is ${valid}, not ${host}`;
+  return Object.assign(new TlsError(message), { code: WRONG_HOST_CODE });
 }

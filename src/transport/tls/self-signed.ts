@@ -53,7 +53,9 @@ export function selfSignedFiles(
     writeWhole(certFile, cert, 0o644);
     logger.info('created cert file', { path: certFile });
   } catch (error) {
-    throw new TlsError(`cannot write self-signed certificates: ${errorText(error)}`);
+    throw new TlsError(`cannot write self-signed certificates: ${errorText(error)}`, {
+      cause: error,
+    });
   }
   return { certFile, keyFile };
 }

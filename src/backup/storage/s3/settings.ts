@@ -118,7 +118,7 @@ async function readCaPool(
   const read = async (path: string): Promise<string> =>
     Buffer.from(await readWholeFile(nodeDisk, path, MAX_CA_BUNDLE_BYTES)).toString();
   const bundle = await read(bundlePath).catch((error: unknown) => {
-    throw new BackupError(`AWS_CA_BUNDLE cannot be read: ${errorText(error)}`);
+    throw new BackupError(`AWS_CA_BUNDLE cannot be read: ${errorText(error)}`, { cause: error });
   });
   if (!bundle.includes('-----BEGIN CERTIFICATE-----')) {
     throw new BackupError(`AWS_CA_BUNDLE: ${bundlePath} holds no certificate in PEM format`);

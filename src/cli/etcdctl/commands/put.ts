@@ -1,5 +1,5 @@
 import { bytesOfText } from '../../../base/byte-text.js';
-import { INT64, parseGoInteger } from '../../../base/go/text.js';
+import { INT64, OutOfRangeError, parseGoInteger } from '../../../base/go/text.js';
 import { KV, type PutRequest } from '../../../proto/generated/etcdserverpb.js';
 import type { Init } from '../../../proto/wire.js';
 import { strconvReason, toSafeNumber } from '../../framework/arguments.js';
@@ -25,7 +25,7 @@ export function parseHex(
   const magnitude = BigInt(`0x${text.replace(/^[+-]/, '')}`);
   const value = text.startsWith('-') ? -magnitude : magnitude;
   const maximum = signed ? INT64.maximum : 2n ** 64n - 1n;
-  if (value > maximum || value < INT64.minimum) throw fail(new Error('value out of range'));
+  if (value > maximum || value < INT64.minimum) throw fail(new OutOfRangeError());
   return value;
 }
 

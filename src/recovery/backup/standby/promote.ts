@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { BackupError, listPieces, type Position } from '../../../backup/index.js';
+import { AdvisedError, BackupError, listPieces, type Position } from '../../../backup/index.js';
 import { sleep } from '../../../base/clock.js';
 import { errorText } from '../../../base/errors.js';
 import { DAMAGED_MEMBER, layoutOf } from '../../../base/layout.js';
@@ -229,7 +229,7 @@ function withAdvice(error: unknown): never {
   if (error instanceof StandbyStoreError) throw error;
   const reason = errorText(error).replace(/\.$/, '');
   throw new BackupError(
-    `${reason}${reason.includes(', run: ') ? '\n' : '. '}To take over anyway, add --force`,
+    `${reason}${error instanceof AdvisedError ? '\n' : '. '}To take over anyway, add --force`,
     { cause: error },
   );
 }

@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import {
+  AdvisedError,
   ANY_LINEAGE,
   BackupError,
   type BackupStorage,
@@ -261,7 +262,7 @@ export class Standby {
     if (held === undefined || newest.name === held || kind === 'accepted') return newest;
     if (this.state !== undefined && isRestoredWithout(this.state, mainLineageOf(timelines))) {
       const accept = shellLine('etcdutl', 'backup', 'accept', url, `--history=${newest.name}`);
-      throw new BackupError(
+      throw new AdvisedError(
         `the backup has lost the standby's revision ${this.state.revision}, and the cluster has ` +
           `restored itself without it. To set that store aside and follow the cluster, run: ${accept}`,
       );
@@ -273,7 +274,7 @@ export class Standby {
       ({ name, fullBackups }) => name === held && fullBackups.length > 0,
     );
     if (kind !== 'unrelated' && hasKeys(newest) && (isSaved || root <= held)) return newest;
-    throw new BackupError(unrelatedText(url, newest.name));
+    throw new AdvisedError(unrelatedText(url, newest.name));
   }
 
   #withoutTimeline(): BackupError {

@@ -1,5 +1,6 @@
-import { DETAILS_TRAILER, GrpcCode, type RpcError } from '../../../base/errors.js';
+import { DETAILS_TRAILER, type RpcError } from '../../../base/errors.js';
 import { encodeLiteral, STATUS_200 } from '../hpack/encoder.js';
+import { UnknownEncodingError } from './compression.js';
 
 /**
  * The header blocks of responses. They refer only to the static table, so they are the same bytes on every
@@ -45,10 +46,7 @@ export function trailersBlock(error: RpcError | null): Buffer {
 /** A response that consists only of trailers: headers and status in one block. */
 export function trailersOnlyBlock(contentSubtype: string, error: RpcError | null): Buffer {
   const head = headBlock(contentSubtype);
-  const isUnknownEncoding =
-    error !== null &&
-    error.code === GrpcCode.unimplemented &&
-    error.message.startsWith('grpc: Decompressor is not installed');
+  const isUnknownEncoding = error instanceof UnknownEncodingError;
   const extra = isUnknownEncoding ? [encodeLiteral('grpc-accept-encoding', 'identity,gzip')] : [];
   return Buffer.concat([head, ...extra, trailersBlock(error)]);
 }

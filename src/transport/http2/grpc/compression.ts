@@ -2,10 +2,12 @@ import { gunzipSync } from 'node:zlib';
 import { errorText, GrpcCode, RpcError } from '../../../base/errors.js';
 import { quoteLatin1 } from '../../../base/go/text.js';
 
+export class UnknownEncodingError extends RpcError {}
+
 /** The error for an unsupported `grpc-encoding`; '' means no encoding. */
 export function encodingError(encoding: string): RpcError | undefined {
   if (encoding === '' || encoding === 'identity' || encoding === 'gzip') return undefined;
-  return new RpcError(
+  return new UnknownEncodingError(
     GrpcCode.unimplemented,
     `grpc: Decompressor is not installed for grpc-encoding ${quoteLatin1(encoding)}`,
   );
