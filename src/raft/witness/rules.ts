@@ -9,7 +9,7 @@ import { blockingChange } from './quorum.js';
 import { type WitnessRecord, WitnessState } from './state.js';
 
 /**
- * A witness lets either of two voters go on without the other. docs/architecture.md has the rules
+ * A witness lets either of two voters go on without the other. docs/internals-witness.md has the rules
  * and why they are safe. Ticks only decide when the witness is asked, never what may be done.
  */
 

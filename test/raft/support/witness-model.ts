@@ -1,5 +1,5 @@
 /**
- * The rules of the witness (docs/architecture.md) without the code around them, and a search of all
+ * The rules of the witness (docs/internals-witness.md) without the code around them, and a search of all
  * their states. There is no clock: whatever the rules allow may happen at any moment. Messages stay
  * deliverable until the next of their kind, and a write to the witness may land after any delay.
  * A member decides on the present record, since a write that rests on an older one cannot land.
