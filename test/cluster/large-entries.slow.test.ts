@@ -10,7 +10,7 @@ import {
   type WatchResponse,
 } from '../../src/proto/generated/etcdserverpb.js';
 import type { Init } from '../../src/proto/wire.js';
-import { Dice } from '../durability/support/dice.js';
+import { Dice } from '../support/dice.js';
 import { GrpcError } from '../support/grpc.js';
 import { isFull, sized } from '../support/size.js';
 import { waitUntil } from '../support/wait.js';

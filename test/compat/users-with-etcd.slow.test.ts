@@ -17,12 +17,12 @@ import {
 } from '../../src/proto/generated/etcdserverpb.js';
 import { Cluster } from '../cluster/support/cluster.js';
 import type { ClusterMember } from '../cluster/support/cluster-member.js';
-import { Dice } from '../durability/support/dice.js';
 import { peerHash } from '../interop/peer-hash.js';
 import { requireNewRelease } from '../storage/bolt/etcd-release.js';
 import { readContent } from '../storage/bolt/support.js';
 import type { Cleanup } from '../support/cleanup.js';
 import { runCommand } from '../support/command.js';
+import { Dice } from '../support/dice.js';
 import { temporaryDirectory } from '../support/directories.js';
 import { EtcdClient } from '../support/etcd-client.js';
 import { type GrpcCallOptions, GrpcError } from '../support/grpc.js';

@@ -14,6 +14,7 @@ import { join } from 'node:path';
 import { after, before, describe, type TestContext, test } from 'node:test';
 import { CleanupList } from '../support/cleanup.js';
 import { defragmentFully } from '../support/defragment.js';
+import { Dice } from '../support/dice.js';
 import {
   makeTemporaryDirectory,
   removeDirectory,
@@ -31,7 +32,6 @@ import {
   snapDirectory,
   walDirectory,
 } from './support/data-directory.js';
-import { Dice } from './support/dice.js';
 import { countKnownContent, type KnownWrite, writeKnownContent } from './support/known-content.js';
 import { memberOn } from './support/members.js';
 import { refusalOf, startOutcome } from './support/start-outcome.js';

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
+import { Dice } from '../support/dice.js';
 import { EtcdClient } from '../support/etcd-client.js';
 import { type Member, startMember } from '../support/member.js';
 import { seed } from '../support/seed.js';
 import { sized } from '../support/size.js';
-import { Dice } from './support/dice.js';
 import { Observer } from './support/observer.js';
 import { Settlement } from './support/settlement.js';
 import { Verifier } from './support/verify.js';

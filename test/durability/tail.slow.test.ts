@@ -8,6 +8,7 @@ import { dirname, join } from 'node:path';
 import { after, before, describe, type TestContext, test } from 'node:test';
 import { syncMarkPath } from '../../src/storage/wal/index.js';
 import { CleanupList } from '../support/cleanup.js';
+import { Dice } from '../support/dice.js';
 import { temporaryDirectory } from '../support/directories.js';
 import { EtcdClient } from '../support/etcd-client.js';
 import { type Member, startMember } from '../support/member.js';
@@ -21,7 +22,6 @@ import {
   lastWalFile,
   walDirectory,
 } from './support/data-directory.js';
-import { Dice } from './support/dice.js';
 import { countKnownContent, type KnownWrite, writeKnownContent } from './support/known-content.js';
 import { memberOn } from './support/members.js';
 import { type StartOutcome, startOutcome } from './support/start-outcome.js';

@@ -3,7 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { KV } from '../../src/proto/generated/etcdserverpb.js';
 import type { Cluster } from '../cluster/support/cluster.js';
 import type { ClusterMember } from '../cluster/support/cluster-member.js';
-import type { Dice } from '../durability/support/dice.js';
+import type { Dice } from '../support/dice.js';
 import { GrpcError } from '../support/grpc.js';
 
 const PREFIX = 'ledger/';

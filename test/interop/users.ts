@@ -8,8 +8,8 @@ import {
 } from '../../src/proto/generated/etcdserverpb.js';
 import { Cluster } from '../cluster/support/cluster.js';
 import type { ClusterMember } from '../cluster/support/cluster-member.js';
-import { Dice } from '../durability/support/dice.js';
 import type { Cleanup } from '../support/cleanup.js';
+import { Dice } from '../support/dice.js';
 import type { EtcdClient } from '../support/etcd-client.js';
 import { type GrpcCallOptions, GrpcError } from '../support/grpc.js';
 import { waitUntil } from '../support/wait.js';

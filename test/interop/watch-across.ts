@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Cluster } from '../cluster/support/cluster.js';
 import type { ClusterMember } from '../cluster/support/cluster-member.js';
-import type { Dice } from '../durability/support/dice.js';
+import type { Dice } from '../support/dice.js';
 import { prefixEnd, type WatchStream } from '../support/etcd-client.js';
 import { waitUntil } from '../support/wait.js';
 import type { Acknowledged } from './ledger.js';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Dice } from '../durability/support/dice.js';
 import { Observer } from '../durability/support/observer.js';
+import { Dice } from '../support/dice.js';
 import { EtcdClient } from '../support/etcd-client.js';
 import { startMember } from '../support/member.js';
 import { seed } from '../support/seed.js';

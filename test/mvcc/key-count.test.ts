@@ -5,7 +5,7 @@ import { RangeRequest } from '../../src/proto/generated/etcdserverpb.js';
 import { KeyValue } from '../../src/proto/generated/mvccpb.js';
 import type { Init } from '../../src/proto/wire.js';
 import { readRange } from '../../src/server/index.js';
-import { Dice } from '../durability/support/dice.js';
+import { Dice } from '../support/dice.js';
 import { MemoryStore } from './memory-store.js';
 import { finish, openStore, put, remove } from './support.js';
 

@@ -1,6 +1,6 @@
 import { test } from 'node:test';
 import { silentLogger } from '../../src/base/logger.js';
-import { Dice } from '../durability/support/dice.js';
+import { Dice } from '../support/dice.js';
 import { sized } from '../support/size.js';
 import { strike } from './faults.js';
 import { scenarioOf } from './scenario.js';

@@ -3,7 +3,7 @@ import { Load } from '../cluster/support/load.js';
 import { checkRegisters } from '../cluster/support/register.js';
 import { checkRevisions } from '../cluster/support/revision-check.js';
 import { FIRST_REVISION, type Revisions } from '../cluster/support/revisions.js';
-import type { Dice } from '../durability/support/dice.js';
+import type { Dice } from '../support/dice.js';
 import { Backups } from './backup.js';
 import { SimClient } from './client.js';
 import { LeaseClient } from './lease-client.js';

@@ -1,5 +1,5 @@
 /** Faults that damage what a member has on its disk. They strike a minority only. */
-import type { Dice } from '../durability/support/dice.js';
+import type { Dice } from '../support/dice.js';
 import { endSoon, type Fault, later, startLater } from './fault.js';
 import { damageFile, type FileDamage } from './file-changes.js';
 import type { SimMachine } from './member.js';

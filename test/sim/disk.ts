@@ -1,7 +1,7 @@
 import { basename, dirname } from 'node:path';
 import type { DatabaseDisk, OpenDatabase } from '../../src/storage/backend/database.js';
 import type { DiskCallback, DiskFile, OpenMode } from '../../src/storage/disk.js';
-import type { Dice } from '../durability/support/dice.js';
+import type { Dice } from '../support/dice.js';
 import { openSimDatabase } from './database.js';
 import { type Node, SimDirectory, SimFile, systemError } from './files.js';
 import type { Life } from './life.js';

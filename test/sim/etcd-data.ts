@@ -1,7 +1,7 @@
 import { silentLogger } from '../../src/base/logger.js';
 import { DatabaseSnapshot } from '../../src/server/snapshots/database-snapshot.js';
 import { Backend } from '../../src/storage/backend/index.js';
-import type { Dice } from '../durability/support/dice.js';
+import type { Dice } from '../support/dice.js';
 import { ProcessDisk } from './disk.js';
 import { SimFile } from './files.js';
 import { Life } from './life.js';

@@ -1,5 +1,5 @@
 /** What a fault is, and how faults end. */
-import type { Dice } from '../durability/support/dice.js';
+import type { Dice } from '../support/dice.js';
 import type { SimMachine } from './member.js';
 import type { Simulation } from './simulation.js';
 

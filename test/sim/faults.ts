@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { KV } from '../../src/proto/generated/etcdserverpb.js';
-import type { Dice } from '../durability/support/dice.js';
+import type { Dice } from '../support/dice.js';
 import { SimClient } from './client.js';
 import { DAMAGE_FAULTS } from './damage-faults.js';
 import { turnIntoEtcd } from './etcd-data.js';

@@ -2,7 +2,7 @@
 import { basename, dirname } from 'node:path';
 import { parseSegmentName } from '../../src/storage/wal/segments.js';
 import { SyncMark, syncMarkPath } from '../../src/storage/wal/sync-mark.js';
-import type { Dice } from '../durability/support/dice.js';
+import type { Dice } from '../support/dice.js';
 import type { SimDisk } from './disk.js';
 import { PAGE_BYTES, SECTOR_BYTES, type SimFile } from './files.js';
 import type { SimMachine } from './member.js';

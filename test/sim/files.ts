@@ -1,5 +1,5 @@
 /** What a simulated disk holds: files and directories that know what a loss of power would leave of them. */
-import type { Dice } from '../durability/support/dice.js';
+import type { Dice } from '../support/dice.js';
 import type { StoredRecords } from './stored-records.js';
 
 export const PAGE_BYTES = 4096;

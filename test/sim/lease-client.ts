@@ -3,7 +3,7 @@ import {
   LeaseKeepAliveRequest,
   LeaseKeepAliveResponse,
 } from '../../src/proto/generated/etcdserverpb.js';
-import type { Dice } from '../durability/support/dice.js';
+import type { Dice } from '../support/dice.js';
 import type { SimClient } from './client.js';
 import type { SimMachine } from './member.js';
 import type { Scheduler } from './scheduler.js';

@@ -15,7 +15,7 @@ import { GuardedServer } from '../../src/start/index.js';
 import { InitialRestore } from '../../src/start/initial-restore.js';
 import { InitialSnapshot } from '../../src/start/initial-snapshot.js';
 import { Restarts, type Stoppable } from '../../src/start/restarts.js';
-import type { Dice } from '../durability/support/dice.js';
+import type { Dice } from '../support/dice.js';
 import { ProcessDisk, SimDisk } from './disk.js';
 import { askHandler } from './http-exchange.js';
 import { Life, type MachineClock } from './life.js';

@@ -17,7 +17,7 @@ import {
 } from '../../src/peer/index.js';
 import { toSettings } from '../../src/peer/options.js';
 import { type Message, MessageType, type NodeId } from '../../src/raft/index.js';
-import type { Dice } from '../durability/support/dice.js';
+import type { Dice } from '../support/dice.js';
 import { askHandler, type HttpRequest } from './http-exchange.js';
 import type { Life } from './life.js';
 import type { Scheduler } from './scheduler.js';

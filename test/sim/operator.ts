@@ -1,5 +1,5 @@
 import { Cluster } from '../../src/proto/generated/etcdserverpb.js';
-import type { Dice } from '../durability/support/dice.js';
+import type { Dice } from '../support/dice.js';
 import { SimClient } from './client.js';
 import type { SimMachine } from './member.js';
 import type { Scheduler } from './scheduler.js';

@@ -1,4 +1,4 @@
-import { Dice } from '../durability/support/dice.js';
+import { Dice } from '../support/dice.js';
 import { strike } from './faults.js';
 import { type Bias, type Scenario, type Step, scenarioOf } from './scenario.js';
 import { Simulation, type SimulationOptions } from './simulation.js';

@@ -1,5 +1,5 @@
 import type { ServerOptions } from '../../src/server/index.js';
-import { Dice } from '../durability/support/dice.js';
+import { Dice } from '../support/dice.js';
 import type { FaultName } from './faults.js';
 import { AFTERSHOCKS, THEMES } from './themes.js';
 

@@ -1,5 +1,5 @@
 import type { ServerOptions } from '../../src/server/index.js';
-import type { Dice } from '../durability/support/dice.js';
+import type { Dice } from '../support/dice.js';
 
 /** How all members of a cluster are started: usual values, and small ones that make rare things frequent. */
 export function serverOptions(

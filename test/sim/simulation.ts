@@ -5,7 +5,7 @@ import { judgeQuorum } from '../../src/findings/quorum.js';
 import { DataDirectoryError } from '../../src/server/errors.js';
 import type { InitialMember } from '../../src/server/index.js';
 import type { GuardedServer } from '../../src/start/index.js';
-import { Dice } from '../durability/support/dice.js';
+import { Dice } from '../support/dice.js';
 import { Clients } from './clients.js';
 import type { Strike } from './disk.js';
 import { checkClosed, Invariants, isDefect } from './invariants.js';

@@ -9,7 +9,7 @@ import {
 import { DeletedKeys } from '../../src/storage/backend/deleted-keys.js';
 import { encodeNumber } from '../../src/storage/backend/numbers.js';
 import { HEADER_BYTES, hasChecksum } from '../../src/storage/backend/record-checksum.js';
-import type { Dice } from '../durability/support/dice.js';
+import type { Dice } from '../support/dice.js';
 import type { SimMachine } from './member.js';
 import type { Change, StoredRecords } from './stored-records.js';
 

@@ -1,4 +1,4 @@
-import type { Dice } from '../durability/support/dice.js';
+import type { Dice } from '../support/dice.js';
 
 /** Keys are latin1 strings, which compare as their bytes do. */
 export type Change = readonly [key: string, value: Buffer | undefined];

@@ -8,7 +8,7 @@ import { FileSpool } from '../../src/cli/transfer/spool.js';
 import { keysIn, rangeOfPrefix } from '../../src/cli/transfer/state.js';
 import { KV } from '../../src/proto/generated/etcdserverpb.js';
 import { FIRST_REVISION, type Revisions } from '../cluster/support/revisions.js';
-import type { Dice } from '../durability/support/dice.js';
+import type { Dice } from '../support/dice.js';
 import type { GrpcError } from '../support/grpc.js';
 import type { SimClient } from './client.js';
 import { Life } from './life.js';

@@ -1,6 +1,6 @@
 import { Permission_Type as PermissionType } from '../../src/proto/generated/authpb.js';
 import { Auth } from '../../src/proto/generated/etcdserverpb.js';
-import type { Dice } from '../durability/support/dice.js';
+import type { Dice } from '../support/dice.js';
 import { SimClient } from './client.js';
 import type { SimMachine } from './member.js';
 import type { Scheduler } from './scheduler.js';

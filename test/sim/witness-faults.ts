@@ -1,5 +1,5 @@
 /** What goes wrong with a witness, and with the two members that have one. */
-import type { Dice } from '../durability/support/dice.js';
+import type { Dice } from '../support/dice.js';
 import { type Fault, later, startLater } from './fault.js';
 import type { Simulation } from './simulation.js';
 import type { SimWitness } from './witness.js';

@@ -3,7 +3,7 @@ import {
   decodeRecord,
   type StoredRecord,
 } from '../../src/server/services/witness/stored-record.js';
-import type { Dice } from '../durability/support/dice.js';
+import type { Dice } from '../support/dice.js';
 import type { Life } from './life.js';
 import type { Scheduler } from './scheduler.js';
 

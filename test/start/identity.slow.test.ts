@@ -3,12 +3,12 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 import { Cluster } from '../../src/proto/generated/etcdserverpb.js';
 import type { ServerOptions } from '../../src/server/index.js';
-import { Dice } from '../durability/support/dice.js';
 import { SimClient } from '../sim/client.js';
 import type { SimMachine } from '../sim/member.js';
 import { Operator } from '../sim/operator.js';
 import { Restore } from '../sim/recovery/commands.js';
 import { damageStore } from '../sim/store-changes.js';
+import { Dice } from '../support/dice.js';
 import { SimCluster, type SimClusterOptions } from './sim-cluster.js';
 
 const SAVE_MS = 10_000;

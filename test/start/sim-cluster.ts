@@ -3,7 +3,6 @@ import type { LogFields, Logger } from '../../src/base/logger.js';
 import type { Member } from '../../src/membership/index.js';
 import { KV } from '../../src/proto/generated/etcdserverpb.js';
 import type { ServerOptions } from '../../src/server/index.js';
-import { Dice } from '../durability/support/dice.js';
 import { SimClient } from '../sim/client.js';
 import { Invariants } from '../sim/invariants.js';
 import { type MachineOptions, SimMachine } from '../sim/member.js';
@@ -12,6 +11,7 @@ import { SimBucket } from '../sim/recovery/bucket.js';
 import { Scheduler } from '../sim/scheduler.js';
 import { serverOptions } from '../sim/server-options.js';
 import { SimWitness } from '../sim/witness.js';
+import { Dice } from '../support/dice.js';
 import { turns } from '../support/wait.js';
 
 const LONGEST_MS = 120_000;

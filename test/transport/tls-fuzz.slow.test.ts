@@ -15,7 +15,6 @@ import { parseRevocationList } from '../../src/transport/tls/revocation-list.js'
 import { Verifier } from '../../src/transport/tls/verifier.js';
 import { EVERYTHING, POLICIES, planOf, set } from '../compat/tls/certificate-forms.js';
 import { damageBytes, damageDer } from '../compat/tls/damage.js';
-import { Dice } from '../compat/tls/dice.js';
 import { der, integer, mint, nameOf, oid, pem, sequence } from '../compat/tls/mint.js';
 import {
   damagedExtension,
@@ -23,6 +22,7 @@ import {
   ODD_TRAITS,
   SOUND_EXTENSIONS,
 } from '../compat/tls/odd-traits.js';
+import { Dice } from '../support/dice.js';
 import { seed } from '../support/seed.js';
 import { sized } from '../support/size.js';
 
@@ -56,7 +56,7 @@ function feed(target: string, input: readonly Buffer[], read: () => unknown): vo
 
 function damaged(bytes: Buffer, damage = damageDer): Buffer {
   let result = bytes;
-  for (let left = dice.pick([1, 1, 1, 2, 4]); left > 0; left--) result = damage(dice, result);
+  for (let left = dice.oneOf([1, 1, 1, 2, 4]); left > 0; left--) result = damage(dice, result);
   return result;
 }
 
@@ -85,20 +85,20 @@ function fuzzReaders(sound: Buffer): void {
     ifWellFormed(() => [x509.subject, x509.subjectAltName]);
     readCertificate(bytes);
     commonName(x509);
-    checkServerName(dice.pick(['a.test', '127.0.0.1', '::1']), x509);
+    checkServerName(dice.oneOf(['a.test', '127.0.0.1', '::1']), x509);
   });
   const text = damaged(Buffer.from(pem('CERTIFICATE', sound) + pem('X509 CRL', LIST)), damageBytes);
   feed('PEM', [text], () => {
     const last = pemBlocks(Buffer.concat([text, Buffer.from(`\n${pemText('X', LIST)}`)])).at(-1);
     assert.deepEqual(last?.der, LIST, 'damage has reached the next block');
   });
-  const list = dice.pick([text, damaged(LIST), damaged(LIST)]);
+  const list = dice.oneOf([text, damaged(LIST), damaged(LIST)]);
   feed('revocation list', [list], () => parseRevocationList(list));
 }
 
 function fuzzRound(): void {
   const plan = planOf('fuzz', dice.below(3));
-  for (const [id, value] of SOUND_EXTENSIONS) set(id, value)(dice.pick(plan.chain));
+  for (const [id, value] of SOUND_EXTENSIONS) set(id, value)(dice.oneOf(plan.chain));
   // This damage is signed, so it reaches the rules for chains.
   for (const traits of [
     EVERYTHING,
@@ -107,14 +107,14 @@ function fuzzRound(): void {
     [damagedExtension(dice)],
     [damagedName(dice)],
   ]) {
-    if (dice.below(3) === 0) dice.pick(traits).change(dice.pick(plan.chain), plan);
+    if (dice.below(3) === 0) dice.oneOf(traits).change(dice.oneOf(plan.chain), plan);
   }
   const [sent, trusted] = [[plan.leaf, ...plan.sent].map(mint), plan.trusted.map(mint)];
-  const verifier = new Verifier(new CaPool(trusted), dice.pick(['client', 'server']), systemClock);
+  const verifier = new Verifier(new CaPool(trusted), dice.oneOf(['client', 'server']), systemClock);
   feed('chain', [...sent, ...trusted], () => verifier.judge(sent));
   for (let count = 0; count < DAMAGES_PER_ROUND; count++) {
-    fuzzReaders(dice.pick([...sent, ...trusted]));
-    const victim = dice.pick(sent);
+    fuzzReaders(dice.oneOf([...sent, ...trusted]));
+    const victim = dice.oneOf(sent);
     const forged = sent.map((one) => (one === victim ? damaged(one) : one));
     feed('chain', [...forged, ...trusted], () => {
       verifier.judge(forged);

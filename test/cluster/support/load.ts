@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import type { Dice } from '../../durability/support/dice.js';
+import type { Dice } from '../../support/dice.js';
 import type { EtcdClient } from '../../support/etcd-client.js';
 import { GrpcError } from '../../support/grpc.js';
 import { hasWritten, type Operation, type Request, type Write } from './operations.js';

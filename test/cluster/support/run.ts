@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
-import { Dice } from '../../durability/support/dice.js';
 import { CleanupList } from '../../support/cleanup.js';
+import { Dice } from '../../support/dice.js';
 import { etcdVersion, type Program } from '../../support/programs.js';
 import { seed } from '../../support/seed.js';
 import { sized } from '../../support/size.js';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import type { WatchResponse } from '../../../src/proto/generated/etcdserverpb.js';
 import { Watch } from '../../../src/proto/generated/etcdserverpb.js';
-import type { Dice } from '../../durability/support/dice.js';
+import type { Dice } from '../../support/dice.js';
 import type { WatchStream } from '../../support/etcd-client.js';
 import type { Cluster } from './cluster.js';
 import type { ClusterMember } from './cluster-member.js';

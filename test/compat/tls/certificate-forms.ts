@@ -1,5 +1,5 @@
 /** Chains of certificates with random traits, usual and unusual, sound and unsound. */
-import type { Dice } from './dice.js';
+import type { Dice } from '../../support/dice.js';
 import {
   type Draft,
   der,
@@ -333,10 +333,10 @@ const UNREADABLE = /malformed|repeated|critical key identifier|brainpool/;
 
 export function randomForm(dice: Dice, name: string, hasNewGo: boolean): Form {
   for (;;) {
-    const plan = planOf(name, dice.pick([0, 0, 1, 1, 2, 3]));
-    const chosen = dice.pick(THEMES).map((list) => dice.pick(list));
+    const plan = planOf(name, dice.oneOf([0, 0, 1, 1, 2, 3]));
+    const chosen = dice.oneOf(THEMES).map((list) => dice.oneOf(list));
     const titles = chosen.map(({ name: trait, change }) => {
-      const draft = dice.pick(plan.chain);
+      const draft = dice.oneOf(plan.chain);
       change(draft, plan);
       return { trait, draft, text: `${plan.chain.indexOf(draft)}: ${trait}` };
     });

@@ -4,6 +4,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
 import { requireOwnEtcdctl } from '../../cli/tls-client.js';
+import { Dice } from '../../support/dice.js';
 import { temporaryDirectory } from '../../support/directories.js';
 import { startMember } from '../../support/member.js';
 import { freePorts } from '../../support/ports.js';
@@ -11,7 +12,6 @@ import { type Program, serverUnderTest } from '../../support/programs.js';
 import { seed } from '../../support/seed.js';
 import { sized } from '../../support/size.js';
 import { type Form, formOf, planOf, randomForm } from './certificate-forms.js';
-import { Dice } from './dice.js';
 import { answers, type Oracle, requireOracle, speaksTo } from './judges.js';
 
 const ROUNDS = sized({ quick: 1, full: 1, long: 15 });

@@ -1,5 +1,5 @@
 /** Random damage to encoded values. */
-import type { Dice } from './dice.js';
+import type { Dice } from '../../support/dice.js';
 import { der } from './mint.js';
 
 /** Tags, lengths and characters at which parsers decide something. */
@@ -12,10 +12,10 @@ export function damageBytes(dice: Dice, bytes: Buffer): Buffer {
   const at = dice.below(bytes.length + 1);
   const splice = (count: number, ...added: number[]): Buffer =>
     Buffer.concat([bytes.subarray(0, at), Buffer.of(...added), bytes.subarray(at + count)]);
-  return dice.pick([
-    () => splice(1, dice.pick(TELLING)),
+  return dice.oneOf([
+    () => splice(1, dice.oneOf(TELLING)),
     () => splice(1, (bytes[at] ?? 0) ^ (1 << dice.below(8))),
-    () => splice(0, dice.pick(TELLING)),
+    () => splice(0, dice.oneOf(TELLING)),
     () => splice(1),
     () => splice(bytes.length),
   ])();
@@ -25,16 +25,16 @@ export function damageBytes(dice: Dice, bytes: Buffer): Buffer {
 export function damageDer(dice: Dice, bytes: Buffer): Buffer {
   const elements = elementsOf(bytes);
   if (elements.length === 0 || dice.below(12) === 0) return damageBytes(dice, bytes);
-  const chosen = dice.pick(elements);
+  const chosen = dice.oneOf(elements);
   const { tag, content, whole } = chosen;
   const changed =
     dice.below(5) > 0
       ? der(tag, damageDer(dice, content))
-      : dice.pick([
+      : dice.oneOf([
           Buffer.alloc(0),
           Buffer.concat([whole, whole]),
           der(tag),
-          der(dice.pick(TELLING), content),
+          der(dice.oneOf(TELLING), content),
           Buffer.concat([Buffer.of(tag, 0x82, content.length >> 8, content.length), content]),
         ]);
   return Buffer.concat(elements.map((element) => (element === chosen ? changed : element.whole)));

@@ -1,5 +1,6 @@
 /** Traits at the edge of what Go parses, on both sides of it. */
 import { ECDH } from 'node:crypto';
+import type { Dice } from '../../support/dice.js';
 import {
   assign,
   type Change,
@@ -19,7 +20,6 @@ import {
   uri,
 } from './certificate-forms.js';
 import { damageBytes, damageDer } from './damage.js';
-import type { Dice } from './dice.js';
 import { der, type Field, hex, integer, nameOf, oid, sequence, TRUE } from './mint.js';
 
 const trait = (name: string, change: Change): Trait => ({ name, change, needsNewGo: true });
@@ -225,13 +225,13 @@ export const BOUNDS = Object.entries({ permits: 0xa0, excludes: 0xa1 }).flatMap(
 export const ODD_TRAITS = [...FIELDS, ...KEYS, ...EXTENSIONS, ...NAMES, ...BOUNDS];
 
 export function damagedExtension(dice: Dice): Trait {
-  const [id, sound] = dice.pick(SOUND_EXTENSIONS);
+  const [id, sound] = dice.oneOf(SOUND_EXTENSIONS);
   const value = damageDer(dice, sound);
   return trait(`${id} ${value.toString('hex')}`, set(id, value));
 }
 
 export function damagedName(dice: Dice): Trait {
-  const sound = dice.pick([
+  const sound = dice.oneOf([
     dns('b.a.test'),
     email('m.e@a.test'),
     email('"me"@a.test'),

@@ -4,11 +4,11 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'node:test';
 import { requireOwnEtcdctl } from '../../cli/tls-client.js';
+import { Dice } from '../../support/dice.js';
 import { temporaryDirectory } from '../../support/directories.js';
 import { seed } from '../../support/seed.js';
 import { sized } from '../../support/size.js';
 import { formOf, planOf } from './certificate-forms.js';
-import { Dice } from './dice.js';
 import { requireOracle, speaksTo } from './judges.js';
 import { type KeyType, keysOf, pem } from './mint.js';
 
@@ -68,8 +68,8 @@ const KEYS: readonly (readonly [KeyType, 'pkcs1' | 'pkcs8' | 'sec1'])[] = [
 
 /** The three files of a client, one of them in an unusual layout, and a server that demands them. */
 function randomFiles(dice: Dice) {
-  const [type, format] = dice.pick(KEYS);
-  const plan = planOf('pem', dice.pick([0, 1]));
+  const [type, format] = dice.oneOf(KEYS);
+  const plan = planOf('pem', dice.oneOf([0, 1]));
   plan.leaf.keys = keysOf(type, 'leaf');
   const { cert, key, trusted } = formOf('', plan);
   const ownKey = String(plan.leaf.keys.privateKey.export({ type: format, format: 'pem' }));
@@ -78,10 +78,10 @@ function randomFiles(dice: Dice) {
     together: { cert: ownKey + cert, key: cert + ownKey },
     'with parameters': { cert, key: pem('EC PARAMETERS', Buffer.of(5, 0)) + ownKey },
   };
-  const [content, own] = dice.pick(Object.entries(contents));
+  const [content, own] = dice.oneOf(Object.entries(contents));
   const files = { ...own, cacert: trusted };
-  const flag = dice.pick(['cert', 'key', 'cacert'] as const);
-  const layouts = dice.pick([[0], [0], [0, 0]]).map(() => dice.pick(Object.entries(LAYOUTS)));
+  const flag = dice.oneOf(['cert', 'key', 'cacert'] as const);
+  const layouts = dice.oneOf([[0], [0], [0, 0]]).map(() => dice.oneOf(Object.entries(LAYOUTS)));
   for (const [, change] of layouts) files[flag] = change(files[flag]);
   return {
     title: `--${flag} (${type}, ${format}, ${content}): ${layouts.map(([name]) => name).join('; ')}`,

@@ -4,6 +4,7 @@
  */
 import { createHash } from 'node:crypto';
 import { join } from 'node:path';
+import { Dice } from '../../support/dice.js';
 import { repositoryRoot } from '../../support/repository.js';
 import {
   EVERYTHING,
@@ -15,7 +16,6 @@ import {
   THEMES,
   type Trait,
 } from './certificate-forms.js';
-import { Dice } from './dice.js';
 import { BOUNDS, damagedExtension, damagedName, LEAF_NAMES, ODD_TRAITS } from './odd-traits.js';
 
 export const RECORD_FILE = join(repositoryRoot, 'test/data/certificate-verdicts.json');
@@ -59,7 +59,7 @@ function formAt(seed: string, index: number): Form {
   const single = SINGLES[index];
   if (single !== undefined) return formWith(`form ${index}`, 1, [single]);
   const dice = new Dice(`${seed} ${index}`);
-  const intermediates = dice.pick([0, 1, 1, 2, 3]);
+  const intermediates = dice.oneOf([0, 1, 1, 2, 3]);
   const changes = randomTraits(dice).map((trait) => ({
     trait,
     level: dice.below(10) === 0 ? SPARE : dice.below(intermediates + 2),
@@ -68,9 +68,9 @@ function formAt(seed: string, index: number): Form {
 }
 
 function randomTraits(dice: Dice): Trait[] {
-  const theme: readonly (readonly Trait[])[] = dice.pick([
-    dice.pick(THEMES),
-    dice.pick(THEMES),
+  const theme: readonly (readonly Trait[])[] = dice.oneOf([
+    dice.oneOf(THEMES),
+    dice.oneOf(THEMES),
     [[damagedExtension(dice)]],
     [[damagedExtension(dice)]],
     [BOUNDS, [damagedName(dice)]],
@@ -78,7 +78,7 @@ function randomTraits(dice: Dice): Trait[] {
     [ODD_TRAITS, PATHS],
     [TRAITS, TRAITS],
   ]);
-  const chosen = theme.map((list) => dice.pick(list));
+  const chosen = theme.map((list) => dice.oneOf(list));
   // OpenSSL does not show a leaf whose signature the other side has not listed, even a trusted one.
   const isUnlisted = chosen.some(({ name }) => /ed448|sha1$|sha224|PSS/.test(name));
   return chosen.filter(({ name }) => !isUnlisted || !/^trusted|in turn/.test(name));

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { KV } from '../../../src/proto/generated/etcdserverpb.js';
+import type { Dice } from '../../support/dice.js';
 import { EtcdClient } from '../../support/etcd-client.js';
 import type { Member } from '../../support/member.js';
 import { PATIENCE_MS } from '../../support/wait.js';
-import type { Dice } from './dice.js';
 import { groupByRevision } from './history.js';
 import { tokenOf, valueBytes } from './operations.js';
 

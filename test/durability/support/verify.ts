@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { KV, Lease, Maintenance, Watch } from '../../../src/proto/generated/etcdserverpb.js';
+import type { Dice } from '../../support/dice.js';
 import type { EtcdClient } from '../../support/etcd-client.js';
 import { GrpcError } from '../../support/grpc.js';
-import type { Dice } from './dice.js';
 import {
   FIRST_REVISION,
   groupByRevision,

@@ -4,9 +4,9 @@ import {
   LeaseKeepAliveRequest,
   LeaseKeepAliveResponse,
 } from '../../../src/proto/generated/etcdserverpb.js';
+import type { Dice } from '../../support/dice.js';
 import { EtcdClient } from '../../support/etcd-client.js';
 import { GrpcError } from '../../support/grpc.js';
-import type { Dice } from './dice.js';
 import type { Observer } from './observer.js';
 import {
   type LeaseRecord,

@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
-import { Dice } from '../../durability/support/dice.js';
+import { Dice } from '../../support/dice.js';
 import { removeDirectory, temporaryDirectory } from '../../support/directories.js';
 import { type Member, startMember } from '../../support/member.js';
 import type { Program } from '../../support/programs.js';

@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { API_VERSION } from '../../../src/base/version.js';
-import { Dice } from '../../durability/support/dice.js';
+import { Dice } from '../../support/dice.js';
 import { temporaryDirectory } from '../../support/directories.js';
 import { type Member, startMember } from '../../support/member.js';
 import { etcdVersion, type Program } from '../../support/programs.js';

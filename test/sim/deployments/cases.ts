@@ -1,5 +1,5 @@
 /** What can happen to three machines, in each deployment. */
-import type { Dice } from '../../durability/support/dice.js';
+import type { Dice } from '../../support/dice.js';
 
 /**
  * - `kubeadm init`: one control plane.

@@ -9,7 +9,7 @@
  */
 import { parseArgs } from 'node:util';
 import { silentLogger } from '../../../src/base/logger.js';
-import { Dice } from '../../durability/support/dice.js';
+import { Dice } from '../../support/dice.js';
 import { printer } from '../printer.js';
 import { ALL_CASES, type Case, drawCase } from './cases.js';
 import { playCase } from './play.js';

@@ -3,7 +3,7 @@ import { checks, takeViolation } from '../../../src/base/invariant.js';
 import type { Logger } from '../../../src/base/logger.js';
 import { RaftInvariantError } from '../../../src/raft/index.js';
 import type { InitialMember, ServerOptions } from '../../../src/server/index.js';
-import { Dice } from '../../durability/support/dice.js';
+import { Dice } from '../../support/dice.js';
 import { isDefect } from '../invariants.js';
 import { SimMachine } from '../member.js';
 import { SimNetwork } from '../network.js';

@@ -2,7 +2,7 @@ import { gunzipSync } from 'node:zlib';
 import { MissingFileError } from '../../../src/backup/errors.js';
 import type { BackupOptions, BackupStorage, Piece } from '../../../src/backup/index.js';
 import { parsePiece } from '../../../src/backup/pieces.js';
-import type { Dice } from '../../durability/support/dice.js';
+import type { Dice } from '../../support/dice.js';
 import type { Life } from '../life.js';
 import type { Scheduler } from '../scheduler.js';
 import { LEDGER_KEYS } from './ledger.js';

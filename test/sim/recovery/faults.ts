@@ -1,5 +1,5 @@
 /** Disasters, which do not spare the quorum, and what goes wrong with backups, standbys and quotas. */
-import type { Dice } from '../../durability/support/dice.js';
+import type { Dice } from '../../support/dice.js';
 import { type Fault, later, startLater } from '../fault.js';
 import { damageFile } from '../file-changes.js';
 import type { SimMachine } from '../member.js';

@@ -1,5 +1,5 @@
 import { backupConfirmationOf } from '../../../src/start/new-addresses.js';
-import type { Dice } from '../../durability/support/dice.js';
+import type { Dice } from '../../support/dice.js';
 import type { SimMachine } from '../member.js';
 import type { Simulation } from '../simulation.js';
 

@@ -1,7 +1,7 @@
 import { numberedMembers } from '../../../src/base/numbered-members.js';
 import { ClusterQueries } from '../../../src/peer/index.js';
 import { ResizeError, resizeCluster } from '../../../src/server/membership/resize.js';
-import type { Dice } from '../../durability/support/dice.js';
+import type { Dice } from '../../support/dice.js';
 import { Life } from '../life.js';
 import type { SimMachine } from '../member.js';
 import { ProcessNetwork, type SimNetwork } from '../network.js';

@@ -5,11 +5,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { CLIENT_PREFACE, FrameType } from '../../../src/transport/http2/protocol.js';
 import { createHttp2Transport, type RpcMethod } from '../../../src/transport/index.js';
 import { type Census, takeCensus } from '../../support/census.js';
+import { Dice } from '../../support/dice.js';
 import { GrpcClient } from '../../support/grpc.js';
 import { seed } from '../../support/seed.js';
 import { sized } from '../../support/size.js';
 import { PATIENCE_MS, waitUntil } from '../../support/wait.js';
-import { Dice } from './fuzz/dice.js';
 import { randomFrames, randomSettings } from './fuzz/random-frames.js';
 import { changedSession, readSessions } from './fuzz/recorded-sessions.js';
 import { frame } from './raw-client.js';
@@ -68,7 +68,7 @@ function bytesOf(dice: Dice): Buffer {
 }
 
 function preface(dice: Dice): Buffer {
-  return dice.once(50) ? dice.bytes(30) : CLIENT_PREFACE;
+  return dice.once(50) ? dice.bytes(dice.below(30)) : CLIENT_PREFACE;
 }
 
 /** Flips, removes, doubles or cuts off bytes, in a third of the cases. */
@@ -105,7 +105,7 @@ function live(port: number, dice: Dice): Promise<void> {
     if (reads) socket.resume();
     socket.on('error', () => {});
     socket.on('close', () => resolve());
-    const pieceBytes = dice.pick([1_000_000, 1_000_000, 1000, 100, 7]);
+    const pieceBytes = dice.oneOf([1_000_000, 1_000_000, 1000, 100, 7]);
     const cuts: Buffer[] = [];
     for (let at = 0; at < bytes.length; ) {
       const end = at + 1 + (pieceBytes < 1000 ? pieceBytes : dice.below(pieceBytes));

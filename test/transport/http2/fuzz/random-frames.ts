@@ -1,5 +1,6 @@
 import { encodeInteger } from '../../../../src/transport/http2/hpack/encoder.js';
 import { Flag, FrameType } from '../../../../src/transport/http2/protocol.js';
+import type { Dice } from '../../../support/dice.js';
 import {
   block,
   frame,
@@ -9,7 +10,6 @@ import {
   setting,
   uint32,
 } from '../raw-client.js';
-import type { Dice } from './dice.js';
 
 /* Frames made up from nothing, most of them nearly right. */
 
@@ -59,7 +59,7 @@ export function randomFrames(dice: Dice): Buffer[] {
 /** A payload of SETTINGS. */
 export function randomSettings(dice: Dice): Buffer {
   const list = Array.from({ length: dice.below(3) }, () =>
-    setting(1 + dice.below(7), dice.pick(SETTING_VALUES)),
+    setting(1 + dice.below(7), dice.oneOf(SETTING_VALUES)),
   );
   return Buffer.concat(list);
 }
@@ -104,7 +104,7 @@ class Streams {
       ? Buffer.alloc(0)
       : frame(FrameType.continuation, Flag.endHeaders, id, head.subarray(cut));
     parts.push(Buffer.concat([first, rest]));
-    const data = message(dice.pick(BODIES), dice.once(20) ? 1 : 0);
+    const data = message(dice.oneOf(BODIES), dice.once(20) ? 1 : 0);
     const split = dice.once(3) ? dice.below(data.length + 1) : data.length;
     if (split < data.length) parts.push(frame(FrameType.data, 0, id, data.subarray(0, split)));
     const last = split < data.length ? data.subarray(split) : data;
@@ -116,10 +116,10 @@ class Streams {
   #block(): Buffer {
     const dice = this.#dice;
     const fields = requestWith({
-      ':path': `/test.Echo/${dice.pick(PATHS)}`,
-      'grpc-encoding': dice.pick([undefined, undefined, 'gzip', 'x']),
-      'grpc-timeout': dice.pick([undefined, undefined, '1m', '30m', '1S']),
-      'content-length': dice.pick([undefined, undefined, undefined, undefined, '8', '15']),
+      ':path': `/test.Echo/${dice.oneOf(PATHS)}`,
+      'grpc-encoding': dice.oneOf([undefined, undefined, 'gzip', 'x']),
+      'grpc-timeout': dice.oneOf([undefined, undefined, '1m', '30m', '1S']),
+      'content-length': dice.oneOf([undefined, undefined, undefined, undefined, '8', '15']),
     });
     const parts = [block(fields)];
     if (dice.once(12)) {
@@ -127,7 +127,7 @@ class Streams {
       parts.unshift(dice.once(2) ? Buffer.of(0x20) : encodeInteger(dice.below(4200), 5, 0x20));
     }
     while (dice.once(2)) {
-      parts.push(indexedLiteral(`x-${dice.below(5)}`, 'v'.repeat(dice.pick([1, 10, 200, 3000]))));
+      parts.push(indexedLiteral(`x-${dice.below(5)}`, 'v'.repeat(dice.oneOf([1, 10, 200, 3000]))));
       this.#entries += 1;
     }
     while (this.#entries > 0 && dice.once(2)) {
@@ -144,7 +144,7 @@ function randomFrame(dice: Dice, id: number): Buffer {
     case 0:
       return frame(FrameType.rstStream, 0, id, uint32(dice.below(14)));
     case 1:
-      return frame(FrameType.windowUpdate, 0, dice.pick([0, id]), uint32(dice.pick(INCREMENTS)));
+      return frame(FrameType.windowUpdate, 0, dice.oneOf([0, id]), uint32(dice.oneOf(INCREMENTS)));
     case 2:
       return frame(FrameType.settings, dice.once(8) ? Flag.ack : 0, 0, randomSettings(dice));
     case 3:
@@ -152,17 +152,27 @@ function randomFrame(dice: Dice, id: number): Buffer {
     case 4:
       return frame(FrameType.priority, 0, id, Buffer.alloc(5));
     case 5:
-      return frame(FrameType.data, dice.pick([0, 1, 8, 9]), id, dice.bytes(100));
+      return frame(FrameType.data, dice.oneOf([0, 1, 8, 9]), id, dice.bytes(dice.below(100)));
     case 6:
-      return frame(FrameType.headers, dice.pick([4, 5, 12, 36, 0]), id, dice.bytes(60));
+      return frame(
+        FrameType.headers,
+        dice.oneOf([4, 5, 12, 36, 0]),
+        id,
+        dice.bytes(dice.below(60)),
+      );
     case 7:
-      return frame(FrameType.data, 0, id, message(dice.bytes(2000)));
+      return frame(FrameType.data, 0, id, message(dice.bytes(dice.below(2000))));
     case 8:
       return frame(FrameType.goAway, 0, 0, Buffer.alloc(8));
     case 9:
-      return frame(FrameType.continuation, dice.pick([0, 4]), id, dice.bytes(20));
+      return frame(FrameType.continuation, dice.oneOf([0, 4]), id, dice.bytes(dice.below(20)));
     case 10:
-      return frame(dice.below(256), dice.below(256), dice.pick([0, id]), dice.bytes(300));
+      return frame(
+        dice.below(256),
+        dice.below(256),
+        dice.oneOf([0, id]),
+        dice.bytes(dice.below(300)),
+      );
     default:
       return frame(FrameType.windowUpdate, 0, 0, uint32(100_000));
   }

@@ -1,8 +1,8 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { CLIENT_PREFACE } from '../../../../src/transport/http2/protocol.js';
+import type { Dice } from '../../../support/dice.js';
 import { testDataPath } from '../../../support/repository.js';
 import { frame, uint32 } from '../raw-client.js';
-import type { Dice } from './dice.js';
 import { interleaved, randomFrames } from './random-frames.js';
 
 /* What real clients have sent, changed frame by frame. */
@@ -30,11 +30,11 @@ function framesOf(bytes: Buffer): Buffer[] {
 
 /** A session as it was, or with some of its frames changed, or with another one mixed in. */
 export function changedSession(dice: Dice, sessions: readonly [Buffer[], ...Buffer[][]]): Buffer[] {
-  let frames = [...dice.pick(sessions)];
+  let frames = [...dice.oneOf(sessions)];
   if (dice.once(4)) frames = interleaved(dice, frames);
-  if (dice.once(5)) frames = spliced(dice, frames, dice.pick(sessions));
+  if (dice.once(5)) frames = spliced(dice, frames, dice.oneOf(sessions));
   if (dice.once(8)) frames = spliced(dice, frames, randomFrames(dice));
-  const changes = dice.pick([0, 1, 1, 2, 5]);
+  const changes = dice.oneOf([0, 1, 1, 2, 5]);
   for (let change = 0; change < changes; change++) changeOne(dice, frames);
   return frames;
 }
@@ -74,7 +74,7 @@ function changeOne(dice: Dice, frames: Buffer[]): void {
       frames[at] = withBytes(one, 4, Buffer.of((one[4] ?? 0) ^ (1 << dice.below(8))));
       break;
     case 5:
-      frames[at] = withBytes(one, 5, uint32(dice.pick([0, 1, id + 1, id + 2, 2 ** 31 - 1])));
+      frames[at] = withBytes(one, 5, uint32(dice.oneOf([0, 1, id + 1, id + 2, 2 ** 31 - 1])));
       break;
     case 6:
       // A length that is not that of the payload shifts all that follows.
@@ -89,7 +89,12 @@ function changeOne(dice: Dice, frames: Buffer[]): void {
       );
       break;
     case 8:
-      frames[at] = frame(one[3] ?? 0, one[4] ?? 0, id, Buffer.concat([payload, dice.bytes(20)]));
+      frames[at] = frame(
+        one[3] ?? 0,
+        one[4] ?? 0,
+        id,
+        Buffer.concat([payload, dice.bytes(dice.below(20))]),
+      );
       break;
     case 9:
       frames[at] = frame(one[3] ?? 0, one[4] ?? 0, id, flipped(dice, payload));

@@ -1,11 +1,13 @@
-import { seededRandom } from '../../../src/base/random.js';
+import { createHash } from 'node:crypto';
+import { type Random, seededRandom } from '../../src/base/random.js';
 
-/** Random choices of a test; a seed makes the same ones again. */
+/** Random choices of a test. The simulation's seeds and etcd's recorded TLS verdicts depend on their sequence. */
 export class Dice {
-  private readonly random: ReturnType<typeof seededRandom>;
+  private readonly random: Random;
 
-  constructor(seed: number) {
-    this.random = seededRandom(seed);
+  constructor(seed: number | string) {
+    this.random = typeof seed === 'string' ? hashedRandom(seed) : seededRandom(seed);
+    if (typeof seed === 'string') return;
     // Neighbouring seeds begin alike; a few values on they do not.
     for (let discarded = 0; discarded < 8; discarded++) this.random.below(2);
   }
@@ -30,9 +32,19 @@ export class Dice {
     return this.random.below(1000) < percent * 10;
   }
 
+  /** True once in `times` throws. */
+  once(times: number): boolean {
+    return this.random.below(times) === 0;
+  }
+
   /** One of the choices; undefined if there are none. */
   pick<T>(choices: readonly T[]): T | undefined {
     return choices[this.random.below(Math.max(1, choices.length))];
+  }
+
+  /** One of the choices, which must not be empty. */
+  oneOf<T>(choices: readonly T[]): T {
+    return this.pick(choices) as T;
   }
 
   /** A name of the table, each as often as its weight says. */
@@ -56,4 +68,11 @@ export class Dice {
   bytes(sizeBytes: number): Buffer {
     return this.random.bytes(sizeBytes);
   }
+}
+
+function hashedRandom(seed: string): Random {
+  let count = 0;
+  const below = (bound: number) =>
+    createHash('sha256').update(`${seed} ${count++}`).digest().readUInt32BE() % bound;
+  return { below, bytes: (length) => Buffer.from(Array.from({ length }, () => below(256))) };
 }
