@@ -12,8 +12,9 @@ import { CleanupList } from '../support/cleanup.js';
 import { RunningCommand } from '../support/command.js';
 import { temporaryDirectory } from '../support/directories.js';
 import fc from '../support/fast-check.js';
+import { type Member, startMember } from '../support/member.js';
 import { etcdctl } from './golden-replay.js';
-import { ownProgram, type RunningMember, startMember } from './member.js';
+import { ownProgram } from './member.js';
 
 test('messages are found however the bytes are cut', () => {
   const messages = fc.array(fc.uint8Array({ maxLength: 40 }), { maxLength: 8 });
@@ -73,20 +74,22 @@ test('completion scripts name the commands and their flags', async () => {
 
 describe('against a member', () => {
   const cleanup = new CleanupList();
-  let member: RunningMember;
-  let other: RunningMember;
+  let member: Member;
+  let other: Member;
   before(async () => {
-    const flags = ['--name=m1', '--data-dir=<DIR>/data'];
-    [member, other] = await Promise.all([startMember(cleanup, flags), startMember(cleanup, flags)]);
+    [member, other] = await Promise.all([
+      startMember(cleanup, { name: 'm1' }),
+      startMember(cleanup, { name: 'm1' }),
+    ]);
   });
   after(() => cleanup.run());
 
-  const run = (...args: string[]) => etcdctl([...args, `--endpoints=${member.clientUrl}`]);
+  const run = (...args: string[]) => etcdctl([...args, `--endpoints=${member.clientAddress}`]);
 
   /** The program as a process of its own. */
   function start(t: TestContext, ...args: string[]): RunningCommand {
     const { file, arguments: leading } = ownProgram('etcdctl');
-    const endpoint = { ETCDCTL_ENDPOINTS: member.clientUrl };
+    const endpoint = { ETCDCTL_ENDPOINTS: member.clientAddress };
     const command = new RunningCommand(file, [...leading, ...args], endpoint);
     t.after(() => command.signal('SIGKILL'));
     return command;
@@ -126,13 +129,19 @@ describe('against a member', () => {
 
   test('a mirror has what there is and what comes', async (t) => {
     await run('put', 'mm/a', '1');
-    const mirror = start(t, 'make-mirror', '--prefix=mm/', '--dest-prefix=copy/', other.clientUrl);
+    const mirror = start(
+      t,
+      'make-mirror',
+      '--prefix=mm/',
+      '--dest-prefix=copy/',
+      other.clientAddress,
+    );
     const copy = async () =>
       (
-        await etcdctl(['get', 'copy/', '--prefix', `--endpoints=${other.clientUrl}`])
+        await etcdctl(['get', 'copy/', '--prefix', `--endpoints=${other.clientAddress}`])
       ).stdout.toString();
     while ((await copy()) !== 'copy/a\n1\n') await pause(50);
-    await etcdctl(['txn', `--endpoints=${member.clientUrl}`], {
+    await etcdctl(['txn', `--endpoints=${member.clientAddress}`], {
       stdin: '\nput mm/b 2\ndel mm/a\n\n\n',
     });
     while ((await copy()) !== 'copy/b\n2\n') await pause(50);
@@ -142,15 +151,15 @@ describe('against a member', () => {
   test('a mirror that starts at a revision keeps the prefix of the keys', async (t) => {
     const { stdout } = await run('put', 'mr/a', '1', '-w', 'json');
     const { revision } = JSON.parse(stdout.toString()).header;
-    start(t, 'make-mirror', '--prefix=mr/', `--rev=${revision}`, other.clientUrl);
-    const copy = () => etcdctl(['get', 'mr/a', `--endpoints=${other.clientUrl}`]);
+    start(t, 'make-mirror', '--prefix=mr/', `--rev=${revision}`, other.clientAddress);
+    const copy = () => etcdctl(['get', 'mr/a', `--endpoints=${other.clientAddress}`]);
     while ((await copy()).stdout.toString() !== 'mr/a\n1\n') await pause(50);
   });
 
   test('a snapshot is one member’s, and a failed one leaves no file', async (t) => {
     const directory = temporaryDirectory(t);
     const file = join(directory, 's.db');
-    const several = `--endpoints=${member.clientUrl},${other.clientUrl}`;
+    const several = `--endpoints=${member.clientAddress},${other.clientAddress}`;
     const refused = await etcdctl(['snapshot', 'save', file, several]);
     assert.equal(refused.code, 5);
     assert.match(refused.stderr, /requested to one selected node, not multiple/);
@@ -162,7 +171,7 @@ describe('against a member', () => {
   });
 
   test('the words of version 2 work on the same keys', async () => {
-    const environment = { ETCDCTL_API: '2', ETCDCTL_ENDPOINTS: member.clientUrl };
+    const environment = { ETCDCTL_API: '2', ETCDCTL_ENDPOINTS: member.clientAddress };
     const old = async (...args: string[]): Promise<[number, string]> => {
       const { code, stdout, stderr } = await etcdctl(args, { environment });
       return [code, `${stdout}${stderr.replace(/ \[\d+\]/, '')}`];
@@ -187,7 +196,7 @@ describe('against a member', () => {
   });
 
   test('version 2 does not change the root, nor everything below it', async () => {
-    const environment = { ETCDCTL_API: '2', ETCDCTL_ENDPOINTS: member.clientUrl };
+    const environment = { ETCDCTL_API: '2', ETCDCTL_ENDPOINTS: member.clientAddress };
     await run('put', '/kept', '1');
     for (const root of ['', '/', '//', 'kept/..']) {
       for (const [name, ...others] of [['rm', '--recursive'], ['rm']]) {
@@ -204,7 +213,7 @@ describe('against a member', () => {
 
   test('a call takes what the JSON gateway takes, and refuses what its message does not have', async () => {
     const call = async (...args: string[]) => {
-      const argv = ['call', ...args, `--endpoints=${member.clientUrl}`];
+      const argv = ['call', ...args, `--endpoints=${member.clientAddress}`];
       const { code, stdout, stderr } = await etcdctl(argv, { program: KVORUM });
       return { code, stderr, answer: code === 0 ? JSON.parse(stdout.toString()) : undefined };
     };
@@ -223,7 +232,7 @@ describe('against a member', () => {
   });
 
   test('a lease with a negative id is shown as commands take it', async () => {
-    const environment = { ETCDCTL_ENDPOINTS: member.clientUrl };
+    const environment = { ETCDCTL_ENDPOINTS: member.clientAddress };
     const output = async (line: string, program = ETCDCTL) =>
       (await etcdctl(line.split(' '), { environment, program })).stdout.toString();
     await output('call Lease/LeaseGrant {"ID":"-5","TTL":"100"}', KVORUM);
@@ -256,7 +265,7 @@ describe('against a member', () => {
 
   test('passwords are asked for, and never shown', async () => {
     const ask = ['get', 'k', '--user=someone', '--debug'];
-    const outcome = await etcdctl([...ask, `--endpoints=${member.clientUrl}`], {
+    const outcome = await etcdctl([...ask, `--endpoints=${member.clientAddress}`], {
       stdin: 'secret\n',
     });
     assert.match(outcome.stdout.toString(), /^Password: /);

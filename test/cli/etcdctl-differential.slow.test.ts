@@ -10,27 +10,20 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { runCommand } from '../support/command.js';
+import type { Member } from '../support/member.js';
 import { findOnPath, missingProgramNotice } from '../support/programs.js';
 import { asOldRelease, type Outcome } from './etcdctl-differences.js';
 import { LINES, type Line } from './etcdctl-table.js';
 import { etcdctl } from './golden-replay.js';
-import { type RunningMember, startMember } from './member.js';
+import { startAsRecorded } from './member.js';
 
 const FORMATS = ['simple', 'json', 'fields', 'protobuf', 'table'] as const;
 const IS_LONG = process.env.KVORUM_TEST_LONG === '1';
 /** Etcd's client derives the ids from this: members that advertise the same are alike. */
-const FLAGS = [
-  '--name=m1',
-  '--data-dir=<DIR>/data',
-  '--initial-cluster=m1=http://127.0.0.1:21180',
-  '--initial-advertise-peer-urls=http://127.0.0.1:21180',
-  '--bcrypt-cost=4',
-];
-
 /** What differs from run to run, or from member to member, by what it is. */
-function normalize(text: string, line: Line, member: RunningMember): string {
+function normalize(text: string, line: Line, member: Member): string {
   let normal = text
-    .replaceAll(member.clientUrl, '<CLIENT>')
+    .replaceAll(member.clientAddress, '<CLIENT>')
     .replace(/took = \S+/g, 'took = <TOOK>')
     .replace(/took [0-9.]+[a-zµ]+/g, 'took <TOOK>')
     .replace(/"took":"[^"]*"/g, '"took":"<TOOK>"')
@@ -62,8 +55,8 @@ class Stock {
     this.#path = path;
   }
 
-  async run(line: Line, format: string, member: RunningMember): Promise<Outcome> {
-    const environment = { ETCDCTL_ENDPOINTS: member.clientUrl, ETCDCTL_API: '3' };
+  async run(line: Line, format: string, member: Member): Promise<Outcome> {
+    const environment = { ETCDCTL_ENDPOINTS: member.clientAddress, ETCDCTL_API: '3' };
     const stdin = line.stdin === undefined ? {} : { stdin: line.stdin };
     const args = [...line.args, ...formatArguments(line, format)];
     const { stdout, stderr, exitCode } = await runCommand(this.#path, args, {
@@ -82,9 +75,9 @@ class Stock {
 const formatArguments = (line: Line, format: string): string[] =>
   line.args.includes('--') ? [] : ['-w', format];
 
-async function runOwn(line: Line, format: string, member: RunningMember): Promise<Outcome> {
+async function runOwn(line: Line, format: string, member: Member): Promise<Outcome> {
   const stdin = line.stdin === undefined ? {} : { stdin: line.stdin };
-  const environment = { ETCDCTL_ENDPOINTS: member.clientUrl };
+  const environment = { ETCDCTL_ENDPOINTS: member.clientAddress };
   const args = [...line.args, ...formatArguments(line, format)];
   const outcome = await etcdctl(args, { environment, ...stdin });
   return {
@@ -94,10 +87,10 @@ async function runOwn(line: Line, format: string, member: RunningMember): Promis
   };
 }
 
-async function grantLease(member: RunningMember): Promise<void> {
+async function grantLease(member: Member): Promise<void> {
   const { EtcdClient } = await import('../support/etcd-client.js');
   const { Lease } = await import('../../src/proto/generated/etcdserverpb.js');
-  const client = new EtcdClient(member.clientUrl);
+  const client = new EtcdClient(member.clientAddress);
   await client.call(Lease.methods.leaseGrant, { id: 77n, ttl: 99_999 });
   client.close();
 }
@@ -105,7 +98,7 @@ async function grantLease(member: RunningMember): Promise<void> {
 /** Runs the table; tells the differences that no list knows. */
 async function compare(t: TestContext, path: string, release: '3.4' | 'newer'): Promise<void> {
   const stock = new Stock(path);
-  const members = await Promise.all([startMember(t, FLAGS), startMember(t, FLAGS)]);
+  const members = await Promise.all([startAsRecorded(t), startAsRecorded(t)]);
   const [ours, theirs] = members;
   assert.ok(ours !== undefined && theirs !== undefined);
   await Promise.all([grantLease(ours), grantLease(theirs)]);

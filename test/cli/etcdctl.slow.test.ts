@@ -26,8 +26,9 @@ import { findPositional } from '../../src/cli/framework/flag-words.js';
 import { Compare_CompareTarget } from '../../src/proto/generated/etcdserverpb.js';
 import { CleanupList } from '../support/cleanup.js';
 import { temporaryDirectory } from '../support/directories.js';
+import { type Member, startMember } from '../support/member.js';
 import { etcdctl } from './golden-replay.js';
-import { ownProgram, type RunningMember, startMember } from './member.js';
+import { ownProgram } from './member.js';
 
 const OPTIONS = [...GLOBAL_OPTIONS, ...get.options];
 
@@ -300,14 +301,11 @@ test('an option and its variable together are an error', async () => {
 
 describe('against a member', () => {
   const cleanup = new CleanupList();
-  let member: RunningMember;
-  const flags = ['--name=m1', '--data-dir=<DIR>/data'];
-  const run = (...args: string[]) => etcdctl([...args, `--endpoints=${member.clientUrl}`]);
+  let member: Member;
+  const run = (...args: string[]) => etcdctl([...args, `--endpoints=${member.clientAddress}`]);
 
   before(async () => {
-    const started = await startMember(cleanup, flags);
-    assert.ok(started, 'no server to run against: set KVORUM_ETCD_BINARY');
-    member = started;
+    member = await startMember(cleanup, { name: 'm1' });
   });
   after(() => cleanup.run());
 
@@ -315,7 +313,7 @@ describe('against a member', () => {
   function start(...args: string[]) {
     const program = ownProgram('etcdctl');
     const argv = [...program.arguments, ...args];
-    const env = { PATH: process.env.PATH, ETCDCTL_ENDPOINTS: member.clientUrl };
+    const env = { PATH: process.env.PATH, ETCDCTL_ENDPOINTS: member.clientAddress };
     const child = spawn(program.file, argv, { env });
     const output = { stdout: '', stderr: '' };
     child.stdout.on('data', (chunk: Buffer) => {
@@ -418,13 +416,13 @@ describe('against a member', () => {
   });
 
   test('one dead endpoint among several does not matter', async () => {
-    const endpoints = `--endpoints=127.0.0.1:1,${member.clientUrl}`;
+    const endpoints = `--endpoints=127.0.0.1:1,${member.clientAddress}`;
     const { code, stderr } = await etcdctl(['put', 'e', '1', endpoints, '--dial-timeout=3s']);
     assert.equal(code, 0, stderr);
   });
 
   test('endpoint health tells the dead from the living', async () => {
-    const endpoints = `--endpoints=127.0.0.1:1,${member.clientUrl}`;
+    const endpoints = `--endpoints=127.0.0.1:1,${member.clientAddress}`;
     const argv = ['endpoint', 'health', endpoints, '--command-timeout=3s'];
     const { code, stdout, stderr } = await etcdctl(argv);
     assert.equal(code, 1);
@@ -435,17 +433,17 @@ describe('against a member', () => {
   test('--cluster asks the members’ own addresses', async () => {
     const { code, stdout } = await run('endpoint', 'status', '--cluster');
     assert.equal(code, 0);
-    assert.match(stdout.toString(), new RegExp(`^http://${member.clientUrl}, `));
+    assert.match(stdout.toString(), new RegExp(`^http://${member.clientAddress}, `));
   });
 
   test('the options of a group can be set with variables, as the global ones can', async () => {
-    const environment = { ETCDCTL_ENDPOINTS: member.clientUrl, ETCDCTL_CLUSTER: 'true' };
+    const environment = { ETCDCTL_ENDPOINTS: member.clientAddress, ETCDCTL_CLUSTER: 'true' };
     const { stdout, stderr } = await etcdctl(['endpoint', 'health'], { environment });
-    assert.match(stdout.toString(), new RegExp(`^http://${member.clientUrl} is healthy: `));
+    assert.match(stdout.toString(), new RegExp(`^http://${member.clientAddress} is healthy: `));
     assert.equal(stderr, '');
     // The option of this command is its own.
     const defrag = await etcdctl(['defrag'], { environment });
-    assert.match(defrag.stdout.toString(), new RegExp(`member\\[${member.clientUrl}\\]`));
+    assert.match(defrag.stdout.toString(), new RegExp(`member\\[${member.clientAddress}\\]`));
     assert.match(defrag.stderr, /unrecognized environment variable/);
   });
 
