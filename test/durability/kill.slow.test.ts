@@ -92,7 +92,7 @@ class Run {
 
   /** After SIGTERM everything is as before, down to the hash of all revisions. */
   async restartCleanly(): Promise<void> {
-    const revision = this.observer.history.lastRevision;
+    const revision = this.observer.history.last;
     const before = await this.verifier.hash(this.client, revision);
     this.disconnect();
     await this.member.stop();
@@ -117,7 +117,7 @@ class Run {
   }
 
   report(): void {
-    const revision = this.observer.history.lastRevision;
+    const revision = this.observer.history.last;
     this.context.diagnostic(
       `${revision} revisions, ${this.settlement.leases.size} leases, ` +
         `${this.compactions.requested.size} compactions, ${this.earlyKills} kills while starting`,

@@ -1,11 +1,24 @@
-import type { Event } from '../../../src/proto/generated/mvccpb.js';
+import type { Event, KeyValue } from '../../../src/proto/generated/mvccpb.js';
 import type { StoredValue } from './operations.js';
 
+type Versions = Omit<StoredValue, 'value'>;
+
 /** One change; `stored` is undefined for a delete. */
-export interface Change {
+export interface Change<Stored = StoredValue> {
   readonly key: string;
-  readonly stored: StoredValue | undefined;
+  readonly stored: Stored | undefined;
 }
+
+/** All changes of one main revision, in the order of their sub revisions. */
+export interface Revision<Kept> {
+  readonly revision: number;
+  readonly changes: readonly Kept[];
+  /** When this process learned of it. */
+  readonly seenAtMs: number;
+}
+
+/** Chooses what a test keeps of an event. */
+type ReadChange<Kept> = (kv: KeyValue, event: Event) => Kept;
 
 /** The first revision of an empty store; the first change makes the next one. */
 export const FIRST_REVISION = 1;
@@ -14,12 +27,17 @@ export const FIRST_REVISION = 1;
  * Every change of a store from its beginning, as a watcher was told of it: one main revision after the
  * other, none missing, none twice, each following from the ones before.
  */
-export class Revisions {
-  private readonly changes: (readonly Change[])[] = [];
-  private readonly byKey = new Map<string, { revision: number; change: Change }[]>();
+export class RevisionLog<Kept extends Change<Versions>> {
+  private readonly revisions: Revision<Kept>[] = [];
+  private readonly byKey = new Map<string, { revision: number; change: Kept }[]>();
+  private readonly read: ReadChange<Kept>;
+
+  constructor(read: ReadChange<Kept>) {
+    this.read = read;
+  }
 
   get last(): number {
-    return FIRST_REVISION + this.changes.length;
+    return FIRST_REVISION + this.revisions.length;
   }
 
   /** All keys that there have ever been. */
@@ -29,24 +47,28 @@ export class Revisions {
 
   /** Takes events in order. Throws on a gap, a repetition, or a change that does not follow. */
   append(events: readonly Event[]): void {
-    for (const { revision, changes } of groupByRevision(events)) {
+    for (const group of groupEvents(events, this.read)) {
+      const { revision, changes } = group;
       if (revision !== this.last + 1) {
         throw new Error(`revision ${revision} came after ${this.last}`);
       }
       for (const change of changes) this.requireFollows(change, revision);
-      this.changes.push(changes);
+      this.revisions.push(group);
     }
   }
 
-  /** The changes of one main revision, in the order of their sub revisions. */
-  at(revision: number): readonly Change[] {
-    const found = this.changes[revision - FIRST_REVISION - 1];
+  at(revision: number): readonly Kept[] {
+    return this.get(revision).changes;
+  }
+
+  get(revision: number): Revision<Kept> {
+    const found = this.revisions[revision - FIRST_REVISION - 1];
     if (found === undefined) throw new Error(`there is no revision ${revision} of ${this.last}`);
     return found;
   }
 
   /** What a key holds at a revision, or undefined. */
-  valueAt(key: string, revision: number): StoredValue | undefined {
+  valueAt(key: string, revision: number): Kept['stored'] | undefined {
     const list = this.byKey.get(key) ?? [];
     let [low, high] = [0, list.length];
     while (low < high) {
@@ -57,7 +79,7 @@ export class Revisions {
     return list[low - 1]?.change.stored;
   }
 
-  private requireFollows(change: Change, revision: number): void {
+  private requireFollows(change: Kept, revision: number): void {
     const { key, stored } = change;
     const list = this.byKey.get(key) ?? [];
     const before = list.at(-1)?.change.stored;
@@ -81,21 +103,31 @@ export class Revisions {
   }
 }
 
-function groupByRevision(events: readonly Event[]): { revision: number; changes: Change[] }[] {
-  const groups: { revision: number; changes: Change[] }[] = [];
-  for (const { kv, type } of events) {
+/** Keeps whole values, as text. */
+export class Revisions extends RevisionLog<Change> {
+  constructor() {
+    super(({ key, value, createRevision, modRevision, version }, { type }) => {
+      const stored = { value: value.toString(), createRevision, modRevision, version };
+      return { key: key.toString(), stored: type === 0 ? stored : undefined };
+    });
+  }
+}
+
+/** Splits events by main revision. Throws if revisions do not ascend. */
+export function groupEvents<Kept>(
+  events: readonly Event[],
+  read: ReadChange<Kept>,
+): Revision<Kept>[] {
+  const groups: { revision: number; changes: Kept[]; seenAtMs: number }[] = [];
+  for (const event of events) {
+    const { kv } = event;
     if (kv === undefined) throw new Error('an event without a key');
-    const key = kv.key.toString();
-    const stored = {
-      value: kv.value.toString(),
-      createRevision: kv.createRevision,
-      modRevision: kv.modRevision,
-      version: kv.version,
-    };
-    const change = { key, stored: type === 0 ? stored : undefined };
+    const change = read(kv, event);
     const group = groups.at(-1);
     if (group?.revision === kv.modRevision) group.changes.push(change);
-    else groups.push({ revision: kv.modRevision, changes: [change] });
+    else if (group === undefined || group.revision < kv.modRevision) {
+      groups.push({ revision: kv.modRevision, changes: [change], seenAtMs: performance.now() });
+    } else throw new Error(`revision ${kv.modRevision} came after ${group.revision}`);
   }
   return groups;
 }

@@ -1,5 +1,11 @@
 import type { Event, KeyValue } from '../../../src/proto/generated/mvccpb.js';
-import { nowMs, tokenOf } from './operations.js';
+import {
+  FIRST_REVISION,
+  groupEvents,
+  RevisionLog,
+  type Revision as RevisionOf,
+} from '../../cluster/support/revisions.js';
+import { tokenOf } from './operations.js';
 
 /** The current record of a key. */
 export interface StoredKey {
@@ -20,94 +26,42 @@ export interface Change {
   readonly previous: StoredKey | undefined;
 }
 
-/** All changes of one main revision, in the order of their sub revisions. */
-export interface Revision {
-  readonly revision: number;
-  readonly changes: readonly Change[];
-  /** When this process learned of it. */
-  readonly seenAtMs: number;
-}
-
+export type Revision = RevisionOf<Change>;
 export type State = Map<string, StoredKey>;
 
-/** The first revision of an empty store; the first change makes the next one. */
-export const FIRST_REVISION = 1;
-
-/**
- * Every change of a store from its beginning, as a watcher was told: one revision after the other,
- * none missing, none twice.
- */
-export class History {
-  private readonly revisions: Revision[] = [];
-
-  get lastRevision(): number {
-    return FIRST_REVISION + this.revisions.length;
-  }
-
-  /** Takes the events of a watch response. Throws on a gap, a repetition or a wrong order. */
-  append(events: readonly Event[]): void {
-    for (const revision of groupByRevision(events)) {
-      if (revision.revision !== this.lastRevision + 1) {
-        throw new Error(`the watcher got revision ${revision.revision} after ${this.lastRevision}`);
-      }
-      this.revisions.push(revision);
-    }
-  }
-
-  at(revision: number): Revision {
-    const found = this.revisions[revision - FIRST_REVISION - 1];
-    if (found === undefined) throw new Error(`no revision ${revision} in the history`);
-    return found;
+/** Keeps tokens instead of values, which can be large, and also leases and `prev_kv`. */
+export class History extends RevisionLog<Change> {
+  constructor() {
+    super(readChange);
   }
 
   /** The store as it was at a revision. */
   stateAt(revision: number): State {
     const state: State = new Map();
-    for (let next = FIRST_REVISION + 1; next <= revision; next++) apply(state, this.at(next));
+    for (let next = FIRST_REVISION + 1; next <= revision; next++) apply(state, this.get(next));
     return state;
   }
 }
 
-/** Makes the changes of a revision. Throws if they do not follow from the state. */
+/** Makes the changes of a revision of a {@link History}. Throws if a `prev_kv` is not what the state has. */
 export function apply(state: State, { revision, changes }: Revision): void {
-  const before = changes.map(({ key }) => state.get(key));
-  changes.forEach(({ key, stored, previous }, index) => {
-    const where = `revision ${revision}, key ${key}`;
-    requireSame(previous, before[index], `${where}: prev_kv`);
-    const current = state.get(key);
-    if (stored === undefined) {
-      if (current === undefined) throw new Error(`${where}: deleted, but it was not there`);
-      state.delete(key);
-      return;
-    }
-    const expected: StoredKey = {
-      ...stored,
-      modRevision: revision,
-      createRevision: current?.createRevision ?? revision,
-      version: (current?.version ?? 0) + 1,
-    };
-    requireSame(stored, expected, where);
-    state.set(key, stored);
-  });
+  for (const { key, previous } of changes) {
+    requireSame(previous, state.get(key), `revision ${revision}, key ${key}: prev_kv`);
+  }
+  for (const { key, stored } of changes) {
+    if (stored === undefined) state.delete(key);
+    else state.set(key, stored);
+  }
 }
 
 /** Splits events by main revision. Throws if revisions do not ascend. */
 export function groupByRevision(events: readonly Event[]): Revision[] {
-  const groups: { revision: number; changes: Change[]; seenAtMs: number }[] = [];
-  for (const event of events) {
-    const { kv, prevKv, type } = event;
-    if (kv === undefined) throw new Error('an event without a key');
-    const key = kv.key.toString('latin1');
-    const stored = type === 0 ? storedKey(kv) : undefined;
-    const previous = prevKv === undefined ? undefined : storedKey(prevKv);
-    const change: Change = { key, stored, previous };
-    const group = groups.at(-1);
-    if (group?.revision === kv.modRevision) group.changes.push(change);
-    else if (group === undefined || group.revision < kv.modRevision) {
-      groups.push({ revision: kv.modRevision, changes: [change], seenAtMs: nowMs() });
-    } else throw new Error(`revision ${kv.modRevision} comes after ${group.revision}`);
-  }
-  return groups;
+  return groupEvents(events, readChange);
+}
+
+function readChange(kv: KeyValue, { type, prevKv }: Event): Change {
+  const stored = type === 0 ? storedKey(kv) : undefined;
+  return { key: kv.key.toString('latin1'), stored, previous: prevKv && storedKey(prevKv) };
 }
 
 /** A record of the store as it was read. */

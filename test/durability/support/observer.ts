@@ -21,7 +21,7 @@ export class Observer {
     const stream = client.watch({
       key: EVERYTHING,
       rangeEnd: EVERYTHING,
-      startRevision: this.history.lastRevision + 1,
+      startRevision: this.history.last + 1,
       prevKv: true,
     });
     this.stream = stream;
@@ -34,13 +34,12 @@ export class Observer {
   async reach(revision: number, timeoutMs = PATIENCE_MS): Promise<void> {
     const { stream } = this;
     if (stream === undefined) throw new Error('the observer does not watch');
-    const isThere = (): boolean =>
-      this.failure !== undefined || this.history.lastRevision >= revision;
+    const isThere = (): boolean => this.failure !== undefined || this.history.last >= revision;
     const reached = await stream.stream.until(isThere, timeoutMs);
     this.check();
     if (reached) return;
     const ending = stream.stream.ending?.message ?? 'still open';
-    throw new Error(`the watcher is at ${this.history.lastRevision} of ${revision}: ${ending}`);
+    throw new Error(`the watcher is at ${this.history.last} of ${revision}: ${ending}`);
   }
 
   /** Throws if anything came wrong so far. */

@@ -1,7 +1,7 @@
+import { FIRST_REVISION } from '../../cluster/support/revisions.js';
 import {
   apply,
   type Change,
-  FIRST_REVISION,
   type History,
   keysInRange,
   keysOfLease,
@@ -62,8 +62,8 @@ export class Settlement {
       this.noteAcknowledged(operation, acknowledged, withoutChange);
     }
     for (const idle of withoutChange.get(this.settledRevision) ?? []) this.requireIdle(idle);
-    while (this.settledRevision < this.history.lastRevision) {
-      const revision = this.history.at(this.settledRevision + 1);
+    while (this.settledRevision < this.history.last) {
+      const revision = this.history.get(this.settledRevision + 1);
       const operation = acknowledged.get(revision.revision) ?? this.unknownBehind(revision);
       if (operation === undefined) this.settleLeaseEnd(revision);
       else this.settleOperation(operation, revision);
@@ -89,9 +89,9 @@ export class Settlement {
     withoutChange: Map<number, WriteOperation[]>,
   ): void {
     const { revision, token } = operation;
-    if (revision > this.history.lastRevision) {
+    if (revision > this.history.last) {
       throw new Error(
-        `${token} was acknowledged at ${revision}; the store ends at ${this.history.lastRevision}`,
+        `${token} was acknowledged at ${revision}; the store ends at ${this.history.last}`,
       );
     }
     if (changesNothing(operation)) {

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { KV, Lease, Maintenance, Watch } from '../../../src/proto/generated/etcdserverpb.js';
+import { FIRST_REVISION } from '../../cluster/support/revisions.js';
 import type { Dice } from '../../support/dice.js';
 import type { EtcdClient } from '../../support/etcd-client.js';
 import { GrpcError } from '../../support/grpc.js';
 import {
-  FIRST_REVISION,
   groupByRevision,
   keysOfLease,
   type Revision,
@@ -59,7 +59,7 @@ export class Verifier {
       );
       await observer.reach(revision);
       // Only the end of leases can have added anything since, and that needs no settling twice.
-      if (observer.history.lastRevision !== revision) continue;
+      if (observer.history.last !== revision) continue;
       settlement.settle();
       const compactRevision = await this.verifyCompaction(client, revision);
       await this.verifyReads(client, compactRevision, revision);
@@ -140,7 +140,7 @@ export class Verifier {
         assert.equal(canceled, false);
         for (const group of groupByRevision(events)) {
           assert.equal(group.revision, next++);
-          if (group.revision <= revision) requireSameRevision(group, history.at(group.revision));
+          if (group.revision <= revision) requireSameRevision(group, history.get(group.revision));
         }
       }
       return next > revision;

@@ -235,7 +235,7 @@ export class Workload {
   /** Never beyond what the observer has seen: it must be able to go on after a break. */
   private async compact(client: EtcdClient): Promise<void> {
     const { compactions, dice, observer } = this.dependencies;
-    const revision = observer.history.lastRevision - dice.below(200);
+    const revision = observer.history.last - dice.below(200);
     if (revision <= compactions.acknowledged || revision <= 1) return;
     compactions.requested.add(revision);
     const request = { revision, physical: dice.chance(30) };

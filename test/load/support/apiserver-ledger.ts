@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import type { RangeResponse, WatchResponse } from '../../../src/proto/generated/etcdserverpb.js';
+import { FIRST_REVISION } from '../../cluster/support/revisions.js';
 import {
   apply,
-  FIRST_REVISION,
   groupByRevision,
   type History,
   keysInRange,
@@ -89,7 +89,7 @@ export class WatchRecord {
   verify(history: History, compactedTo: number): void {
     const expected: Revision[] = [];
     for (let next = this.startRevision; next <= this.seenRevision; next++) {
-      const { revision, seenAtMs, changes } = history.at(next);
+      const { revision, seenAtMs, changes } = history.get(next);
       const own = changes.filter(({ key }) => key.startsWith(this.prefix));
       if (own.length > 0) expected.push({ revision, seenAtMs, changes: own });
     }
@@ -170,8 +170,8 @@ export class Ledger {
     const state: State = new Map();
     const ended = new Set<bigint>();
     this.verifyAnswers(FIRST_REVISION, state);
-    for (let next = FIRST_REVISION + 1; next <= history.lastRevision; next++) {
-      const revision = history.at(next);
+    for (let next = FIRST_REVISION + 1; next <= history.last; next++) {
+      const revision = history.get(next);
       const write = this.writes.get(next);
       if (write === undefined) this.verifyExpiry(revision, state, ended);
       else verifyWrite(revision, write);
