@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { Maintenance } from '../../src/proto/generated/etcdserverpb.js';
 import { type AddOptions, Cluster } from '../cluster/support/cluster.js';
 import type { ClusterMember } from '../cluster/support/cluster-member.js';
+import { Watcher } from '../cluster/support/watcher.js';
 import type { Cleanup } from '../support/cleanup.js';
 import { Dice } from '../support/dice.js';
 import type { Program } from '../support/programs.js';
@@ -10,7 +11,6 @@ import * as everyRequest from './every-request.js';
 import { Ledger } from './ledger.js';
 import { peerHash } from './peer-hash.js';
 import type { Report } from './report.js';
-import { WatchAcross } from './watch-across.js';
 
 const WRITERS = 4;
 
@@ -27,14 +27,20 @@ export class Proof {
   readonly cluster: Cluster;
   readonly ledger: Ledger;
   readonly report: Report;
-  private readonly watch: WatchAcross;
+  private readonly watch: Watcher;
 
   private constructor(cluster: Cluster, report: Report, seed: number) {
     this.cluster = cluster;
     this.report = report;
     const dice = new Dice(seed);
     this.ledger = new Ledger(cluster, dice, WRITERS);
-    this.watch = new WatchAcross(cluster, dice, 1);
+    const serving = {
+      get voters() {
+        return cluster.voters.filter(({ isServing }) => isServing);
+      },
+    };
+    const options = { wanders: true, stayMs: [500, 3000], asksForProgress: false } as const;
+    this.watch = new Watcher('across', serving, dice, options);
   }
 
   /** Bootstraps a cluster of three members. */
@@ -173,8 +179,24 @@ export class Proof {
     );
     await this.report.step(
       'the watch across all members saw each write once and in order',
-      () => this.watch.finish(acknowledged),
-      () => `${this.watch.eventCount} events`,
+      () => this.verifyWatch(),
+      () => `${this.watch.revisions.last} revisions`,
     );
+  }
+
+  private async verifyWatch(): Promise<void> {
+    const { watch, ledger } = this;
+    const last = Math.max(...ledger.acknowledged.map(({ revision }) => revision));
+    await waitUntil(`the watch at revision ${last}`, () => {
+      watch.check();
+      return watch.revisions.last >= last;
+    });
+    await watch.stop();
+    watch.check();
+    for (const reason of watch.cancelReasons) assert.match(reason, /leader/);
+    for (const { key, value, revision } of ledger.acknowledged) {
+      const seen = watch.revisions.at(revision).map((change) => [change.key, change.stored?.value]);
+      assert.deepEqual(seen, [[key, value]], `events of revision ${revision}`);
+    }
   }
 }

@@ -14,6 +14,8 @@ const RETRY_MS = 50;
 export interface WatcherOptions {
   /** Moves on to another member at random moments, not only when the stream ends or is silent. */
   wanders: boolean;
+  /** How long it stays with one member if it wanders. */
+  stayMs?: readonly [from: number, to: number];
   /** Asks for progress now and then: what is told must never be ahead of the events. */
   asksForProgress: boolean;
 }
@@ -28,7 +30,8 @@ export class Watcher {
   readonly revisions = new Revisions();
   /** How many streams it has opened. */
   streams = 0;
-  private readonly cluster: Cluster;
+  readonly cancelReasons: string[] = [];
+  private readonly cluster: Pick<Cluster, 'voters'>;
   private readonly dice: Dice;
   private readonly options: WatcherOptions;
   private readonly running: Promise<void>;
@@ -37,7 +40,7 @@ export class Watcher {
   private wake: () => void = () => {};
 
   /** Starts at once. */
-  constructor(name: string, cluster: Cluster, dice: Dice, options: WatcherOptions) {
+  constructor(name: string, cluster: Pick<Cluster, 'voters'>, dice: Dice, options: WatcherOptions) {
     this.name = name;
     this.cluster = cluster;
     this.dice = dice;
@@ -79,10 +82,10 @@ export class Watcher {
     const progress = setInterval(() => {
       if (this.options.asksForProgress) stream.send({ progressRequest: {} });
     }, PROGRESS_EVERY_MS);
-    const { wanders } = this.options;
+    const { wanders, stayMs = [100, 1200] } = this.options;
     for (let last = -1; last < this.revisions.last && !this.isStopping; ) {
       last = this.revisions.last;
-      await this.pause(wanders ? this.dice.between(100, 1200) : 2500);
+      await this.pause(wanders ? this.dice.between(...stayMs) : 2500);
       if (wanders || stream.stream.ending !== undefined) break;
     }
     clearInterval(progress);
@@ -103,7 +106,8 @@ export class Watcher {
 
   private takeResponse(response: WatchResponse): void {
     const { canceled, created, compactRevision, events, header } = response;
-    assert.equal(compactRevision, 0, 'nothing was compacted');
+    assert.equal(compactRevision, 0, 'the watch lags behind a compaction');
+    if (canceled) this.cancelReasons.push(response.cancelReason);
     if (canceled) this.wake();
     else this.revisions.append(events);
     if (canceled || created || events.length > 0) return;
