@@ -3,7 +3,8 @@ import type { DatabaseDisk, OpenDatabase } from '../../src/storage/backend/datab
 import type { DiskCallback, DiskFile, OpenMode } from '../../src/storage/disk.js';
 import type { Dice } from '../support/dice.js';
 import { openSimDatabase } from './database.js';
-import { type Node, SimDirectory, SimFile, systemError } from './files.js';
+import { FileTree, TreeDisk } from './file-tree.js';
+import { type Node, SimFile, systemError } from './files.js';
 import type { Life } from './life.js';
 import type { StoredRecords } from './stored-records.js';
 
@@ -16,8 +17,7 @@ export interface Strike {
 }
 
 /** A machine's disk. It outlives processes, and a loss of power in part. */
-export class SimDisk {
-  readonly root = new SimDirectory();
+export class SimDisk extends FileTree {
   readonly #dice: Dice;
   readonly #loadMs: number;
   /** How long a write or sync takes at most, in ms. */
@@ -38,6 +38,7 @@ export class SimDisk {
 
   /** `loadMs`: how long it takes to read all keys of a database, which others need not wait for. */
   constructor(dice: Dice, loadMs = 0) {
+    super();
     this.#dice = dice;
     this.#loadMs = loadMs;
   }
@@ -148,28 +149,6 @@ export class SimDisk {
     parent.change((entries) => entries.delete(path.slice(path.lastIndexOf('/') + 1)));
     parent.sync();
   }
-
-  /** The node at a path, or undefined. */
-  find(path: string): Node | undefined {
-    let node: Node | undefined = this.root;
-    for (const name of path.split('/')) {
-      if (name === '') continue;
-      node = node?.kind === 'directory' ? node.get(name) : undefined;
-    }
-    return node;
-  }
-
-  directory(path: string): SimDirectory {
-    const node = this.find(path);
-    if (node?.kind !== 'directory') throw systemError('ENOENT', path);
-    return node;
-  }
-
-  file(path: string): SimFile {
-    const node = this.find(path);
-    if (node?.kind !== 'file') throw systemError('ENOENT', path);
-    return node;
-  }
 }
 
 function interrupt(action: () => unknown): void {
@@ -181,12 +160,13 @@ function interrupt(action: () => unknown): void {
 }
 
 /** A disk as one process sees it. */
-export class ProcessDisk implements DatabaseDisk {
+export class ProcessDisk extends TreeDisk implements DatabaseDisk {
   readonly openDatabase: OpenDatabase;
   readonly #disk: SimDisk;
   readonly #life: Life;
 
   constructor(disk: SimDisk, life: Life) {
+    super(disk);
     this.#disk = disk;
     this.#life = life;
     this.openDatabase = openSimDatabase(disk, life);
@@ -198,73 +178,23 @@ export class ProcessDisk implements DatabaseDisk {
     if (mode === 'create') {
       const file = new SimFile();
       file.createdUnixMs = this.#life.unixMs();
-      await this.#change(dirname(path), (entries) => entries.set(basename(path), file));
+      await this.change(dirname(path), (entries) => entries.set(basename(path), file));
     }
     return new ProcessFile(disk.file(path), disk, this.#life);
-  }
-
-  async exists(path: string): Promise<boolean> {
-    return this.#disk.find(path) !== undefined;
-  }
-
-  async fileSizeBytes(path: string): Promise<number> {
-    return this.#disk.file(path).sizeBytes;
-  }
-
-  /** Later writes do not count. */
-  async writtenUnixMs(path: string): Promise<number | undefined> {
-    const node = this.#disk.find(path);
-    return node?.kind === 'file' ? node.createdUnixMs : undefined;
-  }
-
-  async isLocked(): Promise<boolean> {
-    return false;
   }
 
   async freeBytes(): Promise<number> {
     return this.#disk.freeBytes;
   }
 
-  async readDirectory(path: string): Promise<string[]> {
-    return this.#disk.directory(path).names;
-  }
-
-  async makeDirectory(path: string): Promise<void> {
-    if (this.#disk.find(path)?.kind === 'directory') return;
-    await this.#change(dirname(path), (entries) => entries.set(basename(path), new SimDirectory()));
-  }
-
-  async link(): Promise<void> {
-    throw new Error('not simulated: links');
-  }
-
-  async rename(from: string, to: string): Promise<void> {
-    await this.#change(dirname(from), (entries) => {
-      const node = entries.get(basename(from));
-      if (node === undefined) throw systemError('ENOENT', from);
-      const target = this.#disk.directory(dirname(to));
-      entries.delete(basename(from));
-      if (dirname(from) === dirname(to)) entries.set(basename(to), node);
-      // A loss of power can undo the change of either directory alone.
-      else target.change((others) => others.set(basename(to), node));
-    });
-  }
-
-  async remove(path: string): Promise<void> {
-    await this.#change(dirname(path), (entries) => {
-      if (!entries.delete(basename(path))) throw systemError('ENOENT', path);
-    });
-  }
-
-  async removeTree(path: string): Promise<void> {
-    if (this.#disk.find(path) !== undefined) await this.remove(path);
-  }
-
   async syncDirectory(path: string): Promise<void> {
     await this.#disk.carryOut(this.#life, () => this.#disk.directory(path).sync());
   }
 
-  async #change(directory: string, change: (entries: Map<string, Node>) => void): Promise<void> {
+  protected async change(
+    directory: string,
+    change: (entries: Map<string, Node>) => void,
+  ): Promise<void> {
     const action = (): void => this.#disk.directory(directory).change(change);
     await this.#disk.carryOut(this.#life, action, action, true);
   }

@@ -60,6 +60,15 @@ export class SimFile {
     return count;
   }
 
+  /** What was synced, with zeros behind it up to the file's size. */
+  syncedContent(): Buffer {
+    const content = Buffer.alloc(Math.max(this.#syncedSizeBytes, this.#sizeBytes));
+    for (const [page, held] of new Map([...this.#pages, ...this.#unsynced])) {
+      if (page * PAGE_BYTES < content.length) held?.copy(content, page * PAGE_BYTES);
+    }
+    return content;
+  }
+
   truncate(sizeBytes: number): void {
     if (sizeBytes < this.#sizeBytes) this.#clearFrom(sizeBytes);
     this.#sizeBytes = sizeBytes;

@@ -1,11 +1,7 @@
+import { basename, dirname } from 'node:path';
 import type { Disk, DiskCallback, DiskFile, OpenMode } from '../../../src/storage/disk.js';
-
-/** What a file holds: what is there now, and what a loss of power would leave. */
-interface MemoryFile {
-  bytes: Buffer;
-  sizeBytes: number;
-  durable: Buffer;
-}
+import { FileTree, TreeDisk } from '../../sim/file-tree.js';
+import { type Node, SECTOR_BYTES, SimFile } from '../../sim/files.js';
 
 /** How a call goes wrong. */
 export interface Fault {
@@ -16,17 +12,19 @@ export interface Fault {
 }
 
 /**
- * Files in memory: fast, with faults on demand, and with a loss of power that keeps what was synced
- * and of the rest a part. Directory changes are durable at once; what matters here are file contents.
+ * The simulation's files without its clock and dice: the test chooses the faults, and the sectors that survive
+ * a loss of power. Directory changes are durable at once; what matters here are file contents.
  */
-export class MemoryDisk implements Disk {
-  readonly #files = new Map<string, MemoryFile>();
-  readonly #directories = new Set<string>();
+export class MemoryDisk extends TreeDisk implements Disk {
   readonly #calls = new Map<string, number>();
   fault: Fault | undefined;
   /** Number of syncs that succeeded. */
   syncCount = 0;
   writeCount = 0;
+
+  constructor() {
+    super(new FileTree());
+  }
 
   /** Throws if this call of the operation is the one to fail. */
   check(operation: string): void {
@@ -38,68 +36,21 @@ export class MemoryDisk implements Disk {
   }
 
   async open(path: string, mode: OpenMode): Promise<DiskFile> {
-    let file = this.#files.get(path);
-    if (mode === 'create') {
-      file = { bytes: Buffer.alloc(0), sizeBytes: 0, durable: Buffer.alloc(0) };
-      this.#files.set(path, file);
-    }
-    if (file === undefined) throw notFound(path);
-    return new OpenMemoryFile(this, file);
-  }
-
-  async exists(path: string): Promise<boolean> {
-    return this.#files.has(path) || this.#directories.has(path);
-  }
-
-  async fileSizeBytes(path: string): Promise<number> {
-    return this.content(path).length;
-  }
-
-  async writtenUnixMs(): Promise<undefined> {
-    return undefined;
-  }
-
-  async isLocked(): Promise<boolean> {
-    return false;
+    if (mode === 'create') this.setContent(path, Buffer.alloc(0));
+    return new OpenMemoryFile(this, this.tree.file(path));
   }
 
   async freeBytes(): Promise<number> {
     return Number.MAX_SAFE_INTEGER;
   }
 
-  async readDirectory(path: string): Promise<string[]> {
-    if (!this.#directories.has(path)) throw notFound(path);
-    const names = [...this.#files.keys()].filter((name) => name.startsWith(`${path}/`));
-    return names.map((name) => name.slice(path.length + 1)).sort();
-  }
-
-  async makeDirectory(path: string): Promise<void> {
-    this.#directories.add(path);
-  }
-
-  async link(): Promise<void> {
-    throw new Error('not simulated: links');
-  }
-
-  async rename(from: string, to: string): Promise<void> {
+  override async rename(from: string, to: string): Promise<void> {
     this.check('rename');
-    for (const [path, file] of [...this.#files]) {
-      if (path !== from && !path.startsWith(`${from}/`)) continue;
-      this.#files.delete(path);
-      this.#files.set(to + path.slice(from.length), file);
-    }
-    if (this.#directories.delete(from)) this.#directories.add(to);
+    await super.rename(from, to);
   }
 
-  async remove(path: string): Promise<void> {
-    if (!this.#files.delete(path)) throw notFound(path);
-  }
-
-  async removeTree(path: string): Promise<void> {
-    this.#directories.delete(path);
-    for (const name of [...this.#files.keys()]) {
-      if (name === path || name.startsWith(`${path}/`)) this.#files.delete(name);
-    }
+  protected async change(directory: string, change: (entries: Map<string, Node>) => void) {
+    this.tree.directory(directory).change(change);
   }
 
   async syncDirectory(): Promise<void> {
@@ -108,19 +59,21 @@ export class MemoryDisk implements Disk {
 
   /** Paths of all files, sorted. */
   paths(): string[] {
-    return [...this.#files.keys()].sort();
+    return [...this.tree.root.paths('')];
   }
 
   /** What a file holds now. */
   content(path: string): Buffer {
-    const file = this.#files.get(path);
-    if (file === undefined) throw notFound(path);
-    return file.bytes.subarray(0, file.sizeBytes);
+    const file = this.tree.file(path);
+    const content = Buffer.alloc(file.sizeBytes);
+    file.read(content, 0, content.length, 0);
+    return content;
   }
 
   setContent(path: string, content: Uint8Array): void {
-    const bytes = Buffer.from(content);
-    this.#files.set(path, { bytes, sizeBytes: bytes.length, durable: Buffer.from(bytes) });
+    const file = new SimFile();
+    file.writeThrough(content, 0);
+    this.tree.directory(dirname(path)).change((entries) => entries.set(basename(path), file));
   }
 
   /**
@@ -129,14 +82,13 @@ export class MemoryDisk implements Disk {
    */
   afterPowerLoss(keepsSector: () => boolean): MemoryDisk {
     const disk = new MemoryDisk();
-    for (const directory of this.#directories) disk.#directories.add(directory);
-    for (const [path, file] of this.#files) {
-      const content = Buffer.alloc(Math.max(file.durable.length, file.sizeBytes));
-      file.durable.copy(content);
-      for (let start = 0; start < file.sizeBytes; start += 512) {
-        const end = Math.min(start + 512, file.sizeBytes);
-        const isChanged = !content.subarray(start, end).equals(file.bytes.subarray(start, end));
-        if (isChanged && keepsSector()) file.bytes.copy(content, start, start, end);
+    this.tree.root.copyTo(disk.tree.root);
+    for (const path of this.paths()) {
+      const [written, content] = [this.content(path), this.tree.file(path).syncedContent()];
+      for (let start = 0; start < written.length; start += SECTOR_BYTES) {
+        const sector = written.subarray(start, start + SECTOR_BYTES);
+        const isChanged = !sector.equals(content.subarray(start, start + sector.length));
+        if (isChanged && keepsSector()) sector.copy(content, start);
       }
       disk.setContent(path, content);
     }
@@ -146,9 +98,9 @@ export class MemoryDisk implements Disk {
 
 class OpenMemoryFile implements DiskFile {
   readonly #disk: MemoryDisk;
-  readonly #file: MemoryFile;
+  readonly #file: SimFile;
 
-  constructor(disk: MemoryDisk, file: MemoryFile) {
+  constructor(disk: MemoryDisk, file: SimFile) {
     this.#disk = disk;
     this.#file = file;
   }
@@ -156,15 +108,14 @@ class OpenMemoryFile implements DiskFile {
   write(bytes: Uint8Array, sizeBytes: number, position: number, done: DiskCallback): void {
     this.#later('write', done, () => {
       this.#disk.writeCount++;
-      this.#resize(Math.max(this.#file.sizeBytes, position + sizeBytes));
-      this.#file.bytes.set(bytes.subarray(0, sizeBytes), position);
+      this.#file.write(bytes.subarray(0, sizeBytes), position);
     });
   }
 
   sync(done: DiskCallback): void {
     this.#later('sync', done, () => {
       this.#disk.syncCount++;
-      this.#file.durable = Buffer.from(this.#file.bytes.subarray(0, this.#file.sizeBytes));
+      this.#file.sync();
     });
   }
 
@@ -177,27 +128,25 @@ class OpenMemoryFile implements DiskFile {
   ): void {
     this.#assertHole(position + sizeBytes, zeroBytes);
     this.write(bytes, sizeBytes, position, (error) => {
-      if (error === null) this.#later('sync', done, () => this.#keep(position, sizeBytes));
+      if (error === null)
+        this.#later('sync', done, () => this.#keep(bytes.subarray(0, sizeBytes), position));
       else done(error);
     });
   }
 
   /** Zeros go where there are some, and do not make the file longer. */
   #assertHole(start: number, zeroBytes: number): void {
-    const { bytes, sizeBytes } = this.#file;
-    const isHole = bytes.subarray(start, start + zeroBytes).every((byte) => byte === 0);
-    if (zeroBytes > 0 && (!isHole || start + zeroBytes > sizeBytes))
+    const found = Buffer.alloc(zeroBytes);
+    if (
+      this.#file.read(found, 0, zeroBytes, start) < zeroBytes ||
+      !found.equals(Buffer.alloc(zeroBytes))
+    )
       throw new Error(`${zeroBytes} zeros at ${start} change the file`);
   }
 
-  /** Makes one range durable, and the size. */
-  #keep(position: number, sizeBytes: number): void {
+  #keep(bytes: Uint8Array, position: number): void {
     this.#disk.syncCount++;
-    const file = this.#file;
-    const durable = Buffer.alloc(file.sizeBytes);
-    file.durable.copy(durable);
-    file.bytes.copy(durable, position, position, position + sizeBytes);
-    file.durable = durable;
+    this.#file.writeThrough(bytes, position);
   }
 
   #later(operation: string, done: DiskCallback, action: () => void): void {
@@ -219,27 +168,12 @@ class OpenMemoryFile implements DiskFile {
     sizeBytes: number,
     position: number,
   ): Promise<number> {
-    const end = Math.min(position + sizeBytes, this.#file.sizeBytes);
-    if (end <= position) return 0;
-    target.set(this.#file.bytes.subarray(position, end), offset);
-    return end - position;
+    return this.#file.read(target, offset, sizeBytes, position);
   }
 
   async truncate(sizeBytes: number): Promise<void> {
     this.#disk.check('truncate');
-    this.#resize(sizeBytes);
-  }
-
-  #resize(sizeBytes: number): void {
-    const file = this.#file;
-    if (sizeBytes > file.bytes.length) {
-      const grown = Buffer.alloc(Math.max(sizeBytes, file.bytes.length * 2));
-      file.bytes.copy(grown, 0, 0, file.sizeBytes);
-      file.bytes = grown;
-    } else if (sizeBytes < file.sizeBytes) {
-      file.bytes.fill(0, sizeBytes, file.sizeBytes);
-    }
-    file.sizeBytes = sizeBytes;
+    this.#file.truncate(sizeBytes);
   }
 
   async sizeBytes(): Promise<number> {
@@ -247,8 +181,4 @@ class OpenMemoryFile implements DiskFile {
   }
 
   async close(): Promise<void> {}
-}
-
-function notFound(path: string): Error {
-  return Object.assign(new Error(`ENOENT: no such file: ${path}`), { code: 'ENOENT' });
 }
