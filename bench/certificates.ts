@@ -2,7 +2,7 @@ import { type CertificateFiles, TestCa } from '../test/support/certificates.js';
 import { findOnPath } from '../test/support/programs.js';
 import type { ClientTls } from './load/socket.js';
 
-/** The files of a run's own authority: one certificate for servers, one for clients. */
+/** The files of a run's own CA: one certificate for servers, one for clients. */
 export interface BenchCertificates {
   readonly caFile: string;
   readonly server: CertificateFiles;

@@ -28,7 +28,7 @@ export async function untilIdle({ pid, contender }: BenchServer): Promise<void> 
   }
 }
 
-/** Divides the life of a server into laps without gaps, so that no work goes uncounted. */
+/** Divides the run of a server into laps without gaps, so that no work goes uncounted. */
 export class CostMeter {
   readonly #server: BenchServer;
   #total: Cost = { writtenMegabytes: 0, cpuSeconds: 0 };

@@ -1,7 +1,7 @@
 /**
  * A server that answers every request with the same prepared bytes and knows nothing but who watches: what a generator
  * reaches on it is the most the generator can reach. Tells its parent its port and ends with it. With the
- * paths of a certificate, its key and an authority as arguments it demands certificates over TLS.
+ * paths of a certificate, its key and a CA as arguments it demands certificates over TLS.
  */
 import { readFileSync } from 'node:fs';
 import { type AddressInfo, createServer, type Socket } from 'node:net';

@@ -15,7 +15,7 @@ import { live, MemoryStorage, SavedMember, SharedLog, savedRanges } from './save
 
 const check = { clock: systemClock, onRead: () => {} };
 
-/** The origins of the cluster whose entries each history has. */
+/** The origins of the cluster whose entries each timeline has. */
 async function savedOrigins(storage: BackupStorage): Promise<string[]> {
   const origins: string[] = [];
   for (const { segments } of await readCatalog(storage, systemClock)) {
@@ -53,7 +53,7 @@ test('every write is saved within seconds, behind one whole store', async () => 
   const member = new SavedMember(storage, log);
   await live([member], 10_000, () => log.write());
   await live([member], 3000);
-  // The log goes on until the first base is stored.
+  // The log goes on until the first full backup is stored.
   assert.match((await savedRanges(storage)).join(), /^\d-103$/);
   assert.equal(member.fullBackups, 1);
   assert.equal(member.backup.behindMs, 0);
@@ -143,7 +143,7 @@ test('what a member has no longer in its log is not missing if another one has s
   assert.equal(first.fullBackups + second.fullBackups, 1);
 });
 
-test('members that begin at once agree on one history, and nothing of it is missing', async () => {
+test('members that begin at once agree on one timeline, and nothing of it is missing', async () => {
   const storage = new MemoryStorage();
   const log = new SharedLog('a');
   log.write(3);
@@ -154,7 +154,7 @@ test('members that begin at once agree on one history, and nothing of it is miss
   await live([first, second], 400, () => log.write());
   second.rank = 1;
   await live([first, second], 3000, () => log.write());
-  // The second one has begun the newer history. What is there must be enough whenever both end.
+  // The second one has begun the newer timeline. What is there must be enough whenever both end.
   for (let later = 0; later < 4; later++) {
     await live([first, second], 2500, () => log.write());
     const newest = (await savedRanges(storage)).at(-1) ?? '';
@@ -179,7 +179,7 @@ test('a storage that is away is waited for', async () => {
   assert.match(range ?? '', /^\d-250$/);
 });
 
-test('if the log was cut before the storage came back, a new whole store follows the gap', async () => {
+test('if the WAL was truncated before the storage came back, a new full backup follows the gap', async () => {
   const storage = new MemoryStorage();
   const log = new SharedLog('a');
   const member = new SavedMember(storage, log);
@@ -271,7 +271,7 @@ test('as long as the whole store is not there, the backup is behind, and a later
   assert.equal(again.backup.behindMs, 0);
 });
 
-test('a member that has lost the others does not begin a history with what it had before', async () => {
+test('a member that has lost the others does not begin a timeline with what it had before', async () => {
   const storage = new MemoryStorage();
   const log = new SharedLog('a');
   await live([new SavedMember(storage, log, 1, false)], 10_000, () => log.write());
@@ -356,7 +356,7 @@ test('a member saves once more what is in a damaged log, also if another one wri
   }
 });
 
-test('a disk that was put back begins a new history, also if the storage fails once', async () => {
+test('a disk that was put back begins a new timeline, also if the storage fails once', async () => {
   const storage = new MemoryStorage();
   const log = new SharedLog('a');
   await live([new SavedMember(storage, log)], 10_000, () => log.write());
@@ -371,7 +371,7 @@ test('a disk that was put back begins a new history, also if the storage fails o
   assert.deepEqual(await savedOrigins(storage), ['a', 'b']);
 });
 
-test('a member begins a new history if nothing can be read of the old one', async () => {
+test('a member begins a new timeline if nothing can be read of the old one', async () => {
   const storage = new MemoryStorage();
   const log = new SharedLog('a');
   await live([new SavedMember(storage, log)], 10_000, () => log.write());
@@ -380,7 +380,7 @@ test('a member begins a new history if nothing can be read of the old one', asyn
   assert.match((await savedRanges(storage))[1] ?? '', /^\d+-1\d\d$/);
 });
 
-test('a member with another key begins no new history', async () => {
+test('a member with another key begins no new timeline', async () => {
   const storage = new MemoryStorage();
   const log = new SharedLog('a');
   const [key, otherKey] = [Buffer.alloc(32, 1), Buffer.alloc(32, 2)];
@@ -392,7 +392,7 @@ test('a member with another key begins no new history', async () => {
   assert.match(other.backup.failure ?? '', /is encrypted with another key$/);
 });
 
-test('a restored cluster begins a history of its own beside the old one', async () => {
+test('a restored cluster begins a timeline of its own beside the old one', async () => {
   const storage = new MemoryStorage();
   const log = new SharedLog('a');
   await live([new SavedMember(storage, log)], 5000, () => log.write());
@@ -468,7 +468,7 @@ test('a cluster is not saved again and again if its last write came between a lo
   );
 });
 
-test('no entry is missing between the segments before a base and those after it', async () => {
+test('no entry is missing between the segments before a full backup and those after it', async () => {
   const storage = new MemoryStorage();
   const log = new SharedLog('a');
   const member = new SavedMember(storage, log, 1, false);
@@ -481,7 +481,7 @@ test('no entry is missing between the segments before a base and those after it'
   assert.deepEqual([member.fullBackups, damage], [2, []]);
 });
 
-test('no entry of a cluster of one is missing, whenever the base is saved', async () => {
+test('no entry of a cluster of one is missing, whenever the full backup is saved', async () => {
   let holes = 0;
   for (let shift = 0; shift < 3; shift++) {
     const storage = new MemoryStorage();
@@ -498,7 +498,7 @@ test('no entry of a cluster of one is missing, whenever the base is saved', asyn
   assert.equal(holes, 0);
 });
 
-test('a cluster does not write into the history of another one that has begun there', async () => {
+test('a cluster does not write into the timeline of another one that has begun there', async () => {
   const storage = new MemoryStorage();
   const [old, restored] = ['a', 'b'].map((origin) => new SharedLog(origin));
   assert.ok(old !== undefined && restored !== undefined);
@@ -511,7 +511,7 @@ test('a cluster does not write into the history of another one that has begun th
   for (const origins of await savedOrigins(storage)) assert.equal(origins.length, 1, origins);
 });
 
-test('a base for which the storage takes nothing more is closed, and saved later', async () => {
+test('a full backup for which the storage takes nothing more is closed, and saved later', async () => {
   const storage = new MemoryStorage();
   const log = new SharedLog('a');
   const member = new SavedMember(storage, log);
@@ -612,7 +612,7 @@ test('several members that were off for a night have the same state at every tim
   assert.equal(plan.last?.index, index);
 });
 
-test('a stop leaves no timer, although the storage does not take the base', async () => {
+test('a stop leaves no timer, although the storage does not take the full backup', async () => {
   const storage = new MemoryStorage();
   storage.isHanging = true;
   const log = new SharedLog('a');

@@ -47,7 +47,7 @@ const HARMS: Record<string, (storage: MemoryStorage) => unknown> = {
 };
 
 for (const [name, harm] of Object.entries(HARMS)) {
-  test(`${name} is reported until a new base replaces it`, async () => {
+  test(`${name} is reported until a new full backup replaces it`, async () => {
     const { storage, member } = await savedMember();
     harm(storage);
     storage.takesBases = false;
@@ -64,7 +64,7 @@ for (const [name, harm] of Object.entries(HARMS)) {
   });
 }
 
-test('a damaged base is replaced although nothing was written after it', async () => {
+test('a damaged full backup is replaced although nothing was written after it', async () => {
   const storage = new MemoryStorage();
   const log = new SharedLog('a');
   log.write(3);
@@ -75,7 +75,7 @@ test('a damaged base is replaced although nothing was written after it', async (
   assert.deepEqual([member.fullBackups, await restoredIndex(storage)], [2, 3]);
 });
 
-test('a member that does not write reports a loss, too, and leaves the base to the writer', async () => {
+test('a member that does not write reports a loss, too, and leaves the full backup to the writer', async () => {
   const storage = new MemoryStorage();
   const log = new SharedLog('a');
   const members = [0, 1].map((rank) => new SavedMember(storage, log, rank, false));
@@ -105,7 +105,7 @@ test('an idle member notices that its storage is away, and takes that for no dam
   assert.deepEqual([member.backup.failure, member.fullBackups], [undefined, 1]);
 });
 
-test('a storage that damages every base gets them ever more rarely', async () => {
+test('a storage that damages every full backup gets them ever more rarely', async () => {
   const { storage, member } = await savedMember();
   await live([member], 100_000, () => HARMS['a damaged base']?.(storage));
   assert.equal(member.fullBackups, 5);
@@ -121,7 +121,7 @@ test('the hash of the store is recorded again after it has changed', async () =>
   assert.equal([...storage.files.keys()].filter((name) => name.includes('/hash-')).length, 2);
 });
 
-test('hashes expire with their bases', async () => {
+test('hashes expire with their full backups', async () => {
   const storage = new MemoryStorage();
   const hash = { hash: 1, hashRevision: 1, compactRevision: -1 };
   for (const index of [0, 60, 120, 180]) {

@@ -36,7 +36,7 @@ async function removedAfter(hours: number): Promise<string[]> {
 }
 
 test('only what no moment within the retention needs is removed', async () => {
-  // The newest base is of eight o'clock, and one interval more than the retention is kept.
+  // The newest full backup is of eight o'clock, and one interval more than the retention is kept.
   assert.deepEqual(await removedAfter(10), [
     ...['full 0', 'full 120', 'segment 120', 'segment 180', 'segment 240', 'segment 60'],
   ]);
@@ -68,7 +68,7 @@ test('a member removes what has expired after its start', async () => {
   assert.equal(writer.failure, undefined);
 });
 
-test('bases are found behind many segments, also if their files are encrypted', async () => {
+test('full backups are found behind many segments, also if their files are encrypted', async () => {
   const files = new MemoryStorage();
   const at = { cluster: 'c1', timeline: '20261217T000000.000Z', sizeBytes: 0 };
   const save = (kind: 'full' | 'segment', directory: number, index: number): void => {
@@ -124,8 +124,8 @@ function numbersFrom(seed: number): (limit: number) => number {
 }
 
 /**
- * The files of one or several histories without their content, written by members that now and then save entries again, or
- * know a new base too late. For some of the time, their clock is wrong. Returns the right time of each revision.
+ * The files of one or several timelines without their content, written by members that now and then save entries again, or
+ * know a new full backup too late. For some of the time, their clock is wrong. Returns the right time of each revision.
  */
 function savedByChance(
   storage: MemoryStorage,
@@ -138,7 +138,7 @@ function savedByChance(
   let index = 0;
   let [directory, olderDirectory] = [0, 0];
   for (let step = 0; step < 200; step++) {
-    // A restored cluster begins with a base, and goes on with higher revisions.
+    // A restored cluster begins with a full backup, and goes on with higher revisions.
     const isRestored = step % 80 === 0;
     const isBase = isRestored || below(6) === 0;
     const first = isBase ? index : Math.max(1, index + 1 - below(2) * below(5));

@@ -68,7 +68,7 @@ test('what a killed member has left in its backup is what clients know', async (
   const directory = temporaryDirectory(context);
   mkdirSync(join(directory, 'backup'));
   const url = pathToFileURL(join(directory, 'backup')).href;
-  // The log is cut all the time: after a start the backup has to go on from its files.
+  // The WAL is truncated all the time: after a start the backup has to go on from its files.
   const flags = ['--snapshot-count=100', '--snapshot-catchup-entries=10'];
   const member = await startMember(context, { flags: [`--backup-url=${url}`, ...flags] });
   const history: Write[] = [];

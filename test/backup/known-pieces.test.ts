@@ -13,7 +13,7 @@ const ownEntry = async (index: number): Promise<Entry> => {
   return { type: EntryType.normal, term: 1, index, data: Buffer.from(`${index}`) };
 };
 
-test('the log before a damaged one tells whose history it is, unless there is a base behind it', async () => {
+test('the log before a damaged one tells whose timeline it is, unless there is a full backup behind it', async () => {
   const ownerships: string[] = [];
   for (const fullIndex of [20, 25]) {
     const storage = new MemoryStorage();
@@ -28,7 +28,7 @@ test('the log before a damaged one tells whose history it is, unless there is a 
     await saveSegment(storage, 31, 40);
     ownerships.push(await known.refresh(ownEntry));
   }
-  // Only the next log tells whether the base is of the same history.
+  // Only the next log tells whether the full backup is of the same timeline.
   assert.deepEqual(ownerships, ['own', 'own', 'own', 'unknown', 'unknown', 'own']);
 });
 
@@ -41,7 +41,7 @@ function ownershipOf(storage: MemoryStorage): Promise<string> {
   }).refresh(ownEntry);
 }
 
-test('a base beyond the last segment may have entries that a forced member never had', async () => {
+test('a full backup beyond the last segment may have entries that a forced member never had', async () => {
   const storage = new MemoryStorage();
   await saveSegment(storage, 1, 20);
   await saveBase(storage, 25);

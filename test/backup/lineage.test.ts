@@ -58,7 +58,7 @@ for (const [what, writes, firstIndex] of [
   });
 }
 
-test('it stays unrelated in its next history, until a person accepts it', async () => {
+test('it stays unrelated in its next timeline, until the operator accepts it', async () => {
   const storage = new MemoryStorage();
   await saved(storage, 'bootstrapped', 20);
   const { log } = await saved(storage, 'bootstrapped', 3);
@@ -105,7 +105,7 @@ test('a backup without keys needs no protection', async () => {
   assert.equal(await restored(storage), 3);
 });
 
-test('of the histories of earlier versions, the newest one with keys is restored', async () => {
+test('of the timelines of earlier versions, the newest one with keys is restored', async () => {
   const storage = new MemoryStorage();
   for (const writes of [20, 3, 0]) await saved(storage, 'bootstrapped', writes);
   await storage.remove([...storage.files.keys()].filter(parseLineageName));
@@ -157,7 +157,7 @@ test('files expire only within their line', async () => {
   assert.deepEqual(await expiredAfter(4, 'accepted'), ['1', '4']);
 });
 
-test('a member that was forced before it knew its history continues it, but not its last base', async () => {
+test('a member that was forced before it knew its timeline continues it, but not its last full backup', async () => {
   const storage = new MemoryStorage();
   const { log } = await saved(storage, 'bootstrapped', 20);
   await saveBase(storage, 25, (await readCatalog(storage, systemClock))[0]?.name);
@@ -187,7 +187,7 @@ test('a moment that only an unrelated cluster has is restored, also by those who
   assert.deepEqual(found, [20, 20, 30, 30, 20, 30]);
 });
 
-test('founders that have begun one history with different roots continue each other', async () => {
+test('initial members that have begun one timeline with different roots continue each other', async () => {
   const storage = new MemoryStorage();
   const { log } = await saved(storage, 'bootstrapped', 20);
   const { cluster, name: timeline } = (await readCatalog(storage, systemClock))[0] ?? assert.fail();
@@ -203,7 +203,7 @@ test('founders that have begun one history with different roots continue each ot
   }
 });
 
-test('a founder whose first history was abandoned continues the next one after a gap, but not with less data', async () => {
+test('an initial member whose first timeline was abandoned continues the next one after a gap, but not with less data', async () => {
   for (const [writes, firstIndex, expected] of [
     [50, 40, 50],
     [3, 1, 20],
@@ -216,10 +216,10 @@ test('a founder whose first history was abandoned continues the next one after a
   }
 });
 
-/** An initial member's note until it has seen the history that another initial member has begun. */
+/** An initial member's note until it has seen the timeline that another initial member has begun. */
 const FOUNDERS_NOTE: Provenance = { root: '20991231T000000.000Z' };
 
-/** Saves 60 writes, in more segments than a member compares at the end of a history. */
+/** Saves 60 writes, in more segments than a member compares at the end of a timeline. */
 async function savedInSegments(storage: MemoryStorage, provenance: Provenance): Promise<SharedLog> {
   const { log, member } = await saved(storage, provenance, 3);
   while (log.entries.length < 60) {
@@ -247,7 +247,7 @@ for (const [what, shared, firstIndex] of [
   ['behind, with a cut log', 20, 20],
   ['with other entries at its end', 59, 1],
 ] as const) {
-  test(`a forced member that has not noted its history continues it: ${what}`, async () => {
+  test(`a forced member that has not noted its timeline continues it: ${what}`, async () => {
     for (const provenance of [FOUNDERS_NOTE, 'unknown'] as const) {
       const storage = new MemoryStorage();
       const member = survivorOf(
@@ -263,7 +263,7 @@ for (const [what, shared, firstIndex] of [
   });
 }
 
-test('a forced member finds its history behind that of another cluster', async () => {
+test('a forced member finds its timeline behind that of another cluster', async () => {
   const storage = new MemoryStorage();
   const { log } = await saved(storage, 'bootstrapped', 20);
   await saved(storage, 'bootstrapped', 3);
@@ -283,7 +283,7 @@ test('a forced member of a cluster that came back empty stays in that line', asy
   assert.deepEqual([forced.lineage, await restored(storage)], [empty?.lineage, 20]);
 });
 
-test('the search for its history passes a damaged segment over, and waits for a busy storage', async () => {
+test('the search for its timeline passes a damaged segment over, and waits for a busy storage', async () => {
   const storage = new MemoryStorage();
   const log = await savedInSegments(storage, 'bootstrapped');
   const first = [...storage.files.keys()].find((name) => name.endsWith('.gz')) ?? assert.fail();
@@ -293,7 +293,7 @@ test('the search for its history passes a damaged segment over, and waits for a 
   assert.equal(await restored(storage), 7);
 });
 
-test('a history with another key does not keep a new cluster from saving its own', async () => {
+test('a timeline with another key does not keep a new cluster from saving its own', async () => {
   const storage = new MemoryStorage();
   const conflicts: boolean[] = [];
   for (const writes of [20, 3]) {

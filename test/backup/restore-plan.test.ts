@@ -24,7 +24,7 @@ const LATER = '20261217T030000.000Z';
 
 const timeText = (unixMs: number): string => new Date(unixMs).toISOString().slice(11, 16);
 
-/** The base, the segments and the last entry that lead to a moment, or why none do. */
+/** The full backup, the segments and the last entry that lead to a moment, or why none do. */
 async function way(storage: BackupStorage, moment: Moment): Promise<string> {
   try {
     const found = await planRestore(storage, await readCatalog(storage, systemClock), moment);
@@ -40,7 +40,7 @@ async function way(storage: BackupStorage, moment: Moment): Promise<string> {
 
 const at = (hours: number): Moment => ({ unixMs: midnightMs + hours * HOUR_MS });
 
-test('a moment is led to by the nearest base, and the segments up to the one that passes it', async () => {
+test('a moment is led to by the nearest full backup, and the segments up to the one that passes it', async () => {
   const storage = new MemoryStorage();
   await savedHours(storage, 6);
   assert.equal(await way(storage, at(2.5)), '120 121-180 to 150');
@@ -89,7 +89,7 @@ test('a member that was cut off, and saves the log again with later times, moves
   assert.match(await way(storage, { unixMs: positionAt(30).unixMs }), / to 30$/);
 });
 
-test('writes made while the first base was begun can be restored by their time', async () => {
+test('writes made while the first full backup was begun can be restored by their time', async () => {
   const storage = new MemoryStorage();
   await saveBase(storage, 0, undefined, positionAt(21).unixMs);
   await saveSegment(storage, 1, 20);
@@ -243,7 +243,7 @@ test('a log with a wrong time makes no time doubtful that others tell exactly', 
   }
 });
 
-test('a new history without a whole store hides neither its writes nor what was before', async () => {
+test('a new timeline without a full backup hides neither its writes nor what was before', async () => {
   const storage = new MemoryStorage();
   await savedHours(storage, 2);
   await saveSegment(storage, 121, 130, undefined, '20261217T020000.000Z');
@@ -272,7 +272,7 @@ test('a log of an early build is read, but does not tell when its first writes w
   assert.match(await way(storage, at(0.51)), /nobody recorded their times: use one of these two/);
 });
 
-test('a log under the name of another time, index, history or size is refused', async () => {
+test('a log under the name of another time, index, timeline or size is refused', async () => {
   const storage = new MemoryStorage();
   const { name } = await saveSegment(storage, 1, 60);
   const content = storage.files.get(name) ?? assert.fail();

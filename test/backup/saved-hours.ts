@@ -13,7 +13,7 @@ export const positionAt = (index: number): Position => {
   return { index, revision: index + 1, unixMs: midnightMs + index * 60_000 };
 };
 
-/** Saves a base of a store without any content: only the digest. */
+/** Saves a full backup of a store without any content: only the digest. */
 export async function saveBase(
   storage: BackupStorage,
   index: number,
@@ -58,7 +58,7 @@ export async function saveSegment(
   return named;
 }
 
-/** A base each two hours, and a log for each hour. */
+/** A full backup each two hours, and a log for each hour. */
 export async function savedHours(
   storage: BackupStorage,
   hours: number,

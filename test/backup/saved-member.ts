@@ -77,7 +77,7 @@ export class SharedLog {
   provenance: Provenance = 'unknown';
   readonly #origin: string;
 
-  /** Two histories of a cluster have other content at the same indexes. */
+  /** Two timelines of a cluster have other content at the same indexes. */
   constructor(origin: string) {
     this.#origin = origin;
   }
@@ -211,7 +211,7 @@ export async function live(
   }
 }
 
-/** What can be restored, as ranges of entries, by history. */
+/** What can be restored, as ranges of entries, by timeline. */
 export async function savedRanges(storage: BackupStorage): Promise<string[]> {
   const timelines = await readCatalog(storage, systemClock);
   return timelines.map((timeline) =>

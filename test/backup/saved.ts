@@ -16,7 +16,7 @@ export async function savedChains(url: string, key?: Buffer): Promise<Chain[]> {
   return (await readCatalog(await openStorage(url, {}, key), systemClock)).flatMap(chainsOf);
 }
 
-/** Waits until a revision can be restored. A base can have slightly less than its name says, so only segments count. */
+/** Waits until a revision can be restored. A full backup can have slightly less than its name says, so only segments count. */
 export async function untilSaved(
   url: string,
   revision: number,

@@ -148,7 +148,7 @@ test('a standby keeps the data of a lost member', async (t) => {
     assert.match((await etcdutl('backup', 'accept', url, '--history=1')).stderr, /no timeline "1"/);
     assert.equal((await etcdutl(...command.split(' '))).exitCode, 0);
     const removeTree = (path: string): Promise<void> => {
-      // The file of the base goes when the store is made.
+      // The file of the full backup goes when the store is made.
       if (path.endsWith('backend.db')) damageTables(path.slice(0, -'.db'.length));
       return nodeDisk.removeTree(path);
     };

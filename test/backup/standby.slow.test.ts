@@ -213,7 +213,7 @@ describe('a standby', { concurrency: 3 }, () => {
     assert.equal(await next.put('on', 'it goes'), 2 + BUMP + 1);
   });
 
-  test('gets past a lost segment with the base that replaces it', async (t) => {
+  test('gets past a lost segment with the full backup that replaces it', async (t) => {
     const { directory, url, client } = await startSaved(t);
     const dataDirectory = temporaryDirectory(t);
     const stopped = follow(t, url, dataDirectory);

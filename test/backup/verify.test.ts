@@ -15,7 +15,7 @@ async function check(storage: BackupStorage): Promise<Findings> {
   return findDamage(storage, timelines, { clock: systemClock, onRead: () => {} });
 }
 
-/** A base and twenty entries, then an outage up to entry 40. */
+/** A full backup and twenty entries, then an outage up to entry 40. */
 async function savedWithOutage(lostFrom: number): Promise<BackupStorage> {
   const storage = new MemoryStorage();
   await saveBase(storage, 0);
@@ -24,7 +24,7 @@ async function savedWithOutage(lostFrom: number): Promise<BackupStorage> {
   return storage;
 }
 
-test('a backup is not whole while there is no base after an outage', async () => {
+test('a backup is not whole while there is no full backup after an outage', async () => {
   const storage = await savedWithOutage(21);
   const { damage } = await check(storage);
   assert.match(

@@ -13,7 +13,7 @@ import { volumeDirectory } from './options.js';
 const COMMAND_TIMEOUT_MS = 6 * 60_000;
 const text = (path: string): string => readFileSync(path, 'utf8');
 
-/** Where one scenario runs: a `restricted` namespace with an authority of its own. */
+/** Where one scenario runs: a `restricted` namespace with a CA of its own. */
 export class Namespace {
   readonly name: string;
   readonly path: string;

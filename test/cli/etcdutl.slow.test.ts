@@ -228,7 +228,7 @@ describe('a snapshot file', () => {
     assert.match(old.stderr, /required revision has been compacted/);
   });
 
-  test('three members are founded with the same entries', async (t) => {
+  test('three members are bootstrapped with the same entries', async (t) => {
     const urls = [1, 2, 3].map((number) => `m${number}=http://127.0.0.1:${20_000 + number}`);
     const logs: unknown[] = [];
     for (const [index, url] of urls.entries()) {

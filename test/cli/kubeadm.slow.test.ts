@@ -105,7 +105,7 @@ test('certificates are replaced while a watch runs, as kubeadm renews them', asy
   assert.equal((await runEtcdctl(etcdctl, former, 'put', 'k', 'before')).stdout, 'OK\n');
   await watch.waitForOutput('before');
 
-  // Even the authority is a new one: a client of the former is a stranger from now on.
+  // Even the CA is a new one: a client of the former is a stranger from now on.
   const renewed = node.install(TestCa.create(t, 'renewed-ca'));
   const latter = { endpoint, ...renewed };
   assert.equal((await runEtcdctl(etcdctl, latter, 'put', 'k', 'after')).stdout, 'OK\n');

@@ -36,7 +36,7 @@ function forEncipherment({ leaf }: Plan): void {
   usages(Usage.server, Usage.client)(leaf);
 }
 
-/** The files of a certificate. All with the same name have the same authority. */
+/** The files of a certificate. All with the same name have the same CA. */
 function issue(t: TestContext, change: (plan: Plan) => void = () => {}, name = 'ours') {
   const plan = planOf(name);
   change(plan);
@@ -182,7 +182,7 @@ test('a certificate that contains a trusted one as text is not taken for it', as
   assert.match((await server.line()).error, /signed by unknown authority$/);
 });
 
-test('authorities that name each other as issuers do not hold a member up', async (t) => {
+test('CAs that name each other as issuers do not hold a member up', async (t) => {
   const plan = planOf('ours', 1);
   const [, department = plan.root] = plan.chain;
   const twin = { ...plan.root, issuer: department };
@@ -195,7 +195,7 @@ test('authorities that name each other as issuers do not hold a member up', asyn
   assert.equal(await answers(Number(new URL(endpoint).port), form), true);
 });
 
-test('the system trusts the authorities in the directories of SSL_CERT_DIR', async (t) => {
+test('the system trusts the CAs in the directories of SSL_CERT_DIR', async (t) => {
   const files = issue(t);
   const { endpoint } = await serve(t, files);
   const args = [...etcdctlArguments({ endpoint, files }), 'put', 'k', 'v'];

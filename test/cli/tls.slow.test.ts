@@ -103,7 +103,7 @@ test('our etcdctl trusts whom the system trusts, whatever options Node has', asy
   assert.match(await health({ SSL_CERT_FILE: other }), /unhealthy/);
 });
 
-test('our etcdctl trusts an authority without the one that vouches for it', async (t) => {
+test('our etcdctl trusts a CA without the one that vouches for it', async (t) => {
   if (!requireOpenssl(t)) return;
   const [department] = TestCa.create(t).createIntermediate(t, 'department');
   const { certFile, keyFile } = department.issue('server');

@@ -56,7 +56,7 @@ function filesWithPasswords({ dataDirectory }: ClusterMember): string[] {
     });
 }
 
-test('a password that is set before the last founder comes is in no file', async (t) => {
+test('a password that is set before the last initial member comes is in no file', async (t) => {
   const cluster = await Cluster.start(t, { size: 3, lateCount: 1, flags });
   const [first, second, late] = cluster.members;
   assert.ok(first && second && late);
@@ -91,7 +91,7 @@ test('an etcd that comes last can read what the others have logged', { skip }, a
 });
 
 for (const [leader, name] of ['kvorum', 'etcd'].entries()) {
-  test(`an etcd among the first founders knows the password, if ${name} leads`, {
+  test(`an etcd among the first members knows the password, if ${name} leads`, {
     skip,
   }, async (t) => {
     assert.ok(etcd);

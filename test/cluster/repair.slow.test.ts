@@ -1,4 +1,4 @@
-/** A member of three whose store is damaged mends itself. */
+/** A member of three whose store is damaged repairs itself. */
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -20,7 +20,7 @@ export const REFUSED = 'remote error: tls: bad certificate';
 interface SecureMember {
   readonly process: Member;
   readonly client: EtcdClient;
-  /** As the authority keeps them; the member uses copies. */
+  /** As the CA keeps them; the member uses copies. */
   readonly files: CertificateFiles;
   install(authority: TestCa): void;
 }

@@ -11,7 +11,7 @@ import {
   waitFor,
 } from './tls-members.js';
 
-test('without a file of authorities, members trust those of the system', async (t) => {
+test('without a file of CAs, members trust those of the system', async (t) => {
   if (!requireOpenssl(t)) return;
   const authority = TestCa.create(t);
   const environment = { SSL_CERT_FILE: authority.caFile };

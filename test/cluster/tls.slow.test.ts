@@ -8,7 +8,7 @@ test('three members form a cluster over mutual TLS, and take up renewed certific
   const members = await startMembers(t, TestCa.create(t));
   await expectReplication(members);
 
-  // A new authority altogether, and after it every connection is made anew: the members restart one
+  // A new CA altogether, and after it every connection is made anew: the members restart one
   // after the other, each finding the others with certificates of the new one without their restart.
   const renewed = TestCa.create(t, 'renewed');
   for (const member of members) member.install(renewed);

@@ -7,7 +7,7 @@ const initialCluster = 'm1=http://m1:2380,m2=http://m2:2380';
 const NEW = 'm1=http://m1.new:2380,m2=http://m2.new:2380';
 const member = { name: 'm1', initialCluster, initialAdvertisePeerUrls: ['http://m1.new:2380'] };
 
-test('the founders are looked for at their new addresses, and the old ones give the id', () => {
+test('the initial members are looked for at their new addresses, and the old ones give the id', () => {
   const lists = memberLists({ ...member, newAddresses: NEW.replace(',', ',\n  ') });
   assert.equal(listText(lists.initialMembers), NEW);
   assert.equal(listText(lists.originalMembers ?? []), initialCluster);

@@ -38,7 +38,7 @@ test('the variables of other images get a warning that names the flag, and no va
   }
 });
 
-test('a closed founding cannot have its log elsewhere', async () => {
+test('a bootstrap with authentication enabled cannot have its log elsewhere', async () => {
   await assert.rejects(
     loadConfig(['--initial-root-password-file=/a', '--wal-dir=/b'], {}),
     /cannot be combined/,

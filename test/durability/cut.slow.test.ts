@@ -1,4 +1,4 @@
-/** Starts from a log that was cut. */
+/** Starts from a WAL that was truncated. */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
@@ -13,7 +13,7 @@ import { memberOn } from './support/members.js';
 const WRITES = 5200;
 const CUT_AT_EVERY_CHANCE = ['--snapshot-count=1', '--snapshot-catchup-entries=1'];
 
-test('a log that was cut at its very last entry is started from', async (context) => {
+test('a WAL that was truncated at its very last entry is started from', async (context) => {
   const directory = join(temporaryDirectory(context), 'data');
   const filled = await memberOn(context, directory);
   await filled.start();

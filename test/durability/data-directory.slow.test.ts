@@ -105,7 +105,7 @@ function flipBit(path: string, share: number): void {
 describe(`a backend that is damaged or gone (seed ${seed})`, () => {
   /** The log goes back to the first entry. */
   let wholeLog: Content;
-  /** The log was cut, so that a part of the content is in the backend alone. */
+  /** The WAL was truncated, so that a part of the content is in the backend alone. */
   let cutLog: Content;
 
   before(async () => {
@@ -121,7 +121,7 @@ describe(`a backend that is damaged or gone (seed ${seed})`, () => {
   });
 
   for (const share of [0, 0.3, 0.99]) {
-    test(`LevelDB's log cut at ${share}: the write-ahead log makes up for it`, async (context) => {
+    test(`LevelDB's log cut at ${share}: the WAL makes up for it`, async (context) => {
       const member = await memberOnChanged(context, wholeLog, (dir) => {
         forFiles(dir, /\.log$/, (path) => cutFile(path, share));
       });
@@ -137,7 +137,7 @@ describe(`a backend that is damaged or gone (seed ${seed})`, () => {
       }));
   }
 
-  test('a backend that is gone after the log was cut is not taken for an empty one', async (context) => {
+  test('a backend that is gone after the WAL was truncated is not taken for an empty one', async (context) => {
     const member = await memberOnChanged(context, cutLog, removeBackend);
     await requireRefused(member, /missing/);
     await requireRefused(member, /missing/);

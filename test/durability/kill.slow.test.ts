@@ -20,7 +20,7 @@ const LONGEST_START_MS = 700;
 const PURGING_LOAD_EVERY = 20;
 const PURGING_LOAD_MS = 33_000;
 const FLAGS = [
-  // Small, so that the log is cut many times and kills fall into that, too.
+  // Small, so that the WAL is truncated many times and kills fall into that, too.
   '--snapshot-count=60',
   '--snapshot-catchup-entries=20',
   '--max-wals=1',

@@ -60,7 +60,7 @@ test('nobody is named while a majority answers', () => {
   assert.equal(chosen(survivor('b'), survivor('c'), survivor('d')), undefined);
 });
 
-test('members of another cluster or history do not count', () => {
+test('members of another cluster or timeline do not count', () => {
   const own = survivor('b', 2, 9, { members: listed('c') });
   assert.equal(chosen(own, serving('d', { clusterId: '2' })), 'b');
   assert.equal(chosen(own, serving('c')), 'b');

@@ -116,7 +116,7 @@ describe('The peer port', () => {
     assert.equal(reachable.text, '["8e9e05c52164694d","1"]');
   });
 
-  it('tells a founder whether there has been a leader', async (t) => {
+  it('tells an initial member whether there has been a leader', async (t) => {
     const ask = await listen(t, createServices());
     assert.equal((await ask('GET', '/kvorum/has-had-leader')).text, 'true');
   });

@@ -30,7 +30,7 @@ export function npmDirectory(): string {
   return `${npm('root', '--global')}/npm`;
 }
 
-/** How builds reach the network: variables, and the file of authorities that they need with it. */
+/** How builds reach the network: variables, and the file of CAs that they need with it. */
 export interface NetworkSettings {
   readonly variables: Readonly<Record<string, string>>;
   readonly caBundleFile: string | undefined;

@@ -153,7 +153,7 @@ describe('a cluster that began with etcd', () => {
     await leaveMark('2-kvorum', ['1-etcd']);
   });
 
-  test('kubeadm upgrade installs the next tag, with the page, an audit log and a backup', async () => {
+  test('kubeadm upgrade installs the next tag, with the web UI, an audit log and a backup', async () => {
     await node.run(`ctr -n k8s.io images tag ${IMAGE} ${NEXT_IMAGE}`);
     await configureEtcd({ imageTag: NEXT_TAG, ...fieldsOfGuide(EXTRAS) });
     await node.run(guideBlock(EXTRAS, 'sh'));

@@ -10,7 +10,7 @@ import { ObservedDisk } from '../storage/support/observed-disk.js';
 import { temporaryDirectory } from '../support/directories.js';
 import { closeMember, memberDependencies, memberOptions } from './snapshots/support.js';
 
-test('a member founds its cluster on two new volumes, also at the second attempt', async (t) => {
+test('a member bootstraps its cluster on two new volumes, also at the second attempt', async (t) => {
   const parent = temporaryDirectory(t);
   const [dataDir, walDir] = [join(parent, 'data'), join(parent, 'log')];
   const volumes = [dataDir, walDir];

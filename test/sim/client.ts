@@ -22,7 +22,7 @@ const REFUSALS = /user name is empty|revision of auth store is old|permission de
 /** A list from disk waits so long for its client, so that compactions and snapshots meet it. */
 const CLOSED_WINDOW_MS = 50;
 
-/** Calls the API of one machine's member, whichever life it is in. */
+/** Calls the API of one machine's member, whichever run it is in. */
 export class SimClient {
   readonly #machine: SimMachine;
   readonly #scheduler: Scheduler;

@@ -84,7 +84,7 @@ export class Clients {
     this.load = new Load(cluster, dice, { workers: writers, longestPauseMs, deleteWeight }, clock);
     this.backups = new Backups(scheduler);
     this.#watcher = new SimWatcher(clients, dice, scheduler);
-    /** One who is there only in some lives. */
+    /** One who is there only in some runs. */
     const perhaps = <T>(name: Reader, create: () => T): T | undefined =>
       readers.includes(name) ? create() : undefined;
     this.leases = Array.from(
@@ -189,7 +189,7 @@ export class Clients {
     for (const { failure } of this.#readers) if (failure !== undefined) throw failure;
   }
 
-  /** Throws if all that clients have seen does not come from one history; `revisions` must be complete. */
+  /** Throws if all that clients have seen does not come from one timeline; `revisions` must be complete. */
   checkHistory(): void {
     if (!this.#hasOneHistory) return;
     checkRevisions(this.revisions, this.load.operations, isOfUndoer);

@@ -394,7 +394,7 @@ const WEIGHTS: Readonly<Record<string, number>> = Object.fromEntries(
 
 export const FAULT_NAMES = Object.keys(FAULTS);
 
-/** These count on a quorum that stays, or on one history. Disasters take their place. */
+/** These count on a quorum that stays, or on one timeline. Disasters take their place. */
 const NOT_WITH_DISASTERS = [
   ...Object.keys(DAMAGE_FAULTS),
   ...([
@@ -411,7 +411,7 @@ function usualWeights(simulation: Simulation): Readonly<Record<string, number>> 
   return weights;
 }
 
-/** In a life of two members with a witness, so many faults are those that only such lives have. */
+/** In a run of two members with a witness, so many faults are those that only such runs have. */
 const WITNESS_PERCENT = 40;
 
 /** Something goes wrong, by chance or as `given`. `struck` resolves when it has. */

@@ -13,7 +13,7 @@ export interface MachineClock {
 }
 
 /**
- * One life of a member's process, and its clock. What was put off happens only while the process lives, and
+ * One run of a member's process, and its clock. Deferred work happens only while the process is alive, and
  * waits while it stands still.
  */
 export class Life implements Clock {

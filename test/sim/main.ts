@@ -4,7 +4,7 @@
  *     npm run sim -- --minutes 60                 new seeds, on and on
  *     npm run sim -- --count 1000 --every 2       so many, every other one
  *     npm run sim -- --minutes 60 --witness       only two members with a witness
- *     npm run sim -- --minutes 60 --disasters     only lives with disasters; --features: the same clusters without
+ *     npm run sim -- --minutes 60 --disasters     only runs with disasters; --features: the same clusters without
  *     npm run sim -- --seed 17                    one again, reduced to what it takes if it fails
  *     npm run sim -- --seed 17 --verbose          and what its members say
  *     npm run sim -- --seed 17 --keep NAME        stores its scenario for the tests

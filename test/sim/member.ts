@@ -64,7 +64,7 @@ export interface World {
   readonly loggerOf: (machine: SimMachine) => Logger;
 }
 
-/** What is the same in all lives of a machine. */
+/** What is the same in all runs of a machine. */
 export interface MachineOptions {
   readonly name: string;
   /** How fast its clock goes; 1 is right. */
@@ -188,7 +188,7 @@ export class SimMachine {
     return directory.names.filter((name) => name.startsWith('backend-'));
   }
 
-  /** Names the life of its process. */
+  /** Names the run of its process. */
   get life(): string {
     return `${this.name}/${this.#lives}`;
   }
@@ -284,7 +284,7 @@ export class SimMachine {
     };
   }
 
-  /** Who wants the backup restored names it instead of the file, once it has a base. */
+  /** Who wants the backup restored names it instead of the file, once it has a full backup. */
   #snapshotRestorer(options: ServerOptions, tools: Tools): Restorer | undefined {
     const { bucket, restoresAtFirst } = this.#world;
     if (!this.mounts.has(SNAPSHOT_FILE) || (restoresAtFirst && bucket?.hasFullBackup))

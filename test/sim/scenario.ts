@@ -82,7 +82,7 @@ export interface Scenario {
   readonly server?: Partial<ServerOptions>;
 }
 
-/** What is to be so in every life: whoever looks for something finds it sooner. */
+/** What is to be so in every run: whoever looks for something finds it sooner. */
 export type Bias = Partial<Scenario>;
 
 const LONG_PERCENT = 5;
@@ -95,12 +95,12 @@ const DISASTERS_PERCENT = 60;
 /** Sometimes a member reads its keys for longer than an election takes: the others must not wait for it. */
 const SLOW_LOAD_PERCENT = 15;
 const SLOW_LOAD_MS = 1500;
-/** These are there in fewer lives: they write all the time, and most of what goes wrong does so without them. */
+/** These are there in fewer runs: they write all the time, and most of what goes wrong does so without them. */
 const UNDO_PERCENT = 10;
 const SELDOM: ReadonlySet<Reader> = new Set(['users', 'reads of the past']);
 
 /**
- * What a seed has in store. Most lives are short, with one fault or two: what goes wrong in a long one mostly goes
+ * What a seed has in store. Most runs are short, with one fault or two: what goes wrong in a long one mostly goes
  * wrong in a short one too, and many of these pass in the same time.
  */
 export function scenarioOf(seed: number, bias: Bias = {}): Scenario {
@@ -145,7 +145,7 @@ function withFeatures(plain: Scenario, dice: Dice, bias: Bias): Scenario {
     steps: dice.between(2, 6),
     stepMs: [50, 4000],
     faultMs: [50, 5000],
-    // These lives are long, so their clients are slow.
+    // These runs are long, so their clients are slow.
     writers: 1,
     longestPauseMs: hasDisasters ? 1000 : 300,
     ...(hasDisasters && bias.faults === undefined && dice.chance(THEME_PERCENT) && AFTERSHOCKS),

@@ -3,7 +3,7 @@ import { PLANTED_BUGS } from './planted/index.js';
 import { simulate } from './run.js';
 
 export interface SearchOptions {
-  /** Only in lives in which the bug shows soon. */
+  /** Only in runs in which the bug shows soon. */
   readonly isBiased: boolean;
   /** The first seed; the others follow. */
   readonly first: number;

@@ -11,7 +11,7 @@ const TIMINGS = sized({ quick: 1, full: 25, long: 1000 });
 
 const loggerOf = () => silentLogger;
 
-test('a seed gives the same lives again', async () => {
+test('a seed gives the same runs again', async () => {
   const plan = { seed: 7, loggerOf };
   const [first, second] = [await simulate(plan), await simulate(plan)];
   assert.deepEqual(first.transcript, second.transcript);

@@ -50,7 +50,7 @@ export interface SimulationOptions {
   readonly loggerOf: (name: string, time: Pick<Scheduler, 'nowMs'>) => Logger;
 }
 
-/** A cluster with its clients, in one process and in virtual time. The same seed gives the same lives. */
+/** A cluster with its clients, in one process and in virtual time. The same seed gives the same runs. */
 export class Simulation {
   /** With the members' options as they were drawn. */
   readonly scenario: Scenario;
@@ -68,7 +68,7 @@ export class Simulation {
   /** Only with `--cluster-size`. */
   readonly resizer: Resizer | undefined;
   readonly relocation: Relocation;
-  /** Only lives with features have these. */
+  /** Only runs with features have these. */
   readonly bucket: SimBucket | undefined;
   readonly standbys: readonly SimMachine[];
   readonly rescuer: Rescuer | undefined;

@@ -1,6 +1,6 @@
 import type { Bias } from './scenario.js';
 
-// Lives that go back to one sore point again and again: what takes several things in a row seldom happens otherwise.
+// Runs that go back to one sore point again and again: what takes several things in a row seldom happens otherwise.
 
 /** A single member that loses power again and again. */
 export const POWER_CUTS: Bias = {
@@ -154,7 +154,7 @@ export const DAMAGED_FILES: Bias = {
   server: { electionTicks: 3, backendBatchIntervalMs: 2000, backendBatchLimit: 10_000 },
 };
 
-/** Two members that turn to a slow witness at the same time. Not a theme: any life may have a witness. */
+/** Two members that turn to a slow witness at the same time. Not a theme: any run may have a witness. */
 export const PAIRS: Bias = {
   members: 2,
   witness: 'kept',
@@ -168,7 +168,7 @@ export const PAIRS: Bias = {
   server: { electionTicks: 3 },
 };
 
-/** For lives with disasters: the next one strikes the member that has saved the cluster. */
+/** For runs with disasters: the next one strikes the member that has saved the cluster. */
 export const AFTERSHOCKS: Bias = {
   steps: 4,
   leaderPercent: 90,
@@ -181,7 +181,7 @@ export const AFTERSHOCKS: Bias = {
   server: { snapshotCount: 1000, scrubIntervalMs: 1000 },
 };
 
-/** Any of them may be the theme of a life. */
+/** Any of them may be the theme of a run. */
 export const THEMES: readonly Bias[] = [
   POWER_CUTS,
   SNAPSHOTS,

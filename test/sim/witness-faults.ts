@@ -7,7 +7,7 @@ import type { SimWitness } from './witness.js';
 /** Longer than a member waits for an answer. */
 const TOO_LATE_MS = 6000;
 
-/** Only lives with a witness have these, so their weight among the others is 0. */
+/** Only runs with a witness have these, so their weight among the others is 0. */
 function ofWitness(change: (witness: SimWitness, dice: Dice, name: string) => void): Fault {
   return {
     weight: 0,
@@ -110,7 +110,7 @@ const OUTAGES: Weights = {
   'it is lost, and the other is when it returns': 6,
 };
 
-/** After these the witness is of no use for a while, so no disk may be lost in the same life. */
+/** After these the witness is of no use for a while, so no disk may be lost in the same run. */
 const MEDDLING: Weights = {
   'the witness answers with old records': 3,
   'the witness is emptied': 3,

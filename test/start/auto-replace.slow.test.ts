@@ -156,7 +156,7 @@ test('a member with another token replaces nobody', async () => {
   assert.match(cluster.log.join('\n'), /^c: .* has another --initial-cluster or token/m);
 });
 
-test('a founder with --learner-reads gets its vote back', async () => {
+test('an initial member with --learner-reads gets its vote back', async () => {
   const cluster = await SimCluster.serving({ server: { learnerReads: true } });
   cluster.wipe(cluster.c);
   await cluster.untilWhole();
@@ -180,7 +180,7 @@ test('a member that was started with --initial-cluster-state=existing replaces i
   assert.deepEqual(await cluster.keysAt(cluster.c), ['kept']);
 });
 
-test('a founder that loses its disk before it has published itself gets a new id', async () => {
+test('an initial member that loses its disk before it has published itself gets a new id', async () => {
   const cluster = new SimCluster();
   const { a, b, c } = cluster;
   cluster.startAll();
@@ -194,7 +194,7 @@ test('a founder that loses its disk before it has published itself gets a new id
   assert.notEqual(idOf(c), oldId);
 });
 
-test('a founder that comes late to members without the flag keeps its id', async () => {
+test('an initial member that comes late to members without the flag keeps its id', async () => {
   const cluster = new SimCluster({ server: { autoReplace: false } });
   const { a, b, c } = cluster;
   a.start();

@@ -82,7 +82,7 @@ function answerOf(
 
 const { clusterId } = FOUNDING;
 
-test('a new member takes part once most founders know of no cluster', async () => {
+test('a new member takes part once most initial members know of no cluster', async () => {
   assert.equal(await mayTakePart({ b: { clusterId, hasHadLeader: false } }), true);
   assert.equal(await mayTakePart({}), false);
 });
@@ -91,7 +91,7 @@ test('a new member takes part once a running cluster has not heard of it', async
   assert.equal(await mayTakePart({ c: { clusterId, hasHadLeader: true } }), true);
 });
 
-test('founders over a slow network find each other, also beside one that is silent', async () => {
+test('initial members over a slow network find each other, also beside one that is silent', async () => {
   const delayMs = 3000;
   assert.equal(await mayTakePart({ b: { clusterId, hasHadLeader: false, delayMs } }), true);
   assert.equal(await mayTakePart({ c: { clusterId, hasHadLeader: true, delayMs } }), true);

@@ -16,7 +16,7 @@ async function begin(options: ServerOptions) {
   return { clusterId, founders: bootstrapPeers.length };
 }
 
-test('a founder that has not taken part begins anew with the settings of its next start', async (context) => {
+test('an initial member that has not taken part begins anew with the settings of its next start', async (context) => {
   const options = memberOptions(temporaryDirectory(context));
   const three = { ...options, initialMembers: members('one', 'two', 'three') };
   const first = await begin(three);
@@ -26,7 +26,7 @@ test('a founder that has not taken part begins anew with the settings of its nex
   assert.notEqual(four.clusterId, first.clusterId);
 });
 
-test('a founder that has not taken part does not found a cluster alone if its settings are gone', async (context) => {
+test('an initial member that has not taken part does not bootstrap a cluster alone if its settings are gone', async (context) => {
   const options = memberOptions(temporaryDirectory(context));
   const three = { ...options, initialMembers: members('one', 'two', 'three') };
   const first = await begin(three);

@@ -235,7 +235,7 @@ test('an old disk is not given up for a cluster that has begun empty', async () 
   assert.doesNotMatch(cluster.plans.join(), /set-aside/);
 });
 
-test('founders with different sizes wait for each other', async () => {
+test('initial members with different sizes wait for each other', async () => {
   const cluster = new SimCluster({ names, server: { firstMembers: membersOf(3) } });
   cluster.machine('m0').configure({ initialMembers: membersOf(3) });
   cluster.startAll();

@@ -78,7 +78,7 @@ test('a closed member with JWT has probes and a backup, and its password can be 
   assert.equal(await ask(copy, '--user=root:barley get a'), 'a\nb\n');
 });
 
-test('a password file that cannot be used founds nothing', async (t) => {
+test('a password file that cannot be used bootstraps nothing', async (t) => {
   const dataDirectory = temporaryDirectory(t);
   const start = (flag: string) => startMember(t, { dataDirectory, flags: [flag] });
   await assert.rejects(

@@ -58,7 +58,7 @@ test('no member serves before root has its password, at whichever write the powe
   }
 });
 
-test('founders with different passwords all take one of them, and say so', async () => {
+test('initial members with different passwords all take one of them, and say so', async () => {
   const cluster = closed();
   for (const { mounts, name } of cluster.machines) mounts.set(PASSWORD_FILE, name);
   await restart(cluster);
@@ -66,7 +66,7 @@ test('founders with different passwords all take one of them, and say so', async
   assert.match(cluster.log.join(), /not the one in this member's/);
 });
 
-test('nobody serves while a founder lacks the password flag', async () => {
+test('nobody serves while an initial member lacks the password flag', async () => {
   for (const name of ['a', 'c'])
     for (const autoReplace of [false, true]) {
       const cluster = closed({ server: { autoReplace } });
@@ -136,7 +136,7 @@ test('a reset that has failed or was killed does not act later', async () => {
   assert.ok(hasPassword(cluster, 'first'));
 });
 
-test('founders with different snapshots do not found together', async () => {
+test('initial members with different snapshots do not bootstrap together', async () => {
   const cluster = withSnapshot(new SimCluster());
   cluster.c.mounts.set(SNAPSHOT_FILE, await snapshotWith('other'));
   cluster.startAll();

@@ -174,7 +174,7 @@ test('members that lose power at any write of a restore end with the same state'
   assert.deepEqual([...outcomes].sort(), ['kept', 'kept,later']);
 });
 
-test('founders that need only a majority leave the election to one that was restored', async () => {
+test('initial members that need only a majority leave the election to one that was restored', async () => {
   const cluster = new SimCluster({
     server: { autoReplace: false, electionTicks: 10, preVote: true },
   });

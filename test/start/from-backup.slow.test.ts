@@ -23,7 +23,7 @@ async function untilServing(cluster: SimCluster, ...machines: SimMachine[]): Pro
   await cluster.until(() => machines.every(({ service }) => service));
 }
 
-/** A single member that is down, whose log has lost its first files, and whose backup has several bases. */
+/** A single member that is down, whose log has lost its first files, and whose backup has several full backups. */
 async function withSeveralBases() {
   const cluster = new SimCluster({ names: ['a'], backup: 'saves', server: SHORT_LOG });
   const { a, bucket = assert.fail() } = cluster;
@@ -50,7 +50,7 @@ for (const kind of ['full', 'segment'] as const) {
   });
 }
 
-test('a backup whose newest base is damaged still names its members', async () => {
+test('a backup whose newest full backup is damaged still names its members', async () => {
   const { cluster, a, bucket, id } = await withSeveralBases();
   bucket.damageNewest('full');
   const saved = await cluster.settle(
@@ -62,7 +62,7 @@ test('a backup whose newest base is damaged still names its members', async () =
   assert.match(cluster.log.join(), /cannot read which members a file of the backup names/);
 });
 
-test('a restore that meets a damaged base tells how to go on with every write', async () => {
+test('a restore that meets a damaged full backup tells how to go on with every write', async () => {
   const { cluster, a, bucket, keys } = await withSeveralBases();
   bucket.damageNewest('full');
   a.loseDisk();

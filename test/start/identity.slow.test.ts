@@ -1,4 +1,4 @@
-/** Members that meet another cluster or history under their own ids, in virtual time. */
+/** Members that meet another cluster or timeline under their own ids, in virtual time. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { Cluster } from '../../src/proto/generated/etcdserverpb.js';
@@ -142,7 +142,7 @@ test('a control plane remembers a call while the others are silent, until it get
   assert.match(cluster.log.join('\n'), /^b: another cluster dials this member/m);
 });
 
-test('a token of its own does not hide the cluster that was founded with it', async () => {
+test('a token of its own does not hide the cluster that was bootstrapped with it', async () => {
   const cluster = await upgraded({ server: { ...LISTENS.server, initialClusterToken: 'masters' } });
   cluster.b.loseDisk();
   await assertStayOut(cluster, cluster.b);
@@ -170,7 +170,7 @@ test('control planes that have all lost their disks do not restore three cluster
   );
 });
 
-test('two founders that have heard that they have served found nothing while the survivor is stopped', async () => {
+test('two initial members that have heard that they have served bootstrap nothing while the survivor is stopped', async () => {
   const cluster = await serving();
   const { a, b, c } = cluster;
   for (const machine of [b, c]) machine.loseDisk();
@@ -183,7 +183,7 @@ test('two founders that have heard that they have served found nothing while the
   await assertStayOut(cluster, b, c);
 });
 
-test('founders that have all lost their disks begin anew, whatever they have heard', async () => {
+test('initial members that have all lost their disks begin anew, whatever they have heard', async () => {
   const cluster = await serving();
   const { a, b, c } = cluster;
   for (const machine of [b, c]) machine.loseDisk();
@@ -266,7 +266,7 @@ test('a restored member that starts late joins without an election', async () =>
   assert.equal(c.server?.term, term);
 });
 
-test('an old member that has removed a founder does not end the restored one', async () => {
+test('an old member that has removed an initial member does not end the restored one', async () => {
   const cluster = await serving({ backup: 'saves', server: { autoReplace: true } });
   const { a, b, c } = cluster;
   cluster.wipe(a);
@@ -373,7 +373,7 @@ test('a single member that was restored without its flags comes back with its la
   assert.deepEqual(await cluster.keysAt(a), ['kept', 'last', 'later']);
 });
 
-test('a slow write does not let empty founders campaign beside a restored one', async () => {
+test('a slow write does not let empty initial members campaign beside a restored one', async () => {
   const cluster = await serving({ backup: 'saves' });
   const { a, b, c } = cluster;
   await cluster.run(SAVE_MS);

@@ -299,7 +299,7 @@ test('a member without data whose flags name nobody else', () => {
   );
 });
 
-test('a member without data beside another founder', () => {
+test('a member without data beside another initial member', () => {
   const other =
     'silent running blank prepared:empty prepared:x founded:empty founded:x founded:unknown';
   check(
@@ -327,7 +327,7 @@ test('a member without data beside another founder', () => {
   );
 });
 
-test('founders with a root password or a snapshot file', () => {
+test('initial members with a root password or a snapshot file', () => {
   const origins = 'empty x closed_empty closed_x';
   check(
     { password: EITHER, file: 'no yes outdated', lead: origins, prepared: EITHER },

@@ -166,7 +166,7 @@ async function assertFounderWaits(cluster: SimCluster, reason: RegExp): Promise<
 }
 
 for (const backup of ['saves', 'restores'] as const) {
-  test(`a founder without data that ${backup} a backup waits for those it names, and joins them`, async () => {
+  test(`an initial member without data that ${backup} a backup waits for those it names, and joins them`, async () => {
     const cluster = await grown({ backup });
     await assertFounderWaits(cluster, /^a: .* waits for .*\(in the backup: /m);
     cluster.startAll();
@@ -176,7 +176,7 @@ for (const backup of ['saves', 'restores'] as const) {
   });
 }
 
-test('a founder restores once those that the backup names say that they have no data', async () => {
+test('an initial member restores once those that the backup names say that they have no data', async () => {
   const cluster = await grown({ backup: 'restores' });
   await assertFounderWaits(
     cluster,
@@ -189,14 +189,14 @@ test('a founder restores once those that the backup names say that they have no 
   assert.deepEqual(await cluster.keysAt(cluster.a), ['kept']);
 });
 
-test('a founder without data waits for the member that its witness lists', async () => {
+test('an initial member without data waits for the member that its witness lists', async () => {
   await assertFounderWaits(
     await grown({ names: ['a', 'b'], hasWitness: true }),
     /whom the witness lists/,
   );
 });
 
-test('two founders without data do not outvote a third whose cluster is in the backup', async () => {
+test('two initial members without data do not outvote a third whose cluster is in the backup', async () => {
   const cluster = await SimCluster.serving({ backup: 'saves', server: { autoReplace: false } });
   await cluster.run(SAVE_MS);
   cluster.a.kill();
@@ -246,7 +246,7 @@ for (const [source, options] of Object.entries(SINGLES)) {
   });
 }
 
-test('a restored member takes neither its log nor the old history for all of its data', async () => {
+test('a restored member takes neither its log nor the old timeline for all of its data', async () => {
   const cluster = await SimCluster.serving({
     names: ['a'],
     backup: 'restores',
@@ -312,7 +312,7 @@ test('a member without its log replaces itself, but only beside a quorum', async
   assert.deepEqual(c.disk.directory('/data').names.toSorted(), ['member', 'member.damaged-log']);
 });
 
-test('the restores that a founder prints keep the id of its cluster, and so its backup', async () => {
+test('the restores that an initial member prints keep the id of its cluster, and so its backup', async () => {
   const cluster = await SimCluster.serving({ names: ['a', 'b'], server: { autoReplace: false } });
   const { a } = cluster;
   await cluster.run(1000);
@@ -326,7 +326,7 @@ test('the restores that a founder prints keep the id of its cluster, and so its 
   assert.match(String(a.failure), /no member may ever start with its old data/);
 });
 
-test('a founder that has run alone and lost its data does not found its pair again', async () => {
+test('an initial member that has run alone and lost its data does not bootstrap its pair again', async () => {
   const cluster = await grown({ names: ['a', 'b'], hasWitness: true });
   cluster.b.kill();
   await cluster.until(() => cluster.a.server?.witness?.status.state === 'alone');
@@ -336,7 +336,7 @@ test('a founder that has run alone and lost its data does not found its pair aga
 test('the backup does not mix the writes of a forced member with those of the majority that it took for lost', async () => {
   const cluster = await SimCluster.serving({ backup: 'saves', server: COMPLETE_LOG });
   const { a, b, c, network, bucket = assert.fail() } = cluster;
-  // A new base would hide what the segments hold.
+  // A new full backup would hide what the segments hold.
   Object.assign(bucket.options, { baseIntervalMs: 86_400_000 });
   await cluster.run(SAVE_MS);
   // Without an election, the others save nothing that `a` lacks.
@@ -366,7 +366,7 @@ test('the backup does not mix the writes of a forced member with those of the ma
   assert.match(readiness, /backup warning: .*another cluster with the same id/);
 });
 
-test('founders begin one history of the backup', async () => {
+test('initial members begin one timeline of the backup', async () => {
   for (let seed = 1; seed <= 5; seed++) {
     const cluster = await SimCluster.serving({ backup: 'saves', seed });
     await cluster.run(SAVE_MS);

@@ -1,4 +1,4 @@
-/** A restored cluster that is lost again before it has saved a base. In virtual time. */
+/** A restored cluster that is lost again before it has saved a full backup. In virtual time. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { parsePiece } from '../../src/backup/index.js';

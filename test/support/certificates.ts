@@ -27,14 +27,14 @@ const LOOPBACK_NAMES = ['DNS:localhost', 'IP:127.0.0.1', 'IP:::1'];
 const HOUR_MS = 3_600_000;
 
 /**
- * An authority that issues and revokes certificates with the `openssl` program, as an administrator
+ * A CA that issues and revokes certificates with the `openssl` program, as an administrator
  * would. Its files lie in a temporary directory.
  */
 export class TestCa {
   readonly directory: string;
   readonly caFile: string;
   readonly #configFile: string;
-  /** The own certificate, if another authority vouches for it: it follows those that are issued. */
+  /** The own certificate, if another CA vouches for it: it follows those that are issued. */
   readonly #chain: string;
 
   private constructor(directory: string, chain = '') {
@@ -44,14 +44,14 @@ export class TestCa {
     this.#configFile = join(directory, 'ca.cnf');
   }
 
-  /** A new authority. The program `openssl` has to be there: see {@link requireOpenssl}. */
+  /** A new CA. The program `openssl` has to be there: see {@link requireOpenssl}. */
   static create(cleanup: Cleanup, commonName = 'etcd-ca'): TestCa {
     const authority = new TestCa(temporaryDirectory(cleanup));
     authority.#setUp(commonName);
     return authority;
   }
 
-  /** An authority for which this one vouches, and the files of its certificate. */
+  /** A CA for which this one vouches, and the files of its certificate. */
   createIntermediate(
     cleanup: Cleanup,
     commonName: string,

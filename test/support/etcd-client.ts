@@ -34,7 +34,7 @@ export class EtcdClient {
   /** The same connection, for requests that no codec would produce. */
   readonly grpc: GrpcClient;
 
-  /** In the clear, unless there is an authority to trust (PEM). */
+  /** In the clear, unless there is a CA to trust (PEM). */
   constructor(address: string, authority?: Buffer, certificate?: ClientCertificate) {
     this.grpc = new GrpcClient(address, {}, authority, certificate);
   }

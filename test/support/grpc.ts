@@ -57,7 +57,7 @@ export class GrpcClient {
 
   /**
    * `address` is `host:port`. One client is one connection, opened by the first call; in the clear,
-   * unless an authority to trust (PEM) is given, and perhaps a certificate to show.
+   * unless a CA to trust (PEM) is given, and perhaps a certificate to show.
    */
   constructor(
     address: string,

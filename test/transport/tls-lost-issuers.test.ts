@@ -43,7 +43,7 @@ test('with a revocation list, a client that comes back loses no issuers, admitte
   const visit = () => exchange(t, port, { ...form, ca: form.trusted });
   for (let count = 0; count < 5; count++) await visit();
   assert.ok(losses <= 1, `${losses} losses`);
-  // The root, the intermediate authority, the leaf.
+  // The root, the intermediate CA, the leaf.
   for (const serials of [[3], [2, 3], [1, 2, 3]]) {
     revoke(...serials);
     await assert.rejects(visit());
@@ -100,13 +100,13 @@ test('where nothing is lost, only what a connection has sent counts', () => {
   assert.deepEqual(verdicts, [false, true, false]);
 });
 
-test('ever new clients of an authority stop losing issuers', () => {
+test('ever new clients of a CA stop losing issuers', () => {
   const { admits, lost } = door({ losesIssuers: true });
   for (let count = 0; count < 2 * MAX_REMEMBERED; count++) assert.ok(admits(`${count}`, 'good'));
   assert.equal(lost.length, MAX_REMEMBERED);
 });
 
-test("a mended chain counts after a minute, or at once if OpenSSL's opinion changes", () => {
+test("a fixed chain counts after a minute, or at once if OpenSSL's opinion changes", () => {
   const { admits, clock } = door({ losesIssuers: true });
   assert.deepEqual([admits('client', 'bad'), admits('client', 'good')], [false, false]);
   assert.ok(admits('client', 'good', { objection: '' }));
@@ -114,7 +114,7 @@ test("a mended chain counts after a minute, or at once if OpenSSL's opinion chan
   assert.ok(admits('client', 'good'));
 });
 
-test('strangers lose a limited amount, and lock out neither known authorities nor usual chains', () => {
+test('strangers lose a limited amount, and lock out neither known CAs nor usual chains', () => {
   const { admits, lost, clock } = door({ losesIssuers: true });
   assert.ok(admits('early', 'good'));
   const large = 'x'.repeat(50_000);

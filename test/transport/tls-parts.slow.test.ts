@@ -83,7 +83,7 @@ test('files are loaded when they change and once more a little later, also if th
   assert.deepEqual(looks(), [4, 4]);
 });
 
-test('an authority counts also if a space follows the first line of its certificate', (t) => {
+test('a CA counts also if a space follows the first line of its certificate', (t) => {
   if (!requireOpenssl(t)) return;
   const [first, second] = [TestCa.create(t), TestCa.create(t)];
   const text = readFileSync(first.caFile, 'utf8').replace('-----\n', '----- \n');
@@ -91,7 +91,7 @@ test('an authority counts also if a space follows the first line of its certific
   assert.equal(readCaPool(first.caFile).forHandshakes.length, 2);
 });
 
-test('an authority without its issuer is trusted only while it is valid, also for a known server', async (t) => {
+test('a CA without its issuer is trusted only while it is valid, also for a known server', async (t) => {
   if (!requireOpenssl(t)) return;
   const [department] = TestCa.create(t).createIntermediate(t, 'department');
   const port = await serve(t, department.issue('member', { endsInHours: 48 }));
@@ -124,7 +124,7 @@ test('a damaged revocation list is refused, never half read', (t) => {
   }
 });
 
-test('an authority that has revoked nobody has an empty list', (t) => {
+test('a CA that has revoked nobody has an empty list', (t) => {
   if (!requireOpenssl(t)) return;
   const authority = TestCa.create(t);
   assert.equal(readRevocationList(authority.revocationList('PEM')).size, 0);
@@ -254,7 +254,7 @@ test('an outgoing connection shows the client certificate, and trusts only what 
   const trusting = new TlsConnector({ ...PLAIN, ...own, isSelfSigned: true }, DEPENDENCIES);
   await dial(t, foreign, trusting, 'localhost');
 
-  // A renewed authority counts from the next connection on.
+  // A renewed CA counts from the next connection on.
   writeFileSync(authority.caFile, readFileSync(stranger.caFile));
   await dial(t, foreign, connector, 'localhost');
 });

@@ -34,7 +34,7 @@ import { exchange, PLAIN, start } from './tls-server.js';
 
 const VERSIONS = ['TLSv1.2', 'TLSv1.3'] as const;
 
-/** A leaf, one intermediate authority and a root. */
+/** A leaf, one intermediate CA and a root. */
 function form(name: string, change: (plan: Plan) => void = () => {}): Form {
   const plan = planOf(name, 1);
   change(plan);
@@ -115,7 +115,7 @@ test('both ports of a member and etcdctl refuse unsound chains, also after a sou
 });
 
 for (const maxVersion of VERSIONS) {
-  test(`${maxVersion}: no session outlasts a refusal or its authority`, async (t) => {
+  test(`${maxVersion}: no session outlasts a refusal or its CA`, async (t) => {
     const { tls, write } = filesOf(t);
     const { port } = await start(t, tls, {}, { endpoint: 'peer' });
     /** Writes before the handshake is over, so the text arrives together with its end. */
@@ -193,7 +193,7 @@ test('a name that OpenSSL cannot read does not hide the address of a peer', asyn
   assert.match((await server.line()).error, /valid for 127.0.0.2, not 127.0.0.1/);
 });
 
-test('the log tells why a trusted authority does not count', async (t) => {
+test('the log tells why a trusted CA does not count', async (t) => {
   const old = form('old', ({ root }) => set(Id.names, sequence(uri(':a')))(root));
   const { server, port } = await start(t, filesOf(t, old.trusted).tls);
   await assert.rejects(exchange(t, port, showing(old)));

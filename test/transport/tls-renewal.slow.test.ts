@@ -22,7 +22,7 @@ import {
   trusting,
 } from './tls-server.js';
 
-test('renewed certificates, keys and authorities are taken up; open connections stay', async (t) => {
+test('renewed certificates, keys and CAs are taken up; open connections stay', async (t) => {
   if (!requireOpenssl(t)) return;
   const dir = temporaryDirectory(t);
   const place = (name: string): string => join(dir, name);
@@ -42,7 +42,7 @@ test('renewed certificates, keys and authorities are taken up; open connections 
   const latter = TestCa.create(t, 'latter');
   install(latter);
   assert.equal(await exchange(t, port, trusting(latter, latter.issue('client'))), 'hello');
-  // Whom only the former authority knows is a stranger now.
+  // Whom only the former CA knows is a stranger now.
   const stranger = { ...pair(former.issue('client')), ca: trusting(latter).ca };
   await assert.rejects(exchange(t, port, stranger));
   assert.equal(await echo(held), 'hello');
@@ -101,7 +101,7 @@ test('a damaged file does not hold up the renewal of the others', async (t) => {
   );
 });
 
-test('a member shows others its renewed certificate, also if the file of authorities is gone', async (t) => {
+test('a member shows others its renewed certificate, also if the file of CAs is gone', async (t) => {
   if (!requireOpenssl(t)) return;
   const authority = TestCa.create(t);
   const { port } = await start(t, { ...serverOptions(authority), trustedCaFile: authority.caFile });

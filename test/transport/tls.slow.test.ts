@@ -104,7 +104,7 @@ test('a log line for each of those turned away would be a weapon: there are few'
   ]);
 });
 
-test('a file of authorities alone demands certificates', async (t) => {
+test('a file of CAs alone demands certificates', async (t) => {
   if (!requireOpenssl(t)) return;
   const { server, authority, client, port } = await setUp(t);
   const ca = client.ca;
@@ -157,7 +157,7 @@ for (const form of ['PEM', 'DER'] as const) {
   });
 }
 
-test('a revoked authority takes those for which it vouches with it', async (t) => {
+test('a revoked CA takes those for which it vouches with it', async (t) => {
   if (!requireOpenssl(t)) return;
   const root = TestCa.create(t);
   const [department, files] = root.createIntermediate(t, 'department');
@@ -175,7 +175,7 @@ test('a revoked authority takes those for which it vouches with it', async (t) =
   assert.match((await server.line()).error, /^transport: certificate serial [0-9a-f]+ revoked$/);
 });
 
-test('an authority is trusted without the one that vouches for it', async (t) => {
+test('a CA is trusted without the one that vouches for it', async (t) => {
   if (!requireOpenssl(t)) return;
   const root = TestCa.create(t);
   const [department] = root.createIntermediate(t, 'department');
@@ -187,7 +187,7 @@ test('an authority is trusted without the one that vouches for it', async (t) =>
   assert.match((await server.line()).error, /certificate signed by unknown authority$/);
 });
 
-test('an authority counts also if the one that has issued its certificate has expired', async (t) => {
+test('a CA counts also if the one that has issued its certificate has expired', async (t) => {
   if (!requireOpenssl(t)) return;
   const root = TestCa.create(t);
   const [old] = root.createIntermediate(t, 'old', { endsInHours: -1 });
@@ -200,7 +200,7 @@ test('an authority counts also if the one that has issued its certificate has ex
   await assert.rejects(exchange(t, port, { ...pair(old.issue('late')), ca }));
 });
 
-test('an authority that has expired, or that is for servers only, vouches for no client', async (t) => {
+test('a CA that has expired, or that is for servers only, vouches for no client', async (t) => {
   if (!requireOpenssl(t)) return;
   const root = TestCa.create(t);
   const { ca } = trusting(root);

@@ -5,7 +5,7 @@ import { freePorts } from '../support/ports.js';
 import { requireProgram } from '../support/programs.js';
 import { directoryUrl, untilReady, untilState } from './pair.js';
 
-test('the page says when a member runs alone', async (t) => {
+test('the web UI says when a member runs alone', async (t) => {
   const chromium = requireProgram(t, 'chromium');
   if (chromium === undefined) return;
   const url = directoryUrl(t);

@@ -75,7 +75,7 @@ export class ClusterMember {
     await this.member.start();
   }
 
-  /** A name of this life of the process. */
+  /** A name of this run of the process. */
   get life(): string {
     return `${this.name}#${this.starts}`;
   }

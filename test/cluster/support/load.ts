@@ -34,7 +34,7 @@ const OPEN_OUTCOMES: ReadonlySet<number> = new Set([1, 2, 4, 8, 13, 14]);
 /** Whom clients ask. */
 export interface LoadTarget {
   readonly client: Pick<EtcdClient, 'call'>;
-  /** Names one life of the member's process. */
+  /** Names one run of the member's process. */
   readonly life: string;
 }
 

@@ -46,7 +46,7 @@ export interface Answer {
 /** A request with what its client knows of its outcome. Times are of one monotonic clock. */
 export interface Operation {
   readonly client: string;
-  /** Names one life of a member's process: within it, serializable reads never go back. */
+  /** Names one run of a member's process: within it, serializable reads never go back. */
   readonly life: string;
   readonly request: Request;
   readonly calledAtMs: number;

@@ -11,7 +11,7 @@ import { FIRST_REVISION, type Revisions } from './revisions.js';
  * - compares held (or did not) in the state right before, reads show the state of their revision;
  * - what was called after something else had returned happened at no lower revision, a write at a
  *   higher one;
- * - serializable reads of one life of a member never go back.
+ * - serializable reads of one run of a member never go back.
  *
  * With these, the order of the revisions is a linearization of everything, over all keys at once.
  * Keys that are `checkedElsewhere` have another writer.

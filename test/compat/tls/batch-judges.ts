@@ -20,7 +20,7 @@ export async function askPrograms(
   try {
     const trusted = [OWN, ...forms].map((form) => form.trusted).join('');
     const { certFile, keyFile, caFile } = writeForm(cleanup, { ...OWN, trusted });
-    // Among the system's authorities Go skips an unreadable one; with a flag, etcd would not start.
+    // Among the system's CAs Go skips an unreadable one; with a flag, etcd would not start.
     const environment = { SSL_CERT_FILE: caFile, SSL_CERT_DIR: temporaryDirectory(cleanup) };
     const [port = 0] = await freePorts(1);
     const url = `https://127.0.0.1:${port}`;

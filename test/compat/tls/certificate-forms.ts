@@ -328,7 +328,7 @@ export function formOf(title: string, { leaf, sent, trusted }: Plan): Form {
   return { title, cert: textOf([leaf, ...sent]), key, trusted: textOf(trusted) };
 }
 
-/** With these, etcd does not start if the certificate is in its file of authorities. */
+/** With these, etcd does not start if the certificate is in its file of CAs. */
 const UNREADABLE = /malformed|repeated|critical key identifier|brainpool/;
 
 export function randomForm(dice: Dice, name: string, hasNewGo: boolean): Form {

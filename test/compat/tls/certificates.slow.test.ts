@@ -15,7 +15,7 @@ import { type Form, formOf, planOf, randomForm } from './certificate-forms.js';
 import { answers, type Oracle, requireOracle, speaksTo } from './judges.js';
 
 const ROUNDS = sized({ quick: 1, full: 1, long: 15 });
-/** The forms of a round share one file of authorities. */
+/** The forms of a round share one file of CAs. */
 const FORMS_PER_ROUND = sized({ quick: 50, full: 100 });
 const OWN = formOf('own', planOf('own'));
 

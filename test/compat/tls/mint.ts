@@ -1,4 +1,4 @@
-/** Writes certificates byte by byte, also those that no authority's program would issue. */
+/** Writes certificates byte by byte, also those that no CA's program would issue. */
 import { constants, generateKeyPairSync, type KeyObject, sign } from 'node:crypto';
 
 export function der(tag: number, ...parts: readonly (Buffer | string)[]): Buffer {

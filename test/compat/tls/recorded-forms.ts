@@ -33,7 +33,7 @@ export interface Batch {
   readonly server: string;
 }
 
-/** The forms of a batch share one file of authorities. */
+/** The forms of a batch share one file of CAs. */
 const FORMS_PER_BATCH = 100;
 /** Instead of a level of the chain: a certificate that is sent, but not needed. */
 const SPARE = -1;

@@ -46,7 +46,7 @@ export interface Answer {
 
 export interface ClientOptions {
   readonly url: string;
-  /** The authority of the server's certificate, as PEM. */
+  /** The CA of the server's certificate, as PEM. */
   readonly authority: Buffer;
   readonly token: string;
 }

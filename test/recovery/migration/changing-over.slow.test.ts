@@ -107,7 +107,7 @@ for (const { name, program, skip } of etcdReleases()) {
           etcd = await directory.startEtcd();
           assert.deepEqual(await holdingsOf(etcd.clientAddress), heldLater, `kill ${kill}`);
         }
-        // It cuts the log behind this member's backend.
+        // It truncates the WAL behind this member's backend.
         await writeAgain(etcd, 2 * SNAPSHOT_COUNT);
         const heldLast = await holdingsAfter(etcd);
         assert.deepEqual(await holdingsAfter(await directory.startOwn()), heldLast);

@@ -221,7 +221,9 @@ for (const { name, program, skip } of etcdReleases()) {
       await cluster.check();
     });
 
-    it('take over from a cluster that has cut its log', { skip: UNLESS_FULL }, async (test) => {
+    it('take over from a cluster that has truncated its WAL', {
+      skip: UNLESS_FULL,
+    }, async (test) => {
       if (program === undefined) return;
       const version = etcdVersion(program).split('.', 2).join('.');
       if (!WITHIN_REACH.includes(version)) {

@@ -20,7 +20,7 @@ const SEGMENT_BYTES = 64 * 1024 * 1024;
 const LARGE_BYTES = 2_000_000;
 
 describe('etcd and this member in turns', { skip }, () => {
-  it('etcd has cut the log behind this member’s backend and removed what lay before', {
+  it('etcd has truncated the WAL behind this member’s backend and removed what lay before', {
     skip: UNLESS_FULL,
   }, async (test) => {
     const dataDirectory = join(temporaryDirectory(test), 'data');
@@ -125,7 +125,7 @@ async function put(test: TestContext, member: Member, key: string, value: string
   await member.kill();
 }
 
-/** Writes so much that the log goes on in another segment, and is cut there. */
+/** Writes so much that the WAL goes on in another segment, and is truncated there. */
 async function fillSegment(test: TestContext, member: Member): Promise<void> {
   const client = clientOf(test, member.clientAddress);
   const value = 'x'.repeat(LARGE_BYTES);

@@ -70,7 +70,7 @@ test('the database of an etcd is refused after a take-over, but a copy is restor
   assert.ok(await isMarker(databaseIn(target), nodeDisk));
 });
 
-test('when the log is cut, the marker takes the place of that database', async (t) => {
+test('when the WAL is truncated, the marker takes the place of that database', async (t) => {
   const dataDir = newPath(t);
   unpackRecorded('3.7.1', dataDir);
   const path = databaseIn(dataDir);

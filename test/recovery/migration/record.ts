@@ -3,7 +3,7 @@
  *
  *     node dist/test/recovery/migration/record.js <path of an etcd>
  *
- * It is killed after its last answers, and has been restarted once, compacted, and cut its log.
+ * It is killed after its last answers, and has been restarted once, compacted, and truncated its WAL.
  */
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

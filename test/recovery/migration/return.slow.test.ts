@@ -22,7 +22,7 @@ import {
   TIMEOUT_MS,
 } from './support.js';
 
-/** Enough for the log to be cut. */
+/** Enough for the WAL to be truncated. */
 const LOAD = { calls: 500, largePerMille: 10 };
 const flags = ['--snapshot-count=200', '--max-request-bytes=3000000'];
 

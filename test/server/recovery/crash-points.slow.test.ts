@@ -19,7 +19,7 @@ const SNAPSHOT_INDEX = 30;
 const LAST_INDEX = 40;
 /** What is applied stays in memory: the log alone has it at the next start. */
 const LAGGING = { backendBatchIntervalMs: 3_600_000, backendBatchLimit: 1_000_000 };
-/** The log is cut at every chance, and the backend holds what was before. */
+/** The WAL is truncated at every chance, and the backend holds what was before. */
 const CUTTING = { snapshotCount: 4, snapshotCatchupEntries: 2 };
 
 /** The revision and the hash of all records. */
@@ -73,7 +73,7 @@ describe('a member that ends between any two writes', () => {
     return recorded.all;
   }
 
-  /** The second life, on a directory that a crash left, and the opening of what the next one leaves. */
+  /** The second run, on a directory that a crash left, and the opening of what the next one leaves. */
   async function goOn(dataDir: string, moment: Moment, options: FollowerOptions): Promise<void> {
     const third: Leader = { term: 4, log };
     // In a long run, the second end comes between any two writes, too.

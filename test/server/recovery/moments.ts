@@ -3,7 +3,7 @@ import { copyLiveDirectory } from '../../durability/support/data-directory.js';
 import { ObservedDisk } from '../../storage/support/observed-disk.js';
 import { Follower, type FollowerOptions } from './follower.js';
 
-/** What there is of a member at one moment of its life. */
+/** What there is of a member at one moment of its run. */
 export interface Moment {
   /** What it was about to do. */
   readonly operation: string;
@@ -15,7 +15,7 @@ export interface Moment {
   readonly confirmed: Follower['confirmed'];
 }
 
-/** A member's life, with copies of its directory from before each operation. */
+/** A member's run, with copies of its directory from before each operation. */
 export class Moments {
   readonly all: Moment[] = [];
   readonly #dataDir: string;

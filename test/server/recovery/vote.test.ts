@@ -7,7 +7,7 @@ import { createWal, nodeDisk } from '../../../src/storage/wal/index.js';
 import { makeTemporaryDirectory, removeDirectory } from '../../support/directories.js';
 import { closeMember, memberDependencies, memberOptions } from '../snapshots/support.js';
 
-test('a founding member that comes late, votes and ends before it hears of any entry keeps its vote', async (context) => {
+test('an initial member that comes late, votes and ends before it hears of any entry keeps its vote', async (context) => {
   const dir = makeTemporaryDirectory();
   context.after(() => removeDirectory(dir));
   const dependencies = memberDependencies();

@@ -1,4 +1,4 @@
-/** How the log is cut where members lag, join, or are sent the whole state. */
+/** How the Raft log is truncated where members lag, join, or are sent the whole state. */
 import assert from 'node:assert/strict';
 import { mkdirSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -102,7 +102,7 @@ describe('applied entries', () => {
   });
 });
 
-describe('a cut of the log', () => {
+describe('a truncation of the Raft log', () => {
   it('keeps what members that lag a little need', async (test) => {
     const { storage, truncator, files } = await createTruncator(test, 300);
     truncator.truncateIfDue(100, conf(1n));

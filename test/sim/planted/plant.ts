@@ -7,7 +7,7 @@ export type Plant = () => () => void;
 /** A bug that simulations have to find. */
 export interface PlantedBug {
   readonly plant: Plant;
-  /** In which lives it shows soon: those in which what it breaks matters. */
+  /** In which runs it shows soon: those in which what it breaks matters. */
   readonly bias: Bias;
 }
 

@@ -55,16 +55,16 @@ export class SimBucket {
     return this.#written.some(({ kind }) => kind === 'full');
   }
 
-  /** Whether there is a base, and nothing up to this entry was ever saved in a segment. */
+  /** Whether there is a full backup, and nothing up to this entry was ever saved in a segment. */
   beginsAfter(index: number): boolean {
     return this.hasFullBackup && this.#written.every(({ first }) => first > index);
   }
 
-  /** The keys of the ledger that were ever in a base, or in segments that follow one without a gap. */
+  /** The keys of the ledger that were ever in a full backup, or in segments that follow one without a gap. */
   savedKeys(): Set<string> {
     const saved = new Set<string>();
     const ends = new Map<string, number>();
-    // A segment can begin before the base that it continues, but it ends after it.
+    // A segment can begin before the full backup that it continues, but it ends after it.
     for (const piece of this.#written.toSorted((a, b) => a.index - b.index)) {
       const timeline = `${piece.cluster}/${piece.timeline}`;
       if (piece.kind === 'segment' && piece.first > (ends.get(timeline) ?? -1) + 1) continue;
@@ -74,7 +74,7 @@ export class SimBucket {
     return saved;
   }
 
-  /** Zeroes the newest base or segment. */
+  /** Zeroes the newest full backup or segment. */
   damageNewest(kind: Piece['kind']): void {
     const newest = this.#written.findLast((piece) => piece.kind === kind);
     if (newest !== undefined) this.#files.set(newest.name, Buffer.alloc(newest.sizeBytes));
@@ -136,7 +136,7 @@ export class SimBucket {
     const piece = parsePiece(name);
     if (piece === undefined) return;
     const text = (piece.kind === 'full' ? bytes : gunzipSync(bytes)).toString('latin1');
-    // Members can begin histories at the same moment. Only the last one counts, and all go on there.
+    // Members can begin timelines at the same moment. Only the last one counts, and all go on there.
     const isAbandoned = this.#written.some(({ timeline }) => timeline > piece.timeline);
     this.#written.push({ ...piece, keys: isAbandoned ? [] : (text.match(LEDGER_KEYS) ?? []) });
   }

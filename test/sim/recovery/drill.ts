@@ -1,4 +1,4 @@
-/** The end of a life with features: what `/readyz` says must be true. */
+/** The end of a run with features: what `/readyz` says must be true. */
 import assert from 'node:assert/strict';
 import type { SimMachine } from '../member.js';
 import type { Simulation } from '../simulation.js';
@@ -6,7 +6,7 @@ import { Promotion, Restore } from './commands.js';
 import type { Ledger } from './ledger.js';
 
 const RETRY_MS = 250;
-/** Until a standby has read what is saved, also of a new history. */
+/** Until a standby has read what is saved, also of a new timeline. */
 const FOLLOW_MS = 15_000;
 
 /** Resolves when all members are ready, and one says that the backup has every write. */

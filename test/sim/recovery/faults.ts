@@ -17,7 +17,7 @@ const SAVED_MS = 4000;
 
 type Strike = (machine: SimMachine, simulation: Simulation, dice: Dice) => void;
 
-/** Only some lives have these, so their weight among the others is 0. */
+/** Only some runs have these, so their weight among the others is 0. */
 const special = (strike: Fault['strike']): Fault => ({ weight: 0, strike });
 
 /** The next fault comes during the recovery, or after it. */
@@ -198,7 +198,7 @@ const DISASTERS: Weights = {
   'a recovery loses its disk': 10,
 };
 
-/** The faults that a life has for its features, beside the usual ones. */
+/** The faults that a run has for its features, beside the usual ones. */
 export function recoveryWeights(simulation: Simulation): Weights {
   return {
     ...(simulation.scenario.hasDisasters && DISASTERS),

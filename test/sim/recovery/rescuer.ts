@@ -25,7 +25,7 @@ class Overtaken extends Error {}
  * - If half of the machines are lost or cannot repair themselves, and no quorum answers, he forces the best survivor.
  * - Without a survivor, he salvages a damaged member, promotes the standbys or restores the backup.
  *
- * He does the last two once for each disaster, so a recovery that does not work fails the life.
+ * He does the last two once for each disaster, so a recovery that does not work fails the run.
  */
 export class Rescuer {
   failure: unknown;

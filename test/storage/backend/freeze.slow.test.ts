@@ -177,7 +177,7 @@ describe('a frozen state', () => {
     assert.equal(backend.openViewCount, 0);
   });
 
-  it('may be taken several times at once, and in each life of a store', async (test) => {
+  it('may be taken several times at once, and in each run of a store', async (test) => {
     const path = join(temporaryDirectory(test), 'backend');
     for (let life = 0; life < 3; life++) {
       const room = new RoomyDisk();

@@ -88,7 +88,7 @@ async function closeDamaged(backend: Backend, path: string): Promise<void> {
 }
 
 describe('visiting all records of a bucket', () => {
-  it('shows what a scan shows, whatever was put and deleted in earlier lives', async (test) => {
+  it('shows what a scan shows, whatever was put and deleted in earlier runs', async (test) => {
     const operation = fc.record({
       bucket: fc.constantFrom(...BUCKET_NAMES),
       key: fc.uint8Array({ minLength: 1, maxLength: 100 }),

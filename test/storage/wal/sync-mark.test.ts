@@ -44,7 +44,7 @@ async function logOf(count: number) {
   return { ...dependencies, wal, vote, put };
 }
 
-test('a closed log that is cut, or zeroed from any byte on, is refused and stays as it is', async () => {
+test('a closed WAL that is truncated, or zeroed from any byte on, is refused and stays as it is', async () => {
   const { disk, wal } = await logOf(2);
   await wal.close();
   const whole = Buffer.from(disk.content(FIRST));

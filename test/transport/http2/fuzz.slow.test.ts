@@ -60,7 +60,7 @@ async function serve(context: TestContext) {
 
 const sessions = readSessions();
 
-/** The bytes of one client's life. */
+/** The bytes of one client's run. */
 function bytesOf(dice: Dice): Buffer {
   if (dice.once(2)) return mutated(dice, [preface(dice), ...changedSession(dice, sessions)]);
   const settings = dice.once(30) ? [] : [frame(FrameType.settings, 0, 0, randomSettings(dice))];
@@ -181,7 +181,7 @@ describe('random and changed frames', () => {
     const heldAfter = async (count: number): Promise<Census> => {
       const clients = async (): Promise<void> => {
         while (lives < count) {
-          // Each life has a seed of its own, so that what happens beside it does not change it.
+          // Each run has a seed of its own, so that what happens beside it does not change it.
           await live(port, new Dice(seed + lives++));
           if (lives % 100 === 0) settle(witness);
         }
