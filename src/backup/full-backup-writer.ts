@@ -144,8 +144,15 @@ export class FullBackupWriter {
         known.full?.index === index ? known.full.unixMs + 1 : 0,
       );
       const piece = namedPiece({
-        ...{ kind: 'full', cluster: source.cluster, timeline, directory: index, first: index },
-        ...{ index, revision, unixMs, sizeBytes: image.sizeBytes + DIGEST_BYTES },
+        kind: 'full',
+        cluster: source.cluster,
+        timeline,
+        directory: index,
+        first: index,
+        index,
+        revision,
+        unixMs,
+        sizeBytes: image.sizeBytes + DIGEST_BYTES,
       });
       await storage.write(piece.name, this.#fileOf(image), piece.sizeBytes);
       this.writtenBytes += piece.sizeBytes;

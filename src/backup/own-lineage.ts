@@ -1,8 +1,14 @@
 import type { Clock } from '../base/clock.js';
 import { errorText } from '../base/errors.js';
 import type { Logger } from '../base/logger.js';
-import { listFullBackups } from './catalog.js';
-import type { KnownPieces, Ownership } from './known-pieces.js';
+import { listFullBackups, listPieces } from './catalog.js';
+import { DamageError, WrongKeyError } from './errors.js';
+import {
+  COMPARED_SEGMENTS,
+  identifiesTimeline,
+  type KnownPieces,
+  type Ownership,
+} from './known-pieces.js';
 import {
   ANY_LINEAGE,
   EMPTY_REVISION,
@@ -13,8 +19,8 @@ import {
   writeLineage,
 } from './lineage.js';
 import { timeName } from './pieces.js';
-import { findSharedTimeline } from './shared-timeline.js';
-import type { BackupSource, Provenance } from './source.js';
+import { readSegment } from './segment.js';
+import { type BackupSource, entryAt, type Provenance } from './source.js';
 import type { BackupStorage } from './storage/storage.js';
 
 export interface OwnLineageDependencies {
@@ -69,7 +75,7 @@ export class OwnLineage {
     await this.#enter(timeline, await this.#read(timeline));
   }
 
-  /** The line for a new timeline of this name. */
+  /** Chooses the lineage for a new timeline of this name. */
   async choose(name: string, ownership: Ownership): Promise<Lineage> {
     const { storage, source, known, clock } = this.#dependencies;
     const saved = new Map<string, Lineage>();
@@ -181,4 +187,65 @@ export class OwnLineage {
       logger.warn("cannot note which backup is this member's", { error: errorText(error) });
     });
   }
+}
+
+interface SharedTimelineDependencies {
+  readonly storage: BackupStorage;
+  readonly source: Pick<BackupSource, 'cluster' | 'position' | 'entries'>;
+  readonly clock: Pick<Clock, 'setImmediate'>;
+}
+
+/**
+ * The last of these timelines that shares a request with the member's log, even if they diverge
+ * later.
+ * @throws the storage's error: a timeline that cannot be read now may still be the member's
+ */
+async function findSharedTimeline(
+  timelines: readonly string[],
+  dependencies: SharedTimelineDependencies,
+): Promise<string | undefined> {
+  if (timelines.length === 0) return undefined;
+  const firstIndex = await findFirstIndex(dependencies.source);
+  for (const timeline of timelines.toReversed()) {
+    if (await sharesRequest(timeline, firstIndex, dependencies)) return timeline;
+  }
+  return undefined;
+}
+
+/** Where the member's log begins, including the part that is only on its disk. */
+async function findFirstIndex(source: SharedTimelineDependencies['source']): Promise<number> {
+  let [low, high] = [1, source.position.index + 1];
+  while (low < high) {
+    const middle = Math.floor((low + high) / 2);
+    if ((await entryAt(source, middle)) === undefined) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
+/**
+ * Two logs that have the same request also have the same entries before it. So it is enough to
+ * compare the first request that both have.
+ */
+async function sharesRequest(
+  timeline: string,
+  firstIndex: number,
+  { storage, source, clock }: SharedTimelineDependencies,
+): Promise<boolean> {
+  let compared = 0;
+  for await (const piece of listPieces(storage, clock, `${source.cluster}/${timeline}`)) {
+    if (piece.kind === 'full' || piece.index < firstIndex) continue;
+    if (piece.first > source.position.index || ++compared > COMPARED_SEGMENTS) break;
+    const segment = await readSegment(storage, piece).catch((error: unknown) => {
+      if (!(error instanceof DamageError || error instanceof WrongKeyError)) throw error;
+    });
+    const saved = segment?.entries.find(
+      (entry) => entry.index >= firstIndex && identifiesTimeline(entry),
+    );
+    const own = saved && (await entryAt(source, saved.index));
+    if (saved !== undefined && own !== undefined) {
+      return own.term === saved.term && Buffer.compare(own.data, saved.data) === 0;
+    }
+  }
+  return false;
 }

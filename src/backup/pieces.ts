@@ -14,7 +14,7 @@
  * the same indexes and revisions then occur again with other content. Its directories keep the lists of
  * files short; each starts with a full backup. Sorted by name, a full backup comes after the segments of its
  * directory, so a listing of all files after the last segment also contains a new full backup. Restores do
- * not need hashes (`hash-record.ts`). For lines, see `lineage.ts`.
+ * not need hashes (`hash-record.ts`). For lineages, see `lineage.ts`.
  */
 
 /** Smaller differences between clocks are ignored. */

@@ -115,8 +115,15 @@ export class SegmentWriter {
     const file = await encodeSegment(segment, { cluster, timeline });
     const sizeBytes = file.reduce((sum, block) => sum + block.length, 0);
     const piece = namedPiece({
-      ...{ kind: 'segment', cluster, timeline, directory },
-      ...{ first, index, revision, unixMs, sizeBytes },
+      kind: 'segment',
+      cluster,
+      timeline,
+      directory,
+      first,
+      index,
+      revision,
+      unixMs,
+      sizeBytes,
     });
     await storage.write(piece.name, file, sizeBytes);
     this.writtenBytes += sizeBytes;
@@ -149,7 +156,8 @@ export class SegmentWriter {
     if (!source.isAlone && clock.nowMs() - this.#leftSinceMs < OTHERS_SAVE_MS) return false;
     const position = { ...source.position, unixMs: clock.unixMs() };
     logger.warn('the backup has a gap: the log no longer has what was to be saved next', {
-      ...{ 'first-index': firstIndex, 'last-index': position.index },
+      'first-index': firstIndex,
+      'last-index': position.index,
       behind: `${Math.round(recorder.unsavedMs / 1000)}s`,
     });
     this.#lostFrom ??= firstIndex;

@@ -110,7 +110,9 @@ export class TimelineFinder {
       logger.warn(
         'what follows the end of the backup is no longer in the log, so a new backup begins',
         {
-          ...{ url, 'last-saved-index': last.index, 'first-index': first },
+          url,
+          'last-saved-index': last.index,
+          'first-index': first,
           advice: 'if another cluster uses this URL, too, give each one of its own',
         },
       );

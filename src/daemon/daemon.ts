@@ -120,7 +120,7 @@ function openLog(config: Config, reporter: UserReporter): DaemonLogger {
 /** The process ends only when both logs are completely written. */
 function closingBoth(logger: DaemonLogger, audit: Destination): DaemonLogger {
   const close = async (): Promise<void> => {
-    // In this order, so that a failure of its last lines is still told.
+    // Close the audit log first, so that a failure of its last lines is still logged.
     await audit.close();
     await logger.close();
   };

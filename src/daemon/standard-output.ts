@@ -57,7 +57,7 @@ let isWriting = false;
 
 /**
  * Writes to stdout, but never makes the program wait: what comes while the reader is behind is dropped. For programs
- * that have more important things to do than to tell of them.
+ * that have more important things to do than to report them.
  */
 export function writeOrDrop(text: Uint8Array | string): void {
   if (isWriting) return;

@@ -175,7 +175,9 @@ export class ClusterQueries {
    */
   async replaceMember(url: string, request: ReplacementRequest): Promise<ListedMember[]> {
     const answer = await this.exchange(url, {
-      ...{ method: 'POST', path: '/kvorum/replace-member', timeoutMs: REPLACEMENT_TIMEOUT_MS },
+      method: 'POST',
+      path: '/kvorum/replace-member',
+      timeoutMs: REPLACEMENT_TIMEOUT_MS,
       body: encodeReplacementRequest(request),
     });
     if (answer.status === 404) throw new PeerRequestError('it does not know --auto-replace', 404);
@@ -186,7 +188,9 @@ export class ClusterQueries {
   async resize([url = '', ...others]: readonly string[], request: ResizeRequest): Promise<void> {
     try {
       const answer = await this.exchange(url, {
-        ...{ method: 'POST', path: '/kvorum/resize', body: encodeResizeRequest(request) },
+        method: 'POST',
+        path: '/kvorum/resize',
+        body: encodeResizeRequest(request),
         ...(request.removes && { timeoutMs: REPLACEMENT_TIMEOUT_MS }),
       });
       if (answer.status === 404) throw new PeerRequestError('it does not know --cluster-size', 404);

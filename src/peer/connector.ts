@@ -74,7 +74,9 @@ export class NodePeerConnector implements PeerConnector {
   #targetOf({ socketPath, host, port }: PeerUrl) {
     if (socketPath !== undefined) return { socketPath };
     const target = {
-      ...{ host, port, lookup: this.#names.lookup },
+      host,
+      port,
+      lookup: this.#names.lookup,
       autoSelectFamilyAttemptTimeout: ATTEMPT_TIMEOUT_MS,
     };
     const localAddress = this.#localAddress;

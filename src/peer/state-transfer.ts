@@ -120,7 +120,9 @@ export async function fetchState(
     }
   }
   const offer = {
-    ...{ transfer, index: count('index'), term: count('term') },
+    transfer,
+    index: count('index'),
+    term: count('term'),
     confState: Buffer.from(text('confState')),
     v2Store: Buffer.from(text('v2Store'), 'base64'),
   };

@@ -28,7 +28,7 @@ export interface Start extends MemberDataDependencies {
   readonly snapshotter: Snapshotter;
   readonly staging: StagingDirectory;
   readonly queries: ClusterQueries;
-  /** Ends with the start, or when the member is told to stop. */
+  /** Closes when the start ends, or the member is stopped. */
   readonly scope: Scope;
   readonly startedMs: number;
   readonly startedUnixMs: number;
@@ -58,7 +58,13 @@ export function beginStart(options: ServerOptions, dependencies: MemberDataDepen
   if (repairs?.signal.aborted) scope.close();
   return {
     ...dependencies,
-    ...{ options, layout, disk, metrics, snapshotter, queries, scope },
+    options,
+    layout,
+    disk,
+    metrics,
+    snapshotter,
+    queries,
+    scope,
     flags: {
       name: options.name,
       initialNames: options.initialMembers.map(({ name }) => name).sort(),

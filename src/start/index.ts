@@ -28,7 +28,7 @@
  * members may bootstrap (`bootstrap-gate.ts`).
  *
  * `open-member.ts` runs the steps: `inspect.ts` (the data directory), `survey.ts` and
- * `cluster-search.ts` (peers, backup and witness), `plan.ts`, `prepare.ts`, `open.ts`.
+ * `cluster-search.ts` (peers, backup and witness), `plan.ts`, and `prepare.ts`.
  * `guarded-server.ts` then starts the member, and `restarts.ts` repeats all of it after damage.
  */
 

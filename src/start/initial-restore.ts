@@ -170,8 +170,11 @@ export class InitialRestore implements Restorer {
       throw new BackupError(`another member has restored ${origin}, but this one ${restored}`);
     }
     logger.info('restored a backup for the first start', {
-      ...{ url: storage.url, cluster, time: new Date(unixMs).toISOString() },
-      ...{ revision, 'bump-revision': revisionBump },
+      url: storage.url,
+      cluster,
+      time: new Date(unixMs).toISOString(),
+      revision,
+      'bump-revision': revisionBump,
     });
     return restored;
   }

@@ -129,8 +129,10 @@ export class InitialSnapshot extends InitialRestore implements Restorer {
     const { file, disk, storage, hiddenStorage, clock } = this.#dependencies;
     if (typeof file !== 'string') {
       const question = {
-        ...{ parts: [storage, hiddenStorage], clock },
-        ...{ isNamed: this.#isNamedAsFile, isOptional: this.#options.isOptional },
+        parts: [storage, hiddenStorage],
+        clock,
+        isNamed: this.#isNamedAsFile,
+        isOptional: this.#options.isOptional,
       };
       return await isSingleObject(file, question).catch((error: unknown) => {
         throw this.#explain(error);

@@ -105,7 +105,9 @@ export async function findChangedAddress(
   if (flag === 'none' && (known === undefined || areSameUrls(known, advertised))) return undefined;
   const confirmation = backupConfirmationOf(newAddresses);
   return {
-    ...{ id: formatId(memberId), known: known ?? [], advertised },
+    id: formatId(memberId),
+    known: known ?? [],
+    advertised,
     flag,
     members: members.map(({ id, name }) => name || formatId(id)).sort(),
     requiredBackupConfirmation: options.newAddressesBackup === confirmation ? '' : confirmation,

@@ -68,7 +68,7 @@ export interface Plan {
   readonly isPublic?: boolean;
 }
 
-/** A start gives up after so many repairs, each of which has left a damaged store. */
+/** A start gives up when this many repairs have each left a damaged store. */
 const MAX_REPAIRS = 3;
 const FOR_LOST_DATA = ['replace', 'salvage', 'restore'] as const;
 

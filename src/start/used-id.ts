@@ -37,7 +37,7 @@ export async function checkAcknowledged(
 
 /**
  * Returns whether the member at `url` lists this identity.
- * @throws BootstrapError if it was used; another error if that member cannot tell
+ * @throws BootstrapError if it was used; another error if that member does not know
  */
 export async function refuseIfUsed(
   url: string,

@@ -1,6 +1,5 @@
 import type { Clock } from '../../base/clock.js';
 import type { Allocator } from './allocator.js';
-import { BufferScavenger } from './buffer-scavenger.js';
 import type { Heap, HeapSizes } from './heap.js';
 
 const CHECK_MS = 1000;
@@ -11,7 +10,7 @@ const CHECK_MS = 1000;
 const HEAVY_BYTES_PER_SECOND = 32 << 20;
 /** It is also heavy if the event loop rests less than this in a second: a slow or throttled processor is saturated sooner. */
 const HEAVY_IDLE_MS = 100;
-/** Memory is given back after so long without heavy load, and at most so often. */
+/** Memory is returned after this time without heavy load, and at most this often. */
 const CALM_MS = 5000;
 /** The time that V8 gets to finish a collection and free its buffers. */
 const SWEEP_MS = 1000;
@@ -124,5 +123,49 @@ export class MemoryGovernor {
   #collect(shrinks: boolean): void {
     this.#leastBufferBytes = Number.POSITIVE_INFINITY;
     this.#dependencies.heap.collect(shrinks);
+  }
+}
+
+/** A buffer must die within two such steps, and what survives counts towards V8's 64 MiB. */
+const STEP_BYTES = 16 << 20;
+/** At 100 MB of puts a second, buffers grow by 6 MB in this time. */
+const POLL_MS = 20;
+/** Polling ends after this time without a step. */
+const MAX_QUIET_MS = 1000;
+
+/**
+ * Collects the young generation when buffers have grown. V8 does so only when objects have filled it, but begins a
+ * full collection after 64 MiB of buffers, dead or not. With large values, that limit comes first.
+ */
+class BufferScavenger {
+  readonly #clock: Pick<Clock, 'nowMs' | 'setTimeout'>;
+  readonly #heap: Pick<Heap, 'sizes' | 'scavenge'>;
+  /** Since the last step. V8 frees buffers some time after it has found them dead. */
+  #leastBytes = Number.POSITIVE_INFINITY;
+  #steppedAtMs = 0;
+  #isPolling = false;
+
+  constructor(clock: Pick<Clock, 'nowMs' | 'setTimeout'>, heap: Pick<Heap, 'sizes' | 'scavenge'>) {
+    this.#clock = clock;
+    this.#heap = heap;
+  }
+
+  /** Takes the present size of all buffers. If they grow fast, it goes on to watch them by itself. */
+  notice(bufferBytes: number): void {
+    this.#leastBytes = Math.min(this.#leastBytes, bufferBytes);
+    if (bufferBytes - this.#leastBytes < STEP_BYTES) return;
+    this.#leastBytes = bufferBytes;
+    this.#steppedAtMs = this.#clock.nowMs();
+    this.#heap.scavenge();
+    if (!this.#isPolling) this.#pollLater();
+  }
+
+  #pollLater(): void {
+    this.#isPolling = this.#clock.nowMs() - this.#steppedAtMs < MAX_QUIET_MS;
+    if (!this.#isPolling) return;
+    this.#clock.setTimeout(() => {
+      this.notice(this.#heap.sizes().bufferBytes);
+      this.#pollLater();
+    }, POLL_MS);
   }
 }

@@ -47,8 +47,15 @@ export async function rehearseRestore(
   const { index, revision, unixMs } = await restoreBackup(
     storage,
     {
-      ...{ timelines, moment: {}, observer, newestRevision: 0, revisionBump: 0 },
-      ...{ dataDir, walDir: '', name: MEMBER.name, initialMembers: [MEMBER] },
+      timelines,
+      moment: {},
+      observer,
+      newestRevision: 0,
+      revisionBump: 0,
+      dataDir,
+      walDir: '',
+      name: MEMBER.name,
+      initialMembers: [MEMBER],
       initialClusterToken: MEMBER.name,
     },
     dependencies,

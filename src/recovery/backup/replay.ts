@@ -14,10 +14,15 @@ const CHECKPOINT_POLL_MS = 10;
 
 /** During a replay no client reads the state, and leases end only by log entries. */
 const OPTIONS: StateOptions = {
-  ...{ electionTicks: 10, tickMs: 100, maxLearners: Number.MAX_SAFE_INTEGER },
-  ...{ quotaBackendBytes: -1, quotaMemoryBytes: -1 },
-  ...{ backendCacheBytes: 1 << 24, tokens: { kind: 'none' } },
-  ...{ compactionBatchLimit: 1000, compactionSleepIntervalMs: 0 },
+  electionTicks: 10,
+  tickMs: 100,
+  maxLearners: Number.MAX_SAFE_INTEGER,
+  quotaBackendBytes: -1,
+  quotaMemoryBytes: -1,
+  backendCacheBytes: 1 << 24,
+  tokens: { kind: 'none' },
+  compactionBatchLimit: 1000,
+  compactionSleepIntervalMs: 0,
   watchProgressNotifyIntervalMs: 600_000,
 };
 
@@ -52,7 +57,10 @@ export class Replay {
     this.#loop = new ApplyLoop(
       { idPrefix: -1, warningApplyDurationMs: Number.POSITIVE_INFINITY },
       {
-        ...{ state, clock, logger, metrics: new MemberMetrics() },
+        state,
+        clock,
+        logger,
+        metrics: new MemberMetrics(),
         proposals: { pendingOf: () => undefined, applied: nothing },
         confChanges: new ConfChangeApplier(
           { localId: 0n },
@@ -68,7 +76,9 @@ export class Replay {
           EMPTY_CONF_STATE,
         ),
         observer: {
-          ...{ entryApplied: nothing, confChangeDecided: nothing, leaderReady: nothing },
+          entryApplied: nothing,
+          confChangeDecided: nothing,
+          leaderReady: nothing,
           spaceExceeded: nothing,
         },
       },

@@ -1,18 +1,18 @@
 import type { Backend } from '../../storage/backend/index.js';
 
-/** A log that a backend may belong to. */
+/** A WAL that a backend may belong to. */
 export interface LogExtent {
-  /** The log starts after this entry. */
+  /** The WAL starts after this entry. */
   readonly snapshotIndex: number;
   readonly lastIndex: number;
-  /** The term of an entry of the log. */
+  /** The term of an entry of the WAL. */
   readonly termOf: (index: number) => number | undefined;
 }
 
 /**
- * The backend must reach at least the start of the log, and must not be ahead of its end, because entries are
- * applied only after they are durable in the log. Otherwise a part of the data is missing, and the member
- * would show a state that never existed. Returns what is wrong with the log; undefined if both belong
+ * The backend must reach at least the start of the WAL, and must not be ahead of its end, because entries are
+ * applied only after they are durable in the WAL. Otherwise a part of the data is missing, and the member
+ * would show a state that never existed. Returns what is wrong with the WAL; undefined if both belong
  * together.
  */
 export function logMismatch(

@@ -36,12 +36,12 @@ export async function isVacant(targets: Targets, disk: Disk): Promise<boolean> {
   const remains = [UNFINISHED_MEMBER, INITIAL_RESTORE, CERTIFICATES];
   if (isForEtcd && names.includes(UNFINISHED_MEMBER)) remains.push(UNFINISHED_FOR_ETCD);
   // `member.part` shows that the operator has chosen this directory for a restore. Other files are
-  // then allowed, such as an audit log or a saved snapshot.
+  // then allowed, such as an audit WAL or a saved snapshot.
   if (names.includes(UNFINISHED_MEMBER)) {
     const ofMembers = [MEMBER_DIRECTORY, STANDBY_DIRECTORY, UNFINISHED_FOR_ETCD];
     remains.push(...names.filter((name) => !ofMembers.includes(name)));
   }
-  // The volume of the log may be mounted in this one.
+  // The volume of the WAL may be mounted in this one.
   const logName = walDir === '' ? undefined : relative(dataDir, walDir).split(sep)[0];
   if (logName !== undefined && logName !== MEMBER_DIRECTORY) remains.push(logName);
   return names.every((name) => remains.includes(name) || name.startsWith(DAMAGED_MEMBER));
@@ -78,7 +78,7 @@ async function vacatingAdvice(dataDir: string, disk: Disk): Promise<string> {
  * targets, because each may be a volume in a container whose root is read-only.
  *
  * 1. `member.part` is created in the data directory. While it exists, no member starts there.
- * 2. The command fills it, and the directory of the log if that is elsewhere.
+ * 2. The command fills it, and the directory of the WAL if that is elsewhere.
  * 3. One rename makes it `member`.
  *
  * For etcd, `member.part` stays empty, and {@link UNFINISHED_FOR_ETCD} is filled and renamed.
@@ -152,7 +152,7 @@ export class NewMember {
   }
 
   /**
-   * Returns the directory for the log.
+   * Returns the directory for the WAL.
    * @throws RestoreError if a member has been started with it meanwhile
    */
   async claimWalDirectory(): Promise<string> {
@@ -167,7 +167,7 @@ export class NewMember {
   }
 }
 
-/** What an interrupted restore may have left is not deleted: it could be another member's log. */
+/** What an interrupted restore may have left is not deleted: it could be another member's WAL. */
 async function checkWalDir(walDir: string, disk: Disk, wasInterrupted: boolean): Promise<void> {
   const names = await contentOf(walDir, disk).catch(() => undefined);
   if (names?.length === 0) return;

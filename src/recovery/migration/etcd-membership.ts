@@ -5,11 +5,11 @@ import { membersAfter } from '../../server/state/log-membership.js';
 import { type Backend, Bucket } from '../../storage/backend/index.js';
 import type { DatabaseFacts } from './etcd-database.js';
 
-/** The members according to the log, around the entry that a database has reached. */
+/** The members according to the WAL, around the entry that a database has reached. */
 export interface LoggedMembership {
-  /** The configuration at the start of the log; undefined if unknown. */
+  /** The configuration at the start of the WAL; undefined if unknown. */
   readonly start: ConfState | undefined;
-  /** The members in the snapshot file for the start of the log. */
+  /** The members in the snapshot file for the start of the WAL. */
   readonly inSnapshot: readonly Member[];
   /** The entries from there up to the database's last entry. */
   readonly applied: readonly Entry[];
@@ -17,13 +17,13 @@ export interface LoggedMembership {
   readonly later: readonly Entry[];
 }
 
-/** The members in a database cannot match its log; the message names the member. */
+/** The members in a database cannot match its WAL; the message names the member. */
 export class MembershipDamageError extends Error {
   override readonly name = 'MembershipDamageError';
 }
 
 /**
- * The members of a database, corrected for known errors of etcd. The log contains Raft's own configuration,
+ * The members of a database, corrected for known errors of etcd. The WAL contains Raft's own configuration,
  * on which votes are based.
  *
  * - Some releases of 3.5 did not store the promotion of a learner, so the cluster had one voter less after an

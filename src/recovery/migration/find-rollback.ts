@@ -8,15 +8,15 @@ import {
 } from '../../server/etcd-rollback.js';
 import { readDatabaseFacts } from './etcd-database.js';
 
-/** The log that this member continues. */
+/** The WAL that this member continues. */
 export interface CommonLog {
-  /** The log starts after this entry. */
+  /** The WAL starts after this entry. */
   readonly snapshotIndex: number;
   readonly storage: { term(index: number): number | undefined };
 }
 
 /**
- * Checks whether the log continues from etcd's database. If the database were ahead of the log, or belonged
+ * Checks whether the WAL continues from etcd's database. If the database were ahead of the WAL, or belonged
  * to another one, etcd would start nevertheless, and skip all entries up to the database's index.
  */
 export async function findEtcdRollback(

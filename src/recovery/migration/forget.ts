@@ -58,7 +58,7 @@ export async function forgetEtcd(
   return { path, sizeBytes };
 }
 
-/** The program that ran last has truncated the log, so the old data of the other one is no longer usable. */
+/** The program that ran last has truncated the WAL, so the old data of the other one is no longer usable. */
 async function refuseIfNeeded(
   path: string,
   walDirectory: string,
@@ -87,7 +87,7 @@ async function refuseIfNeeded(
   }
 }
 
-/** Whether etcd has run here since and has truncated the log. */
+/** Whether etcd has run here since and has truncated the WAL. */
 async function isBehindOwnLog(
   backendPath: string,
   walDirectory: string,

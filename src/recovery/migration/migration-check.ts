@@ -20,7 +20,7 @@ import { isDataError, refusalOf } from './take-over.js';
 export type MigrationSubject =
   /** An etcd data directory. An empty `walDir` means `member/wal` in it. */
   | { readonly dataDir: string; readonly walDir: string }
-  /** A file written by `etcdctl snapshot save`, which contains no log. */
+  /** A file written by `etcdctl snapshot save`, which contains no WAL. */
   | { readonly snapshotPath: string };
 
 /** What the first start of kvorum would find, and how much time and memory it would need. */
@@ -75,7 +75,9 @@ export async function checkMigration(
       throw new MigrationRefusedError(notEnoughSpace(room, sizeBytes));
     }
     return {
-      ...{ path, sizeBytes, ...found },
+      path,
+      sizeBytes,
+      ...found,
       clusterVersion: facts.clusterVersion,
       members: members.map(({ name, id }) => name || id.toString(16)),
       startSeconds: ((clock.nowMs() - startMs) / 1000) * START_PER_CHECK,

@@ -4,14 +4,14 @@ import { type LogContent, readLog, startingSnapshot, walExists } from '../../sto
 import { logMismatch } from '../directory/log-mismatch.js';
 import { MigrationRefusedError } from './errors.js';
 
-/** The log of a member from its last snapshot record on, or only where it begins. */
+/** The WAL of a member from its last snapshot record on, or only where it begins. */
 export type OwnLog = LogContent | { readonly beginsAfter: number };
 
 /**
- * Reads the log that continues from a member's backend. If etcd has run here since and has truncated the log,
+ * Reads the WAL that continues from a member's backend. If etcd has run here since and has truncated the WAL,
  * returns only the entry after which it begins.
  *
- * @throws MigrationRefusedError if the directory contains no log, or another one: the member may use --wal-dir
+ * @throws MigrationRefusedError if the directory contains no WAL, or another one: the member may use --wal-dir
  */
 export async function readOwnLog(
   walDirectory: string,
@@ -35,7 +35,7 @@ export async function readOwnLog(
   );
 }
 
-/** @throws MigrationRefusedError if the directory contains no log */
+/** @throws MigrationRefusedError if the directory contains no WAL */
 export async function refuseWithoutLog(walDirectory: string, disk: Disk): Promise<void> {
   if (await walExists(disk, walDirectory)) return;
   throw new MigrationRefusedError(

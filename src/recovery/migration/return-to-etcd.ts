@@ -22,7 +22,7 @@ import { parseTargetVersion, StateAtVersion } from './target-version.js';
 export interface ReturnOptions {
   /** The data directory of a kvorum member that is not running. */
   readonly dataDir: string;
-  /** The directory of the log; empty: `member/wal` in the data directory. */
+  /** The directory of the WAL; empty: `member/wal` in the data directory. */
   readonly walDir: string;
   /** The new data directory; must be empty or not exist. */
   readonly outputDir: string;
@@ -47,7 +47,7 @@ export interface Returned {
  * Writes a data directory with which etcd can start as this member, with all its data.
  *
  * 1. The backend is converted to etcd's database.
- * 2. A new log is written. It starts with a snapshot record at the database's last entry, followed by the
+ * 2. A new WAL is written. It starts with a snapshot record at the database's last entry, followed by the
  *    newer entries. It contains the member's term and vote, because the other members rely on them.
  * 3. A rename moves both to their final location. After a crash before that, no member starts
  *    there, and the next attempt begins anew ({@link NewMember}).
@@ -111,7 +111,7 @@ async function completeInstallation(
   await recoverStagedBackend(options, { staging, snapshotter, disk, clock, logger });
 }
 
-/** Reads the log, without the entries that the backend contains. */
+/** Reads the WAL, without the entries that the backend contains. */
 async function readRest(walDirectory: string, backend: Backend, disk: Disk): Promise<LogContent> {
   const { consistentIndex } = backend;
   const log = await readOwnLog(walDirectory, backend, disk);
@@ -193,7 +193,7 @@ async function writeDatabase(
   }
 }
 
-/** Writes a log that starts where the database ends. */
+/** Writes a WAL that starts where the database ends. */
 async function writeLog(
   memberDirectory: string,
   database: DatabaseSnapshot,

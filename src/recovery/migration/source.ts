@@ -44,7 +44,7 @@ export interface Source {
 
 /**
  * The database to convert: etcd's current one, or one received from a leader that etcd had not installed
- * before it ended. Undefined if the log contains everything. Throws RefusedDataError, BoltCorruptError,
+ * before it ended. Undefined if the WAL contains everything. Throws RefusedDataError, BoltCorruptError,
  * MembershipDamageError or WalError if the files are inconsistent.
  */
 export async function findSource(
@@ -80,7 +80,7 @@ export async function findSource(
   return { path, facts, ...state };
 }
 
-/** The part of a database's state that only the log contains. */
+/** The part of a database's state that only the WAL contains. */
 async function stateInLog(
   facts: DatabaseFacts,
   walDirectory: string,

@@ -41,16 +41,16 @@ export interface TakeOverDependencies extends SourceDependencies {
 export type TakeOverStep = 'data checked' | 'backend written' | 'backend in place';
 
 /**
- * Starts on the data of an etcd. Both programs use the same log format, so the log is continued, and only the
+ * Starts on the data of an etcd. Both programs use the same WAL format, so the WAL is continued, and only the
  * database is converted.
  *
- * 1. Database and log are checked. Any problem is reported before anything is written.
+ * 1. Database and WAL are checked. Any problem is reported before anything is written.
  * 2. The database is converted to a new backend next to the final location, and made durable.
  * 3. A rename moves it to its final location. After a crash before that, the directory is as etcd left it.
  *
  * etcd's files are only read and remain unchanged. So etcd can start here again and read this member's
- * changes from the log, as long as the log reaches back to etcd's database. If etcd has run again and
- * truncated the log after this member's last entry ({@link isBehindLog}), its database is converted again.
+ * changes from the WAL, as long as the WAL reaches back to etcd's database. If etcd has run again and
+ * truncated the WAL after this member's last entry ({@link isBehindLog}), its database is converted again.
  *
  * Throws DataDirectoryError with a solution; nothing has changed then.
  */
@@ -154,7 +154,7 @@ export async function hasOwnData(backendPath: string, disk: Disk): Promise<boole
 }
 
 /**
- * Whether the log no longer continues from a member's backend, which ends at `ownIndex`, because etcd has
+ * Whether the WAL no longer continues from a member's backend, which ends at `ownIndex`, because etcd has
  * truncated it.
  */
 export async function isBehindLog(

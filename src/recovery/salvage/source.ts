@@ -14,7 +14,7 @@ export interface SalvageSource extends MemberLayout {
 }
 
 /**
- * Finds the store and the log in a data directory, a standby, a member's directory of any name, or a backend.
+ * Finds the store and the WAL in a data directory, a standby, a member's directory of any name, or a backend.
  * @throws RestoreError if there is neither
  */
 export async function findRemains(
@@ -66,7 +66,7 @@ async function storesOf(
   return current.revision === 0 ? [damagedBackend] : [backendPath, damagedBackend];
 }
 
-/** The operator may have moved the log of `--wal-dir` here. */
+/** The operator may have moved the WAL of `--wal-dir` here. */
 async function dataIn(directory: string, disk: Disk): Promise<MemberLayout[]> {
   const layout = memberLayoutOf(directory);
   const inside = (await namesIn(directory, disk))

@@ -111,7 +111,10 @@ async function stage(
     throw new PeerRequestError(`its entry ${offer.index} is from another timeline`);
   }
   const incoming = new IncomingSnapshots(layout, {
-    ...{ staging, disk, clock, logger },
+    staging,
+    disk,
+    clock,
+    logger,
     driver: { awaitsSnapshot: () => false },
   });
   await incoming.save({ ...offer, confState: parseConfState(offer.confState) }, pieces);

@@ -66,8 +66,12 @@ export class BackendView implements SnapshotPosition {
       const range = prefixedRange(bucket, bounds);
       const records = database.view(range);
       this.#parts.set(bucket, {
-        ...{ range, records, isBeingRead: false, hasMoved: false },
-        ...{ firstKey: undefined, lastKey: undefined },
+        range,
+        records,
+        isBeingRead: false,
+        hasMoved: false,
+        firstKey: undefined,
+        lastKey: undefined,
       });
     }
     this.#closed = closed;

@@ -177,8 +177,12 @@ export class SplitDatabase implements KeyValueStore {
   /** One at a time. Readers see its changes when it is written, but a crash loses them until {@link commit}. */
   batch(): StoreBatch {
     const changes: Changes = {
-      ...{ metadata: new Map(), deleted: new Map(), revisions: undefined },
-      ...{ lastKey: Buffer.from(this.#lastKey), records: 0, sizeBytes: 0 },
+      metadata: new Map(),
+      deleted: new Map(),
+      revisions: undefined,
+      lastKey: Buffer.from(this.#lastKey),
+      records: 0,
+      sizeBytes: 0,
     };
     return {
       put: (key, value) => {

@@ -124,7 +124,10 @@ export class S3Client {
     // It warns on Node.js 20 about its later versions, in the middle of a member's JSON log.
     process.env[NO_VERSION_WARNING] ??= 'true';
     const s3 = new S3({
-      ...{ region, forcePathStyle: isPathStyle, maxAttempts: 1, expectContinueHeader: false },
+      region,
+      forcePathStyle: isPathStyle,
+      maxAttempts: 1,
+      expectContinueHeader: false,
       ...(endpoint === undefined ? {} : { endpoint }),
       ...(keys === undefined ? {} : { credentials: { ...keys } }),
       requestHandler: this.#dependencies.http,

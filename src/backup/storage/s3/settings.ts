@@ -66,7 +66,10 @@ export async function readS3Settings(
     throw new BackupError(`AWS_S3_ADDRESSING_STYLE is path, virtual or auto, not ${given}`);
   }
   return {
-    ...{ url, ...location, keys, endpoint: endpoint || undefined },
+    url,
+    ...location,
+    keys,
+    endpoint: endpoint || undefined,
     region: variables.AWS_REGION || variables.AWS_DEFAULT_REGION || profile?.region || 'us-east-1',
     // Few private services have a DNS name for each bucket.
     isPathStyle: style === 'auto' ? Boolean(endpoint) : style === 'path',

@@ -172,7 +172,7 @@ export class StandbyDirectory {
     return STORE_NAME.exec(store ?? '')?.[1];
   }
 
-  /** The cluster of that timeline; undefined if neither the state nor the backup tells it. */
+  /** The cluster of that timeline; undefined if neither the state nor the backup has it. */
   async findCluster(storage: BackupStorage): Promise<string | undefined> {
     const state = await this.readState();
     if (state !== undefined) return state.cluster;

@@ -58,7 +58,7 @@ export interface Promoted extends Position, StandbyPosition {
  * 2. The follower releases the directory, and the last segments are applied.
  * 3. `state.json` notes the promotion. If it fails before this, the follower goes on; after this,
  *    only another promotion can complete it.
- * 4. The store gets its new revision and members, and a log (`bootstrapStore`).
+ * 4. The store gets its new revision and members, and a WAL (`bootstrapStore`).
  * 5. A rename makes it the member.
  *
  * @throws BackupError if it is refused
@@ -184,7 +184,7 @@ function beyondRepair({ dataDir }: StandbyDirectory, reason: string): BackupErro
   );
 }
 
-/** What an interrupted promotion may have left is not deleted: it could be another member's log. */
+/** What an interrupted promotion may have left is not deleted: it could be another member's WAL. */
 async function checkWalDir(
   { walDir }: Targets,
   { revisionBump }: Progress,

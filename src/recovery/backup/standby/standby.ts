@@ -332,7 +332,10 @@ export class Standby {
   async #noteApplied(segment: Piece, state: StandbyState, replay: Replay): Promise<void> {
     const { index, revision } = replay;
     this.state = {
-      ...{ ...state, index, revision, unixMs: segment.unixMs },
+      ...state,
+      index,
+      revision,
+      unixMs: segment.unixMs,
       cursor: index === segment.index ? segment.name : state.cursor,
       newestRevision: Math.max(state.newestRevision, segment.revision),
     };
