@@ -5,7 +5,7 @@
  * const backup = new Backup(options, { storage: openStorage('file:///backups'), source, clock, logger });
  * backup.start();
  * …
- * const { full backup, segments } = await planRestore(storage, await readCatalog(storage, clock), { unixMs });
+ * const { full, segments } = await planRestore(storage, await readCatalog(storage, clock), { unixMs });
  * ```
  */
 export { Backup, type BackupOptions, MARK_INTERVAL_MS } from './backup.js';
