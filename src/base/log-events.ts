@@ -10,12 +10,11 @@ export type LogEvent =
   | 'single-port'
   | 'default-setting';
 
-/** A symbol, so the event is passed on with the fields, but never printed. */
 const EVENT = Symbol('event');
 
-export const eventFields = (event: LogEvent, fields: LogFields = {}): LogFields => ({
-  ...fields,
-  [EVENT]: event,
-});
+/** The event is not enumerable, so neither the output nor a user's logger shows it. A copy of the fields loses it. */
+export function eventFields(event: LogEvent | undefined, fields: LogFields = {}): LogFields {
+  return Object.defineProperty({ ...fields }, EVENT, { value: event });
+}
 
 export const eventOf = (fields: LogFields = {}): LogEvent | undefined => Reflect.get(fields, EVENT);

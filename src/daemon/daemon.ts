@@ -2,6 +2,7 @@ import { existsSync, readdirSync, writeSync } from 'node:fs';
 import { type Clock, systemClock } from '../base/clock.js';
 import { asError, withCause } from '../base/errors.js';
 import { DAMAGED_MEMBER, layoutOf, MEMBER_DIRECTORY } from '../base/layout.js';
+import { eventFields, eventOf } from '../base/log-events.js';
 import type { Logger } from '../base/logger.js';
 import { type Random, systemRandom } from '../base/random.js';
 import { KVORUM_VERSION, SERVER_VERSION } from '../base/version.js';
@@ -251,7 +252,8 @@ async function fail(logger: DaemonLogger, error: unknown, config?: Config): Prom
     const advice =
       Sandbox.ofProcess(process.env)?.adviceFor(error, config) ??
       (config && adviceFor(error, config));
-    logger[level](message, advice === undefined ? fields : { ...fields, advice });
+    const advised = advice === undefined ? fields : { ...fields, advice };
+    logger[level](message, eventFields(eventOf(fields), advised));
   }
   return exit(logger, failure.exitCode);
 }

@@ -5,10 +5,12 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'node:test';
+import { eventFields } from '../../src/base/log-events.js';
 import { KVORUM_VERSION } from '../../src/base/version.js';
 import { hintFor } from '../../src/cli/etcdctl/hints.js';
 import { routeOf } from '../../src/cli/kvorum.js';
 import { isInteractiveStart, TerminalReporter } from '../../src/cli/terminal-reporter.js';
+import { invalidConfig } from '../../src/config/errors.js';
 import { type Config, defaultConfig, loadConfig } from '../../src/config/index.js';
 import { adviceFor } from '../../src/daemon/advice.js';
 import { runCommand } from '../support/command.js';
@@ -106,11 +108,15 @@ function listen() {
   return { reporter, clock, told };
 }
 
-test('a server that serves says so, with the first command to try and the web UI', () => {
+test('a server that serves says so, with the first command to try and the web UI', async () => {
   const { reporter, clock, told } = listen();
   const logger = reporter.openLog();
   logger.info('became leader');
-  logger.warn("'data-dir' was empty; using default", { 'data-dir': 'default.etcd' });
+  const { notices } = await loadConfig([], {}).then((request) =>
+    request.action === 'start' ? request : assert.fail(),
+  );
+  assert.match(JSON.stringify(notices), /'data-dir' was empty/);
+  for (const { level, message, fields } of notices) logger[level](message, fields);
   reporter.serving(defaultConfig(), {
     clientUrls: ['http://127.0.0.1:2379'],
     // No browser finds all addresses of a machine.
@@ -135,8 +141,13 @@ test('warnings and failures are told in words, with what helps', () => {
   const { reporter, told } = listen();
   const logger = reporter.openLog();
   logger.warn('the disk is slow', { 'took-ms': 900 });
-  logger.fatal('discovery failed', { error: 'the port is in use', advice: 'choose another' });
-  logger.warn('failed to verify flags', { error: '"3000" is not a valid flag' });
+  logger.fatal(
+    'discovery failed',
+    eventFields('start-failed', { error: 'the port is in use', advice: 'choose another' }),
+  );
+  const { report } = invalidConfig('"3000" is not a valid flag');
+  assert.ok('line' in report);
+  logger.warn(report.line.message, report.line.fields);
   assert.deepEqual(told, [
     'Warning: the disk is slow (took-ms 900)\n',
     'Error: kvorum cannot start: the port is in use\nSolution: choose another\n',
