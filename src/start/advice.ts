@@ -119,8 +119,8 @@ async function lastCopyAdvice(
 }
 
 /**
- * What to restore from. The cluster's own backup is preferred, because it is newer than the
- * snapshot file from which the cluster began.
+ * What to restore from. If the cluster's own backup may have data, it is preferred: it is newer
+ * than the snapshot file from which the cluster began.
  */
 async function savedSource(
   { options, flags, restorer }: Start,

@@ -31,7 +31,7 @@ export interface WholeDirectory {
   readonly isVoter: boolean;
   /** It knows that it has left the cluster. */
   readonly isRemoved: boolean;
-  /** Another member has reported the removal; this member has not applied it. */
+  /** With `isRemoved`: only another member has reported the removal, and its own store lacks it. */
   readonly hasOnlyHeard?: boolean;
   /** Set if its cluster continues on another timeline: how this member found that out. */
   readonly outdatedBy?: string | undefined;

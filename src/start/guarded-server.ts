@@ -68,8 +68,8 @@ export class GuardedServer extends KvorumServer {
     // 1. Find out who is on another timeline. Until then, this member does not campaign.
     const identified = this.timelineGuard.start();
     scope.spawn(identified);
-    // 2. Check the data and the witness. That may wait for a silent member, so dial the others now: one that
-    //    has lost its data learns from our calls that its cluster exists.
+    // 2. Check the data and the witness. The corruption check may wait for a silent member, so dial the
+    //    others before it: one that has lost its data learns from our calls that its cluster exists.
     if (options.initialCorruptCheck) raft.peers.setPeers(this.cluster.members());
     try {
       if (options.initialCorruptCheck && this.cluster.memberCount > 1) await identified;

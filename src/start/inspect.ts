@@ -228,7 +228,7 @@ async function readExclusion({ layout, disk }: Start): Promise<string | undefine
   return Buffer.from(bytes).toString();
 }
 
-/** Rethrows `error` unless it reports a damaged store. */
+/** Describes a damaged store for the plan. Rethrows any other error. */
 async function inspectDamage(error: unknown, start: Start): Promise<Inspected> {
   const { layout, disk, repairs } = start;
   const damage = error instanceof CorruptStoreError ? error : damageBehind(error);

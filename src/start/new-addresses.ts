@@ -49,8 +49,8 @@ export function listWithMember(
 }
 
 /**
- * What a member with data answers at `/kvorum/standing`. A running member adds more
- * (`timeline-guard.ts`).
+ * The state that a member with data reports to its peers (`/kvorum/standing`), including its move
+ * to new addresses. A running member adds more (`timeline-guard.ts`).
  */
 export function standingWithMove(
   data: Data,

@@ -1,6 +1,4 @@
-/**
- * Decides how a member starts. It has no effects; docs/internals-start.md shows it as a diagram.
- */
+/** Decides how a member starts. It has no effects; docs/internals-start.md lists the plans. */
 
 import { unlistedText } from '../base/new-addresses.js';
 import { REMOVED_TEXT } from '../server/errors.js';
@@ -289,7 +287,7 @@ function planWithData(directory: WholeDirectory, flags: StartFlags, { peers }: S
   }
   const alive = peers.filter(({ stage }) => stage !== 'silent').length;
   const own = Number(directory.isVoter);
-  const count = `${alive} of the ${peers.length} other members answer`;
+  const count = `${alive} of the ${peers.length} other members answer with this cluster's data`;
   const successor = peers.find(({ hasTakenOver }) => hasTakenOver);
   if (successor === undefined && (alive === 0 || 2 * (alive + own) <= peers.length + own)) {
     return { kind: 'force', reason: `a new cluster is forced, and ${count}` };
@@ -361,7 +359,8 @@ function planWithoutData(
   if (flags.isExisting && !asks) return { kind: 'join', reason: 'this member is new' };
   if (flags.isExisting || peers.some(({ stage }) => stage === 'running')) {
     const failure = progress.failures.rejoin;
-    if (!failure) return { kind: 'rejoin', reason: 'this member has no data, and its cluster has' };
+    if (!failure)
+      return { kind: 'rejoin', reason: 'this member has no data, but its cluster is running' };
     return waitForMembers(
       `this member has no data, and cannot join its cluster yet: ${failure.text}`,
       'force',
