@@ -1,4 +1,4 @@
-/** The JSON gateway, called with the token of whoever has logged in. */
+/** The JSON gateway, called with the token of the logged-in user. */
 
 const TOKEN = 'kvorum-token';
 const USER = 'kvorum-user';
@@ -12,7 +12,7 @@ export class GatewayError extends Error {
     this.code = code;
   }
 
-  /** Whether nobody has logged in, or not for a long time. */
+  /** Whether the user has not logged in, or the token has expired. */
   get needsLogin(): boolean {
     return this.code === UNAUTHENTICATED || this.message === 'user name is empty';
   }
@@ -31,7 +31,7 @@ const PERMISSION_DENIED = 7;
 const UNAVAILABLE = 14;
 const UNAUTHENTICATED = 16;
 
-/** Who is told that somebody has to log in. */
+/** Called when the user has to log in. */
 let refused: () => void = () => {};
 
 /** Kept for this tab, so that a reload is no logout. */
@@ -74,7 +74,7 @@ async function send(
   throw heeded(errorOf(await response.text(), response.status));
 }
 
-/** An error, after a login was asked for if that is what it is about. */
+/** Returns the error, and first asks for a login if the error needs one. */
 function heeded(error: GatewayError): GatewayError {
   if (error.needsLogin) refused();
   return error;
@@ -113,7 +113,7 @@ export async function call<Answer>(
   return (await (await send(method, request, signal)).json()) as Answer;
 }
 
-/** The questions, by their signals, for which {@link read} has done without a quorum. */
+/** The requests, by their signals, that {@link read} has answered without a quorum. */
 export const unconfirmed = new WeakSet<AbortSignal>();
 
 /**

@@ -1,6 +1,6 @@
 import { type Metrics, perSecond, quantile, type Sample } from './metrics.js';
 
-/** What is known of a moment; null where nothing was measured. */
+/** The metrics of one sample; null where nothing was measured. */
 export interface Moment {
   readonly atSeconds: number;
   readonly readsPerSecond: number;
@@ -9,15 +9,15 @@ export interface Moment {
   readonly syncSeconds: Spread;
 }
 
-/** What half and what nearly all took at most. */
+/** Percentiles of a latency: the median and the tail. */
 export interface Spread {
   readonly half: number | null;
   readonly most: number | null;
 }
 
-/** So many moments are kept: a quarter of an hour. */
+/** Number of samples kept: a quarter of an hour. */
 const MAX_MOMENTS = 180;
-/** Latencies are those of so many moments together, since in one there may have been few. */
+/** Latencies are computed over this many samples, since a single one may contain few requests. */
 const WINDOW = 5;
 const MOST = 0.99;
 

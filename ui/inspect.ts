@@ -1,4 +1,7 @@
-/** What the service `kvorumpb.Inspect` answers, as the gateway's JSON has it: zeros are left out, bytes are base64. */
+/**
+ * The responses of the service `kvorumpb.Inspect` in the gateway's JSON: zeros are omitted, bytes
+ * are base64.
+ */
 import { read } from './gateway.js';
 import type { Key } from './keys.js';
 
@@ -79,7 +82,7 @@ export const browse = (prefix: Key, from: string, signal: AbortSignal): Promise<
 export const history = (key: Key, before: string, signal: AbortSignal): Promise<HistoryAnswer> =>
   read('kvorum/history', { key: btoa(key), before_revision: before, limit: 50 }, signal);
 
-/** Goes on until something is found: one answer covers some hundred thousand keys. */
+/** Repeats the call until it finds something: one response covers some hundred thousand keys. */
 export async function search(
   prefix: Key,
   text: Key,

@@ -1,8 +1,8 @@
 import { escapeInvisible } from '../src/base/invisible.js';
 
 /**
- * A key as the web UI holds it: one character for each of its bytes, since keys need not be text. `btoa` and `atob`
- * are the way to the gateway and back.
+ * A key as the web UI holds it: one character for each of its bytes, since keys need not be text.
+ * `btoa` and `atob` convert it for the gateway and back.
  */
 export type Key = string;
 
@@ -44,7 +44,7 @@ export const byteOf = (character: string): number | undefined =>
 /** Whether {@link decode} has found nothing but UTF-8. */
 export const isText = (text: string): boolean => text.search(KEPT_BYTE) === -1;
 
-/** A name for people: what would not be seen stands as `\x00` or `\u202e`, and `\` as `\\`. */
+/** A name for display: invisible characters are written as `\x00` or `\u202e`, and `\` as `\\`. */
 export function nameText(name: string): string {
   const text = name
     .replaceAll('\\', '\\\\')
@@ -66,7 +66,9 @@ export function parseKey(text: string): Key {
   });
 }
 
-/** The first key behind all that begin with `prefix`, as a range's end; `\0` is the end of all keys. */
+/**
+ * The first key after all that begin with `prefix`, as a range's end; `\0` is the end of all keys.
+ */
 export function prefixEnd(prefix: Key): Key {
   const kept = prefix.replace(/\xff+$/, '');
   if (kept === '') return '\0';

@@ -1,4 +1,4 @@
-/** Figures of the server out of the text that it has for Prometheus. */
+/** Parses the server's metrics from Prometheus' text format. */
 
 export interface Sample {
   readonly labels: Readonly<Record<string, string>>;
@@ -26,7 +26,7 @@ export class Metrics {
     return this.#samples.get(name) ?? [];
   }
 
-  /** The sum of all samples of a name that `counts` takes. */
+  /** The sum of all samples of a name that `counts` accepts. */
   sum(name: string, counts: (labels: Sample['labels']) => boolean = () => true): number {
     return this.samples(name).reduce(
       (sum, { labels, value }) => (counts(labels) ? sum + value : sum),
@@ -42,7 +42,7 @@ function labelsOf(text: string): Record<string, string> {
   return Object.fromEntries(labels.map(([, name = '', value = '']) => [name, value]));
 }
 
-/** How many there were in each second between two moments. */
+/** The rate per second between two samples. */
 export function perSecond(
   earlier: Metrics,
   later: Metrics,
@@ -52,10 +52,7 @@ export function perSecond(
   return seconds <= 0 ? 0 : Math.max(0, value(later) - value(earlier)) / seconds;
 }
 
-/**
- * What so large a share of a histogram's observations between two moments stayed below; undefined if there were
- * none.
- */
+/** A quantile of a histogram's observations between two samples; undefined if there were none. */
 export function quantile(
   earlier: Metrics,
   later: Metrics,
@@ -67,7 +64,7 @@ export function quantile(
     .map(([bound, count]) => ({ bound, count: count - (before.get(bound) ?? 0) }))
     .sort((a, b) => a.bound - b.bound);
   const wanted = (buckets.at(-1)?.count ?? 0) * share;
-  // Negative: the server counts anew, since it was restarted.
+  // Negative if the server has restarted and reset its counters.
   if (wanted <= 0) return undefined;
   let lower = { bound: 0, count: 0 };
   for (const bucket of buckets) {

@@ -1,7 +1,10 @@
 import { useEffect, useState } from 'preact/hooks';
 import type { Key } from './keys.js';
 
-/** What the web UI shows: a view, of a key or prefix, with what else was chosen. It all stands in the address. */
+/**
+ * What the web UI shows: a view, its key or prefix, and its options. All of it is stored in the
+ * URL.
+ */
 export interface Route {
   readonly view: string;
   readonly key: Key;

@@ -1,2 +1,2 @@
-/** The bundler takes styles along, and puts them into page.css. */
+/** The bundler collects imported styles into page.css. */
 declare module '*.css';

@@ -7,9 +7,9 @@ export interface Area {
 }
 
 /**
- * Divides an area in proportion to `weights`, largest first, into parts that are as square as can be: rows are
- * filled while that makes their worst part better (Bruls, Huizing, van Wijk: Squarified Treemaps, 2000).
- * `ratio` is the width of the whole by its height.
+ * Divides an area in proportion to `weights`, largest first, into parts that are as square as can
+ * be: rows are filled while that improves their worst aspect ratio (Bruls, Huizing, van Wijk:
+ * Squarified Treemaps, 2000). `ratio` is the area's width divided by its height.
  */
 export function divide(weights: readonly number[], ratio: number): Area[] {
   const areas: Area[] = [];

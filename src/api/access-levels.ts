@@ -141,7 +141,10 @@ class AccessCheck {
  * milliseconds.
  */
 export const MAX_EARLY_MESSAGES = 1000;
-/** More may wait while all are this small together: a proxy that returns sends all its watches at once. */
+/**
+ * More messages may wait as long as their total size is below this: a proxy that reconnects sends
+ * all its watches at once.
+ */
 export const MAX_EARLY_BYTES = 4 << 20;
 /** An allowance for the object of a message. */
 const MESSAGE_BYTES = 128;

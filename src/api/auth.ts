@@ -58,7 +58,10 @@ const CHANGES = [
   ],
 ] as const;
 
-/** Names are keys of etcd's database, which takes no longer ones: no member could make a snapshot for an etcd any more. */
+/**
+ * Names are keys in etcd's database, which does not accept longer keys. With a longer name, no
+ * member could make a snapshot for an etcd.
+ */
 export const MAX_NAME_BYTES = 32_768;
 
 /** @throws EtcdError RequestTooLarge */
@@ -103,7 +106,7 @@ function addedBy(auth: AuthState, kind: RequestKind, body: Buffer): Partial<Auth
 }
 
 /**
- * Reserves room until the reply that is returned is called.
+ * Reserves room until the returned reply function is called.
  * @throws RpcError at a limit
  */
 function reserving(limits: AuthLimits, added: Partial<AuthAmount>, reply: Reply): Reply {

@@ -39,7 +39,7 @@ export interface RpcDependencies {
   readonly logger?: Logger;
   readonly observers?: CallObservers;
   readonly clock: Clock;
-  /** By default, those that need neither samples nor the member's surroundings. */
+  /** Default: the findings that need neither background samples nor the member's surroundings. */
   readonly findings?: Findings;
   readonly clientLimits?: Partial<ClientLimits> | undefined;
   /** The absolute path of the audit log, if that is a file. */

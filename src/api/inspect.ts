@@ -195,7 +195,7 @@ class Inspection {
   revisionAt({ unixMs }: RevisionAtRequest, caller: Caller): Promise<Buffer> {
     const { store, revisionTimes } = this.#server;
     return this.#answer({ serializable: false }, caller, async (requester) => {
-      // Any user may know; this refuses everybody else.
+      // Any authenticated user may see this; all other callers are refused.
       this.#readableKeys(requester);
       const header = this.#headers.message(store.revision);
       return RevisionAtResponse.encode({ header, ...revisionTimes.at(unixMs) });
@@ -288,7 +288,7 @@ function isRestricted(prefix: string, allowed: readonly KeyInterval[]): boolean 
   return !allowed.some((interval) => interval.start <= first && interval.end >= end);
 }
 
-/** Converts results of the store to messages of the Inspect service. */
+// The rest converts results of the store to messages of the Inspect service.
 
 type RevisionTime = ReturnType<KvorumServer['revisionTimes']['of']>;
 

@@ -11,7 +11,7 @@ const PATIENCE_ELECTION_TIMEOUTS = 3;
 export interface LeaderMonitorDependencies {
   readonly clock: Clock;
   readonly hasLeader: () => boolean;
-  /** Whether it has one, or has heard one within an election timeout. */
+  /** Whether the member has a leader, or has heard from one within an election timeout. */
   readonly hasRecentLeader: () => boolean;
   readonly electionTimeoutMs: number;
 }
@@ -40,8 +40,9 @@ export class LeaderMonitor {
   }
 
   /**
-   * An etcd believes in a dead leader for an election timeout, while this member gives it up at once. The
-   * watchers who come from that leader must not be refused for it: an API server would list everything anew.
+   * An etcd keeps a dead leader for an election timeout, while this member drops it at once.
+   * Watchers that arrive from that leader must not be refused meanwhile, or an API server would
+   * list everything again.
    */
   get admitsStreams(): boolean {
     return this.#dependencies.hasRecentLeader();

@@ -26,7 +26,7 @@ export { BCRYPT_COST } from './passwords.js';
 export { RenewalAccess } from './renewal-access.js';
 export { RequestAccess } from './request-access.js';
 export {
-  closingRecords,
+  enablingRecords,
   hashPassword,
   isRootLocked,
   isRootPassword,

@@ -13,7 +13,7 @@ export const MAX_WAITING_BYTES = memoryLimitBytes(128 << 20, 1 / 16);
 const LOGIN_BYTES = 2048;
 /** A client that has given up waiting finds its result when it returns within this time. */
 const KEPT_MS = 60_000;
-/** More than four threads check in that time at the usual cost, and than can wait. */
+/** More than four threads can check in that time at the usual cost, and more than can wait. */
 const MAX_KEPT = 10_000;
 
 export interface PasswordAttempt {

@@ -15,19 +15,22 @@ import {
 import { type AuthView, ROOT } from './decisions.js';
 import { MAX_PASSWORD_BYTES } from './password-work.js';
 
-/** Stands in the place of a hash. It is none, so no password matches it, in etcd either. */
+/** Stored instead of a hash. It is not a valid hash, so no password matches it, in etcd either. */
 const NOT_YET_SET = Buffer.from('!initial');
 const SALT_BYTES = 16;
 
 /**
- * The records that switch authentication on in a store; none if it is on. They hold nothing of the
- * password, so they are the same for all initial members, whatever their files say.
+ * The records that enable authentication in a store; none if it is enabled. They contain nothing of
+ * the password, so they are equal on all initial members, even if their password files differ.
  */
-export function closingRecords(store: Pick<Backend, 'getSync'>): AuthRecord[] {
+export function enablingRecords(store: Pick<Backend, 'getSync'>): AuthRecord[] {
   return isClosed(store) ? [] : lockedRootRecords(store);
 }
 
-/** The records that give a damaged store its root back, without whom nobody could ever open it. */
+/**
+ * The records that restore the user root in a damaged store. Without root, nobody could administer
+ * it.
+ */
 export function lostRootRecords(store: Pick<Backend, 'getSync'>): AuthRecord[] {
   const user = store.getSync('authUsers', Buffer.from(ROOT));
   const hasRoot = user !== undefined && User.decode(user).roles.includes(ROOT);
@@ -54,7 +57,7 @@ function lockedRootRecords(store: Pick<Backend, 'getSync'>): AuthRecord[] {
   ];
 }
 
-/** Whether root is still as {@link closingRecords} has left it. */
+/** Whether root is still as {@link enablingRecords} has left it. */
 export const isRootLocked = (auth: Pick<AuthView, 'user'>): boolean =>
   auth.user(ROOT)?.password.equals(NOT_YET_SET) === true;
 
@@ -78,7 +81,7 @@ export function parsePasswordFile(bytes: Uint8Array): string {
   if (password.trim() === '') throw new Error('the password is empty');
   if (/[\r\n]/.test(password)) throw new Error('the password must be the only line');
   if (/\p{Cc}/u.test(password)) throw new Error('the password has a control character');
-  // Nobody can tell whether it is meant, and a wrong guess locks root out.
+  // It is unclear whether a space belongs to the password, and a wrong guess locks root out.
   if (password !== password.trim()) throw new Error('the password begins or ends with a space');
   if (Buffer.byteLength(password) > MAX_PASSWORD_BYTES)
     throw new Error(`the password is longer than ${MAX_PASSWORD_BYTES} bytes`);

@@ -1,7 +1,7 @@
 /**
- * Keys and values are bytes, and need not be text; arguments and lines are read as text. What is not UTF-8 would become
- * another value without a word. So each such byte is kept as half a surrogate pair (U+DC80 to U+DCFF), which no text has,
- * as Python does for names of files.
+ * Keys and values are bytes, and need not be text; arguments and lines are read as text. Bytes that
+ * are not UTF-8 would silently become another value. So each such byte is kept as half a surrogate
+ * pair (U+DC80 to U+DCFF), which no text has, as Python does for names of files.
  */
 
 import { isUtf8 } from 'node:buffer';
@@ -26,7 +26,7 @@ export function textOfBytes(bytes: Buffer): string {
   return text;
 }
 
-/** Whether no byte was kept: then the text is UTF-8. */
+/** Whether the text contains no escaped byte, and so is valid UTF-8. */
 export const isText = (text: string): boolean => !KEPT_BYTE.test(text);
 
 export function bytesOfText(text: string): Buffer {

@@ -133,8 +133,8 @@ const ETCD_ERRORS = {
 export type EtcdErrorName = keyof typeof ETCD_ERRORS;
 
 /**
- * The trailer that carries {@link RpcError.explanation}. Not gRPC's own for details: with that, Go's
- * `errors.Is` would not take the status for etcd's.
+ * The trailer that carries {@link RpcError.explanation}. We do not use gRPC's own trailer for
+ * details: with it, Go's `errors.Is` would not recognise the status as etcd's error.
  */
 export const DETAILS_TRAILER = 'kvorum-details';
 
@@ -142,7 +142,7 @@ export const DETAILS_TRAILER = 'kvorum-details';
 export class RpcError extends Error {
   override readonly name: string = 'RpcError';
   readonly code: GrpcCode;
-  /** The cause, in ASCII, where the message must be etcd's and does not tell it. */
+  /** The cause, in ASCII, where the message must be etcd's and does not name it. */
   readonly explanation: string | undefined;
 
   constructor(code: GrpcCode, message: string, explanation?: string) {

@@ -1,29 +1,36 @@
 import type { Clock } from './clock.js';
 import { TokenBucket } from './token-bucket.js';
 
-/** Work of this length never has to give way: an API server that starts lists everything, and should not wait. */
+/**
+ * A burst of this length is never throttled: an API server that starts lists everything, and should
+ * not wait.
+ */
 const BURST_MS = 500;
-/** The share of the time that one kind of work may take in the long run without being greedy. */
+/** The share of the time that one kind of work may use in the long run before it is throttled. */
 const SHARE = 0.1;
-/** Work stays greedy through short breaks, such as those of a client that connects anew. This is made up in a second. */
+/**
+ * Throttling outlasts a short break, such as a client's reconnect. This debt is repaid in one
+ * second.
+ */
 const MAX_DEBT_MS = 100;
-/** For so long after a write, the next one is expected. */
+/** For this long after a write, more writes are expected. */
 const WRITERS_EXPECTED_MS = 1000;
 /**
- * The shortest time that a timer can wait. Shorter steps without a pause are not enough: they keep a core busy, for which
- * the threads that write the log then wait.
+ * The shortest time that a timer can wait. Shorter steps without a pause are not enough: they keep
+ * a core busy, and the threads that write the WAL then wait for that core.
  */
 const PAUSE_MS = 1;
 
 export interface FairShareDependencies {
   readonly clock: Clock;
-  /** Its revision tells whether somebody writes. */
+  /** Its revision shows whether clients are writing. */
   readonly store: { readonly revision: number };
 }
 
 /**
- * Decides when work that clients can ask for without end, such as sending long lists, has to give way to writers: when it
- * has taken more than its share of the time lately, and somebody writes. Otherwise it runs at full speed.
+ * Throttles work that clients can request without limit, such as sending long lists. The work must
+ * pause if it has recently used more than its share of the time and clients are writing. Otherwise
+ * it runs at full speed.
  */
 export class FairShare {
   readonly #clock: Clock;

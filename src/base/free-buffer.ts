@@ -1,6 +1,6 @@
 /** A shorter buffer is not worth the call. */
 const MIN_FREED_BYTES = 2048;
-/** A buffer that leaves more of its memory out may share that with others. */
+/** If a buffer leaves more of its underlying memory unused, other buffers may share that memory. */
 const MAX_HEADER_BYTES = 16;
 
 /**

@@ -1,9 +1,15 @@
 /** Every path in a data directory. Earlier versions and other programs know them: none may change. */
 import { join, resolve } from 'node:path';
 
-/** In the data directory, followed by a time: what the operator has set aside on a member's advice. */
+/**
+ * In the data directory, followed by a time: a damaged `member` directory that the operator has set
+ * aside.
+ */
 export const DAMAGED_MEMBER = 'member.damaged-';
-/** Before the name of a standby's old store. It sorts first, so a salvage prefers a member that was set aside. */
+/**
+ * The name prefix of a standby's old store. It sorts first, so a salvage prefers a member that was
+ * set aside.
+ */
 export const KEPT_STORE = `${DAMAGED_MEMBER}0-`;
 /** The member's directory while a restore creates it; renamed to `member` when it is complete. */
 export const UNFINISHED_MEMBER = 'member.part';
@@ -15,26 +21,34 @@ export const STANDBY_STATE = 'state.json';
 export const STANDBY_LOCK = 'lock';
 /** In that directory: asks the follower to release the lock. */
 export const PROMOTION_REQUEST = 'promote';
-/** In that directory, followed by the timeline and entry of a full backup: has a backend, and becomes `member`. */
+/**
+ * In that directory, followed by the timeline and entry of a full backup: the standby's store. A
+ * promotion turns it into `member`.
+ */
 export const STANDBY_STORE = 'store-';
 /**
- * etcd ignores `member.part` and would start without data. But it takes a data directory with this
- * directory for one of its old proxy: 3.6 refuses to start, and older versions start no member.
+ * etcd ignores `member.part` and would start without data. But if this directory exists, etcd
+ * assumes the data directory of its old proxy mode: 3.6 refuses to start, and older versions start
+ * no member.
  */
 export const UNFINISHED_FOR_ETCD = 'proxy';
 export const MEMBER_DIRECTORY = 'member';
 export const INITIAL_RESTORE = 'initial-restore';
 export const CERTIFICATES = 'fixtures';
 
-/** In the log's directory: how far the log has been durable. */
+/** In the WAL directory: records how far the WAL has been synced. */
 export const SYNC_MARK = 'synced';
 /** In the backend: the LevelDB with everything but the revisions. */
 export const METADATA_DIRECTORY = 'metadata';
-/** In the backend: names damage that was found. With it, the store does not open. */
+/**
+ * In the backend: describes damage that was found. While this file exists, the store does not open.
+ */
 export const DAMAGE_NOTE = 'DAMAGED';
-/** In the backend: its length counts the starts since the last orderly end. */
+/** In the backend: its length is the number of starts since the last clean shutdown. */
 export const START_COUNT = 'STARTS';
-/** In the snap directory: the database of an etcd that can still start here, or a text in its place. */
+/**
+ * In the snap directory: the database of an etcd that can still start here, or else a marker file.
+ */
 export const DATABASE = 'db';
 /** In the snap directory: etcd's database once it is outdated. */
 export const RETIRED_DATABASE = 'db.etcd';
@@ -47,13 +61,16 @@ export interface MemberLayout {
   readonly backendPath: string;
   /** What the last repair has set aside. */
   readonly damagedBackend: string;
-  /** What a start is working on; of no use afterwards. */
+  /** Temporary files of a start. */
   readonly scratchDirectory: string;
-  /** Empty. Until the next start, it shows that the member has begun to bootstrap its cluster. */
+  /**
+   * An empty file. Until the next start, it shows that the member has begun to bootstrap its
+   * cluster.
+   */
   readonly bootstrapMark: string;
-  /** The moment of a backup that the first start has restored. */
+  /** Identifies the state that the first start has restored. */
   readonly originFile: string;
-  /** Empty. It shows `backup follow` that its standby has become this member. */
+  /** An empty file. It shows `backup follow` that its standby has become this member. */
   readonly promotedMark: string;
   /** The lineage of the backup that this data continues, or the text `restored`. */
   readonly lineageFile: string;
@@ -62,8 +79,9 @@ export interface MemberLayout {
   /** The term and index of its last entry at that time. Earlier versions allow only a number in `sizeFile`. */
   readonly sizeAskedFile: string;
   /**
-   * The member does not start. Its first line is empty after a removal, or else says why the data is
-   * outdated. The second has the `--force-new-cluster-once` of that time, which must not act later.
+   * While this file exists, the member does not start. The first line is empty after a removal, or
+   * else says why the data is outdated. The second line has the force token that was set at that
+   * time, which must not force a later start.
    */
   readonly removedMark: string;
   /** What a member without data has learned of its cluster. */
@@ -76,10 +94,13 @@ export interface MemberLayout {
 export interface Layout extends MemberLayout {
   /** A data directory with the restore of a first start, until all initial members have agreed on it. */
   readonly initialRestore: string;
-  /** The last member that has replaced itself because of its log, or because it had left. */
+  /**
+   * The old `member` directory, after the member has replaced itself because its WAL was unusable
+   * or it had left the cluster.
+   */
   readonly replacedMember: string;
   readonly standbyDirectory: string;
-  /** What interrupted restores leave; the second one is of kvorum 0.1. */
+  /** Directories that interrupted restores leave behind; the second is from kvorum 0.1. */
   readonly unfinishedRestores: readonly string[];
 }
 

@@ -16,7 +16,10 @@ export const urlsOf = (
   name: string,
 ): readonly string[] | undefined => members?.find((member) => member.name === name)?.peerUrls;
 
-/** Stands in for an old address, which may be that of a copy's original (RFC 6761, 6.4). */
+/**
+ * An unreachable URL to use instead of an old address (RFC 6761, 6.4). If this cluster is a copy,
+ * the original may still run at the old one.
+ */
 export const nowhere = (label: string, port = 2380): string[] => [
   `http://${label}.invalid:${port}`,
 ];
@@ -36,9 +39,10 @@ interface MovedMember extends MemberLists {
 }
 
 /**
- * `--initial-cluster` gives a cluster its id, so it stays as it is. A member that loses its disk
- * must find the others at their new addresses all the same. It never gets an old one.
- * Undefined if the flag is outdated.
+ * The member lists with the URLs of `--new-addresses`; undefined if that flag is unset or outdated.
+ * `--initial-cluster` determines the cluster id, so the operator does not change it in a move. A
+ * member that loses its disk must still find the others, so these lists never contain an old
+ * address.
  */
 export function movedLists(member: MovedMember): MemberLists | undefined {
   const { name, advertisePeerUrls, initialMembers, firstMembers, newAddresses } = member;
@@ -79,7 +83,7 @@ export const unlistedText = (name: string, advertised: readonly string[]): strin
   `--new-addresses lacks ${name}=${advertised.join()}, which this member has as --name and ` +
   '--initial-advertise-peer-urls: correct one of them, or remove --new-addresses if it is of an earlier move';
 
-/** Why a member without data cannot go by its {@link movedLists}; undefined if it can. */
+/** Why a member without data cannot use its {@link movedLists}; undefined if it can. */
 export function listProblemOf(member: MovedMember): string | undefined {
   const { name, advertisePeerUrls, originalMembers, firstMembers, newAddresses } = member;
   if (originalMembers === undefined || firstMembers !== undefined) return undefined;
@@ -91,7 +95,10 @@ export function listProblemOf(member: MovedMember): string | undefined {
   return `this member has no data, so --new-addresses must list the members of --initial-cluster by name: it lacks ${others.join(', ')}`;
 }
 
-/** The way back: a restore with these keeps the cluster's id, and its first start moves it again. */
+/**
+ * The member with the URLs from before the move. A restore with these keeps the cluster id, and its
+ * first start repeats the move.
+ */
 export function withOriginalUrls<Member extends MovedMember>(member: Member): Member {
   const { name, originalMembers, firstMembers } = member;
   if (originalMembers === undefined) return member;

@@ -8,11 +8,14 @@ export interface NamedMember {
 }
 
 /**
- * The first `count` members of the row that begins with `founders`, in their order. Empty unless the
- * initial members are such a row, and their hosts are named after them.
+ * The first `count` members of the numbered series that begins with `initialMembers`, in order.
+ * Empty unless the initial members form such a series, and their hosts are named after them.
  */
-export function numberedMembers(founders: readonly NamedMember[], count: number): NamedMember[] {
-  const [first] = founders.toSorted((a, b) => (a.name < b.name ? -1 : 1));
+export function numberedMembers(
+  initialMembers: readonly NamedMember[],
+  count: number,
+): NamedMember[] {
+  const [first] = initialMembers.toSorted((a, b) => (a.name < b.name ? -1 : 1));
   const [, stem, start] = /^(.*)([01])$/.exec(first?.name ?? '') ?? [];
   if (first === undefined || stem === undefined) return [];
   if (!first.peerUrls.every((url) => url.includes(`//${first.name}`))) return [];
@@ -22,6 +25,6 @@ export function numberedMembers(founders: readonly NamedMember[], count: number)
     return { name, peerUrls };
   });
   const keyOf = ({ name, peerUrls }: NamedMember): string => `${name}=${peerUrls.join()}`;
-  const expected = row.slice(0, founders.length).map(keyOf);
-  return founders.every((each) => expected.includes(keyOf(each))) ? row.slice(0, count) : [];
+  const expected = row.slice(0, initialMembers.length).map(keyOf);
+  return initialMembers.every((each) => expected.includes(keyOf(each))) ? row.slice(0, count) : [];
 }

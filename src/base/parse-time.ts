@@ -38,7 +38,7 @@ export function parseTime(given: string): number | undefined {
   const date = `${year}-${twoDigits(MONTHS.indexOf(month) + 1 || month)}-${twoDigits(day)}`;
   const clock = twoDigits(hours) + rest.replace(',', '.');
   const unixMs = Date.parse(`${date}T${clock}${zoneHours}:${zoneMinutes}`);
-  // JavaScript takes February 30 for March 2.
+  // JavaScript reads February 30 as March 2.
   return !Number.isNaN(unixMs) && new Date(date).getUTCDate() === Number(day) ? unixMs : undefined;
 }
 

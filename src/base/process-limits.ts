@@ -34,8 +34,8 @@ export function availableMemoryBytes(): number {
 }
 
 /**
- * Node.js also knows limits that are no group's, but it misses those of parent groups, and takes a
- * reservation for a limit. Without any, it reports 0, nothing, or more than the machine has.
+ * Node.js also knows limits that are no group's, but it misses those of parent groups, and mistakes
+ * a reservation for a limit. Without any, it reports 0, nothing, or more than the machine has.
  */
 export function hardLimitBytes(group: GroupMemory, reportedBytes = 0): number {
   const isLimit = reportedBytes > 0 && !group.reservationsBytes.includes(reportedBytes);

@@ -33,7 +33,7 @@ export class Scope implements Clock {
     return this.#isClosed;
   }
 
-  /** Aborted by the close, with EtcdError Stopped as its reason. */
+  /** Aborted when the scope closes, with EtcdError Stopped as its reason. */
   get signal(): AbortSignal {
     return this.#closing.signal;
   }
@@ -99,7 +99,8 @@ export class Scope implements Clock {
   }
 
   /**
-   * Repeats `attempt` until it succeeds. `failed` hears of each failure, and gives up by throwing.
+   * Repeats `attempt` until it succeeds. `failed` is called for each failure, and gives up by
+   * throwing.
    * @throws EtcdError Stopped when the scope is closed.
    */
   async retry<T>(
@@ -120,7 +121,10 @@ export class Scope implements Clock {
     }
   }
 
-  /** Calls `ending` at the close, or at once after it. The returned function takes that back. */
+  /**
+   * Calls `ending` when the scope closes, or at once if it is closed. The returned function cancels
+   * that.
+   */
   onClose(ending: () => void): () => void {
     if (this.#isClosed) ending();
     else this.#endings.add(ending);

@@ -22,7 +22,7 @@ export function parseSizeWithUnit(text: string): number | undefined {
   const factor = FACTORS[unit.toLowerCase()];
   if (digits === undefined || factor === undefined || (unit === '' && b === undefined)) return;
   const sizeBytes = Math.round(Number(digits) * factor);
-  // To many flags 0 means "the default", which nobody means by a fraction of a byte.
+  // For many flags 0 means "the default", so a fraction of a byte must not be rounded to 0.
   const isLost = sizeBytes === 0 && Number(digits) > 0;
   return Number.isSafeInteger(sizeBytes) && !isLost ? sizeBytes : undefined;
 }

@@ -11,7 +11,7 @@ export function misspelledName(word: string, names: readonly string[]): string |
   if (word.length > MAX_WORD_LENGTH) return undefined;
   const given = plain(word);
   let found: string | undefined;
-  // No slip is allowed in two letters, one in up to seven, and two in more.
+  // No typo is allowed in two letters, one in up to seven, and two in more.
   let limit = given.length <= 2 ? 0 : given.length <= 7 ? 1 : 2;
   for (const name of names) {
     const slips = distance(given, plain(name));

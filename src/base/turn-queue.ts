@@ -8,8 +8,8 @@ export interface TurnQueueDependencies {
 }
 
 /**
- * Runs waiting actions one at a time, each in its own turn of the event loop. So those who have much to do delay all
- * others by only one of their steps, however many they are.
+ * Runs waiting actions one at a time, each in its own turn of the event loop. So long tasks delay
+ * other work by only one step, however many of them there are.
  */
 export class TurnQueue {
   readonly #clock: Clock;

@@ -28,8 +28,8 @@ function callableMethods(): ReadonlyMap<string, CallableMethod> {
 }
 
 /**
- * The request as the JSON gateway reads it. But what the message does not have is an error, since nobody types it on
- * purpose: a delete without its misspelled `range_end` would be another one.
+ * Parses the request as the JSON gateway does, except that an unknown field is an error. A delete
+ * that ignored a misspelled `range_end` would delete other keys than intended.
  * @throws CommandError
  */
 function parseRequest(type: MessageType, text: string): Buffer {

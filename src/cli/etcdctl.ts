@@ -75,7 +75,7 @@ function logTo(terminal: Terminal) {
 /** The terminal of this process. */
 export function processTerminal(): Terminal {
   return {
-    // Node opens its streams when they are first asked for, which takes a short command's while.
+    // Node opens its streams on first use, which takes long compared with a short command.
     get stdin() {
       return process.stdin;
     },

@@ -36,7 +36,7 @@ export function parseInitialCluster(text: string, what = 'initial cluster'): Ini
 type ListConfig = Pick<Config, 'initialCluster' | 'clusterSize'>;
 
 /**
- * The members that a start counts on. With `--cluster-size`, `firstMembers` are those of
+ * The members that a start expects. With `--cluster-size`, `firstMembers` are those of
  * `--initial-cluster`.
  * @throws StartError
  */
@@ -94,7 +94,7 @@ function initialLists({ initialCluster, clusterSize = 0 }: ListConfig): MemberLi
   );
 }
 
-/** The {@link memberLists} of now, by name. */
+/** The current {@link memberLists}, by name. */
 export function presentCluster(config: Config): InitialCluster {
   return new Map(memberLists(config).initialMembers.map(({ name, peerUrls }) => [name, peerUrls]));
 }

@@ -159,7 +159,7 @@ export function buildConfig(values: FlagValues): Config {
     leaderPriority: values['leader-priority'],
     unsafeNoFsync: values['unsafe-no-fsync'],
     forceNewCluster: values['force-new-cluster'],
-    forceNewClusterOnce: occasion(values['force-new-cluster-once']),
+    forceNewClusterOnce: forceToken(values['force-new-cluster-once']),
     newAddresses: values['new-addresses'],
     newAddressesBackup: values['new-addresses-backup'],
     memoryMlock: values['memory-mlock'],
@@ -252,7 +252,7 @@ function clientLimits(values: FlagValues): ClientLimits {
   };
 }
 
-function occasion(text: string): string {
+function forceToken(text: string): string {
   if (text === '' || /^.+@\d+\.\d+(\.[0-9a-f]+)?$/s.test(text)) return text;
   throw invalidConfig(
     '--force-new-cluster-once takes the force token: the field "occasion" in the line "restarting local member" of the ' +

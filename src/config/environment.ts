@@ -13,7 +13,9 @@ const CONFLICT =
   'conflicting environment variable is shadowed by corresponding command-line flag ' +
   '(either unset environment variable or disable flag))';
 
-/** They are not removed here: a member may have its data in a directory with such a name. */
+/**
+ * The quotes are not removed, because a member may have its data in a directory with such a name.
+ */
 const QUOTES = 'the quotes around an environment variable are part of its value';
 const QUOTES_ADVICE =
   'Unlike a shell, docker --env-file keeps quotes: write the value without them.';

@@ -25,8 +25,9 @@ const NOT_NEEDED: Readonly<Partial<Record<FeatureGate, string>>> = {
 };
 
 /**
- * Gates of future etcd versions. They are accepted, so that command lines for those versions work, but have
- * no effect: here reads and writes always continue during defragmentation, and Raft never waits for the log.
+ * Gates of future etcd versions. They are accepted, so that command lines for those versions work,
+ * but have no effect: here reads and writes always continue during defragmentation, and Raft never
+ * waits for the WAL.
  */
 const ACCEPTED: ReadonlySet<string> = new Set(['NonBlockingDefrag', 'RaftAsyncStorageWrites']);
 

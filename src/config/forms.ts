@@ -144,7 +144,10 @@ function checkedFields<Shape extends object>(given: Shape, defaults: object, pre
   return checked;
 }
 
-/** A program may keep settings of its own in the same object. But `trustedCAFile` is ours, and would be lost. */
+/**
+ * A program may keep settings of its own in the same object. But a misspelled field of ours, such
+ * as `trustedCAFile`, must not be ignored.
+ */
 function checkUnknownField(given: object, name: string, known: string[], prefix: string): void {
   const meant = misspelledName(name, known);
   if (meant === undefined) return;

@@ -212,7 +212,8 @@ export function defaultConfig(overrides: Partial<Config> = {}): Config {
   return Object.freeze({ ...buildConfig(new FlagSet().values), ...overrides });
 }
 
-// Not commander: Go's flag package has other rules, such as `-name` and the stop at the first word.
+// The parser below does not use commander, because Go's flag package has other rules: it accepts
+// `-name`, and stops at the first argument that is not a flag.
 
 /** The command line's content other than flag values. */
 interface CommandLine {

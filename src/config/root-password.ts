@@ -5,7 +5,8 @@ import type { FlagValues } from './flags.js';
 /** @throws StartError */
 export function rootPasswordFile(values: FlagValues): string {
   const path = values['initial-root-password-file'];
-  // The closed store and its log are put in place by renaming one directory.
+  // The initial store, with authentication enabled, and its WAL are put in place by renaming one
+  // directory.
   if (path !== '' && values['wal-dir'] !== '')
     throw invalidConfig('--initial-root-password-file cannot be combined with --wal-dir');
   return path;
@@ -33,7 +34,10 @@ export function foreignPasswordNotices(environment: Environment): Notice[] {
   return given.map((name) => ignored(name, advice));
 }
 
-/** A configuration file replaces all flags and variables, also the one that would close the store. */
+/**
+ * A configuration file replaces all flags and variables, including the one that would enable
+ * authentication.
+ */
 export function replacedPasswordNotices(
   environment: Environment,
   commandLine: FlagValues,

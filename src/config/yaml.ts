@@ -34,7 +34,7 @@ export async function parseYaml(given: string): Promise<YamlFile> {
   // Loaded only if there is a file, because loading the parser takes time.
   const yaml = await import('yaml');
   const text = withPlainBreaks(given);
-  // Zeros are what a crash leaves in the place of settings.
+  // A crash can leave zero bytes where the settings were.
   const zeroLine = firstLineWith(text, /\0/);
   if (zeroLine !== undefined) throw syntaxError(zeroLine, 'control characters are not allowed');
   const lineCounter = new yaml.LineCounter();

@@ -2,7 +2,8 @@ import { StartError } from '../config/index.js';
 import { ConnectionLimit } from '../transport/index.js';
 
 /**
- * Files reserved for other purposes than accepted connections: the log, the database, outgoing connections.
+ * Files reserved for other purposes than accepted connections: the WAL, the database, outgoing
+ * connections.
  */
 export const RESERVED_FILES = 150;
 /**

@@ -1,4 +1,4 @@
-/** Warnings about ways to the store that ask for no user. */
+/** Warnings about ports and directories that give access to the store without authentication. */
 import { stat } from 'node:fs/promises';
 import type { AuthState } from '../auth/index.js';
 import type { Logger } from '../base/logger.js';
@@ -30,7 +30,10 @@ export function dangerOfPeerPort(
     : undefined;
 }
 
-/** For a port that asks for no user: what anybody can reach. `flag` has its URLs. */
+/**
+ * For a port without authentication: its addresses that other machines can reach. `flag` has its
+ * URLs.
+ */
 export function openAddresses(
   flag: string,
   served: readonly ServedAddress[],

@@ -41,7 +41,8 @@ export async function firstStartDependencies(
     const { encryptionKeyFile } = backup;
     const withoutKey = (error: unknown): Buffer => {
       if (backup.url !== '') throw error;
-      // A snapshot file needs no key, nor does a member that has data. This one opens no backup.
+      // A snapshot file needs no key, nor does a member that has data. So continue with a random
+      // key, which opens no backup.
       logger.warn('no encrypted backup can be restored', { reason: errorText(error) });
       return systemRandom.bytes(KEY_BYTES);
     };
@@ -62,7 +63,10 @@ export async function firstStartDependencies(
   }
 }
 
-/** As the key says, and with the other setting of encryption: reading the names does not need the right key. */
+/**
+ * Opens the backup twice: with the given encryption setting, and with the opposite one. Listing the
+ * names does not need the right key.
+ */
 async function openBothWays(
   url: string,
   key: Buffer | undefined,

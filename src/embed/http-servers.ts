@@ -45,7 +45,8 @@ export function createHttp1Server(service: HttpService): Server {
   const server = createPortlessServer(options, service.handler, responses);
   if (service.upgrade === undefined) return server;
   server.on('upgrade', (request: IncomingMessage, socket: Socket, head: Buffer) => {
-    // Node no longer keeps the order of the responses: the client could take one for that of another request.
+    // After an upgrade, Node does not keep the order of the responses. The client could mistake one
+    // for the response to another request.
     if (responses.isAnswering(socket)) {
       socket.destroy();
       return;

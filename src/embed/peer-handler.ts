@@ -14,7 +14,8 @@ export function peerHandlerOf(
   return createPeerHandler(server, {
     raft(request, response) {
       const isRaft = server.raft.peers.handle(request, response);
-      // Only such a stream begins at once and goes on, and only known members get one.
+      // Only a Raft stream sends its headers at once and stays open, and only known members get
+      // one.
       if (isRaft && response.headersSent && !response.writableEnded) onStream(request.socket);
       return isRaft;
     },

@@ -17,7 +17,8 @@ export async function resize(config: Config, size: number): Promise<string[]> {
   const { initialMembers } = memberLists(config);
   const { firstMembers = [], originalMembers } = memberLists({ ...config, clusterSize: size });
   const tools = { clock, logger: silentLogger, random: systemRandom };
-  // Before a first installation, there is neither a cluster nor a certificate.
+  // Read the certificate only when it is needed. Before a first installation, neither it nor a
+  // cluster exists.
   const tls: PeerTls = (url) => connectTls(tlsOptions('peer', config, tools), tools)(url);
   const network = new HttpPeerNetwork(new NodePeerConnector(tls));
   const queries = new ClusterQueries({ timeoutMs: QUERY_TIMEOUT_MS }, { clock, network });

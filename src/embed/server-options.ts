@@ -19,8 +19,8 @@ const DEFAULT_STATE_CHECK_MS = 5 * 60_000;
 const DEFAULT_SCRUB_MS = 24 * 60 * 60_000;
 
 /**
- * etcd and kvorum dial a lost member every 100 ms. If its machine was off, TCP repeats the attempt
- * that is under way after a second.
+ * etcd and kvorum dial a lost member every 100 ms. If its machine was off, TCP repeats a pending
+ * attempt after a second.
  */
 const LISTEN_FOR_CALLS_MS = 1500;
 

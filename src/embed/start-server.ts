@@ -68,7 +68,7 @@ export interface RunningServer {
 /** What the starts of a member in one process share. */
 export interface MemberRun {
   readonly repairs: Repairs;
-  /** Opened once: it knows whether a call of an earlier start still hangs. */
+  /** Opened only once, because it tracks whether a call from an earlier start still hangs. */
   readonly witness: OpenWitness | undefined;
   /** The configuration for the sockets, and for the member, as the first start has completed them. */
   listening?: Config;

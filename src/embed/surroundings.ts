@@ -42,14 +42,13 @@ export function surroundingsOf(
         dangerOfPeerPort(peerAddresses, checksPeers, hasUsers),
         ...new Set(uiAddresses.map((served) => dangerOfWebUi(served, config, hasUsers))),
       ]),
-      // Users close the client port, and make an open peer port a warning.
+      // Authentication protects the client port. An open peer port then has a finding of its own.
       open_to_network: !hasUsers && open,
     }),
   };
 }
 
-/** Whether the files that a member may still load are those of its version. */
-
+/** Checks whether the files that a member may still load belong to its version. */
 class Installation {
   readonly #loadsLater: string | undefined;
   #found: Found = {};

@@ -6,12 +6,12 @@
  */
 export type Severity = 'notice' | 'warning' | 'critical';
 
-/** Names and severities are strings, because a later version may tell others. */
+/** Names and severities are strings, because a later version may report new ones. */
 export interface Finding {
   readonly name: string;
   readonly severity: string;
   readonly summary: string;
-  /** Names, paths, numbers and errors. Only this is not the same for all findings of a name. */
+  /** Names, paths, numbers and errors. All other fields are the same for all findings of a name. */
   readonly detail: string;
   readonly advice: string;
 }
@@ -194,7 +194,7 @@ export const LOW_QUOTA_SHARE = 0.8;
 /** Errors of other services and lists of names may have any length. */
 const MAX_DETAIL_CHARACTERS = 1000;
 
-/** The findings that hold, the gravest first. */
+/** The current findings, the most severe first. */
 export function listOf(found: Found): Finding[] {
   return Object.entries(CATALOG).flatMap(([name, { severity, summary, advice }]) => {
     const detail = found[name as FindingName];
@@ -225,7 +225,9 @@ export function sizeText(sizeBytes: number): string {
   return `${Number((sizeBytes / factor).toPrecision(3))} ${unit}`;
 }
 
-/** The detail of a quota that is low. A limit of 0 or less is no amount that could run out. */
+/**
+ * The detail of a quota that is nearly used up. A limit of 0 or less means that there is no quota.
+ */
 export function lowQuota(usedBytes: number, limitBytes: number): string | false {
   if (limitBytes <= 0 || usedBytes <= LOW_QUOTA_SHARE * limitBytes) return false;
   return `${sizeText(usedBytes)} of ${sizeText(limitBytes)}`;

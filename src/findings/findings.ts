@@ -19,7 +19,10 @@ import {
 } from './rules.js';
 import { SAMPLE_INTERVAL_MS, Trends } from './trends.js';
 
-/** These do their harm later, and no other part of a member would log them before. */
+/**
+ * The findings that are also logged. They cause harm only later, and nothing else in the member
+ * would log them in time.
+ */
 const LOGGED: ReadonlySet<string> = new Set<FindingName>([
   'peer_url_unknown',
   'certificate_expiring',
@@ -29,7 +32,10 @@ const LOGGED: ReadonlySet<string> = new Set<FindingName>([
   'installation_changed',
 ]);
 
-/** Their details are names, peer URLs and network errors. */
+/**
+ * The findings whose details anybody may see while the member starts. These details contain only
+ * names, peer URLs and network errors.
+ */
 const OF_THE_START: ReadonlySet<string> = new Set<FindingName>([
   'starting',
   'waiting_for_members',
@@ -38,7 +44,7 @@ const OF_THE_START: ReadonlySet<string> = new Set<FindingName>([
   'other_history',
 ]);
 
-/** Looks at something every few seconds. */
+/** Measures something every few seconds. */
 export interface Sampler {
   sample(): void | Promise<void>;
   readonly found: Found;
@@ -66,8 +72,9 @@ export interface FindingsDependencies {
 }
 
 /**
- * The one list of what is wrong, as this member sees it. A report waits for nothing, so it also
- * comes without a quorum or while the disk hangs: what needs either is sampled in the background.
+ * The list of all problems that this member sees. A report waits for nothing, so it also works
+ * without a quorum or while the disk hangs. Checks that need a quorum or the disk run in the
+ * background.
  */
 export class Findings {
   readonly #dependencies: FindingsDependencies;
@@ -97,7 +104,7 @@ export class Findings {
 
   start(): void {
     const { scope } = this.#dependencies.server;
-    // Each by itself, so that one that hangs does not hold up the others.
+    // Start each sampler separately, so that one that hangs does not delay the others.
     for (const sampler of this.#samplers) {
       const sample = async (): Promise<void> => await sampler.sample();
       scope.spawn(sample().then(() => scope.every(SAMPLE_INTERVAL_MS, sample)));
@@ -109,7 +116,7 @@ export class Findings {
     return (this.#dependencies.certificates ?? []).flatMap((files) => files.ends());
   }
 
-  /** For the role root. */
+  /** The full report, for users with the role root. */
   report(): Report {
     const { server, backup, exposure } = this.#dependencies;
     const { verdict, found } = judgeQuorum(server);
@@ -143,8 +150,9 @@ export class Findings {
   }
 
   /**
-   * For anybody: what the metrics tell too, in sentences. Nobody can log in to a member that does not serve yet,
-   * so on the client port it also says what it waits for.
+   * The report for unauthenticated callers. It omits details and names, so it reveals no more than
+   * the metrics. Nobody can log in while the member starts, so the client port then also shows what
+   * the member waits for.
    */
   publicReport(isClientPort = false): Report {
     const { findings, notices, members, ...rest } = this.report();

@@ -1,12 +1,12 @@
 import type { KvorumServer } from '../server/index.js';
 import { anyOf, type Found, sizeText } from './catalog.js';
 
-/** One file of the log. */
+/** One WAL file. */
 const FULL_BYTES = 64e6;
-/** For the log's next files, and a merge of tables. */
+/** Room for the next WAL files, and for a merge of LevelDB's tables. */
 const RESERVE_BYTES = 256e6;
 
-/** The room on the disks of the store and the log. */
+/** The free space on the disks of the store and the WAL. */
 export class FreeSpace {
   readonly #server: KvorumServer;
   #found: Found = {};
@@ -26,7 +26,7 @@ export class FreeSpace {
     const full: string[] = [];
     const low: string[] = [];
     for (const [directory, wantedBytes] of wanted) {
-      // Not every file system tells it.
+      // Not every file system reports its free space.
       const freeBytes = await disk.freeBytes(directory).catch(() => Number.POSITIVE_INFINITY);
       if (freeBytes >= wantedBytes) continue;
       const text = `${directory} has ${sizeText(freeBytes)} free, and should have ${sizeText(wantedBytes)}`;

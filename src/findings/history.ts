@@ -4,9 +4,12 @@ import type { Found } from './catalog.js';
 /** Fewer old versions are not worth a notice, unless they are most of a store of LARGE_BYTES. */
 const MANY_VERSIONS = 1000;
 const LARGE_BYTES = 16e6;
-/** Whoever has compacted before may do so from a weekly job. */
+/** How long a store may go without another compaction. A weekly job must not cause the notice. */
 const GIVEN_UP_MS = 8 * 86_400_000;
-/** kube-apiserver first compacts after ten minutes. Its keys, and the one that its compactor writes after five. */
+/**
+ * These keys show that kube-apiserver uses the store: its objects, and the key that its compactor
+ * writes after five minutes. It first compacts after ten minutes.
+ */
 const KUBERNETES_RANGES = [
   ['/registry/', '/registry0'],
   ['compact_rev_key', 'compact_rev_key\0'],
@@ -34,7 +37,7 @@ export class History {
     const isLarge =
       count >= MANY_VERSIONS || (count > store.keyCount && quota.usedBytes >= LARGE_BYTES);
     if (!isLarge || this.#isCompacted()) return {};
-    // Rounded, so that all members say the same while clients write.
+    // Rounded, so that all members report the same number while clients write.
     return { no_compaction: `about ${Number(count.toPrecision(1))} old versions` };
   }
 

@@ -2,10 +2,10 @@ import { formatId } from '../membership/index.js';
 import type { KvorumServer } from '../server/index.js';
 import type { Found } from './catalog.js';
 
-/** What a member advertises without the flag, which only its first start needs. */
+/** The default of `--initial-advertise-peer-urls`. Only the first start needs that flag. */
 const DEFAULT_URL = 'http://localhost:2380';
 
-/** Compares the peer URLs of this member's flag with those at which the others look for it. */
+/** Compares this member's advertised peer URLs with those that the cluster has stored for it. */
 export class OwnAddress {
   readonly #server: KvorumServer;
   /** The last comparison, and the list that it was about. */

@@ -59,7 +59,7 @@ export function judgeQuorum(server: GuardedServer): { verdict: string; found: Fo
   return { verdict: `${count}; ${outlook}`, found };
 }
 
-/** A member whose log names no members yet knows them only from its flags. */
+/** If the Raft log has no members yet, the member knows them only from its flags. */
 function judgeNewMember(server: GuardedServer): { verdict: string; found: Found } {
   const { bootstrapGate: gate, options } = server;
   if (gate === undefined) {
@@ -88,8 +88,9 @@ const withCause = (text: string, cause: string | undefined): string =>
   cause === undefined ? text : `${text} (${cause})`;
 
 /**
- * What `status` needs to choose among survivors. Nobody can log in without a quorum, so anybody
- * gets it; but names, URLs and the end of the log only while the quorum may be lost.
+ * What `kvorum status` needs to choose among the surviving members. Nobody can log in without a
+ * quorum, so this needs no authentication. Names, URLs and the end of the Raft log are included
+ * only while the quorum may be lost.
  */
 export function positionOf(server: GuardedServer, found: Found): Position {
   const { cluster, leaderId } = server;

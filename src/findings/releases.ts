@@ -10,12 +10,15 @@ const ASK_AGAIN_MS = 600_000;
 
 interface Answer {
   readonly release: string;
-  /** Names the connection during which the member has told it. */
+  /** The start of the connection during which the member answered. */
   readonly activeSinceMs: number;
   readonly askedMs: number;
 }
 
-/** What the members run. Each is asked when it connects, since a question costs a TLS handshake. */
+/**
+ * The release that each member runs. A member is asked when it connects, since each request costs a
+ * TLS handshake.
+ */
 export class Releases {
   readonly #server: KvorumServer;
   readonly #answers = new Map<bigint, Answer>();
@@ -24,7 +27,7 @@ export class Releases {
     this.#server = server;
   }
 
-  /** Empty unless the member is reached and has told it. */
+  /** Empty unless the member is reachable and has answered. */
   of(id: bigint): string {
     return id === this.#server.memberId ? OWN_RELEASE : (this.#answerOf(id)?.release ?? '');
   }
@@ -39,7 +42,7 @@ export class Releases {
   async sample(): Promise<void> {
     const { cluster, memberId } = this.#server;
     for (const id of this.#answers.keys()) if (!this.#answerOf(id)) this.#answers.delete(id);
-    // One that is silent is asked again by the next sample.
+    // The next sample asks a silent member again.
     await Promise.allSettled(cluster.membersExcept(memberId).map((each) => this.#update(each)));
   }
 

@@ -63,7 +63,10 @@ export function ofQuotas(server: KvorumServer): Found {
   };
 }
 
-/** A member is opened anew for each repair, so `openForMs` is also the time since the last one. */
+/**
+ * The findings about the store. Each repair reopens the member, so `openForMs` is also the time
+ * since the last repair.
+ */
 export function ofStore(server: KvorumServer, openForMs: number): Found {
   const { logHungMs, storeHungMs } = server.metrics;
   const isUncompared = server.stateCheck.incompleteInARow >= INCOMPLETE_COMPARISONS;

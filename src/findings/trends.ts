@@ -57,7 +57,10 @@ export class Trends {
     return `in the last minute, ${slow} of ${all} writes to the ${target} took over ${SLOW_MS[target]} ms`;
   }
 
-  /** Only the leader knows them, and a new one has not heard from all yet. */
+  /**
+   * The reachable members that stay behind. Only the leader knows them, and a new leader has not
+   * heard from all members yet.
+   */
   #laggards(): string[] {
     const server = this.#server;
     const then = this.#samples.at(-BEHIND_SAMPLES);

@@ -137,7 +137,7 @@ export class BlankPeerHandler {
     this.#serve = serve;
   }
 
-  /** The last call of each member that has dialed this one since the first announcement. */
+  /** The last request of each member that has contacted this one since the first announcement. */
   get calls(): readonly Call[] {
     return [...this.#calls.values()];
   }
@@ -197,7 +197,7 @@ function replaceAnswerer(services: PeerServices): Answer {
   };
 }
 
-/** Answers a POST with bytes. A PeerRequestError tells the status of a refusal. */
+/** Answers a POST with bytes. A PeerRequestError carries the status of a refusal. */
 function postAnswerer(answer: (body: Buffer) => Promise<Buffer>): Answer {
   return (request, response) => {
     if (request.method !== 'POST') request.resume();

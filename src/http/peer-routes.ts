@@ -1,6 +1,6 @@
 /**
- * Who may call a route, of those who reach the peer port. Ids are no secrets, so only
- * `--peer-client-cert-auth` keeps out a stranger who poses as a member.
+ * Who may call a route, among those that reach the peer port. Ids are not secret, so only
+ * `--peer-client-cert-auth` keeps out a client that poses as a member.
  */
 export type PeerCaller =
   | 'anybody'

@@ -10,10 +10,12 @@ export const hasHostName = (url: string): boolean =>
   /^https?:\/\/(?!\[|[\d.]+:|localhost:)/i.test(url);
 
 /**
- * Fails after a start until the voters that this member reaches have reached it, too. With a new
- * address it works at once, over the connections that it opens. But if the next member restarts
- * while DNS has the old address, neither finds the other, and the quorum is lost. Updates and
- * evictions both wait for readiness.
+ * A readiness check. After a start, it fails until the voters that this member reaches can also
+ * reach it.
+ *
+ * A member with a new address works at once, over the connections that it opens. But if the next
+ * member restarts while DNS still has the old address, neither finds the other, and the quorum is
+ * lost. Updates and evictions both wait for readiness.
  */
 export function reachedCheck(server: ReachedSource): () => Promise<void> {
   const endMs = server.scope.nowMs() + LONGEST_WAIT_MS;

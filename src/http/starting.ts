@@ -22,9 +22,9 @@ export function isProbe(first: Buffer, isRepairing = false): boolean {
 }
 
 /**
- * Answers probes while the member is starting, for example while it converts etcd's data or loads a large
- * store. The process is alive but not ready. If it were restarted now, it would have to start from the
- * beginning. Once its data is open, `member` tells the findings.
+ * Answers probes while the member is starting, for example while it converts etcd's data or loads a
+ * large store. The process is alive but not ready. If it were restarted now, it would have to start
+ * from the beginning. Once its data is open, `member` reports the findings.
  */
 export function answerWhileStarting(
   request: IncomingMessage,

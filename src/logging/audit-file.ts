@@ -20,7 +20,10 @@ const WARN_AGAIN_MS = 60_000;
 const BATCH_MS = 10;
 const BATCH_LENGTH = 16_000;
 
-/** Passes lines on together: the output measures all that waits for each line, and wakes a thread for each write. */
+/**
+ * Passes lines on in batches. For each line, the output would otherwise measure its whole buffer
+ * and wake a thread.
+ */
 export function inBatches(output: Destination, clock: Pick<Clock, 'setTimeout'>): Destination {
   let batch = '';
   let cancelTimer: (() => void) | undefined;

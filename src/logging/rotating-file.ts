@@ -87,7 +87,7 @@ export class RotatingFile {
     this.#cleaning = this.#cleaning.then(() => this.#clean()).catch(() => {});
   }
 
-  /** The current time, as names tell it: a local time counts as if it were UTC. */
+  /** The current time as file names show it: a local time is treated as if it were UTC. */
   get #nowMs(): number {
     const nowMs = this.#unixMs();
     const { usesLocalTime } = this.#options;

@@ -2,16 +2,20 @@ import type { Clock } from '../base/clock.js';
 import type { ValueLog } from './value-log.js';
 
 /**
- * What the cache has without having earned it. So little dies in V8's young generation. With 2 MiB, all that was
- * written waited for a full collection, which 200 writes a second needed every ten seconds.
+ * The minimum size of the cache. It is small enough for its records to die in V8's young
+ * generation. With 2 MiB they survived until a full collection, and 200 writes a second caused one
+ * every ten seconds.
  */
 export const LEAST_CACHE_BYTES = 64 << 10;
-/** After each such time, a cache of which less was read than it holds loses up to a half. */
+/**
+ * After each such period, the cache shrinks by up to half if less was read from it than it holds.
+ */
 const REVIEW_INTERVAL_MS = 10_000;
 
 /**
- * Sets the size of the cache for records, between {@link LEAST_CACHE_BYTES} and its ceiling. Reads that miss earn
- * room, and writes use it up: a member that nobody reads has no use for copies of what it writes.
+ * Sets the size of the cache for records, between {@link LEAST_CACHE_BYTES} and its ceiling. Cache
+ * misses make it grow, and writes make it shrink: a member that nobody reads has no use for copies
+ * of what it writes.
  */
 export class CacheBudget {
   /** What was read since the last review. */

@@ -15,7 +15,10 @@ import type { Steps } from './slice.js';
 export interface RecordScanRange {
   readonly gte?: Buffer;
   readonly lt?: Buffer;
-  /** Fail before a gap, not only at the end: for a reader who passes records on before he has read all of them. */
+  /**
+   * Fail before a gap, not only at the end. For readers that pass records on before they have read
+   * all of them.
+   */
   readonly isChecked?: boolean;
 }
 
@@ -54,7 +57,7 @@ export interface RecordStore {
    * bucket meanwhile. The buffers are valid only during the call of `visit`.
    */
   visitAll(bucket: Bucket, visit: RecordVisitor, from?: Buffer): Promise<void>;
-  /** Hears that a record is missing or wrong, after which nothing must be read from the store. */
+  /** Reports that a record is missing or wrong. Nothing may be read from the store afterwards. */
   reportDamage?(damage: Error): void;
   /** Counts the records, and rejects if any has vanished. Only the first call that passes reads them. */
   checkComplete?(): Promise<void>;
@@ -74,7 +77,7 @@ export interface RecordView {
 export interface CheckpointStore {
   /** Replaces the file, once everything that was written to the store meanwhile is durable. */
   write(blocks: AsyncIterable<Buffer>): Promise<void>;
-  /** Nothing if there is no file. Throws, at the latest at the end, if it cannot be believed. */
+  /** Nothing if there is no file. Throws, at the latest at the end, if it cannot be trusted. */
   read(): AsyncIterable<Buffer>;
   remove(): Promise<void>;
   /** Buffers a note that a compaction at `revision` begins to remove records. */

@@ -58,8 +58,8 @@ export class MemberBackupSource implements BackupSource {
   }
 
   /**
-   * Followers by their ids, then the leader, who has enough to do, then learners, who have to catch
-   * up.
+   * Followers come first, ordered by id. Then comes the leader, which is busy, and then learners,
+   * which have to catch up.
    */
   get rank(): number {
     const { state, log } = this.#data;
@@ -76,7 +76,7 @@ export class MemberBackupSource implements BackupSource {
 
   get position(): Omit<Position, 'unixMs'> {
     const { backend, store } = this.#data.state;
-    // While a leader's snapshot is put in place there is nothing to see.
+    // The store cannot be read while a leader's snapshot is being installed.
     if (store.isReadable) {
       this.#position = { index: backend.consistentIndex, revision: store.revision };
     }
@@ -99,7 +99,7 @@ export class MemberBackupSource implements BackupSource {
     if (inMemory !== undefined) return inMemory;
     const evicted = await this.#evicted(first, last, limitBytes);
     if (evicted.length > 0) return evicted;
-    // After a start, or a long time in which the storage was away.
+    // Read from the WAL after a start, or after the backup storage was unreachable for a long time.
     return await readEntries(disk, walDirectory, { first, last, limitBytes });
   }
 

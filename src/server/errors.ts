@@ -1,4 +1,4 @@
-/** A member without data can neither found nor join its cluster; the message says why. */
+/** A member without data can neither bootstrap nor join its cluster; the message says why. */
 export class BootstrapError extends Error {
   override readonly name = 'BootstrapError';
 }

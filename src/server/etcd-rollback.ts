@@ -16,13 +16,13 @@ export interface RollbackDependencies {
 }
 
 /**
- * Whether the etcd whose data this member has converted can still start on the directory and continue from
- * this member's state. This is possible as long as the log continues from etcd's database, that is, until it
- * is truncated for the first time. Until then, the log must contain nothing that etcd does not know, so the
- * cluster version is not raised.
+ * Whether the etcd whose data this member has converted can still start on the directory and
+ * continue from this member's state. This is possible as long as the WAL continues from etcd's
+ * database, that is, until it is truncated for the first time. Until then, the WAL must contain
+ * nothing that etcd does not know, so the cluster version is not raised.
  */
 export class EtcdRollback {
-  /** The last entry in etcd's database; 0 if it is new, or if the log does not continue from it. */
+  /** The last entry in etcd's database; 0 if it is new, or if the WAL does not continue from it. */
   readonly etcdIndex: number;
   readonly #dependencies: RollbackDependencies;
   /** The path of etcd's database; undefined if etcd cannot start any more. */
@@ -46,7 +46,7 @@ export class EtcdRollback {
     return isOpen && clusterVersion !== undefined && clusterVersion !== MIN_CLUSTER_VERSION;
   }
 
-  /** The log was truncated and now starts after etcd's database. */
+  /** The WAL was truncated and now starts after etcd's database. */
   close(): void {
     if (this.#path === undefined) return;
     // If the process ends before this is done, the next start does it.
@@ -59,7 +59,10 @@ export class EtcdRollback {
   }
 }
 
-/** Puts the marker in the place of an outdated database, which etcd's tools would take for current. */
+/**
+ * Replaces an outdated database with the marker. etcd's tools would otherwise mistake it for
+ * current data.
+ */
 export async function retireDatabase(
   path: string,
   { disk, logger }: RollbackDependencies,

@@ -19,7 +19,7 @@ export interface MemberData {
   readonly snapDirectory: string;
   readonly walDirectory: string;
   readonly disk: Disk;
-  /** Keeps the way back to the etcd that ran here before. */
+  /** Tracks whether the etcd that ran here before could still start on this data. */
   readonly etcdRollback: EtcdRollback;
 }
 
@@ -38,6 +38,8 @@ export interface RaftLog {
   /** The configuration and index at which the log starts. */
   readonly confState: ConfState;
   readonly snapshotIndex: number;
-  /** The last entry of the previous run, and when the log was last written; undefined if unknown. */
+  /**
+   * The last entry of the previous run, and when the WAL was last written; undefined if unknown.
+   */
   readonly earlier?: { readonly index: number; readonly unixMs: number } | undefined;
 }

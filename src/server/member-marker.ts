@@ -33,7 +33,7 @@ export async function tryToWriteMarker(
   });
 }
 
-/** False also if the file cannot be read; whoever then opens it as a database reports why. */
+/** False also if the file cannot be read; the code that then opens it as a database reports why. */
 export async function isMarker(path: string, disk: Pick<Disk, 'open'>): Promise<boolean> {
   const head = Buffer.alloc(FIRST_LINE.length);
   try {

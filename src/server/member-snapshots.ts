@@ -150,7 +150,7 @@ export class MemberSnapshots {
     this.#truncator.truncateIfDue(index, confState);
   }
 
-  /** Resolves when the log's files are not in use. Close the scope first. */
+  /** Resolves when the WAL files are not in use. Close the scope first. */
   async whenEnded(): Promise<void> {
     await this.#truncator.whenEnded();
     await this.diskLog.whenIdle();

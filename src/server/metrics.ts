@@ -30,7 +30,7 @@ export class MemberMetrics {
   readonly requests = new OutcomeHistograms<RequestKind>(DISK_BOUNDS);
   /** Time for applying an entry, in seconds. */
   readonly applies = new OutcomeHistograms<RequestKind>(APPLY_BOUNDS);
-  /** How long the current write to the log has been blocked; 0 if the disk works. */
+  /** How long the current write to the WAL has been blocked; 0 if the disk works. */
   logHungMs = 0;
   /** The same for the store. */
   storeHungMs = 0;
@@ -38,7 +38,7 @@ export class MemberMetrics {
   readonly walWrites = new Histogram(DISK_BOUNDS);
   readonly walSyncs = new Histogram(DISK_BOUNDS);
   readonly backendCommits = new Histogram(DISK_BOUNDS);
-  /** Time for the log's snapshot files, in seconds: encoding, syncing, and total. */
+  /** Time for `.snap` files, in seconds: encoding, syncing, and total. */
   readonly snapEncodes = new Histogram(DISK_BOUNDS);
   readonly snapSyncs = new Histogram(DISK_BOUNDS);
   readonly snapSaves = new Histogram(DISK_BOUNDS);

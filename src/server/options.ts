@@ -7,7 +7,7 @@ import type { Config } from '../config/index.js';
 import type { Call, PeerNetwork, Standing } from '../peer/index.js';
 import type { Disk } from '../storage/disk.js';
 
-/** A initial member of the cluster. */
+/** An initial member of the cluster. */
 export interface InitialMember {
   readonly name: string;
   readonly peerUrls: readonly string[];
@@ -50,33 +50,41 @@ export const CONFIG_OPTIONS = [
 
 /** The options of a member; see the flags of the same names. */
 export interface ServerOptions extends Pick<Config, (typeof CONFIG_OPTIONS)[number]> {
-  /** The initial members of a new cluster, including this one. Ignored if a log exists. */
+  /** The initial members of a new cluster, including this one. Ignored if a WAL exists. */
   readonly initialMembers: readonly InitialMember[];
   /** Only with `--cluster-size`; see `InitialClusterOptions`. */
   readonly firstMembers?: readonly InitialMember[] | undefined;
   /** Only with `--new-addresses`; see `InitialClusterOptions`. */
   readonly originalMembers?: readonly InitialMember[] | undefined;
-  /** Where the members are now (`start/new-addresses.ts`). */
+  /** The members' current addresses (`start/new-addresses.ts`). */
   readonly newAddresses?: readonly InitialMember[] | undefined;
   readonly newAddressesBackup?: string | undefined;
   /** The peer URLs of this member, for the other members. */
   readonly advertisePeerUrls: readonly string[];
-  /** How long a first start listens for the calls of a cluster before it begins one; absent or 0: not at all. */
+  /**
+   * How long a first start listens for requests from an existing cluster before it bootstraps a new
+   * one; absent or 0: not at all.
+   */
   readonly listenForCallsMs?: number;
   /** Without data, get a new identity from the cluster, and give one to others that ask. */
   readonly autoReplace?: boolean;
-  /** The same for one member and one end of its log (`start/occasion.ts`). */
+  /**
+   * A force token: forces a new cluster only if it matches this member and the end of its Raft log.
+   */
   readonly forceNewClusterOnce?: string | undefined;
   readonly tickMs: number;
   /** Ticks without a leader until an election. */
   readonly electionTicks: number;
   /** Idle connections to other members are closed after this time. */
   readonly peerTimeoutMs: number;
-  /** The size at which a new log file is started (default: etcd's 64 MB). */
+  /** The size at which a new WAL file is started (default: etcd's 64 MB). */
   readonly walSegmentBytes?: number;
   /** 0 or undefined: from the available memory; negative: none. */
   readonly quotaMemoryBytes?: number;
-  /** Sizes without a flag. The simulation lowers them, so that its small stores meet what large ones do. */
+  /**
+   * Sizes without a flag. The simulation lowers them, so that its small stores run the same code as
+   * large ones.
+   */
   readonly checkpointDueBytes?: number;
   readonly toleratedDeadBytes?: number;
   readonly logMemoryBytes?: number;
@@ -115,7 +123,7 @@ export interface ServerDependencies {
   readonly random: Random;
   /** The connections to other members. */
   readonly network: PeerNetwork;
-  /** The file system for log and snapshot files (default: the operating system's). */
+  /** The file system for WAL and snapshot files (default: the operating system's). */
   readonly disk?: Disk;
   /** Answers other members before this one is open. `autoReplace` and `restorer` need it. */
   readonly announcer?: { announce(standing: Standing): void; readonly calls?: readonly Call[] };
@@ -141,7 +149,7 @@ export interface WitnessPlace {
   readonly records: ConditionalRecords;
 }
 
-/** The repairs of a member's store. It outlives the member, which is opened anew for each one. */
+/** The repairs of a member's store. It outlives the member, which is reopened for each one. */
 export interface Repairs {
   /** From the moment when damage is found until the data is open again. */
   isUnderWay: boolean;
@@ -152,9 +160,11 @@ export interface Repairs {
   readonly signal: AbortSignal;
 }
 
-/** A cluster at the end of its backup. */
+/** A cluster as the end of its backup describes it. */
 export interface SavedCluster {
-  /** Undefined if it is not this member's cluster, although its members may be in the way. */
+  /**
+   * Undefined if the backup is of another cluster. Its members may still conflict with this one's.
+   */
   readonly clusterId?: bigint | undefined;
   readonly members: readonly InitialMember[];
   readonly newestPiece: string;
@@ -171,7 +181,10 @@ export interface SnapshotFacts {
 export interface Restorer {
   /** The arguments with which `etcdutl backup restore` gives the same state. */
   readonly commandArguments?: readonly string[];
-  /** Those for `etcdutl snapshot restore`; undefined for a backup, as are the facts. */
+  /**
+   * The arguments for `etcdutl snapshot restore`. Undefined if the source is a backup, as are the
+   * snapshot facts.
+   */
   snapshotArguments?(): Promise<readonly string[] | undefined>;
   snapshotFacts?(): Promise<SnapshotFacts | undefined>;
   /** Undefined if the new cluster is a copy of the saved one, and does not take its place. */
@@ -179,8 +192,8 @@ export interface Restorer {
   /** Whether there is no backup, and the cluster may begin without one. */
   allowsEmpty(): Promise<boolean>;
   /**
-   * Creates a data directory, and returns a name for its state: the origin. With the origin
-   * of another member, it restores exactly that state.
+   * Creates a data directory, and returns the origin, which identifies its initial state. Given the
+   * origin of another member, it restores exactly that state.
    */
   restore(dataDir: string, origin: string | undefined): Promise<string>;
 }

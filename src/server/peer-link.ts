@@ -175,7 +175,7 @@ export class PeerLink {
     this.#transport.removePeer(id);
   }
 
-  /** Opens all connections to a member anew. */
+  /** Reopens all connections to a member. */
   reconnect({ id, peerUrls }: Member): void {
     this.removePeer(id);
     this.addPeer(id, peerUrls);

@@ -59,9 +59,9 @@ export function createRaftNode(
 }
 
 /**
- * Applied entries were committed, even if the last hard state in the log has a lower commit index, because a
- * new commit index alone is not synced. The configuration comes from the backend, so that a change that was
- * refused when it was applied does not take effect when the log is read again.
+ * Applied entries were committed, even if the last hard state in the WAL has a lower commit index,
+ * because a new commit index alone is not synced. The configuration comes from the backend, so that
+ * a change that was refused when it was applied does not take effect when the WAL is read again.
  */
 function startFrom(storage: MemoryStorage, { index, confState }: AppliedPosition): void {
   const { hardState } = storage.initialState();

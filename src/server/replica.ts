@@ -32,8 +32,8 @@ import { StoreMonitor } from './replication/store-monitor.js';
 import { type LogHolds, PeerFormats } from './snapshots/index.js';
 
 /**
- * Limits of the requests that are in progress at the same time: their number and total size. On a slow disk, each byte takes up
- * to four: the log and the store have copies.
+ * Limits of the requests that are in progress at the same time: their number and total size. On a
+ * slow disk, each byte takes up to four: the WAL and the store have copies.
  */
 export const MAX_WAITING_REQUESTS = 100_000;
 export const MAX_WAITING_BYTES = memoryLimitBytes(256 * 1024 * 1024, 1 / 16);
@@ -244,7 +244,8 @@ export class Replica implements DriverOwner, ApplyObserver {
     this.peers.start();
     this.peers.addRemotes(log.remotes);
     this.peers.setPeers(state.cluster.members());
-    // A joining member connects to them, too: if it was removed meanwhile, nobody else would tell it.
+    // A joining member connects to them, too: if it was removed meanwhile, it would not learn that
+    // otherwise.
     for (const { id, peerUrls } of log.remotes) this.peers.addPeer(id, peerUrls);
     this.#snapshots.start();
     this.#useWitness();
@@ -297,7 +298,7 @@ export class Replica implements DriverOwner, ApplyObserver {
   }
 
   failed(error: Error): void {
-    // What this member has in its log contradicts what the others rely on.
+    // This member's Raft log contradicts what the other members rely on.
     const isInconsistent = error instanceof RaftInvariantError;
     const advice =
       `${error.message}; if another member has lost its data, remove that one and add it again, because this one may have the ` +
@@ -351,7 +352,7 @@ export class Replica implements DriverOwner, ApplyObserver {
     this.#owner.becameLeader();
   }
 
-  /** Without `--witness-url` this member needs the other for everything, which is always safe. */
+  /** Without `--witness-url` this member never goes on without the other, which is always safe. */
   #useWitness(): void {
     if (this.#dependencies.witness === undefined) return;
     this.driver.useWitness(this.#data.state.cluster.witness?.epoch ?? 0);

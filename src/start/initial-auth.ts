@@ -3,7 +3,7 @@
  * members begin, so the cluster is never open. No password matches root yet;
  * `server/services/root-password/initial.ts` sets it.
  */
-import { closingRecords } from '../auth/index.js';
+import { enablingRecords } from '../auth/index.js';
 import { timeName } from '../backup/index.js';
 import { layoutOf } from '../base/layout.js';
 import { bootstrapStore, changeStore } from '../recovery/directory/bootstrap-store.js';
@@ -33,7 +33,7 @@ export async function enableInitialAuth(origin: string, start: Start): Promise<s
     await writeSmallFile(disk, layoutOf(dataDir).lineageFile, timeName(clock.unixMs()));
   }
   await changeStore(layoutOf(dataDir).backendPath, tools, async (backend) => {
-    const records = closingRecords(backend);
+    const records = enablingRecords(backend);
     if (records.length === 0)
       logger.info('the restored data has authentication on, and keeps its users and passwords');
     // Check the file now: with an unusable one, nobody could log in to the new cluster.

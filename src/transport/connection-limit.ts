@@ -2,8 +2,9 @@ import type { Socket } from 'node:net';
 
 export interface ConnectionLimitOptions {
   /**
-   * When the limit is reached, a new connection replaces the one that has been silent for the longest time.
-   * Otherwise it is refused, and whoever opens enough connections shuts out everybody else.
+   * When the limit is reached, a new connection replaces the one that has been silent for the
+   * longest time. Otherwise it is refused, and a client that opens enough connections locks out all
+   * others.
    */
   readonly replacesSilent?: boolean;
 }

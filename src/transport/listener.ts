@@ -67,10 +67,11 @@ const FIRST_REQUEST_TIMEOUT_MS = 50;
 /** A connection without any data is closed after this time. */
 export const FIRST_BYTES_TIMEOUT_MS = 60_000;
 /**
- * A machine that vanishes does not close its connections, so the system asks silent clients whether they still exist.
- * etcd begins after 30 s and waits 4 minutes for an answer. With Node, the system waits only 10 s, and an interruption
- * of that length closes the connections that it asks meanwhile. So it asks seldom, but before load balancers forget a
- * silent connection, some of them after 4 minutes.
+ * A machine that vanishes does not close its connections, so the system sends TCP keepalive probes
+ * to silent clients. etcd begins after 30 s and waits 4 minutes for an answer. With Node, the
+ * system waits only 10 s, and an interruption of that length closes the connections that are probed
+ * meanwhile. So we probe seldom, but before load balancers forget a silent connection, some of them
+ * after 4 minutes.
  */
 export const TCP_KEEPALIVE = { keepAlive: true, keepAliveInitialDelay: 180_000 };
 /**

@@ -106,7 +106,7 @@ export class CallerRequests {
     });
   }
 
-  /** @throws RpcError unless the caller may read all keys of the line */
+  /** @throws RpcError unless the caller may read all keys of the queue */
   checkReader(line: Line): void {
     withInnerErrors(() => this.#server.access.checkRange(this.#requester, line.request));
   }

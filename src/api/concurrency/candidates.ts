@@ -29,7 +29,7 @@ export interface Candidate extends ExpectedKey {
   readonly isAlone: boolean;
 }
 
-/** A candidate that has reached the head of the line. */
+/** A candidate that has reached the head of the queue. */
 export interface Winner {
   readonly candidate: Candidate;
   /** The store's revision at which this was observed. */
@@ -128,7 +128,8 @@ export class Candidates {
     if (candidate.isAlone) return candidate.revision;
     const { line, requests, shared, caller } = waitingCall;
     const { store } = this.#server;
-    // Read the line as it was when the candidate entered, or at the oldest revision that is not compacted.
+    // Read the queue as it was when the candidate entered, or at the oldest revision that is not
+    // compacted.
     let revision = Math.max(candidate.revision, store.compactedRevision);
     let before = await line.before(candidate, revision);
     if (before === undefined) return revision;
@@ -166,13 +167,13 @@ export class Candidates {
   }
 }
 
-/** Writes the candidate's key, unless the lease already has a key in the line. */
+/** Writes the candidate's key, unless the lease already has a key in the queue. */
 async function enter(
   { requests, line, shared }: WaitingCall,
   { lease, value }: CandidateRequest,
 ): Promise<Candidate> {
   const key = Buffer.from(line.keyOf(lease), 'latin1');
-  // The range over the whole line also makes the transaction fail if the caller may not read it.
+  // The range over the whole queue also makes the transaction fail if the caller may not read it.
   const count = { requestRange: { ...line.request, countOnly: true } };
   const { revision, responses } = await requests.txn(
     { key, createRevision: 0 },

@@ -7,8 +7,9 @@ export interface PlaceInLine {
 }
 
 /**
- * The keys below `<name>/`, whoever wrote them. The key that was created first holds the lock or the
- * leadership. A line can be long, so it is read in slices.
+ * The queue of a lock or an election: all keys below `<name>/`, whoever wrote them. The key that
+ * was created first holds the lock or the leadership. The queue can be long, so it is read in
+ * slices.
  */
 export class Line {
   readonly #store: MvccStore;
@@ -23,7 +24,7 @@ export class Line {
     this.#end = `${text}0`;
   }
 
-  /** The range of the line's keys, in the form of `RangeOptions`. */
+  /** The range of the queue's keys, in the form of `RangeOptions`. */
   get range(): { readonly start: string; readonly end: string } {
     return { start: this.#start, end: this.#end };
   }

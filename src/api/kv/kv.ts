@@ -153,7 +153,8 @@ class KvHandlers {
       limits: (quotas, caller) => quotas.checkTxn(caller, request),
       permissions: (access, caller) => access.checkTxn(caller, request),
     });
-    // These limits depend on what is stored, which only those may learn who may read and write it.
+    // These limits depend on the stored data, so only callers who may read and write it may learn
+    // of them.
     const refuseAs = (name: 'TooManyOps' | 'RequestTooLarge'): never => {
       checkTxn(server, request, context);
       throw new EtcdError(name);
@@ -265,7 +266,7 @@ class KvHandlers {
   ): void {
     const { tenantQuotas, auth, access, callers } = this.#server;
     const caller = callers.of(context);
-    // Strangers must not cost the time that many quotas take.
+    // Unauthorized callers must not be able to cause the work of checking many quotas.
     if (auth.isEnabled) access.checkKnown(caller);
     try {
       checks.limits(tenantQuotas, caller);

@@ -4,8 +4,9 @@ import type { CallContext } from '../../transport/index.js';
 import { checkTxn } from './permitted-read.js';
 
 /**
- * Before 3.7, an etcd drops the ranges of a transaction whose client is elsewhere, and checks fewer
- * permissions. It would apply a transaction that the others refuse, so none such may enter the log.
+ * Before 3.7, an etcd drops the ranges of a transaction whose client is on another member, and
+ * checks fewer permissions. It would apply a transaction that the others refuse, so such a
+ * transaction must not enter the log.
  *
  * Returns undefined if the transaction may be proposed at once. Otherwise this member catches up
  * first, since it may not know a new permission or revision yet; the promise rejects to refuse.

@@ -15,8 +15,9 @@ const FREE_KEEP_ALIVES = 16;
 const MAX_RECENT_LEASES = 10_000;
 
 /**
- * Notices when keep-alives, of all clients together, take the time of those who write. Then it delays those that are
- * not needed yet. It must not delay all: a client that renews thousands of leases one after the other would lose them.
+ * Notices when keep-alives, of all clients together, take time away from writes. Then it delays
+ * those that are not needed yet. It must not delay all: a client that renews thousands of leases
+ * one after the other would lose them.
  */
 export class KeepAliveFlood {
   readonly #clock: Clock;

@@ -67,7 +67,8 @@ export class KeepAliveCall implements StreamReceiver {
     try {
       const id = leaseOfKeepAlive(bytes);
       if (this.#isIdle && !this.#isFull) {
-        // First the permission: whoever may not renew a lease must not make it look often renewed.
+        // Check the permission first: a caller that may not renew a lease must not make it look
+        // frequently renewed.
         this.#dependencies.check(id);
         if (this.#dependencies.flood.count(id)) {
           this.#delay(id);

@@ -56,7 +56,7 @@ export class Allowance<Client> {
   }
 
   /**
-   * Counts one more until the function that is returned is called.
+   * Counts one more until the returned function is called.
    * @throws RpcError at a limit
    */
   take(client: Client, sizeBytes: number): () => void {

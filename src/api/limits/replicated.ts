@@ -25,7 +25,7 @@ export class LeaseLimit {
   }
 
   /**
-   * Counts a grant until the function that is returned is called.
+   * Counts a grant until the returned function is called.
    * @throws RpcError at the limit, unless the lease exists: that has an error of its own
    */
   reserve(id: bigint): () => void {
@@ -63,7 +63,7 @@ export class AuthLimits {
   }
 
   /**
-   * Counts what a request adds until the function that is returned is called.
+   * Counts what a request adds until the returned function is called.
    * @throws RpcError at a limit
    */
   reserve({ users = 0, roles = 0, bytes = 0 }: Partial<AuthAmount>): () => void {

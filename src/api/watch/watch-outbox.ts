@@ -25,12 +25,12 @@ export interface TurnMember {
 }
 
 /**
- * Collects the events of one turn of the event loop for all streams. The log commits writes in groups, and a
- * watcher receives the events of a group in one response. With 1,000 watchers and 16 puts per turn, this
- * sends a sixteenth of the responses and encodes each block of events once.
+ * Collects the events of one turn of the event loop for all streams. The WAL commits writes in
+ * groups, and a watcher receives the events of a group in one response. With 1,000 watchers and 16
+ * puts per turn, this sends a sixteenth of the responses and encodes each block of events once.
  *
- * With very many watchers, the streams are spread over several turns, so that writes can continue. Events of
- * these writes are added to the responses that are not sent yet.
+ * With very many watchers, the streams are spread over several turns, so that writes can continue.
+ * Events of these writes are added to the responses that are not sent yet.
  */
 export class WatchTurn {
   #root = EventRun.empty();

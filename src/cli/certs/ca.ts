@@ -23,7 +23,7 @@ const CLOCK_SKEW_MS = DAY_MS;
 /** A CA lasts this long, unless its certificates are to last longer. */
 const CA_DAYS = 3650;
 
-/** When a run signs, and for how long. */
+/** When this command signs certificates, and how long they are valid. */
 export interface Term {
   readonly unixMs: number;
   readonly days: number;
@@ -71,7 +71,8 @@ export class Ca {
 
   static create(key: KeyObject, term: Term): Ca {
     const publicKey = createPublicKey(key);
-    // The name follows from the key: two CAs differ in it, and two runs that find the same key agree.
+    // The name is derived from the key. So different CAs have different names, and two runs with
+    // the same key choose the same name.
     const hash = createHash('sha256').update(publicKey.export({ format: 'der', type: 'spki' }));
     const request: CertificateRequest = {
       subject: { CN: `kvorum CA ${hash.digest('hex').slice(0, 8)}` },
@@ -100,7 +101,10 @@ export class Ca {
     return this.certificate.verify(this.certificate.publicKey);
   }
 
-  /** Whether it ends before the certificates were to end, so that they end with it. */
+  /**
+   * Whether the CA expires before the requested validity ends. Its certificates then expire with
+   * it.
+   */
   get endsEarly(): boolean {
     return endOf(this.certificate) + 1000 <= this.#term.unixMs + this.#term.days * DAY_MS;
   }

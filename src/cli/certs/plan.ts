@@ -25,7 +25,7 @@ import { type Holder, MEMBER_COMMON_NAME } from './holders.js';
 import type { Write } from './writes.js';
 
 export const DEFAULT_DIRECTORY = 'certs';
-/** Commands on a member's machine reach it by these. */
+/** Commands on a member's own machine connect through these addresses. */
 const LOOPBACK = ['localhost', '127.0.0.1', '::1'];
 const KINDS = { member: 'a member', client: 'a client', anonymous: 'an anonymous client' };
 
@@ -138,7 +138,10 @@ export class Plan {
     return certificate;
   }
 
-  /** Whoever can write to a member's directory must not get a certificate of their choice signed. */
+  /**
+   * Reads a certificate that this CA has issued. Somebody who can write to a member's directory
+   * must not get a certificate of their choice signed.
+   */
   #readIssued(ca: Ca, name: string): { known: Holder; certificate: X509Certificate } {
     const { certFile } = filesOf(this.#directory, name);
     const certificate = this.#certificateOf(name);

@@ -20,7 +20,7 @@ export async function writeAll(writes: readonly Write[]): Promise<void> {
   for (const { path, text, isKey } of writes) {
     const directory = dirname(path);
     await makeDirectories(directory);
-    // What a killed run has left may hold a key.
+    // Temporary files of a killed run may contain a key.
     for (const name of await readdir(directory)) {
       if (TEMPORARY_NAME.test(name)) await rm(join(directory, name), { force: true });
     }

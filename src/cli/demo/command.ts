@@ -27,7 +27,7 @@ const ENDING_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'];
 const REPORT_INTERVAL_MS = 200;
 /** After this time, the process ends even if a thread hangs. Its exit deletes the directory. */
 const MAX_ENDING_MS = 10_000;
-/** No order is longer; the rest of a line is dropped. */
+/** No command is longer; the rest of a line is dropped. */
 const MAX_LINE_LENGTH = 100;
 
 export const demo: Command<{ readonly terminal: Terminal }> = {
@@ -134,14 +134,14 @@ The other two elect a new leader, and the commands above keep working.
 Ctrl-C ends the demo and deletes its data. Only kill -9 leaves ${directory} behind.`;
 }
 
-const ORDER = /^(stop|start)\s+(?:member)?\s*([1-9])$/i;
+const COMMAND = /^(stop|start)\s+(?:member)?\s*([1-9])$/i;
 
-/** The cluster of `kvorum demo`: it follows the user's orders, and reports what happens to it. */
+/** The cluster of `kvorum demo`: it runs the user's commands, and reports what happens to it. */
 class DemoCluster {
   readonly #cluster: ThreadedCluster;
   readonly #say: (line: string) => void;
   readonly #states = new Map<ThreadedMember, 'running' | 'stopping' | 'stopped' | 'starting'>();
-  /** The leader that the user was last told of. */
+  /** The leader that was last reported to the user. */
   #leader: ThreadedMember | undefined;
 
   constructor(cluster: ThreadedCluster, leader: ThreadedMember, say: (line: string) => void) {
@@ -151,10 +151,13 @@ class DemoCluster {
     for (const member of cluster.members) this.#states.set(member, 'running');
   }
 
-  /** Follows a typed line. Do not wait for it: a start ends only when a majority runs, which may take another line. */
+  /**
+   * Runs a typed line. Do not wait for it: a start ends only when a majority runs, which may need
+   * another line.
+   */
   async follow(line: string): Promise<void> {
     if (line.trim() === '') return;
-    const [, verb = '', number] = ORDER.exec(line.trim()) ?? [];
+    const [, verb = '', number] = COMMAND.exec(line.trim()) ?? [];
     const member = this.#cluster.members[Number(number) - 1];
     if (member === undefined) {
       this.#say('Type "stop 1" or "start 1" (or 2, or 3). Ctrl-C ends the demo.');

@@ -21,7 +21,7 @@ export interface Method<Request, Response> {
   readonly response: { decode(bytes: Uint8Array): Response };
 }
 
-/** Calls that do no harm twice, so they are repeated when a server was not available. */
+/** Calls that are safe to repeat. They are retried if a server was unavailable. */
 const REPEATABLE: ReadonlySet<object> = new Set([
   KV.methods.range,
   Lease.methods.leaseTimeToLive,
@@ -50,7 +50,7 @@ export interface ConnectionOptions {
   readonly maxRequestBytes: number;
   /** 0: 2 GiB. */
   readonly maxReceiveBytes: number;
-  /** Undefined: only endpoints whose scheme says so get TLS, with what the system trusts. */
+  /** Undefined: only endpoints whose scheme says so get TLS, with the system's CAs. */
   readonly tls: TlsSettings | undefined;
 }
 
@@ -61,15 +61,15 @@ const NO_MESSAGE =
   'cardinality violation: received no response message from non-server-streaming RPC';
 const DEFAULT_TLS: TlsSettings = { client: undefined, serverName: undefined };
 
-/** A stream both ways: requests are written, answers are iterated over. */
+/** A bidirectional stream: the caller writes requests and iterates over responses. */
 export interface DuplexCall<Request, Response> extends AsyncIterable<Response> {
   write(request: Init<Request>): void;
   cancel(): void;
 }
 
 /**
- * What a server says whose users and roles have changed since it gave the token, or which has started anew.
- * Nothing was done: the call may be repeated, whatever it is.
+ * The errors of a server that has restarted, or whose users and roles have changed since it issued
+ * the token. The call had no effect, so any call may be repeated.
  */
 const OLD_CALLER: ReadonlySet<string> = new Set([
   'etcdserver: invalid auth token',
@@ -83,7 +83,7 @@ const MAX_LOGINS = 100;
 export class Connection {
   readonly #servers: Servers;
   #token: string | undefined;
-  /** Gets another token; undefined if that is not to be done. */
+  /** Gets a new token; undefined if the connection must not log in again. */
   #logIn: (() => Promise<string>) | undefined;
 
   constructor(options: ConnectionOptions) {
@@ -109,7 +109,10 @@ export class Connection {
     return this.#servers.isReachable(timeoutMs);
   }
 
-  /** Sends `token` along with every call from now on; with `logIn`, another one when it is not good any more. */
+  /**
+   * Sends `token` with every call from now on. If given, `logIn` gets a new one when the token
+   * becomes invalid.
+   */
   authenticate(token: string, logIn?: () => Promise<string>): void {
     this.#token = token;
     this.#logIn = logIn;
@@ -144,14 +147,17 @@ export class Connection {
     }
   }
 
-  /** Whether the call failed only because of who this was, and the server may now be asked again. */
+  /**
+   * Whether the call failed only because the caller's credentials were outdated, and may now be
+   * repeated.
+   */
   async #isRecognisedAgain(error: unknown): Promise<boolean> {
     if (!(error instanceof CallError) || !OLD_CALLER.has(error.details)) return false;
     if (this.#logIn !== undefined) {
       this.#token = await this.#logIn();
       return true;
     }
-    // With a certificate one is recognised anew by each call.
+    // With a client certificate, each call is authenticated separately.
     return this.#token === undefined && error.details.endsWith('is old');
   }
 
@@ -185,8 +191,8 @@ export class Connection {
   }
 
   /**
-   * Gets a new token for a stream, which cannot be repeated with another one when the server does not know the old
-   * one any more: it has started anew, or is another one than before.
+   * Gets a new token before a stream is opened. The server may have restarted or be another member,
+   * and a stream cannot be repeated if its token is refused.
    */
   async #logInForStream(): Promise<void> {
     if (this.#logIn === undefined) return;
@@ -195,13 +201,15 @@ export class Connection {
     } catch (error) {
       if (!(error instanceof CallError)) throw error;
       if (error.details === 'etcdserver: authentication is not enabled') return;
-      // No server within the time for logins: that is no reason to give the stream up.
+      // If no server answers within the login timeout, still try the stream.
       const isLate = error.code === GrpcCode.deadlineExceeded;
       throw isLate ? new CallError(GrpcCode.unavailable, error.message) : error;
     }
   }
 
-  /** A stream both ways. `requireLeader`: the server ends it when its member loses the leader. */
+  /**
+   * A bidirectional stream. `requireLeader`: the server ends it when its member loses the leader.
+   */
   async duplexStream<Request, Response>(
     method: Method<Request, Response>,
     requireLeader: boolean,

@@ -8,7 +8,7 @@ const RECONNECT_PAUSE_MS = 500;
 /** Leases may last for years, but timers may not. */
 const MAX_RENEWAL_PAUSE_MS = 24 * 60 * 60 * 1000;
 
-/** Told of each renewal. */
+/** Called for each renewal. */
 export type RenewalListener = (response: LeaseKeepAliveResponse) => void;
 
 /**
@@ -33,7 +33,7 @@ export async function renew(
     onAlive(response);
   };
   try {
-    // A connection may take for ever.
+    // Connecting may never finish.
     await Promise.race([
       once(end.signal, 'abort'),
       renewUntil(end.signal, connection, id, onRenewed),

@@ -8,8 +8,9 @@ export interface Asker {
 }
 
 /**
- * Shows a question on standard error, since standard output is for data. Only `etcdctl` uses standard output, because
- * scripts expect etcd's bytes there, and not even then if the operator must answer and would not see it.
+ * Shows a question on standard error, since standard output is for data. `etcdctl` uses standard
+ * output instead, because scripts expect etcd's bytes there. Even it uses standard error if the
+ * operator must answer and would not see the question.
  */
 export function showPrompt({ terminal, promptsLikeEtcd }: Asker, text: string): void {
   const isUnseen = terminal.stdin instanceof ReadStream && !isatty(1);

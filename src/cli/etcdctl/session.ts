@@ -256,7 +256,10 @@ const FILES = {
   keyFile: `${DIRECTORY}/healthcheck-client.key`,
 };
 
-/** Whoever sets one of these has chosen a server or an identity, and gets no other. */
+/**
+ * A user who sets one of these has chosen a server or an identity, so kubeadm's certificate is not
+ * used.
+ */
 const CHOICES = [
   'endpoints',
   'discovery-srv',

@@ -76,7 +76,10 @@ export async function openParts(
   };
 }
 
-/** A storage can hold an encrypted part of a backup beside one that is not. A command reads one of the two. */
+/**
+ * A backup location can hold both encrypted and unencrypted files. A command reads only one of
+ * these two parts.
+ */
 export interface OpenBackup {
   readonly storage: BackupStorage;
   /** All that can be read with the given key, or without one. */
@@ -132,8 +135,8 @@ export function isNewestHidden({ timelines, hidden }: OpenBackup): boolean {
 }
 
 /**
- * Chooses a cluster, by default the only one. Returns what can be read of it, and the newest revision of both parts.
- * `last` names a timeline: then only its line counts, up to it.
+ * Chooses a cluster, by default the only one. Returns what can be read of it, and the newest
+ * revision of both parts. `last` names a timeline: then only its lineage counts, up to it.
  * @throws BackupError if there are several to choose from, or if the moment is in the hidden part
  */
 export function chooseCluster(

@@ -97,7 +97,9 @@ function rangesOf(timelines: readonly Timeline[]) {
   );
 }
 
-/** A line for each cluster whose newest timeline is passed over. */
+/**
+ * A note for each cluster whose newest timeline is unrelated, and so is not restored by default.
+ */
 function unrelatedNotes({
   storage,
   timelines,
@@ -231,7 +233,8 @@ export function wantedMoment(options: OptionValues, revisionFlag: string): Momen
   const ageMs = parseAge(at);
   const unixMs = ageMs === undefined ? parseTime(at) : Math.max(0, systemClock.unixMs() - ageMs);
   const revision = options.isGiven(revisionFlag) ? options.integer(revisionFlag) : undefined;
-  // A script's variable may be empty, and the newest state is the one with the damage.
+  // An empty `--at` may come from a script's unset variable. Refuse it, because the newest state is
+  // the one with the damage.
   const isMeant = at !== '' || (options.isGiven('at') && revision === undefined);
   if (isMeant && unixMs === undefined)
     throw new UsageError(`--at takes ${wantedTime(at, TIME_EXAMPLES)}`);
@@ -281,13 +284,13 @@ const restore: Command<UtlContext> = {
     const moment = wantedMoment(options, 'revision');
     const members = await initialMembers(invocation, logger);
     const initialClusterToken = options.text('initial-cluster-token');
-    const founding = { name, ...members, initialClusterToken };
-    const own = initialClusterOf(founding).clusterId.toString(16);
+    const bootstrap = { name, ...members, initialClusterToken };
+    const own = initialClusterOf(bootstrap).clusterId.toString(16);
     const saved = new Set(opened.timelines.map(({ cluster }) => cluster));
     if (saved.size > 1 && saved.has(own) && timeline === '' && options.text('cluster') === '')
       terminal.writeError(`note: the given members and token have --cluster=${own}\n`);
     const request = {
-      ...founding,
+      ...bootstrap,
       dataDir,
       moment,
       ...chooseCluster(opened, options.text('cluster'), moment, timeline),

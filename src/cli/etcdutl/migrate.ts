@@ -60,7 +60,7 @@ async function returnToEtcdData(
     terminal.write(
       `${outputDir} is ready for etcd ${release}. It is the same member as in ${dataDir}: never start both.\n`,
     );
-    // With the old log, etcd 3.6 may not find the entry at which its database starts.
+    // With the old WAL, etcd 3.6 may not find the entry at which its database starts.
     if (request.walDir !== '')
       terminal.write('It contains the log too: start etcd without --wal-dir.\n');
   } catch (error) {

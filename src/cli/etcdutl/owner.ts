@@ -23,7 +23,7 @@ export async function forOwnerOf<T>(dataDir: string, work: () => Promise<T>): Pr
   }
 }
 
-/** The same for a restore, which may put the log elsewhere. If it is refused, nothing changes. */
+/** The same for a restore, which may put the WAL elsewhere. If it is refused, nothing changes. */
 export async function forOwnersOf<T>(
   { dataDir, walDir }: Targets,
   logger: Logger,
@@ -69,7 +69,10 @@ async function otherOwnerOf(dataDir: string): Promise<Owner | undefined> {
   return owner?.uid === 0 ? undefined : owner;
 }
 
-/** Only what is root's can be from this command, or from an interrupted one. Neither makes symbolic links. */
+/**
+ * Only files that root owns can come from this command, or from an interrupted run of it. Neither
+ * creates symbolic links.
+ */
 async function give(path: string, owner: Owner): Promise<void> {
   const found = await lstat(path).catch(() => undefined);
   if (found === undefined || found.isSymbolicLink()) return;

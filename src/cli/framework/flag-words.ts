@@ -1,4 +1,7 @@
-/** Tells flags from other words, as pflag does. It needs no parser, so that routing a command line is fast. */
+/**
+ * Distinguishes flags from other words, as pflag does. It needs no parser, so that routing a
+ * command line is fast.
+ */
 import { booleanOption, type OptionSpec } from './options.js';
 
 export const helpOption = (of: string): OptionSpec => booleanOption('help', `help for ${of}`, 'h');

@@ -3,7 +3,9 @@ import type { Terminal } from './terminal.js';
 const WIDTH = 40;
 const REDRAW_INTERVAL_MS = 100;
 
-/** A progress bar on stderr for long operations. Not shown unless the operator is watching the terminal. */
+/**
+ * A progress bar on stderr for long operations. Not shown unless a user is watching the terminal.
+ */
 export class ProgressBar {
   readonly #terminal: Pick<Terminal, 'showsProgress' | 'writeError'>;
   readonly #title: string;

@@ -6,7 +6,7 @@ export interface Terminal {
   writeOrDrop(bytes: Uint8Array | string): void;
   writeError(text: string): void;
   readonly environment: Readonly<Record<string, string | undefined>>;
-  /** Whether the operator sees the output on stderr immediately. */
+  /** Whether a user sees the output on stderr immediately. */
   readonly showsProgress: boolean;
   /** Calls back on Ctrl-C or when the program should end; returns a function that cancels this. */
   onInterrupt(callback: () => void): () => void;

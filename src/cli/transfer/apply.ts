@@ -10,8 +10,9 @@ import { shortKey, Tally } from './tally.js';
 export type Outcome = 'done' | 'changed' | 'ended' | 'tooLarge';
 
 /**
- * Carries a plan out. Each key has a transaction of its own that compares its revision first. So a write may be
- * repeated when its answer is lost, and every object has its own revision, as Kubernetes' watchers assume.
+ * Carries out a plan. Each key has a transaction of its own that compares its revision first. So a
+ * write may be repeated when its answer is lost, and every object has its own revision, as
+ * Kubernetes' watchers assume.
  * @throws CallError
  */
 export async function applyPlan(

@@ -86,7 +86,8 @@ export class HistoryState implements State {
 
   async *read(range: KeyRange, keysOnly: boolean): AsyncGenerator<readonly KeyValue[]> {
     let { key } = range;
-    // Only a stream limits the bytes of a part. Pages take over where it breaks, or etcd lacks it.
+    // Only RangeStream limits the bytes of a part. Pages are used instead if the stream breaks, or
+    // etcd lacks it.
     if (!keysOnly) {
       try {
         const request = { ...range, revision: this.revision };

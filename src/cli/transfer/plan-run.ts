@@ -1,4 +1,4 @@
-/** What `undo` and `import` share: the options of a plan, and what users are told of it. */
+/** What `undo` and `import` share: the options of a plan, and its output. */
 import { sleep, systemClock } from '../../base/clock.js';
 import { asError } from '../../base/errors.js';
 import { formatDuration, parseDurationNanoseconds } from '../../base/go/duration.js';

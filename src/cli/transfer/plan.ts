@@ -62,7 +62,7 @@ export class Plan {
   /** Keys to write that had a lease. */
   readonly leased = { alive: 0, ended: 0 };
   readonly #spool: Spool;
-  /** Tells which keys were deleted after {@link PlanOptions.since}. */
+  /** Shows which keys were deleted after {@link PlanOptions.since}. */
   readonly #earlier: PresentState | undefined;
 
   constructor(present: PresentState, options: PlanOptions, spool: Spool) {

@@ -246,7 +246,10 @@ function skipRefusal(error: unknown): undefined {
   if (!(error instanceof BackupError)) throw error;
 }
 
-/** The revisions that the member has seen before a time and after it. `isOpen`: it may have been any in between. */
+/**
+ * The revisions that the member has seen before a time and after it. `isOpen`: the revision at that
+ * time may be any of those in between.
+ */
 async function revisionsAround(cluster: Cluster, unixMs: number) {
   const found = await cluster
     .call(Inspect.methods.revisionAt, { unixMs })
@@ -264,7 +267,7 @@ async function revisionsAround(cluster: Cluster, unixMs: number) {
   return { ...found, isOpen, isVague: unixMs - found.unixMs > MAX_UNTIMED_MS };
 }
 
-/** Reads the temporary store that was made of a backup or a snapshot. */
+// The rest reads the temporary store that was made from a backup or a snapshot.
 
 const PART_BYTES = 1024 * 1024;
 

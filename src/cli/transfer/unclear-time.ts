@@ -12,7 +12,10 @@ const MAX_SHOWN_REVISIONS = 20;
 export type RevisionFinder = (request: Omit<RevisionsRequest, 'serializable'>) => Promise<{
   readonly revisions: readonly RevisionChanges[];
   readonly more: boolean;
-  /** A backup leaves it out: its span may lie wholly after the time, and then the earlier state is exact. */
+  /**
+   * A backup omits this field: its span may lie entirely after the time, and then the earlier state
+   * is exact.
+   */
   readonly repeatsKey?: boolean;
 }>;
 

@@ -37,7 +37,7 @@ export interface MemoryFigures {
   readonly usedHeapBytes: number;
   /** Buffers and other memory outside of the heap. */
   readonly externalBytes: number;
-  /** All memory in use; undefined if the operating system does not tell it. */
+  /** All memory in use; undefined if the operating system does not report it. */
   readonly residentBytes: number | undefined;
 }
 

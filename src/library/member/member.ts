@@ -43,7 +43,7 @@ export class ThreadedMember implements ClusterMember {
   #bound: BoundUrls | undefined;
   #uiUrls: readonly string[] = [];
   #initialCluster = '';
-  /** Number of stop and start calls so far. Only the latest one counts. */
+  /** Number of stop and start calls so far. Only the latest one takes effect. */
   #orders = 0;
   #isOver = false;
 

@@ -38,8 +38,8 @@ export interface CheckpointerDependencies {
 class Abandoned extends Error {}
 
 /**
- * Writes checkpoints of the index, so that a start reads only the records after the last one. Nothing
- * depends on them: see `CheckpointLoader` for when one is believed.
+ * Writes checkpoints of the index, so that a start reads only the records after the last one.
+ * Nothing depends on them: see `CheckpointLoader` for when one is trusted.
  *
  * A checkpoint is written in turns while clients write. It never overlaps with the trimming of the
  * index, which could drop a deletion between two of its blocks and leave the put before it.

@@ -38,7 +38,7 @@ export class CheckpointLoader {
     }
     if (header === undefined) return undefined;
     for (const _ of tree.finishLoad(true)) await nextTurn(this.#clock);
-    // A compaction has removed records since, of which the checkpoint still knows.
+    // A compaction has since removed records that the checkpoint still lists.
     if (finished > header.finishedCompaction) {
       for (const _ of trimIndex(tree, finished)) await nextTurn(this.#clock);
     }

@@ -8,7 +8,7 @@ const VERSIONS_PER_TURN = 8192;
 /** Removing a key from table and tree takes as long as dropping this many versions. */
 const VERSIONS_PER_REMOVAL = 4;
 
-/** Is told of each version that leaves the index. */
+/** Called for each version that leaves the index. */
 export interface DropListener {
   add(main: number, sized: number): void;
 }

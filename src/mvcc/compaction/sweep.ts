@@ -47,7 +47,7 @@ export async function sweepRecords(
   const isHashed: KeepTest = (main, code) => kept.isEmpty || kept.includes(main, code);
   const hasher = new KeyValueHasher(previous, revision, isHashed);
   let sinceRest = 0;
-  // Behind an old version that cannot be read, its deletion must not be removed: the key would be back.
+  // If an old version cannot be read, its deletion must stay: otherwise the key would reappear.
   const range = { lt: encodeMainRevision(revision + 1), isChecked: true };
   for await (const batch of store.scan(Bucket.key, range)) {
     for (const [key, record] of batch) {

@@ -63,7 +63,7 @@ export class KeyBytes {
   #grow(index: number, lengthBytes: number): void {
     const neededBytes = this.#usedBytes + lengthBytes;
     const fullBytes = ((neededBytes / (index + 1)) * this.#places.length) / 2;
-    // A few keys say little about the rest, so the guess is limited.
+    // A few keys do not predict the sizes of the rest, so the estimate is limited.
     const guessBytes = this.#isFilling ? Math.min(fullBytes * 1.05, neededBytes * 32) : 0;
     this.#repack(Math.max(guessBytes, neededBytes * (this.#isFilling ? 1.1 : 1.25)));
   }

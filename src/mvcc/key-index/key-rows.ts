@@ -88,7 +88,7 @@ export class KeyRows {
     return this.#end;
   }
 
-  /** An estimate that depends on the content alone, so that all members come to the same. */
+  /** An estimate that depends on the content alone, so that all members get the same result. */
   get memoryBytes(): number {
     const { rows, keyBytes, olderVersions } = this.totals;
     const ownBytes = rows * BYTES_PER_ROW + Math.ceil(keyBytes * BYTES_PER_KEY_BYTE);

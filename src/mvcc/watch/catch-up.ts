@@ -343,7 +343,8 @@ export class CatchUp {
         }
         // The change belongs to the current revision, or is the first of a later one.
         next = main + 1;
-        // Twice, since its write has used up as much: watchers that often lag so far then stay in memory.
+        // Count it twice, because its write has shrunk the cache by the same amount. Watchers that
+        // often lag this far then read from memory.
         space.records.budget.earn(2 * record.length);
         this.pass.feed(main, codeOfRevisionKey(key), record);
       }

@@ -219,8 +219,9 @@ export class WatchHub implements StreamHub {
   }
 
   /**
-   * Nothing is sent any more. Nobody may count as up to date who has not received everything: a client that is
-   * told of progress then resumes after the events that it has missed.
+   * Nothing is sent any more. A watcher that has not received everything must not count as up to
+   * date: after a progress notification, its client would resume after the events that it has
+   * missed.
    */
   close(): void {
     this.scope.close();

@@ -20,9 +20,9 @@ export interface Change {
    */
   answer(): ApplyResult | Promise<ApplyResult>;
   /**
-   * The entry was applied although the backend exceeds its quota: it was accepted before others had filled it. All full
-   * members raise the alarm. The client receives the result; with etcd it receives `NoSpace`, and believes that nothing was
-   * written.
+   * The entry was applied although the backend exceeds its quota: it was accepted before others had
+   * filled it. All full members raise the alarm. The client receives the result; with etcd it
+   * receives `NoSpace`, and concludes that nothing was written.
    */
   readonly exceedsQuota: boolean;
 }

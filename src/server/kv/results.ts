@@ -13,8 +13,8 @@ export interface PutResult {
 }
 
 /**
- * The records of all lists in a result that have some on disk, in the order of the response. Only the outermost result
- * has one, and whoever has asked for the result releases it.
+ * The records of all lists in a result that have some on disk, in the order of the response. Only
+ * the outermost result has one, and the caller must release it.
  */
 interface Streamed {
   readonly stream?: RecordStream;

@@ -49,19 +49,20 @@ export function membersBeyond<Listed extends InitialMember>(
 }
 
 /**
- * The part of running members in `--cluster-size`. A new member joins like one that has lost its
- * data (`Replacements`). A member that stays shrinks the cluster in three steps:
+ * What running members do for `--cluster-size`. A new member joins like one that has lost its data
+ * (`Replacements`). A member that stays shrinks the cluster in three steps:
  *
  * 1. It checks that those who stay are a quorum.
- * 2. It logs the new size. The leavers run on with their old flags for a while, and would join again
- *    otherwise. It also tells all that it reaches, since kvorum 0.2 does not read that entry.
- * 3. It removes the leavers, the silent ones first, so that each step leaves a quorum.
+ * 2. It logs the new size. The leaving members keep running with their old flags for a while, and
+ *    would otherwise join again. It also sends the size to all reachable members, since kvorum 0.2
+ *    does not read that entry.
+ * 3. It removes the leaving members, the silent ones first, so that each step leaves a quorum.
  *
- * After a crash, the same request completes it, and one with the old size takes it back.
+ * After a crash, the same request completes the change, and a request with the old size reverts it.
  *
- * Growth, and taking a change back, must work without a quorum. So each member that is asked stores
- * the size in a file, which counts until the log has a later one. A leader logs it at once, any other
- * member before it lets somebody in.
+ * Growing and reverting must work without a quorum. So each member that is asked stores the size in
+ * a file, which is valid until the Raft log has a later size. A leader logs it at once, any other
+ * member before it admits a new member.
  */
 export class ClusterSize {
   readonly #options: ClusterSizeOptions;
@@ -90,7 +91,10 @@ export class ClusterSize {
     return numberedMembers(this.#options.firstMembers, asked ?? logged ?? MAX_CLUSTER_SIZE);
   }
 
-  /** The size in the file, unless the log has a later one. Every logged one is later than a file of kvorum 0.2. */
+  /**
+   * The size in the file, unless the Raft log has a later one. A file of kvorum 0.2 has no
+   * position, so every logged size counts as later.
+   */
   async #readAsked(): Promise<number | undefined> {
     const [size] = await this.#readNumbers(this.#options.sizeFile);
     const [term = 0, index = 0] = await this.#readNumbers(this.#options.sizeAskedFile);
@@ -136,7 +140,7 @@ export class ClusterSize {
         await queries.resize(peerUrls, { ...request, removes: false });
     }
     for (let removed = 0; removed < MAX_CLUSTER_SIZE; removed++) {
-      // Another member may have let one in before it heard of the size.
+      // Another member may have admitted a new one before it learned of the size.
       await reads.ready();
       const leaver = this.#nextLeaver(size);
       if (leaver === undefined) return;
@@ -146,7 +150,10 @@ export class ClusterSize {
     refuse('the removed members keep returning');
   }
 
-  /** Refuses unless the cluster works without all leavers, also without `--strict-reconfig-check`. */
+  /**
+   * Refuses unless the cluster works without all leaving members, also without
+   * `--strict-reconfig-check`.
+   */
   #nextLeaver(size: number): Member | undefined {
     const { cluster, peers, scope } = this.#dependencies;
     const { localId, firstMembers } = this.#options;

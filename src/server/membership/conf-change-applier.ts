@@ -150,7 +150,8 @@ export class ConfChangeApplier {
     try {
       this.#connect(change);
     } catch (error) {
-      // Other members accept this URL, but this member cannot use it. Continue without the connection.
+      // Other members accept this URL, but this member cannot use it. Continue without the
+      // connection.
       this.#dependencies.logger.error('a member cannot be reached', { error: errorText(error) });
     }
   }

@@ -135,8 +135,8 @@ export class ConfChangeProposals {
   }
 
   /**
-   * A snapshot has replaced the state. Whether it contains the changes is unknown, but if it does, their repetition would be
-   * refused, and their clients would believe that they had failed.
+   * A snapshot has replaced the state. Whether it contains the changes is unknown, but if it does,
+   * their repetition would be refused, and their clients would conclude that they had failed.
    */
   installed(): void {
     this.#endAll('Timeout');

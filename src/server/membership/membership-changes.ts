@@ -137,14 +137,15 @@ export class MembershipChanges {
     return await this.#change(change, async () => {
       // If the member does not exist, report that instead of an invalid URL.
       if (cluster.member(id) !== undefined) parseMemberUrls(urls);
-      // An earlier change may have promoted it. A member that is far behind says what it knows.
+      // An earlier change may have promoted the member. If this member cannot catch up in time, it
+      // uses the state that it has.
       await this.#untilApplied().catch(() => {});
       return { ...change, isLearner: cluster.isLearner(id) };
     });
   }
 
   /**
-   * Stores the addresses at which the members are shown during a move (`Mover`).
+   * Writes the new addresses of a move to the Raft log (`Mover`).
    * @throws EtcdError MemberNotFound, PeerURLExist, Timeout
    */
   async move(lineage: string | undefined): Promise<void> {
@@ -155,7 +156,8 @@ export class MembershipChanges {
     );
     const own = this.#updateOf(this.#options.localId);
     await this.#change({ ...own, kind: 'move', addresses, lineage }, () => {});
-    // These change nothing here. They are for an etcd or an older kvorum that reads this log later.
+    // These updates change nothing here. They are for an etcd or an older kvorum that reads this
+    // Raft log later.
     for (const { id } of cluster.membersExcept(own.id)) {
       await this.#change(this.#updateOf(id), async () => this.#updateOf(id));
     }
@@ -261,7 +263,7 @@ export class MembershipChanges {
     const match = driver.matchIndex(id);
     if (match === undefined) throw new EtcdError('MemberNotFound');
     const ownMatch = driver.matchIndex(this.#options.localId) ?? 0;
-    // One that has died since would count for the quorum at once.
+    // A learner that has died since it caught up would count toward the quorum at once.
     const isReachable = id === this.#options.localId || peers.activeSinceMs(id) !== undefined;
     // Its log may be long enough, but end where the leader's is truncated. Then it needs a snapshot, which takes minutes
     // if the store is large, and the new quorum might have to wait for it.
@@ -278,8 +280,8 @@ export class MembershipChanges {
   }
 
   /**
-   * Checks and proposes a change when all earlier ones have finished. `check` may complete it with what only the state after
-   * them tells.
+   * Checks and proposes a change when all earlier ones have finished. `check` may complete the
+   * change from the state at that time.
    */
   #change(
     change: MembershipChange,

@@ -12,7 +12,10 @@ import type { RaftDriver } from '../replication/raft-driver.js';
 import type { MembershipChanges } from './membership-changes.js';
 
 const LOOK_MS = 100;
-/** Raft drops a change while another is under way, so followers leave it to the leader at first. */
+/**
+ * Raft drops a change while another is in progress, so followers first give the leader time to
+ * propose it.
+ */
 const FOLLOWER_PATIENCE_MS = 1000;
 
 export interface MoverDependencies {
@@ -28,16 +31,17 @@ export interface MoverDependencies {
 }
 
 /**
- * Takes a cluster to new addresses:
+ * Moves a cluster to new addresses:
  *
  * 1. The start compares its list with the others', and has `Cluster` show the members at their new
- *    addresses (`start/new-addresses.ts`). So they elect a leader, by the usual quorum, in a
- *    term that no other copy has (`start/identity.ts`).
+ *    addresses (`start/new-addresses.ts`). So they elect a leader, by the usual quorum, in a term
+ *    that no other copy has (`start/identity.ts`).
  * 2. One entry changes all addresses. It also gives the witness a new lineage, since this may be a
  *    copy of a cluster that still uses the record.
- * 3. A member that has applied it goes by its store again. Only then does it serve, or use the witness.
+ * 3. A member that has applied it uses the addresses in its store again. Only then does it serve,
+ *    or use the witness.
  *
- * Nothing but term and entry is written, so after a crash the next start takes the same steps.
+ * Only the term and the entry are written, so after a crash the next start takes the same steps.
  */
 export class Mover {
   readonly #localId: bigint;

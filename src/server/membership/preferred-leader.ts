@@ -75,9 +75,9 @@ export class PreferredLeader {
   }
 
   /**
-   * Whether this member reaches all others that the leader reaches. If only the connection between this member and
-   * another one is interrupted, that one would be without a leader. If the leader does not tell whom it reaches, all
-   * others must be reachable.
+   * Whether this member reaches all others that the leader reaches. If only the connection between
+   * this member and another one is interrupted, that one would be without a leader. If the leader
+   * does not report which members it reaches, all others must be reachable.
    */
   async #reachesOthers(): Promise<boolean> {
     const { cluster, peers, queries } = this.#dependencies;

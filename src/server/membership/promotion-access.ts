@@ -3,7 +3,10 @@ import { EtcdError } from '../../base/errors.js';
 import type { Cluster } from '../../membership/index.js';
 import type { ClusterQueries } from '../../peer/index.js';
 
-/** Anybody can cause a survey, which takes a connection to each member. A refused member asks again. */
+/**
+ * Anybody can make the leader ask all members, which takes a connection to each. A member that is
+ * refused asks again.
+ */
 const MAX_SURVEYS = 16;
 
 export interface PromotionAccessDependencies {
@@ -15,8 +18,8 @@ export interface PromotionAccessDependencies {
 
 /**
  * Decides who may promote a learner through the peer port. As in etcd, root's token is enough. But
- * a root with a certificate has none, nor has a learner with `--auto-replace`. So the members are
- * asked, at their own URLs, whether one of them has sent the request.
+ * root has no token if it uses a certificate, nor has a learner with `--auto-replace`. So the
+ * leader asks the members, at their own URLs, whether one of them has sent the request.
  */
 export class PromotionAccess {
   readonly #dependencies: PromotionAccessDependencies;
@@ -32,11 +35,11 @@ export class PromotionAccess {
     if (!auth.isEnabled || this.#isRoot(token)) return;
     if (this.#surveyCount >= MAX_SURVEYS) throw new EtcdError('RequestTooManyRequests');
     const refusal = new EtcdError('PermissionDenied');
-    // This member too: it may have become the leader while it was forwarding.
+    // Ask this member too: it may have become the leader while it was forwarding the request.
     const urls = cluster.members().flatMap(({ peerUrls }) => peerUrls);
     const confirmations = urls.map(async (url) => {
       const ids = await queries.fact([url], 'promoting');
-      // An etcd or a kvorum 0.1 does not tell, and its requests must keep working.
+      // An etcd or a kvorum 0.1 cannot confirm a request, and its requests must keep working.
       if (ids !== undefined && !ids.includes(learnerId)) throw refusal;
     });
     this.#surveyCount++;

@@ -54,7 +54,7 @@ export class Publisher {
     else if (member?.moved) this.#repeat();
   }
 
-  /** A member that did not know of a move has published too early. */
+  /** Publishes again. A member that did not know of a move has published too early. */
   #repeat(): void {
     this.#dependencies.scope.setTimeout(() => {
       if (!this.#isPublishing) this.start();

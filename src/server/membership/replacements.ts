@@ -54,15 +54,15 @@ export class ReplacementsDisabledError extends ReplacementRefusedError {
 }
 
 /**
- * The part of running members in `--auto-replace`. A member that has lost its data is replaced in
+ * What running members do for `--auto-replace`. A member that has lost its data is replaced in
  * three steps:
  *
  * 1. The member that it asks removes its old id.
- * 2. That one adds a learner with its URLs, and tells it the new id.
+ * 2. The same member adds a learner with its URLs, and tells it the new id.
  * 3. When it has caught up, the learner asks for its own promotion. An etcd with users would want
  *    root's token for that, so under such a leader it proposes the change itself.
  *
- * The membership alone tells what is left to do, so any member may crash between two steps.
+ * The membership alone shows what is left to do, so any member may crash between two steps.
  */
 export class Replacements {
   readonly #options: ReplacementOptions;
@@ -84,7 +84,7 @@ export class Replacements {
     return this.#alone(request.clusterId, async () => {
       await reads.ready().catch((error: unknown) => refuse(`no quorum: ${errorText(error)}`));
       const admitted = size ? await size.admitted() : this.#options.initialMembers;
-      // Only such a member is added without an old one to replace.
+      // Only an admitted member may be added without replacing an old one.
       const isAdmitted = admitted.some(
         (known) => known.name === request.name && urlKey(known) === urlKey(request),
       );
@@ -93,7 +93,8 @@ export class Replacements {
           `the size of the cluster is ${admitted.length}: "kvorum resize" or "helm upgrade" changes it`,
         );
       const old = this.#findOld(request, isAdmitted);
-      // A lost learner gives up its place in any case: a lost voter may need that first.
+      // A learner that has lost its data is always removed: the replacement of a voter may need its
+      // place first.
       const leavesAtOnce = old?.isLearner === true && isAdmitted;
       if (leavesAtOnce) await membership.remove(old.id);
       this.#checkRoom(old);
@@ -105,7 +106,10 @@ export class Replacements {
     });
   }
 
-  /** Takes turns with replacements, so that none goes on under a size that has changed. */
+  /**
+   * Never runs at the same time as a replacement, which would otherwise continue with an outdated
+   * size.
+   */
   async resize(request: ResizeRequest): Promise<void> {
     if (request.clusterId !== this.#dependencies.cluster.clusterId) refuse('cluster ID mismatch');
     const size = this.#dependencies.size ?? refuse('the asked member runs without --cluster-size');
@@ -118,7 +122,7 @@ export class Replacements {
     if (!this.#options.isEnabled) throw new ReplacementsDisabledError();
     if (clusterId !== this.#dependencies.cluster.clusterId)
       refuse('the asked member is of another cluster');
-    // The list of the move would not have the new member.
+    // The address list of the move would lack the new member.
     if (this.#dependencies.cluster.destination) refuse('the cluster is moving to new addresses');
     if (this.#isReplacing) refuse('another replacement is in progress');
     this.#isReplacing = true;
@@ -174,7 +178,7 @@ export class Replacements {
     const { cluster, scope } = this.#dependencies;
     const own = cluster.member(this.#options.localId);
     if (own?.isLearner === false) return;
-    // Its own client URLs show that it has caught up with the moment of its start.
+    // Once it has applied its own client URLs, it has all entries from before its start.
     if (own !== undefined && own.clientUrls.length > 0) await this.#promote();
     const again = (): void => void this.#seekPromotion();
     scope.setTimeout(again, PROMOTION_INTERVAL_MS);

@@ -1,4 +1,4 @@
-/** The asking side of `ClusterSize`: prepares a cluster for another `--cluster-size`. */
+/** The client side of `ClusterSize`: prepares a cluster for another `--cluster-size`. */
 import { type Clock, sleep } from '../../base/clock.js';
 import { errorText } from '../../base/errors.js';
 import { MAX_CLUSTER_SIZE, numberedMembers } from '../../base/numbered-members.js';
@@ -30,9 +30,9 @@ export class ResizeError extends Error {
 }
 
 /**
- * Resolves when the members beyond the size have left, and those within it may join. With the present
- * size it takes back an interrupted change. That must not hinder the repair of a cluster that is
- * down, so it only returns what has failed.
+ * Resolves when the members beyond the size have left, and those within it may join. With the
+ * present size it reverts an interrupted change. A revert must not block the repair of a cluster
+ * that is down, so it returns its failures instead of throwing.
  * @throws ResizeError
  */
 export async function resizeCluster(
@@ -54,14 +54,14 @@ export async function resizeCluster(
   }
 }
 
-/** Returns why it has failed; nothing if it has not. */
+/** Returns the reasons for a failure; an empty list on success. */
 async function attempt(options: ResizeOptions, dependencies: Dependencies): Promise<string[]> {
   const { size, initialMembers: present, firstMembers } = options;
   const { queries } = dependencies;
   const problems: string[] = [];
   const answering: InitialMember[] = [];
   let removes = size < present.length;
-  // Newcomers are not asked: a DNS cache would remember that they do not exist.
+  // New members are not asked: a DNS cache would remember that their names do not exist.
   const asked = present.slice(0, size).map(async (member) => {
     const listed = await Promise.any(member.peerUrls.map((url) => queries.members(url))).catch(
       (all: AggregateError) => void problems.push(problemOf(member, all.errors[0])),
@@ -73,7 +73,8 @@ async function attempt(options: ResizeOptions, dependencies: Dependencies): Prom
   });
   await Promise.all(asked);
   if (size >= present.length) {
-    // One is enough, and needs no quorum: the members that come back may be a part of it.
+    // It is enough if one member stores the size. This needs no quorum, because the returning
+    // members may be needed for one.
     const failed = await announce(answering, options, dependencies);
     if (failed.length === answering.length) return [...problems, ...failed];
   }

@@ -10,7 +10,10 @@ const PERIOD_MS = 1000;
  */
 const MAX_MARKS = 4096;
 
-/** Keeps a mark apart from the write that ends it, so that a time between the two can stand for "not known". */
+/**
+ * The distance between a mark and the write that ends it. A time in this gap stands for "not
+ * known".
+ */
 const GAP_MS = 2;
 
 export interface RevisionTimesDependencies {
@@ -28,7 +31,7 @@ export interface RevisionTime {
   readonly byUnixMs: number;
 }
 
-/** Two looks at the newest revision, around a time. */
+/** The two samples of the newest revision before and after a time. */
 export interface RevisionsAround {
   readonly revision: number;
   readonly unixMs: number;
@@ -155,7 +158,10 @@ export class RevisionTimes {
     return low;
   }
 
-  /** Only the leader can tell whether this member is behind. Then its revision would be that of an earlier time. */
+  /**
+   * Only the leader can confirm that this member is up to date. If it is behind, its revision
+   * belongs to an earlier time.
+   */
   #sample(): void {
     const { clock, store, driver, reads } = this.#dependencies;
     if (this.#isAsking || driver.leader === 0n || !store.isReadable) return;

@@ -33,11 +33,12 @@ export interface SpaceAlarmDependencies {
 }
 
 /**
- * Raises this member's NOSPACE alarm, and clears it when there is enough space again; with etcd, an operator
- * has to run `defrag` and `alarm disarm`.
+ * Raises this member's NOSPACE alarm, and clears it when there is enough space again; with etcd, an
+ * operator has to run `defrag` and `alarm disarm`.
  *
- * A client can raise the alarm too, for example to stop all writes. The log does not tell who raised one, so it is left
- * to the client unless this member has been full since its start, or has found the alarm at its start.
+ * A client can raise the alarm too, for example to stop all writes. The Raft log does not record
+ * who raised one, so it is left to the client unless this member has been full since its start, or
+ * has found the alarm at its start.
  */
 export class SpaceAlarm {
   readonly #memberId: bigint;

@@ -45,7 +45,7 @@ export interface ConvertDependencies {
 
 /** A small cache is enough: the new store is written once and closed without being read. */
 const CACHE_BYTES = 1 << 20;
-/** Nothing is of use before the end, so commits are rare. */
+/** The store is useless until it is complete, so commits are rare. */
 const BATCH_LIMIT = 100_000;
 const MAX_UNFLUSHED_BYTES = 1 << 20;
 

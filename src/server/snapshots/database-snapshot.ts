@@ -52,11 +52,12 @@ export class DatabaseSnapshot {
     }: { readonly signal?: AbortSignal | undefined; readonly ended?: () => void } = {},
   ): Promise<DatabaseSnapshot> {
     try {
-      // The reading for `blocks` verifies what is sent, so this one need not.
+      // `blocks` verifies the checksums when it reads the data again, so this pass need not.
       const layout = await measureBoltFile(bucketsOf(state, true), signal).catch(
         (error: unknown) => {
           if (!(error instanceof BoltWriteError)) throw error;
-          // A key out of order is damage, which only a reading with checksums reports as such.
+          // A key out of order means damage. Read again with checksums, so that it is reported as
+          // damage.
           return measureBoltFile(bucketsOf(state), signal);
         },
       );

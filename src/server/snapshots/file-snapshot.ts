@@ -13,7 +13,7 @@ import { DatabaseSnapshot } from './database-snapshot.js';
 import { SnapshotRefusedError } from './errors.js';
 import { type DatabaseMembership, membershipOf } from './frozen-membership.js';
 
-/** A state as it goes to another member. It must be closed. */
+/** A state that is sent to another member. It must be closed. */
 export type SentState = Pick<
   DatabaseSnapshot,
   'consistentIndex' | 'term' | 'sizeBytes' | 'membership' | 'blocks' | 'close'
@@ -41,7 +41,7 @@ export class FileSnapshot implements SentState {
   /** Gives a bbolt file instead where the files cannot be frozen: without links, or on a full disk. */
   static async open(backend: Backend, signal: AbortSignal): Promise<SentState> {
     const ended = backend.timeExport();
-    // First the checkpoint, so that the frozen store has its seal.
+    // Write the checkpoint first, so that the frozen store contains the checkpoint's seal.
     const checkpoint = await backend.checkpoint.open();
     const state = await backend.freeze().catch(async (error: unknown) => {
       await checkpoint?.close();

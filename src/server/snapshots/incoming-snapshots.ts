@@ -88,8 +88,9 @@ export class IncomingSnapshots {
   }
 
   /**
-   * The snapshot at `index` is installed. If another leader has sent the same one while its state was loaded, that
-   * copy was taken for the one that Raft awaits, and is removed now. Never rejects.
+   * The snapshot at `index` is installed. If another leader has sent the same one while its state
+   * was loaded, that copy was mistaken for the one that Raft awaits, and is removed now. Never
+   * rejects.
    */
   installed(index: number): Promise<void> {
     this.#lastInstalled = index;

@@ -27,10 +27,11 @@ export interface SnapshotInstallerDependencies {
 /**
  * Replaces this member's state with the state of a leader's snapshot.
  *
- * The order of steps makes a crash at any point harmless. The staged backend is durable before Raft learns
- * about the snapshot. As long as the log has no record of the snapshot, or no commit index that reaches it, a
- * restart continues with the old state, and the leader sends the snapshot again. Once the log has both, a
- * restart installs the staged backend if that was not finished (see `recoverStagedBackend`).
+ * The order of steps makes a crash at any point harmless. The staged backend is durable before Raft
+ * learns about the snapshot. As long as the WAL has no record of the snapshot, or no commit index
+ * that reaches it, a restart continues with the old state, and the leader sends the snapshot again.
+ * Once the WAL has both, a restart installs the staged backend if that was not finished (see
+ * `recoverStagedBackend`).
  */
 export class SnapshotInstaller {
   readonly #dependencies: SnapshotInstallerDependencies;
@@ -40,10 +41,11 @@ export class SnapshotInstaller {
   }
 
   /**
-   * Installs a snapshot that Raft has accepted, and whose database is already staged. No entry may be applied
-   * meanwhile. `persist` makes Raft's part durable: the snapshot record in the log, and a hard state whose
-   * commit index reaches it. Reads of the store wait or fail with StoreReloadingError until the complete new
-   * state appears. If this rejects, the member must stop.
+   * Installs a snapshot that Raft has accepted, and whose database is already staged. No entry may
+   * be applied meanwhile. `persist` makes Raft's part durable: the snapshot record in the WAL, and
+   * a hard state whose commit index reaches it. Reads of the store wait or fail with
+   * StoreReloadingError until the complete new state appears. If this rejects, the member must
+   * stop.
    */
   async install(snapshot: Snapshot, persist: () => Promise<void>): Promise<void> {
     const { staging, snapshotter, state, clock, logger, truncator } = this.#dependencies;

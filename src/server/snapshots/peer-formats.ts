@@ -31,7 +31,7 @@ export interface PeerFormatsDependencies {
 export class PeerFormats {
   readonly #options: PeerFormatsOptions;
   readonly #dependencies: PeerFormatsDependencies;
-  /** What each member said last of hashes, for the time when it is down. */
+  /** Whether each member needed hashes when it last answered. Used while it is down. */
   #neededHashes = new Map<bigint, boolean>();
 
   constructor(options: PeerFormatsOptions, dependencies: PeerFormatsDependencies) {
@@ -47,7 +47,10 @@ export class PeerFormats {
     return (await this.#ask(id))?.dataFormat === DATA_FORMAT;
   }
 
-  /** Whether anybody may ask for the hash of the next compaction. An etcd does not tell if it would. */
+  /**
+   * Whether anybody may ask for the hash of the next compaction. An etcd does not report whether it
+   * would.
+   */
   async areHashesWanted(): Promise<boolean> {
     const { memberId, comparesHashes, smallStoreBytes = SMALL_STORE_BYTES } = this.#options;
     const { cluster, backend } = this.#dependencies;

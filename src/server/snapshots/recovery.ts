@@ -35,10 +35,11 @@ export interface RecoveryDependencies {
 }
 
 /**
- * Completes the installation of a snapshot at the start, if a crash has interrupted it. This is the case if
- * the log starts at a snapshot that the backend has not reached, and the backend for exactly that snapshot is
- * staged, or its database is in the snap directory, where etcd puts it. Also removes the files of other
- * interrupted work. Otherwise nothing changes. Throws the errors of opening or converting a database.
+ * Completes the installation of a snapshot at the start, if a crash has interrupted it. This is the
+ * case if the WAL starts at a snapshot that the backend has not reached, and the backend for
+ * exactly that snapshot is staged, or its database is in the snap directory, where etcd puts it.
+ * Also removes the files of other interrupted work. Otherwise nothing changes. Throws the errors of
+ * opening or converting a database.
  */
 export async function recoverStagedBackend(
   options: RecoveryOptions,
@@ -52,7 +53,7 @@ export async function recoverStagedBackend(
     (await staging.hasParts()) ||
     (await snapshotter.hasParts()) ||
     (await hasReplaced(disk, backendPath));
-  // In a normal start, do not open the backend and read the log here.
+  // In a normal start, do not open the backend and read the WAL here.
   if (staged.length + received.length === 0 && !hasLeftovers) return;
   // If the data is in use by another process, this throws before anything is changed.
   await assertNotInUse(backendPath, disk);
@@ -73,7 +74,7 @@ export async function recoverStagedBackend(
   if (await disk.exists(backendPath)) await removeReplaced(disk, backendPath);
 }
 
-/** The snapshot from which a start reads the log. */
+/** The snapshot from which a start reads the WAL. */
 async function newestSnapshot(disk: Disk, walDirectory: string): Promise<WalSnapshot> {
   if (!(await walExists(disk, walDirectory))) return NO_SNAPSHOT;
   return newestSnapshotEntry(disk, walDirectory);

@@ -37,7 +37,10 @@ interface Transfer {
   cancelTimer: () => void;
 }
 
-/** Gives this member's state to one whose store is damaged, one at a time (`peer/state-transfer.ts`). */
+/**
+ * Sends this member's state to members whose store is damaged, one at a time
+ * (`peer/state-transfer.ts`).
+ */
 export class StateDonor {
   readonly #localId: bigint;
   readonly #dependencies: StateDonorDependencies;
@@ -59,7 +62,8 @@ export class StateDonor {
     const { auth, backend, cluster, peers, random, logger } = this.#dependencies;
     if (clusterId !== cluster.clusterId) throw refusal('otherCluster', 'cluster ID mismatch');
     if (cluster.isRemoved(memberId)) throw refusal('removed', 'the member was removed');
-    // A damaged member has stopped, and asks again until that is seen here. Without users it need not wait.
+    // A damaged member has stopped, so it must not be connected. It retries until this member has
+    // noticed the disconnect. Without authentication it need not wait.
     const isConnected = auth.isEnabled && peers.activeSinceMs(memberId) !== undefined;
     if (memberId === this.#localId || isConnected)
       throw refusal('running', 'that member is running');

@@ -92,7 +92,10 @@ export class Quota {
     return this.usedBytes + costBytes < this.limitBytes && this.memoryShare < 1;
   }
 
-  /** What etcd's error and alarm do not tell; undefined unless the quota of memory is used up. */
+  /**
+   * The cause that etcd's error and alarm do not name; undefined unless the memory quota is used
+   * up.
+   */
   get explanation(): string | undefined {
     if (this.memoryShare < 1) return undefined;
     return 'the key index has reached its quota of memory (--quota-memory-bytes)';

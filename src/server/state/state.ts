@@ -186,7 +186,7 @@ export async function reloadState(state: MemberState, options: ReloadStateOption
       state.alarms.reset();
       const { revision } = state.auth;
       restoreSmall(state);
-      // A user may have been deleted, or all tokens ended, in what this member has skipped.
+      // The skipped entries may have deleted a user, or invalidated all tokens.
       if (state.auth.revision !== revision) state.tokens.forgetAll();
       options.switched?.();
     },

@@ -18,8 +18,8 @@ const DECOY_BYTES = 16;
  * hash and hash this field themselves; all others ignore the field.
  *
  * The password itself is logged only if such a member is known to be there. While the cluster has
- * no version, the members that are connected are asked. One that is away may be old as well, and
- * would take an empty field for the empty password: it gets a random word instead.
+ * no version, the members that are connected are asked. One that is unreachable may be old as well,
+ * and would take an empty field for the empty password: it gets a random password instead.
  */
 export async function loggedPassword(
   password: string,

@@ -115,7 +115,7 @@ export class VersionMonitor {
     await requests.setClusterVersion(decision.version);
   }
 
-  /** No answer could change the version, and each question costs two members a TLS handshake. */
+  /** No answer could change the version, and each request costs two members a TLS handshake. */
   get #isSettled(): boolean {
     const { version: clusterVersion } = this.#dependencies.cluster;
     const { info: downgrade } = this.#dependencies.downgrade;

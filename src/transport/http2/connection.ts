@@ -45,8 +45,9 @@ export interface ConnectionDependencies {
   /** Connections that send much wait here, so that all of them together send only one part per turn. */
   readonly largeOutput: TurnQueue;
   /**
-   * The same for those that have nothing but answers to send, such as lists. These may have to give way. Those with events
-   * do not, or watchers would fall behind; a large event that comes while its connection waits here leaves with the next part.
+   * The same for connections that send only responses, such as lists. These may be throttled.
+   * Connections with watch events are not, or watchers would fall behind. A large event that
+   * arrives while its connection waits here is sent with the next part.
    */
   readonly longAnswers: TurnQueue;
   readonly compressor: Compressor;

@@ -1,7 +1,8 @@
 /**
- * The total memory that all connections may use for their clients: for unread responses, and for incomplete
- * or waiting requests. Each connection has its own limits, but there may be thousands of connections. (Writes
- * that wait for the log have a limit in `Proposals`, and other members use their own port.)
+ * The total memory that all connections may use for their clients: for unread responses, and for
+ * incomplete or waiting requests. Each connection has its own limits, but there may be thousands of
+ * connections. (Writes that wait for the Raft log have a limit in `Proposals`, and other members
+ * use their own port.)
  */
 export class MemoryBudget {
   readonly limitBytes: number;

@@ -5,7 +5,7 @@ import type { Compression } from './grpc/compressor.js';
 export abstract class OutgoingStream {
   readonly id: number;
   readonly contentSubtype: string;
-  /** The client compresses, and is answered in kind. */
+  /** The client compresses its requests, so the responses are compressed too. */
   readonly usesGzip: boolean;
   /** Can become negative if the client reduces its windows (RFC 9113 §6.9.2). */
   sendWindow: number;

@@ -199,7 +199,7 @@ export class Sender {
     return false;
   }
 
-  /** Whether no stream that waits for its turn is a conversation, such as a stream of watches. */
+  /** Whether all waiting streams answer a single request, unlike a stream of watches. */
   get hasOnlyAnswersQueued(): boolean {
     const count = this.#ready.length - this.#readyAt;
     if (count === 0 || count > MAX_EXAMINED_STREAMS) return false;

@@ -16,8 +16,9 @@ import { MemoryBudget } from './memory-budget.js';
 import { TimerWheel } from './timer-wheel.js';
 
 /**
- * Node reports all ready sockets in one turn, so a thousand clients that begin or end together would delay all others by
- * tens of milliseconds. So many steps keep up with new connections. One whose step waits is not read from.
+ * Node reports all ready sockets in one turn, so a thousand clients that begin or end together
+ * would delay all others by tens of milliseconds. This many steps per turn keep up with new
+ * connections. A connection is not read while its step waits.
  */
 const CONNECTION_STEPS_PER_TURN = 16;
 

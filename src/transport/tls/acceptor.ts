@@ -60,7 +60,7 @@ interface Context {
 /** A connection that is not admitted yet. */
 interface Applicant {
   readonly socket: TLSSocket;
-  /** Kept here, because a closed socket no longer tells them. Unix sockets have none. */
+  /** Kept here, because a closed socket does not report them. Unix sockets have none. */
   readonly address: string | undefined;
   readonly port: number | undefined;
   speaksHttp1: boolean;
@@ -76,7 +76,7 @@ export const verifiedCertificate = (socket: AdmittedSocket): X509Certificate | u
 
 /**
  * The server side of TLS: performs handshakes on the connections passed to it, and accepts clients that meet
- * the rules. Changed files with certificates, authorities and revocation lists are reloaded automatically;
+ * the rules. Changed files with certificates, CAs and revocation lists are reloaded automatically;
  * open connections are not affected.
  */
 export class TlsAcceptor {
@@ -151,8 +151,8 @@ export class TlsAcceptor {
     const { tls } = this.#options;
     const secureContext = createSecureContext(serverContext(tls, credentials));
     if (!requiresClientCertificates(tls)) return { secureContext, verifier: undefined };
-    const authorities = credentials.authorities ?? readSystemCaPool();
-    return { secureContext, verifier: new Verifier(authorities, 'client', this.#clock, this.#log) };
+    const cas = credentials.cas ?? readSystemCaPool();
+    return { secureContext, verifier: new Verifier(cas, 'client', this.#clock, this.#log) };
   }
 
   #admit(applicant: Applicant, verifier: Verifier | undefined): void {
@@ -188,8 +188,9 @@ export class TlsAcceptor {
   }
 
   /**
-   * Node cannot send the TLS alert that Go sends, because the handshake is over. Other members are told by HTTP, so that
-   * their logs name the reason, too; {@link TlsConnector} tells servers that it refuses.
+   * Node cannot send the TLS alert that Go sends, because the handshake is over. Other members get
+   * an HTTP response instead, so that their logs name the reason too. {@link TlsConnector} does the
+   * same for servers that it refuses.
    */
   #refuse(applicant: Applicant, error: unknown): void {
     const { socket } = applicant;
@@ -221,8 +222,9 @@ export class TlsAcceptor {
 }
 
 /**
- * A `tls.Server` either closes the connections whose certificates OpenSSL dislikes, or does not tell
- * clients without one that it is required. So this does the two things that it does to its sockets.
+ * A `tls.Server` either closes connections whose certificates OpenSSL rejects, or does not tell
+ * clients that a certificate is required. So we do not use one, and make its two changes to the
+ * socket here.
  */
 function serverSocket(plain: Socket, options: TLSSocketOptions): TLSSocket {
   const socket: TLSSocket & { _releaseControl?: () => void; secureConnecting?: boolean } =

@@ -17,8 +17,8 @@ import { pemBlocks } from './pem.js';
  */
 export class CaPool {
   /**
-   * In PEM format, for OpenSSL: it names them when it asks a client for a certificate, and completes
-   * our own chain with them. Its opinion of the other side does not count.
+   * In PEM format, for OpenSSL: it names them when it asks a client for a certificate, and
+   * completes our own chain with them. Its verdict on the other side is ignored.
    */
   readonly forHandshakes: string[];
   readonly #encoded = new Map<string, Buffer[]>();
@@ -61,7 +61,7 @@ export class CaPool {
 }
 
 /**
- * Reads a file of trusted authorities. As in etcd, a certificate may have any label; keys and
+ * Reads a file of trusted CAs. As in etcd, a certificate may have any label; keys and
  * revocation lists, which etcd refuses here, are skipped.
  * @throws TlsError in Go's wording; also if the file contains none, because then nobody would be trusted
  */

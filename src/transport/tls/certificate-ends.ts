@@ -6,7 +6,7 @@ import { readKeyPair } from './key-pair.js';
 import type { TlsOptions } from './options.js';
 import { Reloading } from './reloading.js';
 
-/** The certificate of a file that ends first. */
+/** The certificate in a file that expires first. */
 export interface CertificateEnd extends Dated {
   /** The flag that names the file, without dashes. */
   readonly flag: string;
@@ -26,8 +26,8 @@ interface CertificateFile extends Omit<CertificateEnd, keyof Dated> {
 }
 
 /**
- * When the certificates of one side end. It reloads the files as handshakes do: after a renewal that
- * cannot be used, it still tells the end of the former certificate.
+ * When the certificates of one side expire. It reloads the files as handshakes do: after an
+ * unusable renewal, it still reports the expiry of the previous certificate.
  */
 export class CertificateEnds {
   readonly #own: CertificateFile[] = [];
@@ -56,7 +56,7 @@ export class CertificateEnds {
     const own = this.#own.map(({ content, ...file }) => ({ file, dates: content.current }));
     const issuers = own.flatMap(({ dates }) => dates.map(({ issuer }) => issuer));
     const trusted = this.#trusted.map(({ content: { current }, ...file }) => {
-      // A bundle may keep an authority that was renewed, or that has expired and is not needed.
+      // A bundle may keep a CA that was renewed, or that has expired and is not needed.
       const newest = [...new Map(current.map((one) => [one.subject, one])).values()].sort(byEnd);
       const needed = newest.filter(
         ({ subject, unixMs }) => unixMs >= this.#clock.unixMs() || issuers.includes(subject),

@@ -3,7 +3,7 @@ import type { Certificate } from './certificate.js';
 import { TlsError } from './errors.js';
 import { nameViolation } from './name-constraints.js';
 
-/** What the owner of a certificate wants to be. */
+/** What a certificate is to be used for. */
 export type Role = 'client' | 'server';
 
 /** The extended usages clientAuth, serverAuth and anyExtendedKeyUsage. */
@@ -11,7 +11,7 @@ const USAGES = { client: '2b06010505070302', server: '2b06010505070301', any: '5
 
 /** Go's limit of the issuers that are tried. It also limits the length of a chain. */
 export const MAX_SIGNATURE_CHECKS = 100;
-/** Larger keys would let a stranger keep the processor busy. */
+/** Larger keys would let an unauthenticated client keep the processor busy. */
 const MAX_RSA_BITS = 8192;
 
 const UNKNOWN_AUTHORITY = 'certificate signed by unknown authority';
@@ -20,7 +20,7 @@ export interface ChainRequest {
   readonly leaf: Certificate;
   /** The certificates that came with the leaf, in any order. They are not trusted. */
   readonly intermediates: readonly Certificate[];
-  readonly authorities: Pick<CaPool, 'named' | 'flawOf'>;
+  readonly cas: Pick<CaPool, 'named' | 'flawOf'>;
   readonly role: Role;
   readonly unixMs: number;
 }
@@ -32,22 +32,20 @@ export interface ChainRequest {
  * @throws TlsError in Go's wording
  */
 export function findChain(request: ChainRequest): readonly Certificate[] {
-  const { leaf, intermediates, authorities, unixMs } = request;
+  const { leaf, intermediates, cas, unixMs } = request;
   if ([leaf, ...intermediates].some(({ rsaBits = 0 }) => rsaBits > MAX_RSA_BITS)) {
     throw new TlsError(`x509: RSA key larger than ${MAX_RSA_BITS} bits`);
   }
   const search = new ChainSearch(request);
   const flaw = leaf.key === undefined ? 'unsupported type or size of key' : flawOf(leaf, unixMs);
   if (flaw !== undefined) throw new TlsError(`x509: ${flaw}`);
-  const isTrusted = authorities
-    .named(leaf.subject)
-    .some(({ x509 }) => x509.raw.equals(leaf.x509.raw));
+  const isTrusted = cas.named(leaf.subject).some(({ x509 }) => x509.raw.equals(leaf.x509.raw));
   const chain = isTrusted ? search.accept([leaf]) : search.extend([leaf], leaf);
   if (chain === undefined) throw new TlsError(`x509: ${search.failure}`);
   return chain;
 }
 
-/** A search in depth, which keeps the most telling reason for a failure. */
+/** A depth-first search. If it fails, it keeps the most informative reason. */
 class ChainSearch {
   readonly #request: ChainRequest;
   #checksLeft = MAX_SIGNATURE_CHECKS;
@@ -64,18 +62,18 @@ class ChainSearch {
 
   /** Continues a chain, whose last certificate is `top`, up to a trusted one. */
   extend(chain: readonly Certificate[], top: Certificate): readonly Certificate[] | undefined {
-    const { authorities, intermediates } = this.#request;
-    for (const authority of authorities.named(top.issuer)) {
-      const found = this.#hasIssued(authority, chain, top) && this.accept([...chain, authority]);
+    const { cas, intermediates } = this.#request;
+    for (const ca of cas.named(top.issuer)) {
+      const found = this.#hasIssued(ca, chain, top) && this.accept([...chain, ca]);
       if (found) return found;
     }
-    const unreadable = authorities.flawOf(top.issuer);
+    const unreadable = cas.flawOf(top.issuer);
     if (unreadable !== undefined) {
       this.#issuerFlaw ??= `${UNKNOWN_AUTHORITY} (the trusted one is unreadable: ${unreadable})`;
     }
     for (const issuer of intermediates) {
       if (issuer.subject !== top.issuer || !this.#hasIssued(issuer, chain, top)) continue;
-      // A certificate of version 1 cannot say that it is an authority, so it has to be trusted.
+      // A certificate of version 1 cannot say that it is a CA, so it has to be trusted.
       const found = issuer.isCa === true && this.extend([...chain, issuer], issuer);
       if (found) return found;
     }
@@ -102,7 +100,7 @@ class ChainSearch {
   }
 }
 
-/** A leaf may share subject and key with its authority, if their alternative names differ. */
+/** A leaf may share subject and key with its CA, if their alternative names differ. */
 function isSame(one: Certificate, other: Certificate): boolean {
   if (one.subject !== other.subject || one.encodedKey !== other.encodedKey) return false;
   return one.encodedNames === other.encodedNames;
@@ -142,22 +140,22 @@ function chainFlawOf(chain: readonly Certificate[], role: Role): string | undefi
 const ANY_POLICY = '551d2000';
 
 /**
- * Whether a chain has a policy from top to bottom, if one of its certificates demands that
- * (RFC 5280 §6.1). Any policy will do, so of the RFC's tree only the lowest level is needed: the
- * policies that the next certificate may continue. The trusted authority itself has no say.
+ * Whether a chain has a policy from top to bottom, if one of its certificates demands that (RFC
+ * 5280 §6.1). Any policy will do, so of the RFC's tree only the lowest level is needed: the
+ * policies that the next certificate may continue. The trusted CA itself is not checked.
  */
 function hasValidPolicies(chain: readonly Certificate[]): boolean {
-  const [leaf, ...authorities] = chain.slice(0, -1);
+  const [leaf, ...cas] = chain.slice(0, -1);
   if (leaf === undefined) return true;
   let expected: ReadonlySet<string> = new Set([ANY_POLICY]);
   // How many certificates may follow until a policy is required, or may not be mapped or "any".
   let [untilRequired, untilUnmapped, untilNoAny] = [Infinity, Infinity, Infinity];
   let hasPolicies = true;
-  for (const authority of authorities.reverse()) {
-    const { issuer, subject, policyMappings = [] } = authority;
+  for (const ca of cas.reverse()) {
+    const { issuer, subject, policyMappings = [] } = ca;
     const isSelfIssued = issuer === subject;
-    const valid = continued(expected, authority, untilNoAny > 0 || isSelfIssued);
-    hasPolicies &&= (authority.policies ?? []).length > 0;
+    const valid = continued(expected, ca, untilNoAny > 0 || isSelfIssued);
+    hasPolicies &&= (ca.policies ?? []).length > 0;
     const mapsAny = policyMappings.some(({ from, to }) => from === ANY_POLICY || to === ANY_POLICY);
     if (mapsAny && hasPolicies && untilUnmapped > 0) return false;
     const mapped = policyMappings.filter(({ from }) => valid.has(from) || valid.has(ANY_POLICY));
@@ -165,9 +163,9 @@ function hasValidPolicies(chain: readonly Certificate[]): boolean {
     if (untilUnmapped > 0) for (const { to } of mapped) valid.add(to);
     expected = valid;
     const step = isSelfIssued ? 0 : 1;
-    untilRequired = Math.min(untilRequired - step, authority.requireExplicitPolicy ?? Infinity);
-    untilUnmapped = Math.min(untilUnmapped - step, authority.inhibitPolicyMapping ?? Infinity);
-    untilNoAny = Math.min(untilNoAny - step, authority.inhibitAnyPolicy ?? Infinity);
+    untilRequired = Math.min(untilRequired - step, ca.requireExplicitPolicy ?? Infinity);
+    untilUnmapped = Math.min(untilUnmapped - step, ca.inhibitPolicyMapping ?? Infinity);
+    untilNoAny = Math.min(untilNoAny - step, ca.inhibitAnyPolicy ?? Infinity);
   }
   const isRequired = untilRequired <= 1 || leaf.requireExplicitPolicy === 0;
   return !isRequired || continued(expected, leaf, untilNoAny > 0).size > 0;

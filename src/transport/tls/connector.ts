@@ -35,7 +35,7 @@ export class TlsConnector {
           secureContext: createSecureContext(clientContext(tls, credentials)),
           verifier: tls.isSelfSigned
             ? undefined
-            : verifierOfServers(credentials.authorities, dependencies.clock, log),
+            : verifierOfServers(credentials.cas, dependencies.clock, log),
         }),
       },
       dependencies,
@@ -87,7 +87,7 @@ class RefusalAlerts {
     const key = JSON.stringify(server);
     if (this.#told.has(key)) return;
     this.#told.add(key);
-    // Reading the system's authorities would take 20 ms, and no certificate is looked at.
+    // Reading the system's CAs would take 20 ms, and no certificate is looked at.
     this.#context ??= createSecureContext({ ca: [], maxVersion: this.#maxVersion });
     const socket = connectPlain(server);
     const handshake = connect({

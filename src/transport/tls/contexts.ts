@@ -21,7 +21,7 @@ export function checkCiphers(tls: TlsOptions): void {
 /** The content of the files for handshakes. Undefined: there is no such file. */
 export interface Credentials {
   readonly keyPair: KeyPair | undefined;
-  readonly authorities: CaPool | undefined;
+  readonly cas: CaPool | undefined;
 }
 
 /** The settings that both sides use. */
@@ -37,13 +37,13 @@ function commonContext(tls: TlsOptions, keyPair: KeyPair | undefined): SecureCon
 /** The options for the TLS handshakes of a server. */
 export function serverContext(
   tls: TlsOptions,
-  { keyPair, authorities }: Credentials,
+  { keyPair, cas }: Credentials,
 ): SecureContextOptions {
   // A resumed session would skip the check of the client's certificate.
   const tickets = requiresClientCertificates(tls) ? constants.SSL_OP_NO_TICKET : 0;
   return {
     ...commonContext(tls, keyPair),
-    ca: authorities?.forHandshakes ?? [],
+    ca: cas?.forHandshakes ?? [],
     // Without it, OpenSSL ends the handshake of a client that tries to resume a session.
     sessionIdContext: 'kvorum',
     honorCipherOrder: true,
@@ -58,9 +58,9 @@ export function serverContext(
  */
 export function clientContext(
   tls: TlsOptions,
-  { keyPair, authorities }: Credentials,
+  { keyPair, cas }: Credentials,
 ): SecureContextOptions {
-  return { ...commonContext(tls, keyPair), ca: authorities?.forHandshakes ?? [] };
+  return { ...commonContext(tls, keyPair), ca: cas?.forHandshakes ?? [] };
 }
 
 /** The certificate for connections that this side opens; empty if there is none. */
@@ -79,12 +79,12 @@ export interface ReloadingContextOptions<Context> {
 }
 
 /**
- * A context for handshakes that is created again when its files change. The certificate and the authorities are loaded
- * independently: a damaged file of authorities must not keep a certificate in use until it expires.
+ * A context for handshakes that is created again when its files change. The certificate and the CAs are loaded
+ * independently: a damaged file of CAs must not keep a certificate in use until it expires.
  */
 export class ReloadingContext<Context> {
   readonly #keyPair: Reloading<KeyPair> | undefined;
-  readonly #authorities: Reloading<CaPool> | undefined;
+  readonly #cas: Reloading<CaPool> | undefined;
   readonly #create: (credentials: Credentials) => Context;
   #credentials: Credentials;
   #context: Context;
@@ -100,7 +100,7 @@ export class ReloadingContext<Context> {
     const { trustedCaFile } = tls;
     if (trustedCaFile !== '') {
       const load = (): CaPool => readCaPool(trustedCaFile);
-      this.#authorities = new Reloading({ paths: [trustedCaFile], load, label }, dependencies);
+      this.#cas = new Reloading({ paths: [trustedCaFile], load, label }, dependencies);
     }
     this.#create = create;
     this.#credentials = this.#load();
@@ -110,8 +110,8 @@ export class ReloadingContext<Context> {
   /** The context for the next handshake. */
   get current(): Context {
     const credentials = this.#load();
-    const { keyPair, authorities } = this.#credentials;
-    if (credentials.keyPair !== keyPair || credentials.authorities !== authorities) {
+    const { keyPair, cas } = this.#credentials;
+    if (credentials.keyPair !== keyPair || credentials.cas !== cas) {
       this.#credentials = credentials;
       this.#context = this.#create(credentials);
     }
@@ -119,8 +119,8 @@ export class ReloadingContext<Context> {
   }
 
   #load(): Credentials {
-    const authorities = this.#authorities?.current;
-    return { keyPair: this.#keyPair?.current, authorities };
+    const cas = this.#cas?.current;
+    return { keyPair: this.#keyPair?.current, cas };
   }
 }
 

@@ -26,16 +26,16 @@ export interface TlsClient {
 }
 
 /**
- * Stands in for `tls.connect`. What is written to the socket is sent only to a server that is
- * accepted. Otherwise it is destroyed with the reason, before anybody hears of `secureConnect`; that
- * event still follows, so wait with {@link secured}.
+ * Replaces `tls.connect`. Data written to the socket is sent only if the server is accepted.
+ * Otherwise the socket is destroyed with the reason before any listener gets `secureConnect`. That
+ * event is still emitted, so wait with {@link secured}.
  */
 export type Dialer = (options: ConnectionOptions) => TLSSocket;
 
 export interface ServerRules {
   /** The name that the server's certificate must have; undefined: it has none (a Unix socket). */
   readonly host: string | undefined;
-  /** Throws if a verified certificate is not welcome. */
+  /** Throws to refuse a certificate that has been verified. */
   readonly check?: (leaf: X509Certificate) => void;
   readonly onRefused?: () => void;
 }
@@ -78,16 +78,16 @@ export function secured(socket: TLSSocket): Promise<TLSSocket> {
   });
 }
 
-/** Without authorities, those of the system count. They are read when a server has answered. */
+/** Without CAs, those of the system count. They are read when a server has answered. */
 export function verifierOfServers(
-  authorities: CaPool | undefined,
+  cas: CaPool | undefined,
   clock: Clock,
   log?: WarningLog,
 ): Pick<Verifier, 'verify'> {
   let verifier: Verifier | undefined;
   return {
     verify(socket, check) {
-      verifier ??= new Verifier(authorities ?? readSystemCaPool(), 'server', clock, log);
+      verifier ??= new Verifier(cas ?? readSystemCaPool(), 'server', clock, log);
       return verifier.verify(socket, check);
     },
   };
@@ -112,14 +112,14 @@ export function readTlsClient(files: ClientFiles): TlsClient {
     throw new TlsError(`KeyFile and CertFile must both be present${given}`);
   }
   const keyPair = certFile === '' ? undefined : readKeyPair(certFile, keyFile);
-  const authorities = caFile === '' ? undefined : readTrusted(caFile, skipsVerification);
+  const cas = caFile === '' ? undefined : readTrusted(caFile, skipsVerification);
   return {
     secureContext: createSecureContext({
       ...(keyPair === undefined ? {} : { cert: keyPair.cert, key: keyPair.key }),
-      ca: authorities?.forHandshakes ?? [],
+      ca: cas?.forHandshakes ?? [],
       minVersion: 'TLSv1.2',
     }),
-    verifier: skipsVerification ? undefined : verifierOfServers(authorities, systemClock),
+    verifier: skipsVerification ? undefined : verifierOfServers(cas, systemClock),
   };
 }
 

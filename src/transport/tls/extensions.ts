@@ -17,7 +17,7 @@ export interface GeneralName {
  */
 export interface Extensions {
   isCa?: boolean;
-  /** How many authorities may follow below this one. */
+  /** How many CAs may follow below this one. */
   maxPathLength?: number | undefined;
   /** The only key usage that counts. */
   maySignCertificates?: boolean;
@@ -33,7 +33,7 @@ export interface Extensions {
   requireExplicitPolicy?: number | undefined;
   inhibitPolicyMapping?: number | undefined;
   inhibitAnyPolicy?: number | undefined;
-  /** Whoever does not understand a critical extension must refuse the certificate. */
+  /** A certificate with a critical extension that is not understood must be refused. */
   hasUnhandledCritical?: boolean;
 }
 
@@ -186,7 +186,7 @@ function readCount(reader: DerReader, tag: number): number | undefined {
   return reader.nextTag === tag ? asCount(reader.readNumber(tag)) : undefined;
 }
 
-/** Go takes a negative count of certificates for none. */
+/** Go treats a negative count of certificates as absent. */
 function asCount(number: number): number | undefined {
   return number < 0 ? undefined : number;
 }

@@ -10,11 +10,11 @@ const KINDS: Readonly<Record<number, string>> = {
   [NameKind.address]: 'IP address',
 };
 
-/** Go's limit of names times constraints, for one authority. */
+/** Go's limit of names times constraints, for one CA. */
 const MAX_COMPARISONS = 250_000;
 
 /**
- * Why an authority of a chain may not issue for an alternative name below it (RFC 5280 §4.2.1.10);
+ * Why a CA of a chain may not issue for an alternative name below it (RFC 5280 §4.2.1.10);
  * undefined if all may. As in Go, subjects are not restricted.
  */
 export function nameViolation(chain: readonly Certificate[]): string | undefined {
@@ -65,7 +65,7 @@ function violationOf(
   return excluded.some(isExcluded) ? 'is excluded by a constraint' : undefined;
 }
 
-/** Tells whether a name lies within a constraint of its kind; undefined if it is malformed. */
+/** Checks whether a name lies within a constraint of its kind; undefined if it is malformed. */
 function matcherOf({ kind, bytes }: GeneralName): ((base: Buffer) => boolean) | undefined {
   if (kind === NameKind.address) {
     // An address of IPv4 in the form of IPv6 would be valid for a host, and escape its constraints.

@@ -13,8 +13,9 @@ export interface CertificateNames {
 }
 
 /**
- * The subject alternative names of a certificate. OpenSSL would tell none if it dislikes one of
- * another kind, and a peer without names may come from anywhere. Throws if they are malformed.
+ * The subject alternative names of a certificate. OpenSSL would report none if it rejects a name of
+ * another kind, and a peer without names may connect from any address. Throws if they are
+ * malformed.
  */
 export function certificateNames({ raw }: X509Certificate): CertificateNames {
   const { names = [] } = readExtensions(certificateFields(raw).extensions);

@@ -9,9 +9,9 @@ export interface TlsOptions {
   /** For connections that this member opens; if empty, the server's certificate is used. */
   readonly clientCertFile: string;
   readonly clientKeyFile: string;
-  /** Clients must have a certificate of one of these authorities. */
+  /** Clients must have a certificate of one of these CAs. */
   readonly trustedCaFile: string;
-  /** Requires client certificates even without `trustedCaFile`; then the system's authorities are used. */
+  /** Requires client certificates even without `trustedCaFile`; then the system's CAs are used. */
   readonly clientCertAuth: boolean;
   /** A list of revoked certificates, in DER or PEM format. */
   readonly revocationListFile: string;

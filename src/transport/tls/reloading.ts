@@ -8,7 +8,10 @@ import { fileVersions } from './files.js';
  * this time, measured by the monotonic clock: the files' own times may lie in its future.
  */
 const SETTLING_MS = 2000;
-/** How often the same complaint is repeated: it may be the last chance to notice before a certificate expires. */
+/**
+ * How often the same warning is repeated: it may be the last chance to notice before a certificate
+ * expires.
+ */
 const COMPLAINT_INTERVAL_MS = 3_600_000;
 
 export interface ReloadingOptions<Value> {
@@ -68,7 +71,7 @@ export class Reloading<Value> {
       this.#lastComplaint = '';
       if (isNew) this.#logger.info(`reloaded changed ${this.#options.label}`, this.#fields());
     } catch (error) {
-      // The reason may pass, without a change of the files.
+      // The cause may go away without a change of the files.
       this.#loadAgainAtMs = nowMs + SETTLING_MS;
       this.#complain(error);
     }

@@ -44,7 +44,7 @@ function addSerials(der: Buffer, serials: Set<bigint>): void {
   list.read(Tag.sequence); // issuer
   // thisUpdate, and nextUpdate, which may be missing
   while (TIMES.includes(list.nextTag)) list.read(list.nextTag);
-  // An authority that has revoked nobody omits the entries.
+  // A CA that has revoked nobody omits the entries.
   if (list.nextTag === Tag.end || list.nextTag === EXTENSIONS) return;
   const entries = list.read(Tag.sequence);
   while (entries.nextTag !== Tag.end)

@@ -2,7 +2,7 @@
  * The only place that asks Node for the certificates of the other side. Both of its ways have a fault:
  *
  * - `getPeerCertificate`, like `toLegacyObject`, ends the process on Node.js 24 and 26 if a key is on a
- *   curve without a NIST name, and loops forever if trusted authorities name each other. It is never called.
+ *   curve without a NIST name, and loops forever if trusted CAs name each other. It is never called.
  * - `getPeerX509Certificate` never frees the issuers on Node.js 20 to 24. There it is called sparingly.
  */
 import { createHash } from 'node:crypto';
@@ -15,15 +15,21 @@ import { TlsError } from './errors.js';
 /** The tag of the other side's certificate in a session of OpenSSL (`i2d_SSL_SESSION`). */
 const SESSION_PEER = 0xa3;
 
-/** Limit of the leaves, and of the names of authorities, for which issuers are remembered. */
+/** Limit of the leaves, and of the names of CAs, for which issuers are remembered. */
 export const MAX_REMEMBERED = 1024;
-/** While an authority changes its key, its name stands for several chains. */
+/** While a CA changes its key, its name stands for several chains. */
 const MAX_CHAINS_PER_NAME = 4;
-/** What refused connections may cost, each certificate counted with what OpenSSL adds to it. */
+/**
+ * Limit of the memory that refused connections may leak. Each certificate counts with OpenSSL's
+ * overhead.
+ */
 export const LOST_BYTES_PER_HOUR = 2 * 1024 * 1024;
 const CERTIFICATE_OVERHEAD_BYTES = 4096;
 const HOUR_MS = 3_600_000;
-/** The issuers of a refused leaf are not read again so soon, or its retries would use that up. */
+/**
+ * The issuers of a refused leaf are not read again within this time. Otherwise its retries would
+ * use up that limit.
+ */
 const REFUSAL_MS = 60_000;
 
 /** Encoded certificates. */
@@ -38,7 +44,7 @@ export type HandshakenSocket = Pick<TLSSocket, 'getPeerX509Certificate'> & {
 };
 
 /**
- * The other side's own certificate. The session has it, and tells it without either fault.
+ * The other side's own certificate. It is read from the session, which avoids both faults.
  * @throws TlsError
  */
 export function leafOf(socket: HandshakenSocket): Buffer {
@@ -55,8 +61,9 @@ export function leafOf(socket: HandshakenSocket): Buffer {
 }
 
 /**
- * `tls.connect` and grpc-js call `getPeerCertificate` by themselves. On this socket it then tells only
- * the names that `tls.checkServerIdentity` needs; none if they are unreadable, so that check fails.
+ * `tls.connect` and grpc-js call `getPeerCertificate` by themselves. On this socket it then returns
+ * only the names that `tls.checkServerIdentity` needs; none if they are unreadable, so that check
+ * fails.
  */
 export function guardSocket(socket: TLSSocket): TLSSocket {
   const names = () => {
@@ -69,19 +76,21 @@ export function guardSocket(socket: TLSSocket): TLSSocket {
 }
 
 /**
- * Hands the certificates of a connection to a judge. As long as reading them has lost no memory,
- * these are the ones that were sent. Otherwise the judge first gets the leaf with
+ * Passes the certificates of a connection to a judge. As long as reading them has leaked no memory,
+ * the judge gets those that were sent. Otherwise the judge first gets the leaf with
  *
  * 1. the issuers that it came with when it was last admitted;
- * 2. if a limit is reached, the issuers that came with other leaves of its authority.
+ * 2. if a limit is reached, the issuers that came with other leaves of its CA.
  *
- * That opens no door: issuers are public, so the owner of the leaf could have sent them.
+ * That is safe: issuers are public, so the owner of the leaf could have sent them.
  */
 export class SentCertificates {
   readonly #clock: Pick<Clock, 'nowMs'>;
   readonly #byLeaf = new Map<string, Certificates>();
   readonly #byCa = new Map<string, readonly Certificates[]>();
-  /** Of this hour. Limited by `LOST_BYTES_PER_HOUR`, and beyond it by `MAX_REMEMBERED`. */
+  /**
+   * The refusals of this hour. Limited by `LOST_BYTES_PER_HOUR`, and beyond it by `MAX_REMEMBERED`.
+   */
   readonly #refusals = new Map<string, { readonly atMs: number; readonly issuers: Certificates }>();
   #lostBytes = 0;
   #hourEndsAtMs = 0;
@@ -95,7 +104,8 @@ export class SentCertificates {
     const nowMs = this.#clock.nowMs();
     if (nowMs >= this.#hourEndsAtMs) this.#beginHour(nowMs);
     const leaf = leafOf(socket);
-    // OpenSSL's opinion admits nobody, but it changes when issuers are missing or have expired.
+    // OpenSSL's verdict never admits a client. But it changes when issuers are missing or have
+    // expired.
     const objection = socket.ssl?.verifyError?.();
     const leafKey = `${objection?.code} ${keyOf([leaf])}`;
     const caKey = `${objection?.code} ${certificateFields(leaf).issuer.hex}`;
@@ -106,7 +116,7 @@ export class SentCertificates {
     if (refusal && (this.#isSpent || nowMs < refusal.atMs + REFUSAL_MS)) {
       return judge([leaf, ...refusal.issuers]);
     }
-    // Strangers cannot lock out those whom OpenSSL would admit.
+    // Other clients must not be able to lock out one that OpenSSL would admit.
     const isLikely = objection === null && this.#refusals.size < MAX_REMEMBERED;
     if (this.#isSpent && !isLikely) return judge([leaf]);
     const { issuers, lostBytes } = readIssuers(socket);
@@ -158,7 +168,8 @@ function readIssuers(socket: HandshakenSocket): { issuers: Certificates; lostByt
   const first = () => socket.getPeerX509Certificate()?.issuerCertificate;
   const issuers: Buffer[] = [];
   for (let next = first(); next; next = next.issuerCertificate) issuers.push(next.raw);
-  // A Node that loses them has taken them from the connection, and cannot tell them again.
+  // A Node.js that leaks the issuers removes them from the connection, so a second call does not
+  // return them.
   const lost = issuers.length > 0 && first() === undefined ? issuers : [];
   const lostBytes = lost.reduce((sum, { length }) => sum + length + CERTIFICATE_OVERHEAD_BYTES, 0);
   return { issuers, lostBytes };

@@ -86,8 +86,8 @@ export function checkIssued(
   role: Role,
   unixMs: number,
 ): void {
-  const [leaf, authorities] = [readCertificate(certificate.raw), new CaPool([ca.raw])];
-  findChain({ leaf, intermediates: [], authorities, role, unixMs });
+  const [leaf, cas] = [readCertificate(certificate.raw), new CaPool([ca.raw])];
+  findChain({ leaf, intermediates: [], cas, role, unixMs });
 }
 
 function contentOf({ raw }: X509Certificate): TBSCertificate {

@@ -14,11 +14,11 @@ const FILES = [
   '/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem',
   '/etc/ssl/cert.pem',
 ];
-/** Pods often get an authority as one more file in these. */
+/** Pods often get a CA as one more file in these. */
 const DIRECTORIES = ['/etc/ssl/certs', '/etc/pki/tls/certs'];
 
 /**
- * The certificates of the authorities that this machine trusts, as etcd's own etcdctl uses them: a company's own are
+ * The certificates of the CAs that this machine trusts, as etcd's own etcdctl uses them: a company's own are
  * often among them. On a machine that has none, those that Node trusts.
  */
 export function systemCas(environment = process.env): (Buffer | string)[] {
@@ -33,7 +33,8 @@ export function systemCas(environment = process.env): (Buffer | string)[] {
 
 /**
  * {@link systemCas}, and those in the system's directories or `SSL_CERT_DIR`. Unlike in Go,
- * `SSL_CERT_FILE` alone replaces the directories too: who sets it means to trust nobody else.
+ * `SSL_CERT_FILE` alone replaces the directories too: an operator who sets it wants to trust no
+ * other CA.
  */
 export function readSystemCaPool(environment = process.env): CaPool {
   const { SSL_CERT_FILE: file, SSL_CERT_DIR: chosen } = environment;

@@ -7,7 +7,7 @@ import { hostOf } from './name-syntax.js';
 
 export type WarningLog = Pick<LimitedLog, 'warn'>;
 
-/** Logs the first such flaw in a sound chain, or in what was sent with it. */
+/** Logs the first such flaw in a valid chain, or in what was sent with it. */
 export function warnAboutToleratedFlaw(
   chain: readonly Certificate[],
   sent: readonly Certificate[],

@@ -7,13 +7,17 @@ import { TlsError } from './errors.js';
 import { type HandshakenSocket, keyOf, SentCertificates } from './sent-certificates.js';
 import { type WarningLog, warnAboutToleratedFlaw } from './tolerated-flaws.js';
 
-/** Limit of the chains that are remembered, so that a client who comes back costs no signatures. */
+/**
+ * Limit of remembered chains. A client that reconnects with one of them needs no signature checks.
+ */
 const MAX_KNOWN_CHAINS = 1024;
 
 /** Certificates that lead to a trusted one. */
 export interface Verified {
   readonly leaf: X509Certificate;
-  /** Of all that were sent. As in etcd, only these can be revoked. */
+  /**
+   * Serial numbers of the certificates that the peer sent. As in etcd, only these can be revoked.
+   */
   readonly serials: readonly bigint[];
   /** When the whole chain is valid. */
   readonly notBeforeMs: number;
@@ -22,20 +26,15 @@ export interface Verified {
 
 /** Verifies the certificates that the other side has shown in a handshake. */
 export class Verifier {
-  readonly #authorities: CaPool;
+  readonly #cas: CaPool;
   readonly #role: Role;
   readonly #clock: Pick<Clock, 'unixMs'>;
   readonly #log: WarningLog | undefined;
   readonly #sent: SentCertificates;
   readonly #known = new Map<string, Verified>();
 
-  constructor(
-    authorities: CaPool,
-    role: Role,
-    clock: Pick<Clock, 'unixMs' | 'nowMs'>,
-    log?: WarningLog,
-  ) {
-    this.#authorities = authorities;
+  constructor(cas: CaPool, role: Role, clock: Pick<Clock, 'unixMs' | 'nowMs'>, log?: WarningLog) {
+    this.#cas = cas;
     this.#role = role;
     this.#clock = clock;
     this.#log = log;
@@ -43,7 +42,7 @@ export class Verifier {
   }
 
   /**
-   * The other side's certificate. `check` throws if its chain is sound, but not welcome.
+   * The other side's certificate. `check` throws to refuse it although its chain is valid.
    * @throws TlsError in Go's wording
    */
   verify(socket: HandshakenSocket, check?: (verified: Verified) => void): X509Certificate {
@@ -79,8 +78,8 @@ export class Verifier {
     const certificates = [...distinct.values()].map(readCertificate);
     const [leaf, ...intermediates] = certificates;
     if (leaf === undefined) throw new TlsError('x509: no certificate');
-    const [authorities, role] = [this.#authorities, this.#role];
-    const chain = findChain({ leaf, intermediates, authorities, role, unixMs });
+    const [cas, role] = [this.#cas, this.#role];
+    const chain = findChain({ leaf, intermediates, cas, role, unixMs });
     if (this.#log) warnAboutToleratedFlaw(chain, intermediates, this.#log);
     return {
       leaf: leaf.x509,

@@ -75,7 +75,7 @@ function versionRow(version: KeyVersion, at: number, all: readonly KeyVersion[])
   ];
 }
 
-/** Who made each version, by revision; undefined if there is no audit log to tell it. */
+/** Who made each version, by revision; undefined if there is no audit log. */
 type Authors = ReadonlyMap<number, Author> | undefined;
 
 /** The user or else the name in the certificate, and the address: `root@10.0.0.7`. */

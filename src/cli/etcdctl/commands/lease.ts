@@ -100,7 +100,7 @@ const list: Command = {
   },
 };
 
-/** Nobody knows yet how long the lease lasts. This is how long etcdctl waits for the first answer. */
+/** The lease's TTL is not known yet. This is how long etcdctl waits for the first answer. */
 const firstAnswerSeconds = (session: Session): number =>
   (session.options.duration('dial-timeout') || 4000) / 1000 + 1;
 

@@ -27,7 +27,8 @@ async function runLock(session: Session, invocation: Invocation): Promise<void> 
     try {
       await runCommand(session, command, contender.key.toString(), revision);
     } catch (error) {
-      // How the command ended is the exit code, also if the lock could not be released: its lease ends by itself.
+      // The exit code is that of the command, even if the lock could not be released: its lease
+      // expires by itself.
       await Promise.race([contender.leave().catch(() => {}), leased.expired]);
       throw error;
     }

@@ -38,8 +38,9 @@ export async function compareClusters(
 
 /**
  * Whether `one` has a quorum although the quorum of `other` does not list it. An election or a
- * membership change cannot look like that: `one` has answered before, so it had been added, and a
- * list confirmed later lacks it only after its removal. Then its old cluster confirms it nothing.
+ * membership change cannot cause that. `one` answered before the list was confirmed, so it had
+ * already been added, and the list lacks it only if it was removed. A removed member gets no
+ * confirmation from its old cluster.
  */
 async function isOutside(
   one: EndpointReport,

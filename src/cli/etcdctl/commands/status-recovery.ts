@@ -15,17 +15,20 @@ const LEADERLESS: FindingName[] = [
 const has = ({ findings }: EndpointReport, names: readonly string[]): boolean =>
   findings.some(({ name }) => names.includes(name));
 
-/** Undefined unless the member of `report` has lost its quorum, and no answer speaks against that. */
+/**
+ * Undefined unless the member of `report` has lost its quorum, and no other answer contradicts
+ * that.
+ */
 export function recoveryOf(
   report: EndpointReport,
   reports: readonly EndpointReport[],
 ): Recovery | undefined {
   const own = report.position;
   if (own?.logEnd === undefined || !has(report, ['no_quorum'])) return undefined;
-  // An etcd or an earlier kvorum tells no position, but whether it has a leader.
+  // An etcd or an earlier kvorum reports no position, only whether it has a leader.
   if (reports.some((each) => !each.position && !has(each, LEADERLESS))) return undefined;
   const answers = reports.flatMap(({ position }) =>
-    position && isOfSameHistory(own, position) ? position : [],
+    position && isOnSameTimeline(own, position) ? position : [],
   );
   // A member may have several client URLs.
   const positions = new Map(answers.map((position) => [position.memberId, position]));
@@ -58,8 +61,11 @@ export function recoveryOf(
   };
 }
 
-/** A member that was forced has removed `own`. It counts, so that nobody forces a second one. */
-function isOfSameHistory(own: Position, other: Position): boolean {
+/**
+ * A member that was forced has removed `own` from its list. It still counts, so that the operator
+ * does not force a second one.
+ */
+function isOnSameTimeline(own: Position, other: Position): boolean {
   const isIgnored = own.members.some((each) => each.id === other.memberId && each.hasOtherHistory);
   const listsOwn = other.members.some(({ id }) => id === own.memberId);
   return other.clusterId === own.clusterId && !(isIgnored && listsOwn);

@@ -1,4 +1,4 @@
-/** Asks members how they are, in each way that may still work on a bad day. */
+/** Asks members for their state, with fallbacks for a cluster that is partly down. */
 import { asError } from '../../../base/errors.js';
 import { type Finding, listOf, lowQuota } from '../../../findings/catalog.js';
 import {
@@ -27,7 +27,7 @@ const NO_LOGIN = { user: '', password: '', prompt: '' };
 type Told = Pick<EndpointReport, 'verdict' | 'findings' | 'notices' | 'restricted' | 'position'>;
 
 export class Survey {
-  /** What has kept the first list, login or status from coming. */
+  /** The error that prevented the first member list, login or status. */
   failure: CommandError | undefined;
   readonly #session: Session;
 
@@ -76,7 +76,10 @@ export class Survey {
     }
   }
 
-  /** The member list needs gRPC and a login. A survivor tells its members without either. */
+  /**
+   * The member list needs gRPC and a login. A survivor of a lost quorum reports its members without
+   * either.
+   */
   #membersOfSurvivor(given: string[], connection: Connection): Promise<NamedMember[] | undefined> {
     const answers = [
       connection.unary(Inspect.methods.findings, {}, this.#session.commandTimeoutMs),
@@ -101,7 +104,7 @@ export class Survey {
       );
   }
 
-  /** A login needs a quorum. Without it, members still tell their findings. */
+  /** A login needs a quorum. Without it, members still report their findings. */
   async #connect(endpoints: string[]): Promise<{ connection: Connection; refusal?: Error }> {
     const session = this.#session;
     try {
@@ -165,13 +168,15 @@ export class Survey {
       );
   }
 
-  /** A member that has started without a quorum lets gRPC wait. */
+  /**
+   * Asks by HTTP, because a member that has started without a quorum does not answer gRPC calls.
+   */
   async #byHttp(endpoint: string, problem: string): Promise<Told> {
     const told = parseFindings(await getText(endpoint, '/findings', this.#session));
     return told ?? { verdict: '', findings: listOf({ no_answer: problem }), restricted: false };
   }
 
-  /** The line of one of kvorum's checks in `/readyz`, up to a character that a terminal would obey. */
+  /** The line of one of kvorum's checks in `/readyz`, up to the first control character. */
   async #check(endpoint: string, name: string): Promise<string | undefined> {
     const text = await getText(endpoint, `/readyz/${name}?verbose`, this.#session);
     return /^\[\+\]\w+ \w+: (\P{C}*)/u.exec(text)?.[1];

@@ -12,7 +12,7 @@ import { recoveryLines } from './status-recovery.js';
 import { NOT_SERVING, Survey } from './status-survey.js';
 
 const HEADER = ['name', 'endpoint', 'version', 'role', 'db size', 'quota', 'raft index', 'errors'];
-/** As monitoring plugins have them. */
+/** The exit codes of monitoring plugins. */
 const CHECK_EXIT = { warning: 1, critical: 2 } as const;
 
 /** The findings, and the most important data of `endpoint status` in a table that fits into a terminal. */
@@ -143,7 +143,7 @@ function labelOf({ name, endpoint }: EndpointReport, reports: readonly EndpointR
   return name && reports.filter((other) => other.name === name).length === 1 ? name : endpoint;
 }
 
-/** What several endpoints say alike is shown once. */
+/** Shows an item only once if several endpoints report it. */
 function merge<Item>(
   reports: readonly EndpointReport[],
   itemsOf: (report: EndpointReport) => readonly Item[],

@@ -1,6 +1,6 @@
 /**
- * A gRPC client as small as this program needs it: loading a full gRPC library takes 60 to 100 ms, which is more than
- * all else that `etcdctl get` does until its first output.
+ * A minimal gRPC client. Loading a full gRPC library takes 60 to 100 ms, which is more than
+ * everything else that `etcdctl get` does before its first output.
  */
 
 import { connect as connectTcp, type NetConnectOpts, type Socket } from 'node:net';
@@ -124,7 +124,8 @@ export class Channel {
       } catch (error) {
         if (this.#client === attempt) this.#client = undefined;
         const failure = reasonOf(error);
-        // The deadline cuts the last attempt short; what stopped those before tells more.
+        // The deadline cuts the last attempt short, so the error of an earlier attempt is more
+        // useful.
         if (failure !== TIMED_OUT || this.lastFailure === undefined) this.lastFailure = failure;
       }
       if (this.#isClosed) throw new CallError(GrpcCode.canceled, 'the connection is closing');
@@ -202,14 +203,17 @@ function targetOf(address: Address): NetConnectOpts {
     : { host: address.host, port: address.port };
 }
 
-/** Whom a request is for. Sockets of the file system may have the name of a host and port, as etcd's do. */
+/** The `:authority` of requests. A Unix socket may be named like a host and port, as etcd's are. */
 function authorityOf(address: Address): string {
   if (address.kind === 'unix') return address.path.includes('/') ? 'localhost' : address.path;
   const { host, port } = address;
   return `${host.includes(':') ? `[${host}]` : host}:${port}`;
 }
 
-/** Why there is no connection. What OpenSSL writes around its reason tells nobody anything. */
+/**
+ * Why there is no connection. OpenSSL's text around its reason is removed, because it does not help
+ * users.
+ */
 function reasonOf(error: unknown): string {
   // A name with several addresses fails with one error for each.
   const cause: unknown = error instanceof AggregateError ? error.errors[0] : error;

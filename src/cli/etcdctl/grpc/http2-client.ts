@@ -21,24 +21,25 @@ import {
 import { readSettings, writeSettings } from '../../../transport/http2/settings.js';
 import { ClientStream, type StreamEvents, type StreamFailure } from './http2-stream.js';
 
-/** What may be on its way to us, for a stream and for all of them together. */
+/** The receive window, for each stream and for the whole connection. */
 export const WINDOW_BYTES = 4 << 20;
-/** More than any gRPC answer has; a server that sends more is not listened to. */
+/** Larger than the headers of any gRPC response. A server that sends more is refused. */
 const MAX_HEADER_BLOCK_BYTES = 1 << 20;
-/** These two are Go's words. */
+/** These two texts are Go's. */
 const LOST = 'error reading from server: EOF';
 const UNTOUCHED_BY_GOAWAY = { reason: 'the connection is draining', isSafeToRetry: true };
 const NOTHING = Buffer.alloc(0);
 const PING_BYTES = 8;
 
 /**
- * A client's end of an HTTP/2 connection (RFC 9113), as far as gRPC needs one. Node's own loads its HTTP/1, TLS and
- * cryptography as well, which took a quarter of the time that a short command has beyond Node's start.
+ * A client's end of an HTTP/2 connection (RFC 9113), as far as gRPC needs one. `node:http2` also
+ * loads HTTP/1, TLS and cryptography, which takes a quarter of a short command's time after Node's
+ * start.
  */
 export class Http2Client implements FrameSink {
-  /** Resolves when the server has sent its settings: only then it has taken the connection. */
+  /** Resolves when the server has sent its settings: only then has it accepted the connection. */
   readonly opened: Promise<void>;
-  /** Told once, when no more requests can begin here. */
+  /** Called once, when no more requests can begin on this connection. */
   onUnavailable: () => void = () => {};
   readonly #socket: Socket;
   readonly #reader = new FrameReader(this, { isFromClient: false });
@@ -47,11 +48,11 @@ export class Http2Client implements FrameSink {
   #settle: { readonly resolve: () => void; readonly reject: (error: Error) => void } | undefined;
   #output: Buffer[] = [];
   #nextStreamId = 1;
-  /** What the server lets us send, over all streams and at the begin of each. */
+  /** The send windows: of the whole connection, and the initial one of each stream. */
   #sendWindow = DEFAULT_WINDOW_BYTES;
   #initialSendWindow = DEFAULT_WINDOW_BYTES;
   #maxFrameBytes = DEFAULT_MAX_FRAME_BYTES;
-  /** Bytes that came since the server was last told that it may send more. */
+  /** Bytes received since the last WINDOW_UPDATE. */
   #uncreditedBytes = 0;
   /** A header block that goes on in CONTINUATION frames. */
   #unfinished: { readonly streamId: number; readonly flags: number; block: Buffer } | undefined;
@@ -72,7 +73,8 @@ export class Http2Client implements FrameSink {
     socket.setNoDelay(true);
     socket.on('data', (bytes: Buffer) => this.#read(bytes));
     socket.on('error', (error: NodeJS.ErrnoException) => {
-      // The server has hung up; an answer that tells why may be unread. What `close` says follows.
+      // The server has closed the connection. A response with the reason may still be unread, so
+      // leave the error to the `close` event.
       if (error.code !== 'EPIPE' && error.code !== 'ECONNRESET') this.close(error);
     });
     let earlyLossText = 'the server closed the connection';
@@ -112,7 +114,7 @@ export class Http2Client implements FrameSink {
     return this.#streams.size > 0;
   }
 
-  /** Grows with all that the server sends. */
+  /** Increases whenever the server sends something. */
   get readCount(): number {
     return this.#readCount;
   }
@@ -152,7 +154,7 @@ export class Http2Client implements FrameSink {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#settle?.reject(reason);
-    // Where nobody waits for the begin any more, nobody has to hear of this.
+    // Nobody may be waiting for `opened` any more, so its rejection must not count as unhandled.
     this.opened.catch(() => {});
     this.#socket.destroy();
     this.#becomeUnavailable();
@@ -177,7 +179,7 @@ export class Http2Client implements FrameSink {
     }
   }
 
-  /** Takes a frame of the server. */
+  /** Handles a frame from the server. */
   frame(
     type: number,
     flags: number,
@@ -227,7 +229,8 @@ export class Http2Client implements FrameSink {
   }
 
   #data(flags: number, streamId: number, payload: Buffer): void {
-    // Given back at once, whoever reads or not: the windows of the streams limit what is held.
+    // The connection's window is refilled at once, even if nobody reads. The windows of the streams
+    // limit the buffered data.
     this.#uncreditedBytes += payload.length;
     if (this.#uncreditedBytes >= WINDOW_BYTES / 2) {
       this.#sendUint32(FrameType.windowUpdate, 0, this.#uncreditedBytes);
@@ -269,7 +272,7 @@ export class Http2Client implements FrameSink {
   #end(streamId: number, failure: StreamFailure | undefined): void {
     const stream = this.#streams.get(streamId);
     if (stream === undefined) return;
-    // It wants no more of a request that still goes on.
+    // The server has finished its response, so stop sending the request.
     if (failure === undefined && !stream.isSent) stream.reset(ErrorCode.noError);
     this.#streams.delete(streamId);
     stream.closed(failure);
@@ -317,7 +320,7 @@ export class Http2Client implements FrameSink {
     this.#pump(stream);
   }
 
-  /** Sends of a request what the windows allow. */
+  /** Sends as much of a request as the windows allow. */
   #pump(stream: ClientStream): void {
     for (;;) {
       const part = stream.take(Math.min(this.#sendWindow, this.#maxFrameBytes));

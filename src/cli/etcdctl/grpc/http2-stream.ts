@@ -9,16 +9,19 @@ export interface StreamFailure {
   readonly isSafeToRetry?: boolean;
 }
 
-/** What a call hears of its stream. */
+/** The events that a stream reports to its call. */
 export interface StreamEvents {
-  /** The head of the answer, or what follows its body. */
+  /** The headers or the trailers of the response. */
   headers(fields: ReadonlyMap<string, string>): void;
   data(bytes: Buffer): void;
-  /** Told last, unless the call itself has reset the stream; `failure` if the server did not end it as it should. */
+  /**
+   * The last event, unless the call itself has reset the stream. `failure` is set if the server did
+   * not end it normally.
+   */
   closed(failure: StreamFailure | undefined): void;
 }
 
-/** What a stream asks of its connection. */
+/** What a stream needs from its connection. */
 export interface StreamLink {
   /** There is something to send. */
   pump(): void;
@@ -30,7 +33,7 @@ export interface StreamLink {
 /** One request and its answer on a connection. */
 export class ClientStream {
   readonly id: number;
-  /** How much the server takes now. */
+  /** How many bytes the server accepts now. */
   sendWindow: number;
   readonly #events: StreamEvents;
   readonly #link: StreamLink;
@@ -39,7 +42,7 @@ export class ClientStream {
   #isEnding = false;
   #isSent = false;
   #isPaused = false;
-  /** Bytes that came since the server was last told that it may send more. */
+  /** Bytes received since the last WINDOW_UPDATE. */
   #uncreditedBytes = 0;
 
   constructor(
@@ -54,7 +57,7 @@ export class ClientStream {
     this.#link = link;
   }
 
-  /** Whether all of the request has left. */
+  /** Whether the whole request has been sent. */
   get isSent(): boolean {
     return this.#isSent;
   }
@@ -70,7 +73,7 @@ export class ClientStream {
     this.#link.pump();
   }
 
-  /** Ends the call; nothing more is heard of it. */
+  /** Ends the call; no more events follow. */
   reset(code: ErrorCode): void {
     this.#waiting = [];
     this.#isSent = true;

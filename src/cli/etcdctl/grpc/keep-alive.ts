@@ -38,13 +38,17 @@ export function keepAlive(
   const cancel = clock.setInterval(probe, intervalMs);
 }
 
-/** Whatever comes is a sign of life: on a slow line the answer waits behind megabytes of others. */
+/**
+ * Any received data counts as a sign of life: on a slow link, the ping's answer may wait behind
+ * megabytes of responses.
+ */
 function ping(client: Probed, timeoutMs: number, clock: Timers): void {
   const before = client.readCount;
   const judge = (): void => {
     if (client.readCount === before) client.close(new Error('the server does not answer'));
   };
-  // What came while this program was busy is read first: setImmediate's turn is after the sockets'.
+  // First read what arrived while this program was busy: `setImmediate` runs after the sockets are
+  // polled.
   const judgeSoon = (): void => clock.setImmediate(judge);
   const cancel = clock.setTimeout(judgeSoon, Math.min(timeoutMs, MAX_TIMER_MS));
   client.ping(cancel);

@@ -14,8 +14,8 @@ const DEFAULT_DIAL_TIMEOUT_MS = 2000;
 const RETRY_PAUSE_MS = 25;
 
 /**
- * Whom the calls go to: with several endpoints whichever serves first, and another one when that is lost or cannot
- * serve. With one endpoint always that.
+ * Chooses the server for calls. With several endpoints it uses the first that serves, and switches
+ * when that one is lost or cannot serve. A single endpoint is always used.
  */
 export class Servers {
   readonly #options: ServersOptions;
@@ -79,8 +79,8 @@ export class Servers {
   }
 
   /**
-   * Connects to all, and keeps the first that serves. Members that are equally quick take turns, since each
-   * time another one is tried first. A learner is taken if there is nobody else.
+   * Connects to all, and keeps the first that serves. Members that are equally quick take turns,
+   * since each time another one is tried first. A learner is used only if no other member serves.
    */
   async #choose(deadlineMs: number): Promise<Channel | undefined> {
     const { endpoints, connect, dialTimeoutMs } = this.#options;
@@ -115,7 +115,7 @@ export class Servers {
   }
 }
 
-/** Learners refuse nearly all calls; this one costs the others nothing and needs no rights. */
+/** Learners refuse nearly all calls. This call is cheap for voters, and needs no permission. */
 async function isLearner(channel: Channel, timeoutMs: number): Promise<boolean> {
   try {
     const options = { deadlineMs: performance.now() + timeoutMs, metadata: {} };

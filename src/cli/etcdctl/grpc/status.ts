@@ -13,7 +13,7 @@ export class CallError extends Error {
   readonly code: number;
   /** The server's original message. */
   readonly details: string;
-  /** The server has done nothing of the call: it may be repeated, whatever it is. */
+  /** The server has not processed the call, so it is safe to repeat. */
   readonly isSafeToRetry: boolean;
 
   constructor(code: number, details: string, isSafeToRetry = false) {

@@ -19,12 +19,12 @@ export interface MessageLimits {
   readonly maxReceiveBytes: number;
 }
 
-/** Answers that may wait for the reader; then the server has to. */
+/** Limit of responses that wait for the reader. Beyond it, the stream is paused. */
 const MAX_WAITING = 64;
 
 /** One call: requests go in, answers come out as an iteration that ends with the call. */
 export class RpcStream implements AsyncIterable<Buffer>, StreamEvents {
-  /** Told when the call fails. */
+  /** Called when the call fails. */
   onFailure: (error: CallError) => void = () => {};
   readonly #stream: ClientStream;
   readonly #reader: MessageReader;

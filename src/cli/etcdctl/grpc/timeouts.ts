@@ -1,4 +1,4 @@
-/** Node's timers take no longer time than this; with more they fire at once. */
+/** Node's longest timer. With a longer delay, timers fire at once. */
 export const MAX_TIMER_MS = 2 ** 31 - 1;
 
 /** gRPC allows no more digits in a timeout than eight. */

@@ -3,7 +3,7 @@ import type { TLSSocket } from 'node:tls';
 import { readTlsClient, type TlsClient, tlsDialer } from '../../../transport/tls/dialer.js';
 
 export interface TlsSettings {
-  /** Undefined: no certificate of our own, and trust in what the system trusts. */
+  /** Undefined: no client certificate, and the system's CAs are trusted. */
   readonly client: TlsClient | undefined;
   /** The name that the server's certificate must have; undefined: the endpoint's host. */
   readonly serverName: string | undefined;
@@ -12,9 +12,10 @@ export interface TlsSettings {
 }
 
 /**
- * Node tells names from addresses by a very long regular expression. V8 would translate it for its interpreter first and
- * compile it at the second name, which takes 9 ms; for a text of this length it compiles at once, in 1.5 ms. V8 has an
- * option for that, too, but set while a program runs it ends it with SIGSEGV, at an expression that was used before.
+ * Node distinguishes names from addresses with a very long regular expression. V8 would first
+ * interpret it and compile it at the second name, which takes 9 ms. For a text of this length, V8
+ * compiles it at once, in 1.5 ms. V8 has a flag for that too, but setting it at run time causes a
+ * SIGSEGV in expressions that were used before.
  */
 const COMPILED_AT_ONCE_LENGTH = 1000;
 isIP('x'.repeat(COMPILED_AT_ONCE_LENGTH));

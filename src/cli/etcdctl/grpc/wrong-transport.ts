@@ -1,6 +1,7 @@
 /**
- * A server that expects TLS closes a plain connection without a word, and so may a plain server
- * that gets TLS. Only a second connection of the other kind tells this from a server that stops.
+ * A server that expects TLS closes a plain connection silently, and a plain server may do the same
+ * with TLS. Only a second connection of the other kind distinguishes this from a server that is
+ * stopping.
  */
 
 import { connect as connectTcp, type NetConnectOpts } from 'node:net';

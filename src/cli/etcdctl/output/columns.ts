@@ -26,7 +26,7 @@ export function showKey(key: Buffer): string {
   return isPlain ? text : quoteVisibly(key);
 }
 
-/** Whether a part of a line cannot be seen, or the line could be taken for a quoted other one. */
+/** Whether a part of a line cannot be seen, or the line could be mistaken for a quoted one. */
 export function needsQuotes(line: string): boolean {
   if (INVISIBLE.test(line) || line.endsWith(' ')) return true;
   return line.startsWith('"') && line.endsWith('"') && /\\|^"[ (]| "$/.test(line);

@@ -44,12 +44,12 @@ export interface EndpointStatus {
 /** What `status` has learned of an endpoint. */
 export interface EndpointReport {
   readonly endpoint: string;
-  /** That of the member that has answered, or should have. */
+  /** The name of the member that has answered, or should have. */
   readonly name?: string | undefined;
   readonly status?: StatusResponse;
   /** Such as "kvorum 0.3.0". */
   readonly release?: string | undefined;
-  /** Whom it reaches; undefined for an etcd and an earlier kvorum. */
+  /** The members as this one sees them; undefined for an etcd and an earlier kvorum. */
   readonly members?: readonly SeenMember[] | undefined;
   /** Such as "up to date". */
   readonly backup?: string | undefined;
@@ -59,7 +59,7 @@ export interface EndpointReport {
   readonly verdict: string;
   readonly findings: readonly Finding[];
   readonly notices?: readonly Finding[] | undefined;
-  /** Whether it has left out their details. */
+  /** Whether the member has omitted the details of its findings. */
   readonly restricted: boolean;
   /** Undefined for an etcd, an earlier kvorum, and a member that has not opened its data. */
   readonly position?: Position | undefined;
@@ -68,12 +68,12 @@ export interface EndpointReport {
 
 /** How the survivors of a lost quorum can go on. Members are given by name. */
 export type Recovery = {
-  /** The one with the newest log. */
+  /** The one with the newest Raft log. */
   readonly survivor: string;
   readonly forceNewClusterOnce: string;
-  /** Those of all survivors, the newest first. */
+  /** The Raft logs of all survivors, the newest first. */
   readonly logs: readonly { name: string; term: number; index: number; isLearner: boolean }[];
-  /** The members whose log is unknown. */
+  /** The members whose Raft log is unknown. */
   readonly notAsked: readonly string[];
 };
 

@@ -128,8 +128,8 @@ export class Feed implements EventSource, EventKeeper {
   }
 
   /**
-   * Whether it has received all events that had happened when its member accepted it. Before, the events of
-   * now wait behind those of the past.
+   * Whether it has received all events that had happened when its member accepted it. Until then,
+   * new events wait behind past ones.
    */
   get isCaughtUp(): boolean {
     return this.#isCaughtUp;

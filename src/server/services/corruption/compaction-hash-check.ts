@@ -44,7 +44,7 @@ export function checkCompactionHash(
   return { kind: skipped.length === 0 ? 'consistent' : 'incomplete', skipped };
 }
 
-/** In the place of a member: no majority agrees. */
+/** Used instead of a member id if no majority agrees. */
 export const EVERYBODY = 0n;
 
 /** The members whose state differs from that of most of all members, silent ones included; or {@link EVERYBODY}. */

@@ -24,11 +24,17 @@ export interface ComparisonDependencies {
 
 export interface Comparison {
   readonly revision: number;
-  /** As {@link outvoted} names them. */
+  /** The members whose data differs, as {@link outvoted} returns them. */
   readonly differing: readonly bigint[];
-  /** Those of whom nothing is known: they are silent or behind, or a compaction came in between. */
+  /**
+   * The members that could not be compared: they are silent or behind, or a compaction came in
+   * between.
+   */
   readonly uncompared: readonly bigint[];
-  /** Those of them who lack the revision, and do not tell whether they are only behind. */
+  /**
+   * The uncompared members that lack the revision and report no position. They may be behind, or
+   * may have lost data.
+   */
   readonly doubtful: readonly bigint[];
 }
 
@@ -36,8 +42,9 @@ type Answer = PeerHash & { readonly position: StorePosition | null | undefined }
 
 /**
  * Compares this member's keys and their history with those of all others. Hashes can be compared
- * only at the same revision and compaction. But these two follow from the log, so a member is
- * **astray** if its own lie outside of what this one had before and after it has asked.
+ * only at the same revision and compaction. Both numbers follow from the Raft log. So this member
+ * notes its position before and after it asks, and calls another member **astray** if that member's
+ * numbers do not fit between the two.
  */
 export async function compareMembers(
   memberId: bigint,
@@ -48,7 +55,7 @@ export async function compareMembers(
   const before = await currentPosition(dependencies);
   const { revision } = before;
   await scope.sleep(HEAD_START_MS);
-  // At the same time, since hashes on two sides of a compaction cannot be compared.
+  // Ask at the same time, since hashes from before and after a compaction cannot be compared.
   const [own, answers] = await Promise.all([
     store.hashByRevision(revision),
     ask(revision, timeoutMs, dependencies),
@@ -75,7 +82,10 @@ export async function compareMembers(
   };
 }
 
-/** It includes all that any member had applied at the call. Its index may be too high, but not too low. */
+/**
+ * A position that includes everything that any member had applied before the call. Its index may be
+ * too high, but not too low.
+ */
 async function currentPosition({
   reads,
   store,
@@ -104,7 +114,7 @@ function isAstray(
   before: StorePosition,
   after: StorePosition,
 ): boolean {
-  // An etcd tells no index, so it is only found out if it is ahead.
+  // An etcd reports no index, so it is detected only if it is ahead.
   const { currentRevision: revision = 0, compactRevision: compactedRevision = 0 } = hash ?? {};
   const theirs = position ?? { appliedIndex: 0, revision, compactedRevision };
   const exceeds = (one: StorePosition, other: StorePosition): boolean =>
@@ -115,7 +125,10 @@ function isAstray(
   );
 }
 
-/** They may be the majority, so they are compared with each other, at a revision of their own. */
+/**
+ * The astray members may be the majority, so they are compared with each other, at a revision of
+ * their own.
+ */
 async function statesOfAstray(
   astray: readonly Answer[],
   timeoutMs: number,

@@ -33,16 +33,20 @@ export interface StateCheckDependencies extends ComparisonDependencies {
 }
 
 /**
- * The leader compares the keys and their history on all members. It asks one that differs to compare for
- * itself; if that confirms it, this member declares its own store damaged, and so is repaired. Where
- * that is not possible, a difference that is seen twice raises CORRUPT.
+ * The leader compares the keys and their history on all members. It asks a member that differs to
+ * repeat the comparison. If that member confirms the difference, it declares its own store damaged,
+ * which starts a repair. Where that is not possible, a difference that is seen twice raises
+ * CORRUPT.
  */
 export class StateCheck {
   /** Comparisons in which all members were the same. */
   agreements = 0;
   /** Comparisons that have found no difference, but have failed or left a member out. */
   incompleteChecks = 0;
-  /** Those since the last agreement, while it was up to this member to compare. */
+  /**
+   * Incomplete comparisons since the last agreement, counted while this member was responsible for
+   * comparing.
+   */
   incompleteInARow = 0;
   readonly #options: StateCheckOptions;
   readonly #dependencies: StateCheckDependencies;
@@ -129,7 +133,7 @@ export class StateCheck {
     return comparison;
   }
 
-  /** One that does not answer is not in the way. */
+  /** A member that does not answer does not prevent a repair. */
   async #canAllRepair(): Promise<boolean> {
     const { cluster, queries } = this.#dependencies;
     const answers = cluster.membersExcept(this.#options.memberId).map(({ peerUrls }) =>

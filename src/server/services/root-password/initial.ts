@@ -46,11 +46,13 @@ export async function readInitialPassword(path: string, disk: Disk): Promise<str
 }
 
 /**
- * Gives root its first password in a cluster that was bootstrapped closed (`start/initial-auth.ts`). Call
- * it when the member has caught up; it resolves when the member may serve, or stops.
+ * Gives root its first password in a cluster that was bootstrapped with authentication enabled
+ * (`start/initial-auth.ts`). Call it when the member has caught up; it resolves when the member may
+ * serve, or stops.
  *
- * The store itself tells whether the password is still to be set, so a crash at any step only repeats
- * it. Only a leader proposes it: a forwarded proposal could arrive after the operator's change.
+ * The store itself shows whether the password is still to be set, so a crash at any step only
+ * repeats it. Only a leader proposes it: a forwarded proposal could arrive after the operator's
+ * change.
  */
 export async function settleRootPassword(
   options: ServerOptions,

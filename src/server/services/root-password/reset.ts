@@ -1,12 +1,13 @@
 /**
- * `etcdutl reset-root-password`. Whoever can write into a member's directory owns its data anyway, so a
- * file there is the proof, and no port has a part in it.
+ * `etcdutl reset-root-password`. Whoever can write into a member's directory controls its data
+ * anyway. So a file there proves the right to reset, and no port is involved.
  *
  * 1. The command puts a request with the hash into the directory.
  * 2. The running member removes it durably, so it acts at most once.
- * 3. The member proposes an ordinary change of the password, and writes down the result.
+ * 3. The member proposes an ordinary change of the password, and writes the result to a file.
  *
- * A request expires with its command's timeout: one that a killed command has left does no harm later.
+ * A request expires with its command's timeout, so a request left by a killed command does no harm
+ * later.
  */
 import { hashPassword, ROOT } from '../../../auth/index.js';
 import type { Clock } from '../../../base/clock.js';
@@ -40,7 +41,7 @@ export interface ResetOptions {
 const readText = async (disk: Disk, path: string): Promise<string> =>
   Buffer.from(await readWholeFile(disk, path, MAX_FILE_BYTES)).toString();
 
-/** The command's side. @throws Error that tells whether the password may have changed */
+/** The command's side. @throws Error that says whether the password may have changed */
 export async function resetRootPassword(
   { dataDir, password, bcryptCost, timeoutMs, handOver }: ResetOptions,
   { disk, clock, random }: { readonly disk: Disk; readonly clock: Clock; readonly random: Random },

@@ -75,7 +75,7 @@ export class TenantQuotas {
     return this.#byPrefix;
   }
 
-  /** The quotas of both kinds, with names for people. */
+  /** The quotas of both kinds, with readable names. */
   get tenants(): { kind: string; name: string; quota: TenantQuota }[] {
     const text = (name: string): string => Buffer.from(name, 'latin1').toString();
     return [

@@ -8,7 +8,7 @@ import type { Scope } from '../../../base/scope.js';
 
 /** Cloudflare R2 takes one write a second for each object. */
 const THROTTLED_PAUSE_MS = 1100;
-/** A start waits for the trial, so a service that stays busy is tried later. */
+/** A start waits for this test, so a service that stays busy is tested later. */
 const MAX_ATTEMPTS = 3;
 
 interface TrialDependencies {
@@ -17,10 +17,10 @@ interface TrialDependencies {
 }
 
 /**
- * Tries on a record of this member's own whether a service refuses the writes that it must refuse.
- * Returns the records in the spelling with which it does. Undefined if it accepts the conditions and
- * ignores them; then both members could go on alone.
- * @throws if the service is away, or refuses a write that it should take
+ * Tests whether the service enforces conditional writes, using a record that only this member
+ * writes. Returns the records with the form of conditions that the service enforces. Returns
+ * undefined if it accepts conditions but ignores them: both members could then go on alone.
+ * @throws if the service is unreachable, or refuses a write that it should accept
  */
 export async function trustedRecords(
   records: ConditionalRecords,
@@ -29,7 +29,8 @@ export async function trustedRecords(
 ): Promise<ConditionalRecords | undefined> {
   const verdict = await tryConditions(records, name, dependencies);
   if (verdict !== 'refuses') return verdict === 'keeps' ? records : undefined;
-  // A late write may have caused the refusal, so a bad second spelling does not condemn the service.
+  // A delayed write may have caused the refusal. So a failure with the second form of conditions
+  // does not prove that the service is unsafe.
   const { respelled } = records;
   if (respelled && (await tryConditions(respelled, name, dependencies)) === 'keeps')
     return respelled;
@@ -41,7 +42,7 @@ async function tryConditions(
   name: string,
   { random, scope }: TrialDependencies,
 ): Promise<'keeps' | 'ignores' | 'refuses'> {
-  // Only the writes of a trial are repeated: the real record must be read again first.
+  // Only these test writes are retried. A write of the real record needs a new read first.
   const write = async (version: string | undefined): Promise<Replacement> => {
     const bytes = Buffer.from(`${random.bytes(16).toString('hex')}\n`);
     for (let attempt = 1; ; attempt++) {

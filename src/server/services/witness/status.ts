@@ -1,7 +1,7 @@
 import type { NodeId } from '../../../raft/index.js';
 import type { StoredRecord } from './stored-record.js';
 
-/** What a member with `--witness-url` tells people. */
+/** What a member with `--witness-url` reports to the operator. */
 export interface WitnessStatus {
   /**
    * - `unused`: the cluster does not use the witness, or not yet.
@@ -16,7 +16,7 @@ export interface WitnessStatus {
   readonly writes: number;
 }
 
-/** What the last look at the witness has shown. */
+/** The result of the last read of the witness. */
 export type Finding =
   | { readonly kind: 'unread' | 'missing' | 'unreadable' | 'ignoresConditions' }
   /** Records of another cluster; `abandoned` if it has not answered a knock. */

@@ -10,7 +10,10 @@ export interface StoredRecord extends WitnessRecord {
   readonly sequence: number;
 }
 
-/** In the place of `leader`, an id that Raft reserves: another cluster asks whether the record is in use. */
+/**
+ * Written instead of `leader` when another cluster asks whether the record is in use. Raft reserves
+ * this id.
+ */
 export const KNOCK = 0xffff_ffff_ffff_ffffn;
 
 export const RECORD_NAME = 'witness';

@@ -25,15 +25,18 @@ export interface WitnessSwitchDependencies {
     | undefined;
 }
 
-/** Why the cluster cannot have a witness, or else what the other voter tells of it. */
+/**
+ * Why the cluster cannot have a witness, or else what the other voter reports about its witness.
+ */
 interface Survey {
   readonly obstacle?: string;
   readonly partner?: WitnessReport;
 }
 
 /**
- * The leader switches the witness on when both voters have one, and off when one has none. Either
- * is an entry in the log, and is proposed only while both are well, since it ends going on alone.
+ * The leader switches the witness on when both voters have one, and off when one has none. Each
+ * switch is an entry in the Raft log. A switch stops a member from going on alone, so the leader
+ * proposes it only while both are healthy.
  */
 export class WitnessSwitch {
   readonly #localId: NodeId;

@@ -38,7 +38,7 @@ const WATCHFUL_MS = 1000;
 const URGENT_MS = 200;
 /** The leader has this long to write the record of a new epoch before its absence is a problem. */
 const SETUP_MS = 10_000;
-/** A leader that lives has read its record twice in this time. */
+/** A live leader reads its record twice within this time. */
 const KNOCK_MS = 2 * CALM_MS + WATCHFUL_MS;
 
 export interface WitnessOptions {
@@ -61,25 +61,27 @@ export interface WitnessDependencies {
 }
 
 /**
- * Connects Raft with the witness: reads the record, makes sure that it is this cluster's, and writes
- * what Raft asks for, always on the condition that the record is still the one that was read.
+ * Connects Raft with the witness: reads the record, makes sure that it is this cluster's, and
+ * writes what Raft asks for, always on the condition that the record is still the one that was
+ * read.
  *
  * The record of another cluster may be what a restore has left behind:
  *
  * 1. The leader **knocks**: it marks that record, and changes nothing that Raft reads.
  * 2. A leader of that cluster removes the mark, and so keeps its place.
- * 3. Otherwise the record is **abandoned**, and a new lineage replaces it. To the old cluster that is
- *    like a deletion, so it is safe even if one of its members lives: none can claim any more.
+ * 3. Otherwise the record is **abandoned**, and a new lineage replaces it. To the old cluster that
+ *    is like a deletion, so it is safe even if one of its members is alive: none of them can go on
+ *    alone any more.
  */
 export class Witness {
   /** Why the cluster does not switch the witness on, if that is known. */
   obstacle: string | undefined;
-  /** What the other voter has told last, while there is no obstacle. */
+  /** The last report of the other voter, while there is no obstacle. */
   partner: WitnessReport | undefined;
   readonly #options: WitnessOptions;
   readonly #dependencies: WitnessDependencies;
   readonly #untried: TimedRecords;
-  /** The same, in the spelling that has passed the last check of conditions. */
+  /** The records, with the form of conditions that passed the last check. */
   #records: ConditionalRecords;
   readonly #logger: Logger;
   #keepsConditions: boolean | undefined;
@@ -105,7 +107,10 @@ export class Witness {
     this.#logger = dependencies.logger.child('server/witness');
   }
 
-  /** Throws BootstrapError if the service ignores conditions. One that is away is tried later. */
+  /**
+   * Throws BootstrapError if the service ignores conditions. An unreachable service is tested
+   * later.
+   */
   async checkAtStart(): Promise<void> {
     const isTrusted = await this.#checkConditions().catch(() => undefined);
     if (isTrusted !== false) return;
@@ -129,7 +134,10 @@ export class Witness {
     return { appliedIndex: backend.consistentIndex, lineage, epoch, isTroubled };
   }
 
-  /** Whether there is no record of the present epoch nor of anybody else, or a voter lacks the epoch. */
+  /**
+   * Whether a new epoch is needed: neither the present epoch nor another cluster has a record, or a
+   * voter lacks the epoch.
+   */
   get needsEpoch(): boolean {
     const lacksRecord = ['missing', 'earlier', 'rolledBack', 'abandoned'].includes(
       this.#finding.kind,
@@ -285,7 +293,10 @@ export class Witness {
     return { kind: nowMs - this.#knock.sinceMs < KNOCK_MS ? 'foreign' : 'abandoned', record };
   }
 
-  /** A cluster that has answered is not asked again: it would lose its place at its next outage. */
+  /**
+   * Knocks only once. A cluster that has answered would otherwise lose its record at its next
+   * outage.
+   */
   async #knockOnce(record: StoredRecord, version: string | undefined): Promise<void> {
     const wantsPlace = this.#dependencies.driver.isLeader && this.partner !== undefined;
     if (!wantsPlace || this.#knock?.lineage === record.lineage) return;
@@ -323,7 +334,7 @@ export class Witness {
       record.lineage !== lineage || record.epoch !== epoch || record.sequence > sequence;
     invariant(isNewer, 'the records of an epoch have rising numbers', record.sequence, sequence);
     const bytes = encodeRecord(record);
-    // After a failure the witness is tried anew: one that can only be read must not seem well.
+    // After a failure, test the witness again: one that can only be read must not seem healthy.
     this.#keepsConditions = undefined;
     const result = await this.#records.replace(RECORD_NAME, bytes, version);
     if (result.outcome === 'conflict') return false;

@@ -30,7 +30,7 @@ interface Progress {
 
 /**
  * Compresses the responses of all connections with gzip, without holding up the event loop. It uses
- * one thread of the pool at a time, because the log and LevelDB need the others. Each stream has at
+ * one thread of the pool at a time, because the WAL and LevelDB need the others. Each stream has at
  * most one message here.
  */
 export class Compressor {
