@@ -177,7 +177,7 @@ tests:
             exp_annotations:
               summary: The disk of the log hangs.
               description: >-
-                A write to the log of a has not come back for 17 s. Until it does, the member takes
+                A write to the WAL of a has not come back for 17 s. Until it does, the member takes
                 nothing in.
       - eval_time: 3m
         alertname: etcdLogDiskHangs

@@ -196,7 +196,7 @@ groups:
         annotations:
           summary: The disk of the log hangs.
           description: >-
-            A write to the log of {{ $labels.instance }} has not come back for {{ $value }} s. Until it does,
+            A write to the WAL of {{ $labels.instance }} has not come back for {{ $value }} s. Until it does,
             the member takes nothing in.
 
       - alert: etcdHighCommitDurations

@@ -60,7 +60,7 @@ export const CATALOG = {
   ),
   store_damaged: critical(
     'The store is damaged, and is being repaired',
-    "Keep the other members running. If this lasts, this member's log tells what it waits for.",
+    "Keep the other members running. If this lasts, this member's log shows what it waits for.",
   ),
   disk_hangs: critical('A write to the disk hangs', 'Check the disk, or replace the member.'),
   disk_full: critical(

@@ -73,7 +73,7 @@ export function ofStore(server: KvorumServer, openForMs: number): Found {
   return {
     data_corrupt: alarmed(server, AlarmType.corrupt),
     disk_hangs: anyOf([
-      logHungMs > 0 && `the log has waited for ${seconds(logHungMs)}`,
+      logHungMs > 0 && `the WAL has waited for ${seconds(logHungMs)}`,
       storeHungMs > 0 && `the store has waited for ${seconds(storeHungMs)}`,
     ]),
     store_repaired: server.repairCount > 0 && openForMs < REPAIRED_MS && '',

@@ -54,7 +54,8 @@ export class Trends {
     const first = this.#samples[0]?.[target] ?? now;
     const [all, slow] = [now.all - first.all, now.slow - first.slow];
     if (slow < Math.max(MIN_SLOW_WRITES, SLOW_SHARE * all)) return false;
-    return `in the last minute, ${slow} of ${all} writes to the ${target} took over ${SLOW_MS[target]} ms`;
+    const name = target === 'log' ? 'WAL' : target;
+    return `in the last minute, ${slow} of ${all} writes to the ${name} took over ${SLOW_MS[target]} ms`;
   }
 
   /**

@@ -76,7 +76,7 @@ export function readinessChecks(
       const { logHungMs, storeHungMs } = server.metrics;
       if (logHungMs + storeHungMs > 0) {
         const seconds = ((logHungMs || storeHungMs) / 1000).toFixed(1);
-        const target = logHungMs > 0 ? 'log' : 'store';
+        const target = logHungMs > 0 ? 'WAL' : 'store';
         throw new Error(
           `the disk hangs: a write to the ${target} has been waiting for ${seconds} s`,
         );

@@ -145,7 +145,7 @@ test('a disk hangs, and its member stays behind', async () => {
   const { cluster, finds, leader, follower } = await start();
   follower.disk.hang();
   await cluster.put('k', leader);
-  assert.match(await finds(['disk_hangs'], follower), /writes wait here \| the log has waited/);
+  assert.match(await finds(['disk_hangs'], follower), /writes wait here \| the WAL has waited/);
   assert.match(await finds(['member_behind'], leader), RegExp(`${follower.name} lacks \\d+ entr`));
   follower.disk.heal();
   await finds([], follower);
@@ -156,7 +156,7 @@ test('a disk is slow', async () => {
   const { cluster, finds, put } = await start(ONE);
   cluster.a.disk.slownessMs = 400;
   for (let count = 0; count < 20; count++) await put('k', 'v');
-  assert.match(await finds(['disk_slow']), /writes to the log took over 128 ms/);
+  assert.match(await finds(['disk_slow']), /writes to the WAL took over 128 ms/);
   cluster.a.disk.heal();
   await finds([]);
 });

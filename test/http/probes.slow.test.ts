@@ -87,7 +87,7 @@ test('a member whose disk hangs is alive, but not ready', async (context) => {
   assert.equal((await fetchText(port, '/livez')).status, 200);
   const { status, body } = await fetchText(port, '/readyz');
   assert.equal(status, 503);
-  const reason = 'the disk hangs: a write to the log has been waiting for 2.1 s';
+  const reason = 'the disk hangs: a write to the WAL has been waiting for 2.1 s';
   assert.ok(body.includes(`[-]linearizable_read failed: ${reason}\n`), body);
 });
 

@@ -11,7 +11,7 @@ const HINTS: readonly (readonly [answer: string, hint: string])[] = [
   [
     'mvcc: database space exceeded',
     'Delete keys that are not needed, then run: compaction, defrag --cluster, alarm disarm. ' +
-      '`endpoint status` tells if memory is what has run out.',
+      '`endpoint status` shows if memory has run out.',
   ],
   [
     'user name is empty',

@@ -39,7 +39,7 @@ export const BUMP_OPTION: OptionSpec = {
   name: 'bump-revision',
   kind: 'unsigned',
   defaultText: '0',
-  help: 'go on so many revisions later; by default so many that no client sees one twice; 0 keeps the history',
+  help: 'raise the revision by this much; by default enough that no client sees one twice; 0 keeps the history',
 };
 
 export const timeText = (unixMs: number): string => new Date(unixMs).toISOString();

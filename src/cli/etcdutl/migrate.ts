@@ -62,7 +62,7 @@ async function returnToEtcdData(
     );
     // With the old WAL, etcd 3.6 may not find the entry at which its database starts.
     if (request.walDir !== '')
-      terminal.write('It contains the log too: start etcd without --wal-dir.\n');
+      terminal.write('It contains the WAL too: start etcd without --wal-dir.\n');
   } catch (error) {
     if (options.text('output-dir') !== '' || !isUnwritable(error, outputDir)) throw error;
     const advice = `choose another --output-dir, such as ${join(dataDir, 'for-etcd')}`;
@@ -117,7 +117,7 @@ export const migrate: Command<UtlContext> = {
   summary: 'Checks the data of etcd before kvorum uses it, and converts data back for etcd',
   options: [
     textOption('data-dir', '', 'data directory of a member that is not running'),
-    textOption('wal-dir', '', 'directory of its log, if not in the data directory'),
+    textOption('wal-dir', '', 'directory of its WAL, if not in the data directory'),
     booleanOption('check', 'check whether kvorum can start on the data, without changing it'),
     textOption(
       'to',

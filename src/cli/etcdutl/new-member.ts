@@ -13,7 +13,7 @@ const PEER_URL = 'http://localhost:2380';
 /** The options that define a restored member. */
 export const MEMBER_OPTIONS: readonly OptionSpec[] = [
   textOption('data-dir', '', 'the data directory to create; by default <name>.etcd'),
-  textOption('wal-dir', '', 'directory of the log, if not in the data directory'),
+  textOption('wal-dir', '', 'directory of the WAL, if not in the data directory'),
   textOption('initial-cluster', `default=${PEER_URL}`, 'members of the new cluster'),
   textOption('initial-cluster-token', 'etcd-cluster', 'token of the new cluster'),
   textOption('initial-advertise-peer-urls', PEER_URL, 'peer URLs of this member'),

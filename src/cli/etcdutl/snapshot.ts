@@ -121,8 +121,8 @@ const salvage: Command<UtlContext> = {
   isAddition: true,
   options: [
     textOption('data-dir', '', 'of a member or a standby, or a copy of it; it is only read'),
-    textOption('wal-dir', '', 'directory of the log, if not in the data directory'),
-    booleanOption('skip-gaps', 'also apply the entries of the log that follow lost ones'),
+    textOption('wal-dir', '', 'directory of the WAL, if not in the data directory'),
+    booleanOption('skip-gaps', 'also apply the WAL entries that follow lost ones'),
   ],
   async run({ terminal, logger }, invocation) {
     const { options } = invocation;

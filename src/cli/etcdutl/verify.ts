@@ -24,7 +24,7 @@ export const verify: Command<UtlContext> = {
       }
     } catch (error) {
       const advice = damageBehind(error)
-        ? `\nA start repairs it from the log, another member or the backup. Without these, run: ${salvageCommand(options.text('data-dir'))}`
+        ? `\nA start repairs it from the WAL, another member or the backup. Without these, run: ${salvageCommand(options.text('data-dir'))}`
         : '';
       throw new CommandError(EXIT.error, asError(error).message + advice);
     } finally {

@@ -255,7 +255,7 @@ async function revisionsAround(cluster: Cluster, unixMs: number) {
     .call(Inspect.methods.revisionAt, { unixMs })
     .catch((error: unknown) => {
       if (!isUnknownMethod(error)) throw error;
-      throw new Error('this server does not tell when it has written a revision: use --rev');
+      throw new Error('this server does not report when it wrote a revision: use --rev');
     });
   if (found.revision === 0) {
     throw new Error(

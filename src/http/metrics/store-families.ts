@@ -137,17 +137,17 @@ function snapFiles({ metrics, raft }: KvorumServer): Family[] {
     ),
     histogram(
       'etcd_snap_fsync_duration_seconds',
-      'Time for syncing snapshot files of the log.',
+      'Time for syncing .snap files.',
       () => metrics.snapSyncs,
     ),
     histogram(
       'etcd_debugging_snap_save_marshalling_duration_seconds',
-      'Time for encoding snapshot files of the log.',
+      'Time for encoding .snap files.',
       () => metrics.snapEncodes,
     ),
     histogram(
       'etcd_debugging_snap_save_total_duration_seconds',
-      'Total time for saving snapshot files of the log.',
+      'Total time for saving .snap files.',
       () => metrics.snapSaves,
     ),
   ];

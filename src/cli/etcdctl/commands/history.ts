@@ -274,7 +274,7 @@ export const history: Command = {
     textOption(
       'audit-log',
       '',
-      "audit logs that tell who wrote, comma-separated; default: the member's",
+      "audit logs that show who wrote, comma-separated; default: the member's",
     ),
     textOption('consistency', 'l', 'l for linearizable, s for serializable'),
   ],
