@@ -1,6 +1,6 @@
-import { withCause } from '../base/errors.js';
 import { Backup, BackupError, type BackupStorage, openStorage, readKey } from '../backup/index.js';
 import { type Clock, systemClock } from '../base/clock.js';
+import { withCause } from '../base/errors.js';
 import { eventFields } from '../base/log-events.js';
 import { type Logger, silentLogger } from '../base/logger.js';
 import { maxOpenFiles } from '../base/process-limits.js';
@@ -291,7 +291,8 @@ async function backupStorage({
     const key = encryptionKeyFile === '' ? undefined : await readKey(encryptionKeyFile);
     return await openStorage(backup.url, process.env, key);
   } catch (error) {
-    if (error instanceof BackupError) throw withCause(startFailed(`--backup-url: ${error.message}`), error);
+    if (error instanceof BackupError)
+      throw withCause(startFailed(`--backup-url: ${error.message}`), error);
     throw error;
   }
 }
