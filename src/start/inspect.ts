@@ -250,7 +250,7 @@ async function inspectDamage(error: unknown, start: Start): Promise<Inspected> {
   };
 }
 
-const FIND_LOG = 'if the log is in another directory, set --wal-dir and do nothing else';
+const FIND_LOG = 'if the WAL is in another directory, set --wal-dir and do nothing else';
 
 const positionText = ({ consistentIndex }: Backend, { backendPath }: Layout): string =>
   `the backend ${backendPath} has applied entry ${consistentIndex}`;
@@ -264,12 +264,12 @@ const positionText = ({ consistentIndex }: Backend, { backendPath }: Layout): st
 async function checkNeverHadLog(backend: Backend, { layout, disk }: Start): Promise<void> {
   const { walDirectory, snapDirectory } = layout;
   if (backend.consistentIndex > 0) {
-    const problem = `its log is missing: there is none in ${walDirectory}`;
+    const problem = `its WAL is missing: there is none in ${walDirectory}`;
     throw new WalDirectoryError(`${positionText(backend, layout)}, but ${problem}; ${FIND_LOG}`);
   }
   const hasJoined = await disk.exists(join(snapDirectory, DATABASE));
   if (!hasJoined || !(await disk.exists(syncMarkPath(walDirectory)))) return;
-  throw new WalDirectoryError(`wal: the files of the log are missing: in ${walDirectory}`);
+  throw new WalDirectoryError(`wal: the files of the WAL are missing: in ${walDirectory}`);
 }
 
 /** Throws if the backend does not belong to the log. */
@@ -284,7 +284,7 @@ function checkConsistency(
     termOf: (index) => storage.term(index),
   });
   if (mismatch === undefined) return;
-  const text = `${positionText(backend, layout)}, but the log ${layout.walDirectory} ${mismatch}`;
+  const text = `${positionText(backend, layout)}, but the WAL ${layout.walDirectory} ${mismatch}`;
   if (backend.consistentIndex === 0) throw new MissingStoreError(text);
   if (backend.consistentIndex < snapshotIndex) throw new BackendCorruptError(text);
   throw new WalDirectoryError(`${text}; ${FIND_LOG}`);

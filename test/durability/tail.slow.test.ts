@@ -207,7 +207,7 @@ describe(`a damaged log (again with KVORUM_TEST_SEED=${seed})`, () => {
     for (const path of [backendDirectory(directory), lastWalFile(directory)])
       rmSync(path, { recursive: true });
     const member = await memberOn(context, directory);
-    await assert.rejects(member.start(), /the files of the log are missing/);
+    await assert.rejects(member.start(), /the files of the WAL are missing/);
   });
 
   test('a log that lost everything beside a full backend is refused, again and again', async (context) => {

@@ -22,7 +22,7 @@ const type = (command: string) =>
 async function adviceWithoutLog(member: Member, pattern: RegExp): Promise<string> {
   await member.stop();
   rmSync(join(member.dataDirectory, 'member', 'wal'), { recursive: true });
-  await assert.rejects(member.start(), /its log is missing/);
+  await assert.rejects(member.start(), /its WAL is missing/);
   return [...member.output.matchAll(pattern)].at(-1)?.slice(1).join(' && ') ?? assert.fail();
 }
 

@@ -267,7 +267,7 @@ test('a restored member takes neither its log nor the old timeline for all of it
   await cluster.until(() => !a.isAlive);
   assert.match(
     String(a.failure),
-    /no state that the log of this member continues.*snapshot salvage/,
+    /no state that the WAL of this member continues.*snapshot salvage/,
   );
 });
 
@@ -303,7 +303,7 @@ test('a member without its log replaces itself, but only beside a quorum', async
   c.mayRepair = true;
   c.start();
   await cluster.until(() => !c.isAlive);
-  assert.match(String(c.failure), /its log is missing/);
+  assert.match(String(c.failure), /its WAL is missing/);
   await untilServing(cluster, b);
   c.start();
   await cluster.untilWhole();

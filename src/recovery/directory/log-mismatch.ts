@@ -23,9 +23,9 @@ export function logMismatch(
     return `starts after entry ${snapshotIndex}: a part of the data is missing`;
   }
   if (consistentIndex > lastIndex) {
-    return `ends at entry ${lastIndex}: a part of the log is missing`;
+    return `ends at entry ${lastIndex}: a part of the WAL is missing`;
   }
   const term = termOf(consistentIndex);
   if (consistentIndex === 0 || term === consistentTerm) return undefined;
-  return `has this entry with term ${term}, not ${consistentTerm}: backend and log do not belong together`;
+  return `has this entry with term ${term}, not ${consistentTerm}: backend and WAL do not belong together`;
 }

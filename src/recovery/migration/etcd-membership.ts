@@ -51,7 +51,7 @@ export function correctedMembers(
   const found = missing.map((id) => {
     const member = inSnapshot.find((candidate) => candidate.id === id);
     if (member !== undefined) return member;
-    throw new MembershipDamageError(`member ${formatId(id)} is in the log but not in the database`);
+    throw new MembershipDamageError(`member ${formatId(id)} is in the WAL but not in the database`);
   });
   const corrected = [...members, ...found]
     .filter(({ id }) => voting.has(id) || latest.has(id))

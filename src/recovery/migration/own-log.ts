@@ -30,8 +30,8 @@ export async function readOwnLog(
   });
   if (mismatch === undefined) return log;
   throw new MigrationRefusedError(
-    `kvorum's data ends at entry ${consistentIndex}, but the log ${walDirectory} ${mismatch}. ` +
-      'Set --wal-dir to the directory of the log',
+    `kvorum's data ends at entry ${consistentIndex}, but the WAL ${walDirectory} ${mismatch}. ` +
+      'Set --wal-dir to the directory of the WAL',
   );
 }
 
@@ -39,6 +39,6 @@ export async function readOwnLog(
 export async function refuseWithoutLog(walDirectory: string, disk: Disk): Promise<void> {
   if (await walExists(disk, walDirectory)) return;
   throw new MigrationRefusedError(
-    `the log is not in ${walDirectory}: set --wal-dir to the directory of the log`,
+    `the WAL is not in ${walDirectory}: set --wal-dir to the directory of the WAL`,
   );
 }

@@ -117,7 +117,7 @@ async function readRest(walDirectory: string, backend: Backend, disk: Disk): Pro
   const log = await readOwnLog(walDirectory, backend, disk);
   if ('beginsAfter' in log) {
     throw new MigrationRefusedError(
-      `the log ${walDirectory} begins after entry ${log.beginsAfter}, but kvorum's data ends at entry ${consistentIndex}: ` +
+      `the WAL ${walDirectory} begins after entry ${log.beginsAfter}, but kvorum's data ends at entry ${consistentIndex}: ` +
         'etcd has run here since, and its data is complete',
     );
   }

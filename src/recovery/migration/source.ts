@@ -58,7 +58,7 @@ export async function findSource(
     // etcd was killed during its very first start.
     if (facts.index === 0) return undefined;
     throw new RefusedDataError(
-      `is a database of etcd, but its log is not in ${walDirectory}: set --wal-dir to the directory that it used`,
+      `is a database of etcd, but its WAL is not in ${walDirectory}: set --wal-dir to the directory that it used`,
     );
   }
   const newest = await newestSnapshotEntry(disk, walDirectory);
@@ -73,7 +73,7 @@ export async function findSource(
   const start = await startingSnapshot(disk, walDirectory, index);
   if (start.index > index) {
     throw new RefusedDataError(
-      `contains the state after entry ${index}, but the log ${walDirectory} begins after entry ${start.index}`,
+      `contains the state after entry ${index}, but the WAL ${walDirectory} begins after entry ${start.index}`,
     );
   }
   const state = await stateInLog(facts, walDirectory, start, { disk, snapshotter });
@@ -95,7 +95,7 @@ async function stateInLog(
   const term = applied.at(-1)?.term ?? start.term;
   if (start.index + applied.length < index || (facts.term !== 0 && facts.term !== term)) {
     throw new RefusedDataError(
-      `contains the state after entry ${index} of term ${facts.term}, which is not in the log ${walDirectory}`,
+      `contains the state after entry ${index} of term ${facts.term}, which is not in the WAL ${walDirectory}`,
     );
   }
   const file = start.index === 0 ? undefined : await snapshotter.loadNewest([start]);

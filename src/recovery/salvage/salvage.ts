@@ -217,13 +217,13 @@ export class Salvage {
       );
     } else if (made.index < lastIndex) {
       notes.push(
-        `the log goes on to entry ${lastIndex}, but does not continue this state at entry ${made.index}: to apply what it has anyway, ${this.#options.skipGapsAdvice ?? 'add --skip-gaps'}`,
+        `the WAL goes on to entry ${lastIndex}, but does not continue this state at entry ${made.index}: to apply what it has anyway, ${this.#options.skipGapsAdvice ?? 'add --skip-gaps'}`,
       );
     }
     if (result.revision <= EMPTY_REVISION && !(result.isExact && result.index >= lastIndex)) {
       const advice =
         result.index < lastIndex
-          ? ': to apply what the log has after its gap, add --skip-gaps'
+          ? ': to apply what the WAL has after its gap, add --skip-gaps'
           : '';
       throw new RestoreError(`no key can be read in ${memberDirectory}${advice}`);
     }
@@ -251,12 +251,12 @@ export class Salvage {
       notes.push(`the member had found damage: ${errorText(error)}`);
     });
     if (lastIndex === 0)
-      notes.push(`there is no log in ${walDirectory}: the last writes may be missing`);
+      notes.push(`there is no WAL in ${walDirectory}: the last writes may be missing`);
     else if (isCutShort || lastIndex < Math.max(index, commit)) {
-      notes.push('the end of the log is lost: the last writes may be missing');
+      notes.push('the end of the WAL is lost: the last writes may be missing');
     } else if (index > Math.max(commit, survey.index)) {
       notes.push(
-        'the last entries of the log are included, although they may not have been acknowledged',
+        'the last entries of the WAL are included, although they may not have been acknowledged',
       );
     }
     return [

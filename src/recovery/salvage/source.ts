@@ -45,7 +45,7 @@ export async function findRemains(
   if (found.length === 0 && walDir !== '' && (await walExists(disk, walDir)))
     found.push(layoutOf(dataDir));
   const [first, ...others] = found;
-  if (first === undefined) throw new RestoreError(`${dataDir} has neither a store nor a log`);
+  if (first === undefined) throw new RestoreError(`${dataDir} has neither a store nor a WAL`);
   const [backendPath = first.backendPath, ...unused] = await storesOf(first, dependencies);
   return {
     ...first,

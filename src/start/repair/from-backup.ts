@@ -48,7 +48,7 @@ export async function copyFromBackup(
       }
     }
   }
-  throw damage ?? new BackupError('it has no state that the log of this member continues');
+  throw damage ?? new BackupError('it has no state that the WAL of this member continues');
 }
 
 async function* entriesAfter(

@@ -192,7 +192,7 @@ describe('with the log in another directory, which --wal-dir names', () => {
   it('a start without it makes no new log', async (test) => {
     const { dataDir } = await takenOver(test);
     renameSync(join(dataDir, 'member', 'wal'), join(dataDir, 'log'));
-    await assert.rejects(openMember(dataDir), /its log is missing: .* set --wal-dir/);
+    await assert.rejects(openMember(dataDir), /its WAL is missing: .* set --wal-dir/);
     assert.ok(!existsSync(join(dataDir, 'member', 'wal')));
   });
 });

@@ -153,7 +153,7 @@ describe('the data of an etcd', () => {
     {
       what: 'without its log',
       spoil: ({ dataDir }) => rmSync(join(dataDir, 'member', 'wal'), { recursive: true }),
-      reason: /its log is not in .*member\/wal: set --wal-dir/,
+      reason: /its WAL is not in .*member\/wal: set --wal-dir/,
     },
   ];
   for (const { what, spoil, reason } of REFUSED) {

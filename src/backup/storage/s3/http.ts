@@ -53,9 +53,9 @@ export class S3Http {
   /** By the URL of their proxy; '' for none. */
   readonly #handlers = new Map<string, NodeHttpHandler>();
 
-  constructor(authorities: string[] | undefined, clock: Pick<Clock, 'setTimeout'>) {
+  constructor(cas: string[] | undefined, clock: Pick<Clock, 'setTimeout'>) {
     this.#clock = clock;
-    this.#trust = authorities ? { secureContext: createSecureContext({ ca: authorities }) } : {};
+    this.#trust = cas ? { secureContext: createSecureContext({ ca: cas }) } : {};
   }
 
   /** Resolves when the whole answer is there; its body is a {@link WholeBody}. */

@@ -52,7 +52,7 @@ export class S3Storage implements BackupStorage {
    */
   static async open(url: string, variables: NodeJS.ProcessEnv): Promise<S3Storage> {
     const settings = await readS3Settings(url, variables);
-    const http = new S3Http(settings.authorities, systemClock);
+    const http = new S3Http(settings.cas, systemClock);
     return new S3Storage(new S3Client(settings, { http, clock: systemClock }));
   }
 

@@ -35,7 +35,7 @@ export interface S3Settings {
   /** Undefined if the SDK has to find credentials. */
   readonly keys: Keys | undefined;
   /** The trusted CAs; undefined for those of Node.js. */
-  readonly authorities: string[] | undefined;
+  readonly cas: string[] | undefined;
 }
 
 /**
@@ -73,7 +73,7 @@ export async function readS3Settings(
     region: variables.AWS_REGION || variables.AWS_DEFAULT_REGION || profile?.region || 'us-east-1',
     // Few private services have a DNS name for each bucket.
     isPathStyle: style === 'auto' ? Boolean(endpoint) : style === 'path',
-    authorities: await readCaPool(variables.AWS_CA_BUNDLE || profile?.ca_bundle, variables),
+    cas: await readCaPool(variables.AWS_CA_BUNDLE || profile?.ca_bundle, variables),
   };
 }
 
