@@ -5,7 +5,7 @@ import { silentLogger } from '../../../src/base/logger.js';
 import { BlankPeerHandler } from '../../../src/http/index.js';
 import { runCommand } from '../../support/command.js';
 import { sized } from '../../support/size.js';
-import { ProcessDisk } from '../disk.js';
+import { TreeDisk } from '../file-tree.js';
 import { instead, methodOf, type Plant } from '../planted/plant.js';
 import { ALL_CASES, type Case, type Deployment } from './cases.js';
 import { playCase } from './play.js';
@@ -24,11 +24,11 @@ test(`one case in ${STRIDE} ends in one healthy cluster`, async () => {
   assert.equal(stdout, `${Math.ceil(ALL_CASES.length / STRIDE)} cases, 0 failed\n`);
 });
 
-const exists = methodOf(ProcessDisk.prototype, 'exists');
+const exists = methodOf(TreeDisk.prototype, 'exists');
 
 const overlooking = (name: string): Plant =>
-  instead(ProcessDisk.prototype, 'exists', {
-    value(this: ProcessDisk, path: string) {
+  instead(TreeDisk.prototype, 'exists', {
+    value(this: TreeDisk, path: string) {
       return path.endsWith(`/${name}`) ? Promise.resolve(false) : exists.call(this, path);
     },
   });
