@@ -331,7 +331,8 @@ function damage(log: Buffer, from: number, seed: number): Buffer {
   if (kind === 1) return damaged.fill(0, at);
   if (kind === 2) {
     const page = Math.ceil(from / 4096) + random.below(Math.floor((log.length - from) / 4096));
-    return damaged.fill(0, page * 4096, (page + 1) * 4096);
+    // The last page of the file is shorter.
+    return damaged.fill(0, page * 4096, Math.min((page + 1) * 4096, log.length));
   }
   damaged.writeUInt8(damaged.readUInt8(at) ^ (1 << random.below(8)), at);
   return damaged;
