@@ -41,6 +41,8 @@ export class Growth {
     const list = await client.call(memberList, { linearizable: true }, PATIENCE).catch(() => {});
     if (list === undefined) return false;
     this.answeredMs = scheduler.nowMs;
+    // A machine may have lost its disk while a resize removed it. The operator does not add it again.
+    for (const each of this.missing.keys()) if (!machines.includes(each)) this.missing.delete(each);
     const steps = [...this.missing.keys()].map((each) => this.#step(each, list.members, client));
     await Promise.allSettled(steps);
     if (this.missing.size === 0) this.wholeSinceMs = Math.min(this.wholeSinceMs, scheduler.nowMs);
