@@ -237,8 +237,8 @@ export class Source {
     return { origin: originAt((await replayTo({ moment, timelines }, path, plan, tools)).unixMs) };
   }
 
-  #say(lineage: string): void {
-    this.#terminal.writeError(`${lineage}\n`);
+  #say(line: string): void {
+    this.#terminal.writeError(`${line}\n`);
   }
 }
 

@@ -182,7 +182,7 @@ describe('an undo', () => {
   it('gets its prefix as get does, or as undo does, and no password into its line', async () => {
     await store.put({ '/p/a': '' });
     for (const words of ['--prefix /p/', '/p/ --prefix', '--prefix=/p/']) {
-      const text = await store.kvorum(`timeline ${words} --user=ann:secret`);
+      const text = await store.kvorum(`history ${words} --user=ann:secret`);
       assert.match(text, /1 key written: \/p\/a\n.* undo --prefix=\/p\/ --rev=\d+ --user=ann\n$/);
     }
     assert.match((await store.run('history /p/')).stderr, /add --prefix/);
