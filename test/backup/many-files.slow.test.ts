@@ -19,5 +19,5 @@ test('expired files are found among very many in little memory, and in short tur
 });
 
 test('so is the way to a moment', async () => {
-  assert.deepEqual(await inLittleMemory('way'), { base: 10_000, segments: 2499, ends: [50_000] });
+  assert.deepEqual(await inLittleMemory('way'), { full: 10_000, segments: 2499, ends: [50_000] });
 });

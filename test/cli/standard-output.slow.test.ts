@@ -7,7 +7,7 @@ import { test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { BUILD_ROOT } from './member.js';
 
-const MODULE = pathToFileURL(join(BUILD_ROOT, 'src', 'cli', 'standard-output.js')).href;
+const MODULE = pathToFileURL(join(BUILD_ROOT, 'src', 'daemon', 'standard-output.js')).href;
 
 /** Runs `source` with `writeFully` and `writeOrDrop`, in a program whose pipe does not make writers wait. */
 function run(source: string) {
