@@ -1,5 +1,7 @@
 import { resolve, sep } from 'node:path';
+import { causesOf } from '../base/errors.js';
 import type { Config, ListenUrl, TlsConfig } from '../config/index.js';
+import { TlsError } from '../transport/tls/errors.js';
 
 /** `df` may show space although no file can be created. */
 const DISK_FULL = 'the disk is full, or has no inodes left (df -i): make room';
@@ -16,7 +18,7 @@ export function adviceFor(error: unknown, config: Config): string | undefined {
   if (directory !== undefined) return adviceForDirectory(code, directory);
   // LevelDB's errors have no code, and those of a write name no file.
   if (code === 'ENOSPC' || error.message.includes('No space left on device')) return DISK_FULL;
-  const flag = fileFlag(config, error.message);
+  const flag = fileFlag(config, error);
   return flag === undefined ? undefined : `check the file that ${flag} names`;
 }
 
@@ -126,13 +128,14 @@ function adviceForDirectory(
   }
 }
 
-/** The flag that names the file in an error message. */
-function fileFlag({ clientTls, peerTls }: Config, message: string): string | undefined {
+/** The flag that names the certificate or key that cannot be used. */
+function fileFlag({ clientTls, peerTls }: Config, error: Error): string | undefined {
+  const failed = causesOf(error).flatMap((cause) => (cause instanceof TlsError ? cause.files : []));
   const filesOf = (tls: TlsConfig, prefix: string): [string, string][] => [
     [tls.certFile, `--${prefix}cert-file`],
     [tls.keyFile, `--${prefix}key-file`],
     [tls.trustedCaFile, `--${prefix}trusted-ca-file`],
   ];
   const files = [...filesOf(clientTls, ''), ...filesOf(peerTls, 'peer-')];
-  return files.find(([path]) => path !== '' && message.includes(path))?.[1];
+  return files.find(([path]) => failed.includes(path))?.[1];
 }

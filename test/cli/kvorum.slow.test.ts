@@ -13,6 +13,7 @@ import { isInteractiveStart, TerminalReporter } from '../../src/cli/terminal-rep
 import { invalidConfig } from '../../src/config/errors.js';
 import { type Config, defaultConfig, loadConfig } from '../../src/config/index.js';
 import { adviceFor } from '../../src/daemon/advice.js';
+import { TlsError } from '../../src/transport/index.js';
 import { runCommand } from '../support/command.js';
 import { ManualClock } from '../support/manual-clock.js';
 import { repositoryRoot } from '../support/repository.js';
@@ -206,6 +207,8 @@ test('advice names the flag that a failure is about', async () => {
   const full = { code: 'ENOSPC' };
   assert.match(adviceFor(systemError({ ...full, path: '/data/member' }), config) ?? '', /df -i/);
   assert.match(adviceFor(systemError(full), config) ?? '', /df -i/);
-  assert.match(adviceFor(new Error('open /server.crt: no such file'), config) ?? '', /--cert-file/);
+  const cause = new TlsError('failed', { files: ['/server.crt'] });
+  assert.match(adviceFor(new Error('failed', { cause }), config) ?? '', /--cert-file/);
+  assert.equal(adviceFor(new Error('open /server.crt.old: no such file'), config), undefined);
   assert.equal(adviceFor(new Error('something else'), config), undefined);
 });

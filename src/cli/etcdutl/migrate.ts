@@ -28,8 +28,9 @@ function directoryBeside(dataDir: string): string {
 
 /** In a container, often nothing but the data directory can be written. */
 function isUnwritable(error: unknown, directory: string): error is Error {
-  const isRefusal = ['EROFS', 'EACCES', 'EPERM', 'ENOTDIR'].some((code) => hasCode(error, code));
-  return isRefusal && String(error).includes(directory);
+  if (!['EROFS', 'EACCES', 'EPERM', 'ENOTDIR'].some((code) => hasCode(error, code))) return false;
+  const { path } = error as NodeJS.ErrnoException;
+  return path !== undefined && resolve(path).startsWith(resolve(directory));
 }
 
 /** Writes a data directory for etcd. */

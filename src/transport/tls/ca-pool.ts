@@ -70,7 +70,9 @@ export function readCaFile(caFile: string): X509Certificate[] {
     const parse = (): X509Certificate => parseX509(der);
     return label === 'CERTIFICATE' ? [inFile(caFile, parse)] : ifWellFormed(parse);
   });
-  if (certificates.length === 0) throw new TlsError(`no certificate found in ${caFile}`);
+  if (certificates.length === 0) {
+    throw new TlsError(`no certificate found in ${caFile}`, { files: [caFile] });
+  }
   return certificates;
 }
 

@@ -17,13 +17,15 @@ export const MAX_FILE_BYTES = 64 * 1024 * 1024;
  */
 export function readTlsFile(path: string): Buffer {
   try {
-    if (statSync(path).size > MAX_FILE_BYTES) throw new TlsError(`${path}: file too large`);
+    if (statSync(path).size > MAX_FILE_BYTES) {
+      throw new TlsError(`${path}: file too large`, { files: [path] });
+    }
     return readFileSync(path);
   } catch (error) {
     if (error instanceof TlsError) throw error;
     const { code = '', message } = error as NodeJS.ErrnoException;
     const [call, reason] = READ_FAILURES[code] ?? ['open', message];
-    throw new TlsError(`${call} ${path}: ${reason}`, { cause: error });
+    throw new TlsError(`${call} ${path}: ${reason}`, { cause: error, files: [path] });
   }
 }
 

@@ -25,7 +25,9 @@ export function readKeyPair(certFile: string, keyFile: string): KeyPair {
   const privateKey = inFile(keyFile, () => parseKey(keyBytes));
   const [leaf] = chain;
   if (!leaf.checkPrivateKey(privateKey)) {
-    throw new TlsError(`tls: private key does not match public key (${keyFile}, ${certFile})`);
+    throw new TlsError(`tls: private key does not match public key (${keyFile}, ${certFile})`, {
+      files: [keyFile, certFile],
+    });
   }
   // Written anew, because OpenSSL reads fewer layouts than Go.
   const cert = chain.map(({ raw }) => pemText('CERTIFICATE', raw)).join('');
@@ -51,7 +53,9 @@ function checkUsable({ cert, key }: KeyPair, certFile: string): void {
     createSecureContext({ cert, key, ca: [] });
   } catch (error) {
     const { reason, message } = error as Error & { reason?: string };
-    throw new TlsError(`tls: cannot use the certificate: ${reason ?? message} (${certFile})`);
+    throw new TlsError(`tls: cannot use the certificate: ${reason ?? message} (${certFile})`, {
+      files: [certFile],
+    });
   }
 }
 

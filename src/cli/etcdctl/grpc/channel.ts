@@ -6,7 +6,7 @@
 import { connect as connectTcp, type NetConnectOpts, type Socket } from 'node:net';
 import { asError, GrpcCode } from '../../../base/errors.js';
 import { type Address, parseEndpoint } from './endpoint.js';
-import { Http2Client } from './http2-client.js';
+import { Http2Client, PrefaceError } from './http2-client.js';
 import { keepAlive } from './keep-alive.js';
 import { CallError } from './status.js';
 import { RpcStream } from './stream.js';
@@ -36,9 +36,8 @@ export interface CallOptions {
 const FIRST_RETRY_PAUSE_MS = 20;
 const MAX_RETRY_PAUSE_MS = 1000;
 const TIMED_OUT = 'i/o timeout';
-/** How a connection fails if only one side uses TLS. */
-const NOT_UNDERSTOOD =
-  /closed the connection|does not speak HTTP\/2|wrong version number|packet length too long/;
+/** OpenSSL's errors for an answer that is not TLS. */
+const NOT_TLS_CODES = ['ERR_SSL_WRONG_VERSION_NUMBER', 'ERR_SSL_PACKET_LENGTH_TOO_LONG'];
 
 /** The connection to one server: made at the first call, made again when it is lost. */
 export class Channel {
@@ -140,7 +139,7 @@ export class Channel {
     try {
       return await this.#connect(deadlineMs);
     } catch (error) {
-      if (!this.#mayProbe || !NOT_UNDERSTOOD.test(reasonOf(error))) throw error;
+      if (!this.#mayProbe || !isNotUnderstood(error)) throw error;
       this.#mayProbe = false;
       const address = this.#address;
       const isPlain = this.#tls === undefined;
@@ -150,7 +149,7 @@ export class Channel {
         // A port can serve both kinds, and may have dropped the first attempt for another reason.
         return await this.#connect(deadlineMs);
       } catch (again) {
-        if (!NOT_UNDERSTOOD.test(reasonOf(again))) throw again;
+        if (!isNotUnderstood(again)) throw again;
       }
       if (this.#tls?.isGuess === true) {
         this.#tls = undefined;
@@ -208,6 +207,12 @@ function authorityOf(address: Address): string {
   if (address.kind === 'unix') return address.path.includes('/') ? 'localhost' : address.path;
   const { host, port } = address;
   return `${host.includes(':') ? `[${host}]` : host}:${port}`;
+}
+
+/** Whether a connection has failed in the way it does if only one side uses TLS. */
+function isNotUnderstood(error: unknown): boolean {
+  const { code = '' } = asError(error) as NodeJS.ErrnoException;
+  return error instanceof PrefaceError || NOT_TLS_CODES.includes(code);
 }
 
 /**

@@ -31,6 +31,9 @@ const UNTOUCHED_BY_GOAWAY = { reason: 'the connection is draining', isSafeToRetr
 const NOTHING = Buffer.alloc(0);
 const PING_BYTES = 8;
 
+/** The server has not begun with HTTP/2's settings: it has closed the connection, or sent something else. */
+export class PrefaceError extends Error {}
+
 /**
  * A client's end of an HTTP/2 connection (RFC 9113), as far as gRPC needs one. `node:http2` also
  * loads HTTP/1, TLS and cryptography, which takes a quarter of a short command's time after Node's
@@ -85,7 +88,7 @@ export class Http2Client implements FrameSink {
     });
     socket.on('close', () => {
       const wasOpen = this.#settle === undefined;
-      this.close(new Error(wasOpen ? this.#lossText : earlyLossText));
+      this.close(wasOpen ? new Error(this.#lossText) : new PrefaceError(earlyLossText));
     });
     socket.write(CLIENT_PREFACE);
     const settings = writeSettings([
@@ -175,7 +178,7 @@ export class Http2Client implements FrameSink {
     } catch (error) {
       if (!(error instanceof ConnectionError)) throw error;
       const isHttp2 = this.#settle === undefined;
-      this.close(isHttp2 ? error : new Error('the server does not speak HTTP/2'));
+      this.close(isHttp2 ? error : new PrefaceError('the server does not speak HTTP/2'));
     }
   }
 
