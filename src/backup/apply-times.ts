@@ -1,4 +1,4 @@
-import { MAX_CLOCK_DIFFERENCE_MS, type Position } from './pieces.js';
+import { MAX_CLOCK_DIFFERENCE_MS, type Position } from './file-names.js';
 
 /**
  * Enough for 25 minutes at ten marks per second. If the storage is unavailable for longer, marks

@@ -4,7 +4,7 @@ import type { LogFields, Logger } from '../base/logger.js';
 import { Scope } from '../base/scope.js';
 import { ChainChecker } from './chain-checker.js';
 import { FullBackupWriter } from './full-backup-writer.js';
-import { KnownPieces } from './known-pieces.js';
+import { KnownFiles } from './known-files.js';
 import { OwnLineage } from './own-lineage.js';
 import { Recorder } from './recorder.js';
 import { SegmentWriter } from './segment-writer.js';
@@ -81,7 +81,7 @@ interface Jobs {
 export class Backup {
   readonly #dependencies: BackupDependencies;
   readonly #scope: Scope;
-  readonly #known: KnownPieces;
+  readonly #known: KnownFiles;
   readonly #jobs: Jobs;
   /** Since when the newest entries have had no full backup, so that they cannot be restored. */
   #noFullBackupSinceMs: number | undefined;
@@ -94,7 +94,7 @@ export class Backup {
   constructor(options: BackupOptions, dependencies: BackupDependencies) {
     this.#dependencies = dependencies;
     this.#scope = new Scope(dependencies.clock);
-    this.#known = new KnownPieces({ ...dependencies, cluster: dependencies.source.cluster });
+    this.#known = new KnownFiles({ ...dependencies, cluster: dependencies.source.cluster });
     const recorder = new Recorder(dependencies);
     const ownLineage = new OwnLineage({ ...dependencies, known: this.#known });
     const shared = {

@@ -1,5 +1,5 @@
 import type { Clock } from '../base/clock.js';
-import { listPieces } from './catalog.js';
+import { listBackupFiles } from './catalog.js';
 import { isDenied, MissingFileError } from './errors.js';
 import { type BucketObject, firstOf } from './storage/source-file.js';
 import type { BackupStorage } from './storage/storage.js';
@@ -26,7 +26,7 @@ export async function isSingleObject(
     if (!isNamed && !isDenied(error)) throw error;
   };
   for (const part of parts) {
-    if (await firstOf(listPieces(part, clock)).catch(skipDenial)) return false;
+    if (await firstOf(listBackupFiles(part, clock)).catch(skipDenial)) return false;
   }
   try {
     // Some services and tools keep an empty object for a directory.

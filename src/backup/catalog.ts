@@ -1,6 +1,7 @@
 import { dirname } from 'node:path';
 import type { Clock } from '../base/clock.js';
 import { BackupError } from './errors.js';
+import { type BackupFile, type Position, parseFileName } from './file-names.js';
 import {
   decisiveLineage,
   EMPTY_REVISION,
@@ -9,7 +10,6 @@ import {
   type Lineage,
   parseLineageName,
 } from './lineage.js';
-import { type Piece, type Position, parsePiece } from './pieces.js';
 import { SegmentList } from './segment-list.js';
 import type { BackupStorage } from './storage/storage.js';
 
@@ -25,14 +25,14 @@ export interface Timeline {
   /** Undefined if an earlier version of kvorum began this timeline. */
   readonly lineage?: Lineage | undefined;
   /** Ascending by index. */
-  readonly fullBackups: readonly Piece[];
+  readonly fullBackups: readonly BackupFile[];
   /** Ascending by first entry; they may overlap where one member took over from another. */
-  readonly segments: Iterable<Piece>;
+  readonly segments: Iterable<BackupFile>;
 }
 
 /** A full backup, and the segments that follow it without a gap. */
 export interface Chain {
-  readonly full: Piece;
+  readonly full: BackupFile;
   /** The last position that can be restored from them. */
   readonly end: Position;
   /** Total size of the segments. */
@@ -40,13 +40,13 @@ export interface Chain {
 }
 
 /** The files in a directory of a storage; see {@link BackupStorage.list}. */
-export function listPieces(
+export function listBackupFiles(
   storage: BackupStorage,
   clock: Pick<Clock, 'setImmediate'>,
   directory = '',
   after = '',
-): AsyncGenerator<Piece> {
-  return listParsed(storage, clock, parsePiece, directory, after);
+): AsyncGenerator<BackupFile> {
+  return listParsed(storage, clock, parseFileName, directory, after);
 }
 
 /** The files whose names `parse` knows. */
@@ -75,16 +75,16 @@ export async function* listFullBackups(
   storage: BackupStorage,
   clock: Pick<Clock, 'setImmediate'>,
   directory = '',
-): AsyncGenerator<Piece> {
+): AsyncGenerator<BackupFile> {
   for (let after: string | undefined = ''; after !== undefined; ) {
-    const pieces = listPieces(storage, clock, directory, after);
+    const files = listBackupFiles(storage, clock, directory, after);
     after = undefined;
     let segments = 0;
-    for await (const piece of pieces) {
-      if (piece.kind === 'full') yield piece;
+    for await (const file of files) {
+      if (file.kind === 'full') yield file;
       else if (++segments === LISTED_SEGMENTS) {
         // The name of the full backup, `snapshot-…`, comes after all segments of the directory.
-        after = `${dirname(piece.name)}/s`;
+        after = `${dirname(file.name)}/s`;
         break;
       }
     }
@@ -97,25 +97,28 @@ export async function readCatalog(
   clock: Pick<Clock, 'setImmediate'>,
   directory = '',
 ): Promise<Timeline[]> {
-  const timelines = new Map<string, Timeline & { fullBackups: Piece[]; segments: SegmentList }>();
+  const timelines = new Map<
+    string,
+    Timeline & { fullBackups: BackupFile[]; segments: SegmentList }
+  >();
   const lineages = new Map<string, Lineage>();
-  const parse = (name: string) => parsePiece(name) ?? parseLineageName(name);
-  for await (const piece of listParsed(storage, clock, parse, directory)) {
-    const { cluster, timeline: name } = piece;
+  const parse = (name: string) => parseFileName(name) ?? parseLineageName(name);
+  for await (const file of listParsed(storage, clock, parse, directory)) {
+    const { cluster, timeline: name } = file;
     const key = `${name}/${cluster}`;
-    if ('lineage' in piece) {
-      lineages.set(key, decisiveLineage(lineages.get(key), piece.lineage));
+    if ('lineage' in file) {
+      lineages.set(key, decisiveLineage(lineages.get(key), file.lineage));
       continue;
     }
     const timeline = timelines.get(key) ?? {
       cluster,
       name,
       fullBackups: [],
-      segments: new SegmentList(piece),
+      segments: new SegmentList(file),
     };
     timelines.set(key, timeline);
-    if (piece.kind === 'full') timeline.fullBackups.push(piece);
-    else timeline.segments.add(piece);
+    if (file.kind === 'full') timeline.fullBackups.push(file);
+    else timeline.segments.add(file);
   }
   const sorted = [...timelines].sort(([a], [b]) => (a < b ? -1 : 1));
   for (const [, { fullBackups }] of sorted) fullBackups.sort((a, b) => a.index - b.index);
@@ -133,7 +136,7 @@ export async function readCatalog(
 }
 
 export const hasKeys = (timeline: Timeline): boolean =>
-  hasPiece(timeline, ({ revision }) => revision > EMPTY_REVISION);
+  hasFile(timeline, ({ revision }) => revision > EMPTY_REVISION);
 
 /** Of a cluster's timelines, those that restores and standbys use. Without a main lineage, that is the oldest. */
 export function mainLineageOf(timelines: readonly Timeline[]): Timeline[] {
@@ -149,7 +152,7 @@ export function passedOver(timelines: readonly Timeline[]): Timeline | undefined
 export function newestRevisionOf(timelines: readonly Timeline[]): number {
   let newest = 0;
   for (const timeline of timelines) {
-    for (const { revision } of piecesOf(timeline)) newest = Math.max(newest, revision);
+    for (const { revision } of filesOf(timeline)) newest = Math.max(newest, revision);
   }
   return newest;
 }
@@ -157,7 +160,7 @@ export function newestRevisionOf(timelines: readonly Timeline[]): number {
 /**
  * The full backups and segments of a timeline. There can be millions, so do not turn them into an array.
  */
-export function* piecesOf({ fullBackups, segments }: Timeline): Generator<Piece> {
+export function* filesOf({ fullBackups, segments }: Timeline): Generator<BackupFile> {
   yield* fullBackups;
   yield* segments;
 }
@@ -175,17 +178,17 @@ export function farthest<Found extends Position>(
 }
 
 /** The first full backup that meets a condition; if there is none, the first segment. */
-export function findPiece(
+export function findFile(
   timeline: Timeline,
-  condition: (piece: Piece) => boolean,
-): Piece | undefined {
-  for (const piece of piecesOf(timeline)) if (condition(piece)) return piece;
+  condition: (file: BackupFile) => boolean,
+): BackupFile | undefined {
+  for (const file of filesOf(timeline)) if (condition(file)) return file;
   return undefined;
 }
 
 /** Whether any file of a timeline meets a condition. */
-export function hasPiece(timeline: Timeline, condition: (piece: Piece) => boolean): boolean {
-  return findPiece(timeline, condition) !== undefined;
+export function hasFile(timeline: Timeline, condition: (file: BackupFile) => boolean): boolean {
+  return findFile(timeline, condition) !== undefined;
 }
 
 /**
@@ -205,7 +208,7 @@ export function timelinesOf(timelines: readonly Timeline[], cluster: string): re
 export function* segmentsAfter(
   { segments }: Pick<Timeline, 'segments'>,
   full: Pick<Position, 'index'>,
-): Generator<Piece> {
+): Generator<BackupFile> {
   let last = full.index;
   for (const segment of segments) {
     if (segment.index <= last) continue;
@@ -215,7 +218,7 @@ export function* segmentsAfter(
   }
 }
 
-function chainFrom(timeline: Timeline, full: Piece): Chain {
+function chainFrom(timeline: Timeline, full: BackupFile): Chain {
   let end = full;
   let segmentBytes = 0;
   for (const segment of segmentsAfter(timeline, full)) {

@@ -1,11 +1,11 @@
 import { errorText } from '../base/errors.js';
 import { type BackOff, backOffMs, type Scope } from '../base/scope.js';
-import { listPieces, segmentsAfter } from './catalog.js';
+import { listBackupFiles, segmentsAfter } from './catalog.js';
 import { DamageError } from './errors.js';
+import type { BackupFile } from './file-names.js';
 import { readFullBackup } from './full-backup-file.js';
 import { writeHash } from './hash-record.js';
-import type { Damage } from './known-pieces.js';
-import type { Piece } from './pieces.js';
+import type { Damage } from './known-files.js';
 import { readSegment } from './segment.js';
 import { SegmentList } from './segment-list.js';
 import type { SegmentWriterDependencies } from './segment-writer.js';
@@ -33,11 +33,11 @@ const MAX_READ_RETRY_MS = 600_000;
 
 /** The files that a restore of the newest state reads, as they were listed. */
 interface ListedChain {
-  readonly full: Piece;
+  readonly full: BackupFile;
   readonly segments: SegmentList;
   /** The last file that follows the full backup without a gap. */
-  readonly end: Piece;
-  readonly files: number;
+  readonly end: BackupFile;
+  readonly fileCount: number;
 }
 
 /**
@@ -47,7 +47,7 @@ interface ListedChain {
  * - Every member **lists** the chain from the newest full backup to the newest segment that it knows.
  * - One member also **reads** it **back**, and records a hash of its store for rehearsals.
  *
- * What is missing or damaged becomes `KnownPieces.damage`, which makes a new full backup due.
+ * What is missing or damaged becomes `KnownFiles.damage`, which makes a new full backup due.
  */
 export class ChainChecker {
   readonly #dependencies: SegmentWriterDependencies;
@@ -94,7 +94,7 @@ export class ChainChecker {
   }
 
   /** Both files were stored before the listing begins, so it must show them. */
-  async #checkPresence(full: Piece, last: Piece): Promise<number> {
+  async #checkPresence(full: BackupFile, last: BackupFile): Promise<number> {
     const { source, known, recorder, clock, logger, storage } = this.#dependencies;
     this.#done.listed = full.name;
     const isAllSaved = recorder.isCaughtUp && last.index >= source.position.index;
@@ -117,30 +117,30 @@ export class ChainChecker {
       if (!known.needsFullBackup)
         this.restorableUnixMs = isAllSaved ? startUnixMs : chain.end.unixMs;
     }
-    return LIST_REST_MS + (chain?.files ?? 0) * LIST_REST_MS_PER_FILE;
+    return LIST_REST_MS + (chain?.fileCount ?? 0) * LIST_REST_MS_PER_FILE;
   }
 
   /** Undefined if the full backup is not there. */
-  async #list(full: Piece, after: string): Promise<ListedChain | undefined> {
+  async #list(full: BackupFile, after: string): Promise<ListedChain | undefined> {
     const { storage, clock } = this.#dependencies;
     const segments = new SegmentList(full);
     let hasFullBackup = false;
-    let files = 0;
+    let fileCount = 0;
     const directory = `${full.cluster}/${full.timeline}`;
     this.#startAfter = after;
-    for await (const piece of listPieces(storage, clock, directory, after)) {
+    for await (const file of listBackupFiles(storage, clock, directory, after)) {
       clock.signal.throwIfAborted();
-      if (piece.name === full.name) hasFullBackup = true;
-      else if (piece.kind === 'segment' && piece.index > full.index) segments.add(piece);
+      if (file.name === full.name) hasFullBackup = true;
+      else if (file.kind === 'segment' && file.index > full.index) segments.add(file);
       else {
-        if (files === 0) this.#startAfter = piece.name;
+        if (fileCount === 0) this.#startAfter = file.name;
         continue;
       }
-      files++;
+      fileCount++;
     }
     let end = full;
     for (const segment of segmentsAfter({ segments }, full)) end = segment;
-    return hasFullBackup ? { full, segments, end, files } : undefined;
+    return hasFullBackup ? { full, segments, end, fileCount } : undefined;
   }
 
   async #readBack(chain: ListedChain): Promise<number> {
@@ -148,32 +148,32 @@ export class ChainChecker {
     const { full } = chain;
     this.#done.read = full.name;
     await this.#recordHash(full);
-    let piece = full;
+    let file = full;
     let readBytes = full.sizeBytes;
     try {
       for await (const block of readFullBackup(storage, full)) {
         await clock.sleep(block.length / READ_BYTES_PER_MS);
         if (known.full !== full) return 0;
       }
-      for (piece of segmentsAfter(chain, full)) {
-        await readSegment(storage, piece);
-        readBytes += piece.sizeBytes;
-        await clock.sleep(Math.max(READ_MS_PER_FILE, piece.sizeBytes / READ_BYTES_PER_MS));
+      for (file of segmentsAfter(chain, full)) {
+        await readSegment(storage, file);
+        readBytes += file.sizeBytes;
+        await clock.sleep(Math.max(READ_MS_PER_FILE, file.sizeBytes / READ_BYTES_PER_MS));
         if (known.full !== full) return 0;
       }
     } catch (error) {
       if (!(error instanceof DamageError)) throw error;
       // Unlike a missing file, an unreadable one must not count as fixed when the next listing
       // shows it.
-      const damage: Damage = { kind: 'unreadable', text: error.message, index: piece.index };
+      const damage: Damage = { kind: 'unreadable', text: error.message, index: file.index };
       if (known.full === full) this.#report(damage);
       return 0;
     }
-    const restMs = readBytes / READ_REST_BYTES_PER_MS + chain.files * READ_REST_MS_PER_FILE;
+    const restMs = readBytes / READ_REST_BYTES_PER_MS + chain.fileCount * READ_REST_MS_PER_FILE;
     return Math.min(READ_REST_MS + restMs, MAX_READ_REST_MS);
   }
 
-  async #recordHash(full: Piece): Promise<void> {
+  async #recordHash(full: BackupFile): Promise<void> {
     const { storage, source, clock, logger } = this.#dependencies;
     const { index, revision } = source.position;
     const state = `${full.name} ${revision}`;

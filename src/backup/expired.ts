@@ -1,6 +1,7 @@
 import type { Clock } from '../base/clock.js';
 import { nextTurn } from '../base/clock.js';
 import { listFullBackups, listParsed } from './catalog.js';
+import { type BackupFile, parseFileName } from './file-names.js';
 import { parseHashName } from './hash-record.js';
 import {
   decisiveLineage,
@@ -10,7 +11,6 @@ import {
   parseLineageName,
   readLineage,
 } from './lineage.js';
-import { type Piece, parsePiece } from './pieces.js';
 import type { BackupStorage } from './storage/storage.js';
 
 /** Files that are removed together. */
@@ -37,7 +37,7 @@ export async function* expiredFiles(
   clock: Pick<Clock, 'setImmediate'>,
   options: RetentionOptions,
 ): AsyncGenerator<readonly string[]> {
-  const fullBackups: Piece[] = [];
+  const fullBackups: BackupFile[] = [];
   const lineages = new Map<string, Lineage>();
   for await (const full of listFullBackups(storage, clock, cluster)) {
     fullBackups.push(full);
@@ -47,30 +47,31 @@ export async function* expiredFiles(
     await nextTurn(clock);
   }
   const own = [...lineages.values()].at(-1);
-  const isOwn = ({ timeline }: Pick<Piece, 'timeline'>): boolean =>
+  const isOwn = ({ timeline }: Pick<BackupFile, 'timeline'>): boolean =>
     isSameLineage(own, lineages.get(timeline));
   const kept = lastFullBackupBefore(fullBackups.filter(isOwn), options);
   if (kept === undefined) return;
   let names: string[] = [];
   const lineageFiles: string[] = [];
-  const parse = (name: string) => parsePiece(name) ?? parseHashName(name) ?? parseLineageName(name);
-  for await (const piece of listParsed(storage, clock, parse, cluster)) {
-    if (piece.timeline > kept.timeline) break;
+  const parse = (name: string) =>
+    parseFileName(name) ?? parseHashName(name) ?? parseLineageName(name);
+  for await (const file of listParsed(storage, clock, parse, cluster)) {
+    if (file.timeline > kept.timeline) break;
     // An empty store never expires older data. Earlier versions did not mark the timeline of a
     // cluster that restarted empty as unrelated.
-    if (piece.timeline < kept.timeline && kept.revision <= EMPTY_REVISION) continue;
-    if ('lineage' in piece) {
-      lineages.set(piece.timeline, decisiveLineage(lineages.get(piece.timeline), piece.lineage));
-      if (piece.timeline < kept.timeline && isOwn(piece)) lineageFiles.push(piece.name);
+    if (file.timeline < kept.timeline && kept.revision <= EMPTY_REVISION) continue;
+    if ('lineage' in file) {
+      lineages.set(file.timeline, decisiveLineage(lineages.get(file.timeline), file.lineage));
+      if (file.timeline < kept.timeline && isOwn(file)) lineageFiles.push(file.name);
       continue;
     }
-    if (!isOwn(piece)) continue;
-    if (piece.timeline === kept.timeline) {
-      if (piece.directory > kept.directory) break;
-      const isHashOfKept = !('kind' in piece) && piece.directory === kept.directory;
-      if (piece.index > kept.index || piece.name === kept.name || isHashOfKept) continue;
+    if (!isOwn(file)) continue;
+    if (file.timeline === kept.timeline) {
+      if (file.directory > kept.directory) break;
+      const isHashOfKept = !('kind' in file) && file.directory === kept.directory;
+      if (file.index > kept.index || file.name === kept.name || isHashOfKept) continue;
     }
-    names.push(piece.name);
+    names.push(file.name);
     if (names.length < FILES_AT_ONCE) continue;
     yield names;
     names = [];
@@ -83,7 +84,7 @@ export async function* expiredFiles(
 
 /** A full backup, and the one before it whose time is not later. */
 interface Step {
-  readonly full: Piece;
+  readonly full: BackupFile;
   readonly before: Step | undefined;
 }
 
@@ -97,9 +98,9 @@ interface Step {
  * others are left out.
  */
 function lastFullBackupBefore(
-  fullBackups: readonly Piece[],
+  fullBackups: readonly BackupFile[],
   { baseIntervalMs, retentionMs }: RetentionOptions,
-): Piece | undefined {
+): BackupFile | undefined {
   let ageMs = 0;
   let next = longestAscending(fullBackups);
   for (let step = next; step !== undefined; step = step.before) {
@@ -112,7 +113,7 @@ function lastFullBackupBefore(
 }
 
 /** Returns the end of the longest subsequence whose times ascend. */
-function longestAscending(fullBackups: readonly Piece[]): Step | undefined {
+function longestAscending(fullBackups: readonly BackupFile[]): Step | undefined {
   // For each length, the subsequence that ends with the earliest time.
   const ends: Step[] = [];
   for (const full of fullBackups) {

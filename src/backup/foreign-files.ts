@@ -1,6 +1,6 @@
 /** Distinguishes a location without any saved data from one whose files are not understood. */
 import { skipDamage } from './errors.js';
-import { parsePiece } from './pieces.js';
+import { parseFileName } from './file-names.js';
 import type { BackupStorage } from './storage/storage.js';
 
 /** Each text file costs a read. Beyond this number, they count as unknown data. */
@@ -31,7 +31,7 @@ export interface ForeignFiles {
 export async function findForeignFiles(storage: BackupStorage): Promise<ForeignFiles> {
   const notes: string[] = [];
   for await (const name of storage.listAll?.('') ?? []) {
-    if (parsePiece(name.replace(/\.enc$/, '')) !== undefined) continue;
+    if (parseFileName(name.replace(/\.enc$/, '')) !== undefined) continue;
     if ([OF_TIMELINE, OF_WITNESS, OF_VOLUME].some((own) => own.test(name))) continue;
     const head = (await readHead(storage, name).catch(skipDamage)) ?? '';
     const isNote = !/[^\P{Cc}\t\r\n]/u.test(head) && !DATA_AS_TEXT.test(head);

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { DamageError } from './errors.js';
+import type { BackupFile } from './file-names.js';
 import { DIGEST_BYTES } from './full-backup-writer.js';
-import type { Piece } from './pieces.js';
 import type { BackupStorage } from './storage/storage.js';
 
 /**
@@ -10,7 +10,7 @@ import type { BackupStorage } from './storage/storage.js';
  */
 export async function* readFullBackup(
   storage: BackupStorage,
-  { name, sizeBytes }: Piece,
+  { name, sizeBytes }: BackupFile,
 ): AsyncGenerator<Buffer> {
   const contentBytes = sizeBytes - DIGEST_BYTES;
   const digest = createHash('sha256');

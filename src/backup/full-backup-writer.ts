@@ -3,9 +3,9 @@ import { errorText } from '../base/errors.js';
 import type { Logger } from '../base/logger.js';
 import { type BackOff, backOffMs, type Scope } from '../base/scope.js';
 import { expiredFiles, type RetentionOptions } from './expired.js';
-import type { KnownPieces } from './known-pieces.js';
+import { namedFile } from './file-names.js';
+import type { KnownFiles } from './known-files.js';
 import type { OwnLineage } from './own-lineage.js';
-import { namedPiece } from './pieces.js';
 import type { BackupSource, StoreImage } from './source.js';
 import type { BackupStorage } from './storage/storage.js';
 
@@ -39,7 +39,7 @@ const STALL_MS = 600_000;
 export interface FullBackupWriterDependencies {
   readonly storage: BackupStorage;
   readonly source: Pick<BackupSource, 'cluster' | 'openImage'>;
-  readonly known: KnownPieces;
+  readonly known: KnownFiles;
   readonly ownLineage: Pick<OwnLineage, 'writeAgain'>;
   /** Its close cancels the current write. */
   readonly clock: Scope;
@@ -143,7 +143,7 @@ export class FullBackupWriter {
         image.unixMs,
         known.full?.index === index ? known.full.unixMs + 1 : 0,
       );
-      const piece = namedPiece({
+      const file = namedFile({
         kind: 'full',
         cluster: source.cluster,
         timeline,
@@ -154,13 +154,13 @@ export class FullBackupWriter {
         unixMs,
         sizeBytes: image.sizeBytes + DIGEST_BYTES,
       });
-      await storage.write(piece.name, this.#fileOf(image), piece.sizeBytes);
-      this.writtenBytes += piece.sizeBytes;
+      await storage.write(file.name, this.#fileOf(image), file.sizeBytes);
+      this.writtenBytes += file.sizeBytes;
       if (known.damage !== undefined) this.#noteRepair();
       // From now on, segments are written to its directory.
-      if (known.timeline === timeline) known.add(piece);
+      if (known.timeline === timeline) known.add(file);
       const took = `${((clock.nowMs() - startMs) / 1000).toFixed(1)}s`;
-      const fields = { name: piece.name, revision, bytes: piece.sizeBytes, took };
+      const fields = { name: file.name, revision, bytes: file.sizeBytes, took };
       logger.info('the backup has a new full backup', fields);
     } finally {
       cancelWatch();

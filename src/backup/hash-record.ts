@@ -2,7 +2,7 @@
 
 import { dirname } from 'node:path';
 import { DamageError } from './errors.js';
-import { type Piece, sortable } from './pieces.js';
+import { type BackupFile, sortable } from './file-names.js';
 import type { StoreHash } from './source.js';
 import type { BackupStorage } from './storage/storage.js';
 
@@ -15,7 +15,7 @@ export interface HashRecord extends StoreHash {
   readonly index: number;
 }
 
-type HashFile = Pick<Piece, 'name' | 'timeline' | 'directory' | 'index'>;
+type HashFile = Pick<BackupFile, 'name' | 'timeline' | 'directory' | 'index'>;
 
 /** Undefined if it is another file. */
 export function parseHashName(name: string): HashFile | undefined {
@@ -26,7 +26,7 @@ export function parseHashName(name: string): HashFile | undefined {
 
 export async function writeHash(
   storage: BackupStorage,
-  full: Piece,
+  full: BackupFile,
   { index, hash, hashRevision, compactRevision }: HashRecord,
 ): Promise<void> {
   const bytes = Buffer.from(`${JSON.stringify({ hash, hashRevision, compactRevision })}\n`);
@@ -39,7 +39,7 @@ export async function writeHash(
  */
 export async function readNewestHash(
   storage: BackupStorage,
-  full: Piece,
+  full: BackupFile,
   lastIndex: number,
 ): Promise<HashRecord | undefined> {
   const directory = dirname(full.name);

@@ -6,11 +6,11 @@
 import { decodeInternalRequest, RequestKind } from '../proto/internal-request.js';
 import { WireError } from '../proto/wire.js';
 import type { Entry } from '../raft/index.js';
-import { farthest, piecesOf, type Timeline } from './catalog.js';
+import { farthest, filesOf, type Timeline } from './catalog.js';
 import { skipDamage } from './errors.js';
-import { identifiesTimeline } from './known-pieces.js';
+import { REVISION_STEP } from './file-names.js';
+import { identifiesTimeline } from './known-files.js';
 import { EMPTY_REVISION } from './lineage.js';
-import { REVISION_STEP } from './pieces.js';
 import { readSegment } from './segment.js';
 import type { BackupStorage } from './storage/storage.js';
 
@@ -46,15 +46,15 @@ export async function withoutIdleTimelines(
   return kept;
 }
 
-const endOf = (timeline: Timeline): number => farthest(piecesOf(timeline))?.revision ?? 0;
+const endOf = (timeline: Timeline): number => farthest(filesOf(timeline))?.revision ?? 0;
 
 /** Also false if entries are missing or damaged, because those may be writes. */
 async function lacksWrites(storage: BackupStorage, { segments }: Timeline): Promise<boolean> {
   let next: number | undefined;
-  for (const piece of segments) {
-    if (piece.first > (next ?? piece.first)) return false;
-    next = Math.max(next ?? 0, piece.index + 1);
-    const segment = await readSegment(storage, piece).catch(skipDamage);
+  for (const file of segments) {
+    if (file.first > (next ?? file.first)) return false;
+    next = Math.max(next ?? 0, file.index + 1);
+    const segment = await readSegment(storage, file).catch(skipDamage);
     if (!segment || segment.lostFrom !== undefined || segment.entries.some(isWrite)) return false;
   }
   return true;

@@ -14,13 +14,13 @@ export {
   type Chain,
   chainsOf,
   farthest,
+  filesOf,
+  hasFile,
   hasKeys,
-  hasPiece,
-  listPieces,
+  listBackupFiles,
   mainLineageOf,
   newestRevisionOf,
   passedOver,
-  piecesOf,
   readCatalog,
   segmentsAfter,
   type Timeline,
@@ -34,11 +34,18 @@ export {
   skipDamage,
   WrongKeyError,
 } from './errors.js';
+export {
+  type BackupFile,
+  type Position,
+  parseFileName,
+  REVISION_STEP,
+  timeName,
+} from './file-names.js';
 export { findForeignFiles } from './foreign-files.js';
 export { readFullBackup } from './full-backup-file.js';
 export { type HashRecord, readNewestHash } from './hash-record.js';
 export { withoutIdleTimelines } from './idle-timelines.js';
-export { identifiesTimeline } from './known-pieces.js';
+export { identifiesTimeline } from './known-files.js';
 export {
   ANY_LINEAGE,
   EMPTY_REVISION,
@@ -47,7 +54,6 @@ export {
   unrelatedText,
   writeLineage,
 } from './lineage.js';
-export { type Piece, type Position, parsePiece, REVISION_STEP, timeName } from './pieces.js';
 export {
   lineageAt,
   type Moment,

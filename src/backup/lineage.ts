@@ -9,7 +9,7 @@
  */
 
 import { shellLine } from '../base/shell-line.js';
-import { type Piece, sortable } from './pieces.js';
+import { type BackupFile, sortable } from './file-names.js';
 import type { BackupStorage } from './storage/storage.js';
 
 /** If a timeline has several such files, the kind that comes first in this list counts. */
@@ -36,7 +36,7 @@ export const ANY_LINEAGE: Lineage = { root: '0', kind: 'main' };
 /** The revision of a store to which no key was ever written. */
 export const EMPTY_REVISION = 1;
 
-type TimelineName = Pick<Piece, 'cluster' | 'timeline'>;
+type TimelineName = Pick<BackupFile, 'cluster' | 'timeline'>;
 
 const directoryOf = ({ cluster, timeline }: TimelineName): string =>
   `${cluster}/${timeline}/${sortable(0)}`;

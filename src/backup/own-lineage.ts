@@ -1,14 +1,15 @@
 import type { Clock } from '../base/clock.js';
 import { errorText } from '../base/errors.js';
 import type { Logger } from '../base/logger.js';
-import { listFullBackups, listPieces } from './catalog.js';
+import { listBackupFiles, listFullBackups } from './catalog.js';
 import { DamageError, WrongKeyError } from './errors.js';
+import { timeName } from './file-names.js';
 import {
   COMPARED_SEGMENTS,
   identifiesTimeline,
-  type KnownPieces,
+  type KnownFiles,
   type Ownership,
-} from './known-pieces.js';
+} from './known-files.js';
 import {
   ANY_LINEAGE,
   EMPTY_REVISION,
@@ -18,7 +19,6 @@ import {
   unrelatedText,
   writeLineage,
 } from './lineage.js';
-import { timeName } from './pieces.js';
 import { readSegment } from './segment.js';
 import { type BackupSource, entryAt, type Provenance } from './source.js';
 import type { BackupStorage } from './storage/storage.js';
@@ -29,7 +29,7 @@ export interface OwnLineageDependencies {
     BackupSource,
     'cluster' | 'position' | 'entries' | 'readProvenance' | 'rememberRoot'
   >;
-  readonly known: Pick<KnownPieces, 'timeline' | 'last' | 'hasSeenKeys'>;
+  readonly known: Pick<KnownFiles, 'timeline' | 'last' | 'hasSeenKeys'>;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -233,10 +233,10 @@ async function sharesRequest(
   { storage, source, clock }: SharedTimelineDependencies,
 ): Promise<boolean> {
   let compared = 0;
-  for await (const piece of listPieces(storage, clock, `${source.cluster}/${timeline}`)) {
-    if (piece.kind === 'full' || piece.index < firstIndex) continue;
-    if (piece.first > source.position.index || ++compared > COMPARED_SEGMENTS) break;
-    const segment = await readSegment(storage, piece).catch((error: unknown) => {
+  for await (const file of listBackupFiles(storage, clock, `${source.cluster}/${timeline}`)) {
+    if (file.kind === 'full' || file.index < firstIndex) continue;
+    if (file.first > source.position.index || ++compared > COMPARED_SEGMENTS) break;
+    const segment = await readSegment(storage, file).catch((error: unknown) => {
       if (!(error instanceof DamageError || error instanceof WrongKeyError)) throw error;
     });
     const saved = segment?.entries.find(

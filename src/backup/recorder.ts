@@ -1,6 +1,6 @@
 import type { Clock } from '../base/clock.js';
 import { ApplyTimes } from './apply-times.js';
-import { MAX_CLOCK_DIFFERENCE_MS, type Position } from './pieces.js';
+import { MAX_CLOCK_DIFFERENCE_MS, type Position } from './file-names.js';
 import type { BackupSource } from './source.js';
 
 /** Interval at which a member confirms that it has applied all that its cluster has committed. */

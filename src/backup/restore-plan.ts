@@ -2,18 +2,18 @@ import { shellLine } from '../base/shell-line.js';
 import {
   chainsOf,
   farthest,
-  findPiece,
+  filesOf,
+  findFile,
+  hasFile,
   hasKeys,
-  hasPiece,
   mainLineageOf,
-  piecesOf,
   segmentsAfter,
   type Timeline,
 } from './catalog.js';
 import { BackupError, MomentError } from './errors.js';
+import { type BackupFile, MAX_CLOCK_DIFFERENCE_MS, type Position } from './file-names.js';
 import { withoutIdleTimelines } from './idle-timelines.js';
 import { isSameLineage } from './lineage.js';
-import { MAX_CLOCK_DIFFERENCE_MS, type Piece, type Position } from './pieces.js';
 import { readSegment, type Segment } from './segment.js';
 import type { BackupStorage } from './storage/storage.js';
 
@@ -33,8 +33,8 @@ export interface Moment {
  * revision.
  */
 export interface RestorePlan {
-  readonly full: Piece;
-  readonly segments: readonly Piece[];
+  readonly full: BackupFile;
+  readonly segments: readonly BackupFile[];
   /** The last entry before the moment; undefined if a revision was requested. */
   readonly last: Pick<Position, 'index' | 'unixMs'> | undefined;
   /** The moment is later than the last saved write. */
@@ -80,11 +80,11 @@ export function lineageAt(
   const isBefore = (position: Position): boolean => position.unixMs <= unixMs;
   const hasMoment = (timeline: Timeline): boolean =>
     revision === undefined
-      ? hasPiece(timeline, isBefore) && hasPiece(timeline, (piece) => piece.unixMs >= unixMs)
+      ? hasFile(timeline, isBefore) && hasFile(timeline, (file) => file.unixMs >= unixMs)
       : hasRevision(timeline, revision);
   if (main.some(hasMoment)) return main;
   const writtenMs = (timeline: Timeline): number =>
-    farthest(piecesOf(timeline), isBefore)?.unixMs ?? 0;
+    farthest(filesOf(timeline), isBefore)?.unixMs ?? 0;
   const [lastWritten] = all.filter(hasKeys).sort((a, b) => writtenMs(b) - writtenMs(a));
   const named = revision === undefined ? lastWritten : all.findLast(hasMoment);
   return named === undefined
@@ -94,7 +94,7 @@ export function lineageAt(
 
 const hasRevision = (timeline: Timeline, revision: number): boolean =>
   timeline.fullBackups.some((full) => full.revision <= revision) &&
-  hasPiece(timeline, (piece) => piece.revision >= revision);
+  hasFile(timeline, (file) => file.revision >= revision);
 
 /**
  * Finds the files needed to restore a moment. If some are missing, it fails instead of using an
@@ -131,14 +131,14 @@ async function planToTime(
 ): Promise<RestorePlan> {
   const isBefore = (position: Position): boolean => position.unixMs <= unixMs;
   const timeline = timelineAt(storage, timelines, unixMs);
-  const known = farthest(piecesOf(timeline), isBefore) as Piece;
-  const next: Piece[] = [];
+  const known = farthest(filesOf(timeline), isBefore) as BackupFile;
+  const next: BackupFile[] = [];
   // The nearest file after the known ones.
-  let after: Piece | undefined;
-  for (const piece of piecesOf(timeline)) {
-    if (piece.index <= known.index) continue;
-    if (after === undefined || piece.first < after.first) after = piece;
-    if (piece.kind === 'segment' && piece.first <= known.index + 1) next.push(piece);
+  let after: BackupFile | undefined;
+  for (const file of filesOf(timeline)) {
+    if (file.index <= known.index) continue;
+    if (after === undefined || file.first < after.first) after = file;
+    if (file.kind === 'segment' && file.first <= known.index + 1) next.push(file);
   }
   const parts = await Promise.all(next.map((segment) => readSegment(storage, segment)));
   const marks = parts.flatMap((part) => part.marks);
@@ -181,7 +181,7 @@ async function continuedAt(
 }
 
 /** Whether a segment records that entries before it were lost. False if it cannot be read. */
-async function isBehindLoss(storage: BackupStorage, segment: Piece): Promise<boolean> {
+async function isBehindLoss(storage: BackupStorage, segment: BackupFile): Promise<boolean> {
   try {
     return (await readSegment(storage, segment)).lostFrom !== undefined;
   } catch (error) {
@@ -198,7 +198,7 @@ function fullBackupAfter(
   timelines: readonly Timeline[],
   timeline: Timeline,
   { index }: Position,
-): Piece | undefined {
+): BackupFile | undefined {
   const later = timelines.slice(timelines.indexOf(timeline) + 1);
   return (
     timeline.fullBackups.find((full) => full.index > index) ??
@@ -275,19 +275,19 @@ function chooseEnd(
 async function endsBeforeReturns(
   storage: BackupStorage,
   timelines: readonly Timeline[],
-  known: Piece,
+  known: BackupFile,
   newest: End,
   unixMs: number,
 ): Promise<(End | undefined)[]> {
   const ends: (End | undefined)[] = [];
-  const begin = findPiece(newest.timeline, (piece) => piece.unixMs <= unixMs) ?? known;
+  const begin = findFile(newest.timeline, (file) => file.unixMs <= unixMs) ?? known;
   // A restored cluster uses the same indexes again, but all that it writes comes after the older
   // timelines.
   const afterOlder = { ...begin, first: Infinity, index: Infinity };
   for (const timeline of timelines.slice(0, timelines.indexOf(newest.timeline) + 1)) {
     const isOlder = timeline !== newest.timeline;
-    const pieces = piecesUpTo(timeline, isOlder ? afterOlder : known);
-    for (const segment of segmentsBeforeReturns(pieces, unixMs)) {
+    const files = filesUpTo(timeline, isOlder ? afterOlder : known);
+    for (const segment of segmentsBeforeReturns(files, unixMs)) {
       const end = await endBefore(storage, timeline, segment, unixMs);
       if (end !== undefined || !isOlder) ends.push(end && { ...end, timeline });
     }
@@ -301,25 +301,28 @@ async function endsBeforeReturns(
  * such place, yields the first segment that had passed the time. A file with exactly that time
  * counts as both before and after it.
  */
-function* segmentsBeforeReturns(pieces: Iterable<Piece>, unixMs: number): Generator<Piece> {
+function* segmentsBeforeReturns(
+  files: Iterable<BackupFile>,
+  unixMs: number,
+): Generator<BackupFile> {
   // Of the later segments that end before the current file, which can be millions, only the first
   // and the newest time count.
-  let ended: { readonly first: Piece; readonly newestMs: number } | undefined;
-  let others: Piece[] = [];
-  for (const piece of pieces) {
+  let ended: { readonly first: BackupFile; readonly newestMs: number } | undefined;
+  let others: BackupFile[] = [];
+  for (const file of files) {
     for (const segment of others) {
-      if (segment.index >= piece.first) continue;
+      if (segment.index >= file.first) continue;
       const newestMs = Math.max(ended?.newestMs ?? 0, segment.unixMs);
       ended = { first: ended?.first ?? segment, newestMs };
     }
-    others = others.filter(({ index }) => index >= piece.first);
-    if (piece.unixMs <= unixMs) {
-      if (ended && ended.newestMs - piece.unixMs > MAX_CLOCK_DIFFERENCE_MS) yield ended.first;
+    others = others.filter(({ index }) => index >= file.first);
+    if (file.unixMs <= unixMs) {
+      if (ended && ended.newestMs - file.unixMs > MAX_CLOCK_DIFFERENCE_MS) yield ended.first;
       ended = undefined;
       // If two members saved the same entries, the earlier time counts.
-      others = others.filter(({ index }) => index > piece.index);
+      others = others.filter(({ index }) => index > file.index);
     }
-    if (piece.unixMs >= unixMs) others.push(piece);
+    if (file.unixMs >= unixMs) others.push(file);
   }
 }
 
@@ -327,18 +330,18 @@ function* segmentsBeforeReturns(pieces: Iterable<Piece>, unixMs: number): Genera
 async function endBefore(
   storage: BackupStorage,
   timeline: Timeline,
-  segment: Piece,
+  segment: BackupFile,
   unixMs: number,
 ): Promise<Position | undefined> {
   const { marks } = await readSegment(storage, segment);
   return (
     farthest<Position>([...marks, segment], (end) => end.unixMs <= unixMs) ??
-    farthest(piecesOf(timeline), (piece) => piece.unixMs <= unixMs && piece.index < segment.first)
+    farthest(filesOf(timeline), (file) => file.unixMs <= unixMs && file.index < segment.first)
   );
 }
 
 /** The segments that begin up to a file, and then that file. */
-function* piecesUpTo(timeline: Timeline, last: Piece): Generator<Piece> {
+function* filesUpTo(timeline: Timeline, last: BackupFile): Generator<BackupFile> {
   for (const segment of timeline.segments) {
     if (segment.first > last.index) break;
     yield segment;
@@ -349,11 +352,11 @@ function* piecesUpTo(timeline: Timeline, last: Piece): Generator<Piece> {
 /** The segments that lead from a full backup to a position; undefined if some are missing. */
 function segmentsTo(
   timeline: Timeline,
-  full: Piece | undefined,
+  full: BackupFile | undefined,
   isReached: (position: Position) => boolean,
-): Piece[] | undefined {
+): BackupFile[] | undefined {
   if (full === undefined) return undefined;
-  const segments: Piece[] = [];
+  const segments: BackupFile[] = [];
   for (const segment of segmentsAfter(timeline, full)) {
     segments.push(segment);
     if (isReached(segment)) return segments;
@@ -366,7 +369,11 @@ function segmentsTo(
  * just recorded late.
  * @throws BackupError if the backup does not show that
  */
-function checkTimed(last: Position, segments: readonly Piece[], parts: readonly Segment[]): void {
+function checkTimed(
+  last: Position,
+  segments: readonly BackupFile[],
+  parts: readonly Segment[],
+): void {
   const isLater = ({ index }: Pick<Position, 'index'>): boolean => index > last.index;
   const following = parts.filter(({ entries }) => entries.some(isLater));
   if (
@@ -395,22 +402,22 @@ function timelineAt(
   unixMs: number,
 ): Timeline {
   const isBefore = (position: Position): boolean => position.unixMs <= unixMs;
-  const begun = timelines.filter((timeline) => hasPiece(timeline, isBefore));
+  const begun = timelines.filter((timeline) => hasFile(timeline, isBefore));
   const newest = begun.at(-1);
   if (newest === undefined) throw beginsLater(timelines);
   // Only the index of a full backup is exact: its time is when it was certainly complete, and writes may
   // have been made meanwhile.
   const hasFullBackup = (timeline: Timeline): boolean => {
-    const known = farthest(piecesOf(timeline), isBefore) as Piece;
+    const known = farthest(filesOf(timeline), isBefore) as BackupFile;
     return timeline.fullBackups.some(({ index }) => index <= known.index);
   };
   const found = begun.findLast(
     (timeline) =>
       hasFullBackup(timeline) &&
-      (timeline === newest || hasPiece(timeline, (piece) => piece.unixMs >= unixMs)),
+      (timeline === newest || hasFile(timeline, (file) => file.unixMs >= unixMs)),
   );
   if (found === undefined) {
-    throw notLedTo(storage, timelines, farthest(piecesOf(newest), isBefore) as Piece);
+    throw notLedTo(storage, timelines, farthest(filesOf(newest), isBefore) as BackupFile);
   }
   return found;
 }
@@ -420,7 +427,7 @@ function planToRevision(timelines: readonly Timeline[], revision: number): Resto
   const timeline = timelines.findLast((some) => hasRevision(some, revision));
   const full = timeline?.fullBackups.findLast((some) => some.revision <= revision);
   // The full backup may not have its last revision yet, so the next segment is always needed.
-  const segments = timeline && segmentsTo(timeline, full, (piece) => piece.revision >= revision);
+  const segments = timeline && segmentsTo(timeline, full, (file) => file.revision >= revision);
   if (full === undefined || segments === undefined) throw withoutRevision(timelines, revision);
   return { full, segments, last: undefined, isLate: false };
 }
@@ -463,9 +470,9 @@ function beginsLater(timelines: readonly Timeline[]): BackupError {
 function notLedTo(
   { url }: BackupStorage,
   timelines: readonly Timeline[],
-  wanted: Pick<Piece, 'timeline' | 'index' | 'unixMs'>,
+  wanted: Pick<BackupFile, 'timeline' | 'index' | 'unixMs'>,
 ): BackupError {
-  const isEarlier = ({ timeline, index }: Piece): boolean =>
+  const isEarlier = ({ timeline, index }: BackupFile): boolean =>
     timeline < wanted.timeline || (timeline === wanted.timeline && index <= wanted.index);
   const end = timelines.flatMap(chainsOf).findLast(({ full }) => isEarlier(full))?.end;
   const rest = (at: string): string =>

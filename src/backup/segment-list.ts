@@ -1,4 +1,4 @@
-import { namedPiece, type Piece } from './pieces.js';
+import { type BackupFile, namedFile } from './file-names.js';
 
 /** The numbers that are stored for each segment. */
 const NUMBERS = 6;
@@ -6,7 +6,7 @@ const NUMBERS = 6;
 const SEGMENTS_PER_BLOCK = 1 << 14;
 
 /** A segment whose name is assembled only when it is read. */
-class ListedSegment implements Piece {
+class ListedSegment implements BackupFile {
   readonly kind = 'segment';
   readonly cluster: string;
   readonly timeline: string;
@@ -19,7 +19,7 @@ class ListedSegment implements Piece {
 
   /** @param start where its numbers begin in the block */
   constructor(
-    { cluster, timeline }: Pick<Piece, 'cluster' | 'timeline'>,
+    { cluster, timeline }: Pick<BackupFile, 'cluster' | 'timeline'>,
     block: Float64Array,
     start: number,
   ) {
@@ -34,7 +34,7 @@ class ListedSegment implements Piece {
   }
 
   get name(): string {
-    return namedPiece(this).name;
+    return namedFile(this).name;
   }
 }
 
@@ -43,17 +43,17 @@ class ListedSegment implements Piece {
  * numbers in their names are stored: 48 bytes for each, outside of the heap, instead of about 770.
  * Do not turn the whole list into an array.
  */
-export class SegmentList implements Iterable<Piece> {
-  readonly #of: Pick<Piece, 'cluster' | 'timeline'>;
+export class SegmentList implements Iterable<BackupFile> {
+  readonly #of: Pick<BackupFile, 'cluster' | 'timeline'>;
   readonly #blocks: Float64Array[] = [];
   #length = 0;
 
-  constructor(of: Pick<Piece, 'cluster' | 'timeline'>) {
+  constructor(of: Pick<BackupFile, 'cluster' | 'timeline'>) {
     this.#of = of;
   }
 
   /** Adds a segment. That is fast if few others come after it, as in the order of their names. */
-  add(segment: Piece): void {
+  add(segment: BackupFile): void {
     if (this.#length % SEGMENTS_PER_BLOCK === 0) {
       this.#blocks.push(new Float64Array(SEGMENTS_PER_BLOCK * NUMBERS));
     }
@@ -66,16 +66,16 @@ export class SegmentList implements Iterable<Piece> {
     this.#put(slot, segment);
   }
 
-  *[Symbol.iterator](): Generator<Piece, undefined> {
+  *[Symbol.iterator](): Generator<BackupFile, undefined> {
     for (let slot = 0; slot < this.#length; slot++) yield this.#segmentAt(slot);
   }
 
-  #segmentAt(slot: number): Piece {
+  #segmentAt(slot: number): BackupFile {
     const block = this.#blocks[Math.floor(slot / SEGMENTS_PER_BLOCK)] as Float64Array;
     return new ListedSegment(this.#of, block, (slot % SEGMENTS_PER_BLOCK) * NUMBERS);
   }
 
-  #put(slot: number, { directory, first, index, revision, unixMs, sizeBytes }: Piece): void {
+  #put(slot: number, { directory, first, index, revision, unixMs, sizeBytes }: BackupFile): void {
     const block = this.#blocks[Math.floor(slot / SEGMENTS_PER_BLOCK)];
     const numbers = [directory, first, index, revision, unixMs, sizeBytes];
     block?.set(numbers, (slot % SEGMENTS_PER_BLOCK) * NUMBERS);

@@ -1,7 +1,7 @@
 import type { Logger } from '../base/logger.js';
 import type { Scope } from '../base/scope.js';
-import type { KnownPieces } from './known-pieces.js';
-import { namedPiece, type Position } from './pieces.js';
+import { namedFile, type Position } from './file-names.js';
+import type { KnownFiles } from './known-files.js';
 import type { Recorder } from './recorder.js';
 import { encodeSegment } from './segment.js';
 import { type BackupSource, entryAt } from './source.js';
@@ -15,7 +15,7 @@ export const OTHERS_SAVE_MS = 15_000;
 export interface SegmentWriterDependencies {
   readonly storage: BackupStorage;
   readonly source: BackupSource;
-  readonly known: KnownPieces;
+  readonly known: KnownFiles;
   readonly recorder: Recorder;
   readonly clock: Scope;
   readonly logger: Logger;
@@ -112,9 +112,9 @@ export class SegmentWriter {
     const { timeline, directory } = known;
     const { cluster } = source;
     const segment = { entries, marks, lostFrom: this.#lostFrom, timedFrom: applyTimes.timedFrom };
-    const file = await encodeSegment(segment, { cluster, timeline });
-    const sizeBytes = file.reduce((sum, block) => sum + block.length, 0);
-    const piece = namedPiece({
+    const blocks = await encodeSegment(segment, { cluster, timeline });
+    const sizeBytes = blocks.reduce((sum, block) => sum + block.length, 0);
+    const file = namedFile({
       kind: 'segment',
       cluster,
       timeline,
@@ -125,11 +125,11 @@ export class SegmentWriter {
       unixMs,
       sizeBytes,
     });
-    await storage.write(piece.name, file, sizeBytes);
+    await storage.write(file.name, blocks, sizeBytes);
     this.writtenBytes += sizeBytes;
     this.#lostFrom = undefined;
-    known.add(piece);
-    this.#savedUpTo(piece);
+    known.add(file);
+    this.#savedUpTo(file);
     return true;
   }
 

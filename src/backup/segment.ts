@@ -4,7 +4,7 @@ import { constants, createGzip, gunzip } from 'node:zlib';
 import { errorText } from '../base/errors.js';
 import { type Entry, EntryType } from '../raft/index.js';
 import { DamageError } from './errors.js';
-import type { Piece, Position } from './pieces.js';
+import type { BackupFile, Position } from './file-names.js';
 import type { BackupStorage } from './storage/storage.js';
 
 /** Entries of the Raft log, and when they were applied. */
@@ -39,7 +39,7 @@ const BLOCK_BYTES = 256 << 10;
 
 const decompress = promisify<Buffer, Buffer>(gunzip);
 
-const originOf = ({ cluster, timeline }: Pick<Piece, 'cluster' | 'timeline'>): Buffer =>
+const originOf = ({ cluster, timeline }: Pick<BackupFile, 'cluster' | 'timeline'>): Buffer =>
   Buffer.from(`${cluster}/${timeline}`);
 
 /**
@@ -49,14 +49,14 @@ const originOf = ({ cluster, timeline }: Pick<Piece, 'cluster' | 'timeline'>): B
  */
 export async function encodeSegment(
   part: Segment,
-  of: Pick<Piece, 'cluster' | 'timeline'>,
+  of: Pick<BackupFile, 'cluster' | 'timeline'>,
 ): Promise<Buffer[]> {
-  const file: Buffer[] = [];
+  const content: Buffer[] = [];
   const gzip = createGzip({ level: constants.Z_BEST_SPEED, chunkSize: BLOCK_BYTES });
   await pipeline(inBlocks(recordsOf(part, originOf(of))), gzip, async (compressed) => {
-    for await (const block of compressed) file.push(block);
+    for await (const block of compressed) content.push(block);
   });
-  return file;
+  return content;
 }
 
 /** The headers and the data of all records, in order. */
@@ -100,28 +100,28 @@ function* inBlocks(parts: Iterable<Uint8Array>): Generator<Buffer> {
 }
 
 /** @throws DamageError if the file is damaged, or not what its name says */
-export async function readSegment(storage: BackupStorage, piece: Piece): Promise<Segment> {
+export async function readSegment(storage: BackupStorage, file: BackupFile): Promise<Segment> {
   const blocks: Buffer[] = [];
-  for await (const block of storage.read(piece.name)) blocks.push(block);
-  const file = Buffer.concat(blocks);
+  for await (const block of storage.read(file.name)) blocks.push(block);
+  const compressed = Buffer.concat(blocks);
   let bytes: Buffer;
   try {
-    bytes = await decompress(file);
+    bytes = await decompress(compressed);
   } catch (error) {
-    throw new DamageError(`${piece.name} is damaged: ${errorText(error)}`);
+    throw new DamageError(`${file.name} is damaged: ${errorText(error)}`);
   }
   const part = parse(bytes);
-  const end = part?.marks.find(({ index }) => index === piece.index);
+  const end = part?.marks.find(({ index }) => index === file.index);
   const isWhole =
     part !== undefined &&
     // Early builds did not write the origin.
-    (part.origin === undefined || part.origin.equals(originOf(piece))) &&
-    piece.sizeBytes === file.length &&
-    (end === undefined || end.unixMs === piece.unixMs) &&
-    part.entries.length === piece.index - piece.first + 1 &&
-    part.entries.every(({ index }, position) => index === piece.first + position);
+    (part.origin === undefined || part.origin.equals(originOf(file))) &&
+    file.sizeBytes === compressed.length &&
+    (end === undefined || end.unixMs === file.unixMs) &&
+    part.entries.length === file.index - file.first + 1 &&
+    part.entries.every(({ index }, position) => index === file.first + position);
   if (!isWhole) {
-    throw new DamageError(`${piece.name} is damaged: it does not hold what its name says`);
+    throw new DamageError(`${file.name} is damaged: it does not hold what its name says`);
   }
   return part;
 }

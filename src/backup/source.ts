@@ -1,5 +1,5 @@
 import type { Entry } from '../raft/index.js';
-import type { Position } from './pieces.js';
+import type { Position } from './file-names.js';
 
 /** The store as a database file of etcd, as it was after one entry. */
 export interface StoreImage {

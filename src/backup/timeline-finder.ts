@@ -1,6 +1,6 @@
-import { identifiesTimeline, type OwnEntry } from './known-pieces.js';
+import type { Position } from './file-names.js';
+import { identifiesTimeline, type OwnEntry } from './known-files.js';
 import type { OwnLineage } from './own-lineage.js';
-import type { Position } from './pieces.js';
 import {
   OTHERS_SAVE_MS,
   type SegmentWriter,

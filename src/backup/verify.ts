@@ -1,11 +1,11 @@
 import { dirname } from 'node:path';
 import type { Clock } from '../base/clock.js';
 import { errorText } from '../base/errors.js';
-import { chainsOf, farthest, piecesOf, type Timeline } from './catalog.js';
+import { chainsOf, farthest, filesOf, type Timeline } from './catalog.js';
 import { BackupError } from './errors.js';
+import type { BackupFile } from './file-names.js';
 import { readFullBackup } from './full-backup-file.js';
 import { isSameLineage } from './lineage.js';
-import type { Piece } from './pieces.js';
 import { readSegment } from './segment.js';
 import type { BackupStorage } from './storage/storage.js';
 
@@ -25,27 +25,27 @@ export async function findDamage(
   timelines: readonly Timeline[],
   dependencies: {
     readonly clock: Pick<Clock, 'setImmediate'>;
-    readonly onRead: (piece: Piece) => void;
+    readonly onRead: (file: BackupFile) => void;
   },
 ): Promise<Findings> {
   const findings: Findings = { damage: [], outages: [] };
   findUseless(timelines, findings);
   for (const timeline of timelines) {
     const lostFrom = new Map<number, number>();
-    for (const piece of piecesOf(timeline)) {
+    for (const file of filesOf(timeline)) {
       try {
-        if (piece.kind === 'full') for await (const _ of readFullBackup(storage, piece));
+        if (file.kind === 'full') for await (const _ of readFullBackup(storage, file));
         else {
-          const lost = (await readSegment(storage, piece)).lostFrom;
-          if (lost !== undefined) lostFrom.set(piece.first, lost);
+          const lost = (await readSegment(storage, file)).lostFrom;
+          if (lost !== undefined) lostFrom.set(file.first, lost);
         }
       } catch (error) {
         const isKnown = error instanceof BackupError;
         findings.damage.push(
-          isKnown ? error.message : `${piece.name} cannot be read: ${errorText(error)}`,
+          isKnown ? error.message : `${file.name} cannot be read: ${errorText(error)}`,
         );
       }
-      dependencies.onRead(piece);
+      dependencies.onRead(file);
       await new Promise<void>((resolve) => dependencies.clock.setImmediate(resolve));
     }
     const outages = { lostFrom, areOfNewest: isNewest(timeline, timelines) };
@@ -104,7 +104,7 @@ function findGapBefore(
   const before = timelines
     .slice(0, timelines.indexOf(timeline))
     .findLast(({ cluster }) => cluster === timeline.cluster);
-  const last = before && farthest(piecesOf(before));
+  const last = before && farthest(filesOf(before));
   if (last !== undefined && next.first > last.index + 1) {
     explainGap(timeline, { last, next }, outages, findings);
   }
@@ -127,7 +127,7 @@ function findGaps(timeline: Timeline, outages: Outages, findings: Findings): voi
  */
 function explainGap(
   { fullBackups }: Timeline,
-  { last, next }: { readonly last: Piece; readonly next: Piece },
+  { last, next }: { readonly last: BackupFile; readonly next: BackupFile },
   { lostFrom, areOfNewest }: Outages,
   { damage, outages }: Findings,
 ): void {

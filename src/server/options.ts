@@ -167,7 +167,7 @@ export interface SavedCluster {
    */
   readonly clusterId?: bigint | undefined;
   readonly members: readonly InitialMember[];
-  readonly newestPiece: string;
+  readonly newestFile: string;
 }
 
 /** A snapshot file that `--initial-restore-url` names. */

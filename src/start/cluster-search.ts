@@ -1,4 +1,4 @@
-import { listPieces, readCatalog, WrongKeyError } from '../backup/index.js';
+import { listBackupFiles, readCatalog, WrongKeyError } from '../backup/index.js';
 import { errorText } from '../base/errors.js';
 import { formatId } from '../membership/index.js';
 import type { SavedCluster } from '../server/options.js';
@@ -188,7 +188,7 @@ export class ClusterSearch {
     if (backup === undefined) return 'none';
     const own = formatId(initialClusterOf(options).clusterId);
     const find = async (): Promise<Surroundings['backup']> => {
-      for await (const _ of listPieces(backup, scope, own)) return 'saved';
+      for await (const _ of listBackupFiles(backup, scope, own)) return 'saved';
       return 'none';
     };
     const found = await Promise.race([find(), scope.sleep(BACKUP_TIMEOUT_MS)]).catch(
@@ -232,7 +232,7 @@ export class ClusterSearch {
       }
     }
     // The backup has grown, so the state that we prepared from it is outdated. Withdraw it.
-    if (saved?.newestPiece !== this.#saved?.newestPiece) announceOrigin('', start);
+    if (saved?.newestFile !== this.#saved?.newestFile) announceOrigin('', start);
     this.#saved = saved;
     this.#noteClusterIds();
     this.#learn({ allowsEmpty, backupProblem: '', snapshot: await restorer?.snapshotFacts?.() });

@@ -2,7 +2,7 @@ import {
   BackupError,
   type BackupStorage,
   findForeignFiles,
-  hasPiece,
+  hasFile,
   type Moment,
   MomentError,
   newestRevisionOf,
@@ -259,7 +259,7 @@ function checkHasFullBackup(all: readonly Timeline[], cluster: string): void {
 }
 
 function hasBegun(timeline: Timeline, { unixMs = Number.POSITIVE_INFINITY }: Moment): boolean {
-  return hasPiece(timeline, (piece) => piece.unixMs <= unixMs);
+  return hasFile(timeline, (file) => file.unixMs <= unixMs);
 }
 
 function choiceOf(origin: string): Choice {

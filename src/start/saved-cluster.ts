@@ -1,10 +1,10 @@
 import { join } from 'node:path';
 import {
   BackupError,
+  type BackupFile,
   type BackupStorage,
   farthest,
-  type Piece,
-  piecesOf,
+  filesOf,
   planRestore,
   REVISION_STEP,
   readCatalog,
@@ -81,7 +81,7 @@ export async function findSavedCluster(
       (url) => url !== DEFAULT_CLIENT_URL && options.advertiseClientUrls?.includes(url),
     );
   const endsMs = new Map(
-    timelines.map((each) => [each.cluster, farthest(piecesOf(each))?.unixMs ?? 0]),
+    timelines.map((each) => [each.cluster, farthest(filesOf(each))?.unixMs ?? 0]),
   );
   const newestFirst = [...endsMs].sort(([, a], [, b]) => b - a).slice(0, MAX_SEARCHED_CLUSTERS);
   const ownEndMs = endsMs.get(formatId(clusterId));
@@ -152,7 +152,7 @@ export async function readSavedCluster(
       named.set(peerUrls.join(), { name: name || peerUrls.join(), peerUrls });
     }
   }
-  return { members: [...named.values()], newestPiece: farthest(piecesOf(newest))?.name ?? '' };
+  return { members: [...named.values()], newestFile: farthest(filesOf(newest))?.name ?? '' };
 }
 
 /**
@@ -217,7 +217,7 @@ function membersAfter(before: readonly SavedMember[], entries: readonly Entry[])
 
 async function membersOfFullBackup(
   storage: BackupStorage,
-  full: Piece,
+  full: BackupFile,
   scratchDirectory: string,
   { disk }: Dependencies,
 ): Promise<SavedMember[]> {

@@ -1,5 +1,5 @@
 /** Finds a cluster that has replaced this one under a new id. */
-import { farthest, mainLineageOf, piecesOf, type Timeline, timeName } from '../backup/index.js';
+import { farthest, filesOf, mainLineageOf, type Timeline, timeName } from '../backup/index.js';
 import { formatId } from '../membership/index.js';
 import { isBumpedFrom } from '../recovery/backup/revision-bump.js';
 import { type InitialClusterOptions, initialClusterOf } from '../server/state/initial-cluster.js';
@@ -25,7 +25,7 @@ export function findSuccessor(
   const own = idWith(options.initialClusterToken);
   const restored = idWith(successorToken(options.initialClusterToken));
   const last = mainLineageOf(all.filter(({ cluster }) => cluster === own)).at(-1);
-  const end = last && farthest(piecesOf(last));
+  const end = last && farthest(filesOf(last));
   if (end === undefined) return undefined;
   return all.findLast(({ cluster, name, lineage, fullBackups: [full] }) => {
     if (cluster === own || name <= timeName(end.unixMs) || full === undefined) return false;

@@ -20,8 +20,8 @@ async function savedOrigins(storage: BackupStorage): Promise<string[]> {
   const origins: string[] = [];
   for (const { segments } of await readCatalog(storage, systemClock)) {
     const found = new Set<string>();
-    for (const piece of segments) {
-      const { entries } = await readSegment(storage, piece);
+    for (const file of segments) {
+      const { entries } = await readSegment(storage, file);
       for (const { data } of entries) found.add(Buffer.from(data).toString().slice(0, 1));
     }
     origins.push([...found].join(''));
@@ -59,10 +59,10 @@ test('every write is saved within seconds, behind one whole store', async () => 
   assert.equal(member.backup.behindMs, 0);
   const [timeline] = await readCatalog(storage, systemClock);
   const contents: string[] = [];
-  for (const piece of timeline?.segments ?? []) {
-    const { entries, marks } = await readSegment(storage, piece);
+  for (const file of timeline?.segments ?? []) {
+    const { entries, marks } = await readSegment(storage, file);
     for (const { data } of entries) contents.push(Buffer.from(data).toString());
-    assert.equal(marks.at(-1)?.index, piece.index);
+    assert.equal(marks.at(-1)?.index, file.index);
   }
   assert.equal(contents.at(-1), 'a 103');
 });
@@ -137,8 +137,8 @@ test('what a member has no longer in its log is not missing if another one has s
   first.firstIndex = log.entries.length;
   await live([first, second], 10_000, () => log.write());
   const [timeline] = await readCatalog(storage, systemClock);
-  for (const piece of timeline?.segments ?? []) {
-    assert.equal((await readSegment(storage, piece)).lostFrom, undefined);
+  for (const file of timeline?.segments ?? []) {
+    assert.equal((await readSegment(storage, file)).lostFrom, undefined);
   }
   assert.equal(first.fullBackups + second.fullBackups, 1);
 });

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 import { listFullBackups } from '../../src/backup/catalog.js';
 import { expiredFiles } from '../../src/backup/expired.js';
+import { namedFile, parseFileName } from '../../src/backup/file-names.js';
 import { FullBackupWriter } from '../../src/backup/full-backup-writer.js';
 import {
   type BackupStorage,
@@ -9,8 +10,7 @@ import {
   type RestorePlan,
   readCatalog,
 } from '../../src/backup/index.js';
-import { KnownPieces } from '../../src/backup/known-pieces.js';
-import { namedPiece, parsePiece } from '../../src/backup/pieces.js';
+import { KnownFiles } from '../../src/backup/known-files.js';
 import { EncryptedStorage } from '../../src/backup/storage/encrypted.js';
 import { systemClock } from '../../src/base/clock.js';
 import { silentLogger } from '../../src/base/logger.js';
@@ -31,8 +31,8 @@ async function expired(storage: BackupStorage, retentionMs: number): Promise<str
 async function removedAfter(hours: number): Promise<string[]> {
   const storage = new MemoryStorage();
   await savedHours(storage, hours);
-  const removed = (await expired(storage, 1.5 * HOUR_MS)).map(parsePiece);
-  return removed.map((piece) => `${piece?.kind} ${piece?.index}`).sort();
+  const removed = (await expired(storage, 1.5 * HOUR_MS)).map(parseFileName);
+  return removed.map((file) => `${file?.kind} ${file?.index}`).sort();
 }
 
 test('only what no moment within the retention needs is removed', async () => {
@@ -47,7 +47,7 @@ test('a member removes what has expired after its start', async () => {
   const storage = new MemoryStorage();
   await savedHours(storage, 10);
   const clock = new Scope({ ...systemClock, unixMs: () => midnightMs + 9 * HOUR_MS });
-  const known = new KnownPieces({ storage, cluster: 'c1', clock, logger: silentLogger });
+  const known = new KnownFiles({ storage, cluster: 'c1', clock, logger: silentLogger });
   await known.refresh(async () => undefined);
   const openImage = (): never => assert.fail('no base is due');
   const writer = new FullBackupWriter(
@@ -72,7 +72,7 @@ test('full backups are found behind many segments, also if their files are encry
   const files = new MemoryStorage();
   const at = { cluster: 'c1', timeline: '20261217T000000.000Z', sizeBytes: 0 };
   const save = (kind: 'full' | 'segment', directory: number, index: number): void => {
-    const { name } = namedPiece({ ...at, ...positionAt(index), kind, directory, first: index });
+    const { name } = namedFile({ ...at, ...positionAt(index), kind, directory, first: index });
     files.files.set(`${name}.enc`, Buffer.alloc(0));
   };
   for (const directory of [0, 1500]) {
@@ -95,7 +95,7 @@ test('a clock that is wrong after each start deletes nothing that is needed', as
     sizeBytes: 0,
   } as const;
   const save = (index: number, unixMs: number): void => {
-    const { name } = namedPiece({
+    const { name } = namedFile({
       ...at,
       ...{ directory: index, first: index, index, revision: index },
       unixMs,
@@ -108,7 +108,7 @@ test('a clock that is wrong after each start deletes nothing that is needed', as
     save(hour * 60 + 1, midnightMs + hour * HOUR_MS);
   }
   const hours = (await expired(storage, 10 * HOUR_MS)).map(
-    (name) => (parsePiece(name)?.index ?? 0) / 60,
+    (name) => (parseFileName(name)?.index ?? 0) / 60,
   );
   assert.ok(hours.length > 0);
   assert.ok(Math.max(...hours) < 30, `${Math.max(...hours)}`);
@@ -147,7 +147,7 @@ function savedByChance(
     const { unixMs } = positionAt(step * 10);
     if (!savedMs.has(index)) savedMs.set(index, unixMs);
     const isWrong = step >= wrongFrom && step < wrongTo;
-    const { name } = namedPiece({
+    const { name } = namedFile({
       ...{ kind: isBase ? 'full' : 'segment', cluster: 'c1', first, index, revision: index },
       timeline: `2026121${Math.floor(step / 80)}T000000.000Z`,
       directory: isBase || below(9) > 0 ? directory : olderDirectory,

@@ -1,7 +1,7 @@
 import { parentPort, workerData } from 'node:worker_threads';
 import { expiredFiles } from '../../src/backup/expired.js';
+import { namedFile } from '../../src/backup/file-names.js';
 import { type BackupStorage, chainsOf, planRestore, readCatalog } from '../../src/backup/index.js';
-import { namedPiece } from '../../src/backup/pieces.js';
 import { systemClock } from '../../src/base/clock.js';
 import { positionAt } from './saved-hours.js';
 
@@ -12,14 +12,14 @@ const LOGS = 5000;
 
 /** Names of files, of which each is made when it is listed. */
 function* namesAfter(after: string): Generator<string> {
-  const piece = { cluster: 'c1', timeline: '20261217T000000.000Z', sizeBytes: 1 };
+  const file = { cluster: 'c1', timeline: '20261217T000000.000Z', sizeBytes: 1 };
   for (let directory = 0; directory < DIRECTORIES * LOGS; directory += LOGS) {
-    const at = { ...piece, ...positionAt(directory), directory, first: directory };
-    const full = namedPiece({ ...at, kind: 'full' }).name;
+    const at = { ...file, ...positionAt(directory), directory, first: directory };
+    const full = namedFile({ ...at, kind: 'full' }).name;
     if (full <= after) continue;
     for (let index = directory + 1; index <= directory + LOGS; index++) {
       const log = { ...at, ...positionAt(index), first: index };
-      const { name } = namedPiece({ ...log, kind: 'segment' });
+      const { name } = namedFile({ ...log, kind: 'segment' });
       if (name > after) yield name;
     }
     yield full;

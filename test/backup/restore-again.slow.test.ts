@@ -3,8 +3,8 @@ import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
 import { pathToFileURL } from 'node:url';
+import { namedFile } from '../../src/backup/file-names.js';
 import { openStorage } from '../../src/backup/index.js';
-import { namedPiece } from '../../src/backup/pieces.js';
 import { temporaryDirectory } from '../support/directories.js';
 import { EtcdClient } from '../support/etcd-client.js';
 import { startMember } from '../support/member.js';
@@ -16,14 +16,14 @@ const MEMBERS = ['a', 'b', 'c'].map((name, storage) => `${name}=http://127.0.0.1
 async function saveRestoredLife(url: string, revision: number): Promise<void> {
   const [chain] = await savedChains(url);
   const { cluster } = chain?.full ?? assert.fail();
-  const piece = {
+  const file = {
     kind: 'segment',
     cluster,
     timeline: '20991217T000000.000Z',
     directory: 0,
   } as const;
   const position = { first: 4, index: 9, revision, unixMs: Date.parse('2099-12-17') };
-  const { name } = namedPiece({ ...piece, ...position, sizeBytes: 0 });
+  const { name } = namedFile({ ...file, ...position, sizeBytes: 0 });
   await (await openStorage(url, {})).write(name, [], 0);
 }
 

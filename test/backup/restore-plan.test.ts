@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { gunzipSync, gzipSync } from 'node:zlib';
+import { namedFile, parseFileName } from '../../src/backup/file-names.js';
 import {
   type BackupStorage,
   type Moment,
@@ -8,7 +9,6 @@ import {
   readCatalog,
   readSegment,
 } from '../../src/backup/index.js';
-import { namedPiece, parsePiece } from '../../src/backup/pieces.js';
 import { systemClock } from '../../src/base/clock.js';
 import {
   HOUR_MS,
@@ -259,15 +259,15 @@ test('a new timeline without a full backup hides neither its writes nor what was
 test('a log of an early build is read, but does not tell when its first writes were made', async () => {
   const storage = new MemoryStorage();
   await saveBase(storage, 0);
-  const piece = await saveSegment(storage, 1, 60);
-  const records = gunzipSync(storage.files.get(piece.name) ?? assert.fail());
+  const file = await saveSegment(storage, 1, 60);
+  const records = gunzipSync(storage.files.get(file.name) ?? assert.fail());
   // The first record, of the log's origin, did not exist.
-  const originBytes = 25 + `${piece.cluster}/${piece.timeline}`.length;
-  const file = gzipSync(records.subarray(originBytes));
+  const originBytes = 25 + `${file.cluster}/${file.timeline}`.length;
+  const content = gzipSync(records.subarray(originBytes));
   storage.files.clear();
   await saveBase(storage, 0);
-  const { name } = namedPiece({ ...piece, sizeBytes: file.length });
-  await storage.write(name, [file], file.length);
+  const { name } = namedFile({ ...file, sizeBytes: content.length });
+  await storage.write(name, [content], content.length);
   assert.equal(await way(storage, at(0.5)), '0 1-60 to 30');
   assert.match(await way(storage, at(0.51)), /nobody recorded their times: use one of these two/);
 });
@@ -283,9 +283,9 @@ test('a log under the name of another time, index, timeline or size is refused',
     name.replace(/\d+\.gz$/, '9.gz'),
   ];
   for (const other of others) {
-    const piece = parsePiece(other) ?? assert.fail();
+    const file = parseFileName(other) ?? assert.fail();
     storage.files.set(other, content);
-    await assert.rejects(readSegment(storage, piece), /does not hold what its name says/);
+    await assert.rejects(readSegment(storage, file), /does not hold what its name says/);
   }
-  await readSegment(storage, parsePiece(name) ?? assert.fail());
+  await readSegment(storage, parseFileName(name) ?? assert.fail());
 });

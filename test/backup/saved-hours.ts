@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
+import { type BackupFile, namedFile, type Position } from '../../src/backup/file-names.js';
 import type { BackupStorage } from '../../src/backup/index.js';
-import { namedPiece, type Piece, type Position } from '../../src/backup/pieces.js';
 import { encodeSegment } from '../../src/backup/segment.js';
 import { EntryType } from '../../src/raft/index.js';
 
@@ -19,17 +19,17 @@ export async function saveBase(
   index: number,
   timeline = FIRST_HISTORY,
   unixMs = positionAt(index).unixMs,
-): Promise<Piece> {
+): Promise<BackupFile> {
   const position = { ...positionAt(index), unixMs };
   const digest = createHash('sha256').digest();
-  const piece = {
+  const file = {
     kind: 'full',
     cluster: 'c1',
     timeline,
     directory: index,
     first: index,
   } as const;
-  const named = namedPiece({ ...piece, ...position, sizeBytes: digest.length });
+  const named = namedFile({ ...file, ...position, sizeBytes: digest.length });
   await storage.write(named.name, [digest], digest.length);
   return named;
 }
@@ -42,7 +42,7 @@ export async function saveSegment(
   timeOf: (index: number) => number = (index) => positionAt(index).unixMs,
   timeline = FIRST_HISTORY,
   lostFrom?: number,
-): Promise<Piece> {
+): Promise<BackupFile> {
   const indexes = Array.from({ length: last - first + 1 }, (_, count) => first + count);
   const entries = indexes.map((index) => {
     return { type: EntryType.normal, term: 1, index, data: Buffer.from(`${index}`) };
@@ -51,9 +51,9 @@ export async function saveSegment(
   const part = Buffer.concat(
     await encodeSegment({ entries, marks, lostFrom }, { cluster: 'c1', timeline }),
   );
-  const piece = { kind: 'segment', cluster: 'c1', timeline, directory: 0, first } as const;
+  const file = { kind: 'segment', cluster: 'c1', timeline, directory: 0, first } as const;
   const position = { ...positionAt(last), unixMs: timeOf(last) };
-  const named = namedPiece({ ...piece, ...position, sizeBytes: part.length });
+  const named = namedFile({ ...file, ...position, sizeBytes: part.length });
   await storage.write(named.name, [part], part.length);
   return named;
 }

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { MissingFileError } from '../../src/backup/errors.js';
+import type { Position } from '../../src/backup/file-names.js';
 import {
   Backup,
   type BackupSource,
@@ -9,7 +10,6 @@ import {
   type Provenance,
   readCatalog,
 } from '../../src/backup/index.js';
-import type { Position } from '../../src/backup/pieces.js';
 import { systemClock } from '../../src/base/clock.js';
 import { silentLogger } from '../../src/base/logger.js';
 import { type Entry, EntryType } from '../../src/raft/index.js';

@@ -64,9 +64,9 @@ test('a restore asks for the key, or for none, only if the requested state needs
 test('an encrypted cluster in the same storage does not hide another one', async (context) => {
   const { url } = await savedWithKeyLater(context);
   const storage = await openStorage(url, {});
-  const piece = await saveBase(storage, 0);
-  const other = piece.name.replace('c1/', 'c2/');
-  await storage.write(other, storage.read(piece.name), piece.sizeBytes);
+  const file = await saveBase(storage, 0);
+  const other = file.name.replace('c1/', 'c2/');
+  await storage.write(other, storage.read(file.name), file.sizeBytes);
   const opened = await openBackup(url, '');
   assert.throws(() => chooseCluster(opened, '', {}), /several clusters are saved there/);
   assert.deepEqual(

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { parsePiece } from '../../src/backup/pieces.js';
+import { parseFileName } from '../../src/backup/file-names.js';
 import { layoutOf } from '../../src/base/layout.js';
 import { writeSmallFile } from '../../src/storage/write-blocks.js';
 import { DATA_DIR } from '../sim/member.js';
@@ -37,7 +37,8 @@ async function serving(size: number, options: SimClusterOptions = {}) {
     const { revision = 0 } = at(0).server?.store ?? {};
     await cluster.until(
       () =>
-        cluster.bucket?.names.some((name) => (parsePiece(name)?.revision ?? 0) >= revision) ?? true,
+        cluster.bucket?.names.some((name) => (parseFileName(name)?.revision ?? 0) >= revision) ??
+        true,
     );
     for (const machine of resizer.machines) machine.loseDisk();
     cluster.forgetHistory();

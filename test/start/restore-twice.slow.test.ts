@@ -1,7 +1,7 @@
 /** A restored cluster that is lost again before it has saved a full backup. In virtual time. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { parsePiece } from '../../src/backup/index.js';
+import { parseFileName } from '../../src/backup/index.js';
 import { silentLogger } from '../../src/base/logger.js';
 import { Auth } from '../../src/proto/generated/etcdserverpb.js';
 import { InitialRestore } from '../../src/start/initial-restore.js';
@@ -17,12 +17,12 @@ async function loseBeforeBase(cluster: SimCluster): Promise<void> {
   await cluster.run(SAVE_MS);
   for (const machine of machines) machine.kill();
   await cluster.run(1000);
-  const pieces = bucket.names.flatMap((name) => parsePiece(name) ?? []);
-  const newest = pieces
+  const files = bucket.names.flatMap((name) => parseFileName(name) ?? []);
+  const newest = files
     .map(({ timeline }) => timeline)
     .sort()
     .at(-1);
-  const bases = pieces.filter(({ timeline, kind }) => timeline === newest && kind === 'full');
+  const bases = files.filter(({ timeline, kind }) => timeline === newest && kind === 'full');
   const names = bases.map(({ name }) => name);
   await cluster.settle(
     a.runCommand('backup restore', ({ clock }) => bucket.storageFor(clock).remove(names)),

@@ -1,14 +1,14 @@
 import {
   BackupError,
+  type BackupFile,
   type BackupStorage,
-  hasPiece,
+  hasFile,
   isSameLineage,
   isUrl,
   lineageAt,
   type Moment,
   newestRevisionOf,
   openStorage,
-  type Piece,
   readCatalog,
   readKey,
   sourceUrl,
@@ -181,13 +181,13 @@ function timelineWith(
   timelines: readonly Timeline[],
   { unixMs = Number.POSITIVE_INFINITY, revision }: Moment,
 ): Timeline | undefined {
-  const distance = (piece: Piece): number =>
-    revision === undefined ? piece.unixMs - unixMs : piece.revision - revision;
-  const isBefore = (piece: Piece): boolean => distance(piece) <= 0;
-  const isAfter = (piece: Piece): boolean => distance(piece) >= 0;
+  const distance = (file: BackupFile): number =>
+    revision === undefined ? file.unixMs - unixMs : file.revision - revision;
+  const isBefore = (file: BackupFile): boolean => distance(file) <= 0;
+  const isAfter = (file: BackupFile): boolean => distance(file) >= 0;
   return (
     timelines.findLast(
-      (timeline) => timeline.fullBackups.some(isBefore) && hasPiece(timeline, isAfter),
-    ) ?? timelines.findLast((timeline) => hasPiece(timeline, isBefore))
+      (timeline) => timeline.fullBackups.some(isBefore) && hasFile(timeline, isAfter),
+    ) ?? timelines.findLast((timeline) => hasFile(timeline, isBefore))
   );
 }

@@ -1,11 +1,11 @@
 import {
   BackupError,
+  type BackupFile,
   type BackupStorage,
   DamageError,
   isUnrelated,
   lineageAt,
   type Moment,
-  type Piece,
   type Position,
   passedOver,
   planRestore,
@@ -99,7 +99,7 @@ export async function restoreBackup(
  * @throws DamageError
  */
 export async function unpackFullBackup(
-  full: Piece,
+  full: BackupFile,
   backendPath: string,
   tools: ReplayDependencies & { readonly storage: BackupStorage },
 ): Promise<void> {

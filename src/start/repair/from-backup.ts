@@ -1,9 +1,9 @@
 import {
   BackupError,
+  type BackupFile,
   type BackupStorage,
   farthest,
   identifiesTimeline,
-  type Piece,
   readCatalog,
   readSegment,
   segmentsAfter,
@@ -54,7 +54,7 @@ export async function copyFromBackup(
 async function* entriesAfter(
   storage: BackupStorage,
   timeline: Timeline,
-  full: Piece,
+  full: BackupFile,
   { reachIndex }: OwnLog,
 ): AsyncGenerator<readonly Entry[]> {
   for (const segment of segmentsAfter(timeline, full)) {
@@ -73,7 +73,7 @@ async function lastSharedIndex(
   { reachIndex, committedIndex }: OwnLog,
   { layout, disk }: Start,
 ): Promise<number> {
-  const shared: Piece[] = [];
+  const shared: BackupFile[] = [];
   for (const segment of timeline.segments) {
     if (segment.index <= reachIndex || segment.first > committedIndex) continue;
     if (shared.unshift(segment) > COMPARED_SEGMENTS) shared.pop();

@@ -26,7 +26,7 @@ export const START_BUGS: Readonly<Record<string, PlantedBug>> = {
   },
   'a founder restores the backup beside the cluster that has grown from it': {
     plant: instead(InitialRestore.prototype, 'savedCluster', {
-      value: async () => ({ members: [], newestPiece: '' }),
+      value: async () => ({ members: [], newestFile: '' }),
     }),
     bias: {
       ...{ hasDisasters: true, members: 3, features: ['grown', 'initial restore'], steps: 2 },

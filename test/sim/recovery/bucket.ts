@@ -1,7 +1,7 @@
 import { gunzipSync } from 'node:zlib';
 import { MissingFileError } from '../../../src/backup/errors.js';
-import type { BackupOptions, BackupStorage, Piece } from '../../../src/backup/index.js';
-import { parsePiece } from '../../../src/backup/pieces.js';
+import { parseFileName } from '../../../src/backup/file-names.js';
+import type { BackupFile, BackupOptions, BackupStorage } from '../../../src/backup/index.js';
 import type { Dice } from '../../support/dice.js';
 import type { Life } from '../life.js';
 import type { Scheduler } from '../scheduler.js';
@@ -34,7 +34,7 @@ export class SimBucket {
   readonly #scheduler: Scheduler;
   readonly #files = new Map<string, Buffer>();
   /** Also those that were deleted since, each with the keys of the ledger in it. */
-  readonly #written: (Piece & { readonly keys: readonly string[] })[] = [];
+  readonly #written: (BackupFile & { readonly keys: readonly string[] })[] = [];
 
   constructor(dice: Dice, scheduler: Scheduler, options: Partial<BackupOptions> = {}) {
     this.#dice = dice;
@@ -65,18 +65,18 @@ export class SimBucket {
     const saved = new Set<string>();
     const ends = new Map<string, number>();
     // A segment can begin before the full backup that it continues, but it ends after it.
-    for (const piece of this.#written.toSorted((a, b) => a.index - b.index)) {
-      const timeline = `${piece.cluster}/${piece.timeline}`;
-      if (piece.kind === 'segment' && piece.first > (ends.get(timeline) ?? -1) + 1) continue;
-      ends.set(timeline, piece.index);
-      for (const key of piece.keys) saved.add(key);
+    for (const file of this.#written.toSorted((a, b) => a.index - b.index)) {
+      const timeline = `${file.cluster}/${file.timeline}`;
+      if (file.kind === 'segment' && file.first > (ends.get(timeline) ?? -1) + 1) continue;
+      ends.set(timeline, file.index);
+      for (const key of file.keys) saved.add(key);
     }
     return saved;
   }
 
   /** Zeroes the newest full backup or segment. */
-  damageNewest(kind: Piece['kind']): void {
-    const newest = this.#written.findLast((piece) => piece.kind === kind);
+  damageNewest(kind: BackupFile['kind']): void {
+    const newest = this.#written.findLast((file) => file.kind === kind);
     if (newest !== undefined) this.#files.set(newest.name, Buffer.alloc(newest.sizeBytes));
   }
 
@@ -133,11 +133,11 @@ export class SimBucket {
 
   #store(name: string, bytes: Buffer): void {
     this.#files.set(name, bytes);
-    const piece = parsePiece(name);
-    if (piece === undefined) return;
-    const text = (piece.kind === 'full' ? bytes : gunzipSync(bytes)).toString('latin1');
+    const file = parseFileName(name);
+    if (file === undefined) return;
+    const text = (file.kind === 'full' ? bytes : gunzipSync(bytes)).toString('latin1');
     // Members can begin timelines at the same moment. Only the last one counts, and all go on there.
-    const isAbandoned = this.#written.some(({ timeline }) => timeline > piece.timeline);
-    this.#written.push({ ...piece, keys: isAbandoned ? [] : (text.match(LEDGER_KEYS) ?? []) });
+    const isAbandoned = this.#written.some(({ timeline }) => timeline > file.timeline);
+    this.#written.push({ ...file, keys: isAbandoned ? [] : (text.match(LEDGER_KEYS) ?? []) });
   }
 }

@@ -51,11 +51,8 @@ export class Restore {
     return machine.runCommand('backup restore', async (tools) => {
       const storage = this.#bucket.storageFor(tools.clock);
       const timelines = await readCatalog(storage, tools.clock);
-      const pieces = timelines.flatMap(({ fullBackups, segments }) => [
-        ...fullBackups,
-        ...segments,
-      ]);
-      const newestRevision = Math.max(0, ...pieces.map(({ revision }) => revision));
+      const files = timelines.flatMap(({ fullBackups, segments }) => [...fullBackups, ...segments]);
+      const newestRevision = Math.max(0, ...files.map(({ revision }) => revision));
       const choice = { moment: this.#moment, revisionBump: this.#revisionBump };
       const options = {
         ...withOriginalUrls(machine.options),

@@ -1,8 +1,8 @@
 import { join } from 'node:path';
 import {
   BackupError,
+  type BackupFile,
   type BackupStorage,
-  type Piece,
   type Position,
   readCatalog,
 } from '../../../backup/index.js';
@@ -187,7 +187,7 @@ export class StandbyDirectory {
    * Builds a store under a temporary name. Returns its final name, which it gets when `fill` has
    * made it durable.
    */
-  async addStore(full: Piece, fill: (backendPath: string) => Promise<void>): Promise<string> {
+  async addStore(full: BackupFile, fill: (backendPath: string) => Promise<void>): Promise<string> {
     const { disk } = this.#dependencies;
     const part = `${STANDBY_STORE}part`;
     const taken = await this.listStores();

@@ -1,5 +1,10 @@
 import { join } from 'node:path';
-import { AdvisedError, BackupError, listPieces, type Position } from '../../../backup/index.js';
+import {
+  AdvisedError,
+  BackupError,
+  listBackupFiles,
+  type Position,
+} from '../../../backup/index.js';
 import { sleep } from '../../../base/clock.js';
 import { errorText } from '../../../base/errors.js';
 import { DAMAGED_MEMBER, layoutOf } from '../../../base/layout.js';
@@ -209,7 +214,7 @@ async function checkQuiet(
     let count = 0;
     let last = '';
     for (const part of [storage, hiddenStorage]) {
-      for await (const { name } of listPieces(part, clock, cluster, cursor)) {
+      for await (const { name } of listBackupFiles(part, clock, cluster, cursor)) {
         count++;
         last = name;
       }

@@ -3,20 +3,20 @@ import {
   AdvisedError,
   ANY_LINEAGE,
   BackupError,
+  type BackupFile,
   type BackupStorage,
   chainsOf,
   DamageError,
   EMPTY_REVISION,
   farthest,
+  filesOf,
+  hasFile,
   hasKeys,
-  hasPiece,
-  listPieces,
+  listBackupFiles,
   mainLineageOf,
   newestRevisionOf,
-  type Piece,
-  parsePiece,
+  parseFileName,
   passedOver,
-  piecesOf,
   readCatalog,
   readSegment,
   segmentsAfter,
@@ -75,7 +75,7 @@ export class Standby {
   readonly #cluster: string;
   readonly #directory: StandbyDirectory;
   readonly #dependencies: StandbyDependencies;
-  readonly #damaged = new Map<string, Piece['kind']>();
+  readonly #damaged = new Map<string, BackupFile['kind']>();
   /**
    * Kept stores that are ahead of the one in use, and are deleted when it catches up. After a
    * restart they stay.
@@ -127,11 +127,11 @@ export class Standby {
     if (this.state === undefined) return false;
     const { timeline, cursor } = this.state;
     let lastIndex = 0;
-    for await (const piece of listPieces(storage, clock, this.#cluster, cursor)) {
-      if (piece.timeline < timeline) continue;
-      if (piece.timeline > timeline) return false;
-      lastIndex = Math.max(lastIndex, piece.index);
-      if (piece.kind === 'segment' && !(await this.#apply(piece, limit))) return false;
+    for await (const file of listBackupFiles(storage, clock, this.#cluster, cursor)) {
+      if (file.timeline < timeline) continue;
+      if (file.timeline > timeline) return false;
+      lastIndex = Math.max(lastIndex, file.index);
+      if (file.kind === 'segment' && !(await this.#apply(file, limit))) return false;
     }
     if (this.state.index < lastIndex) return false;
     this.warning = undefined;
@@ -160,10 +160,10 @@ export class Standby {
   /** False if it was interrupted. */
   async #reachEnd(timeline: Timeline, all: readonly Timeline[], limit: Limit): Promise<boolean> {
     const { storage, keyFlags = [] } = this.#dependencies;
-    const lastIndex = limit.index ?? farthest(piecesOf(timeline))?.index ?? 0;
+    const lastIndex = limit.index ?? farthest(filesOf(timeline))?.index ?? 0;
     // Try each full backup once. Otherwise a disk that damages every store would make this loop
     // endless.
-    for (const tried = new Set<Piece>(); ; ) {
+    for (const tried = new Set<BackupFile>(); ; ) {
       const damaged = this.#damaged.size;
       const index = await this.#applyChain(timeline, limit);
       if (index >= lastIndex) return true;
@@ -192,16 +192,16 @@ export class Standby {
   async checkRightStorage(): Promise<void> {
     const { storage, hiddenStorage, clock } = this.#dependencies;
     const timeline = `${this.#cluster}/${this.state?.timeline ?? ''}`;
-    const hasPieceAfter = async (part: BackupStorage, after: string): Promise<boolean> => {
-      for await (const _ of listPieces(part, clock, this.#cluster, after)) return true;
+    const hasFileAfter = async (part: BackupStorage, after: string): Promise<boolean> => {
+      for await (const _ of listBackupFiles(part, clock, this.#cluster, after)) return true;
       return false;
     };
-    if (await hasPieceAfter(hiddenStorage, `${timeline}/~`)) {
+    if (await hasFileAfter(hiddenStorage, `${timeline}/~`)) {
       throw new BackupError(
         'the newest state was saved with another setting of --backup-encryption-key-file',
       );
     }
-    if (!(await hasPieceAfter(storage, timeline))) throw this.#withoutTimeline();
+    if (!(await hasFileAfter(storage, timeline))) throw this.#withoutTimeline();
   }
 
   async close(): Promise<void> {
@@ -219,7 +219,7 @@ export class Standby {
       const { index, revision } = this.#replay;
       if (index < state.index) throw new BackendCorruptError(`${path} has lost entries`);
       // A damaged cursor could sort after all future files, and the standby would never see them.
-      const { index: listed = Infinity, directory = 0 } = parsePiece(state.cursor) ?? {};
+      const { index: listed = Infinity, directory = 0 } = parseFileName(state.cursor) ?? {};
       const cursor = Math.max(listed, directory) <= index ? state.cursor : '';
       this.state = { ...state, index, revision, cursor };
     } catch (error) {
@@ -292,14 +292,14 @@ export class Standby {
     return this.state?.index ?? -1;
   }
 
-  *#withoutDamaged(pieces: Iterable<Piece>): Generator<Piece> {
-    for (const piece of pieces) {
-      if (this.#damaged.size === 0 || !this.#damaged.has(piece.name)) yield piece;
+  *#withoutDamaged(files: Iterable<BackupFile>): Generator<BackupFile> {
+    for (const file of files) {
+      if (this.#damaged.size === 0 || !this.#damaged.has(file.name)) yield file;
     }
   }
 
   /** False if the segment cannot be used, or the limit is reached. */
-  async #apply(segment: Piece, limit: Limit): Promise<boolean> {
+  async #apply(segment: BackupFile, limit: Limit): Promise<boolean> {
     const { state } = this;
     const replay = this.#replay;
     if (state === undefined || replay === undefined) return false;
@@ -329,7 +329,7 @@ export class Standby {
     return true;
   }
 
-  async #noteApplied(segment: Piece, state: StandbyState, replay: Replay): Promise<void> {
+  async #noteApplied(segment: BackupFile, state: StandbyState, replay: Replay): Promise<void> {
     const { index, revision } = replay;
     this.state = {
       ...state,
@@ -345,7 +345,7 @@ export class Standby {
   /** The stores that must be kept when one of this full backup takes the place of `old`. */
   async #findNeeded(
     old: StandbyState | undefined,
-    full: Piece,
+    full: BackupFile,
     all: readonly Timeline[],
   ): Promise<string[]> {
     const stores = await this.#directory.listStores();
@@ -356,7 +356,7 @@ export class Standby {
   }
 
   /** The old store can be promoted until the new one is complete. */
-  async #replaceStore(full: Piece, all: readonly Timeline[], limit: Limit): Promise<void> {
+  async #replaceStore(full: BackupFile, all: readonly Timeline[], limit: Limit): Promise<void> {
     const directory = this.#directory;
     await this.#removeOldStores();
     const old = this.state ?? (await directory.readState());
@@ -399,7 +399,7 @@ export class Standby {
   }
 
   /** Remembers a damaged file. @throws the error, if it is of another kind */
-  #noteDamage({ name, kind }: Piece, error: unknown): undefined {
+  #noteDamage({ name, kind }: BackupFile, error: unknown): undefined {
     if (!(error instanceof DamageError) || this.#damaged.size >= MAX_DAMAGED) throw error;
     this.#damaged.set(name, kind);
     this.#dependencies.logger.warn('the backup has a damaged file', { error: error.message });
@@ -415,11 +415,11 @@ function isRestoredWithout(
   { timeline, revision }: StandbyState,
   lineage: readonly Timeline[],
 ): boolean {
-  const hasRevision = (piece: Piece): boolean => piece.revision >= revision;
+  const hasRevision = (file: BackupFile): boolean => file.revision >= revision;
   return (
     lineage.some((later) => later.name > timeline && later.lineage?.kind === 'unattended') &&
     // Without a full backup that old, the revision may simply have expired.
     lineage.some(({ name, fullBackups }) => name <= timeline && fullBackups.length > 0) &&
-    !lineage.some((own) => own.name === timeline && hasPiece(own, hasRevision))
+    !lineage.some((own) => own.name === timeline && hasFile(own, hasRevision))
   );
 }

@@ -1,10 +1,10 @@
 import type { Clock } from '../base/clock.js';
 import type { Logger } from '../base/logger.js';
 import { type Entry, EntryType } from '../raft/index.js';
-import { listPieces } from './catalog.js';
+import { listBackupFiles } from './catalog.js';
 import { DamageError } from './errors.js';
+import { type BackupFile, parseTimeName, timeName } from './file-names.js';
 import { EMPTY_REVISION } from './lineage.js';
-import { type Piece, parseTimeName, timeName } from './pieces.js';
 import { readSegment } from './segment.js';
 import type { BackupSource } from './source.js';
 import type { BackupStorage } from './storage/storage.js';
@@ -41,7 +41,7 @@ export interface Damage {
   readonly index: number;
 }
 
-export interface KnownPiecesDependencies {
+export interface KnownFilesDependencies {
   readonly storage: BackupStorage;
   /** The cluster of this member. */
   readonly cluster: string;
@@ -54,11 +54,11 @@ export interface KnownPiecesDependencies {
  * What a member knows about the newest timeline of its cluster in the backup, whichever member
  * writes it.
  */
-export class KnownPieces {
-  readonly #dependencies: KnownPiecesDependencies;
+export class KnownFiles {
+  readonly #dependencies: KnownFilesDependencies;
   #isOwn = false;
   /** The latest segments, ascending. */
-  #segments: Piece[] = [];
+  #segments: BackupFile[] = [];
   /** The first entry after the last gap in the segments. */
   #gapEnd = 0;
   /** The name of the last known file. */
@@ -69,24 +69,24 @@ export class KnownPieces {
   /** The directory for new files: that of the newest full backup, or 0 before the first one. */
   directory = 0;
   /** The newest full backup in the timeline. */
-  full: Piece | undefined;
+  full: BackupFile | undefined;
   /** Total size of the segments since that full backup. */
   segmentBytes = 0;
   /** The last segment before damaged ones, whose entries must be saved again. */
-  beforeDamage: Piece | undefined;
+  beforeDamage: BackupFile | undefined;
   /** Set until a new full backup makes the damaged file unnecessary. */
   damage: Damage | undefined;
 
-  constructor(dependencies: KnownPiecesDependencies) {
+  constructor(dependencies: KnownFilesDependencies) {
     this.#dependencies = dependencies;
   }
 
-  get lastSegment(): Piece | undefined {
+  get lastSegment(): BackupFile | undefined {
     return this.#segments.at(-1);
   }
 
   /** The file with the latest position. */
-  get last(): Piece | undefined {
+  get last(): BackupFile | undefined {
     const { lastSegment, full } = this;
     return (lastSegment?.index ?? -1) < (full?.index ?? -1) ? full : lastSegment;
   }
@@ -122,28 +122,28 @@ export class KnownPieces {
   }
 
   /** Adds a file. */
-  add(piece: Piece): void {
-    this.hasSeenKeys ||= piece.revision > EMPTY_REVISION;
-    if (piece.timeline < this.timeline) return;
-    if (piece.timeline > this.timeline) this.#enter(piece.timeline);
-    this.directory = Math.max(this.directory, piece.directory);
-    if (piece.kind === 'full') {
-      this.#addFullBackup(piece);
+  add(file: BackupFile): void {
+    this.hasSeenKeys ||= file.revision > EMPTY_REVISION;
+    if (file.timeline < this.timeline) return;
+    if (file.timeline > this.timeline) this.#enter(file.timeline);
+    this.directory = Math.max(this.directory, file.directory);
+    if (file.kind === 'full') {
+      this.#addFullBackup(file);
       return;
     }
-    this.#newestName = piece.name;
-    this.segmentBytes += piece.sizeBytes;
-    if (piece.first > (this.last?.index ?? piece.first) + 1) this.#gapEnd = piece.first;
-    if (piece.index > (this.#segments.at(-1)?.index ?? 0)) {
-      this.#segments = [...this.#segments.slice(1 - COMPARED_SEGMENTS), piece];
+    this.#newestName = file.name;
+    this.segmentBytes += file.sizeBytes;
+    if (file.first > (this.last?.index ?? file.first) + 1) this.#gapEnd = file.first;
+    if (file.index > (this.#segments.at(-1)?.index ?? 0)) {
+      this.#segments = [...this.#segments.slice(1 - COMPARED_SEGMENTS), file];
     }
   }
 
   /** Lists the files written since the last call, and determines to which timeline they belong. */
   async refresh(ownEntry: OwnEntry): Promise<Ownership> {
     const { storage, cluster, clock } = this.#dependencies;
-    const list = listPieces(storage, clock, cluster, this.#newestName);
-    for await (const piece of list) this.add(piece);
+    const list = listBackupFiles(storage, clock, cluster, this.#newestName);
+    for await (const file of list) this.add(file);
     if (this.#isOwn) return 'own';
     const ownership = this.timeline === '' ? 'other' : await this.#compare(ownEntry);
     this.#isOwn = ownership === 'own';
@@ -151,7 +151,7 @@ export class KnownPieces {
   }
 
   /** In an idle cluster, the replacement of a damaged full backup has the same index, and a later time. */
-  #addFullBackup(full: Piece): void {
+  #addFullBackup(full: BackupFile): void {
     if (full.name <= (this.full?.name ?? '')) return;
     this.full = full;
     this.segmentBytes = 0;
@@ -178,12 +178,12 @@ export class KnownPieces {
    */
   async #compare(ownEntry: OwnEntry): Promise<Ownership> {
     let compared = 0;
-    for (const piece of this.#segments.toReversed()) {
-      if ((await ownEntry(piece.index)) === undefined) return 'unknown';
-      const part = await readSegment(this.#dependencies.storage, piece).catch((error: unknown) => {
+    for (const file of this.#segments.toReversed()) {
+      if ((await ownEntry(file.index)) === undefined) return 'unknown';
+      const part = await readSegment(this.#dependencies.storage, file).catch((error: unknown) => {
         // The storage may be unavailable, or encrypted with another key.
         if (!(error instanceof DamageError)) throw error;
-        this.#forget(piece, error);
+        this.#forget(file, error);
       });
       for (const saved of part?.entries.toReversed() ?? []) {
         const own = ++compared > COMPARED_ENTRIES ? undefined : await ownEntry(saved.index);
@@ -206,7 +206,7 @@ export class KnownPieces {
    * Makes the member save the entries of a damaged segment again, and then a full backup, which restores
    * can use instead.
    */
-  #forget(segment: Piece, error: DamageError): void {
+  #forget(segment: BackupFile, error: DamageError): void {
     this.beforeDamage = this.#segments.findLast(({ index }) => index < segment.index);
     this.#segments = this.#segments.filter((other) => other !== segment);
     this.#gapEnd = Math.max(this.#gapEnd, segment.index + 1);

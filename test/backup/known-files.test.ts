@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { KnownPieces } from '../../src/backup/known-pieces.js';
-import { namedPiece } from '../../src/backup/pieces.js';
+import { namedFile } from '../../src/backup/file-names.js';
+import { KnownFiles } from '../../src/backup/known-files.js';
 import { encodeSegment } from '../../src/backup/segment.js';
 import { systemClock } from '../../src/base/clock.js';
 import { silentLogger } from '../../src/base/logger.js';
@@ -21,7 +21,7 @@ test('the log before a damaged one tells whose timeline it is, unless there is a
     await saveBase(storage, fullIndex);
     const { name } = await saveSegment(storage, 21, 30);
     storage.files.set(name, Buffer.alloc(100));
-    const known = new KnownPieces({
+    const known = new KnownFiles({
       ...{ storage, cluster: 'c1', clock: systemClock, logger: silentLogger },
     });
     ownerships.push(await known.refresh(ownEntry), await known.refresh(ownEntry));
@@ -33,7 +33,7 @@ test('the log before a damaged one tells whose timeline it is, unless there is a
 });
 
 function ownershipOf(storage: MemoryStorage): Promise<string> {
-  return new KnownPieces({
+  return new KnownFiles({
     storage,
     cluster: 'c1',
     clock: systemClock,
@@ -54,10 +54,10 @@ test('the entries after the last request must be the same too', async () => {
   const storage = new MemoryStorage();
   const before = await saveSegment(storage, 1, 20);
   const entries = [{ ...(await ownEntry(21)), data: Buffer.alloc(0) }];
-  const file = Buffer.concat(await encodeSegment({ entries, marks: [] }, before));
+  const content = Buffer.concat(await encodeSegment({ entries, marks: [] }, before));
   storage.files.set(
-    namedPiece({ ...before, first: 21, index: 21, sizeBytes: file.length }).name,
-    file,
+    namedFile({ ...before, first: 21, index: 21, sizeBytes: content.length }).name,
+    content,
   );
   assert.equal(await ownershipOf(storage), 'other');
 });

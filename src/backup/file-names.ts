@@ -39,7 +39,7 @@ export interface Position {
  * One file of a backup: a segment or a full backup. Its position is the one after everything it
  * contains.
  */
-export interface Piece extends Position {
+export interface BackupFile extends Position {
   readonly kind: 'segment' | 'full';
   readonly name: string;
   readonly cluster: string;
@@ -68,17 +68,17 @@ export function parseTimeName(text: string): number {
 }
 
 /** Adds the name to a file. */
-export function namedPiece(piece: Omit<Piece, 'name'>): Piece {
-  const { cluster, timeline, directory, kind, first, index, revision, unixMs, sizeBytes } = piece;
+export function namedFile(file: Omit<BackupFile, 'name'>): BackupFile {
+  const { cluster, timeline, directory, kind, first, index, revision, unixMs, sizeBytes } = file;
   const range = kind === 'segment' ? `log-${sortable(first)}` : 'snapshot';
   const end = kind === 'segment' ? 'gz' : 'db';
   const position = `${sortable(index)}-r${revision}-${timeName(unixMs)}`;
-  const file = `${range}-${position}-${sizeBytes}.${end}`;
-  return { ...piece, name: `${cluster}/${timeline}/${sortable(directory)}/${file}` };
+  const baseName = `${range}-${position}-${sizeBytes}.${end}`;
+  return { ...file, name: `${cluster}/${timeline}/${sortable(directory)}/${baseName}` };
 }
 
 /** Parses the name of a file; undefined if it does not belong to a backup. */
-export function parsePiece(name: string): Piece | undefined {
+export function parseFileName(name: string): BackupFile | undefined {
   const [matched, cluster = '', timeline = '', directory, first, index, revision, time = '', size] =
     NAME.exec(name) ?? [];
   const unixMs = parseTimeName(time);
