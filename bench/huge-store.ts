@@ -63,16 +63,16 @@ function tellState(what: string, { pid = 0, dataDirectory }: Member): void {
 }
 
 /** A member that does not run yet. Its peer URL is known to the initial member of its cluster, if there is one. */
-async function newMember(cleanup: CleanupList, founder?: Member): Promise<Member> {
+async function newMember(cleanup: CleanupList, initialMember?: Member): Promise<Member> {
   const [clientPort = 0, peerPort = 0] = await freePorts(2);
-  const name = founder === undefined ? 'default' : 'newcomer';
-  const urls = `default=${founder?.peerUrl},newcomer=http://127.0.0.1:${peerPort}`;
+  const name = initialMember === undefined ? 'default' : 'newcomer';
+  const urls = `default=${initialMember?.peerUrl},newcomer=http://127.0.0.1:${peerPort}`;
   const member = new Member({
     ...{ name, program, clientPort, peerPort, readyTimeoutMs: TIMEOUT_MS },
     dataDirectory: join(temporaryDirectory(cleanup), 'data'),
     flags: [
       ...FLAGS,
-      ...(founder === undefined
+      ...(initialMember === undefined
         ? []
         : [`--initial-cluster=${urls}`, '--initial-cluster-state=existing']),
     ],

@@ -217,7 +217,7 @@ test('an initial member whose first timeline was abandoned continues the next on
 });
 
 /** An initial member's note until it has seen the timeline that another initial member has begun. */
-const FOUNDERS_NOTE: Provenance = { root: '20991231T000000.000Z' };
+const INITIAL_PROVENANCE: Provenance = { root: '20991231T000000.000Z' };
 
 /** Saves 60 writes, in more segments than a member compares at the end of a timeline. */
 async function savedInSegments(storage: MemoryStorage, provenance: Provenance): Promise<SharedLog> {
@@ -248,7 +248,7 @@ for (const [what, shared, firstIndex] of [
   ['with other entries at its end', 59, 1],
 ] as const) {
   test(`a forced member that has not noted its timeline continues it: ${what}`, async () => {
-    for (const provenance of [FOUNDERS_NOTE, 'unknown'] as const) {
+    for (const provenance of [INITIAL_PROVENANCE, 'unknown'] as const) {
       const storage = new MemoryStorage();
       const member = survivorOf(
         storage,
@@ -267,7 +267,7 @@ test('a forced member finds its timeline behind that of another cluster', async 
   const storage = new MemoryStorage();
   const { log } = await saved(storage, 'bootstrapped', 20);
   await saved(storage, 'bootstrapped', 3);
-  await live([survivorOf(storage, log, 20, FOUNDERS_NOTE)], 3000);
+  await live([survivorOf(storage, log, 20, INITIAL_PROVENANCE)], 3000);
   assert.equal(await restored(storage), 22);
 });
 
@@ -289,7 +289,7 @@ test('the search for its timeline passes a damaged segment over, and waits for a
   const first = [...storage.files.keys()].find((name) => name.endsWith('.gz')) ?? assert.fail();
   storage.files.get(first)?.fill(0);
   storage.failingReads = 3;
-  await live([survivorOf(storage, log, 5, FOUNDERS_NOTE)], 15_000);
+  await live([survivorOf(storage, log, 5, INITIAL_PROVENANCE)], 15_000);
   assert.equal(await restored(storage), 7);
 });
 

@@ -24,7 +24,7 @@ import { startMember } from '../support/member.js';
 import { waitUntil } from '../support/wait.js';
 import { connect, etcdutl, savedChains, untilHealth, untilSaved } from './saved.js';
 
-const FOUNDING = {
+const BOOTSTRAP = {
   name: 'a',
   initialMembers: [{ name: 'a', peerUrls: ['http://localhost:2380'] }],
   initialClusterToken: 'promoted',
@@ -47,7 +47,7 @@ async function standbyOf(t: TestContext, dir: string) {
   const promote = async (): Promise<number> => {
     const targets = { dataDir: directory.dataDir, walDir: '', handOver: async () => {} };
     const how = { isForced: true, position: undefined, revisionBump: 0, timeoutMs: 0 };
-    return (await promoteStandby({ ...FOUNDING, ...targets, ...how }, tools)).revision;
+    return (await promoteStandby({ ...BOOTSTRAP, ...targets, ...how }, tools)).revision;
   };
   const { state } = await follow();
   return { url, directory, backend: directory.backendOf(state ?? assert.fail()), follow, promote };

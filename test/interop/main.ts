@@ -11,7 +11,7 @@ import { parseArgs } from 'node:util';
 import { CleanupList } from '../support/cleanup.js';
 import { etcdVersion, programAt, serverUnderTest } from '../support/programs.js';
 import { Report } from './report.js';
-import { foundTogether, goDown, join, refuse, replaceAll } from './scenarios.js';
+import { bootstrapTogether, goDown, join, refuse, replaceAll } from './scenarios.js';
 import { shareUsers } from './users.js';
 
 const { values } = parseArgs({
@@ -61,53 +61,53 @@ const report = new Report((line) => console.log(line));
 for (const catchUp of ['log', 'snapshot'] as const) {
   const isShort = catchUp === 'snapshot';
   const [realFlags, ownFlags] = isShort ? [shortLog, ownShortLog] : [longLog, longLog];
-  const realFounds = { founders: real, founderFlags: realFlags };
-  const ownFounds = { founders: own, founderFlags: ownFlags };
+  const realBootstraps = { initialProgram: real, initialFlags: realFlags };
+  const ownBootstraps = { initialProgram: own, initialFlags: ownFlags };
   const ownJoins = { newcomer: own, newcomerFlags: ownFlags };
   const realJoins = { newcomer: real, newcomerFlags: realFlags };
   scenarios.push([
     `kvorum joins ${real.label} by ${catchUp}`,
-    (cleanup) => join(cleanup, report, { ...realFounds, ...ownJoins, seed, catchUp }),
+    (cleanup) => join(cleanup, report, { ...realBootstraps, ...ownJoins, seed, catchUp }),
   ]);
   const act = isOlder ? refuse : join;
   scenarios.push([
     `${real.label} joins kvorum by ${catchUp}`,
-    (cleanup) => act(cleanup, report, { ...ownFounds, ...realJoins, seed, catchUp }),
+    (cleanup) => act(cleanup, report, { ...ownBootstraps, ...realJoins, seed, catchUp }),
   ]);
 }
 scenarios.push([
   `${real.label} replaced by kvorum one by one, and back ${wayBack}`,
   (cleanup) =>
     replaceAll(cleanup, report, {
-      ...{ founders: real, founderFlags: shortLog },
+      ...{ initialProgram: real, initialFlags: shortLog },
       ...{ replacement: own, replacementFlags: ownShortLog, wayBack, seed },
     }),
 ]);
 
 if (!isOlder) {
-  for (const leader of ['founder', 'newcomer'] as const) {
+  for (const leader of ['initial member', 'newcomer'] as const) {
     scenarios.push([
       `${real.label} and kvorum go down by a version, led by the ${leader}`,
       (cleanup) =>
         goDown(cleanup, report, {
-          ...{ founders: real, founderFlags: shortLog },
+          ...{ initialProgram: real, initialFlags: shortLog },
           ...{ newcomer: own, newcomerFlags: ownShortLog, leader, seed },
         }),
     ]);
   }
 }
-for (const [founders, coFounders] of [
+for (const [initialProgram, secondProgram] of [
   [own, real],
   [real, own],
 ] as const) {
-  const together = { founders, coFounders, seed };
+  const together = { initialProgram, secondProgram, seed };
   scenarios.push([
-    `${founders.label}, ${coFounders.label} and ${founders.label} found together`,
-    (cleanup) => foundTogether(cleanup, report, { ...together, founderFlags: shortLog }),
+    `${initialProgram.label}, ${secondProgram.label} and ${initialProgram.label} bootstrap together`,
+    (cleanup) => bootstrapTogether(cleanup, report, { ...together, initialFlags: shortLog }),
   ]);
   scenarios.push([
-    `${founders.label}, ${coFounders.label} and ${founders.label} share their users`,
-    (cleanup) => shareUsers(cleanup, report, { ...together, founderFlags: longLog, patient: own }),
+    `${initialProgram.label}, ${secondProgram.label} and ${initialProgram.label} share their users`,
+    (cleanup) => shareUsers(cleanup, report, { ...together, initialFlags: longLog, patient: own }),
   ]);
 }
 

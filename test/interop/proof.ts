@@ -15,10 +15,10 @@ import type { Report } from './report.js';
 const WRITERS = 4;
 
 export interface ProofOptions {
-  readonly founders: Program;
-  /** Bootstraps the cluster together with `founders`, in turn. */
-  readonly coFounders?: Program;
-  readonly founderFlags: readonly string[];
+  readonly initialProgram: Program;
+  /** Bootstraps the cluster together with `initialProgram`, in turn. */
+  readonly secondProgram?: Program;
+  readonly initialFlags: readonly string[];
   readonly seed: number;
 }
 
@@ -45,8 +45,8 @@ export class Proof {
 
   /** Bootstraps a cluster of three members. */
   static async start(cleanup: Cleanup, report: Report, options: ProofOptions): Promise<Proof> {
-    const { founders, coFounders = founders, founderFlags: flags, seed } = options;
-    const programs = [founders, coFounders];
+    const { initialProgram, secondProgram = initialProgram, initialFlags: flags, seed } = options;
+    const programs = [initialProgram, secondProgram];
     const labels = programs.map(({ label }) => label);
     const cluster = await report.step(
       `three members of ${[...new Set(labels)].join(' and ')} found a cluster`,

@@ -42,8 +42,8 @@ export async function join(cleanup: Cleanup, report: Report, options: JoinOption
   await proof.useAll(first);
   await proof.lead(member);
   await proof.useAll(member);
-  const { founders, founderFlags } = options;
-  const late = await proof.join('late', { program: founders, flags: founderFlags });
+  const { initialProgram, initialFlags } = options;
+  const late = await proof.join('late', { program: initialProgram, flags: initialFlags });
   await proof.remove(late);
   await proof.useAll(second);
   await proof.crash(member, 'leader');
@@ -77,9 +77,9 @@ export async function replaceAll(
   const { cluster } = proof;
   await report.step('users and roles are stored', () => storeUsers(cluster.members));
   await proof.progress(WRITES_BEFORE_JOIN);
-  const { founders, replacement, wayBack } = options;
+  const { initialProgram, replacement, wayBack } = options;
   const there = { program: replacement, flags: options.replacementFlags };
-  const back = { program: founders, flags: options.founderFlags };
+  const back = { program: initialProgram, flags: options.initialFlags };
   const staying = wayBack === 'while one stays' ? 1 : 0;
   const [founded] = await storageVersions(cluster.members);
   await replaceEach(proof, cluster.members.slice(staying), 'there', there);
@@ -121,7 +121,7 @@ async function replaceEach(
 }
 
 /** Members of both programs found a cluster; each leads, is killed and starts again. */
-export async function foundTogether(
+export async function bootstrapTogether(
   cleanup: Cleanup,
   report: Report,
   options: ProofOptions,
@@ -139,7 +139,7 @@ export async function foundTogether(
 export interface GoDownOptions extends ProofOptions {
   readonly newcomer: Program;
   readonly newcomerFlags: readonly string[];
-  readonly leader: 'founder' | 'newcomer';
+  readonly leader: 'initial member' | 'newcomer';
 }
 
 /** A cluster that a member of another program has joined goes down by a version, as all members show. */
@@ -151,9 +151,9 @@ export async function goDown(
   const proof = await Proof.start(cleanup, report, options);
   const { newcomer: program, newcomerFlags: flags } = options;
   const newcomer = await proof.join('newcomer', { program, flags });
-  const [founder] = proof.cluster.members;
-  assert.ok(founder !== undefined);
-  await proof.lead(options.leader === 'newcomer' ? newcomer : founder);
+  const [initialMember] = proof.cluster.members;
+  assert.ok(initialMember !== undefined);
+  await proof.lead(options.leader === 'newcomer' ? newcomer : initialMember);
   await goDownByOne(proof, newcomer);
   await proof.useAll(newcomer);
   await proof.finish();

@@ -19,7 +19,7 @@ import type { Report } from './report.js';
 
 export interface ShareUsersOptions extends ProofOptions {
   /** The program whose members hear of every token and right before they refuse anybody. */
-  readonly patient: ProofOptions['founders'];
+  readonly patient: ProofOptions['initialProgram'];
 }
 
 const { methods } = Auth;
@@ -35,9 +35,15 @@ const RETRY_MS = 50;
 export async function shareUsers(
   cleanup: Cleanup,
   report: Report,
-  { founders, coFounders = founders, founderFlags: flags, seed, patient }: ShareUsersOptions,
+  {
+    initialProgram,
+    secondProgram = initialProgram,
+    initialFlags: flags,
+    seed,
+    patient,
+  }: ShareUsersOptions,
 ): Promise<void> {
-  const programs = [founders, coFounders];
+  const programs = [initialProgram, secondProgram];
   const cluster = await report.step('a cluster with authentication', async () => {
     const started = await Cluster.start(cleanup, { size: 3, programs, flags });
     await storeUsers(started.members);

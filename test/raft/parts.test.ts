@@ -41,8 +41,8 @@ test('configuration changes in protobuf, as recorded', () => {
   const encoded = encodeConfChange(added);
   assert.equal(hex(encoded), `088594cfbba4c0a8c567100318fee9da91d1d9edd72f2251${hex(json)}`);
   assert.deepEqual(decodeConfChange(encoded), added);
-  const founding = { id: 0n, type: ConfChangeType.addNode, nodeId: 5n, context: bytes('{}') };
-  assert.equal(hex(encodeConfChange(founding)), '1000180522027b7d', 'no id field');
+  const bootstrap = { id: 0n, type: ConfChangeType.addNode, nodeId: 5n, context: bytes('{}') };
+  assert.equal(hex(encodeConfChange(bootstrap)), '1000180522027b7d', 'no id field');
 });
 
 test('an empty change of several leaves the joint state and may come without any bytes', () => {

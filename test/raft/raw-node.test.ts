@@ -75,7 +75,7 @@ test('one voter, asynchronous writes: bootstrap, elect, propose a batch, read', 
 
   node.propose([bytes('a'), bytes('b'), bytes('c')]);
   assert.deepEqual(runAsync(node, storage), ['a', 'b', 'c']);
-  assert.equal(storage.lastIndex(), 5, 'the founding entry, the first of the term, and three');
+  assert.equal(storage.lastIndex(), 5, 'the bootstrap entry, the first of the term, and three');
 
   node.readIndex(bytes('read'));
   const [read] = node.ready().readStates;

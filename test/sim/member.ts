@@ -57,7 +57,7 @@ export interface World {
   /** The bucket is also the `--initial-restore-url`, which is optional. */
   readonly restoresAtFirst?: boolean;
   /** Backup and witness always answer a lone initial member without data, which would found an empty cluster otherwise. */
-  readonly sparesLoneFounders?: boolean;
+  readonly sparesLoneInitialMembers?: boolean;
   /** How long a member takes to read its keys. */
   readonly loadMs: number | undefined;
   /** Where the member on a machine logs to. */
@@ -271,7 +271,7 @@ export class SimMachine {
           )
         : this.#options.restorerOf?.(tools.disk, life));
     const isSpared = (): boolean =>
-      this.#world.sparesLoneFounders === true &&
+      this.#world.sparesLoneInitialMembers === true &&
       !this.hasServed &&
       options.initialMembers.length === 1;
     const records = this.hasWitness ? witness?.recordsFor(this.name, life, isSpared) : undefined;

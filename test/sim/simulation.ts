@@ -64,7 +64,7 @@ export class Simulation {
   readonly coverage = this.situations.coverage;
   /** What has happened, line by line. */
   readonly transcript: string[] = [];
-  readonly #founders: readonly SimMachine[];
+  readonly #initialMachines: readonly SimMachine[];
   /** Only with `--cluster-size`. */
   readonly resizer: Resizer | undefined;
   readonly relocation: Relocation;
@@ -127,7 +127,7 @@ export class Simulation {
       witness: scenario.witness && this.witness,
       bucket: this.bucket,
       restoresAtFirst,
-      sparesLoneFounders: this.has('grown') && !restoresAtFirst,
+      sparesLoneInitialMembers: this.has('grown') && !restoresAtFirst,
     };
     this.#createMachine = (name, members, isSpare = false) => {
       const clockRate = 1 + (dice.below(2001) - 1000) / 1e5;
@@ -152,7 +152,7 @@ export class Simulation {
     this.resizer = scenario.firstMembers
       ? new Resizer(this.#members, scenario.members, this)
       : undefined;
-    this.#founders = this.#members.slice(0, listed.length);
+    this.#initialMachines = this.#members.slice(0, listed.length);
     for (const machine of this.#members.slice(listed.length)) {
       machine.configure({ initialClusterState: 'existing', initialMembers: names.map(memberAt) });
       machine.disable();
@@ -193,8 +193,8 @@ export class Simulation {
   }
 
   /** The members that would found the cluster. */
-  get founders(): readonly SimMachine[] {
-    return this.resizer?.machines ?? this.#founders;
+  get initialMachines(): readonly SimMachine[] {
+    return this.resizer?.machines ?? this.#initialMachines;
   }
 
   /** `--cluster-size` changes, unless an operator is at work already. */

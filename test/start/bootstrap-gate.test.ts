@@ -12,7 +12,7 @@ const OPTIONS = {
   initialClusterToken: 'token',
   initialMembers: ['a', 'b', 'c'].map((name) => ({ name, peerUrls: [`http://${name}:2380`] })),
 };
-const FOUNDING = initialClusterOf(OPTIONS);
+const INITIAL_CLUSTER = initialClusterOf(OPTIONS);
 
 /** Another initial member. It never answers if it has no `clusterId`. */
 interface Other {
@@ -40,7 +40,7 @@ async function mayTakePart(others: Readonly<Record<string, Other>>): Promise<boo
     createRequests: () => ({ exchange, close() {} }),
     addressOf: async (host: string) => host,
   };
-  const gate = new BootstrapGate(OPTIONS, FOUNDING, {
+  const gate = new BootstrapGate(OPTIONS, INITIAL_CLUSTER, {
     clock,
     logger: silentLogger,
     network,
@@ -61,7 +61,7 @@ function answerOf(
   { clusterId = 0n, hasHadLeader, knows, facts = {} }: Other,
   path: string,
 ): Answer {
-  const members = FOUNDING.members.map(({ id, name, peerUrls }) => ({
+  const members = INITIAL_CLUSTER.members.map(({ id, name, peerUrls }) => ({
     id: `${id}`,
     ...{ name, peerURLs: peerUrls, clientURLs: knows ? [`http://${name}:2379`] : [] },
   }));
@@ -80,7 +80,7 @@ function answerOf(
   };
 }
 
-const { clusterId } = FOUNDING;
+const { clusterId } = INITIAL_CLUSTER;
 
 test('a new member takes part once most initial members know of no cluster', async () => {
   assert.equal(await mayTakePart({ b: { clusterId, hasHadLeader: false } }), true);
@@ -115,7 +115,7 @@ test('the members of another cluster cannot tell whether a member has served in 
 
 test('the leader must say that it has had no acknowledgement from a new member', async () => {
   const idOf = (wanted: string) =>
-    FOUNDING.members.find(({ name }) => name === wanted)?.id.toString(16);
+    INITIAL_CLUSTER.members.find(({ name }) => name === wanted)?.id.toString(16);
   const running = (followers: unknown) => ({
     clusterId,
     hasHadLeader: true,

@@ -13,7 +13,7 @@ async function begin(options: ServerOptions) {
   const data = await openMemberData(options, memberDependencies());
   const { clusterId, bootstrapPeers } = data.log;
   await closeMember(data);
-  return { clusterId, founders: bootstrapPeers.length };
+  return { clusterId, memberCount: bootstrapPeers.length };
 }
 
 test('an initial member that has not taken part begins anew with the settings of its next start', async (context) => {
@@ -22,7 +22,7 @@ test('an initial member that has not taken part begins anew with the settings of
   const first = await begin(three);
   assert.deepEqual(await begin(three), first);
   const four = await begin({ ...options, initialMembers: members('one', 'two', 'three', 'four') });
-  assert.equal(four.founders, 4);
+  assert.equal(four.memberCount, 4);
   assert.notEqual(four.clusterId, first.clusterId);
 });
 

@@ -34,9 +34,9 @@ async function restoreInto(dataDir: string, name: string, which: number, disk: D
   const file = await disk.open(snapshotPath, 'create');
   await writeBlocks(file, SNAPSHOTS.slice(which, which + 1));
   await file.close();
-  const founding = { name, initialMembers, initialClusterToken: 'simulation' };
+  const bootstrap = { name, initialMembers, initialClusterToken: 'simulation' };
   await restoreSnapshot(
-    { ...founding, snapshotPath, dataDir, walDir: '', skipHashCheck: true, revisionBump: 1000 },
+    { ...bootstrap, snapshotPath, dataDir, walDir: '', skipHashCheck: true, revisionBump: 1000 },
     { disk, clock, logger: silentLogger },
   );
 }

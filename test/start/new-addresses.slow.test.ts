@@ -441,7 +441,7 @@ test('a member that has not arrived has no old client URL, and its id counts as 
 for (const [title, list, host, state, reason] of [
   ['lacks the others', 'c=c.new', 'c.new', 'new', /by name: it lacks a, b/],
   ['has only ids', '1=a.new 2=b.new 3=c.new', 'c.new', 'new', /by name: it lacks a, b/],
-  ['has a founder elsewhere', NEW, 'c', 'new', /lacks c=http:..c:2380/],
+  ['has an initial member elsewhere', NEW, 'c', 'new', /lacks c=http:..c:2380/],
   ['has a later member elsewhere', NEW, 'c', 'existing', /lacks c=http:..c:2380/],
 ] as const) {
   test(`an empty member keeps off the old addresses if the list ${title}`, async () => {

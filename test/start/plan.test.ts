@@ -254,7 +254,7 @@ const WITHOUT_DATA = {
 
 function planBlank(given: Case, name: string, initialNames: string[]): Plan {
   const { existing, replace, restore, backup, later, rejected, prepared = '', other } = given;
-  const [otherName = ''] = initialNames.filter((founder) => founder !== name);
+  const [otherName = ''] = initialNames.filter((each) => each !== name);
   return plan(
     { kind: 'blank', hasOtherBootstrap: given.begun === 'yes' },
     {

@@ -156,7 +156,7 @@ async function grown(options: SimClusterOptions): Promise<SimCluster> {
   return cluster;
 }
 
-async function assertFounderWaits(cluster: SimCluster, reason: RegExp): Promise<void> {
+async function assertBootstrapWaits(cluster: SimCluster, reason: RegExp): Promise<void> {
   for (const machine of cluster.machines) machine.kill();
   cluster.a.loseDisk();
   cluster.a.start();
@@ -168,7 +168,7 @@ async function assertFounderWaits(cluster: SimCluster, reason: RegExp): Promise<
 for (const backup of ['saves', 'restores'] as const) {
   test(`an initial member without data that ${backup} a backup waits for those it names, and joins them`, async () => {
     const cluster = await grown({ backup });
-    await assertFounderWaits(cluster, /^a: .* waits for .*\(in the backup: /m);
+    await assertBootstrapWaits(cluster, /^a: .* waits for .*\(in the backup: /m);
     cluster.startAll();
     await cluster.untilWhole();
     assert.deepEqual(await cluster.keysAt(cluster.a), ['kept']);
@@ -178,7 +178,7 @@ for (const backup of ['saves', 'restores'] as const) {
 
 test('an initial member restores once those that the backup names say that they have no data', async () => {
   const cluster = await grown({ backup: 'restores' });
-  await assertFounderWaits(
+  await assertBootstrapWaits(
     cluster,
     /stop this member .* on this one alone run: test .* mv .* && etcdutl backup restore s3:\S+ --cluster=\w+ /,
   );
@@ -190,7 +190,7 @@ test('an initial member restores once those that the backup names say that they 
 });
 
 test('an initial member without data waits for the member that its witness lists', async () => {
-  await assertFounderWaits(
+  await assertBootstrapWaits(
     await grown({ names: ['a', 'b'], hasWitness: true }),
     /whom the witness lists/,
   );
@@ -330,7 +330,7 @@ test('an initial member that has run alone and lost its data does not bootstrap 
   const cluster = await grown({ names: ['a', 'b'], hasWitness: true });
   cluster.b.kill();
   await cluster.until(() => cluster.a.server?.witness?.status.state === 'alone');
-  await assertFounderWaits(cluster, /the partner of \w+, whom the witness lists/);
+  await assertBootstrapWaits(cluster, /the partner of \w+, whom the witness lists/);
 });
 
 test('the backup does not mix the writes of a forced member with those of the majority that it took for lost', async () => {

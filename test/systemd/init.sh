@@ -1,12 +1,12 @@
 #!/bin/bash
 # The first process of a machine, in its new namespaces: lays out what it sees, then becomes systemd.
-# Arguments: the root that all machines share, this machine's folder, and its name.
+# Arguments: the root that all machines share, this machine's directory, and its name.
 set -euo pipefail
-base=$1 folder=$2 name=$3
+base=$1 directory=$2 name=$3
 
-mkdir -p "$folder"/{upper,work,root}
-mount -t overlay -o "lowerdir=$base,upperdir=$folder/upper,workdir=$folder/work" overlay "$folder/root"
-cd "$folder/root"
+mkdir -p "$directory"/{upper,work,root}
+mount -t overlay -o "lowerdir=$base,upperdir=$directory/upper,workdir=$directory/work" overlay "$directory/root"
+cd "$directory/root"
 echo "$name" >etc/hostname
 echo "127.0.0.1 localhost $name" >etc/hosts
 

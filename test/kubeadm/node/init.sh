@@ -1,15 +1,15 @@
 #!/bin/bash
 # The first process of a node, in its new namespaces: lays out what the node sees, then runs
 # containerd and the kubelet until its standard input ends.
-# Arguments: the node's folder, name and address, then the paths of Kubernetes' programs.
+# Arguments: the node's directory, name and address, then the paths of Kubernetes' programs.
 set -euo pipefail
-here=$(dirname "$0") folder=$1 name=$2 address=$3
+here=$(dirname "$0") directory=$1 name=$2 address=$3
 shift 3
 
-# Whatever the node writes goes to its folder.
+# Whatever the node writes goes to its directory.
 for path in /etc /usr; do
-  mkdir -p "$folder/upper$path" "$folder/work$path"
-  mount -t overlay -o "lowerdir=$path,upperdir=$folder/upper$path,workdir=$folder/work$path" overlay "$path"
+  mkdir -p "$directory/upper$path" "$directory/work$path"
+  mount -t overlay -o "lowerdir=$path,upperdir=$directory/upper$path,workdir=$directory/work$path" overlay "$path"
 done
 for program in "$@" "$here/systemctl"; do
   cp --remove-destination "$program" /usr/local/bin/
@@ -19,8 +19,8 @@ mkdir -p /etc/containerd /etc/cni/net.d
 cp "$here/containerd.toml" /etc/containerd/config.toml
 cp "$here/pods.conflist" /etc/cni/net.d/
 for path in /var/lib /var/log /var/tmp /mnt /opt; do
-  mkdir -p "$folder$path"
-  mount --bind "$folder$path" "$path"
+  mkdir -p "$directory$path"
+  mount --bind "$directory$path" "$path"
 done
 mount -t tmpfs tmpfs /run
 mount -o remount,bind,ro /

@@ -19,13 +19,13 @@ describe('after a downgrade to 3.6', { skip }, () => {
   it('an etcd of that release joins, although the log was short', async (test) => {
     if (etcd === undefined) return;
     const cluster = await Cluster.start(test, { size: 1 });
-    const [founder] = cluster.members;
-    assert.ok(founder !== undefined);
+    const [initialMember] = cluster.members;
+    assert.ok(initialMember !== undefined);
     const isAt = (version: string) => async (): Promise<boolean> =>
-      (await cluster.status(founder))?.storageVersion === version;
+      (await cluster.status(initialMember))?.storageVersion === version;
     await waitUntil('version 3.7', isAt('3.7.0'));
-    await founder.client.put('key', 'value');
-    await founder.client.call(Maintenance.methods.downgrade, { action: 1, version: '3.6' });
+    await initialMember.client.put('key', 'value');
+    await initialMember.client.call(Maintenance.methods.downgrade, { action: 1, version: '3.6' });
     await waitUntil('version 3.6', isAt('3.6.0'));
     const newcomer = await cluster.add('newcomer', { isLearner: true, program: etcd });
     await cluster.promote(newcomer);

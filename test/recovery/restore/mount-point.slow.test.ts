@@ -24,7 +24,7 @@ import { oracleServer } from '../../support/programs.js';
 import { repositoryRoot } from '../../support/repository.js';
 
 const LOST = 'lost+found';
-const FOUNDING = {
+const BOOTSTRAP = {
   ...{ name: 'default', initialClusterToken: 'restored', revisionBump: 0 },
   initialMembers: [{ name: 'default', peerUrls: ['http://localhost:2380'] }],
 };
@@ -41,7 +41,7 @@ type Command = (dataDir: string, disk: Disk, walDir?: string) => Promise<unknown
 
 const fromSnapshot: Command = (dataDir, disk, walDir = '') =>
   restoreSnapshot(
-    { ...FOUNDING, snapshotPath, dataDir, walDir, skipHashCheck: false },
+    { ...BOOTSTRAP, snapshotPath, dataDir, walDir, skipHashCheck: false },
     toolsWith(disk),
   );
 
@@ -49,7 +49,7 @@ const fromBackup: Command = async (dataDir, disk, walDir = '') => {
   const place = await openStorage(backupUrl, {});
   const timelines = await readCatalog(place, systemClock);
   const wanted = { timelines, moment: { revision: 2 }, newestRevision: 2 };
-  return restoreBackup(place, { ...FOUNDING, ...wanted, dataDir, walDir }, toolsWith(disk));
+  return restoreBackup(place, { ...BOOTSTRAP, ...wanted, dataDir, walDir }, toolsWith(disk));
 };
 
 const forEtcd: Command = (outputDir, disk) =>

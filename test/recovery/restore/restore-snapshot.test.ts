@@ -75,12 +75,12 @@ test('a restored cluster does not wait for members of the old one to have room a
     return found;
   };
   const initialMembers = [{ name: 'a', peerUrls: ['http://localhost:2380'] }];
-  const founding = { name: 'a', initialMembers, initialClusterToken: 'restored' };
-  const { memberId } = initialClusterOf(founding);
+  const bootstrap = { name: 'a', initialMembers, initialClusterToken: 'restored' };
+  const { memberId } = initialClusterOf(bootstrap);
   assert.equal((await alarmKeys(join(directory, 'old'), [7n, memberId])).length, 2);
   const dataDir = join(directory, 'data');
   const snapshotPath = join(directory, 'snapshot.db');
-  const options = { ...founding, snapshotPath, dataDir, walDir: '', revisionBump: 0 };
+  const options = { ...bootstrap, snapshotPath, dataDir, walDir: '', revisionBump: 0 };
   await restoreSnapshot({ ...options, skipHashCheck: true }, tools);
   assert.deepEqual(await alarmKeys(join(dataDir, 'member', 'backend')), [memberId]);
 });

@@ -40,13 +40,13 @@ class AppliedLog {
   readonly applier: ConfChangeApplier;
 
   constructor(
-    founders: readonly bigint[] = [1n],
+    initialMembers: readonly bigint[] = [1n],
     connectionFailure?: Error,
     { maxLearners = 2 } = {},
   ) {
     const start = { votersOutgoing: [], learnersNext: [], learners: [], autoLeave: false };
-    this.node = new LoneNode({ voters: founders });
-    const members = founders.map((id) => newMember(id));
+    this.node = new LoneNode({ voters: initialMembers });
+    const members = initialMembers.map((id) => newMember(id));
     this.cluster = unsavedCluster(members, { maxLearners });
     const record =
       (what: string) =>
@@ -67,7 +67,7 @@ class AppliedLog {
         logger: silentLogger,
         saveConfState: (confState) => this.saved.push(confState),
       },
-      { ...start, voters: founders },
+      { ...start, voters: initialMembers },
     );
   }
 

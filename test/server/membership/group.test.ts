@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { founder, Group } from './group.js';
+import { Group, initialMember } from './group.js';
 
 /** All members that run agree on who belongs to the cluster, and so does their Raft. */
 function checkAgreement(group: Group): void {
@@ -89,7 +89,7 @@ describe('members that run together', () => {
       await group.run(30);
     }
     const last = await group.elect();
-    assert.deepEqual(last.cluster.members(), [founder(1n)]);
+    assert.deepEqual(last.cluster.members(), [initialMember(1n)]);
     const { member } = await group.result(last.changes.add(['http://127.0.0.1:5'], false));
     await assert.rejects(group.result(last.changes.add(['http://127.0.0.1:6'], false)), {
       message: 'etcdserver: re-configuration failed due to not enough started members',

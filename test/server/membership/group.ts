@@ -26,7 +26,7 @@ const TICK_MS = 100;
 const ELECTION_TICKS = 10;
 const TIMEOUT_MS = 7000;
 
-export const founder = (id: bigint): Member => ({
+export const initialMember = (id: bigint): Member => ({
   id,
   peerUrls: [`http://127.0.0.1:${id}`],
   isLearner: false,
@@ -46,15 +46,15 @@ class GroupMember {
   readonly #applier: ConfChangeApplier;
   #nextId = 1n;
 
-  constructor(id: bigint, group: Group, founders: readonly Member[]) {
+  constructor(id: bigint, group: Group, initialMembers: readonly Member[]) {
     this.id = id;
     this.node = new RawNode(
       { id, electionTicks: ELECTION_TICKS, heartbeatTicks: 1, preVote: true, checkQuorum: true },
       { storage: this.#storage, random: seededRandom(Number(id % 1000n)), logger: silentLogger },
     );
-    if (founders.length > 0) {
+    if (initialMembers.length > 0) {
       this.node.bootstrap(
-        founders.map((each) => ({ id: each.id, context: Buffer.from(encodeMember(each)) })),
+        initialMembers.map((each) => ({ id: each.id, context: Buffer.from(encodeMember(each)) })),
       );
     }
     this.cluster = unsavedCluster([], { maxLearners: 2 });
@@ -160,9 +160,9 @@ export class Group {
   readonly clock = new ManualClock();
   readonly members: GroupMember[] = [];
 
-  constructor(founderIds: readonly bigint[]) {
-    const founders = founderIds.map(founder);
-    for (const id of founderIds) this.members.push(new GroupMember(id, this, founders));
+  constructor(initialIds: readonly bigint[]) {
+    const initialMembers = initialIds.map(initialMember);
+    for (const id of initialIds) this.members.push(new GroupMember(id, this, initialMembers));
   }
 
   /** Starts a member that was added before. */

@@ -43,8 +43,8 @@ describe('a member that ends between any two writes', () => {
   before(async () => {
     const never = await Follower.open(join(directory, 'never'));
     await until(() => never.appliedIndex === 3);
-    const founding = never.data.log.storage.entries(1, 4, Number.MAX_SAFE_INTEGER) ?? [];
-    const common = [...founding, empty(4, 2), ...puts(5, 12, 2)];
+    const bootstrapEntries = never.data.log.storage.entries(1, 4, Number.MAX_SAFE_INTEGER) ?? [];
+    const common = [...bootstrapEntries, empty(4, 2), ...puts(5, 12, 2)];
     log = [...common, empty(13, 3), ...puts(14, LAST_INDEX, 3)];
     const first: Leader = { term: 2, log: [...common, ...puts(13, 15, 2, 'never committed')] };
     const second: Leader = { term: 3, log };

@@ -9,8 +9,8 @@ test('the snapshot of a former leader does not stay on the disk', {
 }, async (context) => {
   const follower = await Follower.open(dataDirectoryIn(temporaryDirectory(context)));
   await until(() => follower.appliedIndex === 3);
-  const founding = follower.data.log.storage.entries(1, 4, Number.MAX_SAFE_INTEGER) ?? [];
-  await follower.append({ term: 3, log: [...founding, putEntry(4, 3)] }, 3, 4, 4);
+  const bootstrapEntries = follower.data.log.storage.entries(1, 4, Number.MAX_SAFE_INTEGER) ?? [];
+  await follower.append({ term: 3, log: [...bootstrapEntries, putEntry(4, 3)] }, 3, 4, 4);
   const database = etcdDatabase('3.7.1');
   const { staging } = follower.data;
   await follower.receiveSnapshot(2, database, database.bytes);

@@ -3,13 +3,13 @@ import test from 'node:test';
 import { silentLogger } from '../../../src/base/logger.js';
 import { HeartbeatMonitor } from '../../../src/server/replication/heartbeat-monitor.js';
 import { ManualClock } from '../../support/manual-clock.js';
-import { founder } from '../membership/group.js';
+import { initialMember } from '../membership/group.js';
 
 test('a leader that was held up counts its late heartbeats; a follower has none', () => {
   const clock = new ManualClock();
   const metrics = { lateHeartbeats: 0 };
   const driver = { isLeader: true };
-  const cluster = { members: () => [1n, 2n].map(founder) };
+  const cluster = { members: () => [1n, 2n].map(initialMember) };
   const monitor = new HeartbeatMonitor(
     { tickMs: 100 },
     { clock, logger: silentLogger, driver, cluster, metrics },

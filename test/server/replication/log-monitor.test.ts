@@ -4,7 +4,7 @@ import { silentLogger } from '../../../src/base/logger.js';
 import { ProposalDroppedError } from '../../../src/raft/index.js';
 import { LogMonitor } from '../../../src/server/replication/log-monitor.js';
 import { ManualClock } from '../../support/manual-clock.js';
-import { founder } from '../membership/group.js';
+import { initialMember } from '../membership/group.js';
 
 const SELF = 1n;
 
@@ -35,7 +35,7 @@ function createMember(others: readonly [number, number] = [5, 5]) {
       },
       lessor: { hold: () => note('hold leases'), resume: () => note('leases go on') },
       metrics,
-      cluster: { votingMembers: () => [1n, 2n, 3n].map(founder) },
+      cluster: { votingMembers: () => [1n, 2n, 3n].map(initialMember) },
       driver: {
         get isLeader() {
           return state.isLeader;

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { silentLogger } from '../../../src/base/logger.js';
 import { StoreMonitor } from '../../../src/server/replication/store-monitor.js';
 import { ManualClock } from '../../support/manual-clock.js';
-import { founder } from '../membership/group.js';
+import { initialMember } from '../membership/group.js';
 
 function createLeader() {
   const clock = new ManualClock();
@@ -14,7 +14,7 @@ function createLeader() {
     { memberId: 1n, tickMs: 100, electionTicks: 10 },
     {
       ...{ clock, logger: silentLogger, backend, metrics },
-      cluster: { votingMembers: () => [1n, 2n, 3n].map(founder) },
+      cluster: { votingMembers: () => [1n, 2n, 3n].map(initialMember) },
       driver: {
         isLeader: true,
         matchIndex: (id) => Number(id),

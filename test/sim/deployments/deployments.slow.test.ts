@@ -38,7 +38,7 @@ const PLANTED: Readonly<Record<string, readonly [Deployment, Plant]>> = {
     'kubeadm upgrade',
     instead(BlankPeerHandler.prototype, 'calls', { get: () => [] }),
   ],
-  'founders that forget that they have served found an empty cluster': [
+  'initial members that forget that they have served bootstrap an empty cluster': [
     'unit',
     overlooking('known-cluster'),
   ],

@@ -241,10 +241,12 @@ class Emergency {
   async #beginEmpty(): Promise<readonly SimMachine[]> {
     for (const machine of this.#site.machines) machine.disable();
     this.#writer.keepOnly(() => false);
-    const founders = await this.#recipes.beginEmpty();
-    await this.#site.insist('nobody begins', () => this.#writer.write(founders[0] as SimMachine));
+    const initialMachines = await this.#recipes.beginEmpty();
+    await this.#site.insist('nobody begins', () =>
+      this.#writer.write(initialMachines[0] as SimMachine),
+    );
     this.#firstKey = this.#writer.owed[0]?.key ?? '';
-    return founders;
+    return initialMachines;
   }
 
   async #restore(): Promise<readonly SimMachine[]> {

@@ -78,10 +78,10 @@ export class Recipes {
     const restore = new Restore(bucket);
     beforeRestore();
     for (const machine of restored) {
-      const founders = isWhole ? {} : { initialMembers: [memberAt(machine)] };
+      const flags = isWhole ? {} : { initialMembers: [memberAt(machine)] };
       const run = (): Promise<void> =>
         site.insist(`the restore of ${machine.name}`, () =>
-          restore.run(machine, founders).then(() => true),
+          restore.run(machine, flags).then(() => true),
         );
       await this.#step(`restores ${machine.name}`, run, machine);
     }
@@ -101,7 +101,7 @@ export class Recipes {
   /** What a member that waits prints as the way to begin empty. Returns the initial members. */
   async beginEmpty(): Promise<readonly SimMachine[]> {
     const site = this.#site;
-    const founders = site.isKubeadm ? site.machines.slice(0, 1) : site.machines;
+    const initialMachines = site.isKubeadm ? site.machines.slice(0, 1) : site.machines;
     const initialClusterToken = `${site.machines[0]?.options.initialClusterToken}-new`;
     await this.#step(`begins empty with the token ${initialClusterToken}`, () => {
       for (const machine of site.machines) {
@@ -110,12 +110,15 @@ export class Recipes {
         // One that has never opened a store keeps what it has learned.
         if (machine.hasServed) machine.loseDisk();
       }
-      for (const machine of founders) {
-        machine.configure({ initialClusterState: 'new', initialMembers: founders.map(memberAt) });
+      for (const machine of initialMachines) {
+        machine.configure({
+          initialClusterState: 'new',
+          initialMembers: initialMachines.map(memberAt),
+        });
         site.boot(machine);
       }
     });
-    return founders;
+    return initialMachines;
   }
 
   /** "One machine has lost its data directory": it joins at its next start, with the flags that it has. */

@@ -24,7 +24,7 @@ export const START_BUGS: Readonly<Record<string, PlantedBug>> = {
       server: { snapshotCount: 1000, scrubIntervalMs: 1000, strictReconfigCheck: false },
     },
   },
-  'a founder restores the backup beside the cluster that has grown from it': {
+  'an initial member restores the backup beside the cluster that has grown from it': {
     plant: instead(InitialRestore.prototype, 'savedCluster', {
       value: async () => ({ members: [], newestFile: '' }),
     }),

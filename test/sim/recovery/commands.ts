@@ -11,7 +11,7 @@ import type { SimFile } from '../files.js';
 import { DATA_DIR, type SimMachine } from '../member.js';
 import { HIDDEN_STORAGE, OUTAGE_TEXT, type SimBucket } from './bucket.js';
 
-export type Founder = Pick<ServerOptions, 'name' | 'initialMembers' | 'initialClusterToken'>;
+export type BootstrapFlags = Pick<ServerOptions, 'name' | 'initialMembers' | 'initialClusterToken'>;
 
 const SNAPSHOT = 'salvaged.db';
 const TARGETS = { dataDir: DATA_DIR, walDir: '' };
@@ -32,7 +32,7 @@ export class Restore {
   }
 
   /** One attempt. `flags` take the place of the machine's own. */
-  async run(machine: SimMachine, flags: Partial<Founder> = {}): Promise<void> {
+  async run(machine: SimMachine, flags: Partial<BootstrapFlags> = {}): Promise<void> {
     try {
       const { unixMs, revision, revisionBump } = await this.#restore(machine, flags);
       this.#moment = { unixMs, expectedRevision: revision };
@@ -47,7 +47,7 @@ export class Restore {
     }
   }
 
-  #restore(machine: SimMachine, flags: Partial<Founder>): ReturnType<typeof restoreBackup> {
+  #restore(machine: SimMachine, flags: Partial<BootstrapFlags>): ReturnType<typeof restoreBackup> {
     return machine.runCommand('backup restore', async (tools) => {
       const storage = this.#bucket.storageFor(tools.clock);
       const timelines = await readCatalog(storage, tools.clock);
@@ -116,9 +116,9 @@ export class Promotion {
   }
 
   /** One attempt; false if this standby cannot become a member of that cluster. */
-  async run(standby: SimMachine, founder: Founder): Promise<boolean> {
+  async run(standby: SimMachine, flags: BootstrapFlags): Promise<boolean> {
     try {
-      this.#first = await this.#promote(standby, founder);
+      this.#first = await this.#promote(standby, flags);
       this.#revisionBump = this.#first.revisionBump;
       return true;
     } catch (error) {
@@ -132,10 +132,10 @@ export class Promotion {
     }
   }
 
-  #promote(standby: SimMachine, founder: Founder): Promise<Promoted> {
+  #promote(standby: SimMachine, flags: BootstrapFlags): Promise<Promoted> {
     const isForced = this.#isForced;
     const choice = { isForced, position: this.#first, revisionBump: this.#revisionBump };
-    const options = { ...founder, ...TARGETS, ...choice, timeoutMs: 0, handOver: async () => {} };
+    const options = { ...flags, ...TARGETS, ...choice, timeoutMs: 0, handOver: async () => {} };
     return standby.runCommand('backup promote', (tools) => {
       // With --force, an outage would cost saved writes, as documented.
       const storage = this.#bucket.storageFor(tools.clock, () => isForced);

@@ -283,16 +283,17 @@ export class Rescuer {
     salvaged: SalvagedFile | undefined,
     setAside: ReadonlyMap<SimMachine, SimDisk>,
   ): Promise<void> {
-    const { founders, bucket, witness } = this.#simulation;
+    const { initialMachines, bucket, witness } = this.#simulation;
     if (salvaged === undefined) this.#acceptBackup();
     this.#ledger.isSuspended = false;
-    const initialMembers = founders.map(({ name, firstPeerUrl }) => ({
+    const initialMembers = initialMachines.map(({ name, firstPeerUrl }) => ({
       name,
       peerUrls: [firstPeerUrl],
     }));
-    for (const each of founders) each.configure({ initialClusterState: 'new', initialMembers });
+    for (const each of initialMachines)
+      each.configure({ initialClusterState: 'new', initialMembers });
     if (salvaged !== undefined) {
-      for (const each of founders) {
+      for (const each of initialMachines) {
         await this.#insist(`restores ${each.name}`, () => restoreFile(each, salvaged.file));
         copyLineage(setAside.get(each), each.disk);
       }
@@ -302,10 +303,10 @@ export class Rescuer {
       witness.empty();
     } else if (!(await this.#promote(bucket))) {
       const restore = new Restore(bucket);
-      for (const each of founders)
+      for (const each of initialMachines)
         await this.#insist(`restores ${each.name}`, () => restore.run(each));
     }
-    for (const machine of founders) {
+    for (const machine of initialMachines) {
       // What a command has said is done is durable.
       machine.losePower();
       this.#growth.missing.delete(machine);
@@ -315,23 +316,26 @@ export class Rescuer {
 
   /** The standbys take the initial members' addresses, and new ones are set up. */
   async #promote(bucket: SimBucket): Promise<boolean> {
-    const { founders, standbys } = this.#simulation;
-    if (standbys.length < founders.length) return false;
+    const { initialMachines, standbys } = this.#simulation;
+    if (standbys.length < initialMachines.length) return false;
     const promotion = new Promotion(bucket);
-    const pairs = founders.map((founder, at) => ({ founder, standby: standbys[at] as SimMachine }));
+    const pairs = initialMachines.map((replaced, at) => ({
+      replaced,
+      standby: standbys[at] as SimMachine,
+    }));
     const disks = [];
     try {
-      for (const { standby, founder } of pairs) {
+      for (const { standby, replaced } of pairs) {
         const promote = (): Promise<boolean> =>
-          promotion.run(standby, withOriginalUrls(founder.options));
+          promotion.run(standby, withOriginalUrls(replaced.options));
         if (!(await this.#insist(`promotes ${standby.name}`, promote))) return false;
-        disks.push({ founder, disk: standby.disk });
+        disks.push({ replaced, disk: standby.disk });
         standby.loseDisk();
       }
     } finally {
       for (const standby of standbys) standby.loseDisk();
     }
-    for (const { founder, disk } of disks) founder.disk = disk;
+    for (const { replaced, disk } of disks) replaced.disk = disk;
     return true;
   }
 

@@ -14,7 +14,7 @@ export class Standbys {
 
   constructor(simulation: Simulation, bucket: SimBucket) {
     this.#bucket = bucket;
-    this.machines = simulation.founders.map(() => simulation.spareMachine('standby'));
+    this.machines = simulation.initialMachines.map(() => simulation.spareMachine('standby'));
     for (const machine of this.machines) void this.#keepFollowing(machine, simulation);
   }
 

@@ -338,7 +338,7 @@ function damage(log: Buffer, from: number, seed: number): Buffer {
   return damaged;
 }
 
-/** Reads LevelDB's log format (doc/log_format.md), as much as the test needs. */
+/** Reads LevelDB's log format (doc/log_format.md in its repository), as much as the test needs. */
 function readBatches(log: Buffer): Buffer[] {
   const batches: Buffer[] = [];
   let parts: Buffer[] = [];
