@@ -26,7 +26,7 @@ export interface CpuProfile {
 }
 
 export interface SelfTime {
-  /** Function and place, e.g. `apply (src/server/apply.ts:120)`, or a room. */
+  /** Function and place, e.g. `apply (src/server/apply/apply-loop.ts:120)`, or a room. */
   name: string;
   /** Share of the time the main thread was not idle, 0 to 1. */
   share: number;

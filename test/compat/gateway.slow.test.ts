@@ -1,4 +1,4 @@
-/** The JSON gateway beyond the recorded answers (golden-http.test.ts): streams, limits, clients that go away. */
+/** The JSON gateway beyond the recorded answers (golden-http.ts): streams, limits, clients that go away. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
