@@ -1,7 +1,6 @@
 import { resolve, sep } from 'node:path';
 import { causesOf } from '../base/errors.js';
 import type { Config, ListenUrl, TlsConfig } from '../config/index.js';
-import { TlsError } from '../transport/tls/errors.js';
 
 /** `df` may show space although no file can be created. */
 const DISK_FULL = 'the disk is full, or has no inodes left (df -i): make room';
@@ -128,9 +127,14 @@ function adviceForDirectory(
   }
 }
 
+/** `TlsError` has this field. Its class is part of the server, which is loaded late. */
+interface FileError extends Error {
+  readonly files?: readonly string[];
+}
+
 /** The flag that names the certificate or key that cannot be used. */
 function fileFlag({ clientTls, peerTls }: Config, error: Error): string | undefined {
-  const failed = causesOf(error).flatMap((cause) => (cause instanceof TlsError ? cause.files : []));
+  const failed = causesOf(error).flatMap((cause: FileError) => cause.files ?? []);
   const filesOf = (tls: TlsConfig, prefix: string): [string, string][] => [
     [tls.certFile, `--${prefix}cert-file`],
     [tls.keyFile, `--${prefix}key-file`],
