@@ -129,7 +129,7 @@ test('when a server cannot serve, another endpoint is asked', async (context) =>
   }
 });
 
-test('an interrupt ends a lock or an election that still waits for a server', async (context) => {
+test('a lock or an election that has nothing to clean up leaves interrupts to the system', async (context) => {
   const port = await startRefuser(context, [], { port: 0 });
   for (const command of [['lock'], ['elect', 'me']]) {
     // Nobody listens to interrupts before there is anything to clean up: then the system ends the program.

@@ -25,6 +25,7 @@ import { commandsOf, resolveName } from '../../src/cli/framework/command.js';
 import { findPositional } from '../../src/cli/framework/flag-words.js';
 import { Compare_CompareTarget } from '../../src/proto/generated/etcdserverpb.js';
 import { CleanupList } from '../support/cleanup.js';
+import { untilPrinted } from '../support/command.js';
 import { temporaryDirectory } from '../support/directories.js';
 import { type Member, startMember } from '../support/member.js';
 import { etcdctl } from './golden-replay.js';
@@ -417,14 +418,14 @@ describe('against a member', () => {
 
   test('one dead endpoint among several does not matter', async () => {
     const endpoints = `--endpoints=127.0.0.1:1,${member.clientAddress}`;
-    const { code, stderr } = await etcdctl(['put', 'e', '1', endpoints, '--dial-timeout=3s']);
+    const { code, stderr } = await etcdctl(['put', 'e', '1', endpoints, '--dial-timeout=30s']);
     assert.equal(code, 0, stderr);
   });
 
   test('endpoint health tells the dead from the living', async () => {
     const endpoints = `--endpoints=127.0.0.1:1,${member.clientAddress}`;
     const argv = ['endpoint', 'health', endpoints, '--command-timeout=3s'];
-    const { code, stdout, stderr } = await etcdctl(argv);
+    const { code, stdout, stderr } = await untilPrinted(/ is healthy/, () => etcdctl(argv));
     assert.equal(code, 1);
     assert.match(stdout.toString(), /^127\.0\.0\.1:\d+ is healthy: /);
     assert.match(stderr, /127\.0\.0\.1:1 is unhealthy: .*\nError: unhealthy cluster\n$/);

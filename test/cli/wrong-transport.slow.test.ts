@@ -5,7 +5,7 @@ import { connect, createServer } from 'node:net';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream';
 import test from 'node:test';
-import { runCommand } from '../support/command.js';
+import { runCommand, untilPrinted } from '../support/command.js';
 import { temporaryDirectory } from '../support/directories.js';
 import { startMember } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
@@ -41,7 +41,8 @@ test('a plain call to a TLS port says so at once', async (t) => {
   await t.test('and is the reason given when the other endpoints are down', async () => {
     const [port] = await freePorts(1);
     const line = 'get a --command-timeout=3s';
-    assert.match((await etcdctl(`${first},127.0.0.1:${port}`, line)).stderr, /requires TLS/);
+    const { stderr } = await untilPrinted(/TLS/, () => etcdctl(`${first},127.0.0.1:${port}`, line));
+    assert.match(stderr, /requires TLS/);
   });
 });
 

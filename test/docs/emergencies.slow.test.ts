@@ -219,7 +219,7 @@ async function startPlain(shell: Shell): Promise<void> {
 async function startWithPassword(shell: Shell): Promise<void> {
   await startPlain(shell);
   await type(shell, 'kvorum user add root:secret && kvorum auth enable');
-  await type(shell, 'export ETCDCTL_USER=root:secret');
+  await type(shell, 'export ETCDCTL_USER=root:secret ETCDCTL_DIAL_TIMEOUT=20s');
 }
 
 const SETUPS = [

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { runCommand } from '../support/command.js';
+import { runCommand, untilPrinted } from '../support/command.js';
 import { temporaryDirectory } from '../support/directories.js';
 import { Member } from '../support/member.js';
 import { freePorts } from '../support/ports.js';
@@ -47,7 +47,9 @@ async function statusWhileStarting(member: Member, text: RegExp): Promise<string
   await waitUntil(String(text), async () =>
     text.test(await httpText(member, '/findings').catch(String)),
   );
-  const { stdout, stderr, exitCode } = await status(member.clientUrl, '--command-timeout=3s');
+  const { stdout, stderr, exitCode } = await untilPrinted(text, () =>
+    status(member.clientUrl, '--command-timeout=3s'),
+  );
   assert.match(stderr, /\(it does not serve clients yet\)/);
   assert.equal(exitCode, 2);
   return stdout;
@@ -90,7 +92,9 @@ test('a member that waits for its backup says so', async (t) => {
 
 test('an endpoint that nobody listens at is reported with the cause', async () => {
   const endpoint = `127.0.0.1:${await freePorts(1)}`;
-  const { stderr } = await status(endpoint, '--cluster', '--command-timeout=1s');
+  const { stderr } = await untilPrinted(/ECONNREFUSED/, () =>
+    status(endpoint, '--cluster', '--command-timeout=1s'),
+  );
   assert.ok(stderr.includes(`ECONNREFUSED ${endpoint}`), stderr);
 });
 

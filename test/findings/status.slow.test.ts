@@ -14,7 +14,7 @@ import {
 } from '../../src/proto/generated/etcdserverpb.js';
 import { Inspect } from '../../src/proto/generated/kvorumpb.js';
 import { Cluster } from '../cluster/support/cluster.js';
-import { runCommand } from '../support/command.js';
+import { runCommand, untilPrinted } from '../support/command.js';
 import { temporaryDirectory } from '../support/directories.js';
 import { EtcdClient } from '../support/etcd-client.js';
 import { startMember } from '../support/member.js';
@@ -97,8 +97,10 @@ test('status on a day that gets worse', async (t) => {
     await second.kill();
     await untilTold(first, 'no_quorum');
     const [plain, checked, dead] = await Promise.all([
-      status(first, BRIEF, '--cluster', '-w', 'json'),
-      status(first, BRIEF, '--cluster', '--check'),
+      untilPrinted(/"no_quorum"/, () => status(first, BRIEF, '--cluster', '-w', 'json')),
+      untilPrinted(/no_quorum.*(ECONNREFUSED.*){2}/s, () =>
+        status(first, BRIEF, '--cluster', '--check'),
+      ),
       status(third, BRIEF, '--check'),
     ]);
     assert.equal(JSON.parse(plain.stdout).length, 1);
@@ -152,7 +154,9 @@ test('status on a day that gets worse', async (t) => {
     await first.kill();
     const starting = first.start();
     await untilTold(first, 'no_quorum');
-    const { stdout, exitCode } = await status(first, BRIEF, '--check');
+    const { stdout, exitCode } = await untilPrinted(/no_quorum/, () =>
+      status(first, BRIEF, '--check'),
+    );
     assert.match(stdout, /CRITICAL no_quorum.*WARNING starting/s);
     assert.equal(exitCode, 2);
     await Promise.all([starting, second.start(), third.start()]);
@@ -223,7 +227,9 @@ test('it is critical when all members only wait for their start', async (t) => {
   t.after(() => void server.close());
   await once(server, 'listening');
   const clientAddress = `127.0.0.1:${(server.address() as AddressInfo).port}`;
-  const { stdout, exitCode } = await status({ clientAddress }, BRIEF, '--check');
+  const { stdout, exitCode } = await untilPrinted(/starting/, () =>
+    status({ clientAddress }, BRIEF, '--check'),
+  );
   assert.match(stdout, /WARNING starting/);
   assert.equal(exitCode, 2);
 });

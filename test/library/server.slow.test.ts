@@ -11,6 +11,7 @@ import type { Cleanup } from '../support/cleanup.js';
 import { runCommand } from '../support/command.js';
 import { temporaryDirectory } from '../support/directories.js';
 import { EtcdClient } from '../support/etcd-client.js';
+import { freePorts } from '../support/ports.js';
 import { repositoryRoot } from '../support/repository.js';
 
 function connect(cleanup: Cleanup, url: string): EtcdClient {
@@ -76,11 +77,11 @@ test('what a test left behind does not come up in the history either', async (t)
 
 test('a server with a directory of its own keeps its data and its port', async (t) => {
   const dataDir = temporaryDirectory(t);
-  const first = await startServer({ dataDir });
+  const [port = 0] = await freePorts(1);
+  const first = await startServer({ dataDir, port });
   await connect(t, first.url).put('a', '1');
   await first.stop();
   await first.stop();
-  const port = Number(new URL(first.url).port);
   await using second = await startServer({ dataDir, port });
   assert.equal(second.url, first.url);
   assert.equal((await connect(t, second.url).get('a'))?.value.toString(), '1');

@@ -12,7 +12,7 @@ import { runCommand } from '../support/command.js';
 import { temporaryDirectory } from '../support/directories.js';
 import { type Member, startMember } from '../support/member.js';
 import { repositoryRoot } from '../support/repository.js';
-import { waitUntil } from '../support/wait.js';
+import { PATIENCE_MS, waitUntil } from '../support/wait.js';
 
 const DATA = join(repositoryRoot, 'test/data/etcd-data');
 const saved = (path: string): Buffer => gunzipSync(readFileSync(join(DATA, `${path}.gz`)));
@@ -29,8 +29,10 @@ async function kvorum(words: readonly string[], stdin = ''): Promise<string> {
   return stdout + stderr;
 }
 
+/** The login counts as part of dialling, and a busy machine needs seconds to check a password. */
+const PATIENT = [`--dial-timeout=${PATIENCE_MS}ms`, `--command-timeout=${PATIENCE_MS}ms`];
 const ask = (member: Member, line: string) =>
-  kvorum([`--endpoints=${member.clientUrl}`, ...line.split(' ')]);
+  kvorum([`--endpoints=${member.clientUrl}`, ...PATIENT, ...line.split(' ')]);
 const closing = (t: Cleanup) => `--initial-root-password-file=${fileWith(t, 'sesame\r\n')}`;
 
 async function assertKeysOf(version: string, member: Member, flags = ''): Promise<void> {

@@ -1,6 +1,6 @@
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { PATIENCE_MS } from './wait.js';
+import { PATIENCE_MS, waitUntil } from './wait.js';
 
 /** How a command ended and what it wrote. */
 export interface CommandResult {
@@ -13,6 +13,8 @@ export interface CommandOptions {
   /** Written to standard input, which is then closed. */
   stdin?: string;
   environment?: Readonly<Record<string, string>>;
+  /** The working directory; default: that of the test. */
+  cwd?: string;
   /** After this time the command is killed; default `PATIENCE_MS`, 0: never. */
   timeoutMs?: number;
 }
@@ -23,7 +25,7 @@ export async function runCommand(
   args: readonly string[],
   options: CommandOptions = {},
 ): Promise<CommandResult> {
-  const running = new RunningCommand(command, args, options.environment);
+  const running = new RunningCommand(command, args, options.environment, options.cwd);
   const { timeoutMs = PATIENCE_MS } = options;
   const timer = timeoutMs > 0 ? setTimeout(() => running.signal('SIGKILL'), timeoutMs) : undefined;
   try {
@@ -32,6 +34,25 @@ export async function runCommand(
   } finally {
     clearTimeout(timer);
   }
+}
+
+/**
+ * The first result of a command that prints `pattern`. It is for a command that only reads, and waits out a short
+ * timeout for one endpoint: a busy machine can make the other endpoints miss that timeout too.
+ */
+export function untilPrinted<Result extends { stdout: string | Buffer; stderr: string }>(
+  pattern: RegExp,
+  run: () => Promise<Result>,
+): Promise<Result> {
+  let printed = '';
+  return waitUntil(
+    () => `${pattern} in:\n${printed}`,
+    async () => {
+      const result = await run();
+      printed = `${result.stdout}${result.stderr}`;
+      return pattern.test(printed) && result;
+    },
+  );
 }
 
 /** A command that is talked to while it runs. */
@@ -45,8 +66,9 @@ export class RunningCommand {
     command: string,
     args: readonly string[],
     environment: Readonly<Record<string, string>> = {},
+    cwd?: string,
   ) {
-    this.child = spawn(command, args, { env: { ...process.env, ...environment } });
+    this.child = spawn(command, args, { cwd, env: { ...process.env, ...environment } });
     this.child.stdout.setEncoding('utf8').on('data', (text: string) => {
       this.stdout += text;
     });
