@@ -3,21 +3,40 @@
 //   run-tests.mjs            the fast tier: x.test.js
 //   run-tests.mjs --slow     the slow tier: x.slow.test.js; with KVORUM_TEST_FULL=1 also x.full.test.js
 //   run-tests.mjs --all      both, at full size
+//   run-tests.mjs --quick    the slow files that a change needs (tests/quick.mjs); --since COMMIT says where it begins
 //   run-tests.mjs PATH...    these files and directories, whatever their tier, with all their output
-//   --record                 stores the files' times, by which later runs start the longest first
+//   --list                   prints which files would run, and runs none
+//   --record                 stores what the files cost, by which later runs choose and order them
 //
 // A skip fails the fast tier. With CI set it fails every run, unless test/allowed-skips.json has it.
-import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { availableParallelism, devNull } from 'node:os';
-import { join, relative } from 'node:path';
+import { join } from 'node:path';
 import { parseArgs } from 'node:util';
+import { findChange } from './tests/change.mjs';
+import { costOf, storeCosts } from './tests/costs.mjs';
+import { ON_DISK, whyNotInMemory } from './tests/directories.mjs';
+import { isAmong, nameOf, TESTS, tierOf } from './tests/names.mjs';
+import { planQuickRun } from './tests/quick.mjs';
 import { runFile } from './tests/run-file.mjs';
+import { MAX_CLUSTERS, runAll } from './tests/schedule.mjs';
 import { printSummary } from './tests/summary.mjs';
 
 const { values: flags, positionals: paths } = parseArgs({
-  options: { slow: { type: 'boolean' }, all: { type: 'boolean' }, record: { type: 'boolean' } },
+  options: {
+    slow: { type: 'boolean' },
+    all: { type: 'boolean' },
+    quick: { type: 'boolean' },
+    since: { type: 'string' },
+    list: { type: 'boolean' },
+    record: { type: 'boolean' },
+  },
   allowPositionals: true,
 });
+if (flags.quick && (flags.slow || flags.all || paths.length > 0)) {
+  refuse('--quick chooses its files itself: leave out --slow, --all and paths.');
+}
+if (flags.since !== undefined && !flags.quick) refuse('--since needs --quick.');
 if (flags.all) process.env.KVORUM_TEST_FULL = '1';
 
 // Where it is set, every start of Node parses all certificates in that file, which takes longer
@@ -33,7 +52,6 @@ process.env.AWS_EC2_METADATA_DISABLED = 'true';
 process.env.AWS_CONFIG_FILE = devNull;
 process.env.AWS_SHARED_CREDENTIALS_FILE = devNull;
 
-const TESTS = join('dist', 'test');
 const isCi = !['', 'false', '0'].includes(process.env.CI ?? '');
 const isLong = process.env.KVORUM_TEST_LONG === '1';
 const isFull = isLong || process.env.KVORUM_TEST_FULL === '1';
@@ -56,29 +74,28 @@ const COMPAT_TESTS = [
   'web-socket',
 ].map((name) => join(TESTS, 'compat', `${name}.slow.test.js`));
 
-/** More than there are processors: many tests wait, for an election or the end of a lease. */
-const FILES_AT_ONCE = Number(process.env.KVORUM_TEST_FILES_AT_ONCE ?? availableParallelism() + 3);
+/** One file for each processor, and the clusters: those mostly wait, for an election or the end of a lease. */
+const FILES_AT_ONCE = Number(
+  process.env.KVORUM_TEST_FILES_AT_ONCE ?? availableParallelism() + MAX_CLUSTERS,
+);
 if (!Number.isInteger(FILES_AT_ONCE) || FILES_AT_ONCE < 1) {
-  console.error('KVORUM_TEST_FILES_AT_ONCE must be a whole number, at least 1.');
-  process.exit(1);
+  refuse('KVORUM_TEST_FILES_AT_ONCE must be a whole number, at least 1.');
 }
 
-const SECONDS_PATH = new URL('../test/data/file-seconds.json', import.meta.url);
 const SKIPS_PATH = new URL('../test/allowed-skips.json', import.meta.url);
-const STORED_SECONDS = JSON.parse(readFileSync(SECONDS_PATH, 'utf8'));
 const ALLOWED_SKIPS = JSON.parse(readFileSync(SKIPS_PATH, 'utf8'));
-/** The order of shorter files does not matter, so their times are not stored. */
-const SHORT_SECONDS = 10;
+const notInMemory = whyNotInMemory();
 
-const tierOf = (file) => /\.(slow|full)\.test\.js$/.exec(file)?.[1] ?? 'fast';
-const nameOf = (file) => relative(TESTS, file).replace(/\.test\.js$/, '');
-const usualSeconds = (file) => STORED_SECONDS[nameOf(file)] ?? 0;
+function jobOf(file) {
+  const name = nameOf(file);
+  return { file, name, title: name, cost: costOf(name) };
+}
 
 /** A file that takes longer hangs. A busy machine must stay far below this. */
-function limitSecondsOf(file) {
+function limitSecondsOf({ name, cost }) {
   if (isLong) return 24 * 3600;
-  if (isFull || tierOf(file) === 'full') return 40 * 60;
-  return Math.max(3 * 60, 6 * usualSeconds(file));
+  if (isFull || tierOf(name) === 'full') return 40 * 60;
+  return Math.max(3 * 60, 10 * cost.seconds);
 }
 
 function testFiles(path) {
@@ -92,19 +109,35 @@ function testFiles(path) {
 
 function jobsIn(path) {
   const files = testFiles(path);
-  if (files.length > 0) return files.map((file) => ({ file, title: nameOf(file) }));
-  console.error(`There are no test files in ${path}. Has npm run build been run?`);
+  if (files.length === 0) refuse(`There are no test files in ${path}. Has npm run build been run?`);
+  return files.map(jobOf);
+}
+
+function refuse(message) {
+  console.error(message);
   process.exit(1);
+}
+
+function chooseQuickly() {
+  let change;
+  try {
+    change = findChange(flags.since);
+  } catch (error) {
+    refuse(error.message);
+  }
+  const { jobs, notes } = planQuickRun(jobsIn(TESTS), change.paths);
+  const head = `Files changed since ${change.commit.slice(0, 8)}: ${change.paths.length}`;
+  return { jobs, notes: [head, ...notes] };
 }
 
 function chooseJobs() {
   if (paths.length > 0) return paths.flatMap(jobsIn);
   const slow = flags.slow || flags.all;
   const tiers = { fast: flags.all || !flags.slow, slow, full: slow && isFull };
-  const jobs = jobsIn(TESTS).filter(({ file }) => tiers[tierOf(file)]);
+  const jobs = jobsIn(TESTS).filter(({ name }) => tiers[tierOf(name)]);
   if (!slow || process.env.KVORUM_TEST_TRANSPORT !== undefined) return jobs;
   const repeats = (isFull ? COMPAT_TESTS : COMPAT_TESTS.slice(0, 1)).map((file) => ({
-    file,
+    ...jobOf(file),
     title: `${nameOf(file)} over grpc-js`,
     environment: { KVORUM_TEST_TRANSPORT: 'grpc-js' },
   }));
@@ -112,43 +145,48 @@ function chooseJobs() {
 }
 
 /** Turns a skip that is not allowed into a failure. */
-function judge(file, result) {
+function judge({ file, name }, result) {
   if (result.outcome !== 'skipped') return result;
   const isListed = ALLOWED_SKIPS.some(
     (allowed) => file.includes(allowed.file) && result.text.includes(allowed.notice),
   );
-  if (tierOf(file) !== 'fast' && (isListed || !isCi)) return result;
+  if (tierOf(name) !== 'fast' && (isListed || !isCi)) return result;
   return { ...result, outcome: 'failed', text: `It may not be skipped: ${result.text}` };
 }
 
-async function runJob({ file, title, environment }) {
-  const run = await runFile(file, { environment, limitSeconds: limitSecondsOf(file) });
-  const results = run.results.map((result) => ({ ...judge(file, result), file: title }));
+async function runJob(job) {
+  const { file, name, title, environment } = job;
+  const run = await runFile(file, {
+    environment,
+    limitSeconds: limitSecondsOf(job),
+    isInMemory: notInMemory === undefined && !isAmong(ON_DISK, name),
+    countsMembers: flags.record,
+  });
+  const results = run.results.map((result) => ({ ...judge(job, result), file: title }));
   const hasFailed = results.some(({ outcome }) => outcome === 'failed');
   if (hasFailed || paths.length > 0) process.stdout.write(run.output);
-  console.log(`${hasFailed ? '✖' : '✔'} ${run.seconds.toFixed(1).padStart(6)} s  ${title}`);
-  return { title, results, hasFailed, seconds: run.seconds };
+  console.log(`${hasFailed ? '✖' : '✔'} ${timesOf(run.cost)}  ${title}`);
+  return { title, results, hasFailed, cost: run.cost };
 }
 
-function recordSeconds(runs) {
-  const measured = Object.fromEntries(runs.map((run) => [run.title, Math.round(run.seconds)]));
-  const names = testFiles(TESTS).map(nameOf);
-  const rows = names.map((name) => [name, measured[name] ?? STORED_SECONDS[name] ?? 0]);
-  const kept = Object.fromEntries(rows.filter(([, seconds]) => seconds >= SHORT_SECONDS));
-  writeFileSync(SECONDS_PATH, `${JSON.stringify(kept, null, 2)}\n`);
-}
+const timesOf = ({ seconds, cpuSeconds }) =>
+  `${seconds.toFixed(1).padStart(6)} s ${cpuSeconds.toFixed(1).padStart(6)} s of CPU`;
 
-// The longest begin first, so that none of them runs alone at the end.
-const waiting = chooseJobs().sort(
-  (one, other) => usualSeconds(other.file) - usualSeconds(one.file),
-);
-console.log(`Test files: ${waiting.length}, on Node.js ${process.version}`);
-const runs = [];
-await Promise.all(
-  Array.from({ length: FILES_AT_ONCE }, async () => {
-    while (waiting.length > 0) runs.push(await runJob(waiting.shift()));
-  }),
-);
-if (flags.record) recordSeconds(runs);
+const startMs = performance.now();
+const { jobs, notes = [] } = flags.quick ? chooseQuickly() : { jobs: chooseJobs() };
+for (const note of notes) console.log(note);
+if (flags.list) {
+  for (const { title, cost } of jobs) console.log(`  ${timesOf(cost)}  ${title}`);
+  process.exit(0);
+}
+console.log(`Test files: ${jobs.length}, on Node.js ${process.version}`);
+if (notInMemory !== undefined) console.log(`All test directories are on disk: ${notInMemory}`);
+const runs = await runAll(jobs, FILES_AT_ONCE, runJob);
+const cpuSeconds = runs.reduce((sum, { cost }) => sum + cost.cpuSeconds, 0);
+console.log(`  ${timesOf({ seconds: (performance.now() - startMs) / 1000, cpuSeconds })}  in all`);
+if (flags.record) {
+  const passed = runs.filter(({ hasFailed }) => !hasFailed);
+  storeCosts(new Map(passed.map(({ title, cost }) => [title, cost])), testFiles(TESTS).map(nameOf));
+}
 printSummary(runs.flatMap(({ results }) => results));
 process.exitCode = runs.some(({ hasFailed }) => hasFailed) ? 1 : 0;

@@ -1,4 +1,4 @@
-# .ci/run for each commit, with --all at night and before a release.
+# .ci/run for the main branch, with --quick for pull requests, and --all at night and before a release.
 name: CI
 
 on:
@@ -33,12 +33,16 @@ jobs:
     container:
       image: node:20-bookworm
       # Tests make namespaces and mounts, which a container's usual rights forbid.
-      options: --init --shm-size=2g --privileged
-    timeout-minutes: ${{ (inputs.all || github.event_name == 'schedule') && 150 || 45 }}
+      options: --init --shm-size=8g --privileged
+    timeout-minutes: ${{ (inputs.all || github.event_name == 'schedule') && 150 || 60 }}
     steps:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
+          # A pull request is a merge commit, and the quick run compares it with its first parent.
+          fetch-depth: 2
+      # Test directories are there, and some tests run programs from them.
+      - run: mount -o remount,exec /dev/shm
       # The clone belongs to the runner's user, and the build asks git for the commit.
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       # With it .ci/run installs what Debian lacks.
@@ -46,7 +50,10 @@ jobs:
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
-      - run: .ci/run ${{ (inputs.all || github.event_name == 'schedule') && '--all' || '' }}
+      - if: github.event_name == 'pull_request'
+        run: .ci/run --quick HEAD^
+      - if: github.event_name != 'pull_request'
+        run: .ci/run ${{ (inputs.all || github.event_name == 'schedule') && '--all' || '' }}
 
   fast:
     name: Node.js ${{ matrix.node }}

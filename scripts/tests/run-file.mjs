@@ -1,9 +1,11 @@
 // Runs one test file in a process group of its own, so that nothing that it starts outlives it.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { closeSync, mkdtempSync, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { constants, tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
+import { makeDirectory, removeDirectory } from './directories.mjs';
+import { watchMembers } from './members.mjs';
 import { END } from './reporter.mjs';
 
 /** So many of its last lines explain the failure of a whole file. */
@@ -11,11 +13,12 @@ const LAST_LINES = 25;
 
 const directory = mkdtempSync(join(tmpdir(), 'kvorum-tests-'));
 const running = new Set();
+const temporaryDirectories = new Set([directory]);
 let started = 0;
 
 process.on('exit', () => {
   for (const child of running) killGroup(child);
-  rmSync(directory, { recursive: true, force: true, maxRetries: 3 });
+  for (const path of temporaryDirectories) removeDirectory(path);
 });
 // A terminal does not signal the other groups.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
@@ -31,8 +34,10 @@ function killGroup(child) {
   }
 }
 
-/** Resolves to the file's `results` (see reporter.mjs), its `output` and its `seconds`. */
-export async function runFile(file, { environment, limitSeconds }) {
+/** Resolves to the file's `results` (see reporter.mjs), its `output` and its `cost` (see costs.mjs). */
+export async function runFile(file, { environment, limitSeconds, isInMemory, countsMembers }) {
+  const TMPDIR = makeDirectory({ isInMemory });
+  temporaryDirectories.add(TMPDIR);
   const outputPath = join(directory, `${++started}.log`);
   const resultsPath = join(directory, `${started}.jsonl`);
   writeFileSync(resultsPath, '');
@@ -42,19 +47,27 @@ export async function runFile(file, { environment, limitSeconds }) {
     `--test-reporter=${new URL('./reporter.mjs', import.meta.url)}`,
     `--test-reporter-destination=${resultsPath}`,
   ];
+  const stopWatching = countsMembers ? watchMembers(TMPDIR) : undefined;
   const startMs = performance.now();
   const log = openSync(outputPath, 'a');
   const child = spawn(process.execPath, [...process.execArgv, ...reporters, resolve(file)], {
-    env: { ...process.env, ...environment },
+    env: { ...process.env, TMPDIR, ...environment },
     stdio: ['ignore', log, log],
     detached: true,
   });
   closeSync(log);
   let trouble = await waitForEnd(child, limitSeconds);
+  const cost = {
+    seconds: (performance.now() - startMs) / 1000,
+    cpuSeconds: 0,
+    members: stopWatching?.(),
+  };
+  removeDirectory(TMPDIR);
+  temporaryDirectories.delete(TMPDIR);
 
   const output = readFileSync(outputPath, 'utf8');
   const lines = readFileSync(resultsPath, 'utf8').split('\n').slice(0, -1);
-  if (lines.at(-1) === END) lines.pop();
+  if (lines.at(-1)?.startsWith(END)) cost.cpuSeconds = Number(lines.pop().slice(END.length));
   else trouble ??= 'it ended before its tests';
   const results = lines.map((line) => JSON.parse(line));
   if (results.length === 0) trouble ??= 'it has run no test';
@@ -63,7 +76,7 @@ export async function runFile(file, { environment, limitSeconds }) {
     const text = [trouble, ...output.split('\n').slice(-LAST_LINES)].join('\n');
     results.push({ name: 'the whole file', outcome: 'failed', text });
   }
-  return { results, output, seconds: (performance.now() - startMs) / 1000 };
+  return { results, output, cost };
 }
 
 /** Resolves to what was wrong with the end of the process, if anything. */

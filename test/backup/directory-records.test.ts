@@ -8,7 +8,7 @@ import { DirectoryRecords, KEPT_VERSIONS } from '../../src/backup/storage/direct
 import { systemClock } from '../../src/base/clock.js';
 import { systemRandom } from '../../src/base/random.js';
 import { type Disk, nodeDisk } from '../../src/storage/disk.js';
-import { temporaryDirectoryInMemory } from '../support/directories.js';
+import { temporaryDirectory } from '../support/directories.js';
 import { until, waitUntil } from '../support/wait.js';
 
 const CONFLICT = { outcome: 'conflict' };
@@ -41,7 +41,7 @@ function empty(root: string): void {
 }
 
 test('a record is created once, and replaced only at its version', async (t) => {
-  const root = temporaryDirectoryInMemory(t);
+  const root = temporaryDirectory(t);
   const records = recordsIn(root);
   assert.equal(await records.read('a'), undefined);
   const version = await overwrite(root, 'first');
@@ -57,7 +57,7 @@ test('a record is created once, and replaced only at its version', async (t) => 
 });
 
 test('a version does not come back after the directory was emptied', async (t) => {
-  const root = temporaryDirectoryInMemory(t);
+  const root = temporaryDirectory(t);
   const version = await overwrite(root, 'same');
   empty(root);
   assert.deepEqual(await recordsIn(root).replace('a', bytes('late'), version), CONFLICT);
@@ -67,7 +67,7 @@ test('a version does not come back after the directory was emptied', async (t) =
 });
 
 test('a writer that stalls before its link loses to one that does not', async (t) => {
-  const root = temporaryDirectoryInMemory(t);
+  const root = temporaryDirectory(t);
   const version = await overwrite(root, 'first');
   const slow = stalling(root, () => overwrite(root, 'quick'));
   assert.deepEqual(await slow.replace('a', bytes('slow'), version), CONFLICT);
@@ -76,7 +76,7 @@ test('a writer that stalls before its link loses to one that does not', async (t
 
 test('a writer that stalls until its number is free again does not get it', async (t) => {
   for (const exists of [false, true]) {
-    const root = temporaryDirectoryInMemory(t);
+    const root = temporaryDirectory(t);
     const version = exists ? await overwrite(root, 'first') : undefined;
     const slow = stalling(root, async () => {
       for (let count = 0; count <= KEPT_VERSIONS; count++) await overwrite(root, 'quick');
@@ -88,7 +88,7 @@ test('a writer that stalls until its number is free again does not get it', asyn
 });
 
 test('a writer that stalls does not overwrite a record that was set up anew', async (t) => {
-  const root = temporaryDirectoryInMemory(t);
+  const root = temporaryDirectory(t);
   const version = await overwrite(root, 'first');
   const slow = stalling(root, async () => {
     empty(root);
@@ -99,14 +99,14 @@ test('a writer that stalls does not overwrite a record that was set up anew', as
 });
 
 test('a write is not confirmed if its predecessor was deleted meanwhile', async (t) => {
-  const root = temporaryDirectoryInMemory(t);
+  const root = temporaryDirectory(t);
   const version = await overwrite(root, 'first');
   const slow = stalling(root, () => rmSync(join(root, 'a.000000000000001')));
   await assert.rejects(slow.replace('a', bytes('slow'), version), { code: 'ENOENT' });
 });
 
 test('a link that NFS has repeated is no conflict', async (t) => {
-  const root = temporaryDirectoryInMemory(t);
+  const root = temporaryDirectory(t);
   const repeating = recordsIn(root, {
     link: (from, to) => nodeDisk.link(from, to).then(() => nodeDisk.link(from, to)),
   });
@@ -114,14 +114,14 @@ test('a link that NFS has repeated is no conflict', async (t) => {
 });
 
 test('neither a write nor a read succeeds unless the directory is synced', async (t) => {
-  const root = temporaryDirectoryInMemory(t);
+  const root = temporaryDirectory(t);
   const records = recordsIn(root, { syncDirectory: () => Promise.reject(new Error('no sync')) });
   await assert.rejects(records.replace('a', bytes('first'), undefined), /no sync/);
   await assert.rejects(records.read('a'), /no sync/);
 });
 
 test('a hung share gets one call, and an aborted write is not made when it returns', async (t) => {
-  const root = temporaryDirectoryInMemory(t);
+  const root = temporaryDirectory(t);
   const waiting: (() => void)[] = [];
   let isHung = true;
   const records = recordsIn(root, {
@@ -150,7 +150,7 @@ test('a hung share gets one call, and an aborted write is not made when it retur
 });
 
 test('a missing directory is an error, not an empty one, and is not created', async (t) => {
-  const root = join(temporaryDirectoryInMemory(t), 'share');
+  const root = join(temporaryDirectory(t), 'share');
   const missing = /directory .*share does not exist: create it, or mount/;
   await assert.rejects(recordsIn(root).read('a'), missing);
   await assert.rejects(recordsIn(root).replace('a', bytes(''), undefined), missing);
@@ -158,21 +158,21 @@ test('a missing directory is an error, not an empty one, and is not created', as
 });
 
 test('an older version does not stand in for a damaged one', async (t) => {
-  const root = temporaryDirectoryInMemory(t);
+  const root = temporaryDirectory(t);
   await overwrite(root, 'first');
   writeFileSync(join(root, 'a.000000000000002'), '');
   await assert.rejects(textIn(root), /a\.0+2 is damaged/);
 });
 
 test('a backup in the same directory does not see the records', async (t) => {
-  const url = pathToFileURL(temporaryDirectoryInMemory(t)).href;
+  const url = pathToFileURL(temporaryDirectory(t)).href;
   const { records } = await openRecords(url);
   await records.replace('witness', bytes('first'), undefined);
   assert.deepEqual(await readCatalog(await openStorage(url), systemClock), []);
 });
 
 test('a write that keeps failing tells the same each time, so it is logged once', async (t) => {
-  const records = recordsIn(temporaryDirectoryInMemory(t), {
+  const records = recordsIn(temporaryDirectory(t), {
     link: (draft) => Promise.reject(new Error(`EROFS: link '${draft}'`)),
   });
   const failure = (): Promise<unknown> => records.replace('a', bytes('a'), undefined).catch(String);

@@ -27,6 +27,14 @@ test('CI runs on the oldest Node.js that the package allows, and on that of the 
   assert.ok(fast.strategy.matrix.node.includes(Number(NODE_OF_IMAGE)));
 });
 
+test('a pull request gets the quick run, and a clone that has the commit to compare with', () => {
+  const steps: { run?: string; if?: string; with?: Record<string, unknown> }[] =
+    jobsOf('ci.yml').check.steps;
+  const quick = steps.find((step) => step.run === '.ci/run --quick HEAD^');
+  assert.equal(quick?.if, "github.event_name == 'pull_request'");
+  assert.equal(steps[0]?.with?.['fetch-depth'], 2);
+});
+
 test('the container of CI may make the namespaces that tests need', () => {
   assert.match(jobsOf('ci.yml').check.container.options, /--privileged/);
 });

@@ -1,5 +1,5 @@
 import { setMaxListeners } from 'node:events';
-import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { hasCode } from '../../src/storage/disk.js';
@@ -7,20 +7,12 @@ import type { Cleanup } from './cleanup.js';
 
 const MAX_ATTEMPTS = 5;
 
-/** A new empty directory, removed when the test (or suite) that `cleanup` stands for has ended. */
+/**
+ * A new empty directory, removed when the test (or suite) that `cleanup` stands for has ended. It is in memory,
+ * unless scripts/tests/directories.mjs lists the test's file.
+ */
 export function temporaryDirectory(cleanup: Cleanup): string {
   const directory = makeTemporaryDirectory();
-  removeLast(cleanup, directory);
-  return directory;
-}
-
-/**
- * The same in memory where Linux has a directory there, for tests that make thousands of files and never ask what a disk
- * keeps: half of their time went to the file system.
- */
-export function temporaryDirectoryInMemory(cleanup: Cleanup): string {
-  const parent = existsSync('/dev/shm') ? '/dev/shm' : tmpdir();
-  const directory = mkdtempSync(join(parent, 'kvorum-test-'));
   removeLast(cleanup, directory);
   return directory;
 }

@@ -1,6 +1,6 @@
 /** No fault of a test file may leave the run green. */
 import assert from 'node:assert/strict';
-import { writeFileSync } from 'node:fs';
+import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { runCommand } from './command.js';
@@ -43,3 +43,17 @@ for (const [what, program, expectedCode, expectedText] of CASES) {
     assert.equal(exitCode, expectedCode);
   });
 }
+
+test('a file has a TMPDIR of its own, which is removed even if the file is killed', async (t) => {
+  const file = join(temporaryDirectory(t), 'one.test.js');
+  const program = `require('node:fs').writeFileSync(process.env.TMPDIR + '/data', '');
+    console.log('TMPDIR=' + process.env.TMPDIR);
+    process.kill(process.pid, 9);`;
+  writeFileSync(file, program);
+  const runner = join(repositoryRoot, 'scripts', 'run-tests.mjs');
+  const { stdout } = await runCommand(process.execPath, [runner, file]);
+  const [, directory = assert.fail(stdout)] = /^TMPDIR=(.*)/m.exec(stdout) ?? [];
+  if (!stdout.includes('All test directories are on disk'))
+    assert.match(directory, /^\/dev\/shm\//);
+  assert.equal(existsSync(directory), false);
+});

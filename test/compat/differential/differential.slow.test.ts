@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
-import { readFileSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import {
@@ -11,6 +10,7 @@ import {
   serverUnderTest,
   transportUnderTest,
 } from '../../support/programs.js';
+import { repositoryRoot } from '../../support/repository.js';
 import { sized } from '../../support/size.js';
 import { generateProgram, type Theme, themesFor } from './generate.js';
 import { capabilitiesOf } from './known-differences.js';
@@ -99,7 +99,10 @@ async function runOnPair(
 }
 
 function describe({ program, difference }: Finding): string {
-  const path = join(tmpdir(), `kvorum-differential-${program.seed}.json`);
+  // Not in TMPDIR, which the runner removes.
+  const directory = join(repositoryRoot, '.build');
+  mkdirSync(directory, { recursive: true });
+  const path = join(directory, `differential-${program.seed}.json`);
   writeFileSync(path, JSON.stringify(program));
   const head = `seed ${program.seed}, theme ${program.theme}; again: KVORUM_DIFFERENTIAL_PROGRAM=${path}`;
   const steps = program.steps.map((step) => `  ${JSON.stringify(step)}`).join('\n');

@@ -9,7 +9,7 @@ import { basename, join } from 'node:path';
 import { before, describe, it, type TestContext } from 'node:test';
 import { decodeInternalRequest, RequestKind } from '../../../src/proto/internal-request.js';
 import { EntryType } from '../../../src/raft/index.js';
-import { temporaryDirectoryInMemory } from '../../support/directories.js';
+import { temporaryDirectory } from '../../support/directories.js';
 import { FaultPoints, InjectedFault } from '../../support/fault-points.js';
 import { sized } from '../../support/size.js';
 import { AppliedMember, type AppliedMemberOptions, type Digest } from './applied-member.js';
@@ -81,7 +81,7 @@ interface Trouble extends AppliedMemberOptions {
 
 /** Applies all commands but the last. Returns copies of that state, and the state after the last one. */
 async function prepare(test: TestContext, commands: readonly Command[]) {
-  const directory = temporaryDirectoryInMemory(test);
+  const directory = temporaryDirectory(test);
   const template = join(directory, 'template');
   const log = [...PRELUDE, ...commands];
   await (await openAndReplay(template, log.slice(0, -1))).close();

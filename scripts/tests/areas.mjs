@@ -1,0 +1,118 @@
+// Which slow tests the quick run needs. The patterns are those of `isAmong` in names.mjs.
+
+/** These run for every change: they find lost writes, wrong answers and broken promises. */
+export const CORE = [
+  'backup/kill',
+  'cluster/kill',
+  'cluster/partition',
+  'compat/apiserver-trace',
+  'compat/differential/differential',
+  'docs/examples',
+  'durability/kill',
+  'promises/data',
+  'promises/surface',
+  'server/recovery/crash-points',
+  'sim/seeds',
+  'sim/simulation',
+  'storage/backend/crash',
+];
+
+/** The tests of a directory or file, the most telling first. A change gets every row that it is in. */
+export const AREAS = {
+  'src/api': ['api', 'compat', 'load'],
+  'src/audit': ['audit'],
+  'src/auth': [
+    'server/logins',
+    'compat/rights',
+    'compat/jwt-with-etcd',
+    'compat/users-with-etcd',
+    'cluster/users',
+    'proxy/rights',
+    'start/first-files*',
+  ],
+  'src/backup': ['backup', 'start/from-backup', 'start/initial-restore', 'cli/transfer', 'witness'],
+  'src/base': ['embed', 'cli/etcd', 'load', 'sim'],
+  'src/cli': ['cli', 'findings', 'cluster/etcdctl', 'compat/etcdctl', 'promises', 'docs'],
+  'src/cli/proxy': ['proxy'],
+  'src/config': ['config', 'embed', 'cli/etcd', 'cli/kubeadm*', 'promises'],
+  'src/daemon': [
+    'cli/etcd',
+    'cli/memory',
+    'cli/signals',
+    'cli/service-notify',
+    'cli/process-name',
+    'cli/kvorum',
+    'findings/installation',
+  ],
+  'src/discovery': ['cluster/discovery', 'config', 'proxy/command-line'],
+  'src/embed': ['embed', 'library', 'cli/etcd', 'cli/tls*', 'ui', 'http', 'findings'],
+  'src/findings': ['findings', 'ui/bad-day', 'http/alert-rules', 'docs'],
+  'src/http': [
+    'http',
+    'compat/gateway',
+    'compat/golden-http',
+    'compat/web-socket',
+    'deploy/dashboard',
+  ],
+  'src/kubernetes': ['cli/transfer', 'cli/inspect', 'ui', 'kubernetes'],
+  'src/lease': ['server/leases', 'cluster/leases', 'compat/lock-and-election', 'load/huge-deletes'],
+  'src/library': ['library', 'promises', 'cli/demo'],
+  'src/logging': ['cli/log*', 'audit'],
+  'src/membership': [
+    'cluster/membership',
+    'cluster/replace*',
+    'cluster/growth',
+    'start/cluster-size',
+    'sim',
+  ],
+  'src/mvcc': ['mvcc', 'server/apply', 'api', 'load', 'cluster/space'],
+  'src/peer': ['peer', 'server/snapshots', 'cluster'],
+  'src/profiling': ['http/profiles'],
+  'src/proto': ['compat', 'server/apply'],
+  'src/proxy': ['proxy'],
+  'src/raft': ['raft', 'sim', 'cluster', 'witness'],
+  'src/recovery': [
+    'recovery',
+    'backup/restore*',
+    'backup/standby*',
+    'start',
+    'cli/etcdutl',
+    'durability',
+    'sim',
+  ],
+  'src/server': ['server', 'sim', 'api', 'cluster', 'witness', 'load'],
+  'src/start': [
+    'start',
+    'sim',
+    'cluster/start',
+    'cluster/repair',
+    'durability',
+    'findings',
+    'docs',
+    'helm/pods',
+  ],
+  'src/storage': ['storage', 'durability', 'mvcc', 'server/snapshots', 'recovery'],
+  'src/tracing': ['tracing'],
+  'src/transport': ['transport', 'compat', 'cli/tls*', 'load'],
+  'src/ui': ['ui'],
+  '.ci': ['support', 'package/workflows'],
+  '.github': ['package/workflows'],
+  bench: ['bench'],
+  bin: ['cli/bundled', 'cli/kvorum', 'cli/etcd', 'findings/installation', 'package'],
+  deploy: ['deploy', 'http/alert-rules', 'cli/kubeadm*', 'sim/deployments'],
+  'deploy/helm': ['helm'],
+  Dockerfile: ['deploy', 'package/workflows'],
+  docs: ['docs', 'sim/deployments', 'start/initial-restore', 'deploy'],
+  'package.json': ['package', 'library', 'promises'],
+  'package-lock.json': ['package', 'library', 'backup/s3*', 'proxy', 'cli/certs'],
+  proto: ['compat', 'proxy'],
+  scripts: ['support', 'cli/bundled', 'package'],
+  ui: ['ui'],
+};
+
+/** The patterns for a changed path. Helpers and data of tests belong to the directory that they are in, or named after. */
+export function areasOf(path) {
+  const rows = Object.keys(AREAS).filter((row) => `${path}/`.startsWith(`${row}/`));
+  const own = /^test\/(?:data\/)?([^/]+)\//.exec(path)?.slice(1) ?? [];
+  return [...own, ...rows.toReversed().flatMap((row) => AREAS[row])];
+}
