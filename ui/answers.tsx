@@ -86,12 +86,12 @@ export function Answered<Answer>({
 }) {
   const { answer, error, isWaiting, mayBeStale } = asked;
   if (error !== undefined) return <Problem error={error} />;
-  if (answer === undefined) return <p class="soft">Asking the server…</p>;
+  if (answer === undefined) return <p class="soft">Loading…</p>;
   return (
     <div aria-busy={isWaiting}>
       {mayBeStale === true && (
         <p class="stale warning">
-          No quorum answers. This is the member's own copy, which may lack the newest writes.
+          No quorum. This is a serializable read from this member, and may be stale.
         </p>
       )}
       {children(answer)}
@@ -103,8 +103,8 @@ export function Problem({ error }: { readonly error: Error }) {
   const isRefused = error instanceof GatewayError && error.isRefused;
   return (
     <p class="problem" role="alert">
-      {isRefused ? 'You may not read this: ' : ''}
       {error.message}
+      {isRefused && ': your roles do not grant read access'}
     </p>
   );
 }

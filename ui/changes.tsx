@@ -12,8 +12,8 @@ export function Changes({ before, after }: { readonly before: string; readonly a
     () => diffLines(before, after, { maxEditLength: MAX_CHANGES }),
     [before, after],
   );
-  if (parts === undefined) return <p>The two have too little in common to be compared.</p>;
-  if (parts.every(({ added, removed }) => !added && !removed)) return <p>No line is different.</p>;
+  if (parts === undefined) return <p>The diff is too large to show.</p>;
+  if (parts.every(({ added, removed }) => !added && !removed)) return <p>No differences.</p>;
   return (
     // biome-ignore lint/a11y/noNoninteractiveTabindex: what scrolls has to be reached by keyboard
     <pre class="changes" tabIndex={0}>
@@ -36,5 +36,9 @@ function around(lines: readonly string[], isFirst: boolean, isLast: boolean): re
   const tail = isLast ? 0 : CONTEXT;
   if (lines.length <= head + tail + 1) return lines;
   const left = lines.length - head - tail;
-  return [...lines.slice(0, head), `… ${left} lines`, ...lines.slice(lines.length - tail)];
+  return [
+    ...lines.slice(0, head),
+    `… ${left} unchanged lines`,
+    ...lines.slice(lines.length - tail),
+  ];
 }

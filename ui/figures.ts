@@ -5,9 +5,11 @@ const UNITS = ['bytes', 'KB', 'MB', 'GB', 'TB'];
 
 export const countText = (count: number): string => whole.format(count);
 
-/** `1 key`, `1,234 keys`. */
-export const keysText = (count: number): string =>
-  `${countText(count)} ${count === 1 ? 'key' : 'keys'}`;
+/** `1 entry`, `1,234 entries`. */
+export const countOf = (count: number, one: string, many = `${one}s`): string =>
+  `${countText(count)} ${count === 1 ? one : many}`;
+
+export const keysText = (count: number): string => countOf(count, 'key');
 
 /** Three digits at most: `1.2 MB`. */
 export function sizeText(bytes: number): string {

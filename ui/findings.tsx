@@ -29,7 +29,7 @@ export async function askFindings(signal: AbortSignal): Promise<Report> {
 }
 
 const TITLES = {
-  well: 'This member finds nothing wrong',
+  well: 'Healthy',
   warning: 'Warning',
   critical: 'Critical',
 } as const;
@@ -45,8 +45,8 @@ export function Verdict({
   if (error !== undefined) {
     return (
       <p class="verdict critical" role="status">
-        <strong>This member does not answer.</strong> What is shown may be outdated. Check that it
-        runs, or open the web UI of another member.
+        <strong>This member is not responding.</strong> The data shown may be stale. Check that it
+        is running, or open the web UI of another member.
       </p>
     );
   }
@@ -66,7 +66,7 @@ export function Verdict({
         {headline} {!isOpen && <small>{findings.map(({ name }) => name).join(', ')}</small>}
       </summary>
       <List findings={findings} />
-      {restricted === true && <p class="note">Users with the role root see the details.</p>}
+      {restricted === true && <p class="note">Details require the root role.</p>}
     </details>
   );
 }

@@ -86,7 +86,7 @@ const CODES: Readonly<Record<string, number>> = {
 };
 
 /** Why a watch was cancelled: `rpc error: code = PermissionDenied desc = etcdserver: permission denied`. */
-export function cancellation(reason = 'the watch has ended'): GatewayError {
+export function cancellation(reason = 'the watch was canceled'): GatewayError {
   const [, code = '', message = reason] =
     /^rpc error: code = (\w+) desc = (.*)$/s.exec(reason) ?? [];
   return heeded(new GatewayError(message, CODES[code] ?? 0));
@@ -97,7 +97,7 @@ function errorOf(text: string, status: number): GatewayError {
     const { message, code } = JSON.parse(text) as { message: string; code: number };
     return new GatewayError(message, code);
   } catch {
-    return new GatewayError(text.trim() || `the server answered with status ${status}`, 0);
+    return new GatewayError(text.trim() || `the server responded with HTTP status ${status}`, 0);
   }
 }
 

@@ -5,21 +5,19 @@ export interface Moment {
   readonly atSeconds: number;
   readonly readsPerSecond: number;
   readonly writesPerSecond: number;
-  readonly writeSeconds: Spread;
-  readonly syncSeconds: Spread;
+  readonly writeSeconds: Percentiles;
+  readonly fsyncSeconds: Percentiles;
 }
 
-/** Percentiles of a latency: the median and the tail. */
-export interface Spread {
-  readonly half: number | null;
-  readonly most: number | null;
+export interface Percentiles {
+  readonly p50: number | null;
+  readonly p99: number | null;
 }
 
 /** Number of samples kept: a quarter of an hour. */
 const MAX_MOMENTS = 180;
 /** Latencies are computed over this many samples, since a single one may contain few requests. */
 const WINDOW = 5;
-const MOST = 0.99;
 
 const WRITES = ['Put', 'DeleteRange', 'Txn'];
 
@@ -43,16 +41,16 @@ export class HealthLog {
     if (this.#window.length > WINDOW) this.#window.shift();
     const [first] = this.#window;
     if (previous === undefined || first === undefined) return;
-    const spread = (name: string): Spread => ({
-      half: quantile(first, metrics, name, 0.5) ?? null,
-      most: quantile(first, metrics, name, MOST) ?? null,
+    const percentiles = (name: string): Percentiles => ({
+      p50: quantile(first, metrics, name, 0.5) ?? null,
+      p99: quantile(first, metrics, name, 0.99) ?? null,
     });
     const moment = {
       atSeconds: metrics.atMs / 1000,
       readsPerSecond: perSecond(previous, metrics, callsOf(['Range', 'RangeStream'])),
       writesPerSecond: perSecond(previous, metrics, callsOf(WRITES)),
-      writeSeconds: spread('etcd_server_request_duration_seconds'),
-      syncSeconds: spread('etcd_disk_wal_fsync_duration_seconds'),
+      writeSeconds: percentiles('etcd_server_request_duration_seconds'),
+      fsyncSeconds: percentiles('etcd_disk_wal_fsync_duration_seconds'),
     };
     this.#moments = [...this.#moments.slice(1 - MAX_MOMENTS), moment];
   }

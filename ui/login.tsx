@@ -26,9 +26,9 @@ export function Login({ done }: { readonly done: () => void }) {
       }}
     >
       <h1>Log in</h1>
-      <p class="soft">This server knows its users. You see what yours may read.</p>
+      <p class="soft">Authentication is enabled. Log in as an etcd user.</p>
       <label>
-        Name
+        User name
         <input name="name" autocomplete="username" required />
       </label>
       <label>

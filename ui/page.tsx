@@ -19,9 +19,9 @@ import { WatchView } from './views/watch.js';
 /** The views that one can go to from everywhere. */
 const PLACES = [
   { view: 'health', name: 'Health' },
-  { view: 'usage', name: 'Store' },
+  { view: 'usage', name: 'Usage' },
   { view: 'keys', name: 'Keys' },
-  { view: 'watch', name: 'Live' },
+  { view: 'watch', name: 'Watch' },
   { view: 'leases', name: 'Leases' },
   { view: 'users', name: 'Users' },
 ] as const;
@@ -40,7 +40,7 @@ function WebUi() {
   return (
     <>
       <a class="skip" href="#main">
-        To the content
+        Skip to content
       </a>
       <header>
         <strong>kvorum</strong>

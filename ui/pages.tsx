@@ -17,13 +17,13 @@ export function Pages({
   return (
     <nav class="bar" aria-label="Pages">
       <button type="button" disabled={start === 0} onClick={() => go(Math.max(0, start - size))}>
-        Back
+        Previous
       </button>
       <span>
         {countText(start + 1)} to {countText(end)} of {countText(count)}
       </span>
       <button type="button" disabled={end === count} onClick={() => go(start + size)}>
-        More
+        Next
       </button>
     </nav>
   );

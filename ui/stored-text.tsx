@@ -33,7 +33,7 @@ export function StoredText({
         return (
           <>
             {shown}
-            <em class="soft">{'\n'}… the download has the rest.</em>
+            <em class="soft">{'\n'}… truncated. Download the value to see all of it.</em>
           </>
         );
       }

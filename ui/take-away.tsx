@@ -13,7 +13,7 @@ export function CopyButton({ text }: { readonly text: () => string }) {
     const timer = setTimeout(() => setOutcome(undefined), OUTCOME_MS);
     return () => clearTimeout(timer);
   }, [outcome]);
-  const onClick = async () => setOutcome((await copy(text())) ? 'Copied' : 'Not copied');
+  const onClick = async () => setOutcome((await copy(text())) ? 'Copied' : 'Copy failed');
   return (
     <button type="button" aria-live="polite" onClick={onClick}>
       {outcome ?? 'Copy'}
@@ -58,7 +58,7 @@ export function DownloadButton({
     setTimeout(() => URL.revokeObjectURL(link.href), DOWNLOAD_START_MS);
   };
   return (
-    <button type="button" title="The bytes as they are stored" onClick={download}>
+    <button type="button" title="Download the raw value" onClick={download}>
       Download
     </button>
   );

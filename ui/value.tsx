@@ -64,7 +64,7 @@ export function Value({ pair }: { readonly pair: Pair }) {
         {!document.isMasked && <DownloadButton name={atob(pair.key)} bytes={bytes} />}
         {(document.isMasked || showsSecrets) && (
           <button type="button" onClick={() => setShowsSecrets(!showsSecrets)}>
-            {showsSecrets ? 'Hide the secret data' : 'Show the secret data'}
+            {showsSecrets ? 'Hide Secret data' : 'Show Secret data'}
           </button>
         )}
       </div>
@@ -142,5 +142,5 @@ function hexText(bytes: Uint8Array, maxBytes: number): string {
     lines.push(`${at.toString(16).padStart(6, '0')}  ${digits.padEnd(47)}  ${text.join('')}`);
   }
   const rest = bytes.length - shown.length;
-  return lines.join('\n') + (rest > 0 ? `\n… and ${rest} bytes more` : '');
+  return lines.join('\n') + (rest > 0 ? `\n… and ${rest} more bytes` : '');
 }

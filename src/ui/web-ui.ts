@@ -12,7 +12,7 @@ const UI_PATH = '/ui';
 const MONITORING = ['/metrics', '/findings', '/readyz/witness'];
 const NOT_READY = JSON.stringify({
   code: GrpcCode.unavailable,
-  message: 'This member has not caught up with a leader since its start, so it shows no data yet.',
+  message: 'This member is not ready: it has not caught up with a leader since it started.',
 });
 
 export interface WebUiOptions extends VisitorOptions {}
@@ -77,14 +77,14 @@ export class WebUi {
   #refusal(request: IncomingMessage, path: string) {
     if (!this.#visitors.isHostAllowed(request)) {
       const host = hostOf(request);
-      this.#log.warn('refused a request for the web page with an unknown host name', { host });
+      this.#log.warn('refused a request for the web UI with an unknown host name', { host });
       const name = JSON.stringify(host);
       return { status: 421, reason: `the host name ${name} is not in --host-whitelist` };
     }
     // Allow links from other sites to the web UI. The other site cannot read the response.
     const isFileRequest = request.method === 'GET' && (path === '/' || path.startsWith(UI_PATH));
     if (isFileRequest || this.#visitors.isOwn(request)) return undefined;
-    return { status: 403, reason: 'web pages of other sites may not send requests here' };
+    return { status: 403, reason: 'cross-origin requests are not allowed' };
   }
 
   #answerFile(path: string, request: IncomingMessage, response: ServerResponse): void {

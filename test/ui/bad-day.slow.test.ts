@@ -40,7 +40,8 @@ test('the web UI on a good and a bad day', async (t) => {
     await tab.visit(`${page}/ui`);
     await untilWell();
     await tab.until(`${members}.match(/kvorum \\d/g).length === 3`);
-    for (const text of ['Backup\nrunning', 'Scrub', 'Repairs\nnone']) await tab.shows(text);
+    for (const text of ['Backup\nrunning', 'Checksum scrub', 'Store repairs\n0'])
+      await tab.shows(text);
     await savePicture(tab, 'good-day');
   });
 
@@ -66,7 +67,7 @@ test('the web UI on a good and a bad day', async (t) => {
     await tab.shows('Critical: 2 of 3 members; one more loss stops writes');
     for (const text of ['Check that --backup-url', '<b>backup', 'Backup\nfailing'])
       await tab.shows(text);
-    await tab.until("/^m3\\s+not reached/.test(document.querySelector('.members .bad').innerText)");
+    await tab.until("/^m3\\s+unreachable/.test(document.querySelector('.members .bad').innerText)");
     await savePicture(tab, 'bad-day');
     await tab.look(PHONE);
     await tab.until(`document.documentElement.scrollWidth <= ${PHONE.width}`);
@@ -77,17 +78,17 @@ test('the web UI on a good and a bad day', async (t) => {
   await t.test("without a quorum, keys come from the member's copy", async () => {
     await second.kill();
     await tab.shows('1 of 3 members; no quorum');
-    await tab.shows('without a leader');
+    await tab.until(`${members}.includes('no leader')`);
     assert.doesNotMatch(String(await tab.evaluate(members)), /follower|the leader/);
     const views = {
       usage: '1 key,',
-      'history//greeting': 'This is all',
-      'key//greeting': 'Created at',
+      'history//greeting': 'This is the full history',
+      'key//greeting': 'Create revision',
     };
     for (const [view, text] of Object.entries(views)) {
       await tab.visit(`${page}/ui#/${view}`);
       await tab.shows(text);
-      await tab.shows("This is the member's own copy");
+      await tab.shows('This is a serializable read');
     }
     await tab.shows('hello');
     await savePicture(tab, 'no-quorum');
@@ -95,11 +96,11 @@ test('the web UI on a good and a bad day', async (t) => {
 
   await t.test('a member that starts without one shows its findings, but no keys', async () => {
     await first.kill();
-    await tab.shows('This member does not answer');
+    await tab.shows('This member is not responding');
     const starting = first.start();
     await tab.shows('1 of 3 members; no quorum');
-    await tab.click('Store');
-    await tab.shows('it shows no data yet');
+    await tab.click('Usage');
+    await tab.shows('This member is not ready');
     await tab.click('Health');
     await tab.shows('This member does not serve clients yet');
     await savePicture(tab, 'starting');

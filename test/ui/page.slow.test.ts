@@ -70,7 +70,7 @@ test('the web UI shows what a store holds', async (t) => {
 
   await t.test('health: members, alarms, size, and plots', async () => {
     await show('');
-    await tab.shows('Requests per second');
+    await tab.shows('RPC rate');
     await tab.shows('leader');
     await tab.until("document.querySelectorAll('.plot canvas').length === 3");
     await takePicture('health');
@@ -99,7 +99,7 @@ test('the web UI shows what a store holds', async (t) => {
   });
 
   await t.test('what fills the store: prefixes that one can go into', async () => {
-    await tab.click('Store');
+    await tab.click('Usage');
     await tab.shows('Old versions');
     await tab.click('registry/');
     await tab.shows('rbac.authorization.k8s.io/');
@@ -118,7 +118,7 @@ test('the web UI shows what a store holds', async (t) => {
     await tab.click('Keys');
     await tab.type('input[name=text]', 'WEB-0');
     await tab.press('Enter', 13);
-    await tab.shows('1 key with');
+    await tab.shows('1 key matching');
     await tab.press('Tab', 9);
     await tab.evaluate("document.querySelector('.list a').focus()");
     await tab.press('Enter', 13);
@@ -132,13 +132,13 @@ test('the web UI shows what a store holds', async (t) => {
     await show(`key/${SECRET}`);
     await tab.shows('password: (masked, 6 bytes)');
     assert.doesNotMatch(String(await tab.evaluate('document.body.innerText')), /Download/);
-    await tab.click('Show the secret data');
+    await tab.click('Show Secret data');
     await tab.shows('password: c2VzYW1l');
   });
 
   await t.test('the history of a key, with what has changed', async () => {
     await show(`history/${POD}`);
-    await tab.shows('This is all that ever happened to this key.');
+    await tab.shows('This is the full history of this key.');
     await tab.until("document.querySelector('del')?.innerText.includes('web:2.4.1')");
     await tab.until("document.querySelector('ins')?.innerText.includes('web:2.4.2')");
     await takePicture('history');
@@ -159,14 +159,14 @@ test('the web UI shows what a store holds', async (t) => {
     }
     const revision = await client.put('/many/last', '');
     await show(`compare//many/?from=1&to=${revision}`);
-    await tab.shows('choose a prefix with fewer');
+    await tab.shows('choose a longer prefix');
     const range = { key: Buffer.from('/many/'), rangeEnd: Buffer.from('/many0') };
     await client.call(KV.methods.deleteRange, range);
   });
 
   await t.test('changes as they happen; markup in keys and values stays text', async () => {
     await show('watch/');
-    await tab.shows('Nothing has changed');
+    await tab.shows('No events yet');
     // The watch begins a moment after the view is there.
     const writer = setInterval(() => void client.put(`/live/${SCRIPT}`, SCRIPT), 200);
     try {
@@ -176,7 +176,7 @@ test('the web UI shows what a store holds', async (t) => {
     }
     await tab.until(`document.querySelector('pre')?.innerText === ${JSON.stringify(SCRIPT)}`);
     await show(`key/${encodeURIComponent(`/${SCRIPT}`)}`);
-    await tab.shows('Created at revision');
+    await tab.shows('Create revision');
     assert.equal(await tab.evaluate('window.isBroken'), undefined);
   });
 
@@ -189,7 +189,7 @@ test('the web UI shows what a store holds', async (t) => {
       clearInterval(writer);
     }
     await member.stop();
-    await tab.shows('The server does not answer');
+    await tab.shows('Connection lost');
     await member.start();
     await client.put('/away/1', 'x');
     await tab.shows('/away/1');
@@ -291,7 +291,7 @@ test('the web UI shows what a store holds', async (t) => {
   await t.test('with users one has to log in, and sees what one may read', async () => {
     await enableUsers(client);
     await show('watch/');
-    await tab.shows('This server knows its users');
+    await tab.shows('Authentication is enabled. Log in');
     await show('keys/');
     await tab.type('input[name=name]', 'reader');
     await tab.type('input[name=password]', 'wrong');
@@ -299,11 +299,11 @@ test('the web UI shows what a store holds', async (t) => {
     await tab.shows('authentication failed');
     await tab.type('input[name=password]', 'sesame');
     await tab.press('Enter', 13);
-    await tab.shows('1 key that you may read');
+    await tab.shows('1 key that you can read');
     await show(`key/${SECRET}`);
-    await tab.shows('You may not read this');
+    await tab.shows('permission denied: your roles do not grant read access');
     await tab.click('Log out');
-    await tab.shows('This server knows its users');
+    await tab.shows('Authentication is enabled. Log in');
   });
 
   await t.test('root sees all users and roles, others their own', async () => {
@@ -311,7 +311,7 @@ test('the web UI shows what a store holds', async (t) => {
       await tab.type('input[name=name]', name);
       await tab.type('input[name=password]', 'sesame');
       await tab.press('Enter', 13);
-      await tab.shows('read keys that begin with /registry/pods/');
+      await tab.shows('read prefix /registry/pods/');
       await tab.until("document.querySelectorAll('table').length === 2");
       await takePicture(`users-${name}`);
       const cells = "[...document.querySelectorAll('td:first-child')]";

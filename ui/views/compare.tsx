@@ -1,6 +1,6 @@
 import { Answered, useAnswer } from '../answers.js';
 import { Crumbs } from '../crumbs.js';
-import { countText } from '../figures.js';
+import { countText, keysText } from '../figures.js';
 import { read } from '../gateway.js';
 import { type Key, keyText, prefixRange } from '../keys.js';
 import { linkTo, type Route } from '../route.js';
@@ -17,7 +17,7 @@ interface Found {
 
 interface Difference {
   readonly key: Key;
-  readonly what: 'created' | 'changed' | 'deleted';
+  readonly what: 'created' | 'modified' | 'deleted';
 }
 
 /** What is different below a prefix between two revisions, by the names of keys. */
@@ -33,7 +33,7 @@ async function compare(
     Number((await ask(revision, { count_only: true })).count ?? 0);
   const count = Math.max(...(await Promise.all([from, to].map(countAt))));
   if (count > MAX_KEYS) {
-    throw new Error(`there are ${countText(count)} keys here: choose a prefix with fewer`);
+    throw new Error(`too many keys to compare (${countText(count)}): choose a longer prefix`);
   }
   const [before, touched] = await Promise.all([
     ask(from, {}),
@@ -41,7 +41,7 @@ async function compare(
   ]);
   const old = new Set((before.kvs ?? []).map(({ key }) => key));
   const changes = (touched.kvs ?? []).map(({ key }): Difference => {
-    const what = old.has(key) ? 'changed' : 'created';
+    const what = old.has(key) ? 'modified' : 'created';
     return { key: atob(key), what };
   });
   // What was not touched and is gone was deleted.
@@ -61,7 +61,7 @@ export function CompareView({ route: { key, choices } }: { readonly route: Route
   });
   return (
     <>
-      <h1>Two revisions compared</h1>
+      <h1>Compare revisions</h1>
       <Crumbs name={key} view="compare" />
       <Answered asked={now}>
         {(revision) => {
@@ -97,11 +97,11 @@ function Revisions({ prefix, from, to }: Span) {
       }}
     >
       <label>
-        Revision{' '}
+        From revision{' '}
         <input key={from} name="from" type="number" min="1" required defaultValue={String(from)} />
       </label>
       <label>
-        with <input key={to} name="to" type="number" min="1" required defaultValue={String(to)} />
+        to <input key={to} name="to" type="number" min="1" required defaultValue={String(to)} />
       </label>
       <button type="submit">Compare</button>
     </form>
@@ -114,10 +114,10 @@ function Differences({ prefix, from, to }: Span) {
     <Answered asked={asked}>
       {(differences) =>
         differences.length === 0 ? (
-          <p>Nothing here is different.</p>
+          <p>No keys changed between these revisions.</p>
         ) : (
           <>
-            <p class="soft">{countText(differences.length)} keys are different.</p>
+            <p class="soft">{keysText(differences.length)} changed.</p>
             <ul class="list panel">
               {differences.slice(0, MAX_SHOWN).map(({ key, what }) => (
                 <li key={key}>

@@ -2,10 +2,10 @@ import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import type { FindingName } from '../../src/findings/catalog.js';
 import { Problem, usePolled } from '../answers.js';
-import { countText, secondsText, sizeText } from '../figures.js';
+import { countOf, countText, secondsText, sizeText } from '../figures.js';
 import type { Report } from '../findings.js';
 import { call } from '../gateway.js';
-import { HealthLog, type Moment, type Spread } from '../health-log.js';
+import { HealthLog, type Moment, type Percentiles } from '../health-log.js';
 import { nameText } from '../keys.js';
 import { Metrics, type Sample } from '../metrics.js';
 import { Plot } from '../plot.js';
@@ -57,7 +57,7 @@ export function HealthView({ report }: Pick<Shown, 'report'>) {
       <h1>Health</h1>
       {error !== undefined && <Problem error={error} />}
       {health === undefined ? (
-        error === undefined && <p class="soft">Asking the server…</p>
+        error === undefined && <p class="soft">Loading…</p>
       ) : (
         <>
           <Summary health={health} report={report} />
@@ -71,7 +71,7 @@ export function HealthView({ report }: Pick<Shown, 'report'>) {
 
 function Summary({ health: { status, members, log }, report }: Shown) {
   const leader = members.find(({ ID }) => ID === status.leader);
-  const size = Number(status.dbSize ?? 0);
+  const inUse = Number(status.dbSizeInUse ?? 0);
   const quota = Number(status.dbSizeQuota ?? 0);
   const samples = (name: string) => log.latest?.samples(name) ?? [];
   const figure = (name: string) => samples(name)[0]?.value;
@@ -85,7 +85,7 @@ function Summary({ health: { status, members, log }, report }: Shown) {
   const troubleOf = (part: string) =>
     found.find((name) => name.startsWith(part))?.slice(part.length);
   const backup = troubleOf('backup_');
-  const scrubbed = Math.floor(100 * (figure('kvorum_scrub_progress_ratio') ?? 0));
+  const scrubbed = figure('kvorum_scrub_progress_ratio') ?? 0;
   return (
     <dl class="tiles">
       <Tile name="Leader" isBad={has('no_quorum', 'no_leader')}>
@@ -95,29 +95,31 @@ function Summary({ health: { status, members, log }, report }: Shown) {
       <Tile name="Alarms" isBad={has('store_full', 'data_corrupt')}>
         {alarms.length === 0 ? 'none' : alarms.join(', ')}
       </Tile>
-      <Tile name="Store" isBad={has('quota_low', 'memory_quota_low')}>
-        {sizeText(size)}
+      {/* Unlike in etcd, the quota limits the size in use, not the size on disk. */}
+      <Tile name="DB size in use" isBad={has('quota_low', 'memory_quota_low')}>
+        {sizeText(inUse)}
         {quota > 0 && (
           <>
-            <small>of {sizeText(quota)}</small>
-            <meter value={size} max={quota} high={0.8 * quota} aria-label="Used of the quota" />
+            <small>of {sizeText(quota)} quota</small>
+            <meter value={inUse} max={quota} high={0.8 * quota} aria-label="Quota used" />
           </>
         )}
+        <small>{sizeText(Number(status.dbSize ?? 0))} on disk</small>
       </Tile>
       <Tile name="Revision">{countText(Number(status.header.revision ?? 0))}</Tile>
       <Tile name="Backup" isBad={backup !== undefined}>
-        {backup ?? (behind === undefined ? 'none' : 'running')}
-        {behind !== undefined && <small>{countText(Math.round(behind))} s behind</small>}
+        {backup ?? (behind === undefined ? 'off' : 'running')}
+        {behind !== undefined && <small>lag {countText(Math.round(behind))} s</small>}
       </Tile>
-      <Tile name="Scrub" isBad={has('scrub_failing')}>
-        {scrubbed === 0 ? 'not yet' : `${scrubbed}% verified`}
+      <Tile name="Checksum scrub" isBad={has('scrub_failing')}>
+        {scrubbed === 0 ? 'not started' : `${Math.floor(100 * scrubbed)}% verified`}
       </Tile>
-      <Tile name="Comparisons" isBad={has('comparison_failing')}>
-        {countText(figure('kvorum_state_checks_total') ?? 0)}
-        <small>agreed while this one led</small>
+      <Tile name="Corruption checks" isBad={has('comparison_failing')}>
+        {countText(figure('kvorum_state_checks_total') ?? 0)} passed
+        <small>run by this member as leader</small>
       </Tile>
-      <Tile name="Repairs" isBad={has('store_repaired')}>
-        {figure('kvorum_store_repairs_total') || 'none'}
+      <Tile name="Store repairs" isBad={has('store_repaired')}>
+        {countText(figure('kvorum_store_repairs_total') ?? 0)}
       </Tile>
       {witness !== undefined && (
         <Tile name="Witness" isBad={troubleOf('witness_') !== undefined}>
@@ -158,10 +160,10 @@ function Members({ health: { status, members, log }, report }: Shown) {
             <tr>
               <th>Name</th>
               <th>Role</th>
-              <th>Lags by</th>
+              <th>Raft lag</th>
               <th>Version</th>
-              <th>Clients reach it at</th>
-              <th>Id</th>
+              <th>Client URLs</th>
+              <th>ID</th>
             </tr>
           </thead>
           <tbody>
@@ -169,15 +171,15 @@ function Members({ health: { status, members, log }, report }: Shown) {
               <tr key={member.ID} class={isLost(member) ? 'bad' : ''}>
                 <td>
                   {nameText(member.name ?? '') || 'not started'}
-                  {member.ID === status.header.member_id && <small> this one</small>}
+                  {member.ID === status.header.member_id && <small> (this member)</small>}
                 </td>
-                <td data-title="Role">{isLost(member) ? 'not reached' : roleOf(member, status)}</td>
-                <td data-title="Lags by">
+                <td data-title="Role">{isLost(member) ? 'unreachable' : roleOf(member, status)}</td>
+                <td data-title="Raft lag">
                   {isLost(member) ? '–' : lagText(member, status, log.latest)}
                 </td>
                 <td data-title="Version">{nameText(seen(member)?.release ?? '–')}</td>
-                <td data-title="Clients">{(member.clientURLs ?? []).join(' ')}</td>
-                <td data-title="Id">
+                <td data-title="Client URLs">{(member.clientURLs ?? []).join(' ')}</td>
+                <td data-title="ID">
                   <span class="code">{hexId(member)}</span>
                 </td>
               </tr>
@@ -192,50 +194,53 @@ function Members({ health: { status, members, log }, report }: Shown) {
 function roleOf({ ID, isLearner }: Member, { leader }: Status): string {
   if (ID === leader) return 'leader';
   if (isLearner === true) return 'learner';
-  return leader === undefined ? 'without a leader' : 'follower';
+  return leader === undefined ? 'no leader' : 'follower';
 }
 
 const hexId = ({ ID }: Member): string => BigInt(ID).toString(16);
 
-/** Only a leader knows it. */
+/** The committed entries that a member lacks. Only the leader knows it. */
 function lagText(member: Member, status: Status, metrics: Metrics | undefined): string {
   if (status.leader === undefined || member.ID === status.leader) return '–';
   const id = hexId(member);
   const isOf = ({ labels }: Sample): boolean => labels.Remote === id;
   const lag = metrics?.samples('kvorum_network_peer_lag_entries').find(isOf)?.value;
-  if (lag === undefined) return "see the leader's web UI";
-  return lag === 0 ? 'nothing' : `${countText(lag)} entries`;
+  return lag === undefined ? '–' : countOf(lag, 'entry', 'entries');
 }
 
 function Plots({ moments }: { readonly moments: readonly Moment[] }) {
   const times = moments.map(({ atSeconds }) => atSeconds);
-  const spread = (of: (moment: Moment) => Spread) => [
-    { name: 'half below', values: moments.map((moment) => of(moment).half) },
-    { name: '99 % below', values: moments.map((moment) => of(moment).most) },
+  const percentiles = (of: (moment: Moment) => Percentiles) => [
+    { name: 'p50', values: moments.map((moment) => of(moment).p50) },
+    { name: 'p99', values: moments.map((moment) => of(moment).p99) },
   ];
   return (
     <section aria-labelledby="plots">
-      <h2 id="plots">Since this page was opened</h2>
+      <h2 id="plots">Metrics of this member</h2>
+      <p class="note">Sampled while this view is open; the last 15 minutes are kept.</p>
       <div class="plots">
         <Plot
-          title="Requests per second"
+          title="RPC rate (ops/s)"
           times={times}
           lines={[
-            { name: 'reads', values: moments.map((moment) => moment.readsPerSecond) },
-            { name: 'writes', values: moments.map((moment) => moment.writesPerSecond) },
+            { name: 'Range', values: moments.map((moment) => moment.readsPerSecond) },
+            {
+              name: 'Put, DeleteRange, Txn',
+              values: moments.map((moment) => moment.writesPerSecond),
+            },
           ]}
           show={rateText}
         />
         <Plot
-          title="Writes took"
+          title="Write latency"
           times={times}
-          lines={spread(({ writeSeconds }) => writeSeconds)}
+          lines={percentiles(({ writeSeconds }) => writeSeconds)}
           show={secondsText}
         />
         <Plot
-          title="Syncing the log to disk took"
+          title="WAL fsync duration"
           times={times}
-          lines={spread(({ syncSeconds }) => syncSeconds)}
+          lines={percentiles(({ fsyncSeconds }) => fsyncSeconds)}
           show={secondsText}
         />
       </div>

@@ -3,7 +3,7 @@ import { visibleJson } from '../../src/base/invisible.js';
 import { type Written, writtenText } from '../../src/base/written-time.js';
 import { Answered, useAnswer } from '../answers.js';
 import { Changes } from '../changes.js';
-import { countText, sizeText } from '../figures.js';
+import { countOf, sizeText } from '../figures.js';
 import { type HistoryAnswer, history, type KeyVersion } from '../inspect.js';
 import { bytesOf, type Key, keyText } from '../keys.js';
 import { linkTo, type Route } from '../route.js';
@@ -58,9 +58,9 @@ function Versions({
             <tr>
               <th>Compare</th>
               <th>Revision</th>
-              <th>What happened</th>
-              <th>When</th>
-              <th class="number">Size</th>
+              <th>Event</th>
+              <th>Time</th>
+              <th class="number">Value size</th>
             </tr>
           </thead>
           <tbody>
@@ -122,14 +122,14 @@ function Choice({
       name={name}
       checked={isChosen}
       onChange={choose}
-      aria-label={`${version.revision} as the ${name} one`}
+      aria-label={`Use ${version.revision} as the ${name} revision`}
     />
   );
 }
 
 function eventText({ deleted, version }: KeyVersion): string {
   if (deleted === true) return 'deleted';
-  return version === '1' ? 'created' : `changed, version ${version}`;
+  return version === '1' ? 'created' : `modified, version ${version}`;
 }
 
 const writtenOf = (version: KeyVersion): Written => ({
@@ -139,17 +139,18 @@ const writtenOf = (version: KeyVersion): Written => ({
 
 /** As `history` shows it, so that `undo --at` takes it. */
 function timeText(version: KeyVersion, next: KeyVersion | undefined): string {
-  if (version.written_by_unix_ms === undefined) return 'not known';
+  if (version.written_by_unix_ms === undefined) return 'unknown';
   return writtenText(writtenOf(version), next && writtenOf(next), Date.now());
 }
 
 function missingText({ versions = [], complete, ...answer }: HistoryAnswer): string {
-  if (complete === true) return 'This is all that ever happened to this key.';
+  if (complete === true && versions.length > 0) return 'This is the full history of this key.';
+  if (answer.compact_revision === undefined) return 'No versions of this key found.';
   const missing = Number(answer.missing_versions ?? 0);
-  const end = `was removed by compactions, up to revision ${answer.compact_revision ?? 0}.`;
-  if (versions.length === 0) return `Nothing is known of this key. What there was ${end}`;
-  if (missing === 0) return `What happened before ${end}`;
-  return `${countText(missing)} versions before these are missing: what there was ${end}`;
+  const compacted = `History is compacted up to revision ${answer.compact_revision}.`;
+  if (versions.length === 0) return `No versions of this key found. ${compacted}`;
+  if (missing === 0) return compacted;
+  return `${compacted} Compaction has removed ${countOf(missing, 'older version')} of this key.`;
 }
 
 function Comparison({ older, newer }: { readonly older: KeyVersion; readonly newer: KeyVersion }) {
@@ -165,18 +166,18 @@ function Comparison({ older, newer }: { readonly older: KeyVersion; readonly new
   return (
     <section aria-labelledby="changes">
       <h2 id="changes">
-        From revision {older.revision} to {newer.revision}
+        Diff from revision {older.revision} to {newer.revision}
       </h2>
       {(isMasked || showsSecrets) && (
         <p>
-          {isMasked && 'Changes of secret data do not show. '}
+          {isMasked && 'Changes to Secret data are hidden. '}
           <button type="button" onClick={() => setShowsSecrets(!showsSecrets)}>
-            {showsSecrets ? 'Hide the secret data' : 'Show the secret data'}
+            {showsSecrets ? 'Hide Secret data' : 'Show Secret data'}
           </button>
         </p>
       )}
       {before.text === after.text && older.value !== newer.value && (
-        <p class="note">The stored bytes differ in a way that is not shown here.</p>
+        <p class="note">The raw values differ, but their decoded text is the same.</p>
       )}
       <Changes
         before={older.deleted === true ? '' : before.text}

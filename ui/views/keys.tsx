@@ -62,10 +62,10 @@ function SearchForm({ place: { prefix, wanted } }: { readonly place: Place }) {
         type="search"
         class="wide"
         defaultValue={wanted}
-        placeholder="Find keys here that contain…"
-        aria-label="Find keys below this prefix that contain"
+        placeholder="Search key names…"
+        aria-label="Search key names under this prefix"
       />
-      <button type="submit">Find</button>
+      <button type="submit">Search</button>
     </form>
   );
 }
@@ -84,7 +84,7 @@ function Children({ place, chosen }: ListProps) {
         <>
           <p class="soft">
             {keysText(Number(keys ?? 0))}
-            {restricted === true && ' that you may read'}
+            {restricted === true && ' that you can read'}
           </p>
           <ul class="list panel">
             {entries.map((entry) =>
@@ -117,8 +117,9 @@ function Found({ place, chosen }: ListProps) {
       {({ keys = [], next }) => (
         <>
           <p class="soft">
-            {keys.length === 0 ? 'No key' : keysText(keys.length)} with “{keyText(parseKey(wanted))}
-            ”{next !== undefined && ' on this page'}. <a href={linkTo('keys', prefix)}>Show all</a>
+            {keys.length === 0 ? 'No keys' : keysText(keys.length)} matching “
+            {keyText(parseKey(wanted))}”{next !== undefined && ' on this page'}.{' '}
+            <a href={linkTo('keys', prefix)}>Clear search</a>
           </p>
           <ul class="list panel">
             {keys.map((found) => (
@@ -145,7 +146,7 @@ function PrefixRow({
     <li>
       <a href={linkTo('keys', prefix)}>
         <span class="code">{keyText(prefix.slice(within.length))}</span>
-        <small>{countText(count)}</small>
+        <small>{keysText(count)}</small>
       </a>
     </li>
   );
@@ -182,7 +183,7 @@ function ChosenKey({ name }: { readonly name: Key }) {
     return kvs;
   });
   return (
-    <section class="chosen" aria-label="The chosen key">
+    <section class="chosen" aria-label="Selected key">
       <h2 class="code">{keyText(name)}</h2>
       <nav class="bar">
         <a href={linkTo('history', name)}>History</a>
@@ -192,7 +193,7 @@ function ChosenKey({ name }: { readonly name: Key }) {
       <Answered asked={asked}>
         {([pair]) =>
           pair === undefined ? (
-            <p>This key does not exist (any more).</p>
+            <p>Key not found.</p>
           ) : (
             <>
               <Facts pair={pair} />
@@ -207,13 +208,10 @@ function ChosenKey({ name }: { readonly name: Key }) {
 
 function Facts({ pair }: { readonly pair: Pair }) {
   const { create_revision: created, mod_revision: changed, version, lease } = pair;
-  const count = Number(version ?? 0);
   return (
     <p class="soft">
-      {count === 1
-        ? `Created at revision ${created}`
-        : `Created at revision ${created}, version ${countText(count)} at revision ${changed}`}
-      {lease !== undefined && `, on lease ${BigInt(lease).toString(16)}`}.
+      Create revision {created}, mod revision {changed}, version {countText(Number(version ?? 0))}
+      {lease !== undefined && `, lease ${BigInt(lease).toString(16)}`}
     </p>
   );
 }

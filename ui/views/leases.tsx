@@ -27,11 +27,11 @@ export function LeasesView() {
   return (
     <>
       <h1>Leases</h1>
-      <p class="soft">Keys on a lease vanish with it, unless their holder renews it in time.</p>
+      <p class="soft">When a lease expires or is revoked, its attached keys are deleted.</p>
       <Answered asked={ids}>
         {(all) =>
           all.length === 0 ? (
-            <p>Nobody holds a lease.</p>
+            <p>No leases.</p>
           ) : (
             <>
               <Leases ids={all.slice(start, start + PAGE_SIZE)} />
@@ -55,18 +55,18 @@ function Leases({ ids }: { readonly ids: readonly string[] }) {
           <table>
             <thead>
               <tr>
-                <th>Lease</th>
-                <th>Ends in</th>
-                <th>Keys on it</th>
+                <th>Lease ID</th>
+                <th class="number">Remaining TTL</th>
+                <th class="number">Granted TTL</th>
+                <th>Attached keys</th>
               </tr>
             </thead>
             <tbody>
               {leases.map((lease) => (
                 <tr key={lease.ID}>
                   <td class="code">{BigInt(lease.ID).toString(16)}</td>
-                  <td>
-                    {lease.TTL ?? 0} s <small>of {lease.grantedTTL ?? 0} s</small>
-                  </td>
+                  <td class="number">{lease.TTL === '-1' ? 'expired' : `${lease.TTL ?? 0} s`}</td>
+                  <td class="number">{lease.grantedTTL ?? 0} s</td>
                   <td>
                     <Keys keys={lease.keys ?? []} />
                   </td>

@@ -1,6 +1,6 @@
 import { Answered, useAnswer } from '../answers.js';
 import { Crumbs } from '../crumbs.js';
-import { countText, keysText, sizeText } from '../figures.js';
+import { countOf, countText, keysText, sizeText } from '../figures.js';
 import { type FolderUsage, type Order, type UsageAnswer, usage } from '../inspect.js';
 import { type Key, keyText } from '../keys.js';
 import { hueOf, type Part, PrefixMap } from '../prefix-map.js';
@@ -32,9 +32,9 @@ export function UsageView({ route: { key, choices } }: { readonly route: Route }
   const asked = useAnswer(`${key} ${order}`, (signal) => usage(key, order, signal));
   return (
     <>
-      <h1>What fills the store</h1>
+      <h1>Usage by prefix</h1>
       <Crumbs name={key} view="usage" />
-      <nav class="bar choice" aria-label="Measure">
+      <nav class="bar choice" aria-label="Sort by">
         {Object.entries(MEASURES).map(([by, { name }]) => (
           <a
             key={by}
@@ -59,17 +59,17 @@ interface Shown {
 function Prefixes({ answer, order }: Shown) {
   const { folders = [], total = {}, rest_folders: left = '0', restricted } = answer;
   const minutes = Number(answer.writes_window_ms ?? 0) / 60_000;
-  if (folders.length === 0) return <p>There are no keys here.</p>;
+  if (folders.length === 0) return <p>No keys under this prefix.</p>;
   return (
     <>
       <p class="soft">
         {keysText(Number(total.keys ?? 0))}
-        {restricted === true && ' that you may read'}, {sizeText(bytesOf(total))}, of which a
+        {restricted === true && ' that you can read'}, {sizeText(bytesOf(total))}, of which a
         compaction can free {sizeText(Number(total.old_bytes ?? 0))}.
         {order === 'WRITES' &&
           (minutes > 0
-            ? ` Writes of the last ${Math.max(1, Math.round(minutes))} minutes.`
-            : ' Writes are not known yet.')}
+            ? ` Writes are counted over the last ${countOf(Math.max(1, Math.round(minutes)), 'minute')}.`
+            : ' No write rates yet.')}
       </p>
       <div class="usage">
         <UsageMap answer={answer} order={order} />
@@ -81,7 +81,7 @@ function Prefixes({ answer, order }: Shown) {
                 <th class="number">Size</th>
                 <th class="number">Keys</th>
                 <th class="number">Old versions</th>
-                <th class="number">Writes a minute</th>
+                <th class="number">Writes/min</th>
               </tr>
             </thead>
             <tbody>
@@ -98,7 +98,11 @@ function Prefixes({ answer, order }: Shown) {
           </table>
         </div>
       </div>
-      {left !== '0' && <p class="soft">{countText(Number(left))} smaller ones are left out.</p>}
+      {left !== '0' && (
+        <p class="soft">
+          {countOf(Number(left), 'more prefix or key', 'more prefixes or keys')} not shown.
+        </p>
+      )}
     </>
   );
 }

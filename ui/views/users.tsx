@@ -37,12 +37,12 @@ async function askForNames(signal: AbortSignal): Promise<Names> {
       call<{ roles?: string[] }>('auth/role/list', {}, signal),
       call<{ enabled?: boolean }>('auth/status', {}, signal),
     ]);
-    const state = enabled === true ? 'on.' : 'off: every client may read and write everything.';
+    const state = enabled === true ? 'enabled.' : 'disabled: every client has full access.';
     return { users, roles, note: `Authentication is ${state}` };
   } catch (error) {
     const { user } = session;
     if (!(error instanceof GatewayError && error.isRefused) || user === null) throw error;
-    const note = 'You see your own user and roles. The role root sees all.';
+    const note = 'Only your own user and roles are shown. Listing all requires the root role.';
     return { users: [user], roles: await rolesOf(user, signal), note };
   }
 }
@@ -65,7 +65,7 @@ export function UsersView() {
             />
             <h2>Roles</h2>
             <Table
-              titles={['Role', 'May']}
+              titles={['Role', 'Permissions']}
               names={roles}
               ask={permissionsOf}
               show={(permission) => <Allowed permission={permission} />}
@@ -91,7 +91,7 @@ function Table<Item>({ titles, names, ask, show }: TableProps<Item>) {
   const asked = useAnswer(JSON.stringify(page), (signal) =>
     Promise.all(page.map(async (name) => ({ name, items: await ask(name, signal).catch(none) }))),
   );
-  if (names.length === 0) return <p>There are none.</p>;
+  if (names.length === 0) return <p>None.</p>;
   return (
     <Answered asked={asked}>
       {(rows) => (
@@ -145,25 +145,25 @@ function Allowed({ permission }: { readonly permission: Permission }) {
   if (end === '')
     return (
       <>
-        {verb} the key {link('key')}
+        {verb} key {link('key')}
       </>
     );
   if (end === '\0' && (key === '' || key === '\0')) return <>{verb} all keys</>;
   if (end === '\0')
     return (
       <>
-        {verb} keys from {code(key)} on
+        {verb} all keys from {code(key)}
       </>
     );
   if (end === prefixEnd(key))
     return (
       <>
-        {verb} keys that begin with {link('keys')}
+        {verb} prefix {link('keys')}
       </>
     );
   return (
     <>
-      {verb} keys from {code(key)} to before {code(end)}
+      {verb} range [{code(key)}, {code(end)})
     </>
   );
 }

@@ -91,7 +91,7 @@ async function gather(
     } catch (error) {
       if (error instanceof GatewayError && !error.isAway) throw error;
     }
-    tell(new Error('The server does not answer. This view goes on when it does.'));
+    tell(new Error('Connection lost. The watch resumes when the member responds.'));
     await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
   }
 }
@@ -104,11 +104,11 @@ export function WatchView({ prefix }: { readonly prefix: Key }) {
   const shown = events.filter(({ key }) => keyText(key).toLowerCase().includes(wanted));
   return (
     <>
-      <h1>Live changes</h1>
+      <h1>Watch</h1>
       <PrefixForm prefix={prefix} />
       <div class="bar">
         <label>
-          Show keys with{' '}
+          Filter keys{' '}
           <input
             type="search"
             value={filter}
@@ -116,12 +116,12 @@ export function WatchView({ prefix }: { readonly prefix: Key }) {
           />
         </label>
         <button type="button" aria-pressed={isPaused} onClick={() => setIsPaused(!isPaused)}>
-          {isPaused ? `Go on (${heldCount} waiting)` : 'Pause'}
+          {isPaused ? `Resume (${heldCount} buffered)` : 'Pause'}
         </button>
       </div>
       {error !== undefined && <Problem error={error} />}
       {shown.length === 0 && error === undefined && (
-        <p class="soft">Nothing has changed since this view was opened.</p>
+        <p class="soft">{events.length === 0 ? 'No events yet.' : 'No events match the filter.'}</p>
       )}
       <ol class="events panel" aria-live="off">
         {shown.map((event) => (
@@ -145,8 +145,7 @@ function PrefixForm({ prefix }: { readonly prefix: Key }) {
       }}
     >
       <label class="wide">
-        Keys that begin with{' '}
-        <input name="prefix" class="code" key={prefix} defaultValue={keyText(prefix)} />
+        Prefix <input name="prefix" class="code" key={prefix} defaultValue={keyText(prefix)} />
       </label>
       <button type="submit">Watch</button>
     </form>
@@ -156,7 +155,7 @@ function PrefixForm({ prefix }: { readonly prefix: Key }) {
 function Change({ event }: { readonly event: Happened }) {
   const [isOpen, setIsOpen] = useState(false);
   const { key, at, isDeletion, pair } = event;
-  const word = isDeletion ? 'deleted' : pair.version === '1' ? 'created' : 'changed';
+  const word = isDeletion ? 'deleted' : pair.version === '1' ? 'created' : 'modified';
   return (
     <details onToggle={({ currentTarget }) => setIsOpen(currentTarget.open)}>
       <summary>
@@ -165,7 +164,7 @@ function Change({ event }: { readonly event: Happened }) {
       </summary>
       {isOpen && !isDeletion && <Value pair={pair} />}
       <p>
-        Revision {pair.mod_revision}. <a href={linkTo('history', key)}>History of this key</a>
+        Revision {pair.mod_revision}. <a href={linkTo('history', key)}>Key history</a>
       </p>
     </details>
   );
