@@ -180,8 +180,8 @@ export class Listeners {
   }
 
   /** Serves other members. */
-  servePeers(server: GuardedServer): void {
-    const handler = peerHandlerOf(server, (socket) => this.#limit?.keep(socket));
+  servePeers(server: GuardedServer, uiUrls: readonly string[]): void {
+    const handler = peerHandlerOf(server, (socket) => this.#limit?.keep(socket), uiUrls);
     const http1 = createPortlessServer(PEER_SERVER_OPTIONS, handler);
     this.#serve({
       http1,

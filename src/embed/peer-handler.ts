@@ -10,6 +10,7 @@ import { DATA_FORMAT } from '../storage/backend/index.js';
 export function peerHandlerOf(
   server: GuardedServer,
   onStream: (socket: Socket) => void = () => {},
+  uiUrls: readonly string[] = [],
 ): RequestListener {
   return createPeerHandler(server, {
     raft(request, response) {
@@ -23,7 +24,7 @@ export function peerHandlerOf(
       await server.promotionAccess.check(id, token);
       return await server.membershipChanges.promoteLocally(id);
     },
-    facts: () => factsOf(server),
+    facts: () => factsOf(server, uiUrls),
     standing: (question) => server.timelineGuard.answer(question),
     replace: (request) => server.replacements.replace(request),
     resize: (request) => server.replacements.resize(request),
@@ -38,7 +39,7 @@ export function peerHandlerOf(
   });
 }
 
-function factsOf(server: GuardedServer): MemberFacts {
+function factsOf(server: GuardedServer, uiUrls: readonly string[]): MemberFacts {
   const { options, appliedIndex } = server;
   const { isReadable, revision, compactedRevision } = server.store;
   return {
@@ -56,5 +57,6 @@ function factsOf(server: GuardedServer): MemberFacts {
       activeSinceMs === undefined ? [] : [id],
     ),
     promoting: server.promotionForwarder.learnerIds,
+    uiUrls,
   };
 }

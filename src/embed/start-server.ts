@@ -186,7 +186,8 @@ async function serve(
   // Only some callers wait for this promise, so an error must not count as unhandled.
   stopped.catch(() => {});
   // 4. Serve other members and take part: this member needs them to become ready.
-  sockets.peers.servePeers(server);
+  const uiUrls = sockets.webUi.served.filter(({ isUnix }) => !isUnix).map(servedUrl);
+  sockets.peers.servePeers(server, uiUrls);
   await server.start();
   // 5. Start backups, findings, probes and the web UI, which work without a quorum.
   const backup = storage && startBackup(storage, config, { server, clock, logger });
@@ -194,6 +195,7 @@ async function serve(
   const findings = new Findings({
     server,
     backup,
+    uiUrls,
     ...surroundings,
     logger: logger.child('findings'),
   });

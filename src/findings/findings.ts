@@ -55,7 +55,13 @@ export interface Report {
   readonly verdict: string;
   readonly findings: Finding[];
   readonly notices: Finding[];
-  readonly members: { id: bigint; name: string; reached: boolean; release: string }[];
+  readonly members: {
+    id: bigint;
+    name: string;
+    reached: boolean;
+    release: string;
+    uiUrls: string[];
+  }[];
   /** Such as "up to date". */
   readonly backup: string;
   readonly position: Position;
@@ -69,6 +75,8 @@ export interface FindingsDependencies {
   /** The findings about ports that are not protected, with or without authentication. */
   readonly exposure?: (hasUsers: boolean) => Found;
   readonly installation?: Sampler;
+  /** Where this member's web UI listens. */
+  readonly uiUrls?: readonly string[];
 }
 
 /**
@@ -85,10 +93,10 @@ export class Findings {
   #logged: readonly string[] = [];
 
   constructor(dependencies: FindingsDependencies) {
-    const { server, installation } = dependencies;
+    const { server, installation, uiUrls = [] } = dependencies;
     this.#dependencies = dependencies;
     this.#openedMs = server.scope.nowMs();
-    this.#releases = new Releases(server);
+    this.#releases = new Releases(server, uiUrls);
     this.#samplers = [
       new Trends(server),
       new FreeSpace(server),
@@ -137,6 +145,7 @@ export class Findings {
       name,
       reached: reached.has(id),
       release: this.#releases.of(id),
+      uiUrls: [...this.#releases.uiUrlsOf(id)],
     }));
     const listed = listOf(all);
     return {
@@ -163,7 +172,7 @@ export class Findings {
       ...rest,
       findings: findings.map(withoutDetail),
       notices: notices.map(withoutDetail),
-      members: members.map((member) => ({ ...member, name: '', release: '' })),
+      members: members.map((member) => ({ ...member, name: '', release: '', uiUrls: [] })),
     };
   }
 

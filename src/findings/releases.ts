@@ -10,26 +10,34 @@ const ASK_AGAIN_MS = 600_000;
 
 interface Answer {
   readonly release: string;
+  readonly uiUrls: readonly string[];
   /** The start of the connection during which the member answered. */
   readonly activeSinceMs: number;
   readonly askedMs: number;
 }
 
 /**
- * The release that each member runs. A member is asked when it connects, since each request costs a
- * TLS handshake.
+ * The release that each member runs, and where it serves the web UI. A member is asked when it
+ * connects, since each request costs a TLS handshake.
  */
 export class Releases {
   readonly #server: KvorumServer;
+  readonly #ownUiUrls: readonly string[];
   readonly #answers = new Map<bigint, Answer>();
 
-  constructor(server: KvorumServer) {
+  constructor(server: KvorumServer, ownUiUrls: readonly string[]) {
     this.#server = server;
+    this.#ownUiUrls = ownUiUrls;
   }
 
   /** Empty unless the member is reachable and has answered. */
   of(id: bigint): string {
     return id === this.#server.memberId ? OWN_RELEASE : (this.#answerOf(id)?.release ?? '');
+  }
+
+  /** Empty unless the member is reachable and has answered. */
+  uiUrlsOf(id: bigint): readonly string[] {
+    return id === this.#server.memberId ? this.#ownUiUrls : (this.#answerOf(id)?.uiUrls ?? []);
   }
 
   get found(): Found {
@@ -60,7 +68,11 @@ export class Releases {
     const activeSinceMs = this.#activeSinceMs(id);
     const known = this.#answerOf(id);
     if (activeSinceMs === undefined || (known && askedMs - known.askedMs < ASK_AGAIN_MS)) return;
-    this.#answers.set(id, { release: await this.#ask(peerUrls), activeSinceMs, askedMs });
+    const release = await this.#ask(peerUrls);
+    // Only this member's web UI needs them, for its link to the leader.
+    const hasUi = this.#ownUiUrls.length > 0;
+    const uiUrls = hasUi ? await this.#server.queries.fact(peerUrls, 'uiUrls') : [];
+    this.#answers.set(id, { release, uiUrls: uiUrls ?? [], activeSinceMs, askedMs });
   }
 
   async #ask(urls: readonly string[]): Promise<string> {

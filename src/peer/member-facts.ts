@@ -27,6 +27,8 @@ export interface MemberFacts {
   readonly reachable: readonly bigint[];
   /** The learners whose promotion it is asking of the leader. */
   readonly promoting: readonly bigint[];
+  /** The TCP addresses on which its web UI listens, as URLs. */
+  readonly uiUrls: readonly string[];
 }
 
 /** A member's view of the witness. Safety never depends on it. */
@@ -69,6 +71,7 @@ export const FACT_DECODERS: { [Name in FactName]: (json: unknown) => MemberFacts
     json === null ? null : like({ appliedIndex: 0, revision: 0, compactedRevision: 0 }, json),
   reachable: idList,
   promoting: idList,
+  uiUrls: stringList,
 };
 
 /** A route that reports one fact. kvorum 0.1 has only these. */

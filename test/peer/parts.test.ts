@@ -203,6 +203,7 @@ describe('cluster queries', { timeout: 20_000 }, () => {
         version: _v,
         position: _p,
         promoting: _r,
+        uiUrls: _u,
         leader: _l,
         followers: _f,
         ...old

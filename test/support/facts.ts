@@ -13,6 +13,7 @@ export const FACTS: MemberFacts = {
   position: { appliedIndex: 9, revision: 2, compactedRevision: -1 },
   reachable: [0x8e9e05c52164694dn, 1n],
   promoting: [],
+  uiUrls: ['https://[::]:2382'],
 };
 
 type Told = { [Name in keyof MemberFacts]?: MemberFacts[Name] | undefined };
