@@ -16,6 +16,7 @@ export interface SeenMember {
   readonly id: string;
   readonly reached?: boolean;
   readonly release?: string;
+  readonly ui_urls?: readonly string[];
 }
 
 export async function askFindings(signal: AbortSignal): Promise<Report> {

@@ -1,6 +1,7 @@
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import type { FindingName } from '../../src/findings/catalog.js';
+import { leaderLink } from '../../src/ui/leader-link.js';
 import { Problem, usePolled } from '../answers.js';
 import { countOf, countText, secondsText, sizeText } from '../figures.js';
 import type { Report } from '../findings.js';
@@ -23,6 +24,7 @@ interface Status {
 interface Member {
   readonly ID: string;
   readonly name?: string;
+  readonly peerURLs?: readonly string[];
   readonly clientURLs?: readonly string[];
   readonly isLearner?: boolean;
 }
@@ -147,7 +149,8 @@ function Tile({
   );
 }
 
-function Members({ health: { status, members, log }, report }: Shown) {
+function Members({ health, report }: Shown) {
+  const { status, members, log } = health;
   const seen = ({ ID }: Member) => report?.members?.find(({ id }) => id === ID);
   const isLost = (member: Member): boolean =>
     seen(member) !== undefined && seen(member)?.reached !== true;
@@ -187,7 +190,37 @@ function Members({ health: { status, members, log }, report }: Shown) {
           </tbody>
         </table>
       </div>
+      <LeaderNote health={health} report={report} />
     </section>
+  );
+}
+
+/** On a follower or learner: the way to the leader's web UI, or why there is no link. */
+function LeaderNote({ health: { status, members }, report }: Shown) {
+  const leader = members.find(({ ID }) => ID === status.leader);
+  const own = members.find(({ ID }) => ID === status.header.member_id);
+  if (leader === undefined || own === undefined || leader === own) return null;
+  const seen = ({ ID }: Member) => report?.members?.find(({ id }) => id === ID);
+  const urlsOf = (member: Member) => ({
+    peerUrls: member.peerURLs ?? [],
+    clientUrls: member.clientURLs ?? [],
+    uiUrls: seen(member)?.ui_urls ?? [],
+  });
+  const name = nameText(leader.name ?? hexId(leader));
+  const link = leaderLink(urlsOf(leader), urlsOf(own), location.href);
+  const whyNoLink = (): string => {
+    if (report?.restricted === true) return 'The link to its web UI requires the root role.';
+    // Without a release, the leader has not answered this member yet.
+    if (seen(leader)?.release === undefined) return '';
+    const listening = urlsOf(leader).uiUrls.map(nameText).join(', ');
+    if (listening === '') return `${name} reports no web UI.`;
+    return `Its web UI listens on ${listening} on the host of ${name}; you may need a tunnel.`;
+  };
+  return (
+    <p class="note leader">
+      Only the leader reports Raft lag.{' '}
+      {link === undefined ? whyNoLink() : <a href={link}>Open the leader's web UI ({name})</a>}
+    </p>
   );
 }
 
