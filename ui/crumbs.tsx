@@ -1,6 +1,7 @@
 import { DELIMITER } from './inspect.js';
 import { type Key, keyText } from './keys.js';
 import { linkTo } from './route.js';
+import { Wrapped } from './wrapped.js';
 
 /** The prefixes on the way to a key or prefix, each a link to a view of it. */
 export function Crumbs({ name, view }: { readonly name: Key; readonly view: string }) {
@@ -12,10 +13,15 @@ export function Crumbs({ name, view }: { readonly name: Key; readonly view: stri
       <a href={linkTo(view)}>all keys</a>{' '}
       {prefixes.map(({ path, start }) => (
         <a key={path} href={linkTo(view, path)}>
-          {keyText(path.slice(start))}
+          <Wrapped text={keyText(path.slice(start))} />
+          <wbr />
         </a>
       ))}
-      {rest !== '' && <b>{keyText(rest)}</b>}
+      {rest !== '' && (
+        <b>
+          <Wrapped text={keyText(rest)} />
+        </b>
+      )}
     </nav>
   );
 }

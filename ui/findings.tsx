@@ -2,6 +2,7 @@ import { escapeInvisible } from '../src/base/invisible.js';
 import type { Finding } from '../src/findings/catalog.js';
 import type { Polled } from './answers.js';
 import { call, GatewayError } from './gateway.js';
+import { Wrapped } from './wrapped.js';
 
 /** The answer of `kvorumpb.Inspect/Findings`, in which empty fields are left out. */
 export interface Report {
@@ -91,7 +92,11 @@ function List({ findings }: { readonly findings: readonly Partial<Finding>[] }) 
           <small>
             {severity}, <span class="code">{name}</span>
           </small>
-          {detail && <div class="code">{escapeInvisible(detail)}</div>}
+          {detail && (
+            <div class="code">
+              <Wrapped text={escapeInvisible(detail)} />
+            </div>
+          )}
           <div>
             {advice
               .split('`')

@@ -1,5 +1,6 @@
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { type Area, divide } from './treemap.js';
+import { MAX_WORD_LENGTH } from './wrapped.js';
 
 /** A prefix or key on the map. */
 export interface Part {
@@ -98,7 +99,7 @@ function Tile({ part, size }: { readonly part: Part; readonly size: Size }) {
   );
 }
 
-/** The lines of a label; none unless the whole name fits. */
+/** The lines of a label; none unless the whole name fits without a break within a word. */
 function labelOf({ name, amount }: Part, { width, height }: Size): string[] {
   const columns = Math.floor((width - PADDING_PX) / CHARACTER_PX);
   const rows = Math.floor((height - PADDING_PX) / LINE_PX);
@@ -106,7 +107,9 @@ function labelOf({ name, amount }: Part, { width, height }: Size): string[] {
   const fits = (line: string): boolean =>
     line.replace(/[\u1100-\u{10ffff}]/gu, '..').length <= columns;
   const lines = [''];
-  const words = name.split(/(?<=[./:_-])/).flatMap((word) => (fits(word) ? word : [...word]));
+  const words = name
+    .split(/(?<=[./:_-])/)
+    .flatMap((word) => (fits(word) || word.length <= MAX_WORD_LENGTH ? word : [...word]));
   for (const word of words) {
     const last = lines.pop() ?? '';
     lines.push(...(fits(last + word) ? [last + word] : [last, word]));

@@ -4,6 +4,7 @@ import { countText, keysText } from '../figures.js';
 import { read } from '../gateway.js';
 import { type Key, keyText, prefixRange } from '../keys.js';
 import { linkTo, type Route } from '../route.js';
+import { Wrapped } from '../wrapped.js';
 
 /** More keys would keep the browser busy; a longer prefix has fewer. */
 const MAX_KEYS = 50_000;
@@ -122,7 +123,9 @@ function Differences({ prefix, from, to }: Span) {
               {differences.slice(0, MAX_SHOWN).map(({ key, what }) => (
                 <li key={key}>
                   <a href={linkTo('history', key)}>
-                    <span class="code">{keyText(key.slice(prefix.length))}</span>
+                    <span class="code">
+                      <Wrapped text={keyText(key.slice(prefix.length))} />
+                    </span>
                     <span class={`word ${what}`}>{what}</span>
                   </a>
                 </li>

@@ -10,6 +10,7 @@ import { HealthLog, type Moment, type Percentiles } from '../health-log.js';
 import { nameText } from '../keys.js';
 import { Metrics, type Sample } from '../metrics.js';
 import { Plot } from '../plot.js';
+import { Wrapped } from '../wrapped.js';
 
 interface Status {
   readonly header: { readonly member_id: string; readonly revision?: string };
@@ -158,7 +159,7 @@ function Members({ health, report }: Shown) {
     <section aria-labelledby="members">
       <h2 id="members">Members</h2>
       <div class="panel scrolls">
-        <table class="members">
+        <table class="members cards">
           <thead>
             <tr>
               <th>Name</th>
@@ -181,9 +182,13 @@ function Members({ health, report }: Shown) {
                   {isLost(member) ? '–' : lagText(member, status, log.latest)}
                 </td>
                 <td data-title="Version">{nameText(seen(member)?.release ?? '–')}</td>
-                <td data-title="Client URLs">{(member.clientURLs ?? []).join(' ')}</td>
+                <td data-title="Client URLs">
+                  <span>
+                    <Wrapped text={(member.clientURLs ?? []).map(nameText).join(' ')} />
+                  </span>
+                </td>
                 <td data-title="ID">
-                  <span class="code">{hexId(member)}</span>
+                  <span class="code id">{hexId(member)}</span>
                 </td>
               </tr>
             ))}

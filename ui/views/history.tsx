@@ -8,6 +8,7 @@ import { type HistoryAnswer, history, type KeyVersion } from '../inspect.js';
 import { bytesOf, type Key, keyText } from '../keys.js';
 import { linkTo, type Route } from '../route.js';
 import { documentOf, jsonText } from '../value.js';
+import { Wrapped } from '../wrapped.js';
 
 export function HistoryView({ route: { key, choices } }: { readonly route: Route }) {
   const before = choices.get('before') ?? '0';
@@ -17,7 +18,7 @@ export function HistoryView({ route: { key, choices } }: { readonly route: Route
       <h1>History</h1>
       <p>
         <a class="code" href={linkTo('key', key)}>
-          {keyText(key)}
+          <Wrapped text={keyText(key)} />
         </a>
       </p>
       <Answered asked={asked}>
@@ -53,7 +54,7 @@ function Versions({
   return (
     <>
       <div class="panel scrolls">
-        <table>
+        <table class="cards">
           <thead>
             <tr>
               <th>Compare</th>
@@ -66,7 +67,7 @@ function Versions({
           <tbody>
             {versions.map((version, at) => (
               <tr key={version.revision}>
-                <td>
+                <td data-title="Compare">
                   <Choice
                     name="older"
                     version={version}
@@ -80,12 +81,14 @@ function Versions({
                     choose={() => setNewer(at)}
                   />
                 </td>
-                <td>{version.revision}</td>
-                <td>{eventText(version)}</td>
-                <td>
+                <td data-title="Revision">{version.revision}</td>
+                <td data-title="Event">{eventText(version)}</td>
+                <td data-title="Time">
                   {timeText(version, versions[at - 1] ?? (isFirstPage ? undefined : version))}
                 </td>
-                <td class="number">{sizeText(Number(version.value_bytes ?? 0))}</td>
+                <td class="number" data-title="Value size">
+                  {sizeText(Number(version.value_bytes ?? 0))}
+                </td>
               </tr>
             ))}
           </tbody>

@@ -6,6 +6,7 @@ import { browse, type KeySummary, parentOf, search } from '../inspect.js';
 import { type Key, keyText, parseKey } from '../keys.js';
 import { linkTo, type Route } from '../route.js';
 import { type Pair, Value } from '../value.js';
+import { Wrapped } from '../wrapped.js';
 
 /** What the list shows: a page of a prefix, or of what was found below it. */
 interface Place {
@@ -145,7 +146,9 @@ function PrefixRow({
   return (
     <li>
       <a href={linkTo('keys', prefix)}>
-        <span class="code">{keyText(prefix.slice(within.length))}</span>
+        <span class="code">
+          <Wrapped text={keyText(prefix.slice(within.length))} />
+        </span>
         <small>{keysText(count)}</small>
       </a>
     </li>
@@ -157,7 +160,9 @@ function KeyRow({ found, place, chosen }: ListProps & { readonly found: KeySumma
   return (
     <li>
       <a href={linkToKey(key, place)} aria-current={key === chosen ? 'true' : undefined}>
-        <span class="code">{keyText(key.slice(place.prefix.length))}</span>
+        <span class="code">
+          <Wrapped text={keyText(key.slice(place.prefix.length))} />
+        </span>
         <small>{sizeText(Number(found.value_bytes ?? 0))}</small>
       </a>
     </li>
@@ -184,7 +189,9 @@ function ChosenKey({ name }: { readonly name: Key }) {
   });
   return (
     <section class="chosen" aria-label="Selected key">
-      <h2 class="code">{keyText(name)}</h2>
+      <h2 class="code">
+        <Wrapped text={keyText(name)} />
+      </h2>
       <nav class="bar">
         <a href={linkTo('history', name)}>History</a>
         <a href={linkTo('watch', name)}>Watch</a>

@@ -5,6 +5,7 @@ import { call } from '../gateway.js';
 import { keyText } from '../keys.js';
 import { Pages } from '../pages.js';
 import { linkTo } from '../route.js';
+import { Wrapped } from '../wrapped.js';
 
 /** Each lease is asked for by itself. */
 const PAGE_SIZE = 50;
@@ -52,7 +53,7 @@ function Leases({ ids }: { readonly ids: readonly string[] }) {
     <Answered asked={asked}>
       {(leases) => (
         <div class="panel scrolls">
-          <table>
+          <table class="cards">
             <thead>
               <tr>
                 <th>Lease ID</th>
@@ -64,10 +65,16 @@ function Leases({ ids }: { readonly ids: readonly string[] }) {
             <tbody>
               {leases.map((lease) => (
                 <tr key={lease.ID}>
-                  <td class="code">{BigInt(lease.ID).toString(16)}</td>
-                  <td class="number">{lease.TTL === '-1' ? 'expired' : `${lease.TTL ?? 0} s`}</td>
-                  <td class="number">{lease.grantedTTL ?? 0} s</td>
-                  <td>
+                  <td data-title="Lease ID">
+                    <span class="code id">{BigInt(lease.ID).toString(16)}</span>
+                  </td>
+                  <td class="number" data-title="Remaining TTL">
+                    {lease.TTL === '-1' ? 'expired' : `${lease.TTL ?? 0} s`}
+                  </td>
+                  <td class="number" data-title="Granted TTL">
+                    {lease.grantedTTL ?? 0} s
+                  </td>
+                  <td data-title="Keys">
                     <Keys keys={lease.keys ?? []} />
                   </td>
                 </tr>
@@ -86,7 +93,7 @@ function Keys({ keys }: { readonly keys: readonly string[] }) {
       {keys.slice(0, MAX_KEYS).map((key) => (
         <li key={key}>
           <a class="code" href={linkTo('key', atob(key))}>
-            {keyText(atob(key))}
+            <Wrapped text={keyText(atob(key))} />
           </a>
         </li>
       ))}

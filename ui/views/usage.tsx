@@ -5,6 +5,7 @@ import { type FolderUsage, type Order, type UsageAnswer, usage } from '../inspec
 import { type Key, keyText } from '../keys.js';
 import { hueOf, type Part, PrefixMap } from '../prefix-map.js';
 import { linkTo, type Route } from '../route.js';
+import { Wrapped } from '../wrapped.js';
 
 /** The map shows what is inside so many of the largest prefixes. Each costs the server another count. */
 const MAX_OPENED = 6;
@@ -171,7 +172,7 @@ function Row({
     <tr>
       <td class="swatch" style={hueOf(at)}>
         <a class="code" href={linkInto(child, 'BYTES')}>
-          {keyText(atob(name).slice(prefix.length))}
+          <Wrapped text={keyText(atob(name).slice(prefix.length))} />
         </a>
       </td>
       <td class="number">{sizeText(bytesOf(child))}</td>

@@ -5,6 +5,7 @@ import { call, GatewayError, session } from '../gateway.js';
 import { type Key, keyText, nameText, prefixEnd } from '../keys.js';
 import { Pages } from '../pages.js';
 import { linkTo } from '../route.js';
+import { Wrapped } from '../wrapped.js';
 
 /** Each user and role is asked for by itself. */
 const PAGE_SIZE = 50;
@@ -61,7 +62,11 @@ export function UsersView() {
               titles={['User', 'Roles']}
               names={users}
               ask={rolesOf}
-              show={(role) => <span class="code">{nameText(role)}</span>}
+              show={(role) => (
+                <span class="code">
+                  <Wrapped text={nameText(role)} />
+                </span>
+              )}
             />
             <h2>Roles</h2>
             <Table
@@ -97,7 +102,7 @@ function Table<Item>({ titles, names, ask, show }: TableProps<Item>) {
       {(rows) => (
         <>
           <div class="panel scrolls">
-            <table class="names">
+            <table class="names cards">
               <thead>
                 <tr>
                   <th>{titles[0]}</th>
@@ -107,8 +112,12 @@ function Table<Item>({ titles, names, ask, show }: TableProps<Item>) {
               <tbody>
                 {rows.map(({ name, items }) => (
                   <tr key={name}>
-                    <td class="code">{nameText(name)}</td>
                     <td>
+                      <span class="code">
+                        <Wrapped text={nameText(name)} />
+                      </span>
+                    </td>
+                    <td data-title={titles[1]}>
                       <ul class="plain">
                         {items.length === 0 && <li class="soft">–</li>}
                         {items.map((item, index) => (
@@ -140,7 +149,11 @@ function Allowed({ permission }: { readonly permission: Permission }) {
   const verb = VERBS[permission.permType ?? 'READ'];
   const key = atob(permission.key ?? '');
   const end = atob(permission.range_end ?? '');
-  const code = (name: Key) => <span class="code">{keyText(name)}</span>;
+  const code = (name: Key) => (
+    <span class="code">
+      <Wrapped text={keyText(name)} />
+    </span>
+  );
   const link = (view: string) => <a href={linkTo(view, key)}>{code(key)}</a>;
   if (end === '')
     return (

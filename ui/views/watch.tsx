@@ -4,6 +4,7 @@ import { cancellation, GatewayError, stream } from '../gateway.js';
 import { type Key, keyText, parseKey, prefixRange } from '../keys.js';
 import { linkTo } from '../route.js';
 import { type Pair, Value } from '../value.js';
+import { Wrapped } from '../wrapped.js';
 
 /** Older events leave the list. */
 const MAX_EVENTS = 500;
@@ -160,7 +161,9 @@ function Change({ event }: { readonly event: Happened }) {
     <details onToggle={({ currentTarget }) => setIsOpen(currentTarget.open)}>
       <summary>
         <time>{at.toLocaleTimeString()}</time> <span class={`word ${word}`}>{word}</span>{' '}
-        <span class="code">{keyText(key)}</span>
+        <span class="code">
+          <Wrapped text={keyText(key)} />
+        </span>
       </summary>
       {isOpen && !isDeletion && <Value pair={pair} />}
       <p>
