@@ -13,6 +13,7 @@ export const keysText = (count: number): string => countOf(count, 'key');
 
 /** Three digits at most: `1.2 MB`. */
 export function sizeText(bytes: number): string {
+  if (bytes === 1) return '1 byte';
   let value = bytes;
   let unit = 0;
   while (value >= 1000 && unit < UNITS.length - 1) {
@@ -23,6 +24,7 @@ export function sizeText(bytes: number): string {
 }
 
 export function secondsText(seconds: number): string {
+  if (seconds === 0) return '0';
   if (seconds < 1e-3) return `${Math.round(seconds * 1e6)} µs`;
   if (seconds < 1) return `${Number((seconds * 1000).toPrecision(2))} ms`;
   return `${Number(seconds.toPrecision(2))} s`;

@@ -31,6 +31,7 @@ test('the web UI of a follower and of the leader', async (t) => {
     await tab.shows("Open the leader's web UI (m1)");
     assert.equal(await tab.evaluate(`${link}.href`), `${leaderPage}/ui`);
     assert.equal(await tab.evaluate(lags), '–|–|–');
+    await tab.shows('Corruption checks\n–\nrun by the leader');
     await tab.click("Open the leader's web UI");
     await tab.shows('m1 (this member)');
     assert.equal(await tab.evaluate("document.querySelector('.leader')"), null);

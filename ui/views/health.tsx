@@ -74,6 +74,7 @@ export function HealthView({ report }: Pick<Shown, 'report'>) {
 
 function Summary({ health: { status, members, log }, report }: Shown) {
   const leader = members.find(({ ID }) => ID === status.leader);
+  const isLeader = status.leader === status.header.member_id;
   const inUse = Number(status.dbSizeInUse ?? 0);
   const quota = Number(status.dbSizeQuota ?? 0);
   const samples = (name: string) => log.latest?.samples(name) ?? [];
@@ -118,8 +119,8 @@ function Summary({ health: { status, members, log }, report }: Shown) {
         {scrubbed === 0 ? 'not started' : `${Math.floor(100 * scrubbed)}% verified`}
       </Tile>
       <Tile name="Corruption checks" isBad={has('comparison_failing')}>
-        {countText(figure('kvorum_state_checks_total') ?? 0)} passed
-        <small>run by this member as leader</small>
+        {isLeader ? `${countText(figure('kvorum_state_checks_total') ?? 0)} passed` : '–'}
+        <small>{isLeader ? 'since this member started' : 'run by the leader'}</small>
       </Tile>
       <Tile name="Store repairs" isBad={has('store_repaired')}>
         {countText(figure('kvorum_store_repairs_total') ?? 0)}
