@@ -36,7 +36,7 @@ jobs:
       options: --init --shm-size=8g --privileged
     timeout-minutes: ${{ (inputs.all || github.event_name == 'schedule') && 150 || 60 }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
           # A pull request is a merge commit, and the quick run compares it with its first parent.
@@ -46,7 +46,7 @@ jobs:
       # The clone belongs to the runner's user, and the build asks git for the commit.
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       # With it .ci/run installs what Debian lacks.
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
@@ -64,10 +64,10 @@ jobs:
       matrix:
         node: [22, 24, 26]
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@v7
         with:
           node-version: ${{ matrix.node }}
       - run: npm ci && npm test
