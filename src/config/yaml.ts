@@ -38,7 +38,7 @@ export async function parseYaml(given: string): Promise<YamlFile> {
   const zeroLine = firstLineWith(text, /\0/);
   if (zeroLine !== undefined) throw syntaxError(zeroLine, 'control characters are not allowed');
   const lineCounter = new yaml.LineCounter();
-  const lineageAt = (offset: number): number => lineCounter.linePos(offset).line;
+  const lineAt = (offset: number): number => lineCounter.linePos(offset).line;
   const [first, ...others] = yaml.parseAllDocuments(withStrictLayout(text, yaml), {
     version: '1.1',
     schema: 'failsafe',
@@ -49,11 +49,11 @@ export async function parseYaml(given: string): Promise<YamlFile> {
     lineCounter,
   });
   const error = first?.errors[0];
-  if (error !== undefined) throw syntaxError(lineageAt(error.pos[0]), error.message);
+  if (error !== undefined) throw syntaxError(lineAt(error.pos[0]), error.message);
   const unread = others.find(({ contents }) => contents && contents.range[0] < contents.range[1]);
   return {
-    root: new ValueReader(yaml, lineageAt).read(first?.contents ?? null),
-    unreadLine: unread?.contents ? lineageAt(unread.contents.range[0]) : undefined,
+    root: new ValueReader(yaml, lineAt).read(first?.contents ?? null),
+    unreadLine: unread?.contents ? lineAt(unread.contents.range[0]) : undefined,
     controlLine: firstLineWith(text, /(?![\t\n])\p{Cc}/u),
   };
 }
@@ -65,14 +65,14 @@ function firstLineWith(text: string, pattern: RegExp): number | undefined {
 
 class ValueReader {
   readonly #yaml: typeof Yaml;
-  readonly #lineageAt: (offset: number) => number;
+  readonly #lineAt: (offset: number) => number;
   /** An alias shares the value of its anchor, so aliases of aliases cost nothing. */
   readonly #anchors = new Map<string, YamlValue>();
   #mergedEntries = 0;
 
-  constructor(yaml: typeof Yaml, lineageAt: (offset: number) => number) {
+  constructor(yaml: typeof Yaml, lineAt: (offset: number) => number) {
     this.#yaml = yaml;
-    this.#lineageAt = lineageAt;
+    this.#lineAt = lineAt;
   }
 
   read(node: unknown): YamlValue {
@@ -138,7 +138,7 @@ class ValueReader {
   }
 
   #lineOf(node: unknown): number {
-    return this.#lineageAt((this.#yaml.isNode(node) && node.range?.[0]) || 0);
+    return this.#lineAt((this.#yaml.isNode(node) && node.range?.[0]) || 0);
   }
 }
 

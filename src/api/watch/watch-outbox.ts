@@ -25,7 +25,7 @@ export interface TurnMember {
 }
 
 /**
- * Collects the events of one turn of the event loop for all streams. The WAL commits writes in
+ * Collects the events of one turn of the event loop for all streams. Raft commits writes in
  * groups, and a watcher receives the events of a group in one response. With 1,000 watchers and 16
  * puts per turn, this sends a sixteenth of the responses and encodes each block of events once.
  *

@@ -36,7 +36,7 @@ export async function isVacant(targets: Targets, disk: Disk): Promise<boolean> {
   const remains = [UNFINISHED_MEMBER, INITIAL_RESTORE, CERTIFICATES];
   if (isForEtcd && names.includes(UNFINISHED_MEMBER)) remains.push(UNFINISHED_FOR_ETCD);
   // `member.part` shows that the operator has chosen this directory for a restore. Other files are
-  // then allowed, such as an audit WAL or a saved snapshot.
+  // then allowed, such as an audit log or a saved snapshot.
   if (names.includes(UNFINISHED_MEMBER)) {
     const ofMembers = [MEMBER_DIRECTORY, STANDBY_DIRECTORY, UNFINISHED_FOR_ETCD];
     remains.push(...names.filter((name) => !ofMembers.includes(name)));
