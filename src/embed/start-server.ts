@@ -267,7 +267,7 @@ async function serveClients(
       const warning = dangerOfWebUi(served, config, server.auth.isEnabled);
       if (warning !== undefined) logger.warn(warning, { address: served.address });
     }
-    logger.info('serving the web page', { urls: uiAddresses.map(webUiUrl) });
+    logger.info('serving the web UI', { urls: uiAddresses.map(webUiUrl) });
   }
   logger.info('ready to serve client requests');
   for (const { address, isSecure } of clients.served) {

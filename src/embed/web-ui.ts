@@ -72,7 +72,7 @@ export function dangerOfWebUi(
 ): string | undefined {
   if (isLocal(served)) return undefined;
   if (!hasUsers && !clientTls.clientCertAuth) {
-    return 'everybody who can reach this address can read the whole store on the web page: enable authentication';
+    return 'everybody who can reach this address can read the whole store in the web UI: enable authentication';
   }
-  return served.isSecure ? undefined : 'passwords for the web page are sent unencrypted: use https';
+  return served.isSecure ? undefined : 'passwords for the web UI are sent unencrypted: use https';
 }
