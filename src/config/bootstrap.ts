@@ -95,7 +95,7 @@ function initialLists({ initialCluster, clusterSize = 0 }: ListConfig): MemberLi
 }
 
 /** The current {@link memberLists}, by name. */
-export function presentCluster(config: Config): InitialCluster {
+export function currentMembers(config: Config): InitialCluster {
   return new Map(memberLists(config).initialMembers.map(({ name, peerUrls }) => [name, peerUrls]));
 }
 
@@ -123,7 +123,7 @@ export function usesDiscovery({ discovery }: Config): boolean {
 export function verifyBootstrap(config: Config): InitialCluster {
   // Discovery determines the members later, and they are checked then.
   if (usesDiscovery(config) && config.initialCluster === '') return new Map();
-  const members = presentCluster(config);
+  const members = currentMembers(config);
   const listed = members.get(config.name);
   if (listed === undefined) {
     const name = goQuote(config.name);

@@ -3,7 +3,7 @@ import { type Clock, sleep } from '../base/clock.js';
 import { errorText } from '../base/errors.js';
 import type { Logger } from '../base/logger.js';
 import { canonicalAddress, type SystemNames, systemNames } from '../base/system-names.js';
-import { type InitialCluster, presentCluster, verifyBootstrap } from '../config/bootstrap.js';
+import { currentMembers, type InitialCluster, verifyBootstrap } from '../config/bootstrap.js';
 import type { Config } from '../config/config.js';
 import { startFailed } from '../config/errors.js';
 
@@ -26,7 +26,7 @@ export async function verifyInitialMember(
   config: Config,
   dependencies: OwnUrlDependencies,
 ): Promise<InitialCluster> {
-  const listed = presentCluster(config).get(config.name) ?? [];
+  const listed = currentMembers(config).get(config.name) ?? [];
   const own = config.initialAdvertisePeerUrls;
   const isInitialMember = config.initialClusterState === 'new';
   const isSame = isInitialMember && (await sameUrls(own, listed, dependencies));

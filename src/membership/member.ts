@@ -20,7 +20,10 @@ export interface Landmark {
 
 /** How a cluster of two uses its witness. */
 export interface WitnessUse {
-  /** Random. It distinguishes this cluster's records from those of another cluster with the same ids. */
+  /**
+   * A random id that distinguishes this cluster's records from those of another cluster with the
+   * same ids. It has nothing to do with the lineage of a backup; the name is stored, so it stays.
+   */
   readonly lineage: string;
   /** The index of the entry that has switched the witness on; 0 if it is off. */
   readonly epoch: number;

@@ -17,7 +17,7 @@ export interface MemberSnapshotsDependencies {
   readonly logger: Logger;
   readonly driver: Pick<
     RaftDriver,
-    'awaitsSnapshot' | 'isAwaited' | 'reportedIndex' | 'resumeAppends'
+    'awaitsSnapshot' | 'isMissingOnFollower' | 'reportedIndex' | 'resumeAppends'
   >;
   readonly owner: SnapshotsOwner;
 }
@@ -82,7 +82,7 @@ export class MemberSnapshots {
         failed: (error) => owner.failed(error),
         reportedIndex: () => driver.reportedIndex,
         // A backup fetches its entries only from time to time.
-        isAwaited: (index) => Boolean(options.backupUrl) || driver.isAwaited(index),
+        isAwaited: (index) => Boolean(options.backupUrl) || driver.isMissingOnFollower(index),
         lowestHeldIndex: () => this.holds.lowest,
         storeBytes: () => backend.liveBytes,
         etcdRollback,

@@ -14,7 +14,7 @@ const RUN_BYTES = memoryLimitBytes(256 << 20, 1 / 64);
 /** A merge loads at least this much of each part at a time. */
 const MIN_PIECE_BYTES = 128 << 10;
 /** The cost of comparing two values, in key look-ups. */
-const LOOKUPS_PER_VALUES = 6;
+const COMPARISON_COST = 6;
 /** The cost of moving a record from one list to another, in key look-ups. */
 const LOOKUPS_PER_COPY = 3;
 
@@ -128,7 +128,7 @@ export class ValueSort {
       const values = yield* this.#load(all.subarray(first), this.#runBytes);
       const { length } = values.records;
       const compare = (a: number, b: number): number => this.#sign * values.compare(a, values, b);
-      const order = yield* sortInSteps(length, compare, LOOKUPS_PER_VALUES, this.#slice);
+      const order = yield* sortInSteps(length, compare, COMPARISON_COST, this.#slice);
       values.records.discard();
       runs.push(order.subarray(0, Math.min(length, this.#limit)).map((index) => first + index));
       first += length;
@@ -196,7 +196,7 @@ export class ValueSort {
       const order = this.#sign * run.piece.compare(run.inPiece, other.piece, other.inPiece);
       if ((order || run.number - other.number) < 0) low = middle + 1;
       else high = middle;
-      this.#slice.countLookups(LOOKUPS_PER_VALUES);
+      this.#slice.countLookups(COMPARISON_COST);
     }
     queue.splice(low, 0, run);
   }

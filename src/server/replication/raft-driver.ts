@@ -270,7 +270,7 @@ export class RaftDriver implements AppendDriver, ApplyDriver {
   }
 
   /** Whether this member leads, and another one has not acknowledged the entry. */
-  isAwaited(index: number): boolean {
+  isMissingOnFollower(index: number): boolean {
     if (!this.#node.isLeader) return false;
     return [...this.#node.status().progress.values()].some(({ match }) => match < index);
   }

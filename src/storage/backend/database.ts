@@ -60,7 +60,7 @@ export interface Database extends KeyValueStore {
    */
   visitAll(range: StoreRange, visit: RecordVisitor): Promise<void>;
   /**
-   * Whether {@link freeze} is possible now. Does the part of its work during which writes can go on.
+   * Whether {@link freeze} is possible now. Does the slow preparation first, while writes continue.
    */
   prepareFreeze(): Promise<boolean>;
   /**

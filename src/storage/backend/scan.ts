@@ -43,7 +43,7 @@ interface Part {
   hasMoved: boolean;
   /** The first key of the range, or null if there is none; known after the first reading. */
   firstKey: Buffer | null | undefined;
-  /** The next record was already read if it has this key. */
+  /** After a seek, the iterator may return this key again. Skip it then. */
   lastKey: Buffer | undefined;
 }
 

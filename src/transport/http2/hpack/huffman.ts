@@ -92,7 +92,10 @@ function oneBitTransitions(): Uint32Array {
   return transitions;
 }
 
-/** Transitions for twice as many bits. No code is shorter than five, so that one of the two steps emits at most. */
+/**
+ * Transitions for twice as many bits. Every code has at least five bits, so two steps emit at most
+ * one symbol.
+ */
 function twice(steps: Uint32Array, bits: number): Uint32Array {
   const inputs = 1 << bits;
   const transitions = new Uint32Array(steps.length * inputs);
