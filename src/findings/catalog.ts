@@ -180,7 +180,7 @@ export const CATALOG = {
   ),
   would_create_cluster: notice(
     'If this member loses its data directory while no other member calls it, it creates a new, empty cluster',
-    'Set --initial-cluster-state=existing (under kubeadm also in `etcd.local.extraArgs` of the ConfigMap kubeadm-config), or a --backup-url.',
+    'Set --initial-cluster-state=existing (under kubeadm also in `etcd.local.extraArgs` of the ConfigMap kubeadm-config). A --backup-url prevents it too, but only while the backup can be read.',
   ),
 } as const;
 
