@@ -75,7 +75,7 @@ const MEMBER = {
   ),
   'backend-batch-limit': signed(
     0,
-    'records per write to disk, at most 2000; a commit takes twice the value; 0 means 10000',
+    'the store commits after twice this many records; 0 means 10000; a value below 2000 also makes its writes smaller',
   ),
   'max-txn-ops': unsigned(128, 'limit of operations in one transaction'),
   'max-request-bytes': size(unsigned(1572864, 'largest request accepted')),
