@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { runCommand } from '../support/command.js';
 import { repositoryRoot } from '../support/repository.js';
 
 const manifest = JSON.parse(readFileSync(join(repositoryRoot, 'package.json'), 'utf8'));
@@ -29,6 +30,16 @@ test('the AWS SDK is pinned, because its later versions drop Node.js 20', () => 
   for (const path of Object.keys(lock.packages).filter(isSdk)) {
     assert.match(lock.packages[path].engines.node, /^>=(?:18|20)\.0\.0$/, path);
   }
+});
+
+test('the packages that the bundles leave out load where require takes no ES modules', async () => {
+  const kvorum = join(repositoryRoot, 'bin', 'kvorum');
+  const flag = '--no-experimental-require-module';
+  const flags = process.allowedNodeEnvironmentFlags.has(flag) ? [flag] : [];
+  // This refusal comes after the packages for S3 are loaded, without a call.
+  const command = [...flags, kvorum, 'backup', 'list', 's3://bucket?key'];
+  const { stderr } = await runCommand(process.execPath, command);
+  assert.match(stderr, /credentials belong in AWS_ACCESS_KEY_ID/);
 });
 
 test('the package and the image have proto/, which the users of grpc-js load', () => {
