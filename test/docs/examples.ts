@@ -57,10 +57,14 @@ function stepsOf(text: string): Step[] {
   return steps;
 }
 
+/** The tests name their endpoints by URL and with longer ports, which widens the columns of a table. */
+const withoutLayout = (line: string): string =>
+  /^[┌│├└]/.test(line) ? line.replace('http://', '').replace(/([─ ])\1+/g, '$1') : line;
+
 /** Whether the lines are those expected, in any order: what runs in the background writes when it likes. */
 export function isAsExpected(lines: readonly string[], expected: readonly string[]): boolean {
-  const left = [...lines];
-  for (const pattern of expected.filter((line) => line !== '…')) {
+  const left = lines.map(withoutLayout);
+  for (const pattern of expected.filter((line) => line !== '…').map(withoutLayout)) {
     const parts = pattern.split('…').map((part) => part.replace(/[.*+?^${}()|[\]\\]/g, '\\$&'));
     const index = left.findIndex((line) => new RegExp(`^${parts.join('.*')}$`).test(line));
     if (index < 0) return false;
