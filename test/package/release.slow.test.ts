@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { GIT_SHA, KVORUM_VERSION } from '../../src/base/version.js';
 import { startDemo } from '../cli/demo-run.js';
+import { recipeIn } from '../docs/recipes.js';
 import { startApiServer } from '../kubernetes/support/api-server.js';
 import { TestCa } from '../support/certificates.js';
 import { runCommand } from '../support/command.js';
@@ -16,7 +17,8 @@ import { Workshop } from './clone.js';
 import { tryOffline } from './installed.js';
 import { SETTINGS } from './release-scripts.js';
 
-const ARCHIVE = `kvorum-${KVORUM_VERSION}-linux-${process.arch === 'x64' ? 'amd64' : process.arch}`;
+const ARCHITECTURE = process.arch === 'x64' ? 'amd64' : process.arch;
+const ARCHIVE = `kvorum-${KVORUM_VERSION}-linux-${ARCHITECTURE}`;
 const WITHOUT_NODE = { environment: { PATH: '/nowhere' } };
 
 const changeTimesMs = (): number[] =>
@@ -94,6 +96,20 @@ test('the files of a release', async (t) => {
       const { stdout, stderr } = await runCommand('/bin/sh', args, WITHOUT_NODE);
       assert.ok(stdout.includes(`Git SHA: ${GIT_SHA}\n`), `${start}: ${stderr}`);
     }
+  });
+
+  await t.test('the steps of install.md put its four programs on the PATH', async () => {
+    const { unpack, link } = recipeIn('install.md', 'Without Node.js', 'unpack', 'link');
+    const root = join(shop.directory, 'root');
+    mkdirSync(join(root, 'usr/local/bin'), { recursive: true });
+    const steps = `${unpack}\n${link}`
+      .replaceAll('sudo ', '')
+      .replaceAll(' /', ` ${root}/`)
+      .replace('amd64', ARCHITECTURE);
+    await output('bash', '-ec', steps);
+    const uses = 'etcd --version; etcdctl version; etcdutl version; kvorum version';
+    await output('/bin/sh', '-ec', `PATH=${root}/usr/local/bin; ${uses}`);
+    assert.ok(statSync(join(root, 'opt/kvorum/deploy/etcd.service')).isFile());
   });
 
   await t.test('the advice of its demo works without Node.js on the PATH', async (t) => {
