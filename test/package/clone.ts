@@ -114,16 +114,21 @@ export class Workshop {
   }
 
   /** Installs with a prefix of this workshop, and tries the result. */
-  async tryGlobally(cleanup: Cleanup, spec: string, prefix = 'global', name = 'kvorum') {
+  async tryGlobally(
+    cleanup: Cleanup,
+    spec: string,
+    { prefix = 'global', name = 'kvorum', flags = [] as string[] } = {},
+  ) {
     const directory = join(this.directory, prefix);
-    await this.run(this.directory, 'npm', 'install', '--global', `--prefix=${directory}`, spec);
+    const install = ['install', '--global', `--prefix=${directory}`, ...flags, spec];
+    await this.run(this.directory, 'npm', ...install);
     await this.tryProgram(cleanup, join(directory, 'bin', 'kvorum'));
     await this.tryLibrary(join(directory, 'lib'), name);
   }
 
   /** Lets npx install and run the program, and tries what it has installed. */
-  async tryNpx(cleanup: Cleanup, spec: string): Promise<void> {
-    const { stdout } = await this.run(this.directory, 'npx', '--yes', spec, 'version');
+  async tryNpx(cleanup: Cleanup, spec: string, ...flags: string[]): Promise<void> {
+    const { stdout } = await this.run(this.directory, 'npx', '--yes', ...flags, spec, 'version');
     assert.match(stdout, /^kvorum \d/);
     const cache = join(this.directory, 'cache', '_npx');
     const directory = join(cache, ...readdirSync(cache));

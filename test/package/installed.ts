@@ -135,7 +135,7 @@ export async function tryAlone(t: TestContext, shop: Workshop, archive: string):
   const bin = join(shop.directory, 'shared', 'bin');
   mkdirSync(bin, { recursive: true });
   writeFileSync(join(bin, 'etcdctl'), 'the real one');
-  await shop.tryGlobally(t, archive, 'shared', 'kvorum-alone');
+  await shop.tryGlobally(t, archive, { prefix: 'shared', name: 'kvorum-alone' });
   assert.deepEqual(readdirSync(bin), ['etcdctl', 'kvorum']);
   assert.equal(readFileSync(join(bin, 'etcdctl'), 'utf8'), 'the real one');
 }
