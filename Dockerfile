@@ -49,8 +49,8 @@ COPY --from=build /kvorum/node_modules /usr/local/lib/kvorum/node_modules
 RUN for program in etcd etcdctl etcdutl kvorum; do \
       ln -s "../lib/kvorum/bin/$program" "/usr/local/bin/$program"; \
     done \
-    && mkdir -p /var/lib/etcd /var/etcd \
-    && chmod 0777 /var/lib/etcd /var/etcd
+    && mkdir -p /var/lib/etcd /var/log/etcd /var/etcd \
+    && chmod 0777 /var/lib/etcd /var/log/etcd /var/etcd
 ARG VERSION=0.3.0
 # The commit, and the address of the repository.
 ARG REVISION

@@ -168,7 +168,7 @@ describe('a cluster that began with etcd', () => {
     const files = '--cacert ca.crt --cert healthcheck-client.crt --key healthcheck-client.key';
     const page = `cd /etc/kubernetes/pki/etcd && curl -fsSL ${files} https://localhost:2382/ui`;
     assert.match(await node.run(page), /<title>kvorum/);
-    const audited = await node.until('grep secrets/default/3-upgraded /var/lib/etcd/audit.log');
+    const audited = await node.until('grep secrets/default/3-upgraded /var/log/etcd/audit.log');
     assert.match(audited, /kube-apiserver-etcd-client/);
     const verify = `${IN_POD} etcdutl backup verify file:///mnt/backups/etcd`;
     assert.match(await node.until(verify), /the backup is whole/);
