@@ -15,23 +15,29 @@ const fileOf = (name) => join(DIRECTORY, `${name}.cjs`);
 const compiledFileOf = (name) => `${fileOf(name)}.cache`;
 
 /**
+ * Compiled code fits only the release of Node.js that made it. V8 checks its own version, but releases of one line
+ * share that and differ in their patches: code from 20.20 ends 20.12 with a segmentation fault.
+ */
+const MAKER = `${process.arch} ${process.version}`;
+
+/**
  * Keeps what V8 has compiled of a program for the next time. It is kept twice: V8 runs compiled code as it finds it,
  * and one wrong bit ends the process without a word. A digest would tell as well, but to load Node's cryptography
  * takes longer than to read a second copy.
  */
 exports.keepCompiled = (name, script) => {
   const code = script.createCachedData();
-  writeFileSync(compiledFileOf(name), Buffer.concat([code, code, Buffer.from(process.arch)]));
+  writeFileSync(compiledFileOf(name), Buffer.concat([code, code, Buffer.from(MAKER)]));
 };
 
-/** What was kept; undefined if there is none, or it is damaged or of another kind of processor. */
+/** What was kept; undefined if there is none, or it is damaged or of another processor or Node.js. */
 const compiledCode = (name) => {
   try {
     const file = readFileSync(compiledFileOf(name));
-    const end = file.length - process.arch.length;
+    const end = file.length - MAKER.length;
     const code = file.subarray(0, end / 2);
     const isWhole = code.equals(file.subarray(end / 2, end));
-    return isWhole && file.latin1Slice(end) === process.arch ? code : undefined;
+    return isWhole && file.latin1Slice(end) === MAKER ? code : undefined;
   } catch {
     // It is only slower without.
     return undefined;
@@ -41,7 +47,6 @@ const compiledCode = (name) => {
 /** The compiled script of a program: a function as Node makes them of CommonJS modules, which the file begins with. */
 exports.compile = (name) => {
   const filename = fileOf(name);
-  // V8 itself refuses what another version of it has compiled.
   return new Script(readFileSync(filename, 'latin1'), { filename, cachedData: compiledCode(name) });
 };
 

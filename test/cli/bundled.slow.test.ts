@@ -20,6 +20,15 @@ test('what was compiled when the program was built is taken', () => {
   assert.equal(compile('kvorum').cachedDataRejected, false);
 });
 
+test('another release of Node.js is not given it, although its V8 might accept it', async () => {
+  const script = `
+    Object.defineProperty(process, 'version', { value: process.version.replace(/\\d$/, 'x') });
+    require(process.argv[1]).compile('etcdctl').cachedDataRejected === undefined;
+  `;
+  const args = ['--print', script, join(repositoryRoot, 'bin', 'bundled.cjs')];
+  assert.equal((await runCommand(process.execPath, args)).stdout, 'true\n');
+});
+
 /** The programs in a directory of their own, for a test to do harm there. */
 function copiedPrograms(cleanup: Cleanup): string {
   const directory = temporaryDirectory(cleanup);
