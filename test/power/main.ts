@@ -1,0 +1,112 @@
+/**
+ * Power failures on real file systems. docs/testing.md lists what it needs, and run.sh starts it.
+ *
+ *   npm run test:power
+ *   npm run test:power -- --file-system xfs --members 3 --only etcd --rounds 5 --seed 7
+ *
+ * `--only` takes a name from scenarios.ts. A seed repeats the choices, but not the timing.
+ */
+import assert from 'node:assert/strict';
+import { mkdtempSync, readdirSync, realpathSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { parseArgs } from 'node:util';
+import { makeTemporaryDirectory, removeDirectory } from '../support/directories.js';
+import { seed } from '../support/seed.js';
+import { LostWritesError } from './clients.js';
+import { FILE_SYSTEMS, type FileSystem } from './loop-disk.js';
+import { CONTROL, SCENARIOS, type Scenario } from './scenarios.js';
+import { Tally } from './tally.js';
+import { Trial, type TrialOptions } from './trial.js';
+
+const { values: options } = parseArgs({
+  options: {
+    'file-system': { type: 'string' },
+    members: { type: 'string' },
+    only: { type: 'string' },
+    rounds: { type: 'string', default: '1' },
+    seed: { type: 'string', default: String(seed) },
+  },
+});
+const rounds = Number(options.rounds);
+assert.ok(Number.isInteger(rounds) && rounds > 0, '--rounds must be a positive integer');
+const fileSystems = chosen('file-system', FILE_SYSTEMS);
+const names = chosen('only', [...new Set([...SCENARIOS, CONTROL].map(({ name }) => name))]);
+const isChosen = (scenario: Scenario, size: number): boolean =>
+  names.includes(scenario.name) && scenario.sizes.includes(size);
+const sizes = chosen('members', [1, 3]).filter((size) =>
+  [...SCENARIOS, CONTROL].some((scenario) => isChosen(scenario, size)),
+);
+assert.ok(sizes.length > 0, `${options.only} does not run with ${options.members} members`);
+
+const root = realpathSync(makeTemporaryDirectory());
+let current: string | undefined;
+// The kernel ends members and mounts with this process (see run.sh), so only the images are left to delete.
+process.on('exit', () => {
+  if (current === undefined) return removeDirectory(root);
+  for (const name of readdirSync(current)) if (name.endsWith('.img')) rmSync(join(current, name));
+  console.error(`stopped with --seed ${options.seed}; the members' logs are in ${current}`);
+});
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => process.exit(1));
+
+console.log(`again with --seed ${options.seed}`);
+for (const fileSystem of fileSystems) {
+  for (const size of sizes) {
+    console.log(`${fileSystem}, ${size === 1 ? 'one member' : `${size} members`}`);
+    await runScenarios(fileSystem, size);
+    if (isChosen(CONTROL, size)) await runControl(fileSystem, size);
+  }
+}
+console.log('passed');
+
+/** All choices, or the one that a flag names. */
+function chosen<T>(flag: keyof typeof options, choices: readonly T[]): T[] {
+  const given = options[flag];
+  const matching = choices.filter((choice) => given === undefined || given === String(choice));
+  assert.ok(matching.length > 0, `--${flag} must be one of ${choices.join(', ')}`);
+  return matching;
+}
+
+async function runScenarios(fileSystem: FileSystem, size: number): Promise<void> {
+  if (!SCENARIOS.some((scenario) => isChosen(scenario, size))) return;
+  const tally = new Tally();
+  for (let round = 0; round < rounds; round++) {
+    for (const [index, scenario] of SCENARIOS.entries()) {
+      if (!isChosen(scenario, size)) continue;
+      const seed = [options.seed, fileSystem, size, round, index].join();
+      await run(scenario, { fileSystem, size, seed, flags: [] }, tally);
+    }
+  }
+  for (const line of tally.lines()) console.log(`  ${line}`);
+  tally.assertComplete();
+}
+
+async function runControl(fileSystem: FileSystem, size: number): Promise<void> {
+  const seed = [options.seed, fileSystem, size].join();
+  // The WAL must reach back to the first start.
+  const flags = ['--unsafe-no-fsync', '--snapshot-count=1000000'];
+  try {
+    await run(CONTROL, { fileSystem, size, seed, flags }, new Tally());
+  } catch (error) {
+    if (!(error instanceof LostWritesError)) throw error;
+    current = undefined;
+    return console.log(`  control with --unsafe-no-fsync: ${error.message}`);
+  }
+  assert.fail('the control has lost nothing, so this run proves nothing');
+}
+
+async function run(
+  scenario: Scenario,
+  trialOptions: Omit<TrialOptions, 'directory'>,
+  tally: Tally,
+): Promise<void> {
+  current = mkdtempSync(join(root, `${scenario.name}-`));
+  const trial = await Trial.create({ ...trialOptions, directory: current }, tally);
+  try {
+    await scenario.begin?.(trial);
+    for (const phase of scenario.phases) await trial.failDuring(phase);
+    await trial.finish();
+  } finally {
+    await trial.remove();
+  }
+  current = undefined;
+}
