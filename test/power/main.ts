@@ -8,9 +8,10 @@
  */
 import assert from 'node:assert/strict';
 import { mkdtempSync, readdirSync, realpathSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { makeTemporaryDirectory, removeDirectory } from '../support/directories.js';
+import { removeDirectory } from '../support/directories.js';
 import { seed } from '../support/seed.js';
 import { LostWritesError } from './clients.js';
 import { FILE_SYSTEMS, type FileSystem } from './loop-disk.js';
@@ -38,7 +39,8 @@ const sizes = chosen('members', [1, 3]).filter((size) =>
 );
 assert.ok(sizes.length > 0, `${options.only} does not run with ${options.members} members`);
 
-const root = realpathSync(makeTemporaryDirectory());
+// Not in memory: there a sync would end too soon for a failure to fall into it.
+const root = realpathSync(mkdtempSync(join(tmpdir(), 'kvorum-power-')));
 let current: string | undefined;
 // The kernel ends members and mounts with this process (see run.sh), so only the images are left to delete.
 process.on('exit', () => {
