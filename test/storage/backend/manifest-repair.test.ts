@@ -11,6 +11,7 @@ import {
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { systemClock } from '../../../src/base/clock.js';
+import { START_COUNT } from '../../../src/base/layout.js';
 import { silentLogger } from '../../../src/base/logger.js';
 import { Backend, BackendCorruptError } from '../../../src/storage/backend/index.js';
 import { openLevel } from '../../../src/storage/backend/level-store.js';
@@ -122,6 +123,12 @@ async function interruptFirstStart(test: TestContext): Promise<string> {
 describe('a manifest without content', () => {
   it('is created again if the power failed during the first start', async (test) => {
     const path = await interruptFirstStart(test);
+    assert.deepEqual(await keysIn(path), []);
+  });
+
+  it('is created again although that start has been counted', async (test) => {
+    const path = await interruptFirstStart(test);
+    writeFileSync(join(path, START_COUNT), Buffer.alloc(1));
     assert.deepEqual(await keysIn(path), []);
   });
 

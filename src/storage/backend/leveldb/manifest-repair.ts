@@ -17,9 +17,12 @@ import { tableName } from './table-cursor.js';
 
 /** The only manifest that LevelDB does not sync. Each time it is opened, it creates one with a higher number. */
 const FIRST_MANIFEST = 'MANIFEST-000001';
-/** What exists before LevelDB accepts data: the first two manifests, a log, and the directory that holds logs. */
+/**
+ * What exists before LevelDB accepts data: the count of starts, the first two manifests, a log, and the directory that
+ * holds logs.
+ */
 const FILES_WITHOUT_DATA =
-  /^(CURRENT|LOCK|LOG|LOG\.old|MANIFEST-00000[12]|\d+\.(dbtmp|log)|held-logs(\.part)?)$/;
+  /^(STARTS|CURRENT|LOCK|LOG|LOG\.old|MANIFEST-00000[12]|\d+\.(dbtmp|log)|held-logs(\.part)?)$/;
 
 /**
  * Truncates the manifest before the first damaged edit, or removes it if the database never had data. Does
