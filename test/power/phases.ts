@@ -39,6 +39,15 @@ const start: Phase = {
 
 export const PHASES = {
   'first start': start,
+  'creation of the store': {
+    isInStart: true,
+    windowMs: 40,
+    begin: (machine) => {
+      const current = join(backendDirectory(machine.dataDirectory), 'CURRENT');
+      return untilInStart(machine, () => existsSync(current));
+    },
+    wasHit: (machine) => !machine.hasLogged('kvstore restored'),
+  },
   restart: start,
   'migration from etcd': {
     isInStart: true,

@@ -24,7 +24,7 @@ export const SCENARIOS: readonly Scenario[] = [
     name: 'new',
     sizes: [1, 3],
     phases: [
-      'first start',
+      'creation of the store',
       'first start',
       'new WAL segment',
       'restart',
