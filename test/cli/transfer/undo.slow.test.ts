@@ -289,12 +289,9 @@ describe('undo', () => {
     ]) {
       await store.kvorum(line);
     }
-    await store.refuses(
-      `--user=g:g --dial-timeout=20s undo --prefix=/ --rev=${then} --yes`,
-      /permission denied/,
-    );
+    await store.refuses(`--user=g:g undo --prefix=/ --rev=${then} --yes`, /permission denied/);
     await assert.rejects(store.client.call(Inspect.methods.revisionAt, {}), /user name is empty/);
-    await store.kvorum(`--user=g:g --dial-timeout=20s undo --prefix=/g/ --rev=${then} --yes`);
-    assert.match(await store.kvorum('--user=g:g --dial-timeout=20s export --prefix=/g/'), /"good"/);
+    await store.kvorum(`--user=g:g undo --prefix=/g/ --rev=${then} --yes`);
+    assert.match(await store.kvorum('--user=g:g export --prefix=/g/'), /"good"/);
   });
 });
