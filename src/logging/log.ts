@@ -40,9 +40,12 @@ const JOURNAL_PRIORITIES: Readonly<Record<string, string>> = {
   fatal: '<2>',
 };
 
-/** Whether the file may be renamed for rotation. Pipes and `/dev/stdout`, wherever it leads, may not. */
+/**
+ * Whether the file may be renamed for rotation. Pipes and `/dev/stdout`, wherever it leads, may not.
+ * `/dev/shm` is a file system like any other.
+ */
 const isOrdinaryFile = (path: string): boolean =>
-  !path.startsWith('/dev/') && statSync(path).isFile();
+  !/^\/dev\/(?!shm\/)/.test(path) && statSync(path).isFile();
 
 /**
  * Opens stderr, stdout or a file for log lines. Lines are written in order and without blocking the event
