@@ -84,6 +84,8 @@ if (!Number.isInteger(FILES_AT_ONCE) || FILES_AT_ONCE < 1) {
 
 const SKIPS_PATH = new URL('../test/allowed-skips.json', import.meta.url);
 const ALLOWED_SKIPS = JSON.parse(readFileSync(SKIPS_PATH, 'utf8'));
+if (flags.record && isFull) refuse('--record stores the costs at quick size only.');
+if (flags.record && process.platform !== 'linux') refuse('--record needs Linux.');
 const notInMemory = whyNotInMemory();
 
 function jobOf(file) {

@@ -10,16 +10,16 @@ import { isAmong, tierOf } from './names.mjs';
 import { estimateSeconds } from './schedule.mjs';
 
 const REPEATS = 5;
-const SHORT = { seconds: 10, cpuSeconds: 3 };
+const SHORT_SECONDS = 10;
 /**
  * What the installation, the lint, two builds and the fast tier leave of twelve minutes. It holds for the stored costs on
  * two processors, so a change gets the same tests on every machine.
  */
-const BUDGET_SECONDS = 450;
+const BUDGET_SECONDS = 460;
 const MACHINE = { processors: 2, filesAtOnce: 4 };
 
 const sourceOf = ({ name }) => join('test', `${name}.test.ts`);
-const isShort = ({ cost }) => cost.seconds < SHORT.seconds && cost.cpuSeconds < SHORT.cpuSeconds;
+const isShort = ({ cost }) => cost.seconds < SHORT_SECONDS;
 
 function importsOf(job) {
   const source = sourceOf(job);
