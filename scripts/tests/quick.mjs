@@ -15,7 +15,7 @@ const SHORT_SECONDS = 10;
  * What the installation, the lint, two builds and the fast tier leave of twelve minutes. It holds for the stored costs on
  * two processors, so a change gets the same tests on every machine.
  */
-const BUDGET_SECONDS = 460;
+const BUDGET_SECONDS = 510;
 const MACHINE = { processors: 2, filesAtOnce: 4 };
 
 const sourceOf = ({ name }) => join('test', `${name}.test.ts`);
