@@ -8,7 +8,6 @@
  */
 import assert from 'node:assert/strict';
 import { mkdtempSync, readdirSync, realpathSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { removeDirectory } from '../support/directories.js';
@@ -19,6 +18,11 @@ import { CONTROL, SCENARIOS, type Scenario } from './scenarios.js';
 import { Tally } from './tally.js';
 import { Trial, type TrialOptions } from './trial.js';
 
+// A wrong flag needs no stack trace.
+process.setUncaughtExceptionCaptureCallback(({ message }) => {
+  console.error(`${message}\nThe first lines of test/power/main.ts list the flags.`);
+  process.exit(2);
+});
 const { values: options } = parseArgs({
   options: {
     'file-system': { type: 'string' },
@@ -38,9 +42,10 @@ const sizes = chosen('members', [1, 3]).filter((size) =>
   [...SCENARIOS, CONTROL].some((scenario) => isChosen(scenario, size)),
 );
 assert.ok(sizes.length > 0, `${options.only} does not run with ${options.members} members`);
+process.setUncaughtExceptionCaptureCallback(null);
 
-// Not in memory: there a sync would end too soon for a failure to fall into it.
-const root = realpathSync(mkdtempSync(join(tmpdir(), 'kvorum-power-')));
+// Not in /tmp, which may be in memory: there a sync would end too soon for a failure to fall into it.
+const root = realpathSync(mkdtempSync(join(process.env.TMPDIR ?? '/var/tmp', 'kvorum-power-')));
 let current: string | undefined;
 // The kernel ends members and mounts with this process (see run.sh), so only the images are left to delete.
 process.on('exit', () => {
@@ -85,7 +90,10 @@ async function runScenarios(fileSystem: FileSystem, size: number): Promise<void>
 async function runControl(fileSystem: FileSystem, size: number): Promise<void> {
   const seed = [options.seed, fileSystem, size].join();
   // The WAL must reach back to the first start.
-  const flags = ['--unsafe-no-fsync', '--snapshot-count=1000000'];
+  const wholeWal = '--snapshot-count=1000000';
+  await run(CONTROL, { fileSystem, size, seed, flags: [wholeWal] }, new Tally());
+  console.log('  control with fsync: lost nothing');
+  const flags = [wholeWal, '--unsafe-no-fsync'];
   try {
     await run(CONTROL, { fileSystem, size, seed, flags }, new Tally());
   } catch (error) {
