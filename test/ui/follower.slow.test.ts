@@ -55,7 +55,7 @@ test('the web UI of a follower and of the leader', async (t) => {
     await cluster.lead(third);
     await tab.visit(`${followerPage}/ui`);
     await tab.shows('m2 (this member)');
-    await tab.shows('m3 reports no web UI.');
+    await tab.shows('m3 reports no address of a web UI.');
     assert.equal(await tab.evaluate(link), null);
   });
 

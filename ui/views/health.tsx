@@ -219,7 +219,7 @@ function LeaderNote({ health: { status, members }, report }: Shown) {
     // Without a release, the leader has not answered this member yet.
     if (seen(leader)?.release === undefined) return '';
     const listening = urlsOf(leader).uiUrls.map(nameText).join(', ');
-    if (listening === '') return `${name} reports no web UI.`;
+    if (listening === '') return `${name} reports no address of a web UI.`;
     return `Its web UI listens on ${listening} on the host of ${name}; you may need a tunnel.`;
   };
   return (
