@@ -22,19 +22,22 @@ import { runFile } from './tests/run-file.mjs';
 import { MAX_CLUSTERS, runAll } from './tests/schedule.mjs';
 import { printSummary } from './tests/summary.mjs';
 
-const { values: flags, positionals: paths } = parseArgs({
-  options: {
-    slow: { type: 'boolean' },
-    all: { type: 'boolean' },
-    quick: { type: 'boolean' },
-    since: { type: 'string' },
-    list: { type: 'boolean' },
-    record: { type: 'boolean' },
-  },
-  allowPositionals: true,
-});
-if (flags.quick && (flags.slow || flags.all || paths.length > 0)) {
-  refuse('--quick chooses its files itself: leave out --slow, --all and paths.');
+function readArguments() {
+  const switches = ['slow', 'all', 'quick', 'list', 'record'];
+  const options = Object.fromEntries(switches.map((name) => [name, { type: 'boolean' }]));
+  try {
+    return parseArgs({
+      options: { ...options, since: { type: 'string' } },
+      allowPositionals: true,
+    });
+  } catch (error) {
+    refuse(`${error.message}\nThe first lines of scripts/run-tests.mjs list the flags.`);
+  }
+}
+
+const { values: flags, positionals: paths } = readArguments();
+if (flags.quick && (flags.slow || flags.all || flags.record || paths.length > 0)) {
+  refuse('--quick chooses its files itself: leave out --slow, --all, --record and paths.');
 }
 if (flags.since !== undefined && !flags.quick) refuse('--since needs --quick.');
 if (flags.all) process.env.KVORUM_TEST_FULL = '1';
@@ -127,7 +130,9 @@ function chooseQuickly() {
   } catch (error) {
     refuse(error.message);
   }
-  const { jobs, notes } = planQuickRun(jobsIn(TESTS), change.paths);
+  const hasTransport = change.paths.some((path) => path.startsWith('src/transport/'));
+  const all = [...jobsIn(TESTS), ...(hasTransport ? repeatsOverGrpcJs() : [])];
+  const { jobs, notes } = planQuickRun(all, change.paths);
   const head = `Files changed since ${change.commit.slice(0, 8)}: ${change.paths.length}`;
   return { jobs, notes: [head, ...notes] };
 }
@@ -138,13 +143,15 @@ function chooseJobs() {
   const tiers = { fast: flags.all || !flags.slow, slow, full: slow && isFull };
   const jobs = jobsIn(TESTS).filter(({ name }) => tiers[tierOf(name)]);
   if (!slow || process.env.KVORUM_TEST_TRANSPORT !== undefined) return jobs;
-  const repeats = (isFull ? COMPAT_TESTS : COMPAT_TESTS.slice(0, 1)).map((file) => ({
+  return [...jobs, ...repeatsOverGrpcJs()];
+}
+
+const repeatsOverGrpcJs = () =>
+  (isFull ? COMPAT_TESTS : COMPAT_TESTS.slice(0, 1)).map((file) => ({
     ...jobOf(file),
     title: `${nameOf(file)} over grpc-js`,
     environment: { KVORUM_TEST_TRANSPORT: 'grpc-js' },
   }));
-  return [...jobs, ...repeats];
-}
 
 /** Turns a skip that is not allowed into a failure. */
 function judge({ file, name }, result) {

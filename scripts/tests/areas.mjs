@@ -107,6 +107,18 @@ export const AREAS = {
   'package-lock.json': ['package', 'library', 'backup/s3*', 'proxy', 'cli/certs'],
   proto: ['compat', 'proxy'],
   scripts: ['support', 'cli/bundled', 'package'],
+  'test/data/apiserver': ['compat/apiserver-trace', 'ui/page'],
+  'test/data/certificate-verdicts.json': ['compat/tls'],
+  'test/data/etcd-data': [
+    'recovery/migration',
+    'storage/wal/etcd-data',
+    'server/snapshots',
+    'start/first-files*',
+  ],
+  'test/data/file-costs.json': ['support'],
+  'test/data/golden': ['cli/golden', 'compat/golden-http', 'http/metrics'],
+  'test/data/http2-sessions': ['transport/http2/fuzz'],
+  'test/data/peer-traffic': ['peer'],
   ui: ['ui'],
 };
 
@@ -114,5 +126,5 @@ export const AREAS = {
 export function areasOf(path) {
   const rows = Object.keys(AREAS).filter((row) => `${path}/`.startsWith(`${row}/`));
   const own = /^test\/(?:data\/)?([^/]+)\//.exec(path)?.slice(1) ?? [];
-  return [...own, ...rows.toReversed().flatMap((row) => AREAS[row])];
+  return [...rows.toReversed().flatMap((row) => AREAS[row]), ...own];
 }

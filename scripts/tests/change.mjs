@@ -3,7 +3,11 @@ import { spawnSync } from 'node:child_process';
 
 /** What git prints; undefined if it fails. */
 function git(...args) {
-  const { status, stdout } = spawnSync('git', args, { encoding: 'utf8', maxBuffer: 2 ** 26 });
+  const { error, status, stdout } = spawnSync('git', args, {
+    encoding: 'utf8',
+    maxBuffer: 2 ** 26,
+  });
+  if (error !== undefined) throw new Error(`The quick run needs git: ${error.message}`);
   return status === 0 ? stdout : undefined;
 }
 
@@ -19,28 +23,25 @@ function pathsSince(commit) {
   return `${changed}${untracked}`.split('\0').filter((path) => path !== '');
 }
 
+/** Where a branch has left the main branch. On the main branch itself, the last commit is the change. */
+function defaultBase() {
+  const fork = mergeBaseWith('origin/main') ?? mergeBaseWith('main');
+  return fork === undefined || fork === mergeBaseWith('HEAD') ? 'HEAD^' : fork;
+}
+
 /**
- * The `paths` that have changed since the branch left `base`, and that `commit`. Without a base, the change is what
- * the main branch lacks; if there is nothing, it is what is not committed, or else the last commit.
+ * The `paths` that have changed since the branch left `base`, and that `commit`.
  * @throws if there is no commit to compare with
  */
 export function findChange(base) {
-  const candidates = base === undefined ? [mainBranch(), 'HEAD', 'HEAD^'] : [base];
-  let change;
-  for (const name of candidates) {
-    const commit = mergeBaseWith(name);
-    change = commit === undefined ? undefined : { commit, paths: pathsSince(commit) };
-    if (change?.paths.length > 0) break;
-  }
-  if (change !== undefined) return change;
+  const commit = mergeBaseWith(base ?? defaultBase());
+  if (commit !== undefined) return { commit, paths: pathsSince(commit) };
   throw new Error(
     base === undefined
       ? 'The quick run needs a git clone that has the commit before HEAD: git fetch --deepen=1'
       : `git knows no commit that ${base} and HEAD have in common.`,
   );
 }
-
-const mainBranch = () => (mergeBaseWith('origin/main') === undefined ? 'main' : 'origin/main');
 
 if (process.argv[1] === import.meta.filename) {
   // .ci/run asks first, so that a mistyped commit fails before the installation.

@@ -1,7 +1,15 @@
 // Gives each test file a TMPDIR of its own. It is in memory, because a sync on a busy disk can take
 // longer than an election timeout.
 import { spawnSync } from 'node:child_process';
-import { chmodSync, mkdtempSync, rmSync, statfsSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  rmSync,
+  statfsSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
@@ -23,8 +31,10 @@ const MIN_FREE_GIB = 4;
 
 /** Why the tests cannot use `MEMORY`; undefined if they can. */
 export function whyNotInMemory() {
+  if (process.env.KVORUM_TEST_ON_DISK === '1') return 'KVORUM_TEST_ON_DISK is set';
   let directory;
   try {
+    removeLeftovers();
     const { bavail, bsize } = statfsSync(MEMORY);
     if (bavail * bsize < MIN_FREE_GIB * 2 ** 30) {
       return `${MEMORY} has less than ${MIN_FREE_GIB} GiB free`;
@@ -40,8 +50,16 @@ export function whyNotInMemory() {
   }
 }
 
+/** A runner that was killed has left its directories, and they would hold memory until a reboot. */
+function removeLeftovers() {
+  for (const name of readdirSync(MEMORY)) {
+    const [, pid] = /^kvorum-(\d+)-\w{6}$/.exec(name) ?? [];
+    if (pid !== undefined && !existsSync(`/proc/${pid}`)) removeDirectory(join(MEMORY, name));
+  }
+}
+
 export function makeDirectory({ isInMemory }) {
-  const directory = mkdtempSync(join(isInMemory ? MEMORY : tmpdir(), 'kvorum-'));
+  const directory = mkdtempSync(join(isInMemory ? MEMORY : tmpdir(), `kvorum-${process.pid}-`));
   // As /tmp: some tests run programs as another user.
   chmodSync(directory, 0o1777);
   return directory;

@@ -22,7 +22,7 @@ const COSTS = {
 };
 const ALWAYS = ['backup/kill.slow', 'config/short.slow'];
 
-function repository(t: Cleanup) {
+function repository(t: Cleanup, { hasHistory = true } = {}) {
   const root = temporaryDirectory(t);
   const write = (path: string, text = '\n') => {
     mkdirSync(dirname(join(root, path)), { recursive: true });
@@ -57,6 +57,7 @@ function repository(t: Cleanup) {
   write('test/ui/importer.slow.test.ts', "import '../../src/mvcc/keys.js';");
   git('init', '--initial-branch=main');
   commit('src/mvcc/store.ts');
+  if (hasHistory) commit('LICENSE');
   return { write, git, commit, addTest, run, chosen };
 }
 
@@ -101,14 +102,21 @@ test('a new test that fails once in five fails the run', async (t) => {
 });
 
 test('the change is the last commit, or all that a branch has, or all since a named commit', async (t) => {
-  const { git, commit, chosen } = repository(t);
+  const { write, git, commit, chosen } = repository(t);
   commit('deploy/helm/values.yaml');
+  write('notes.txt');
   assert.deepEqual(await chosen(), [...ALWAYS, 'helm/pods.slow']);
   git('switch', '--create', 'work');
   commit('src/mvcc/store.ts');
   commit('LICENSE');
   assert.deepEqual(await chosen(), [...ALWAYS, 'mvcc/sweep.slow']);
   assert.deepEqual(await chosen('--since=HEAD^'), ALWAYS);
+});
+
+test('a change of the transports repeats a test over grpc-js', async (t) => {
+  const { write, run } = repository(t);
+  write('src/transport/listener.ts');
+  assert.match((await run('--list')).stdout, /compat\/apiserver-trace.slow over grpc-js$/m);
 });
 
 test('a moved file touches the module that it has left', async (t) => {
@@ -118,7 +126,7 @@ test('a moved file touches the module that it has left', async (t) => {
 });
 
 test('without a commit to compare with, nothing runs', async (t) => {
-  const { run } = repository(t);
+  const { run } = repository(t, { hasHistory: false });
   const [unknown, none] = [await run('--since=mian'), await run()];
   assert.match(unknown.stderr, /no commit that mian and HEAD have in common/);
   assert.match(none.stderr, /needs a git clone that has the commit before HEAD/);

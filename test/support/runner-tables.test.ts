@@ -35,6 +35,13 @@ test('each module has a row, and each row a file or directory', () => {
   assert.deepEqual({ without, stale }, { without: [], stale: [] });
 });
 
+test('each part of test/data has a slow test', () => {
+  const without = readdirSync(join(repositoryRoot, 'test', 'data')).filter(
+    (part) => !SLOW.some((name) => isAmong(areasOf(`test/data/${part}/x`), name)),
+  );
+  assert.deepEqual(without, []);
+});
+
 test('test/README.md has one line for each directory', () => {
   const text = readFileSync(join(repositoryRoot, 'test', 'README.md'), 'utf8');
   const listed = [...text.matchAll(/^\| `([\w-]+)\/` \|/gm)].map(([, name]) => name);

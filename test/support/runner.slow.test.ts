@@ -1,6 +1,6 @@
 /** No fault of a test file may leave the run green. */
 import assert from 'node:assert/strict';
-import { existsSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { runCommand } from './command.js';
@@ -43,6 +43,20 @@ for (const [what, program, expectedCode, expectedText] of CASES) {
     assert.equal(exitCode, expectedCode);
   });
 }
+
+test('the directories of a runner that was killed are removed by the next one', async (t) => {
+  const file = join(temporaryDirectory(t), 'one.test.js');
+  const runner = join(repositoryRoot, 'scripts', 'run-tests.mjs');
+  const environment = { TMPDIR: temporaryDirectory(t), NOTE: `${file}.directory` };
+  const program = `require('node:fs').writeFileSync(process.env.NOTE, process.env.TMPDIR);
+    process.kill(process.ppid, 9);`;
+  writeFileSync(file, program);
+  await runCommand(process.execPath, [runner, file], { environment });
+  await runCommand(process.execPath, [runner, '--list', file]);
+  const directory = readFileSync(environment.NOTE, 'utf8');
+  // Only memory is reclaimed. Without it, the directory is below this test's own.
+  assert.equal(existsSync(directory), directory.startsWith(environment.TMPDIR));
+});
 
 test('a file has a TMPDIR of its own, which is removed even if the file is killed', async (t) => {
   const file = join(temporaryDirectory(t), 'one.test.js');
