@@ -1,6 +1,7 @@
 /** Members that meet another cluster or timeline under their own ids, in virtual time. */
 import assert from 'node:assert/strict';
 import test from 'node:test';
+import { METADATA_DIRECTORY } from '../../src/base/layout.js';
 import { Cluster } from '../../src/proto/generated/etcdserverpb.js';
 import type { ServerOptions } from '../../src/server/index.js';
 import { SimClient } from '../sim/client.js';
@@ -300,9 +301,10 @@ test('old members whose stores lag behind their logs ask the restored one, too',
   const { a, b, c } = cluster;
   for (const machine of [a, b]) {
     machine.kill();
-    machine.disk
-      .databaseOf(machine.backendPath)
-      ?.losePower(Object.assign(new Dice(0), { below: () => 0 }));
+    for (const path of [machine.backendPath, `${machine.backendPath}/${METADATA_DIRECTORY}`]) {
+      const records = machine.disk.databaseOf(path) ?? assert.fail(`no database in ${path}`);
+      records.losePower(Object.assign(new Dice(0), { below: () => 0 }));
+    }
   }
   await restore(cluster, [c]);
   await start(cluster, c);

@@ -23,5 +23,5 @@ test('a start that finds a cut table tells whether that may have ended the last 
     if (name.endsWith('.ldb')) truncateSync(join(directory, name), 10);
   }
   await assert.rejects(open(closed), /it has 10 of \d+ bytes(?!.*SIGBUS)/);
-  await assert.rejects(open(ended), /it has 10 of \d+ bytes.*the last run ended.*SIGBUS/);
+  await assert.rejects(open(ended), /it has 10 of \d+ bytes.*the last run ended.*if it got SIGBUS/);
 });
