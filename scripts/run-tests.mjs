@@ -5,6 +5,7 @@
 //   run-tests.mjs --all      both, at full size
 //   run-tests.mjs --quick    the slow files that a change needs (tests/quick.mjs); --since COMMIT says where it begins
 //   run-tests.mjs PATH...    these files and directories, whatever their tier, with all their output
+//   --seconds N              with --quick: the time within which touched tests must end; 540 by default
 //   --list                   prints which files would run, and runs none
 //   --record                 stores what the files cost, by which later runs choose and order them
 //
@@ -27,7 +28,7 @@ function readArguments() {
   const options = Object.fromEntries(switches.map((name) => [name, { type: 'boolean' }]));
   try {
     return parseArgs({
-      options: { ...options, since: { type: 'string' } },
+      options: { ...options, since: { type: 'string' }, seconds: { type: 'string' } },
       allowPositionals: true,
     });
   } catch (error) {
@@ -39,7 +40,10 @@ const { values: flags, positionals: paths } = readArguments();
 if (flags.quick && (flags.slow || flags.all || flags.record || paths.length > 0)) {
   refuse('--quick chooses its files itself: leave out --slow, --all, --record and paths.');
 }
-if (flags.since !== undefined && !flags.quick) refuse('--since needs --quick.');
+if ((flags.since ?? flags.seconds) !== undefined && !flags.quick)
+  refuse('--since and --seconds need --quick.');
+const quickSeconds = Number(flags.seconds ?? 540);
+if (!Number.isFinite(quickSeconds)) refuse('--seconds must be a number.');
 if (flags.all) process.env.KVORUM_TEST_FULL = '1';
 
 // Where it is set, every start of Node parses all certificates in that file, which takes longer
@@ -190,12 +194,17 @@ if (flags.list) {
 }
 console.log(`Test files: ${jobs.length}, on Node.js ${process.version}`);
 if (notInMemory !== undefined) console.log(`All test directories are on disk: ${notInMemory}`);
-const runs = await runAll(jobs, FILES_AT_ONCE, runJob);
+const elapsedSeconds = () => (performance.now() - startMs) / 1000;
+const limits = { filesAtOnce: FILES_AT_ONCE, secondsLeft: () => quickSeconds - elapsedSeconds() };
+const { results: runs, leftOut } = await runAll(jobs, limits, runJob);
 const cpuSeconds = runs.reduce((sum, { cost }) => sum + cost.cpuSeconds, 0);
-console.log(`  ${timesOf({ seconds: (performance.now() - startMs) / 1000, cpuSeconds })}  in all`);
+console.log(`  ${timesOf({ seconds: elapsedSeconds(), cpuSeconds })}  in all`);
 if (flags.record) {
   const passed = runs.filter(({ hasFailed }) => !hasFailed);
   storeCosts(new Map(passed.map(({ title, cost }) => [title, cost])), testFiles(TESTS).map(nameOf));
 }
-printSummary(runs.flatMap(({ results }) => results));
+printSummary(
+  runs.flatMap(({ results }) => results),
+  leftOut.map(({ name }) => name),
+);
 process.exitCode = runs.some(({ hasFailed }) => hasFailed) ? 1 : 0;

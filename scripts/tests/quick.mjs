@@ -2,21 +2,14 @@
 //
 // 1. the core and the short files, always;
 // 2. each new or changed test file five times, because a flaky test passes once;
-// 3. the tests of what the change touches, the nearest first, as many as fit into the time.
+// 3. the tests of what the change touches, the nearest first, as many as fit into the time (schedule.mjs).
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { areasOf, CORE } from './areas.mjs';
 import { isAmong, tierOf } from './names.mjs';
-import { estimateSeconds } from './schedule.mjs';
 
 const REPEATS = 5;
 const SHORT_SECONDS = 10;
-/**
- * What the installation, the lint, two builds and the fast tier leave of twelve minutes. It holds for the stored costs on
- * two processors, so a change gets the same tests on every machine.
- */
-const BUDGET_SECONDS = 510;
-const MACHINE = { processors: 2, filesAtOnce: 4 };
 
 const sourceOf = ({ name }) => join('test', `${name}.test.ts`);
 const isShort = ({ cost }) => cost.seconds < SHORT_SECONDS;
@@ -59,25 +52,16 @@ export function planQuickRun(all, changedPaths) {
   const changed = all.filter((job) => isChanged(job) && tierOf(job.name) !== 'full');
   const slow = all.filter((job) => !isChanged(job) && tierOf(job.name) === 'slow');
   const always = slow.filter((job) => isShort(job) || isAmong(CORE, job.name));
-  const jobs = [...always, ...changed.flatMap(repeated)];
-  const touched = [];
-  const left = [];
   const others = slow.filter((job) => !always.includes(job));
-  for (const job of touchedBy(paths, others)) {
-    const fits = estimateSeconds([...jobs, ...touched, job], MACHINE) <= BUDGET_SECONDS;
-    (fits ? touched : left).push(job);
-  }
+  const touched = touchedBy(paths, others).map((job) => ({ ...job, isOptional: true }));
   const full = all.filter((job) => isChanged(job) && tierOf(job.name) === 'full');
-  const overSeconds = Math.round(estimateSeconds(jobs, MACHINE) - BUDGET_SECONDS);
   const notes = [
     `The core and the short files: ${always.length}`,
     ...listed(`New or changed, ${REPEATS} times each`, changed),
     ...listed('Touched by the change', touched),
-    ...listed('Touched, but left to .ci/run for lack of time', left),
     ...listed('New or changed, but left to .ci/run --all', full),
-    ...(overSeconds > 0 ? [`The repeats take about ${overSeconds} s more than planned.`] : []),
   ];
-  return { jobs: [...jobs, ...touched], notes };
+  return { jobs: [...always, ...changed.flatMap(repeated), ...touched], notes };
 }
 
 const listed = (label, jobs) =>

@@ -12,11 +12,15 @@ function clustersOf({ cost }) {
   return cost.members <= MEMBERS_OF_A_CLUSTER ? 1 : MAX_CLUSTERS;
 }
 
-/** Clusters have the fewest slots, so they go first. Long files precede short ones, so that none runs alone at the end. */
-const inOrder = (jobs) =>
-  jobs.toSorted(
-    (one, other) => clustersOf(other) - clustersOf(one) || other.cost.seconds - one.cost.seconds,
-  );
+/**
+ * Clusters have the fewest slots, so they go first. Long files precede short ones, so that none runs alone at the end.
+ * Optional jobs come last, in the order given.
+ */
+function inOrder(jobs) {
+  const required = jobs.filter((job) => !job.isOptional);
+  required.sort((a, b) => clustersOf(b) - clustersOf(a) || b.cost.seconds - a.cost.seconds);
+  return [...required, ...jobs.filter((job) => job.isOptional)];
+}
 
 /** Removes the first job from `waiting` that may start beside `running`, and returns it. */
 function takeNext(waiting, running, filesAtOnce) {
@@ -31,31 +35,28 @@ function takeNext(waiting, running, filesAtOnce) {
   return index === -1 ? undefined : waiting.splice(index, 1)[0];
 }
 
-/** Calls `run` once for each job, and resolves to the results in the order in which they came. */
-export async function runAll(jobs, filesAtOnce, run) {
+/**
+ * Calls `run` once for each job, and resolves to the `results` in the order in which they came. An optional job that
+ * would not end within `secondsLeft()` is `leftOut`.
+ */
+export async function runAll(jobs, { filesAtOnce, secondsLeft }, run) {
   const waiting = inOrder(jobs);
   const running = new Map();
   const results = [];
-  while (results.length < jobs.length) {
+  const leftOut = [];
+  // Machines differ from the stored costs by a quarter and more, so the estimates follow the pace of this run.
+  const ended = { seconds: 1, storedSeconds: 1 };
+  const fits = ({ cost }) => (cost.seconds * ended.seconds) / ended.storedSeconds <= secondsLeft();
+  while (waiting.length + running.size > 0) {
     const job = takeNext(waiting, [...running.keys()], filesAtOnce);
     if (job === undefined) {
-      const [ended, result] = await Promise.race(running.values());
-      running.delete(ended);
+      const [done, result] = await Promise.race(running.values());
+      running.delete(done);
       results.push(result);
-    } else running.set(job, Promise.all([job, run(job)]));
+      ended.seconds += result.cost.seconds;
+      ended.storedSeconds += done.cost.seconds;
+    } else if (job.isOptional && !fits(job)) leftOut.push(job);
+    else running.set(job, Promise.all([job, run(job)]));
   }
-  return results;
-}
-
-/** How long `runAll` takes at least: the processors, the slots or one repeated file set the limit. */
-export function estimateSeconds(jobs, { filesAtOnce, processors }) {
-  const sum = (of) => jobs.reduce((total, job) => total + of(job), 0);
-  const byName = new Map();
-  for (const { name, cost } of jobs) byName.set(name, (byName.get(name) ?? 0) + cost.seconds);
-  return Math.max(
-    sum(({ cost }) => cost.cpuSeconds) / processors,
-    sum(({ cost }) => cost.seconds) / filesAtOnce,
-    sum((job) => job.cost.seconds * clustersOf(job)) / MAX_CLUSTERS,
-    ...byName.values(),
-  );
+  return { results, leftOut };
 }

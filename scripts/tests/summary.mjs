@@ -3,12 +3,14 @@ const MAX_LINES = 150;
 const MAX_LINES_EACH = 30;
 const MAX_LINE_LENGTH = 1000;
 
-export function printSummary(results) {
+export function printSummary(results, leftOut) {
   const [passed, failed, skipped] = ['passed', 'failed', 'skipped'].map((wanted) =>
     results.filter(({ outcome }) => outcome === wanted),
   );
   if (skipped.length > 0) console.log('\nSkipped:');
   for (const { file, name, text } of skipped) console.log(`  ${file}: ${name}: ${text}`);
+  if (leftOut.length > 0)
+    console.log(`\nTouched, but left to .ci/run for lack of time: ${leftOut.join(' ')}`);
   if (failed.length > 0) console.log(`\n${shortened(failed.map(linesOf)).join('\n')}`);
   console.log(`\n${passed.length} passed, ${failed.length} failed, ${skipped.length} skipped`);
 }

@@ -15,12 +15,13 @@ const COSTS = {
   'base/clock': cost(1),
   'config/short.slow': cost(1),
   'helm/pods.slow': cost(20),
-  'mvcc/endless.slow': cost(5000),
+  'mvcc/endless.slow': cost(1e6),
   'mvcc/sweep.slow': cost(20),
   'package/install.full': cost(20),
   'ui/importer.slow': cost(20),
 };
 const ALWAYS = ['backup/kill.slow', 'config/short.slow'];
+const MVCC = ['mvcc/sweep.slow', 'mvcc/endless.slow'];
 
 function repository(t: Cleanup, { hasHistory = true } = {}) {
   const root = temporaryDirectory(t);
@@ -64,17 +65,25 @@ function repository(t: Cleanup, { hasHistory = true } = {}) {
 test('a change gets the core, the short files and the tests of its module, as far as they fit', async (t) => {
   const { write, run, chosen } = repository(t);
   write('src/mvcc/store.ts');
-  assert.deepEqual(await chosen(), [...ALWAYS, 'mvcc/sweep.slow']);
+  assert.deepEqual(await chosen(), [...ALWAYS, ...MVCC]);
   const { stdout, exitCode } = await run();
   assert.match(stdout, /^Touched, but left to .ci\/run for lack of time: mvcc\/endless.slow$/m);
   assert.match(stdout, /^3 passed, 0 failed/m);
   assert.equal(exitCode, 0);
 });
 
+test('when the time is over, the core, the short files and the repeats still run', async (t) => {
+  const { write, run } = repository(t);
+  write('src/mvcc/store.ts');
+  write('test/base/clock.test.ts');
+  const { stdout } = await run('--seconds=-1');
+  assert.match(stdout, /lack of time: mvcc\/sweep.slow mvcc\/endless.slow\n\n7 passed, 0 failed/);
+});
+
 test('a test that imports a changed file comes before those of the module', async (t) => {
   const { write, chosen } = repository(t);
   write('src/mvcc/keys.ts');
-  assert.deepEqual(await chosen(), [...ALWAYS, 'ui/importer.slow', 'mvcc/sweep.slow']);
+  assert.deepEqual(await chosen(), [...ALWAYS, 'ui/importer.slow', ...MVCC]);
 });
 
 test('a changed test runs five times, however long it is, unless it is for the full size', async (t) => {
@@ -85,7 +94,7 @@ test('a changed test runs five times, however long it is, unless it is for the f
   const repeats = [...fiveTimes('base/clock'), ...fiveTimes('mvcc/endless.slow')];
   assert.deepEqual(await chosen(), [...ALWAYS, ...repeats]);
   const { stdout } = await run('--list');
-  assert.match(stdout, /left to .ci\/run --all: package\/install.full\nThe repeats take about/);
+  assert.match(stdout, /left to .ci\/run --all: package\/install.full$/m);
 });
 
 test('a new test that fails once in five fails the run', async (t) => {
@@ -109,7 +118,7 @@ test('the change is the last commit, or all that a branch has, or all since a na
   git('switch', '--create', 'work');
   commit('src/mvcc/store.ts');
   commit('LICENSE');
-  assert.deepEqual(await chosen(), [...ALWAYS, 'mvcc/sweep.slow']);
+  assert.deepEqual(await chosen(), [...ALWAYS, ...MVCC]);
   assert.deepEqual(await chosen('--since=HEAD^'), ALWAYS);
 });
 
@@ -122,7 +131,7 @@ test('a change of the transports repeats a test over grpc-js', async (t) => {
 test('a moved file touches the module that it has left', async (t) => {
   const { git, chosen } = repository(t);
   git('mv', 'src/mvcc/store.ts', 'src/store.ts');
-  assert.deepEqual(await chosen(), [...ALWAYS, 'mvcc/sweep.slow']);
+  assert.deepEqual(await chosen(), [...ALWAYS, ...MVCC]);
 });
 
 test('without a commit to compare with, nothing runs', async (t) => {

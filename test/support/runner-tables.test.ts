@@ -53,14 +53,14 @@ async function moments(filesAtOnce: number, ...names: string[]): Promise<string[
   const jobs = names.map((name) => ({ name, cost: { seconds: 1, members: Number(name[1]) } }));
   const running: string[] = [];
   const seen: string[] = [];
-  const results = await runAll(jobs, filesAtOnce, async ({ name }: { name: string }) => {
+  const { results } = await runAll(jobs, { filesAtOnce }, async ({ name }: { name: string }) => {
     running.push(name);
     seen.push(running.join(' '));
     await turns();
     running.splice(running.indexOf(name), 1);
-    return name;
+    return { name, cost: { seconds: 1 } };
   });
-  assert.deepEqual(results.sort(), names.sort());
+  assert.equal(results.length, names.length);
   return seen;
 }
 
@@ -80,4 +80,25 @@ test('a file with two clusters of its own has no other cluster beside it', async
 
 test('a file does not run beside itself', async () => {
   assert.deepEqual(await moments(4, 'a0', 'a0', 'b0'), ['a0', 'a0 b0', 'b0 a0']);
+});
+
+test('an optional file is left out if, at the pace of this run, it would end too late', async () => {
+  const job = (name: string, seconds: number, isOptional = true) => ({
+    name,
+    isOptional,
+    cost: { seconds, members: 0 },
+  });
+  const jobs = [job('long', 40), job('short', 10), job('required', 50, false)];
+  let secondsLeft = 160;
+  const limits = { filesAtOnce: 1, secondsLeft: () => secondsLeft };
+  const { results, leftOut } = await runAll(
+    jobs,
+    limits,
+    async ({ name, cost }: (typeof jobs)[0]) => {
+      secondsLeft -= 2 * cost.seconds;
+      return { name, cost: { seconds: 2 * cost.seconds } };
+    },
+  );
+  const namesOf = (list: typeof jobs) => list.map(({ name }) => name);
+  assert.deepEqual([namesOf(results), namesOf(leftOut)], [['required', 'short'], ['long']]);
 });
