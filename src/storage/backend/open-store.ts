@@ -38,6 +38,8 @@ const DEFAULT_MAX_UNFLUSHED_BYTES = memoryLimitBytes(64 << 20, 1 / 16);
  */
 const MEMTABLE_BYTES = 4 << 20;
 const METADATA_MEMORY_BYTES = 1 << 20;
+/** The soak ages LevelDB with the smallest memtables that it accepts. */
+const SMALL_MEMTABLE_BYTES = process.env.KVORUM_SMALL_TABLES === '1' ? 64 << 10 : undefined;
 
 /** By default 5 s, 20,000 records or 64 MiB. */
 export function commitLimitsOf({
@@ -62,11 +64,11 @@ export async function openDatabase(
   const open = hasDatabases(disk) ? disk.openDatabase : openLevelDatabase;
   const optionsOf = (directory: string): DatabaseOptions =>
     directory === path
-      ? { path, cacheSizeBytes, memtableBytes: MEMTABLE_BYTES }
+      ? { path, cacheSizeBytes, memtableBytes: SMALL_MEMTABLE_BYTES ?? MEMTABLE_BYTES }
       : {
           path: directory,
           cacheSizeBytes: METADATA_MEMORY_BYTES,
-          memtableBytes: METADATA_MEMORY_BYTES,
+          memtableBytes: SMALL_MEMTABLE_BYTES ?? METADATA_MEMORY_BYTES,
         };
   return await openInFormat(path, {
     ...dependencies,
