@@ -281,7 +281,7 @@ export class MvccStore {
     if (checks.areCostlyOn) transaction.checkAgainstIndex();
     this.space.revision = revision;
     this.unannounced = transaction;
-    this.reclaimer?.written(revision);
+    this.reclaimer?.written();
     this.checkpointer?.written(transaction.putBytes + transaction.changes * RECORD_COST_BYTES);
   };
 

@@ -86,16 +86,23 @@ export interface CheckpointStore {
   readonly removalRevision: number;
 }
 
-/** The disk space of the key bucket, by ranges `[first, end)` of main revisions. */
+/** The disk space of the key bucket. Removed records stay on disk, and in a list in memory, until their region is rewritten. */
 export interface StoreSpace {
   /** The size of all its records that are not removed. */
   readonly liveBytes: number;
-  /** Neighbouring ranges that can be rewritten one by one. They cover the tables up to `end`. */
-  regions(end: number): Promise<SpaceRegion[]>;
-  /** Rewrites what an earlier format has left to be rewritten, if anything. */
-  finishMigration(): Promise<void>;
-  /** Frees the space of the removed records in a range. */
-  rewrite(first: number, end: number): Promise<void>;
+  /** The size of the list, and the size at which it should be shortened. */
+  readonly listBytes: number;
+  readonly listLimitBytes: number;
+  /** Whether a reader keeps the tables that are rewritten now. */
+  readonly isBeingRead: boolean;
+  /** Of the disk; infinite if that is unknown. */
+  freeBytes(): Promise<number>;
+  /** In ascending order. */
+  regions(): Promise<SpaceRegion[]>;
+  /** Frees the space of the removed records in a region; resolves to its size. It may be refused for lack of room. */
+  rewrite(region: SpaceRegion): Promise<number>;
+  /** Frees the space of all other records that are gone, if that is worthwhile. It may be refused too. */
+  freeMetadata(): Promise<void>;
 }
 
 /**

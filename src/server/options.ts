@@ -87,6 +87,7 @@ export interface ServerOptions extends Pick<Config, (typeof CONFIG_OPTIONS)[numb
    */
   readonly checkpointDueBytes?: number;
   readonly toleratedDeadBytes?: number;
+  readonly listLimitBytes?: number;
   readonly logMemoryBytes?: number;
   readonly minWaitingToHold?: number;
   readonly smallStoreBytes?: number;

@@ -12,6 +12,8 @@ import { type Random, seededRandom } from '../../src/base/random.js';
 import type { MvccOptions, MvccStore } from '../../src/mvcc/index.js';
 import { KV, Maintenance } from '../../src/proto/generated/etcdserverpb.js';
 import { Backend, packFiles, recordsOf, unpackFiles } from '../../src/storage/backend/index.js';
+import { decodeNumber, encodeNumber } from '../../src/storage/backend/numbers.js';
+import { prefixedRange } from '../../src/storage/backend/scan.js';
 import { StoreRemains } from '../../src/storage/backend/store-remains.js';
 import { nodeDisk } from '../../src/storage/disk.js';
 import { temporaryDirectory } from '../support/directories.js';
@@ -171,7 +173,8 @@ async function live(context: TestContext, seed: number, etcd: EtcdClient): Promi
     }
     if (random.below(3) === 0) {
       const first = random.below(model.revision);
-      await subject.backend.space.rewrite(first, first + 1 + random.below(80));
+      const range = { gte: encodeNumber(first), lt: encodeNumber(first + 1 + random.below(80)) };
+      await subject.backend.space.rewrite(prefixedRange('key', range));
     }
     if (random.below(3) === 0) {
       const [name, restart] = Object.entries(RESTARTS)[random.below(4)] ?? assert.fail();
@@ -223,7 +226,7 @@ for (let seed = 1; seed <= sized({ quick: 2, full: 20 }); seed++) {
 }
 
 async function diskBytesOf({ space }: Backend): Promise<number> {
-  const regions = await space.regions(Number.MAX_SAFE_INTEGER);
+  const regions = await space.regions();
   return regions.reduce((sum, { diskBytes }) => sum + diskBytes, 0);
 }
 
@@ -251,7 +254,7 @@ test('the disk stays below its limit, and only the deadest regions are rewritten
   await until(() => store.upkeepCounts.reclaimedBytes > 0);
   assert.ok((await diskBytesOf(backend)) <= 1.3 * backend.liveBytes + (1 << 20));
   assert.deepEqual(
-    rewrite.mock.calls.filter(({ arguments: [first] }) => first > 800),
+    rewrite.mock.calls.filter(({ arguments: [{ gte }] }) => decodeNumber(gte.subarray(1)) > 800),
     [],
   );
 });

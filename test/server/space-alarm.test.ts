@@ -18,7 +18,7 @@ function createFullMember(raisedBy = 1n) {
   const quota = new Quota(
     { quotaBackendBytes: QUOTA_BYTES, quotaMemoryBytes: QUOTA_BYTES },
     {
-      backend: { sizeInUseBytes: () => state.inUseBytes },
+      backend: { sizeInUseBytes: () => state.inUseBytes, excessListBytes: 0 },
       store: { indexMemory, keptDeletionBytes: 0 },
       lessor: { size: 0 },
     },

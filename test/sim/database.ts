@@ -237,8 +237,21 @@ class SimDatabase implements Database {
     visitRange(this.#records.view(), { gte, lt }, visit);
   }
 
-  async hasRoom(): Promise<boolean> {
-    return true;
+  async freeBytes(): Promise<number> {
+    return this.#disk.freeBytesNow();
+  }
+
+  async hasRoom(neededBytes: number): Promise<boolean> {
+    return this.#disk.freeBytes >= neededBytes;
+  }
+
+  async needsReopening(): Promise<boolean> {
+    return this.#disk.hasLongManifest();
+  }
+
+  /** Only its duration matters to the others. */
+  async reopen(): Promise<void> {
+    await new Promise<void>((resolve) => this.#life.later(10 * this.#disk.slownessMs, resolve));
   }
 
   /** Some file systems have no links, so that a state is read through the database and sent as bbolt. */

@@ -53,6 +53,16 @@ export class SimDisk extends FileTree {
     return this.#dice.chance(70);
   }
 
+  /** What a database is told when it asks. Other programs take space, and give it back. */
+  freeBytesNow(): number {
+    return Math.min(this.freeBytes, this.#dice.pick([100 << 20, Infinity, Infinity]) ?? 0);
+  }
+
+  /** Whether a database finds its manifest too long this time. */
+  hasLongManifest(): boolean {
+    return this.#dice.chance(10);
+  }
+
   hang(): void {
     this.#hangs ??= new Promise((resolve) => {
       this.#unhang = resolve;

@@ -50,6 +50,7 @@ export function serverOptions(
     bcryptCost: 4,
     minWaitingToHold: dice.pick([1, 2, 64]) ?? 1,
     toleratedDeadBytes: dice.pick([1, 1, 2 ** 24]) ?? 1,
+    listLimitBytes: dice.pick([100, 2000, 2 ** 25]) ?? 100,
     checkpointDueBytes: dice.pick([1000, 5000, 2 ** 26]) ?? 1000,
     logMemoryBytes: dice.pick([1, 2000, 2 ** 22]) ?? 1,
     smallStoreBytes: dice.pick([0, 0, 2 ** 22]) ?? 0,

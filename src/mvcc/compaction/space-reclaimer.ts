@@ -1,27 +1,29 @@
 import { type Clock, nextTurn } from '../../base/clock.js';
 import { errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
-import { Scope } from '../../base/scope.js';
-import type { SpaceRegion } from '../../storage/backend/index.js';
-import { KeyEntry } from '../key-index/key-entry.js';
+import { backOffMs, Scope } from '../../base/scope.js';
+import { byListShare, hadRoom, type SpaceRegion } from '../../storage/backend/index.js';
 import type { KeySpace } from '../key-space.js';
-import { sizeOf } from '../sized-code.js';
 import type { StoreSpace } from '../types.js';
+import { type CountedRegion, subtractLive, uncounted } from './dead-bytes.js';
 
-/** What a record takes in a table beside its value: its key, its checksum, a sequence number and three lengths. */
-const RECORD_OVERHEAD_BYTES = 28;
-/** Each snapshot ends a table, however small. Counting this much for each limits their number. */
-const TABLE_OVERHEAD_BYTES = 64 << 10;
 /** Nothing happens until the tables take this much more than is in use. */
 const TOLERATED_SHARE = 0.3;
 /** A region is rewritten only if this frees at least a fifth of it. That is enough to get below the limit. */
 const MIN_DEAD_SHARE = 0.2;
+/** On a disk that is nearly full, this is worth a rewrite. */
+const LEAST_DEAD_SHARE = 0.01;
 /** Such a region frees more than its rewrite costs, so it is rewritten also below the limit. */
 const CHEAP_DEAD_SHARE = 0.5;
-const VERSIONS_PER_TURN = 16_384;
+/** The rewrite of such a region takes next to no space, even if its old tables must stay. */
+const EMPTY_DEAD_SHARE = 0.9;
+/** Dead records must leave this much free: for a rewrite, and for the next segment of the WAL. */
+const RESERVE_BYTES = 128 << 20;
 /** Without compactions, the tables are looked at this often while clients write. */
 const CHECK_INTERVAL_MS = 60_000;
-const REVISIONS_PER_CLOCK_READ = 64;
+/** The free space is looked at this often while clients write, and the tables when it has shrunk by so much. */
+const FREE_SPACE = { intervalMs: 250, stepBytes: 8 << 20 };
+const RETRIES = { firstMs: 1000, longestMs: CHECK_INTERVAL_MS };
 
 export interface SpaceReclaimerDependencies {
   readonly space: KeySpace;
@@ -30,32 +32,37 @@ export interface SpaceReclaimerDependencies {
   readonly logger: Logger;
 }
 
-interface Region extends SpaceRegion {
-  /** On disk, with the overhead of its tables. */
-  readonly usedBytes: number;
-  deadBytes: number;
-}
-
 /**
  * Gives back the disk space of compacted records, which stay in their tables until those are rewritten. The
- * later that happens, the more of a table is dead, and the less has to be written:
+ * later that happens, the more of a table is dead, and the less has to be written. So it waits for one of three limits:
  *
- * 1. Do nothing while the disk is below its limit.
- * 2. Count from the index what lives in each region. Nothing is stored for this, so a restart loses nothing.
- * 3. Rewrite the regions with the greatest dead share until the disk is below the limit, and rest as long as
- *    each one took.
+ * - The dead records take three tenths of the live ones.
+ * - They take more than is free beyond a reserve.
+ * - Their list in memory has reached its limit. Tiny records can do that long before the others.
+ *
+ * Then it rewrites the regions that gain most, and rests as long as each one took unless the need is urgent. A region
+ * that has no room is left for later, and holds up no other.
  */
 export class SpaceReclaimer {
   readonly #toleratedBytes: number;
   readonly #dependencies: SpaceReclaimerDependencies;
   #checkedMs = 0;
+  #lookedMs = 0;
+  /** The dead records may reach their limit when less than this is free. */
+  #checkBelowFreeBytes = 0;
   #running: Promise<void> | undefined;
   #isWanted = false;
+  /** In this pass. */
+  #freedBytes = 0;
+  /** Something was left for later in this pass, and in so many passes in a row. */
+  #hasLeftWork = false;
+  #incompletePasses = 0;
+  #cancelRetry: (() => void) | undefined;
   #scope: Scope;
   /** For metrics. */
   reclaimedBytes = 0;
 
-  /** The limit is 1.3 times the live data, plus `toleratedBytes`. */
+  /** Dead records may take `toleratedBytes` beyond the limits on disk. */
   constructor(toleratedBytes: number, dependencies: SpaceReclaimerDependencies) {
     this.#toleratedBytes = toleratedBytes;
     this.#dependencies = dependencies;
@@ -70,9 +77,18 @@ export class SpaceReclaimer {
   }
 
   /** Call it for each new revision. */
-  written(revision: number): void {
-    if (revision % REVISIONS_PER_CLOCK_READ > 0) return;
-    if (this.#dependencies.clock.nowMs() - this.#checkedMs >= CHECK_INTERVAL_MS) this.check();
+  written(): void {
+    const nowMs = this.#dependencies.clock.nowMs();
+    if (nowMs - this.#lookedMs < FREE_SPACE.intervalMs) return;
+    this.#lookedMs = nowMs;
+    if (nowMs - this.#checkedMs >= CHECK_INTERVAL_MS) this.check();
+    // A store that fails reports that itself.
+    else if (this.#running === undefined) this.#checkIfFilling(this.#scope).catch(() => {});
+  }
+
+  async #checkIfFilling(scope: Scope): Promise<void> {
+    const freeBytes = await this.#dependencies.store.freeBytes();
+    if (freeBytes < this.#checkBelowFreeBytes && !scope.isClosed) this.check();
   }
 
   /** Resolves when nothing is being rewritten. A later {@link check} starts again. */
@@ -84,78 +100,109 @@ export class SpaceReclaimer {
 
   async #run(): Promise<void> {
     const { clock, logger } = this.#dependencies;
+    this.#cancelRetry?.();
     await nextTurn(clock);
     while (this.#isWanted && !this.#scope.isClosed) {
       this.#isWanted = false;
+      this.#hasLeftWork = false;
       await this.#reclaim().catch((error: unknown) => {
         if (!this.#scope.isClosed)
           logger.warn('failed to free disk space', { error: errorText(error) });
       });
     }
     this.#running = undefined;
+    this.#incompletePasses = this.#hasLeftWork ? this.#incompletePasses + 1 : 0;
+    if (!this.#hasLeftWork || this.#scope.isClosed) return;
+    const pauseMs = backOffMs(RETRIES, this.#incompletePasses);
+    this.#cancelRetry = this.#scope.setTimeout(() => this.check(), pauseMs);
   }
 
   async #reclaim(): Promise<void> {
-    const { space, store, clock, logger } = this.#dependencies;
-    await store.finishMigration();
-    const end = space.revision + 1;
-    const regions = (await store.regions(end)).map((region): Region => {
-      const usedBytes =
-        region.diskBytes + Math.max(0, region.tableCount - 1) * TABLE_OVERHEAD_BYTES;
-      return { ...region, usedBytes, deadBytes: usedBytes };
-    });
-    const limitBytes = store.liveBytes * (1 + TOLERATED_SHARE) + this.#toleratedBytes;
-    let excessBytes = regions.reduce((sum, { usedBytes }) => sum + usedBytes, -limitBytes);
-    if (excessBytes <= 0) return;
-    await this.#subtractLive(regions, end);
-    const shareOf = ({ deadBytes, usedBytes }: Region): number =>
-      deadBytes / Math.max(1, usedBytes);
-    let hasRewritten = false;
-    for (const region of regions.toSorted((a, b) => shareOf(b) - shareOf(a))) {
-      if (this.#scope.isClosed) return;
-      if (shareOf(region) < (excessBytes > 0 ? MIN_DEAD_SHARE : CHEAP_DEAD_SHARE)) break;
-      const startMs = clock.nowMs();
-      await store.rewrite(region.first, region.end);
-      excessBytes -= region.deadBytes;
-      hasRewritten = true;
-      await this.#scope.sleep(clock.nowMs() - startMs);
+    const { store, logger } = this.#dependencies;
+    this.#freedBytes = 0;
+    try {
+      await this.#keepDiskLimits();
+      await this.#keepListLimit();
+    } finally {
+      this.reclaimedBytes += this.#freedBytes;
     }
-    if (!hasRewritten) return;
-    const freedBytes = Math.max(0, diskBytesOf(regions) - diskBytesOf(await store.regions(end)));
-    this.reclaimedBytes += freedBytes;
-    logger.info('freed the disk space of removed revisions', { 'freed-bytes': freedBytes });
+    if (this.#scope.isClosed) return;
+    if (!(await hadRoom(store.freeMetadata()))) this.#hasLeftWork = true;
+    if (this.#hasLeftWork && this.#incompletePasses === 1) {
+      logger.warn(
+        'too little free disk space to free more: 64 MiB are needed, and more while a snapshot is read',
+      );
+    }
+    if (this.#freedBytes === 0) return;
+    logger.info('freed the disk space of removed revisions', { 'freed-bytes': this.#freedBytes });
   }
 
-  /** Writes and compactions go on meanwhile, so the result is approximate. */
-  async #subtractLive(regions: readonly Region[], end: number): Promise<void> {
-    const { space, clock } = this.#dependencies;
-    const { rows } = space.tree;
-    let work = 0;
-    for (let row = 0; row < rows.length; row++) {
-      const entry = new KeyEntry(rows, row);
-      for (let at = 0; at <= entry.olderCount; at++) {
-        const main = entry.mainAt(at);
-        if (main > 0 && main < end) {
-          regionOf(regions, main).deadBytes -= sizeOf(entry.sizedAt(at)) + RECORD_OVERHEAD_BYTES;
-        }
-        if (++work % VERSIONS_PER_TURN > 0) continue;
-        await nextTurn(clock);
-        if (this.#scope.isClosed) return;
-      }
+  async #keepDiskLimits(): Promise<void> {
+    const { space, store } = this.#dependencies;
+    const regions = (await store.regions()).map(uncounted);
+    const freeBytes = await store.freeBytes();
+    const deadBytes = regions.reduce((sum, { usedBytes }) => sum + usedBytes, -store.liveBytes);
+    this.#checkBelowFreeBytes = Math.min(
+      deadBytes + RESERVE_BYTES,
+      freeBytes - FREE_SPACE.stepBytes,
+    );
+    // What is freed counts twice here: it is not dead any more, and it is free.
+    const crowdingBytes = (deadBytes - (freeBytes - RESERVE_BYTES)) / 2;
+    const overShareBytes = deadBytes - store.liveBytes * TOLERATED_SHARE;
+    let excessBytes =
+      Math.min(deadBytes, Math.max(crowdingBytes, overShareBytes)) - this.#toleratedBytes;
+    if (excessBytes <= 0) return;
+    await subtractLive(regions, space, this.#scope);
+    for (const region of regions.toSorted((a, b) => deadShareOf(b) - deadShareOf(a))) {
+      const share = deadShareOf(region);
+      if (this.#scope.isClosed) break;
+      // A later compaction may have left cheaper work.
+      const isOutdated = this.#isWanted && this.#freedBytes > 0;
+      if (share < CHEAP_DEAD_SHARE && (excessBytes <= 0 || isOutdated)) break;
+      if (share < MIN_DEAD_SHARE && !isWorthwhile(region, freeBytes + this.#freedBytes)) continue;
+      if (await this.#rewrite(region, share >= EMPTY_DEAD_SHARE)) excessBytes -= region.deadBytes;
     }
+  }
+
+  /** Halves the list if it is over its limit. */
+  async #keepListLimit(): Promise<void> {
+    const { store } = this.#dependencies;
+    if (this.#scope.isClosed || store.listBytes <= store.listLimitBytes) return;
+    for (const region of byListShare(await store.regions())) {
+      if (this.#scope.isClosed || store.listBytes <= store.listLimitBytes / 2) break;
+      await this.#rewrite(region, false);
+    }
+  }
+
+  /** Resolves to false if the region is left for later. */
+  async #rewrite(region: SpaceRegion, isNearlyEmpty: boolean): Promise<boolean> {
+    const { store, clock } = this.#dependencies;
+    const startMs = clock.nowMs();
+    const isTight = (await store.freeBytes()) < RESERVE_BYTES;
+    // A reader keeps the old tables, so the rewrite would only take space.
+    const wouldCrowd = isTight && store.isBeingRead && !isNearlyEmpty;
+    const rewrite = async (): Promise<void> => {
+      this.#freedBytes += await store.rewrite(region);
+    };
+    if (wouldCrowd || !(await hadRoom(rewrite()))) {
+      this.#hasLeftWork = true;
+      return false;
+    }
+    const isUrgent = isTight || store.listBytes > 2 * store.listLimitBytes;
+    if (!isUrgent) await this.#scope.sleep(clock.nowMs() - startMs);
+    return true;
   }
 }
 
-const diskBytesOf = (regions: readonly SpaceRegion[]): number =>
-  regions.reduce((sum, { diskBytes }) => sum + diskBytes, 0);
+const deadShareOf = ({ deadBytes, usedBytes }: CountedRegion): number =>
+  Math.max(0, deadBytes) / Math.max(1, usedBytes);
 
-function regionOf(regions: readonly Region[], main: number): Region {
-  let low = 0;
-  let high = regions.length - 1;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if ((regions[middle] as Region).end <= main) low = middle + 1;
-    else high = middle;
-  }
-  return regions[low] as Region;
+/**
+ * The less is free, the smaller the share that is worth a rewrite. A small share may be an error of the count, so the
+ * tables must show that something is dead.
+ */
+function isWorthwhile(region: CountedRegion, freeBytes: number): boolean {
+  const share = (MIN_DEAD_SHARE * (freeBytes - RESERVE_BYTES / 2)) / RESERVE_BYTES;
+  const hasDead = region.listBytes > 0 || region.hasOverlap;
+  return hasDead && deadShareOf(region) >= Math.max(LEAST_DEAD_SHARE, share);
 }

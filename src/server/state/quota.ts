@@ -24,7 +24,7 @@ export interface QuotaOptions {
 }
 
 export interface QuotaDependencies {
-  readonly backend: Pick<Backend, 'sizeInUseBytes'>;
+  readonly backend: Pick<Backend, 'sizeInUseBytes' | 'excessListBytes'>;
   readonly store: Pick<MvccStore, 'indexMemory' | 'keptDeletionBytes'>;
   readonly lessor: Pick<Lessor, 'size'>;
 }
@@ -71,11 +71,13 @@ export class Quota {
 
   /**
    * How much of the memory quota is used; 1: all. In a full store, deletions that a compaction had to
-   * keep count half: only a later revision can remove them, and that needs room for a write.
+   * keep count half: only a later revision can remove them, and that needs room for a write. The
+   * list of compacted revisions counts as far as it is over its own limit.
    */
   get memoryShare(): number {
-    const { store } = this.#dependencies;
-    const { memoryBytes, heapBytes } = store.indexMemory;
+    const { store, backend } = this.#dependencies;
+    const { memoryBytes: indexBytes, heapBytes } = store.indexMemory;
+    const memoryBytes = indexBytes + backend.excessListBytes;
     const isNearlyFull = memoryBytes > 0.8 * this.memoryLimitBytes;
     const countedBytes = isNearlyFull ? memoryBytes - store.keptDeletionBytes / 2 : memoryBytes;
     return Math.max(countedBytes / this.memoryLimitBytes, heapBytes / this.#heapLimitBytes);

@@ -56,6 +56,7 @@ export function openBackend(
       path: backendDirectory(options.dataDir),
       batchIntervalMs: options.backendBatchIntervalMs,
       batchLimit: options.backendBatchLimit,
+      ...(options.listLimitBytes && { listLimitBytes: options.listLimitBytes }),
     },
     {
       clock: dependencies.clock,

@@ -1,10 +1,14 @@
 /** Gives the records of earlier formats their checksums, while the store is in use. */
-import { BUCKET_PREFIXES, LOCAL_PREFIX } from './buckets.js';
+import { LOCAL_PREFIX } from './buckets.js';
 import { BARE_FROM_KEY, type CheckedDatabase } from './checked-database.js';
+import { MAX_TABLE_BYTES, TABLE_ROOM_BYTES } from './database.js';
+import { regionsOf } from './defragment.js';
+import { RecordChecksums } from './record-checksum.js';
 import { prefixedRange, type ScanRange } from './scan.js';
 import type { WriteQueue } from './write-queue.js';
 
-const KEY_PREFIX = BUCKET_PREFIXES.key;
+/** A region is on disk three times: its old records, its new ones, and their merge. */
+const ROOM_BYTES = 8 * MAX_TABLE_BYTES + TABLE_ROOM_BYTES;
 
 /** The parts of a backend. `assertCurrent` throws when they are closed or replaced. */
 export interface OpenStore {
@@ -15,40 +19,67 @@ export interface OpenStore {
 }
 
 /**
- * Rewrites the records, about a megabyte in each step, and yields the size that it has read. The progress is
- * stored, so the work continues after a restart. A crash can keep rewritten records but lose the progress, so a
- * record with a checksum does not prove that later ones have one.
+ * Rewrites the records region by region, about a megabyte in each step, and yields the size that it has read. The
+ * progress is stored, so the work continues after a restart. A crash can keep rewritten records but lose the progress,
+ * so a record with a checksum does not prove that later ones have one.
  */
 export async function* addChecksums(store: OpenStore): AsyncGenerator<number> {
   const { database, queue } = store;
+  const { inner } = database;
   const unflushed = queue.find(LOCAL_PREFIX, BARE_FROM_KEY.subarray(1))?.value;
   let from = unflushed ?? database.getSync(BARE_FROM_KEY) ?? Buffer.alloc(0);
-  if (from.length === 0 || !(await database.hasRoomToRewrite())) return;
-  // All that is written from now on has a checksum.
-  const lastKey = await database.inner.revisions.lastKey(prefixedRange('key'));
-  const lt = Buffer.concat([lastKey?.subarray(1) ?? Buffer.alloc(0), Buffer.alloc(1)]);
-  while (from.length > 0) {
-    let pairs: readonly [Buffer, Buffer][] = [];
-    // A view for each step, since it keeps old tables on disk.
-    for await (const batch of store.scan({ gte: from, lt })) {
-      pairs = batch;
-      break;
+  if (from.length === 0) return;
+  // The start has written all earlier records to tables, and all that is written since then has a checksum.
+  for (const region of await regionsOf(inner)) {
+    const lt = region.lt.length > 1 ? region.lt.subarray(1) : Buffer.from([0xff]);
+    if (from.compare(lt) >= 0) continue;
+    if (!(await inner.revisions.hasRoom(ROOM_BYTES))) return;
+    let hasRewritten = false;
+    for (;;) {
+      const pairs = await firstBatch(store, { gte: from, lt });
+      const last = pairs.at(-1)?.[0];
+      if (last === undefined) break;
+      if (await putAgain(database, pairs)) hasRewritten = true;
+      from = Buffer.concat([last, Buffer.alloc(1)]);
+      await noteProgress(store, from);
+      yield pairs.reduce((sum, [, value]) => sum + value.length, 0);
     }
-    while (queue.isBusy) await queue.whenNotFull();
     store.assertCurrent();
-    from = Buffer.alloc(0);
-    let sizeBytes = 0;
-    for (const [key, { length }] of pairs) {
-      // A compaction may have removed it since the view was made.
-      const isRemoved = queue.find(KEY_PREFIX, key) !== undefined;
-      const prefixed = Buffer.concat([Buffer.from([KEY_PREFIX]), key]);
-      const value = isRemoved ? undefined : database.bareValue(prefixed);
-      if (value !== undefined) queue.add(KEY_PREFIX, key, value);
-      sizeBytes += length;
-      from = Buffer.concat([key, Buffer.alloc(1)]);
-    }
-    queue.add(LOCAL_PREFIX, BARE_FROM_KEY.subarray(1), from);
-    queue.closeGroup();
-    yield sizeBytes;
+    if (hasRewritten) await inner.rewrite(inner.revisions, region);
   }
+  await noteProgress(store, Buffer.alloc(0));
+}
+
+/** A view for each step, since it keeps old tables on disk. */
+async function firstBatch(
+  store: OpenStore,
+  range: ScanRange,
+): Promise<readonly [Buffer, Buffer][]> {
+  store.assertCurrent();
+  for await (const batch of store.scan(range)) return batch;
+  return [];
+}
+
+/** Resolves to whether a record lacked its checksum. */
+async function putAgain(
+  database: CheckedDatabase,
+  pairs: readonly [Buffer, Buffer][],
+): Promise<boolean> {
+  const checksums = new RecordChecksums();
+  const prefix = prefixedRange('key').gte;
+  return await database.inner.putApart(() =>
+    pairs.flatMap(([name]): [Buffer, Buffer][] => {
+      const key = Buffer.concat([prefix, name]);
+      // A compaction may have removed it since the view was made.
+      const value = database.bareValue(key);
+      return value === undefined ? [] : [[key, checksums.stored(key, value)]];
+    }),
+  );
+}
+
+async function noteProgress({ queue, assertCurrent }: OpenStore, from: Buffer): Promise<void> {
+  while (queue.isBusy) await queue.whenNotFull();
+  assertCurrent();
+  queue.add(LOCAL_PREFIX, BARE_FROM_KEY.subarray(1), from);
+  queue.closeGroup();
 }

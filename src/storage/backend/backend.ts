@@ -16,7 +16,6 @@ import { BUCKET_PREFIXES, CONSISTENT_INDEX_KEY, LOCAL_PREFIX, TERM_KEY } from '.
 import type { CheckedDatabase } from './checked-database.js';
 import { CheckpointFile, type LocalRecords } from './checkpoint-file.js';
 import { noteWithItsTable } from './damage-note.js';
-import { defragment } from './defragment.js';
 import {
   BackendClosedError,
   BackendCorruptError,
@@ -28,15 +27,18 @@ import type { FrozenState } from './frozen-state.js';
 import type { StoreRange } from './key-value-store.js';
 import type { CheckProgress, RecordVisitor } from './leveldb/index.js';
 import { encodeNumber } from './numbers.js';
-import { type BackendOptions, OpenStore, openDatabase } from './open-store.js';
+import { type BackendOptions, listLimitOf, OpenStore, openDatabase } from './open-store.js';
 import { moveIntoPlace, type ReplaceStep, removeReplaced } from './replace.js';
 import type { ScanRange } from './scan.js';
 import { type BackendView, PrefixedKeys, prefixedRange } from './scan.js';
-import { KeyBucketSpace } from './size.js';
+import { KeyBucketSpace } from './space.js';
 import type { SplitDatabase } from './split-database.js';
 import type { RecordRun } from './write-buffer.js';
 
 export type { BackendOptions };
+
+/** A start shortens a list of deleted records that has this many times its limit. */
+const LONG_LIST_FACTOR = 8;
 
 export interface BackendDependencies {
   readonly clock: Clock;
@@ -96,7 +98,7 @@ export class Backend {
       },
     };
     this.checkpoint = new CheckpointFile(options.path, { disk, store: this, local });
-    this.space = new KeyBucketSpace(this, () => {
+    this.space = new KeyBucketSpace(listLimitOf(options), this, () => {
       this.#assertOpen();
       return this.#store.database.inner;
     });
@@ -115,6 +117,7 @@ export class Backend {
     return new OpenStore(this.#options, {
       database,
       clock: this.#clock,
+      logger: this.#logger,
       onFailure: (cause) => this.#fail(cause),
       onBatchWritten: this.#dependencies.onBatchWritten,
     });
@@ -130,12 +133,29 @@ export class Backend {
     const database = await openDatabase(options, { disk, logger, clock });
     try {
       const backend = new Backend(options, dependencies, database);
+      await backend.#shortenLongList();
       await backend.#store.size.refresh(0);
       return backend;
     } catch (error) {
       await database.close();
       throw error;
     }
+  }
+
+  /** 0.3.0 had no limit for the list. With such a one, the index and the caches may not fit into memory. */
+  async #shortenLongList(): Promise<void> {
+    const { listBytes, listLimitBytes } = this.space;
+    if (listBytes <= LONG_LIST_FACTOR * listLimitBytes) return;
+    this.#logger.info('shortening the list of compacted revisions before the start', {
+      'size-bytes': listBytes,
+    });
+    await this.space.shortenList((LONG_LIST_FACTOR * listLimitBytes) / 2);
+    await this.flush();
+  }
+
+  /** What the list of deleted records takes in memory beyond its limit. */
+  get excessListBytes(): number {
+    return Math.max(0, this.#store.database.inner.deleted.sizeBytes - this.space.listLimitBytes);
   }
 
   /** The index of the last applied entry; 0 in a new store. */
@@ -301,6 +321,7 @@ export class Backend {
   async freeze(): Promise<FrozenState> {
     await this.#replacing;
     this.#store.isUntouched = false;
+    this.#store.reopenIfDue();
     return this.#store.views.freeze();
   }
 
@@ -385,14 +406,6 @@ export class Backend {
     await this.#replacing;
     await promised((done) => this.#store.queue.whenFlushed(done));
     await this.#store.database.writeTables();
-  }
-
-  /** Like {@link flush}, and has LevelDB delete all deleted records, however scattered they are. */
-  purge(): Promise<void> {
-    return this.#flushAnd(async (database) => {
-      await database.purge(prefixedRange('key'));
-      await database.commit();
-    });
   }
 
   /** Size on disk in pages of 4 KiB; estimated between updates (etcd's dbSize). */
@@ -485,6 +498,7 @@ export class Backend {
 
   async #defragment(): Promise<void> {
     await this.flush();
+    this.#store.reopenIfDue();
     const database = this.#store.database;
     if (this.#store.views.openCount > 0 && !(await database.hasRoomToRewrite())) {
       throw new BackendError(
@@ -494,7 +508,7 @@ export class Backend {
     try {
       // A merge would hide the damage of records that have no checksum of their own yet.
       for await (const _ of this.checkTables());
-      await defragment(database.inner);
+      await this.space.defragment();
     } catch (error) {
       if (this.#replacing !== undefined || database !== this.#store.database)
         throw new BackendReplacedError('backend: the store was replaced by a snapshot');

@@ -12,8 +12,10 @@ import type { SnapshotPosition } from './scan.js';
 
 /** A merge ends a table at this size. */
 export const MAX_TABLE_BYTES = 8 << 20;
-/** Free disk space that is needed to write a memtable, and for a merge that the new table may trigger. */
-export const TABLE_ROOM_BYTES = 8 * MAX_TABLE_BYTES;
+/** Tables of the metadata overlap, so smaller ones keep its merges small. */
+export const METADATA_TABLE_BYTES = 2 << 20;
+/** Free disk space that is left beside a merge, for the memtables and logs of both databases. */
+export const TABLE_ROOM_BYTES = 2 * MAX_TABLE_BYTES;
 
 /** A table file; both keys are inclusive. */
 export interface Table {
@@ -29,7 +31,7 @@ export interface Merge {
 
 /**
  * An open database: its records, and operations on its files. A written batch survives a crash of the process.
- * Nothing may be written during {@link writeTables}, {@link beginMerge} and {@link freeze}.
+ * Nothing may be written during {@link writeTables}, {@link beginMerge}, {@link freeze} and {@link reopen}.
  */
 export interface Database extends KeyValueStore {
   /** Copies of the values of some dozen keys, read outside the main thread. */
@@ -40,6 +42,8 @@ export interface Database extends KeyValueStore {
   sync(): Promise<void>;
   /** Size on disk. */
   sizeBytes(): Promise<number>;
+  /** The free space of its disk; infinite if that is unknown. */
+  freeBytes(): Promise<number>;
   /** Whether the disk has this much free space. */
   hasRoom(neededBytes: number): Promise<boolean>;
   tables(): Promise<Table[]>;
@@ -59,21 +63,32 @@ export interface Database extends KeyValueStore {
    * database has been opened and after {@link writeTables}.
    */
   visitAll(range: StoreRange, visit: RecordVisitor): Promise<void>;
-  /**
-   * Whether {@link freeze} is possible now. Does the slow preparation first, while writes continue.
-   */
+  /** Whether {@link freeze} is possible now. */
   prepareFreeze(): Promise<boolean>;
   /**
    * The current state in a form that is fast to read completely, and is not changed by later writes. Its
    * visits skip the `deleted` keys. Undefined if the file system does not support this.
    */
   freeze(position: SnapshotPosition, deleted?: DeletedKeys): Promise<FrozenFiles | undefined>;
+  /** Whether the files that grow while it is open have reached their limit, and nothing prevents {@link reopen}. */
+  needsReopening(): Promise<boolean>;
+  /**
+   * Begins these files anew, while reads continue. No batch may be open. It does nothing while a view is open or a
+   * merge runs. If it rejects, the database works as before; if it calls `onLost`, the database is closed.
+   */
+  reopen(onLost: (cause: unknown) => void): Promise<void>;
 }
 
 export interface DatabaseOptions {
   readonly path: string;
   readonly cacheSizeBytes: number;
   readonly memtableBytes?: number;
+  /** A merge ends a table at this size (default {@link MAX_TABLE_BYTES}). */
+  readonly tableBytes?: number;
+  /** It is opened again when its manifest has grown by this much (default 256 KiB). */
+  readonly manifestGrowthBytes?: number | undefined;
+  /** Whether a start cuts wide tables, see `cut-tables.ts`. */
+  readonly keepsTablesApart?: boolean;
 }
 
 export interface DatabaseDependencies {

@@ -3,6 +3,7 @@ import type { RecordVisitor } from './leveldb/index.js';
 /** A change copies and stores one chunk, which has about 200 revisions at most. */
 const MAX_CHUNK_BYTES = 4096;
 const LENGTH_BYTES = 2;
+const KEYS_PER_CHANGE = 1000;
 
 /** A key as a latin1 string, and whether it joins the set or leaves it. */
 export type KeyChange = readonly [key: string, isDeleted: boolean];
@@ -18,6 +19,7 @@ export class DeletedKeys {
   static readonly NONE = new DeletedKeys([]);
   /** In ascending order; none is empty. */
   readonly chunks: readonly Uint8Array[];
+  #sizeBytes: number | undefined;
 
   constructor(chunks: readonly Uint8Array[]) {
     this.chunks = chunks;
@@ -25,6 +27,24 @@ export class DeletedKeys {
 
   get isEmpty(): boolean {
     return this.chunks.length === 0;
+  }
+
+  /** In memory, and on disk. */
+  get sizeBytes(): number {
+    this.#sizeBytes ??= this.chunks.reduce((sum, chunk) => sum + chunk.length, 0);
+    return this.#sizeBytes;
+  }
+
+  /** The size of the keys from `first` on that are below `end`. */
+  sizeBytesBetween(first: Uint8Array, end: Uint8Array): number {
+    let sizeBytes = 0;
+    const lastIndex = this.#chunkOf(end);
+    for (let index = Math.max(0, this.#chunkOf(first)); index <= lastIndex; index++) {
+      const chunk = this.chunks[index] as Uint8Array;
+      const start = seek(chunk, 0, first);
+      sizeBytes += (index === lastIndex ? seek(chunk, start, end) : chunk.length) - start;
+    }
+    return sizeBytes;
   }
 
   /** A test for keys that are asked in ascending order. It is faster than {@link has} for each. */
@@ -65,9 +85,7 @@ export class DeletedKeys {
   *from(first: Uint8Array): Generator<Buffer> {
     for (let index = Math.max(0, this.#chunkOf(first)); index < this.chunks.length; index++) {
       const chunk = this.chunks[index] as Uint8Array;
-      for (let at = seek(chunk, 0, first); at < chunk.length; at = endOf(chunk, at)) {
-        yield keyAt(chunk, at);
-      }
+      yield* keysOf(chunk, seek(chunk, 0, first));
     }
   }
 
@@ -103,6 +121,31 @@ export class DeletedKeys {
     }
     return low - 1;
   }
+}
+
+/** Adds any number of keys to a set, without an object for each. */
+export class KeyCollector {
+  #keys: DeletedKeys;
+  readonly #waiting = new Set<string>();
+
+  constructor(keys = DeletedKeys.NONE) {
+    this.#keys = keys;
+  }
+
+  add(key: Buffer): void {
+    if (this.#waiting.add(key.toString('latin1')).size >= KEYS_PER_CHANGE) this.finish();
+  }
+
+  finish(): DeletedKeys {
+    this.#keys = this.#keys.changed([...this.#waiting].sort().map((key) => [key, true]));
+    this.#waiting.clear();
+    return this.#keys;
+  }
+}
+
+/** The keys of a chunk, from an offset on. They must not be modified. */
+export function* keysOf(chunk: Uint8Array, offset = 0): Generator<Buffer> {
+  for (let at = offset; at < chunk.length; at = endOf(chunk, at)) yield keyAt(chunk, at);
 }
 
 /** The first key of a chunk, under which it is stored. */

@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { METADATA_DIRECTORY } from '../../base/layout.js';
+import type { Logger } from '../../base/logger.js';
 import { KVORUM_VERSION } from '../../base/version.js';
 import type { Disk } from '../disk.js';
 import { makeDurableDirectory } from '../make-directory.js';
@@ -20,6 +21,7 @@ import {
 import { LAST_KEY, NO_REVISION } from './commit-records.js';
 import type { Database } from './database.js';
 import { BackendCorruptError, BackendFormatError } from './errors.js';
+import type { StoreRange } from './key-value-store.js';
 import { decodeNumber, encodeNumber } from './numbers.js';
 import { RecordChecksums, storedChecksum } from './record-checksum.js';
 import { prefixedRange } from './scan.js';
@@ -38,7 +40,10 @@ import { SplitDatabase, type SplitDependencies } from './split-database.js';
  * - 3: all but the revisions is in a second LevelDB, which also lists deleted revisions (`split-database.ts`).
  */
 export const DATA_FORMAT = 3;
+/** The first version that reads it. */
+const FIRST_VERSION = '0.3.0';
 const FIRST_WITH_CHECKSUMS = 2;
+const RECORDS_PER_READ = 1000;
 
 /** A local record of earlier formats that has no use and no checksum. */
 const MARK_KEY = localKey('mark');
@@ -52,6 +57,7 @@ type Pair = [key: Buffer, value: Buffer];
 
 export interface FormatDependencies extends SplitDependencies {
   readonly disk: Disk;
+  readonly logger: Logger;
   /** Opens or creates the database in a directory. */
   open(path: string): Promise<Database>;
 }
@@ -62,7 +68,7 @@ export interface FormatDependencies extends SplitDependencies {
  */
 export async function openInFormat(
   path: string,
-  { disk, open, ...dependencies }: FormatDependencies,
+  { disk, logger, open, ...dependencies }: FormatDependencies,
 ): Promise<CheckedDatabase> {
   const revisions = await open(path);
   let metadata: Database | undefined;
@@ -74,7 +80,7 @@ export async function openInFormat(
       throw new BackendCorruptError(`backend: ${metadataPath} is missing`);
     }
     metadata = await open(metadataPath);
-    if (format < DATA_FORMAT) await migrate(path, format, revisions, metadata);
+    if (format < DATA_FORMAT) await migrate({ path, format, logger }, revisions, metadata);
     const checked = new CheckedDatabase(
       await SplitDatabase.open(revisions, metadata, dependencies),
     );
@@ -88,8 +94,11 @@ export async function openInFormat(
 }
 
 async function formatOf(path: string, revisions: Database): Promise<number> {
-  const stored = await recordsOf(revisions, [LOCAL_PREFIX]);
-  const record = stored.find(([key]) => key.equals(FORMAT_KEY))?.[1];
+  const records: Buffer[] = [];
+  await revisions.visitAll(rangeOf(LOCAL_PREFIX), (key, source, start, end) => {
+    if (FORMAT_KEY.subarray(1).equals(key)) records.push(Buffer.from(source.subarray(start, end)));
+  });
+  const [record] = records;
   const format = decodeNumber(record?.subarray(0, 8));
   if (format <= DATA_FORMAT) return format;
   throw new BackendFormatError(
@@ -104,66 +113,98 @@ async function formatOf(path: string, revisions: Database): Promise<number> {
  *    an earlier version can still open the store.
  * 2. The new format is stored, in a table of its own.
  *
- * The rest is done while the store is in use: `separateRevisions` deletes the originals, and
+ * The rest is done while the store is in use: `removeOldMetadata` deletes the originals, and
  * `addChecksums` rewrites the revisions that have no checksum.
  */
 async function migrate(
-  path: string,
-  format: number,
+  { path, format, logger }: { path: string; format: number; logger: Logger },
   revisions: Database,
   metadata: Database,
 ): Promise<void> {
-  const originals = (await recordsOf(revisions, METADATA_PREFIXES)).filter(
-    ([key]) => !key.equals(FORMAT_KEY) && !key.equals(MARK_KEY),
-  );
-  const earlier = await recordsOf(metadata, METADATA_PREFIXES);
   const checksums = new RecordChecksums();
   const lacksChecksums = format < FIRST_WITH_CHECKSUMS;
-  if (
-    (lacksChecksums && originals.some(([key, value]) => checksums.holdsFor(key, value))) ||
-    (originals.length === 0 && earlier.some(([key]) => !key.equals(LAST_KEY)))
-  ) {
-    throw new BackendCorruptError(`backend: the number of the format in ${path} is damaged`);
+  const damage = new BackendCorruptError(`backend: the number of the format in ${path} is damaged`);
+  let hasOriginals = false;
+  for await (const pairs of originalsIn(revisions)) {
+    if (lacksChecksums && pairs.some(([key, value]) => checksums.holdsFor(key, value)))
+      throw damage;
+    hasOriginals ||= pairs.length > 0;
+    if (hasOriginals && !lacksChecksums) break;
   }
-  const batch = metadata.batch();
-  for (const [key] of earlier) batch.del(key);
-  batch.put(
-    LAST_KEY,
-    checksums.stored(LAST_KEY, (await revisions.lastKey(prefixedRange('key'))) ?? NO_REVISION),
-  );
-  for (const [key, value] of lacksChecksums ? withChecksums(originals) : originals) {
-    batch.put(key, value);
+  for await (const earlier of recordsIn(metadata, METADATA_PREFIXES)) {
+    if (!hasOriginals && earlier.some(([key]) => !key.equals(LAST_KEY))) throw damage;
+    const batch = metadata.batch();
+    for (const [key] of earlier) batch.del(key);
+    await batch.write();
   }
-  await batch.write();
+  const originals = originalsIn(revisions);
+  for await (const pairs of lacksChecksums && hasOriginals ? withChecksums(originals) : originals) {
+    await putAll(metadata, pairs);
+  }
+  const lastKey = (await revisions.lastKey(prefixedRange('key'))) ?? NO_REVISION;
+  await putAll(metadata, [[LAST_KEY, checksums.stored(LAST_KEY, lastKey)]]);
   await metadata.writeTables();
   await metadata.sync();
-  const claim = revisions.batch();
-  claim.put(FORMAT_KEY, Buffer.concat([encodeNumber(DATA_FORMAT), Buffer.from(KVORUM_VERSION)]));
-  await claim.write();
+  if (hasOriginals) {
+    logger.warn(
+      `migrating the store to data format ${DATA_FORMAT}: from now on, versions before ${FIRST_VERSION} refuse it, and the only way back is a snapshot or a new member`,
+      { path, 'from-format': format, 'to-format': DATA_FORMAT },
+    );
+  }
+  const claim = Buffer.concat([encodeNumber(DATA_FORMAT), Buffer.from(KVORUM_VERSION)]);
+  await putAll(revisions, [[FORMAT_KEY, claim]]);
   await revisions.writeTables();
   await revisions.sync();
 }
 
-/** The records of format 0 or 1 as format 2 has them. */
-function withChecksums(records: readonly Pair[]): Pair[] {
-  if (records.length === 0) return [];
-  const checksums = new RecordChecksums();
-  const checked = ([key, value]: Pair): Pair => [key, checksums.stored(key, value)];
-  const converted = records.map(checked);
-  let sum = 0;
-  for (const [key, value] of converted) if (isSmall(key[0] as number)) sum ^= storedChecksum(value);
-  const sumBytes = Buffer.alloc(4);
-  sumBytes.writeInt32LE(sum);
-  return [...converted, checked([SUM_KEY, sumBytes]), checked([BARE_FROM_KEY, Buffer.alloc(1)])];
+async function putAll(database: Database, pairs: readonly Pair[]): Promise<void> {
+  const batch = database.batch();
+  for (const [key, value] of pairs) batch.put(key, value);
+  await batch.write();
 }
 
-async function recordsOf(database: Database, prefixes: number[]): Promise<Pair[]> {
-  const records: Pair[] = [];
-  for (const prefix of prefixes) {
-    const gte = Buffer.from([prefix]);
-    await database.visitAll({ gte, lt: Buffer.from([prefix + 1]) }, (key, source, start, end) => {
-      records.push([Buffer.concat([gte, key]), Buffer.from(source.subarray(start, end))]);
-    });
+async function* originalsIn(revisions: Database): AsyncGenerator<Pair[]> {
+  for await (const pairs of recordsIn(revisions, METADATA_PREFIXES)) {
+    yield pairs.filter(([key]) => !key.equals(FORMAT_KEY) && !key.equals(MARK_KEY));
   }
-  return records;
 }
+
+/** The records of format 0 or 1 as format 2 has them. */
+async function* withChecksums(records: AsyncIterable<Pair[]>): AsyncGenerator<Pair[]> {
+  const checksums = new RecordChecksums();
+  const checked = ([key, value]: Pair): Pair => [key, checksums.stored(key, value)];
+  let sum = 0;
+  for await (const pairs of records) {
+    const converted = pairs.map(checked);
+    for (const [key, value] of converted)
+      if (isSmall(key[0] as number)) sum ^= storedChecksum(value);
+    yield converted;
+  }
+  const sumBytes = Buffer.alloc(4);
+  sumBytes.writeInt32LE(sum);
+  yield [checked([SUM_KEY, sumBytes]), checked([BARE_FROM_KEY, Buffer.alloc(1)])];
+}
+
+/** In parts, because a store can have a million leases. */
+async function* recordsIn(database: Database, prefixes: number[]): AsyncGenerator<Pair[]> {
+  for (const prefix of prefixes) {
+    const range = rangeOf(prefix);
+    // A view does not verify the checksums of tables.
+    await database.visitAll(range, () => {});
+    const view = database.view(range);
+    try {
+      for (;;) {
+        const pairs = await view.nextv(RECORDS_PER_READ);
+        if (pairs.length === 0) break;
+        yield pairs;
+      }
+    } finally {
+      await view.close();
+    }
+  }
+}
+
+const rangeOf = (prefix: number): StoreRange => ({
+  gte: Buffer.from([prefix]),
+  lt: Buffer.from([prefix + 1]),
+});

@@ -9,7 +9,7 @@
  */
 
 import { join } from 'node:path';
-import { type Disk, hasCode } from '../disk.js';
+import { type Disk, hasCode, promised } from '../disk.js';
 import type { BucketName } from './buckets.js';
 import { DeletedKeys } from './deleted-keys.js';
 import type { FrozenFiles } from './frozen-state.js';
@@ -72,6 +72,18 @@ export class FrozenTables implements FrozenFiles {
       ...tables,
       ...manifestFiles(this.#manifest).map(([name, bytes]) => fileOf(name, bytes)),
     ];
+  }
+
+  /** Adds what LevelDB needs to open the directory of the links, and returns its path. Nothing is synced. */
+  async asDatabase(): Promise<string> {
+    const { disk, path } = this.#tables;
+    for (const [name, bytes] of manifestFiles(this.#manifest)) {
+      const file = await disk.open(join(path, name), 'create');
+      await promised((done) => file.write(bytes, bytes.length, 0, done)).finally(() =>
+        file.close(),
+      );
+    }
+    return path;
   }
 
   async *#contentOf(name: string, sizeBytes: number, buffer: Buffer): AsyncGenerator<Buffer> {

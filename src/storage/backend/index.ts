@@ -28,10 +28,10 @@ export {
 } from './errors.js';
 export { DATA_FORMAT } from './format.js';
 export { type FrozenState, recordsOf } from './frozen-state.js';
-export { assertNotInUse } from './level-database.js';
+export { assertNotInUse } from './level-start.js';
 export type { CheckProgress, RecordVisitor } from './leveldb/index.js';
 export { hasReplaced, moveIntoPlace, type ReplaceStep, removeReplaced } from './replace.js';
 export type { BackendView, ScanRange, SnapshotPosition } from './scan.js';
-export type { SpaceRegion } from './size.js';
+export { byListShare, hadRoom, type SpaceRegion } from './space.js';
 export { FILES_MAGIC, packFiles, type StoreFile, unpackFiles } from './store-files.js';
 export type { RecordRun } from './write-buffer.js';

@@ -46,7 +46,7 @@ export async function openLevel(
     createIfMissing: !mustExist,
     cacheSize: options.cacheSizeBytes,
     writeBufferSize: options.memtableBytes,
-    maxFileSize: MAX_TABLE_BYTES,
+    maxFileSize: options.tableBytes ?? MAX_TABLE_BYTES,
     maxOpenFiles: MAX_OPEN_TABLES,
     // The quota limits the stored size, which should reflect the size of the data.
     compression: false,

@@ -1,12 +1,13 @@
 import type { Clock } from '../../base/clock.js';
+import { errorText } from '../../base/errors.js';
 import type { Logger } from '../../base/logger.js';
 import { memoryLimitBytes } from '../../base/process-limits.js';
 import type { Disk } from '../disk.js';
 import type { CheckedDatabase } from './checked-database.js';
 import { assertNoDamageNoted } from './damage-note.js';
-import { type DatabaseOptions, hasDatabases } from './database.js';
+import { type DatabaseOptions, hasDatabases, METADATA_TABLE_BYTES } from './database.js';
 import { openInFormat } from './format.js';
-import { openLevelDatabase } from './level-database.js';
+import { openLevelDatabase } from './level-start.js';
 import { SizeEstimate } from './size.js';
 import type { CommitLimits } from './split-database.js';
 import { Views } from './views.js';
@@ -26,12 +27,19 @@ export interface BackendOptions {
    * container).
    */
   readonly maxUnflushedBytes?: number;
+  /** The list of deleted records is shortened when it has this size (default 32 MiB, less in a small container). */
+  readonly listLimitBytes?: number;
+  /** See `DatabaseOptions`. */
+  readonly manifestGrowthBytes?: number;
 }
 
 const DEFAULT_BATCH_INTERVAL_MS = 100;
 const DEFAULT_BATCH_LIMIT = 10_000;
 const DEFAULT_CACHE_BYTES = memoryLimitBytes(32 << 20, 1 / 32);
 const DEFAULT_MAX_UNFLUSHED_BYTES = memoryLimitBytes(64 << 20, 1 / 16);
+const DEFAULT_LIST_LIMIT_BYTES = memoryLimitBytes(32 << 20, 1 / 64);
+/** How often to look at the size of the manifests, while the store is in use. */
+const MANIFEST_CHECK_INTERVAL_MS = 1000;
 /**
  * Each memtable becomes a table that is never merged, so a larger one saves no work, only files. At most two are in
  * memory, and in the logs that the next start reads.
@@ -40,6 +48,9 @@ const MEMTABLE_BYTES = 4 << 20;
 const METADATA_MEMORY_BYTES = 1 << 20;
 /** The soak ages LevelDB with the smallest memtables that it accepts. */
 const SMALL_MEMTABLE_BYTES = process.env.KVORUM_SMALL_TABLES === '1' ? 64 << 10 : undefined;
+
+export const listLimitOf = (options: BackendOptions): number =>
+  options.listLimitBytes ?? DEFAULT_LIST_LIMIT_BYTES;
 
 /** By default 5 s, 20,000 records or 64 MiB. */
 export function commitLimitsOf({
@@ -58,17 +69,25 @@ export async function openDatabase(
   options: BackendOptions,
   dependencies: { readonly disk: Disk; readonly logger: Logger; readonly clock: Clock },
 ): Promise<CheckedDatabase> {
-  const { path, cacheSizeBytes = DEFAULT_CACHE_BYTES } = options;
+  const { path, cacheSizeBytes = DEFAULT_CACHE_BYTES, manifestGrowthBytes } = options;
   const { disk } = dependencies;
   await assertNoDamageNoted(disk, path);
   const open = hasDatabases(disk) ? disk.openDatabase : openLevelDatabase;
   const optionsOf = (directory: string): DatabaseOptions =>
     directory === path
-      ? { path, cacheSizeBytes, memtableBytes: SMALL_MEMTABLE_BYTES ?? MEMTABLE_BYTES }
+      ? {
+          path,
+          cacheSizeBytes,
+          memtableBytes: SMALL_MEMTABLE_BYTES ?? MEMTABLE_BYTES,
+          manifestGrowthBytes,
+          keepsTablesApart: true,
+        }
       : {
           path: directory,
           cacheSizeBytes: METADATA_MEMORY_BYTES,
           memtableBytes: SMALL_MEMTABLE_BYTES ?? METADATA_MEMORY_BYTES,
+          tableBytes: METADATA_TABLE_BYTES,
+          manifestGrowthBytes,
         };
   return await openInFormat(path, {
     ...dependencies,
@@ -79,6 +98,7 @@ export async function openDatabase(
 
 export interface OpenStoreDependencies extends Omit<WriteQueueDependencies, 'onFlushed'> {
   readonly database: CheckedDatabase;
+  readonly logger: Logger;
 }
 
 /** One open database with all that belongs to it. A snapshot replaces the whole of it. */
@@ -89,10 +109,14 @@ export class OpenStore {
   readonly views: Views;
   /** Whether nothing was written since LevelDB was opened. All records are in its tables then. */
   isUntouched = true;
+  readonly #dependencies: OpenStoreDependencies;
   #isCounted = false;
+  /** When to look at the manifests next; never while a look is under way. */
+  #checkManifestsAtMs = 0;
 
   constructor(options: BackendOptions, dependencies: OpenStoreDependencies) {
     const { database, clock } = dependencies;
+    this.#dependencies = dependencies;
     this.database = database;
     this.size = new SizeEstimate(database.inner, clock);
     this.queue = new WriteQueue(
@@ -101,13 +125,44 @@ export class OpenStore {
         batchLimit: options.batchLimit ?? DEFAULT_BATCH_LIMIT,
         maxUnflushedBytes: options.maxUnflushedBytes ?? DEFAULT_MAX_UNFLUSHED_BYTES,
       },
-      { ...dependencies, onFlushed: () => this.refreshSizeIfStale() },
+      {
+        ...dependencies,
+        onFlushed: () => {
+          this.refreshSizeIfStale();
+          this.reopenIfDue();
+        },
+      },
     );
     this.views = new Views({ database, queue: this.queue });
   }
 
   refreshSizeIfStale(): void {
     this.size.refreshIfStale(this.queue.unflushedBytes);
+  }
+
+  /** Call it when LevelDB may have written tables. It bounds the manifests and the `LOG` files. */
+  reopenIfDue(): void {
+    const { clock, logger } = this.#dependencies;
+    if (clock.nowMs() < this.#checkManifestsAtMs) return;
+    this.#checkManifestsAtMs = Number.POSITIVE_INFINITY;
+    void this.#reopenOne()
+      .catch((error: unknown) => {
+        if (this.queue.isStopped) return;
+        logger.warn("backend: failed to shorten LevelDB's manifest", { error: errorText(error) });
+      })
+      .finally(() => {
+        this.#checkManifestsAtMs = clock.nowMs() + MANIFEST_CHECK_INTERVAL_MS;
+      });
+  }
+
+  /** Only one, so that the lock of the other keeps all processes out. Writes wait in the queue meanwhile. */
+  async #reopenOne(): Promise<void> {
+    const { inner } = this.database;
+    for (const part of [inner.metadata, inner.revisions]) {
+      if (!(await part.needsReopening())) continue;
+      const resume = await this.queue.flushAndPause();
+      return await inner.reopen(part).finally(resume);
+    }
   }
 
   /** Counts the records of the key bucket, unless that has passed before. */

@@ -2,18 +2,13 @@ import { type Clock, nextTurn } from '../../base/clock.js';
 import { Semaphore } from '../../base/semaphore.js';
 import { BUCKET_PREFIXES } from './buckets.js';
 import { CommitRecords, NO_REVISION } from './commit-records.js';
-import {
-  type Database,
-  MAX_TABLE_BYTES,
-  type Merge,
-  TABLE_ROOM_BYTES,
-  type Table,
-} from './database.js';
-import type { DeletedKeys, KeyChange } from './deleted-keys.js';
+import { type Database, MAX_TABLE_BYTES, type Merge, type Table } from './database.js';
+import { type DeletedKeys, type KeyChange, KeyCollector } from './deleted-keys.js';
 import { BackendClosedError, BackendCorruptError } from './errors.js';
 import type { FrozenFiles } from './frozen-state.js';
 import type { KeyValueStore, StoreBatch, StoreRange, StoreView } from './key-value-store.js';
-import { type CheckProgress, compareKeys, type RecordVisitor } from './leveldb/index.js';
+import type { CheckProgress, RecordVisitor } from './leveldb/index.js';
+import { RevisionBatch } from './revision-batch.js';
 import { prefixedRange, type SnapshotPosition } from './scan.js';
 import { joinFrozen, withChanges, withoutDeleted } from './split-views.js';
 
@@ -40,13 +35,11 @@ export interface SplitDependencies {
 const PURGE_RECORDS = 50_000;
 const RECORDS_PER_TURN = 1000;
 
-/** What a batch changes besides the records that it puts into the revisions. */
+/** What a batch changes. */
 interface Changes {
   /** By latin1 key; no value for a deletion. */
   readonly metadata: Map<string, Buffer | undefined>;
-  readonly deleted: Map<string, boolean>;
-  revisions: StoreBatch | undefined;
-  lastKey: Buffer;
+  readonly revisions: RevisionBatch;
   records: number;
   sizeBytes: number;
 }
@@ -114,15 +107,24 @@ export class SplitDatabase implements KeyValueStore {
     await records.load(metadata);
     const { lastKey } = records.stored;
     let hasLast = lastKey.equals(NO_REVISION);
-    const later: KeyChange[] = [];
+    const deleted = new KeyCollector(records.stored.deleted);
     await revisions.visitAll({ gte: lastKey, lt: KEY_BUCKET.lt }, (key) => {
       if (lastKey.compare(key, 0, key.length, 1) === 0) hasLast = true;
-      else later.push([key.toString('latin1'), true]);
+      else deleted.add(key);
     });
     if (!hasLast) throw new BackendCorruptError('backend: the newest revisions are missing');
     const database = new SplitDatabase(revisions, metadata, records, dependencies);
-    database.#deleted = database.#deleted.changed(later);
+    database.#deleted = deleted.finish();
     return database;
+  }
+
+  /** The greatest key of the revisions, with its prefix. */
+  get lastKey(): Buffer {
+    return this.#lastKey;
+  }
+
+  get deleted(): DeletedKeys {
+    return this.#deleted;
   }
 
   getSync(key: Buffer): Buffer | undefined {
@@ -178,9 +180,10 @@ export class SplitDatabase implements KeyValueStore {
   batch(): StoreBatch {
     const changes: Changes = {
       metadata: new Map(),
-      deleted: new Map(),
-      revisions: undefined,
-      lastKey: Buffer.from(this.#lastKey),
+      revisions: new RevisionBatch(this.revisions, {
+        lastKey: this.#lastKey,
+        deleted: this.#deleted,
+      }),
       records: 0,
       sizeBytes: 0,
     };
@@ -188,40 +191,23 @@ export class SplitDatabase implements KeyValueStore {
       put: (key, value) => {
         changes.records++;
         changes.sizeBytes += key.length + value.length;
-        if (key[0] === KEY_PREFIX) this.#putRevision(changes, key, value);
+        if (key[0] === KEY_PREFIX) changes.revisions.put(key, value);
         else changes.metadata.set(key.toString('latin1'), Buffer.from(value));
       },
       del: (key) => {
         changes.records++;
         changes.sizeBytes += key.length;
-        if (key[0] === KEY_PREFIX) changes.deleted.set(key.toString('latin1', 1), true);
+        if (key[0] === KEY_PREFIX) changes.revisions.del(key);
         else changes.metadata.set(key.toString('latin1'), undefined);
       },
       write: () => this.#alone(() => this.#orFail(() => this.#write(changes))),
     };
   }
 
-  #putRevision(changes: Changes, key: Buffer, value: Buffer): void {
-    changes.revisions ??= this.revisions.batch();
-    changes.revisions.put(key, value);
-    if (compareKeys(key, key.length, changes.lastKey, changes.lastKey.length) > 0) {
-      if (changes.lastKey.length !== key.length) changes.lastKey = Buffer.alloc(key.length);
-      changes.lastKey.set(key);
-    }
-    // After a crash, entries are applied again. They put the records that the start has counted as deleted.
-    const isInBatch = changes.deleted.size > 0 && changes.deleted.has(key.toString('latin1', 1));
-    if (isInBatch || this.#isDeleted(key)) changes.deleted.set(key.toString('latin1', 1), false);
-  }
-
   async #write(changes: Changes): Promise<void> {
-    if (changes.revisions !== undefined) {
-      this.#hasUnsyncedRevisions = true;
-      await changes.revisions.write();
-    }
-    this.#lastKey = changes.lastKey;
-    this.#deleted = this.#deleted.changed(
-      [...changes.deleted].sort(([a], [b]) => (a < b ? -1 : 1)),
-    );
+    if (changes.revisions.hasPuts) this.#hasUnsyncedRevisions = true;
+    this.#deleted = await changes.revisions.write(this.#deleted, this.#clock);
+    this.#lastKey = changes.revisions.lastKey;
     for (const [name, value] of changes.metadata) this.#uncommitted.set(name, value);
     this.#uncommittedRecords += changes.records;
     this.#uncommittedBytes += changes.sizeBytes;
@@ -275,18 +261,10 @@ export class SplitDatabase implements KeyValueStore {
     await this.metadata.sync();
   }
 
-  /** Has LevelDB delete the deleted records of a range. Their space is free when it has merged their tables. */
-  async purge(range: StoreRange): Promise<void> {
-    const { revisions } = this;
-    while (!this.#deletedIn(range).next().done) {
-      await this.#alone(async () => {
-        // Without room for tables the deletions stay in LevelDB's log, among the new revisions.
-        const hasRoom = await revisions.hasRoom(TABLE_ROOM_BYTES);
-        if (hasRoom) await revisions.writeTables();
-        await this.#purgeSome(range);
-        if (hasRoom) await revisions.writeTables();
-      });
-    }
+  /** By how much a {@link rewrite} of this range shortens the list. */
+  purgeableBytes({ gte, lt }: StoreRange): number {
+    const end = lt.compare(this.#lastKey) < 0 ? lt : this.#lastKey;
+    return this.#deleted.sizeBytesBetween(gte.subarray(1), end.subarray(1));
   }
 
   /** The last record is never purged, because a start must find it. Later ones may be put again. */
@@ -361,6 +339,29 @@ export class SplitDatabase implements KeyValueStore {
     this.#merges++;
   }
 
+  /**
+   * Replaces values of neighbouring revisions, in a table of their own as in {@link rewrite}. No purge comes between
+   * `choose` and the write. Resolves to whether it has chosen any.
+   */
+  putApart(choose: () => readonly (readonly [key: Buffer, value: Buffer])[]): Promise<boolean> {
+    return this.#alone(async () => {
+      const pairs = choose();
+      if (pairs.length === 0) return false;
+      await this.revisions.writeTables();
+      const batch = this.revisions.batch();
+      for (const [key, value] of pairs) batch.put(key, value);
+      this.#hasUnsyncedRevisions = true;
+      await this.#orFail(() => batch.write());
+      await this.#orFail(() => this.revisions.writeTables());
+      return true;
+    });
+  }
+
+  /** See {@link Database.reopen}. No batch may be in progress. */
+  reopen(part: Database): Promise<void> {
+    return this.#alone(() => part.reopen((cause) => this.#fail(cause)));
+  }
+
   /** Writes the revisions to table files. */
   async writeTables(): Promise<void> {
     await this.#alone(() => this.revisions.writeTables());
@@ -418,10 +419,14 @@ export class SplitDatabase implements KeyValueStore {
     try {
       return await write();
     } catch (cause) {
-      this.#failure = { cause };
-      this.#cancelCommit?.();
-      this.onFailure(cause);
+      this.#fail(cause);
       throw cause;
     }
+  }
+
+  #fail(cause: unknown): void {
+    this.#failure = { cause };
+    this.#cancelCommit?.();
+    this.onFailure(cause);
   }
 }

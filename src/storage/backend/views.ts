@@ -109,22 +109,12 @@ export class Views {
 
   async #freezeNow(): Promise<FrozenFiles | undefined> {
     const { database, queue } = this.#dependencies;
-    const resume = await this.#flushAndPause();
+    const resume = await queue.flushAndPause();
     try {
       return await database.freeze(positionOf(queue));
     } finally {
       resume();
     }
-  }
-
-  #flushAndPause(): Promise<() => void> {
-    const { queue } = this.#dependencies;
-    return new Promise((resolve, reject) => {
-      queue.whenFlushed((error) => {
-        if (error === null) resolve(queue.pause());
-        else reject(error);
-      });
-    });
   }
 
   /** A view of the database's current content. Call it between two writes of the queue. */

@@ -139,6 +139,10 @@ export class WriteQueue {
     return this.#gathering.sizeBytes + (this.#inFlight?.sizeBytes ?? 0);
   }
 
+  get isStopped(): boolean {
+    return this.#failure !== undefined;
+  }
+
   get isFull(): boolean {
     return this.unflushedBytes >= this.#options.maxUnflushedBytes;
   }
@@ -254,11 +258,17 @@ export class WriteQueue {
     }
   }
 
-  /**
-   * Stops writing to LevelDB until the returned function is called; records are still accepted. Call it in a callback of
-   * {@link whenFlushed}, when no write is in progress.
-   */
-  pause(): () => void {
+  /** Writes all records so far, and then none until the returned function is called. Records are still accepted. */
+  flushAndPause(): Promise<() => void> {
+    return new Promise((resolve, reject) => {
+      this.whenFlushed((error) => {
+        if (error === null) resolve(this.#pause());
+        else reject(error);
+      });
+    });
+  }
+
+  #pause(): () => void {
     let resume = (): void => {};
     const pause = new Promise<void>((resolve) => {
       resume = resolve;

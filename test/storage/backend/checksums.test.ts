@@ -154,7 +154,7 @@ test('records of format 1 are read, and get their checksums across restarts and 
   await step;
   await drain(second.addChecksums());
   const values = (await recordsOf(await second.freeze(), 'key')).map(([, value]) => value);
-  await second.purge();
+  await second.defragment();
   await second.close();
   assert.deepEqual(
     values,

@@ -19,7 +19,7 @@ import { crc32c } from '../../../src/base/crc32c.js';
 import { silentLogger } from '../../../src/base/logger.js';
 import { seededRandom, systemRandom } from '../../../src/base/random.js';
 import { Backend } from '../../../src/storage/backend/index.js';
-import { moveToTables } from '../../../src/storage/backend/level-database.js';
+import { moveToTables } from '../../../src/storage/backend/level-start.js';
 import { openLevel } from '../../../src/storage/backend/level-store.js';
 import { ManifestReader } from '../../../src/storage/backend/leveldb/index.js';
 import { followChain } from '../../../src/storage/backend/leveldb/logs.js';

@@ -336,7 +336,7 @@ describe('on a disk that is almost full a frozen state', () => {
 
   it('ends with the store', async (test) => {
     const path = join(temporaryDirectory(test), 'backend');
-    const backend = await openAt(path, new RoomyDisk(0).disk);
+    const backend = await openAt(path, new RoomyDisk(4096).disk);
     await fill(backend, 0, 10_000);
     const frozen = await backend.freeze();
     const walk = frozen.visit('key', () => {});

@@ -4,7 +4,7 @@ import { readdirSync } from 'node:fs';
 import { type TestContext, test } from 'node:test';
 import { systemClock } from '../../../src/base/clock.js';
 import { silentLogger } from '../../../src/base/logger.js';
-import { openLevelDatabase } from '../../../src/storage/backend/level-database.js';
+import { openLevelDatabase } from '../../../src/storage/backend/level-start.js';
 import { type Disk, nodeDisk } from '../../../src/storage/disk.js';
 import { temporaryDirectory } from '../../support/directories.js';
 

@@ -20,7 +20,7 @@ import { type Disk, nodeDisk } from '../../../src/storage/disk.js';
 import { temporaryDirectory } from '../../support/directories.js';
 
 /** On a full disk, tables that are not listed are removed before LevelDB is opened. */
-const fullDisk: Disk = { ...nodeDisk, freeBytes: async () => 0 };
+const fullDisk: Disk = { ...nodeDisk, freeBytes: async () => 4096 };
 
 const open = (path: string, disk: Disk = fullDisk): Promise<Backend> =>
   Backend.open({ path }, { clock: systemClock, logger: silentLogger, disk });

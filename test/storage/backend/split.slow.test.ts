@@ -7,12 +7,12 @@ import { type TestContext, test } from 'node:test';
 import { systemClock } from '../../../src/base/clock.js';
 import { silentLogger } from '../../../src/base/logger.js';
 import { DELETED_PREFIX } from '../../../src/storage/backend/buckets.js';
-import { separateRevisions } from '../../../src/storage/backend/defragment.js';
 import { openInFormat } from '../../../src/storage/backend/format.js';
 import { Backend, checkStore } from '../../../src/storage/backend/index.js';
-import { openLevelDatabase } from '../../../src/storage/backend/level-database.js';
+import { openLevelDatabase } from '../../../src/storage/backend/level-start.js';
 import { openLevel } from '../../../src/storage/backend/level-store.js';
 import { ManifestReader } from '../../../src/storage/backend/leveldb/index.js';
+import { removeOldMetadata } from '../../../src/storage/backend/old-metadata.js';
 import { commitLimitsOf } from '../../../src/storage/backend/open-store.js';
 import { prefixedRange } from '../../../src/storage/backend/scan.js';
 import { StoreRemains } from '../../../src/storage/backend/store-remains.js';
@@ -80,8 +80,8 @@ test('scattered deletions merge nothing, and a rewrite only its region', async (
   await fill(backend, 400);
   assert.equal(mergedBytes(path), 0);
 
-  const region = (await backend.space.regions(1201))[1] ?? assert.fail();
-  await Promise.all([backend.space.rewrite(region.first, region.end), fill(backend, 200)]);
+  const region = (await backend.space.regions())[1] ?? assert.fail();
+  await Promise.all([backend.space.rewrite(region), fill(backend, 200)]);
   await fill(backend, 400);
   assert.ok(Math.abs(mergedBytes(path) / region.diskBytes - 0.5) < 0.02, `${mergedBytes(path)}`);
 });
@@ -124,7 +124,7 @@ test('deleted records stay in LevelDB until a purge, also across a restart', asy
   assert.equal(await storedRevisions(path), 10);
   const second = await open(path);
   assert.equal(second.getSync('key', revisionKey(3, 0)), undefined);
-  await second.purge();
+  await second.defragment();
   await second.close();
   assert.equal(await storedRevisions(path), 8, 'the last one stays');
   const third = await open(path);
@@ -159,7 +159,7 @@ test('a kill loses what is not committed, and other entries can take its revisio
 
   for (const last of [10, 30, 60]) {
     const again = await open(copy);
-    await again.purge();
+    await again.defragment();
     for (let index = again.consistentIndex + 1; index <= last; index++) applyEntry(again, index);
     assert.equal(await findInconsistency(again), undefined);
     await again.close();
@@ -218,12 +218,10 @@ test('after a migration, LevelDB merges no new table', async (context) => {
   const path = await earlierStore(context);
   const backend = await open(path);
   context.after(() => backend.close());
-  await Promise.all([backend.space.finishMigration(), fill(backend, 100)]);
+  await Promise.all([backend.space.freeMetadata(), fill(backend, 100)]);
   assert.equal(await mixedTables(path), 0);
-  // Tables that were written meanwhile may lie above those that they overlapped.
-  await fill(backend, 400);
   const before = mergedBytes(path);
-  await backend.space.finishMigration();
+  await backend.space.freeMetadata();
   await fill(backend, 800);
   assert.equal(mergedBytes(path), before);
 });
@@ -237,7 +235,10 @@ test('a migration can end before each of its writes', async (context) => {
     const step = <T>(run: () => Promise<T>): Promise<T> =>
       left-- > 0 ? run() : Promise.reject(new Error('killed'));
     const openPart = async (directory: string) => {
-      const part = await openLevelDatabase({ path: directory, cacheSizeBytes: 0 }, dependencies);
+      const part = await openLevelDatabase(
+        { path: directory, cacheSizeBytes: 0, keepsTablesApart: directory === path },
+        dependencies,
+      );
       const [batch, beginMerge] = [part.batch.bind(part), part.beginMerge.bind(part)];
       part.beginMerge = (range) => step(() => beginMerge(range));
       part.batch = () => {
@@ -251,13 +252,13 @@ test('a migration can end before each of its writes', async (context) => {
       limits: commitLimitsOf({ path }),
       open: openPart,
     })
-      .then((database) => separateRevisions(database.inner).finally(() => database.close()))
+      .then((database) => removeOldMetadata(database.inner).finally(() => database.close()))
       .then(
         () => true,
         (error) => (error.message === 'killed' ? false : Promise.reject(error)),
       );
     const backend = await open(path);
-    await backend.space.finishMigration();
+    await backend.space.freeMetadata();
     assert.equal(backend.consistentIndex, 300);
     assert.equal(await findInconsistency(backend), undefined);
     await backend.close();

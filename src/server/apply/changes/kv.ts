@@ -122,10 +122,10 @@ export function decideCompaction(
   return {
     exceedsQuota: false,
     commit() {
-      // The client of a physical compaction gets its response when the records have left LevelDB, and
-      // a restart cannot undo that.
+      // The client of a physical compaction gets its response when the removals are durable, as in
+      // etcd. Their disk space is freed later.
       physicallyDone = store.compact(revision).then((outcome) => {
-        if (outcome === 'finished') return physical ? backend.purge() : undefined;
+        if (outcome === 'finished') return physical ? backend.sync() : undefined;
         if (outcome === 'interrupted') throw new EtcdError('Stopped');
         throw new Error('the compaction failed and will be retried');
       });

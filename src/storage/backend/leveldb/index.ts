@@ -10,18 +10,20 @@
  *   and with the bytewise comparator.
  *
  * All data is validated when it is read: checksums, the magic number of tables, the tags in the manifest, and
- * the order of sequence numbers. Invalid files are refused with BackendCorruptError. Only logs and the
- * manifest are ever modified, and only while LevelDB is closed. The tests of the backend read files written by
+ * the order of sequence numbers. Invalid files are refused with BackendCorruptError. Files are
+ * modified or added only while LevelDB is closed. The tests of the backend read files written by
  * the binding, so they fail if another version of the binding changes the format.
  */
 export { DeadRangeFinder, livingParts } from './dead-ranges.js';
 export { HeldLogs } from './held-logs.js';
-export { compareKeys, userKeyLength } from './internal-key.js';
+export { compareKeys, userKeyLength, userKeyOf } from './internal-key.js';
 export { listLogs, logSizeBytes, repairLogs, syncLogs } from './logs.js';
-export { type Manifest, ManifestReader, manifestFiles, type TableSource } from './manifest.js';
+export { type Manifest, ManifestReader, type TableFile, type TableSource } from './manifest.js';
 export { repairManifest } from './manifest-repair.js';
+export { manifestFiles, replaceManifest, unusedNumber } from './manifest-writer.js';
 export { type KeyState, newestState, splitKeys } from './split-keys.js';
 export type { BlockEntries } from './table-block.js';
+export { type BuiltTable, TableBuilder } from './table-builder.js';
 export {
   type CheckProgress,
   checkBeforeOpening,

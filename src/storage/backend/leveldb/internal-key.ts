@@ -10,6 +10,10 @@ export function userKeyLength(internalLength: number): number {
   return Math.max(internalLength - TRAILER_BYTES, 0);
 }
 
+/** A copy of the user key in an internal key. */
+export const userKeyOf = (key: Uint8Array): Buffer =>
+  Buffer.from(key.subarray(0, userKeyLength(key.length)));
+
 /** Whether the internal key belongs to a deletion. */
 export function isDeletion(key: Buffer, internalLength: number): boolean {
   return key[internalLength - TRAILER_BYTES] === DELETION;

@@ -14,7 +14,7 @@ import type { Logger } from '../../../base/logger.js';
 import type { Disk } from '../../disk.js';
 import { hasCode, promised, readFully } from '../../disk.js';
 import { BLOCK_BYTES, type Fragment, logFragments } from './log-records.js';
-import { ManifestReader } from './manifest.js';
+import type { ManifestReader } from './manifest.js';
 
 const BATCH_HEADER_BYTES = 12;
 /** Bytes per read of a log. */
@@ -69,10 +69,11 @@ export async function syncLogs(disk: Disk, path: string): Promise<void> {
 
 /**
  * Truncates the logs of a closed database after the last batch before a gap. Logs without any usable data are
- * renamed to `<name>.broken`. Does nothing if there is no damage.
+ * renamed to `<name>.broken`, and stay until the next damage. Does nothing if there is no damage.
  */
-export async function repairLogs(disk: Disk, path: string, logger: Logger): Promise<void> {
-  const manifest = await new ManifestReader(disk, path).read();
+export async function repairLogs(reader: ManifestReader, logger: Logger): Promise<void> {
+  const { disk, path } = reader;
+  const manifest = await reader.read();
   if (manifest === undefined) return;
   const { logNumber } = manifest;
   const logs = (await listLogs(disk, path)).filter((log) => log.number >= logNumber);
@@ -92,6 +93,9 @@ export async function repairLogs(disk: Disk, path: string, logger: Logger): Prom
     if (chain.end === sizeBytes) continue;
     const fields = { path: file, offset: chain.end, sizeBytes };
     logger.warn('backend: truncating damaged logs of LevelDB', fields);
+    for (const name of await disk.readDirectory(path)) {
+      if (name.endsWith('.log.broken')) await disk.remove(join(path, name));
+    }
     if (chain.end > 0) await cutFile(disk, file, chain.end);
     for (const later of logs.slice(chain.end > 0 ? position + 1 : position)) {
       const laterFile = join(path, later.name);

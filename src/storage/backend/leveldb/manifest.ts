@@ -63,7 +63,7 @@ export interface ManifestOptions {
 
 /**
  * Follows the manifest of a database. LevelDB appends an edit for each new or removed table, and starts a new
- * manifest only when it is opened. In a server that runs for months, the manifest becomes larger than the
+ * manifest only when it is opened. One that an earlier version has kept open for months can be larger than the
  * available memory. So it is read in chunks, and each call reads only what was added since the last one.
  */
 export class ManifestReader implements TableSource {
@@ -99,13 +99,8 @@ export class ManifestReader implements TableSource {
   }
 
   async #read(): Promise<Manifest | undefined> {
-    const currentPath = join(this.path, 'CURRENT');
-    if (!(await this.disk.exists(currentPath))) return undefined;
-    const current = await readWholeFile(this.disk, currentPath, 4096);
-    const name = Buffer.from(current).toString('latin1').trimEnd();
-    if (!/^MANIFEST-\d{1,20}$/.test(name)) {
-      throw new BackendCorruptError(`backend: ${currentPath} names no manifest`);
-    }
+    const name = await this.#currentName();
+    if (name === undefined) return undefined;
     if (name !== this.#name) this.#begin(name);
     const manifestPath = join(this.path, name);
     try {
@@ -114,9 +109,20 @@ export class ManifestReader implements TableSource {
       this.#begin('');
       // This is not damage: the system may lack handles or memory, or a network disk may be unavailable.
       if (isSystemError(error) && !hasCode(error, 'ENOENT')) throw error;
+      // LevelDB was opened meanwhile, and has replaced its manifest.
+      if (isSystemError(error) && (await this.#currentName()) !== name) return await this.#read();
       throw new BackendCorruptError(`backend: cannot read ${manifestPath}`, { cause: error });
     }
     return this.#version.files();
+  }
+
+  async #currentName(): Promise<string | undefined> {
+    const currentPath = join(this.path, 'CURRENT');
+    if (!(await this.disk.exists(currentPath))) return undefined;
+    const current = await readWholeFile(this.disk, currentPath, 4096);
+    const name = Buffer.from(current).toString('latin1').trimEnd();
+    if (/^MANIFEST-\d{1,20}$/.test(name)) return name;
+    throw new BackendCorruptError(`backend: ${currentPath} names no manifest`);
   }
 
   #begin(name: string): void {
@@ -159,16 +165,18 @@ export class ManifestReader implements TableSource {
   }
 }
 
-/** The names and contents of the files that make a database of these tables and nothing else. */
-export function manifestFiles({ levels, lastSequence }: Manifest): [string, Buffer][] {
-  const number = levels.flat().reduce((highest, table) => Math.max(highest, table.number), 1) + 1;
+/** The content of a manifest that lists these files. LevelDB numbers its next file `nextNumber`. */
+export function encodeManifest(
+  { levels, logNumber, lastSequence }: Manifest,
+  nextNumber: number,
+): Buffer {
   const varints = (...numbers: number[]): Uint8Array[] =>
     numbers.map((each) => encodeVarint64(BigInt(each)));
   const text = (bytes: Uint8Array): Uint8Array[] => [...varints(bytes.length), bytes];
   const head = [
     ...varints(EDIT_COMPARATOR),
     ...text(Buffer.from(COMPARATOR)),
-    ...varints(EDIT_LOG_NUMBER, number + 1, EDIT_NEXT_FILE, number + 2),
+    ...varints(EDIT_LOG_NUMBER, logNumber, EDIT_NEXT_FILE, nextNumber),
     ...varints(EDIT_LAST_SEQUENCE, lastSequence),
   ];
   const tables = levels.flatMap((ofLevel, level) =>
@@ -178,13 +186,7 @@ export function manifestFiles({ levels, lastSequence }: Manifest): [string, Buff
       ...text(table.lastKey),
     ]),
   );
-  const digits = (each: number): string => String(each).padStart(6, '0');
-  const name = `MANIFEST-${digits(number)}`;
-  return [
-    [name, logFileOf(Buffer.concat([...head, ...tables]))],
-    [`${digits(number + 1)}.log`, Buffer.alloc(0)],
-    ['CURRENT', Buffer.from(`${name}\n`)],
-  ];
+  return logFileOf(Buffer.concat([...head, ...tables]));
 }
 
 /** The files according to the edits read so far. */

@@ -3,7 +3,7 @@
  * is a snapshot, which earlier versions of this store had. It may later move only the first table, with the newest
  * version, so that an older one is visible again.
  */
-import { isDeletion, sequenceOf, userKeyLength } from './internal-key.js';
+import { isDeletion, sequenceOf, userKeyOf } from './internal-key.js';
 import type { TableFile, TableSource } from './manifest.js';
 import type { BlockEntries } from './table-block.js';
 import { type EntrySink, walkTables } from './table-walk.js';
@@ -38,9 +38,6 @@ function sharedKeys(tables: readonly TableFile[]): Buffer[] {
     .map(({ firstKey }) => userKeyOf(firstKey))
     .filter((key) => ends.has(key.toString('latin1')));
 }
-
-const userKeyOf = (key: Uint8Array): Buffer =>
-  Buffer.from(key.subarray(0, userKeyLength(key.length)));
 
 /** The newest version of a key in the tables; undefined if there is none. */
 export async function newestState(source: TableSource, key: Buffer): Promise<KeyState | undefined> {

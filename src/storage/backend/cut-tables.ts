@@ -1,0 +1,191 @@
+/**
+ * Cuts the tables of a closed database, so that no group of overlapping tables is large, and no table has both
+ * revisions and other records. Format 2 wrote such tables all the time, and 0.3.0 in a physical compaction.
+ * LevelDB would merge such a table with all that it overlaps, and it has no call that cuts one.
+ *
+ * 1. Choose borders between the tables of each large group.
+ * 2. Copy one table that crosses a border into pieces that cross none. Every entry keeps its sequence number.
+ * 3. Replace the manifest by one that lists the pieces, and remove the table.
+ *
+ * The records are the same after each step, so a crash can end it anywhere, and earlier versions can open the result.
+ */
+import { join } from 'node:path';
+import { freeBytesIn } from '../free-bytes.js';
+import { writeBlocks } from '../write-blocks.js';
+import { MAX_TABLE_BYTES, type Table } from './database.js';
+import { BEYOND_LAST_KEY, FIRST_KEY } from './level-store.js';
+import {
+  type BlockEntries,
+  type BuiltTable,
+  compareKeys,
+  type EntrySink,
+  type Manifest,
+  type ManifestReader,
+  replaceManifest,
+  TableBuilder,
+  type TableFile,
+  tableName,
+  unusedNumber,
+  userKeyLength,
+  userKeyOf,
+  walkTables,
+} from './leveldb/index.js';
+import { prefixedRange } from './scan.js';
+import { groupsOf, MAX_GROUP_BYTES, sizeOfAll } from './table-groups.js';
+
+const KEY_BUCKET = prefixedRange('key');
+/** Borders are chosen as if a table had all its bytes at its first key. The next round knows better. */
+const MAX_ROUNDS = 4;
+/** For the manifest, and for the last block of each piece. */
+const SPARE_BYTES = 4 << 20;
+
+interface LeveledTable extends Table {
+  readonly level: number;
+  readonly file: TableFile;
+}
+
+/** Tables that are replaced in one step, by pieces in one level. */
+interface Cut {
+  readonly tables: readonly LeveledTable[];
+  readonly level: number;
+}
+
+export const needsCuts = (manifest: Manifest): boolean => planOf(manifest).cuts.length > 0;
+
+/**
+ * Writes the pieces in `scratch` first. Resolves to false if it has left out a table for lack of free space.
+ * @throws BackendCorruptError
+ */
+export async function cutTables(manifest: ManifestReader, scratch: string): Promise<boolean> {
+  let isComplete = true;
+  for (let round = 0; round < MAX_ROUNDS && isComplete; round++) {
+    const { borders, cuts } = planOf((await manifest.read()) as Manifest);
+    for (const cut of cuts) {
+      const freeBytes = await freeBytesIn(manifest.disk, manifest.path);
+      if (freeBytes < sizeOfAll(cut.tables) + SPARE_BYTES) isComplete = false;
+      else await replaceByPieces(manifest, scratch, cut, new Pieces(borders));
+    }
+  }
+  return isComplete;
+}
+
+function planOf({ levels }: Manifest): { borders: Buffer[]; cuts: Cut[] } {
+  const tables = levels.flatMap((files, level) =>
+    files.map((file): LeveledTable => {
+      const [firstKey, lastKey] = [userKeyOf(file.firstKey), userKeyOf(file.lastKey)];
+      return { firstKey, lastKey, sizeBytes: file.sizeBytes, level, file };
+    }),
+  );
+  const large = groupsOf(tables).filter(({ sizeBytes }) => sizeBytes > MAX_GROUP_BYTES);
+  const borders = [
+    KEY_BUCKET.gte,
+    KEY_BUCKET.lt,
+    ...large.flatMap((group) => bordersIn(group.tables)),
+  ];
+  borders.sort(Buffer.compare);
+  const isWide = ({ firstKey, lastKey, sizeBytes }: Table): boolean =>
+    (sizeBytes > MAX_GROUP_BYTES && !firstKey.equals(lastKey)) ||
+    borders.some((border) => firstKey.compare(border) < 0 && lastKey.compare(border) >= 0);
+  const wide = tables.filter(isWide);
+  // In level 0, a higher number means newer entries, so pieces cannot stay there. They join level 1.
+  const top = groupsOf(tables.filter(({ level }) => level <= 1))
+    .map((group) => group.tables)
+    .filter((group) => group.some((table) => table.level === 0 && wide.includes(table)));
+  const others = wide.filter((table) => !top.some((group) => group.includes(table)));
+  const cuts = [
+    ...top.map((group) => ({ tables: group, level: 1 })),
+    ...others.map((table) => ({ tables: [table], level: table.level })),
+  ];
+  return { borders, cuts };
+}
+
+/** First keys of tables, about a table's size apart. It avoids those within a lower table, which is usually full. */
+function bordersIn(tables: readonly LeveledTable[]): Buffer[] {
+  const borders: Buffer[] = [];
+  let reaching: LeveledTable[] = [];
+  let sizeBytes = 0;
+  for (const table of tables) {
+    reaching = reaching.filter(({ lastKey }) => lastKey.compare(table.firstKey) >= 0);
+    const isWithinLower = reaching.some(({ level }) => level > table.level);
+    if (sizeBytes >= (isWithinLower ? 2 : 1) * MAX_TABLE_BYTES) {
+      borders.push(table.firstKey);
+      sizeBytes = 0;
+    }
+    reaching.push(table);
+    sizeBytes += table.sizeBytes;
+  }
+  return borders;
+}
+
+async function replaceByPieces(
+  manifest: ManifestReader,
+  scratch: string,
+  { tables, level }: Cut,
+  pieces: Pieces,
+): Promise<void> {
+  const { disk, path } = manifest;
+  const before = (await manifest.read()) as Manifest;
+  const numbers = new Set(tables.map(({ file }) => file.number));
+  const levelsWith = (isCut: boolean): TableFile[][] =>
+    before.levels.map((files) => files.filter(({ number }) => numbers.has(number) === isCut));
+  const firstNumber = await unusedNumber(manifest);
+  const written: TableFile[] = [];
+  const writeFinished = async (): Promise<void> => {
+    for (const { bytes, firstKey, lastKey } of pieces.finished.splice(0)) {
+      const number = firstNumber + written.length;
+      const table = { number, sizeBytes: bytes.length, firstKey, lastKey };
+      const file = await disk.open(join(scratch, tableName(table)), 'create');
+      await writeBlocks(file, [bytes]).finally(() => file.close());
+      written.push(table);
+    }
+  };
+  const source = { disk, path, read: async () => ({ ...before, levels: levelsWith(true) }) };
+  for await (const _ of walkTables(source, { from: FIRST_KEY, below: BEYOND_LAST_KEY }, pieces)) {
+    await writeFinished();
+  }
+  pieces.finish();
+  await writeFinished();
+  for (const name of written.map(tableName))
+    await disk.rename(join(scratch, name), join(path, name));
+  const levels = levelsWith(false);
+  levels[level] = [...(levels[level] ?? []), ...written];
+  await replaceManifest(manifest, { ...before, levels });
+  for (const { file } of tables) await disk.remove(join(path, tableName(file)));
+}
+
+/** Fills tables that end at the borders and at their usual size. Of each key, only the newest entry is needed. */
+class Pieces implements EntrySink {
+  readonly finished: BuiltTable[] = [];
+  readonly #builder = new TableBuilder();
+  readonly #borders: readonly Buffer[];
+  #passed = 0;
+
+  constructor(borders: readonly Buffer[]) {
+    this.#borders = borders;
+  }
+
+  get position(): Buffer {
+    const { key, keyLength } = this.#builder;
+    return key.subarray(0, userKeyLength(keyLength));
+  }
+
+  take(entry: BlockEntries): void {
+    const builder = this.#builder;
+    const length = userKeyLength(entry.keyLength);
+    const lastLength = userKeyLength(builder.keyLength);
+    if (builder.sizeBytes > 0 && compareKeys(entry.key, length, builder.key, lastLength) <= 0)
+      return;
+    for (; this.#passed < this.#borders.length; this.#passed++) {
+      const border = this.#borders[this.#passed] as Buffer;
+      if (compareKeys(entry.key, length, border, border.length) < 0) break;
+      this.finish();
+    }
+    if (builder.sizeBytes + entry.valueEnd - entry.valueStart > MAX_TABLE_BYTES) this.finish();
+    builder.add(entry);
+  }
+
+  /** Ends the current piece. */
+  finish(): void {
+    if (this.#builder.sizeBytes > 0) this.finished.push(this.#builder.finish());
+  }
+}
