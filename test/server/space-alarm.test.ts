@@ -15,10 +15,11 @@ function createFullMember(raisedBy = 1n) {
   const clock = new ManualClock();
   const state = { inUseBytes: QUOTA_BYTES, isRaised: true, isReachable: true };
   const indexMemory = { memoryBytes: 0, heapBytes: 0 };
+  const backend = { sizeInUseBytes: () => state.inUseBytes, excessListBytes: 0 };
   const quota = new Quota(
     { quotaBackendBytes: QUOTA_BYTES, quotaMemoryBytes: QUOTA_BYTES },
     {
-      backend: { sizeInUseBytes: () => state.inUseBytes, excessListBytes: 0 },
+      backend,
       store: { indexMemory, keptDeletionBytes: 0 },
       lessor: { size: 0 },
     },
@@ -51,7 +52,7 @@ function createFullMember(raisedBy = 1n) {
       await turns(5);
     }
   };
-  return { state, indexMemory, quota, clock, alarm, deleteDownTo };
+  return { state, backend, indexMemory, quota, clock, alarm, deleteDownTo };
 }
 
 describe('The NOSPACE alarm', () => {
@@ -74,6 +75,17 @@ describe('The NOSPACE alarm', () => {
     assert.equal(quota.refusal().message, 'etcdserver: mvcc: database space exceeded');
     assert.match(quota.refusal().explanation ?? '', /quota of memory/);
     indexMemory.memoryBytes = QUOTA_BYTES * 0.8;
+    await deleteDownTo(0.1);
+    assert.equal(state.isRaised, false);
+  });
+
+  it('stays while the list of compacted revisions takes the rest of that quota', async () => {
+    const { state, backend, indexMemory, deleteDownTo } = createFullMember();
+    indexMemory.memoryBytes = QUOTA_BYTES / 2;
+    backend.excessListBytes = QUOTA_BYTES / 2;
+    await deleteDownTo(0.1);
+    assert.equal(state.isRaised, true);
+    backend.excessListBytes = 0;
     await deleteDownTo(0.1);
     assert.equal(state.isRaised, false);
   });

@@ -347,6 +347,15 @@ const FAULTS = {
       endSoon(machine, simulation, dice);
     },
   },
+  'its disk has no room for a rewrite': {
+    weight: 2,
+    strike({ disk }, simulation, dice) {
+      disk.freeBytes = 1000;
+      later(simulation, dice, () => {
+        disk.freeBytes = 1e12;
+      });
+    },
+  },
   'the past is compacted': {
     weight: 6,
     strike(machine, simulation, dice) {

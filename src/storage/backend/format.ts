@@ -147,7 +147,7 @@ async function migrate(
   await metadata.sync();
   if (hasOriginals) {
     logger.warn(
-      `migrating the store to data format ${DATA_FORMAT}: from now on, versions before ${FIRST_VERSION} refuse it, and the only way back is a snapshot or a new member`,
+      `migrating the store to data format ${DATA_FORMAT}: from now on, versions before ${FIRST_VERSION} refuse it, and there is no way back`,
       { path, 'from-format': format, 'to-format': DATA_FORMAT },
     );
   }

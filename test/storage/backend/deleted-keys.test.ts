@@ -44,6 +44,14 @@ test('a set has what was added and not removed, and earlier sets stay as they we
           expected.filter((key) => key >= from),
         );
         assert.equal(set.isEmpty, twin.size === 0);
+        const sizeOf = (keys: string[]) => keys.reduce((sum, key) => sum + 2 + key.length, 0);
+        assert.equal(set.sizeBytes, sizeOf(expected));
+        for (const end of ALL.filter((_, at) => at % 111 === 0)) {
+          assert.equal(
+            set.sizeBytesBetween(bytesOf(from), bytesOf(end)),
+            sizeOf(expected.filter((key) => key >= from && key < end)),
+          );
+        }
       }
     }),
     { numRuns: 30 },

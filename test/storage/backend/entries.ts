@@ -1,4 +1,8 @@
+import { type Clock, systemClock } from '../../../src/base/clock.js';
 import type { Backend } from '../../../src/storage/backend/index.js';
+
+/** What is looked at once a second is due at once. */
+export const hurriedClock: Clock = { ...systemClock, nowMs: () => 10_000 * systemClock.nowMs() };
 
 /** Entry `index` writes so many records. */
 export const recordsOf = (index: number): number => 1 + (index % 4);

@@ -12,7 +12,10 @@ import { temporaryDirectory } from '../../support/directories.js';
 
 async function openNew(test: TestContext): Promise<{ backend: Backend; path: string }> {
   const path = join(temporaryDirectory(test), 'backend');
-  const backend = await Backend.open({ path }, { clock: systemClock, logger: silentLogger });
+  const backend = await Backend.open(
+    { path, manifestGrowthBytes: Infinity },
+    { clock: systemClock, logger: silentLogger },
+  );
   test.after(() => backend.close());
   return { backend, path };
 }

@@ -1,7 +1,7 @@
 /** The revisions and the metadata: what LevelDB merges, what a kill leaves, and the migration. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
-import { cpSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { cpSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { systemClock } from '../../../src/base/clock.js';
@@ -21,6 +21,7 @@ import { temporaryDirectory } from '../../support/directories.js';
 import { until } from '../../support/wait.js';
 import { toFormat2 } from './earlier-format.js';
 import { applyEntry, findInconsistency, revisionKey } from './entries.js';
+import { loggerInto, usedBytesOf } from './volume.js';
 
 const dependencies = { clock: systemClock, logger: silentLogger, disk: nodeDisk };
 const open = (path: string) => Backend.open({ path }, dependencies);
@@ -170,6 +171,79 @@ test('a kill loses what is not committed, and other entries can take its revisio
   }
 });
 
+test('a large entry makes no large table, and after a kill it is not written twice', async (context) => {
+  const path = newPath(context);
+  // No timer begins a commit.
+  const setTimeout = (run: () => void, delayMs: number) =>
+    delayMs < 1000 ? systemClock.setTimeout(run, delayMs) : () => {};
+  const clock = { ...systemClock, setTimeout };
+  await (await open(path)).close();
+  const apply = async (backend: Backend): Promise<void> => {
+    for (let sub = 0; sub < 15_000; sub++)
+      backend.put('key', revisionKey(1, sub), Buffer.alloc(1500, sub));
+    backend.closeEntry(1, 1);
+    await backend.writeTables();
+  };
+  const tableSizes = (directory: string): number[] =>
+    readdirSync(directory)
+      .filter((name) => name.endsWith('.ldb'))
+      .map((name) => statSync(join(directory, name)).size);
+  const backend = await Backend.open({ path }, { ...dependencies, clock });
+  context.after(() => backend.close());
+  await apply(backend);
+  assert.ok(Math.max(...tableSizes(path)) < 8 << 20, `${tableSizes(path)}`);
+
+  const copy = killedCopy(context, path);
+  const first = await open(copy);
+  assert.equal(first.consistentIndex, 0);
+  assert.equal(first.getSync('key', revisionKey(1, 14_999)), undefined);
+  await apply(first);
+  assert.equal(first.space.listBytes, 0);
+  await first.close();
+  assert.deepEqual(tableSizes(copy), tableSizes(path));
+  const second = await open(copy);
+  context.after(() => second.close());
+  assert.deepEqual(second.getSync('key', revisionKey(1, 14_999)), Buffer.alloc(1500, 14_999));
+});
+
+/** A closed store in which all but the last of so many tiny records are deleted. */
+async function listedStore(context: TestContext, count: number, padBytes = 0): Promise<string> {
+  const path = newPath(context);
+  const keyOf = (main: number) => Buffer.concat([revisionKey(main, 0), Buffer.alloc(padBytes)]);
+  const backend = await open(path);
+  for (let main = 1; main <= count; main++) {
+    backend.put('key', keyOf(main), Buffer.from('1'));
+    if (main > 1) backend.delete('key', keyOf(main - 1));
+    backend.closeEntry(main, 1);
+  }
+  await backend.close();
+  return path;
+}
+
+test('a start shortens a list of deleted keys that is far over its limit', async (context) => {
+  const path = await listedStore(context, 5000);
+  const sizesWith = async (listLimitBytes: number): Promise<number[]> => {
+    const backend = await Backend.open({ path, listLimitBytes }, dependencies);
+    const sizes = [backend.space.listBytes, backend.excessListBytes];
+    await backend.close();
+    return sizes;
+  };
+  assert.deepEqual(await sizesWith(20_000), [4999 * 19, 4999 * 19 - 20_000]);
+  assert.deepEqual(await sizesWith(10_000), [0, 0]);
+  assert.equal(await storedRevisions(path), 1);
+});
+
+test('the metadata gives back the space of a long list that is gone', async (context) => {
+  const path = await listedStore(context, 20_000, 1000);
+  const backend = await open(path);
+  context.after(() => backend.close());
+  await backend.space.shortenList(0);
+  await backend.flush();
+  assert.ok(usedBytesOf(join(path, 'metadata')) > 8 << 20);
+  await backend.space.freeMetadata();
+  assert.ok(usedBytesOf(join(path, 'metadata')) < 1 << 20);
+});
+
 test('a commit follows by itself', async (context) => {
   const path = newPath(context);
   const backend = await Backend.open({ path, batchIntervalMs: 1 }, dependencies);
@@ -213,6 +287,17 @@ async function earlierStore(context: TestContext): Promise<string> {
   await store.compactRange(Buffer.from([0]), Buffer.from([0xff])).finally(() => store.close());
   return path;
 }
+
+test('a migration says once that there is no way back, and a new store says nothing', async (context) => {
+  const lines: string[] = [];
+  const earlier = await earlierStore(context);
+  for (const path of [earlier, earlier, newPath(context)]) {
+    await (await Backend.open({ path }, { ...dependencies, logger: loggerInto(lines) })).close();
+  }
+  const told = lines.filter((line) => line.startsWith('migrating'));
+  assert.equal(told.length, 1);
+  assert.match(told[0] as string, /data format 3: from now on, versions before 0.3.0 refuse it/);
+});
 
 test('after a migration, LevelDB merges no new table', async (context) => {
   const path = await earlierStore(context);

@@ -1,0 +1,136 @@
+/** The limits of the space reclaimer, on a small volume and for tiny records. */
+import assert from 'node:assert/strict';
+import { join } from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { systemClock } from '../../src/base/clock.js';
+import { silentLogger } from '../../src/base/logger.js';
+import { NoRoomError } from '../../src/storage/backend/defragment.js';
+import { Backend, type BackendOptions } from '../../src/storage/backend/index.js';
+import { type Disk, nodeDisk } from '../../src/storage/disk.js';
+import { usedBytesOf, Volume } from '../storage/backend/volume.js';
+import { temporaryDirectory } from '../support/directories.js';
+import { until } from '../support/wait.js';
+import { openStore, put } from './support.js';
+
+const VALUE = 'v'.repeat(100_000);
+const upTo = (count: number) => Array.from({ length: count }, (_, at) => at);
+
+async function createSubject(
+  context: TestContext,
+  options: Omit<BackendOptions, 'path'> = {},
+  given?: Disk,
+) {
+  const directory = temporaryDirectory(context);
+  const volume = new Volume(directory, 2 ** 40);
+  const backend = await Backend.open(
+    { path: join(directory, 'backend'), ...options },
+    { clock: systemClock, logger: silentLogger, disk: given ?? volume.disk },
+  );
+  const store = await openStore(backend, {
+    toleratedDeadBytes: 1 << 20,
+    compactionBatchLimit: 1000,
+  });
+  store.hashDemand = { areHashesWanted: async () => false };
+  context.after(() => store.close().then(() => backend.close()));
+  const apply = <T>(entry: () => T): T => {
+    backend.beginEntry();
+    const result = entry();
+    backend.closeEntry(backend.consistentIndex + 1, 1);
+    return result;
+  };
+  const write = async (keys: readonly number[], value = VALUE): Promise<void> => {
+    for (const [at, key] of keys.entries()) {
+      apply(() => put(store, `${value.length}/${key}`, value));
+      if ((at * value.length) % 1e6 === 0) await (await backend.view()).close();
+    }
+    await backend.writeTables();
+  };
+  const compact = () => apply(() => store.compact(store.revision));
+  return { directory, volume, backend, store, write, compact };
+}
+
+test('tiny dead records are purged when their list is over its limit, and no large one is rewritten', async (context) => {
+  const { backend, write, compact } = await createSubject(context, { listLimitBytes: 50_000 });
+  const rewrite = context.mock.method(backend.space, 'rewrite');
+  await write(upTo(250));
+  for (let round = 0; round < 3; round++) {
+    await write(
+      upTo(4000).map((at) => at % 10),
+      '1',
+    );
+    await compact();
+    await backend.flush();
+    await until(() => backend.space.listBytes <= 25_000);
+  }
+  const starts = rewrite.mock.calls.map(({ arguments: [{ gte }] }) => gte);
+  assert.ok(starts.every((gte) => gte.length > 1 && gte.readUInt32BE(5) > 150));
+});
+
+test('on a tight volume, dead records are freed long before they take three tenths', async (context) => {
+  const { volume, backend, directory, write, compact } = await createSubject(context);
+  await write(upTo(300));
+  await write(upTo(300).filter((key) => key % 8 === 0));
+  volume.freeBytes = 64 << 20;
+  await compact();
+  await until(() => usedBytesOf(directory) < backend.liveBytes + (2 << 20));
+});
+
+test('they are also freed when the volume fills without a compaction', async (context) => {
+  const { volume, backend, store, write, compact } = await createSubject(context);
+  await write(upTo(200));
+  await write(upTo(40));
+  const freeMetadata = context.mock.method(backend.space, 'freeMetadata');
+  await compact();
+  await until(() => freeMetadata.mock.callCount() > 0);
+  assert.equal(store.upkeepCounts.reclaimedBytes, 0);
+  volume.freeBytes = 100 << 20;
+  const regions = context.mock.method(backend.space, 'regions');
+  while (regions.mock.callCount() === 0) await write([0], '1');
+  await until(() => store.upkeepCounts.reclaimedBytes > 3e6);
+});
+
+test('a region without room holds up no other, and is tried again', async (context) => {
+  const { backend, store, write, compact } = await createSubject(context);
+  await write(upTo(200));
+  await write(upTo(200));
+  const rewrite = context.mock.method(backend.space, 'rewrite');
+  rewrite.mock.mockImplementationOnce(() => Promise.reject(new NoRoomError(1)));
+  await compact();
+  await until(() => store.upkeepCounts.reclaimedBytes > 16e6);
+  const [refused, next, ...later] = rewrite.mock.calls.map(({ arguments: [{ gte }] }) => gte);
+  assert.notDeepEqual(next, refused);
+  assert.ok(later.some((gte) => refused?.equals(gte)));
+});
+
+test('on a tight volume, tables that a snapshot keeps are rewritten only after it', async (context) => {
+  const { volume, backend, store, write, compact } = await createSubject(context);
+  await write(upTo(100));
+  await write(upTo(50).map((at) => 2 * at));
+  const frozen = await backend.freeze();
+  volume.freeBytes = 100 << 20;
+  const freeMetadata = context.mock.method(backend.space, 'freeMetadata');
+  await compact();
+  await until(() => freeMetadata.mock.callCount() > 0);
+  assert.equal(store.upkeepCounts.reclaimedBytes, 0);
+  await frozen.close();
+  await until(() => store.upkeepCounts.reclaimedBytes > 3e6);
+});
+
+test('a file system that always reports no free bytes is purged, and a full one is left alone', async (context) => {
+  let isFull = false;
+  const disk: Disk = {
+    ...nodeDisk,
+    freeBytes: async () => 0,
+    open: (path, mode, options) =>
+      isFull && mode === 'create'
+        ? Promise.reject(Object.assign(new Error('no space'), { code: 'ENOSPC' }))
+        : nodeDisk.open(path, mode, options),
+  };
+  const { backend, store, write, compact } = await createSubject(context, {}, disk);
+  await write(upTo(100).map((at) => at % 10));
+  await compact();
+  await until(() => store.upkeepCounts.reclaimedBytes > 7e6);
+  await backend.defragment();
+  isFull = true;
+  await assert.rejects(backend.defragment(), NoRoomError);
+});

@@ -1,0 +1,14 @@
+/** Applies entries to the store in `argv[2]`, whose LevelDBs are opened again all the time; tells which are flushed. */
+import { silentLogger } from '../../../src/base/logger.js';
+import { Backend } from '../../../src/storage/backend/index.js';
+import { applyEntry, hurriedClock } from './entries.js';
+
+const backend = await Backend.open(
+  { path: process.argv[2] as string, batchIntervalMs: 1, manifestGrowthBytes: 1 },
+  { clock: hurriedClock, logger: silentLogger },
+);
+for (;;) {
+  applyEntry(backend, backend.consistentIndex + 1);
+  await (await backend.freeze()).close();
+  process.stdout.write(`${backend.consistentIndex}\n`);
+}
