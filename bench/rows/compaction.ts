@@ -17,7 +17,7 @@ export const COMPACTION_ROWS: Row[] = [
     name: 'compaction',
     title: 'Put, 16×4, while 1,000,000 revisions are compacted',
     description:
-      '1,000,000 puts of 256 B over 100,000 keys; then puts on 16×4 without a pause: for a time, until a compaction of all those revisions is gone from disk (physical), and for a time after it.',
+      '1,000,000 puts of 256 B over 100,000 keys; then puts on 16×4 without a pause: for a time, until a compaction of all those revisions is durable (physical), and for a time after it.',
     maxRounds: 3,
     async run(bench) {
       const server = await bench.startServer();

@@ -16,6 +16,9 @@ const SAMPLES_PER_PERIOD = 15;
 /** The first compaction of etcd can stall writes for longer than its request timeout of 7 s. */
 const RETRY_FOR_MS = 60_000;
 
+/** The updates before a physical compaction, and those that are measured with it. */
+const PHYSICAL = { historyMs: 30_000, periodMs: 20_000 };
+
 interface Period extends Cost {
   p99Us: number;
   maxUs: number;
@@ -24,10 +27,10 @@ interface Period extends Cost {
   memory: Measures;
 }
 
-async function compact(bench: RowBench, plane: ControlPlane): Promise<void> {
+async function compact(bench: RowBench, plane: ControlPlane, physical = false): Promise<void> {
   const revision = await revisionOf(bench);
   await plane.untilWatched();
-  await callMethod(plane.client(0), KV.methods.compact, { revision });
+  await callMethod(plane.client(0), KV.methods.compact, { revision, physical });
 }
 
 /** Samples the server's disk space and memory until `endMs`. */
@@ -125,6 +128,32 @@ async function longLife(bench: RowBench, pods: number, periodCount: number): Pro
   });
 }
 
+async function physicalCompaction(bench: RowBench): Promise<Measures> {
+  const meter = await CostMeter.start(await bench.startServer());
+  const load = largeClusterLoad(bench, podsOf(bench.size(150_000, 600)));
+  const afterFill = async (): Promise<void> => void (await meter.lapUntilIdle());
+  return ControlPlane.run({ ...load, afterFill, retryForMs: RETRY_FOR_MS }, async (plane) => {
+    await setTimeout(bench.size(PHYSICAL.historyMs, 500));
+    await meter.lap();
+    const startMs = performance.now();
+    const elapsedSeconds = (): number => (performance.now() - startMs) / 1000;
+    await compact(bench, plane, true);
+    const compactionSeconds = elapsedSeconds();
+    const during = await plane.latenciesOfLast(Math.max(1, compactionSeconds));
+    await setTimeout(Math.max(0, startMs + bench.size(PHYSICAL.periodMs, 500) - performance.now()));
+    const writes = await plane.latenciesOfLast(elapsedSeconds());
+    await plane.stopUpdates();
+    const { writtenMegabytes, cpuSeconds } = await meter.lapUntilIdle();
+    return {
+      compactionSeconds,
+      duringP99Us: during.quantileUs(0.99),
+      periodP99Us: writes.quantileUs(0.99),
+      periodWrittenMegabytes: writtenMegabytes,
+      periodCpuSeconds: cpuSeconds,
+    };
+  });
+}
+
 /** What Kubernetes' writes and compactions cost in the long run, with all freeing of space. */
 export const LONG_LIFE_ROWS: Row[] = [
   {
@@ -143,5 +172,13 @@ export const LONG_LIFE_ROWS: Row[] = [
     maxRounds: 1,
     only: 'kvorum',
     run: (bench) => longLife(bench, 25_000, 8),
+  },
+  {
+    name: 'physical-compaction',
+    title: '150,000 pods, 717 updates a second, one physical compaction',
+    description:
+      'The load of large-cluster: the fill, 30 s of updates, and a period of 20 s that begins with a physical compaction. Bytes and CPU time count until the server is idle.',
+    maxRounds: 1,
+    run: physicalCompaction,
   },
 ];
