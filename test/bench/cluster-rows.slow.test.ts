@@ -17,6 +17,7 @@ const WANTED: Record<string, MeasureName[]> = {
   ],
   'large-cluster-15000': ['smallPagesSeconds', 'largePagesSeconds'],
   'first-list': ['smallPagesSeconds'],
+  'physical-compaction': ['compactionSeconds', 'periodP99Us', 'periodCpuSeconds'],
   'long-life': [
     'fillCpuSeconds',
     'periodCpuSeconds',

@@ -325,7 +325,8 @@ export class SplitDatabase implements KeyValueStore {
         }
         const reaches = ({ firstKey, lastKey }: Table): boolean =>
           firstKey.compare(range.lt) <= 0 && lastKey.compare(range.gte) >= 0;
-        if (!(await part.tables()).some(reaches)) return { ended: Promise.resolve() };
+        const isEmpty = !hasRecords && !(await part.tables()).some(reaches);
+        if (isEmpty) return { ended: Promise.resolve() };
         // LevelDB rewrites a table of its lowest level only if another one overlaps it.
         const batch = part.batch();
         for (const end of [range.gte, range.lt])
